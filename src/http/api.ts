@@ -143,7 +143,7 @@ export const AcquireBody = Type.Object(
         maximum: limits.ttlMaxMs,
         default: 0,
         description:
-          'how long the lock may be held, counted from the grant, however often it is renewed; 0: as long as it is renewed; from cluster version 3 on',
+          'how long the lock may be held, counted from the grant, however often it is renewed; 0: as long as it is renewed; from cluster version 4 on',
       }),
     ),
     lockDelayMs: Type.Optional(
@@ -152,7 +152,7 @@ export const AcquireBody = Type.Object(
         maximum: limits.lockDelayMaxMs,
         default: 0,
         description:
-          'how long nobody else gets the lock after a holder that did not release it; from cluster version 3 on',
+          'how long nobody else gets the lock after a holder that did not release it; from cluster version 4 on',
       }),
     ),
     requestId: Type.Optional(RequestId),

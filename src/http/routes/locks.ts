@@ -109,7 +109,7 @@ function addBreak(routes: Routes, backend: Backend): void {
     answers: { 200: api.LockBroken },
     problems: ['token_stale'],
     command: ({ params, body: { token, reason } }) => {
-      checkVersion('break', since.modes, backend)
+      checkVersion('break', since.holdingRules, backend)
       return {
         kind: 'breakLock',
         lock: asLockName(params.lock),
@@ -135,7 +135,7 @@ function acquireCommand(
   if (terms.minHoldMs > 0) checkVersion('minHoldMs', since.minHold, backend)
   if (terms.mode !== 'exclusive') checkVersion(`mode ${terms.mode}`, since.modes, backend)
   for (const field of ['maxHoldMs', 'lockDelayMs'] as const)
-    if (terms[field] > 0) checkVersion(field, since.modes, backend)
+    if (terms[field] > 0) checkVersion(field, since.holdingRules, backend)
   return {
     kind: 'acquire',
     lock: asLockName(lock),

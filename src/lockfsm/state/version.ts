@@ -5,10 +5,11 @@
 //   1  the rules of Holdfast 0.1.0
 //   2  a lock can rest after its grant has ended (`minHoldMs`); a request without a session can be polled (`pollMs`)
 //   3  locks can be shared, and held by permits; releases are remembered in blocks (memory/releases.ts)
+//   4  what `since` names with this number
 import { asClusterVersion } from '../../ids.ts'
 
 /** The newest version that this program can follow. */
-export const newestClusterVersion = asClusterVersion(3)
+export const newestClusterVersion = asClusterVersion(4)
 
 /** From this version on, what is named can be used. */
 export const since = {
@@ -16,4 +17,5 @@ export const since = {
   pollWithoutSession: asClusterVersion(2),
   releaseBlocks: asClusterVersion(3),
   modes: asClusterVersion(3),
+  holdingRules: asClusterVersion(4),
 } as const
