@@ -58,7 +58,7 @@ export async function askFor(
       options.onTrouble({ kind: 'waits_for_itself', message: `still waiting for lock ${lock}: ${why}`, lock })
   }
   try {
-    return await operations.acquire({ ...asked, waits })
+    return await operations.acquire({ waits, ...asked })
   } catch (error) {
     if (!isHoldfastError(error) || (error.code !== 'lock_held' && error.code !== 'wait_timeout')) throw error
     const { code, details } = error

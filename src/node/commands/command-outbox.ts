@@ -298,5 +298,5 @@ export class CommandOutbox implements Submitter {
 }
 
 function stamped(command: UnstampedCommand, submittedAt: ClusterTime): Command {
-  return command.kind === 'acquire' || command.kind === 'openSession' ? { ...command, submittedAt } : command
+  return command.kind === 'acquire' || command.kind === 'openSession' ? { submittedAt, ...command } : command
 }
