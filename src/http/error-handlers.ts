@@ -49,7 +49,14 @@ export function refuseOtherMethods(
       })
     const others = app.supportedMethods.filter((method) => !methods.has(method))
     // Refused before the body is read, which does not matter here.
-    app.route({ method: others, url, schema: { hide: true }, onRequest: refuse, handler: refuse })
+    app.route({
+      method: others,
+      url,
+      schema: { hide: true },
+      config: { needs: 'nothing' },
+      onRequest: refuse,
+      handler: refuse,
+    })
   }
 }
 

@@ -43,7 +43,8 @@ export async function addOpenApi(app: App): Promise<void> {
 }
 
 export function addOpenApiRoute(app: App): void {
-  app.get('/openapi.json', { schema: { hide: true, querystring: NoQuery } }, (_request, reply) => {
+  const options = { schema: { hide: true, querystring: NoQuery }, config: { needs: 'nothing' } } as const
+  app.get('/openapi.json', options, (_request, reply) => {
     reply.send(app.swagger())
   })
 }

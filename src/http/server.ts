@@ -2,6 +2,7 @@
 import { LogController, fastify } from 'fastify'
 import type { FastifyBaseLogger } from 'fastify'
 import type { NodeId } from '../ids.ts'
+import { demandNeeds } from './access/needs.ts'
 import { Problem } from './api.ts'
 import { addBackupRoute } from './routes/backup.ts'
 import { addClusterRoutes } from './routes/cluster.ts'
@@ -73,6 +74,7 @@ export async function buildServer(node: ServedNode, setup: ServerSetup): Promise
     routes.push({ url: route.url, method: route.method })
     calls.add(route)
   })
+  demandNeeds(app)
   addOpenApiRoute(app)
   addSessionRoutes(app, backend)
   addLockRoutes(app, backend)

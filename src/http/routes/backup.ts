@@ -33,6 +33,7 @@ export function addBackupRoute(app: App, backend: Backend): void {
   }
   new Routes('operation', app, backend).other('GET /v1/backup', {
     id: 'backup',
+    needs: { right: 'administer', on: 'allLocks' },
     summary: 'Download a backup of everything committed, to found a new cluster from; one at a time per node',
     query: api.ReadQuery,
     answers: { 200: api.BackupFile },

@@ -9,6 +9,7 @@ import { Routes } from './routes.ts'
 export function addCallsRoute(app: App, backend: Backend): void {
   new Routes('operation', app, backend).other(`GET ${callsPath}`, {
     id: 'openCalls',
+    needs: 'nothing',
     summary: 'Switch to a connection that carries many calls',
     answers: { 101: api.Nothing },
     problems: ['protocol_not_switched'],

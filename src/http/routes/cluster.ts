@@ -18,12 +18,14 @@ export function addClusterRoutes(app: App, backend: Backend): void {
   const routes = new Routes('cluster', app, backend)
   routes.other('GET /v1/cluster', {
     id: 'readCluster',
+    needs: { right: 'read', on: 'someLock' },
     summary: 'Show the cluster as this node sees it',
     answers: { 200: api.ClusterView },
     answer: (reply) => reply.send(clusterView(backend)),
   })
   routes.other('POST /v1/cluster/transfer', {
     id: 'transferLeadership',
+    needs: { right: 'administer', on: 'allLocks' },
     summary: 'Transfer leadership to another member',
     body: api.TransferBody,
     answers: { 200: api.Transferred },
@@ -32,6 +34,7 @@ export function addClusterRoutes(app: App, backend: Backend): void {
   })
   routes.other('POST /v1/cluster/members/:id/replace', {
     id: 'replaceMember',
+    needs: { right: 'administer', on: 'allLocks' },
     summary: 'Let a member take part with a new, empty disk, because its old one is lost for good',
     params: api.ReplaceParams,
     body: api.ReplaceBody,

@@ -38,7 +38,8 @@ export function addConsoleRoutes(app: App): void {
   files ??= readFiles()
   for (const file of files) {
     const isPage = file.name === 'index.html'
-    app.get(isPage ? '/' : `/console/${file.name}`, { schema: { hide: true } }, (request, reply) => {
+    const options = { schema: { hide: true }, config: { needs: 'nothing' } } as const
+    app.get(isPage ? '/' : `/console/${file.name}`, options, (request, reply) => {
       if (isPage) reply.header('vary', 'accept')
       if (isPage && request.headers.accept?.includes('text/html') !== true) return reply.callNotFound()
       return send(file, request, reply)

@@ -8,12 +8,14 @@ export function addHealthRoutes(app: App, backend: Backend): void {
   const routes = new Routes('operation', app, backend)
   routes.other('GET /healthz', {
     id: 'health',
+    needs: 'nothing',
     summary: 'Check that the process is alive',
     answers: { 200: api.Healthy },
     answer: (reply) => reply.send({ status: 'ok' }),
   })
   routes.other('GET /readyz', {
     id: 'readiness',
+    needs: 'nothing',
     summary: 'Check that the node can serve: it knows a leader and has applied nearly everything committed',
     answers: { 200: api.Ready },
     problems: ['no_leader'],
@@ -24,6 +26,7 @@ export function addHealthRoutes(app: App, backend: Backend): void {
   })
   routes.other('GET /metrics', {
     id: 'metrics',
+    needs: { right: 'read', on: 'someLock' },
     summary: 'Metrics in the text format of Prometheus',
     answers: { 200: api.MetricsText },
     answer: async (reply) => {

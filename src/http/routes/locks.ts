@@ -4,6 +4,7 @@ import { asLockName, asSessionId, asToken, type ClusterVersion } from '../../ids
 import type { Acquire } from '../../lockfsm/state/command.ts'
 import { checkToken, listLocks, viewLock } from '../../lockfsm/views.ts'
 import type { Unstamped } from '../../node/commands/submission.ts'
+import { lockInPath } from '../access/needs.ts'
 import * as api from '../api.ts'
 import { wordFor } from '../caller-words.ts'
 import { clusterVersion, type App, type Backend } from '../backend.ts'
@@ -32,6 +33,7 @@ export function addLockRoutes(app: App, backend: Backend): void {
 function addLockCommands(routes: Routes, backend: Backend): void {
   routes.command('POST /v1/locks/:lock/acquire', {
     id: 'acquireLock',
+    needs: { right: 'hold', on: lockInPath },
     metric: 'acquire',
     summary: 'Take a lock, or wait for it',
     params,
@@ -53,6 +55,7 @@ function addLockCommands(routes: Routes, backend: Backend): void {
   })
   routes.command('POST /v1/locks/:lock/renew', {
     id: 'renewLock',
+    needs: { right: 'hold', on: lockInPath, only: 'keeps' },
     metric: 'renew_grant',
     summary: 'Renew a grant that has a TTL of its own',
     params,
@@ -68,6 +71,7 @@ function addLockCommands(routes: Routes, backend: Backend): void {
   })
   routes.command('POST /v1/locks/:lock/release', {
     id: 'releaseLock',
+    needs: { right: 'hold', on: lockInPath, only: 'ends' },
     metric: 'release',
     summary: 'Release a lock by its token',
     params,
@@ -86,6 +90,7 @@ function addLockCommands(routes: Routes, backend: Backend): void {
 function addDowngrade(routes: Routes, backend: Backend): void {
   routes.command('POST /v1/locks/:lock/downgrade', {
     id: 'downgradeLock',
+    needs: { right: 'hold', on: lockInPath, only: 'keeps' },
     metric: 'downgrade',
     summary: 'Let others share a lock that is held exclusively, without letting go of it',
     params,
@@ -102,6 +107,7 @@ function addDowngrade(routes: Routes, backend: Backend): void {
 function addBreak(routes: Routes, backend: Backend): void {
   routes.command('POST /v1/locks/:lock/break', {
     id: 'breakLock',
+    needs: { right: 'operate', on: lockInPath },
     metric: 'break',
     summary: 'Take a lock away from its holders',
     params,
@@ -181,6 +187,7 @@ function checkVersion(what: string, needed: ClusterVersion, backend: Backend): v
 function addLockReads(routes: Routes): void {
   routes.read('POST /v1/locks/:lock/check', {
     id: 'checkToken',
+    needs: { right: 'read', on: lockInPath },
     metric: 'check',
     summary: 'Check whether a token still holds its lock',
     params,
@@ -197,6 +204,7 @@ function addLockReads(routes: Routes): void {
   })
   routes.read('GET /v1/locks/:lock', {
     id: 'readLock',
+    needs: { right: 'read', on: lockInPath },
     metric: 'read_lock',
     summary: 'Show who holds a lock and who waits for it',
     params,
@@ -213,6 +221,7 @@ function addLockReads(routes: Routes): void {
   })
   routes.read('GET /v1/locks', {
     id: 'listLocks',
+    needs: { right: 'read', on: 'someLock' },
     metric: 'list_locks',
     summary: 'List the locks that are held or waited for, in byte order of their names',
     query: api.LocksQuery,

@@ -1,6 +1,7 @@
 // Routes for a single request: read what became of it, or end it, whatever its state.
 import { asLockName, asRequestId, asSessionId } from '../../ids.ts'
 import { viewRequest } from '../../lockfsm/views.ts'
+import { lockInPath } from '../access/needs.ts'
 import * as api from '../api.ts'
 import type { App, Backend } from '../backend.ts'
 import { wordFor } from '../caller-words.ts'
@@ -12,6 +13,7 @@ export function addRequestRoutes(app: App, backend: Backend): void {
   const routes = new Routes('requests', app, backend)
   routes.read('GET /v1/locks/:lock/requests/:requestId', {
     id: 'readRequest',
+    needs: { right: 'read', on: lockInPath },
     metric: 'read_request',
     summary: 'Show what became of a request',
     params,
@@ -33,6 +35,7 @@ export function addRequestRoutes(app: App, backend: Backend): void {
   })
   routes.command('DELETE /v1/locks/:lock/requests/:requestId', {
     id: 'cancelRequest',
+    needs: { right: 'hold', on: lockInPath, only: 'ends' },
     metric: 'cancel_request',
     summary: 'End a request: it no longer waits or holds, and copies that are still on their way are refused',
     params,

@@ -4,6 +4,7 @@ import type { IncomingHttpHeaders } from 'node:http'
 import type { FastifyReply, FastifyRequest } from 'fastify'
 import type { Static, TSchema } from 'typebox'
 import type { UnstampedCommand } from '../../node/commands/submission.ts'
+import type { Needs } from '../access/needs.ts'
 import { NoQuery } from '../api.ts'
 import type { App, Backend } from '../backend.ts'
 import { beginCall } from '../client-call.ts'
@@ -34,6 +35,7 @@ interface Route<Params extends TSchema, Query extends TSchema, Body extends TSch
   RouteNotes,
   'id' | 'summary' | 'answers' | 'idempotencyKey'
 > {
+  readonly needs: Needs<NoInfer<Asked<Params, Query, Body>>>
   readonly params?: Params
   readonly query?: Query
   readonly body?: Body
@@ -153,7 +155,7 @@ export class Routes {
       ...(bodyBytesMax === undefined ? {} : { bodyLimit: bodyBytesMax }),
       ...(method === 'GET' ? { exposeHeadRoute: hasHead } : {}),
       ...bodyRule(method, body),
-      ...(carried === undefined ? {} : { config: { carried } }),
+      config: { needs: route.needs, ...(carried === undefined ? {} : { carried }) },
       // The schemas above have validated it.
       handler: (request: FastifyRequest, reply) => answer(reply, request as Asked<Params, Query, Body>),
     })

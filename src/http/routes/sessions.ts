@@ -23,6 +23,7 @@ export function addSessionRoutes(app: App, backend: Backend): void {
 function addSessionCommands(routes: Routes): void {
   routes.command('POST /v1/sessions', {
     id: 'openSession',
+    needs: { right: 'hold', on: 'someLock' },
     metric: 'open_session',
     summary: 'Open a session',
     body: api.OpenSessionBody,
@@ -39,6 +40,7 @@ function addSessionCommands(routes: Routes): void {
   })
   routes.command('POST /v1/sessions/:session/renew', {
     id: 'renewSession',
+    needs: { right: 'hold', on: 'someLock', only: 'keeps' },
     metric: 'renew_session',
     summary: 'Renew a session; its deadline never moves earlier',
     params,
@@ -53,6 +55,7 @@ function addSessionCommands(routes: Routes): void {
   })
   routes.command('POST /v1/sessions/renew', {
     id: 'renewSessions',
+    needs: { right: 'hold', on: 'someLock', only: 'keeps' },
     metric: 'renew_sessions',
     summary: 'Renew many sessions at once',
     body: api.RenewSessionsBody,
@@ -65,6 +68,7 @@ function addSessionCommands(routes: Routes): void {
   })
   routes.command('DELETE /v1/sessions/:session', {
     id: 'closeSession',
+    needs: { right: 'hold', on: 'someLock', only: 'ends' },
     metric: 'close_session',
     summary: 'Close a session: release all its locks and leave all its queues',
     params,
@@ -76,6 +80,7 @@ function addSessionCommands(routes: Routes): void {
 function addSessionReads(routes: Routes): void {
   routes.read('GET /v1/sessions/:session', {
     id: 'readSession',
+    needs: { right: 'read', on: 'someLock' },
     metric: 'read_session',
     summary: 'Show what a session holds and waits for',
     params,
@@ -95,6 +100,7 @@ function addSessionReads(routes: Routes): void {
   })
   routes.read('GET /v1/sessions', {
     id: 'listSessions',
+    needs: { right: 'read', on: 'someLock' },
     metric: 'list_sessions',
     summary: 'List the open sessions, oldest first',
     query: api.SessionsQuery,

@@ -16,6 +16,7 @@ import { Routes } from './routes.ts'
 export function addUpgradeRoute(app: App, backend: Backend): void {
   new Routes('cluster', app, backend).other('POST /v1/cluster/finalize-upgrade', {
     id: 'finalizeUpgrade',
+    needs: { right: 'administer', on: 'allLocks' },
     summary: 'Begin to use what the newest programs bring, without waiting any longer',
     body: api.FinalizeBody,
     answers: { 200: api.Finalized },

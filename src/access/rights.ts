@@ -1,0 +1,66 @@
+// What somebody may do, and with which locks. Each right includes those before it, and rights only add up, so nothing
+// depends on an order. Names are compared as the lock table compares them: exactly, without any normalisation.
+
+/** From the least to the most. */
+export const rightNames = ['read', 'hold', 'operate', 'administer'] as const
+export type Right = (typeof rightNames)[number]
+
+/** The scope of all locks. Any other is the name of one lock or, if it ends in `/`, a prefix. */
+export const allLocks = '*'
+
+export type ScopesByRight = Readonly<Partial<Record<Right, readonly string[]>>>
+
+export class Rights {
+  static readonly none = new Rights({})
+  static readonly all = new Rights({ administer: [allLocks] })
+
+  readonly #scopes: Readonly<Record<Right, ReadonlySet<string>>>
+
+  constructor({ read = [], hold = [], operate = [], administer = [] }: ScopesByRight) {
+    this.#scopes = {
+      read: widest([...read, ...hold, ...operate, ...administer]),
+      hold: widest([...hold, ...operate, ...administer]),
+      operate: widest([...operate, ...administer]),
+      administer: widest(administer),
+    }
+  }
+
+  on(right: Right, lock: string): boolean {
+    return this.under(right, lock) || this.#scopes[right].has(lock)
+  }
+
+  /** On every lock whose name begins with `prefix`. */
+  under(right: Right, prefix: string): boolean {
+    return coversPrefix(this.#scopes[right], prefix)
+  }
+
+  onAll(right: Right): boolean {
+    return this.#scopes[right].has(allLocks)
+  }
+
+  onSome(right: Right): boolean {
+    return this.#scopes[right].size > 0
+  }
+
+  /** Where the right holds, also through a higher one: in byte order, and none within another. */
+  scopes(right: Right): readonly string[] {
+    return [...this.#scopes[right]]
+  }
+}
+
+/** One look-up for each slash in the name, however many scopes there are. */
+function coversPrefix(scopes: ReadonlySet<string>, prefix: string): boolean {
+  if (scopes.size === 0) return false
+  if (scopes.has(allLocks)) return true
+  for (let slash = prefix.indexOf('/'); slash !== -1; slash = prefix.indexOf('/', slash + 1)) {
+    if (scopes.has(prefix.slice(0, slash + 1))) return true
+  }
+  return false
+}
+
+function widest(scopes: readonly string[]): ReadonlySet<string> {
+  const all = new Set(scopes)
+  if (all.has(allLocks)) return new Set([allLocks])
+  const kept = scopes.filter((scope) => !coversPrefix(all, scope.slice(0, -1)))
+  return new Set(kept.sort((a, b) => Buffer.compare(Buffer.from(a), Buffer.from(b))))
+}
