@@ -32,6 +32,7 @@ export const token: Field<Token> = { take: (reader) => asToken(reader.count()) }
 export const sequence: Field<Sequence> = { take: (reader) => asSequence(reader.count()) }
 /** What a holder calls itself. */
 export const label = text(512)
+export const identity = text(idMax)
 /** JSON text. */
 export const metadata = text(4096)
 

@@ -117,6 +117,13 @@ export class Reader {
     return Array.from({ length: reader.remaining }, () => reader.count())
   }
 
+  /** Takes the next field only if it is this number. */
+  skips(mark: number): boolean {
+    if (this.#fields[this.#next] !== mark) return false
+    this.#next++
+    return true
+  }
+
   get remaining(): number {
     return this.#fields.length - this.#next
   }

@@ -10,6 +10,7 @@ import {
   count,
   EndedBy,
   formatted,
+  Identity,
   Label,
   LockName,
   Metadata,
@@ -200,6 +201,7 @@ const share = { fence: Type.Optional(Fence), ...waitingShare }
 const Holder = Type.Object({
   session: orNull(SessionId),
   owner: orNull(Type.String()),
+  identity: Identity,
   mode: oneOf(holderModes, {
     description: '`resting`: nobody holds it, but it is kept from others until its minimum hold is over',
   }),
@@ -238,6 +240,7 @@ export const SessionsRenewed = Type.Object({
 const sessionFacts = {
   session: SessionId,
   name: orNull(Type.String()),
+  identity: Identity,
   ttlMs: TtlMs,
   expiresInMs: count('for people; up to a second too long'),
   metadata: ShownMetadata,
@@ -317,6 +320,7 @@ export const LockView = Type.Object({
       session: orNull(SessionId),
       requestId: Type.String(),
       owner: orNull(Type.String()),
+      identity: Identity,
       mode: Mode,
       waitedMs: count('time in the queue'),
       ...waitingShare,
@@ -380,6 +384,7 @@ export const Problem = Type.Object(
     queueLength: Type.Optional(QueueLength),
     limit: Type.Optional(Type.String({ description: 'which limit is reached' })),
     max: Type.Optional(Type.Integer({ description: 'its value' })),
+    identity: Type.Optional(Type.String({ description: 'whose limit it is' })),
     allow: Type.Optional(Type.Array(Type.String(), { description: 'methods of this path' })),
   },
   { $id: problemId, description: 'RFC 9457' },

@@ -16,6 +16,21 @@ const rows = {
     title: 'Invalid request',
     meaning: 'the named field is missing, unknown or out of range; nothing was done',
   },
+  unauthenticated: {
+    status: 401,
+    title: 'Not authenticated',
+    meaning: 'the key or token in `Authorization` is missing, unknown, revoked or expired; nothing was done',
+  },
+  forbidden: {
+    status: 403,
+    title: 'Forbidden',
+    meaning: "the caller's identity lacks the right that `detail` names; nothing was done",
+  },
+  not_owner: {
+    status: 403,
+    title: 'Not the owner',
+    meaning: 'the lock, request or session belongs to another identity; nothing was done',
+  },
   foreign_origin: {
     status: 403,
     title: 'Foreign web page',

@@ -58,6 +58,9 @@ export const Label = formatted('label', {
   maxLength: limits.labelMax,
   description: `shown to others; at most ${limits.labelMax} characters`,
 })
+export const Identity = Type.Optional(
+  Type.String({ description: 'whose it is, as a key or token has proved; absent if it was taken without one' }),
+)
 export const Metadata = Type.Unsafe<Readonly<Record<string, unknown>>>({
   type: 'object',
   additionalProperties: true,

@@ -38,7 +38,8 @@ export const commands: Variants<Command> = {
   nodeLost: [{ node: member, epoch: asProcessEpoch(2 ** 40), number: 2 ** 32 }],
   openSession: [{ requestId, ttlMs: 1, name: null, metadata: null, submittedAt: time }],
   renewSessions: [{ renewals: [] }],
-  closeSession: [{ session }],
+  closeSession: [{ session }, { session, by: { identity: 'ann', mayOperate: true, limit: 5 } }],
+  endWaits: [{ identity: 'ann' }],
   acquire: [
     {
       ...{ lock, session, requestId, ttlMs: null, waitMs: 0, pollMs: 50000 },
@@ -132,7 +133,7 @@ const living = { sequence: asSequence(2 ** 33), requestId, metadata: null, recla
 export const records: Readonly<Record<string, StateRecord>> = {
   session: {
     ...{ kind: 'session', ...living, openedTtlMs: 1, ttlMs: 1, deadline: time, name: null },
-    ...{ attempts: [attempt, attempt], claimed: false, lost: 0 },
+    ...{ attempts: [attempt, attempt], claimed: false, lost: 0, identity: null },
   },
   wait: {
     ...{
@@ -177,7 +178,11 @@ export const records: Readonly<Record<string, StateRecord>> = {
   },
   sessionThatLost: {
     ...{ kind: 'session', ...living, openedTtlMs: 1000, ttlMs: 1000, deadline: time, name: null },
-    ...{ attempts: [], claimed: true, lost: 2 },
+    ...{ attempts: [], claimed: true, lost: 2, identity: null },
+  },
+  ownedSession: {
+    ...{ kind: 'session', ...living, openedTtlMs: 1000, ttlMs: 1000, deadline: time, name: null },
+    ...{ attempts: [], claimed: true, lost: 0, identity: 'ann' },
   },
   broken: { kind: 'rememberedRequest', bucket: 1, session: null, requestId, how: 'broken', token },
   'token broken': { kind: 'endedToken', token, lock, endedBy: 'broken', reason: 'stuck', endedAt: time, ordinal: 1 },

@@ -4,6 +4,9 @@ import { errorCodes, errorRows } from '../../src/http/errors.ts'
 t.test('the error codes and their statuses stay the same, because programs rely on them', (t) => {
   t.same(Object.fromEntries(errorCodes.map((code) => [code, errorRows[code].status])), {
     invalid_request: 400,
+    unauthenticated: 401,
+    forbidden: 403,
+    not_owner: 403,
     foreign_origin: 403,
     session_unknown: 404,
     not_found: 404,

@@ -100,8 +100,8 @@ export const sharingMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/lockfsm/checkpoint/load.ts',
-        find: 'terms: heldTerms(record),',
-        put: 'terms: heldTerms({ ...record, fence: record.token }),',
+        find: 'heldTerms(record),',
+        put: 'heldTerms({ ...record, fence: record.token }),',
       },
     ],
   },

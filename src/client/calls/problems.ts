@@ -22,6 +22,9 @@ export type Meaning = 'final' | 'notDone' | 'unknown' | 'broken'
 
 const meanings: Readonly<Record<ApiErrorCode, Meaning>> = {
   invalid_request: 'final',
+  unauthenticated: 'final',
+  forbidden: 'final',
+  not_owner: 'final',
   foreign_origin: 'final',
   session_unknown: 'final',
   not_found: 'final',

@@ -57,7 +57,7 @@ function restOf(state: LockState, { lock, terms }: Request, until: ClusterTime):
     owner: restingOwner,
     metadata: null,
     askedTtlMs: ttlMs,
-    terms: heldTerms({ ...terms, minHoldMs: 0, maxHoldMs: 0, lockDelayMs: 0 }),
+    terms: heldTerms({ ...terms, minHoldMs: 0, maxHoldMs: 0, lockDelayMs: 0 }, terms.identity),
     ttlMs,
     attempts: noAttempts,
     grantedAttempts: noGrantedAttempts,

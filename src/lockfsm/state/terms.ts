@@ -21,6 +21,8 @@ export interface Terms {
 export interface HeldTerms extends Terms {
   /** What all who share the lock have in common while they do; null unless it is held in mode `shared`. */
   readonly fence: Token | null
+  /** Whose request it is; null if it was made without an identity. */
+  readonly identity: string | null
 }
 
 /** Those of whoever asks for nothing special. */
@@ -34,11 +36,14 @@ export const defaultTerms: Terms = Object.freeze({
 })
 
 /** The same of a request, which is nearly every one. */
-export const alone: HeldTerms = Object.freeze({ ...defaultTerms, fence: null })
+export const alone: HeldTerms = Object.freeze({ ...defaultTerms, fence: null, identity: null })
 
 /** `alone` itself if these terms are no others. */
-export function heldTerms({ mode, permits, limit, minHoldMs, maxHoldMs, lockDelayMs, fence }: HeldTerms): HeldTerms {
+export function heldTerms(
+  { mode, permits, limit, minHoldMs, maxHoldMs, lockDelayMs, fence }: Omit<HeldTerms, 'identity'>,
+  identity: string | null = null,
+): HeldTerms {
   const isTimed = minHoldMs > 0 || maxHoldMs > 0 || lockDelayMs > 0
-  if (mode === 'exclusive' && !isTimed && fence === null) return alone
-  return { mode, permits, limit, minHoldMs, maxHoldMs, lockDelayMs, fence }
+  if (mode === 'exclusive' && !isTimed && fence === null && identity === null) return alone
+  return { mode, permits, limit, minHoldMs, maxHoldMs, lockDelayMs, fence, identity }
 }

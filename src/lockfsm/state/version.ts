@@ -18,4 +18,5 @@ export const since = {
   releaseBlocks: asClusterVersion(3),
   modes: asClusterVersion(3),
   holdingRules: asClusterVersion(4),
+  owners: asClusterVersion(4),
 } as const

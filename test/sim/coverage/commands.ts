@@ -14,6 +14,7 @@ export const whyNotSimulated: Readonly<Record<Command['kind'], string | null>> =
   renewGrant: null,
   cancelRequest: null,
   withdraw: null,
+  endWaits: 'simulated clients have no keys that could be revoked',
   downgrade: null,
   breakLock: null,
 }

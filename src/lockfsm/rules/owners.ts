@@ -1,0 +1,99 @@
+// Who holds is who may release. The table knows no keys and no rights: the node that took a call has judged it, and has
+// written into the command for whom it acts (`Actor`). Here that name is only compared with the name on what the command
+// touches. That cannot be left to the node, whose table may be behind the log.
+import { unreachable } from '../../assert.ts'
+import type { LockName, RequestId, SessionId, Token } from '../../ids.ts'
+import { usedBy } from '../state/accounts.ts'
+import type { Actor, Command, EndWaits } from '../state/command.ts'
+import { isRequestOver, isSessionOver } from '../state/due.ts'
+import type { Refused, Result } from '../state/outcome.ts'
+import { requestsOf } from '../state/state.ts'
+import type { Lock, LockState, Request, Session } from '../state/state.ts'
+import { done, refused } from './answers.ts'
+import type { Step } from './answers.ts'
+import { endWait } from './ending.ts'
+import { serveAll } from './queue.ts'
+import { grantOf } from './sharing.ts'
+
+/** Another identity than the actor's that owns what the command touches; null if there is none. */
+export function otherOwner(state: LockState, command: Command, { identity }: Actor): string | null {
+  const owner = ownerOfTouched(state, command)
+  return owner === identity ? null : owner
+}
+
+function ownerOfTouched(state: LockState, command: Command): string | null {
+  switch (command.kind) {
+    case 'openSession':
+      return ownerOfSession(state, state.openings.get(command.requestId))
+    case 'closeSession':
+      return ownerOfSession(state, state.sessions.get(command.session))
+    case 'acquire':
+    case 'cancelRequest':
+      return ownerOfNamed(state, command)
+    case 'release':
+    case 'renewGrant':
+    case 'downgrade':
+      return ownerOfGrant(state, command)
+    // Each session is renewed or refused by itself (sessions.ts).
+    case 'renewSessions':
+    // These are made only for operators, or by the nodes themselves.
+    case 'breakLock':
+    case 'endWaits':
+    case 'nodeStarted':
+    case 'nodeLost':
+    case 'withdraw':
+      return null
+    default:
+      return unreachable(command)
+  }
+}
+
+// What is past its deadline is nobody's, whether or not it has been removed yet.
+
+function ownerOfSession({ time }: LockState, session: Session | undefined): string | null {
+  return session === undefined || isSessionOver(session, time) ? null : session.identity
+}
+
+function ownerOfRequest({ time }: LockState, request: Request | null): string | null {
+  return request === null || isRequestOver(request, time) ? null : request.terms.identity
+}
+
+function ownerOfGrant(state: LockState, named: { lock: LockName; token: Token }): string | null {
+  const lock = state.locks.get(named.lock)
+  return lock === undefined ? null : ownerOfRequest(state, grantOf(lock, named.token))
+}
+
+function ownerOfNamed(state: LockState, named: { session: SessionId | null; requestId: RequestId }): string | null {
+  const session = named.session === null ? null : state.sessions.get(named.session)
+  if (session === undefined) return null
+  if (session !== null && session.identity !== null) return ownerOfSession(state, session)
+  return ownerOfRequest(state, requestsOf(state, session).get(named.requestId) ?? null)
+}
+
+/** Whose a new request is. All in a session belong to its owner, also what an operator has added. */
+export function ownerOfNew(session: Session | null, by: Actor | undefined): string | null {
+  return session?.identity ?? by?.identity ?? null
+}
+
+/** The refusal if the actor has no room for `added` more sessions or requests. */
+export function overLimit(state: LockState, by: Actor | undefined, added = 1): Refused | null {
+  if (by === undefined || by.identity === null || by.limit === null) return null
+  if (usedBy(state, by.identity) + added <= by.limit) return null
+  return refused({ code: 'quota_exceeded', limit: 'identity', max: by.limit, identity: by.identity })
+}
+
+/** Nothing is remembered of them: a client that was between two calls, and may still ask, joins the queue again. */
+export function endWaits(step: Step, { identity }: EndWaits): Result {
+  // Every waiting request has a deadline. Keys are revoked so rarely that we can afford to look at all of them.
+  const waits = step.state.deadlines.items.filter(
+    (item): item is Request =>
+      item.kind === 'request' && item.token === null && item.attempts.length === 0 && item.terms.identity === identity,
+  )
+  const touched = new Set<Lock>()
+  for (const wait of waits.sort((a, b) => a.sequence - b.sequence)) {
+    endWait(step, wait, 'request_cancelled')
+    touched.add(wait.lock)
+  }
+  serveAll(step, touched)
+  return done
+}

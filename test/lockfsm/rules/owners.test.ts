@@ -1,0 +1,88 @@
+import t from 'tap'
+import { asLockName } from '../../../src/ids.ts'
+import { toRecords } from '../../../src/lockfsm/state/records.ts'
+import { ownerless, usedBy, viewLock } from '../../../src/lockfsm/views.ts'
+import { openSession, Table } from '../table.ts'
+
+const notOwner = { kind: 'refused', code: 'not_owner', ownedBy: 'ann' }
+const contentOf = ({ state }: Table) => [...toRecords(state)].filter(({ kind }) => kind !== 'nodeEpoch')
+
+for (const other of ['bob', null]) {
+  t.test(`${other ?? 'a caller without identity'} changes nothing of what another identity owns`, async (t) => {
+    const table = new Table().as('ann')
+    const session = table.open(30_000, 'opening')
+    const { token } = table.hold({ requestId: 'holds' })
+    table.acquire({ requestId: 'waits', waitMs: 9000 })
+    table.hold({ lock: 'y', session, requestId: 'in session' })
+    table.at(1000)
+    table.reload()
+    const before = contentOf(table)
+    table.as(other)
+    t.same(table.release(token), notOwner)
+    t.same(table.renewGrant(token), notOwner)
+    t.same(table.downgrade(token), notOwner)
+    t.same(table.acquire({ requestId: 'holds' }).result, notOwner)
+    t.same(table.acquire({ requestId: 'waits', waitMs: 9000 }).result, notOwner, 'a repeat does not get the grant')
+    t.same(table.cancel('waits'), notOwner)
+    t.same(table.cancel('in session', { lock: 'y', session }), notOwner)
+    t.same(table.acquire({ lock: 'z', session }).result, notOwner)
+    t.same(table.close(session), notOwner)
+    t.same(table.send(openSession({ ttlMs: 30_000, requestId: 'opening', submittedAt: 1000 })).result, notOwner)
+    t.match(table.renew(session), { renewals: [{ refusal: 'not_owner' }] })
+    t.same(contentOf(table), before)
+  })
+}
+
+t.test('who may operate ends what others own, and the outcome says whose it was', async (t) => {
+  const table = new Table().as('ann')
+  const session = table.open()
+  const { token } = table.hold()
+  table.as('bob', { mayOperate: true })
+  t.match(table.release(token), { kind: 'released', ownedBy: 'ann' })
+  table.hold({ session })
+  t.equal(usedBy(table.state, 'ann'), 2, 'what he adds to her session is hers')
+  t.same(table.close(session), { kind: 'done', ownedBy: 'ann' })
+})
+
+t.test('what was taken without an identity is renewed and released with or without one', async (t) => {
+  const table = new Table()
+  const { token } = table.hold()
+  t.equal(table.as('ann').renewGrant(token).kind, 'grantRenewed')
+  table.open()
+  t.equal(ownerless(table.state), 1)
+  t.equal(table.as(null).release(token).kind, 'released')
+  t.equal(ownerless(table.state), 0)
+})
+
+t.test('one limit counts sessions, locks, waits and resting locks, and refuses only what is new', async (t) => {
+  const table = new Table().as('ann', { limit: 4 })
+  const session = table.open()
+  const { token } = table.hold({ requestId: 'holds' })
+  table.acquire({ session, waitMs: 9000 })
+  table.release(table.hold({ lock: 'rests', minHoldMs: 9000 }).token, { lock: 'rests' })
+  table.reload()
+  const refusal = { kind: 'refused', code: 'quota_exceeded', limit: 'identity', max: 4, identity: 'ann' }
+  t.same(table.acquire({ lock: 'y' }).result, refusal)
+  t.same(table.send(openSession({ ttlMs: 1000, requestId: 'more', submittedAt: 0 })).result, refusal)
+  t.equal(table.hold({ requestId: 'holds' }).token, token)
+  t.equal(table.renewGrant(token).kind, 'grantRenewed')
+  t.equal(table.as('bob', { limit: 1 }).acquire({ lock: 'z' }).result.kind, 'granted')
+  table.as('ann', { limit: 4 }).release(token)
+  t.equal(table.acquire({ lock: 'y' }).result.kind, 'granted')
+})
+
+t.test('after a revocation the waits without a call end; grants and the waits of others stay', async (t) => {
+  const table = new Table().as('ann')
+  const session = table.open()
+  const { token } = table.hold()
+  table.acquire({ session, requestId: 'left', waitMs: 9000, pollMs: 0 })
+  table.acquire({ session, requestId: 'attended', waitMs: 9000 })
+  table.as('bob').acquire({ session: table.open(), requestId: 'of bob', waitMs: 9000, pollMs: 0 })
+  table.send({ kind: 'endWaits', identity: 'ann' })
+  const { holders, queue } = viewLock(table.state, asLockName('x'))
+  t.match(holders, [{ token, identity: 'ann' }])
+  t.same(
+    queue.map(({ requestId }) => requestId),
+    ['attended', 'of bob'],
+  )
+})
