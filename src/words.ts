@@ -50,6 +50,21 @@ export type Cancellation = keyof typeof cancellations
 export type EndedBy = GrantEnding | 'unknown'
 export const waysToEnd: readonly EndedBy[] = [...wordsOf(grantEndings), 'unknown']
 
+/** What can happen to whoever holds a lock, and to whoever waits for it. `held` and `waiting` tell how things stand. */
+export const holderEvents = [
+  'granted',
+  'changed',
+  'released',
+  'expired',
+  'broken',
+  'resting',
+  'rested',
+  'held',
+] as const
+export const waiterEvents = ['queued', 'left', 'waiting'] as const
+export type HolderEventType = (typeof holderEvents)[number]
+export type WaiterEventType = (typeof waiterEvents)[number]
+
 /** The words of a table of numbers, in its order. */
 export function wordsOf<Word extends string>(numbers: Readonly<Record<Word, number>>): readonly Word[] {
   return Object.keys(numbers).filter((key): key is Word => key in numbers)

@@ -198,7 +198,7 @@ const Fence = Type.Integer({
 })
 const Reason = Type.String({ description: 'with `endedBy` `broken`: what was said by whoever ended it' })
 const share = { fence: Type.Optional(Fence), ...waitingShare }
-const Holder = Type.Object({
+export const Holder = Type.Object({
   session: orNull(SessionId),
   owner: orNull(Type.String()),
   identity: Identity,

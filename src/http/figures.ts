@@ -95,6 +95,13 @@ export const figures: readonly Figure[] = [
     read: ({ compaction }) => compaction.digests.differences,
     grows: true,
   },
+  { name: 'listeners', help: 'Open streams of events.', read: ({ events }) => events.listeners },
+  {
+    name: 'listeners_too_slow_total',
+    help: 'Listeners that were dropped because they did not read.',
+    read: ({ events }) => events.tooSlow,
+    grows: true,
+  },
   { name: 'sessions', help: 'Sessions.', read: ({ lock }) => counts(lock).sessions },
   { name: 'held', help: 'Requests that hold a lock.', read: ({ lock }) => counts(lock).held },
   { name: 'waiting', help: 'Requests that wait for a lock.', read: ({ lock }) => counts(lock).waiting },

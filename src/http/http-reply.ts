@@ -4,11 +4,13 @@
 import type { IncomingHttpHeaders } from 'node:http'
 import type { Socket } from 'node:net'
 import type { FastifyReply } from 'fastify'
+import type { Backend } from './backend.ts'
 import { errorRows } from './errors.ts'
+import { responseStream } from './events/response-stream.ts'
 import { cutOffIdleReader } from './idle-reader.ts'
 import { sendProblem } from './problem.ts'
 import type { ProblemDetails } from './problem.ts'
-import type { Reply } from './reply.ts'
+import type { Reply, ReplyStream } from './reply.ts'
 
 /** The call on a connection whose answer has not begun, if any. There is one at a time (pipelining.ts). */
 interface OpenCall {
@@ -70,6 +72,10 @@ export class HttpReply implements Reply {
 
   isLong(): void {
     cutOffIdleReader(this.#reply)
+  }
+
+  stream(backend: Backend): ReplyStream {
+    return responseStream(backend, this.#reply)
   }
 
   #begin(): void {

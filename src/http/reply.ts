@@ -1,6 +1,9 @@
 // Where the answer to a call goes: an HTTP response (http-reply.ts), or a line of a connection that carries many calls
 // (many-calls/line-reply.ts). Whoever answers does not need to know which.
 import type { IncomingHttpHeaders } from 'node:http'
+import type { Outlet } from '../node/events/feed.ts'
+import type { Backend } from './backend.ts'
+import type { Framing } from './events/encoding.ts'
 import type { ProblemDetails } from './problem.ts'
 
 export interface Reply {
@@ -23,4 +26,11 @@ export interface Reply {
   readonly hasFailed: boolean
   /** The answer that follows is long, and its reader may stop reading. */
   isLong(): void
+  /** Begins an answer of events. `whenGone` applies until it ends. */
+  stream(backend: Backend): ReplyStream
+}
+
+export interface ReplyStream extends Omit<Outlet, 'send'> {
+  readonly framing: Framing
+  write(events: Uint8Array): void
 }

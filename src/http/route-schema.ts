@@ -96,10 +96,11 @@ function answerResponses(answers: unknown): object {
   if (typeof answers !== 'object' || answers === null) return {}
   const described = Object.entries(answers).map(([status, schema]: [string, TSchema]) => {
     const description = 'description' in schema ? String(schema['description']) : (meanings[status] ?? 'done')
-    // Only metrics and backups are not JSON, and only an answer without content has no type.
+    // Only metrics, events and backups are not JSON, and only an answer without content has no type.
     const type = 'type' in schema ? schema['type'] : null
     const text = 'format' in schema && schema['format'] === 'binary' ? 'application/octet-stream' : 'text/plain'
-    const media = type === 'string' ? text : 'application/json'
+    const named = 'contentMediaType' in schema ? String(schema['contentMediaType']) : text
+    const media = type === 'string' ? named : 'application/json'
     const content = type === 'null' ? {} : { content: { [media]: { schema } } }
     return [status, { description, headers: answerHeaders, ...content }]
   })

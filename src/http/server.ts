@@ -20,6 +20,7 @@ import { Metrics } from './metrics.ts'
 import { CallTable } from './many-calls/call-table.ts'
 import { acceptSwitches } from './many-calls/switch.ts'
 import { addOpenApi, addOpenApiRoute } from './open-api.ts'
+import { addEventRoutes } from './routes/events.ts'
 import { addHealthRoutes } from './routes/health.ts'
 import { refuseConnection, refuseOtherMethods, addErrorHandlers, sendError } from './error-handlers.ts'
 import { addRequestRoutes } from './routes/requests.ts'
@@ -79,6 +80,7 @@ export async function buildServer(node: ServedNode, setup: ServerSetup): Promise
   addSessionRoutes(app, backend)
   addLockRoutes(app, backend)
   addRequestRoutes(app, backend)
+  addEventRoutes(app, backend)
   addClusterRoutes(app, backend)
   addUpgradeRoute(app, backend)
   addCallsRoute(app, backend)

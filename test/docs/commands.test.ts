@@ -13,7 +13,14 @@ import type { Block } from './pages.ts'
 t.setTimeout(600_000)
 
 /** The first brings the cluster up and takes it down again. */
-const pages = ['docs/choosing.md', 'README.md', 'docs/http.md', 'docs/sharing.md', 'docs/getting-started.md']
+const pages = [
+  'docs/choosing.md',
+  'README.md',
+  'docs/http.md',
+  'docs/sharing.md',
+  'docs/events.md',
+  'docs/getting-started.md',
+]
 
 const folder = mkdtempSync(join(tmpdir(), 'holdfast-docs-'))
 const httpBase = await freePortRange(3)

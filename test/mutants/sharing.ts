@@ -60,8 +60,8 @@ export const sharingMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/lockfsm/rules/grants.ts',
-        find: 'enter(grant);\n        serve(step, grant.lock);',
-        put: 'enter(grant);',
+        find: "'changed', grant);\n        serve(step, grant.lock);",
+        put: "'changed', grant);",
       },
     ],
   },

@@ -51,6 +51,8 @@ export class CallsConnection implements LineConnection {
   readonly #socket: Duplex
   readonly #reader = new LineReader(lineBytesMax)
   readonly #open = new Map<number, LineReply>()
+  /** Listeners whose next events wait for room. */
+  readonly #stalled = new Map<LineReply, () => void>()
   #unread: readonly string[] = []
   #working = 0
   #workingBytes = 0
@@ -102,6 +104,23 @@ export class CallsConnection implements LineConnection {
 
   waits(reply: LineReply): void {
     if (this.#open.get(reply.call.id) === reply) this.#noLongerWorking(reply)
+  }
+
+  get isFull(): boolean {
+    // Node.js asks for a drain after every long write, even one that has left at once.
+    return this.#socket.writableNeedDrain && this.#socket.writableLength > 0
+  }
+
+  sendEvents({ call }: LineReply, events: Uint8Array): void {
+    if (!this.isOpen) return
+    const socket = this.#socket
+    socket.cork()
+    for (const part of [`{"id":${call.id},"events":`, events, '}\n']) socket.write(part)
+    socket.uncork()
+  }
+
+  whenDrained(reply: LineReply, drained: () => void): void {
+    this.#stalled.set(reply, drained)
   }
 
   bug(error: unknown): ProblemDetails {
@@ -195,7 +214,8 @@ export class CallsConnection implements LineConnection {
 
   #forget(reply: LineReply): void {
     this.#open.delete(reply.call.id)
-    if (!reply.isWaiting) this.#noLongerWorking(reply)
+    if (reply.isWaiting) this.#stalled.delete(reply)
+    else this.#noLongerWorking(reply)
   }
 
   #noLongerWorking({ call }: LineReply): void {
@@ -233,6 +253,8 @@ export class CallsConnection implements LineConnection {
   #onDrained(): void {
     if (this.#socket instanceof Socket) this.#socket.setTimeout(0)
     this.#goOn()
+    for (const drained of this.#stalled.values()) drained()
+    this.#stalled.clear()
   }
 
   #refuse(why: string): void {

@@ -3,7 +3,7 @@ import type { IncomingHttpHeaders } from 'node:http'
 import { errorRows } from '../errors.ts'
 import { problemBody } from '../problem.ts'
 import type { ProblemDetails } from '../problem.ts'
-import type { Reply } from '../reply.ts'
+import type { Reply, ReplyStream } from '../reply.ts'
 
 /** What an answer needs of its connection. */
 export interface LineConnection {
@@ -14,6 +14,12 @@ export interface LineConnection {
   answered(reply: LineReply, line: string): void
   /** The call waits in a lock's queue, perhaps for long. */
   waits(reply: LineReply): void
+  /** Whether earlier lines still wait to leave. */
+  readonly isFull: boolean
+  /** Sends a line with events of a call that stays open. */
+  sendEvents(reply: LineReply, events: Uint8Array): void
+  /** Calls `drained` once it is no longer full, if the call is still open. */
+  whenDrained(reply: LineReply, drained: () => void): void
   /** Logs a bug, and says where its details are. */
   bug(error: unknown): ProblemDetails
 }
@@ -78,6 +84,20 @@ export class LineReply implements Reply {
   }
 
   isLong(): void {}
+
+  stream(): ReplyStream {
+    const connection = this.#connection
+    this.waits()
+    return {
+      framing: 'array',
+      get isFull() {
+        return connection.isFull
+      },
+      whenDrained: (drained) => connection.whenDrained(this, drained),
+      write: (events) => connection.sendEvents(this, events),
+      end: () => this.send(204, undefined, null),
+    }
+  }
 
   /** To be called when nobody waits for the answer any more. */
   abandon(): void {

@@ -71,6 +71,11 @@ interface OtherRoute<Params extends TSchema, Query extends TSchema, Body extends
   readonly answer: (reply: FastifyReply, asked: Asked<Params, Query, Body>) => unknown
 }
 
+interface StreamRoute<Query extends TSchema> extends Route<None, Query, None> {
+  /** May throw InvalidRequest. */
+  readonly begin: (reply: Reply, asked: Asked<None, Query, None>) => void
+}
+
 /** Adds the routes with one tag of the OpenAPI document. */
 export class Routes {
   readonly #tag: RouteNotes['tag']
@@ -114,6 +119,11 @@ export class Routes {
     // On a connection for many calls a long answer would delay all that follow it.
     if (isLong === undefined) this.#addCall(methodAndPath, { ...route, problems: all }, begin)
     else this.#add(methodAndPath, { ...route, problems: all }, (reply, asked) => begin(new HttpReply(reply), asked))
+  }
+
+  /** A route that begins as a read, and whose answer goes on. */
+  stream<Query extends TSchema>(methodAndPath: MethodAndPath, route: StreamRoute<Query>): void {
+    this.#addCall(methodAndPath, { ...route, problems: problemsOfReads, hasHead: false }, route.begin)
   }
 
   /** A route that answers by itself. */

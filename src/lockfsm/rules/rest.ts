@@ -22,18 +22,19 @@ import { enter } from './sharing.ts'
 /** What the views show in place of a holder. */
 const restingOwner = 'the lock is resting'
 
-/** Must be called when a grant has ended and left its lock. */
-export function letRest(state: LockState, grant: Request, endedBy: GrantEnding): void {
+/** Must be called when a grant has ended and left its lock. Returns what holds the lock while it rests. */
+export function letRest(state: LockState, grant: Request, endedBy: GrantEnding): Request | null {
   const { minHoldMs, lockDelayMs } = grant.terms
   const delayMs = isGivenBack(endedBy) ? 0 : lockDelayMs
   const until = asClusterTime(Math.max(grant.since + minHoldMs, state.time + delayMs))
-  if (until <= state.time) return
+  if (until <= state.time) return null
   const rest = restOf(state, grant, until)
   enter(rest)
   state.sessionless.set(rest.id, rest)
   state.held += 1
   noteBirth(state, rest)
   scheduleRequest(state, rest)
+  return rest
 }
 
 /** Whoever released the lock, or closed its session, works no more. */

@@ -14,6 +14,7 @@ export interface LineAnswer {
   readonly index?: number
   readonly retryAfterS?: number
   readonly body?: Body
+  readonly events?: readonly { readonly type: string }[]
   readonly cluster?: string | null
   readonly leader?: string | null
   readonly closed?: string

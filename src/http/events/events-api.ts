@@ -1,0 +1,49 @@
+// The part of the HTTP contract (api.ts) that is about events.
+import { holderEvents, waiterEvents } from '../../words.ts'
+import { Holder } from '../api.ts'
+import { closed, count, EndedBy, formatted, Mode, oneOf, orNull, Permits, Sequence, SessionId } from '../fields.ts'
+import { Type } from '../schema.ts'
+
+export const EventsQuery = Type.Object(
+  {
+    prefix: Type.Optional(formatted('lock-name-prefix', { description: 'only locks whose names begin with it' })),
+    lock: Type.Optional(formatted('lock-name', { description: 'only this lock; not with `prefix`' })),
+    after: Type.Optional(
+      Type.String({ description: 'go on after the event with this id; the header `Last-Event-ID` takes precedence' }),
+    ),
+    state: Type.Optional(
+      oneOf(['true', 'false'], { default: 'true', description: 'whether a `reset` brings the present state' }),
+    ),
+  },
+  closed,
+)
+export const LastEventsQuery = Type.Object({ limit: Type.Optional(formatted('page-limit')) }, closed)
+
+export const EventStream = Type.String({
+  contentMediaType: 'text/event-stream',
+  description: 'server-sent events, each with JSON as its data',
+})
+
+const Waiter = Type.Object({
+  sequence: Sequence,
+  session: orNull(SessionId),
+  owner: orNull(Type.String()),
+  mode: Mode,
+  waitedMs: count('time in the queue'),
+  permits: Type.Optional(Permits),
+  limit: Type.Optional(Permits),
+})
+const PastEvent = Type.Object({
+  id: Type.String({ description: 'the same at every node' }),
+  agoMs: count('it happened at least this long ago'),
+  type: oneOf([...holderEvents, ...waiterEvents]),
+  lock: Type.String(),
+  queueLength: count('number of waiting requests after it'),
+  holder: Type.Optional(Holder),
+  waiter: Type.Optional(Waiter),
+  endedBy: Type.Optional(EndedBy),
+  reason: Type.Optional(Type.String({ description: 'what was said by whoever broke the lock' })),
+})
+export const LastEvents = Type.Object({
+  events: Type.Array(PastEvent, { description: 'the newest first, as far as this node remembers' }),
+})

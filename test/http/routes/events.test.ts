@@ -1,0 +1,147 @@
+import t from 'tap'
+import type { Test } from 'tap'
+import { get as httpGet } from 'node:http'
+import type { IncomingMessage } from 'node:http'
+import { listenersMax } from '../../../src/node/events/feed.ts'
+import { Ear } from '../../node/events/station.ts'
+import { acquire, ask, eventually, get, isProblem, lockPath, post, release, tokenOf } from '../calling.ts'
+import { LineClient } from '../many-calls/line-client.ts'
+import { startOneMember } from '../one-member.ts'
+import { listen } from '../raw-connection.ts'
+
+const member = await startOneMember()
+const { app, node } = member
+t.teardown(() => member[Symbol.asyncDispose]())
+const cluster = node.founding?.clusterId
+const nobodyListens = () => eventually(() => (node.replica?.events.listeners === 0 ? true : null))
+
+async function open(t: Test, query: string, headers = {}, at = app) {
+  const asked = { host: '127.0.0.1', port: await listen(at), path: `/v1/events?${query}`, headers }
+  const response = await new Promise<IncomingMessage>((resolve) => httpGet(asked, resolve))
+  t.teardown(() => response.destroy())
+  let text = ''
+  response.setEncoding('utf8').on('data', (chunk: string) => (text += chunk))
+  const events = () =>
+    [...text.matchAll(/\nid: ?(\S*)\nevent: (\w+)\ndata: ([^\n]*)\n/g)]
+      .map(([, id = '', name, data = '']) => ({ id, name, data: JSON.parse(data) }))
+      .filter(({ name }) => name !== 'progress')
+  const upTo = (last: string) => eventually(() => (events().at(-1)?.name === last ? events() : null))
+  return { response, upTo }
+}
+
+t.test('events are server-sent, and Last-Event-ID goes on after one of them', async (t) => {
+  const owner = 'a\n\nevent: forged\r\u2028'
+  const token = tokenOf(await acquire(app, 'é/1', { owner, metadata: { port: 80 } }))
+  const { response, upTo } = await open(t, 'prefix=%C3%A9%2F')
+  t.match(response.headers, {
+    'content-type': 'text/event-stream',
+    'cache-control': 'no-store',
+    'holdfast-cluster': cluster,
+  })
+  await upTo('synced')
+  await acquire(app, 'other')
+  await release(app, 'é/1', { token })
+  await acquire(app, 'é/2', { mode: 'shared' })
+  const events = await upTo('granted')
+  t.match(events, [
+    { id: /^$/, data: { type: 'reset' } },
+    { id: /^$/, data: { type: 'held', lock: 'é/1', holder: { token, owner, metadata: { port: 80 } } } },
+    { id: `${cluster}.`, data: { type: 'synced' } },
+    { data: { type: 'released', endedBy: 'released', holder: { token, expiresInMs: 0 } } },
+    { data: { type: 'granted', holder: { mode: 'shared' } } },
+  ])
+  const again = await open(t, `prefix=%C3%A9%2F&after=${events[2]?.id}`, { 'last-event-id': events[3]?.id })
+  t.same((await again.upTo('synced')).slice(0, -1), events.slice(4))
+})
+
+t.test('a connection for many calls carries events beside calls, until the call is cancelled', async (t) => {
+  const client = await LineClient.to(t, app)
+  client.send({ id: 7, method: 'GET', path: '/v1/events?lock=carried' })
+  t.match(await client.answer(7), { events: [{ id: null, type: 'reset' }, { type: 'synced' }] })
+  client.send({ id: 8, method: 'POST', path: lockPath('carried', 'acquire') })
+  const { body, index } = await client.answer(8)
+  t.match(await client.find((line) => JSON.stringify(line).includes('granted')), {
+    id: 7,
+    events: [{ id: `${cluster}.${index}.1`, holder: { token: body?.token } }],
+  })
+  client.send({ cancel: 7 })
+  await nobodyListens()
+})
+
+t.test('listeners that share a connection get all of a long state when it is read again', async (t) => {
+  const metadata = { text: 'x'.repeat(4000) }
+  await Promise.all(Array.from({ length: 100 }, (_, number) => acquire(app, `long/${number}`, { metadata })))
+  const client = await LineClient.to(t, app)
+  client.socket.pause()
+  client.send(...Array.from({ length: 30 }, (_, id) => ({ id, method: 'GET', path: '/v1/events?prefix=long/' })))
+  t.equal((await (await open(t, 'prefix=long/')).upTo('synced')).length, 102)
+  client.socket.resume()
+  const count = (wanted: string) =>
+    client.lines.flatMap(({ events = [] }) => events).filter(({ type }) => type === wanted).length
+  await eventually(() => (count('synced') === 30 ? true : null))
+  t.equal(count('held'), 3000)
+})
+
+t.test('a cursor that lies or is of another cluster is refused', async (t) => {
+  const index = Number((await acquire(app, 'once')).headers['holdfast-index'])
+  const refusals = [
+    [/not the id/, ['7', `${cluster}.1`, `${cluster}.-1.0`, `${cluster}.0.0`, `${cluster}.${'9'.repeat(30)}.0`]],
+    [/another cluster/, [`${'0'.repeat(32)}.${index}.1`]],
+    [/no such event/, [`${cluster}.${index + 1000}.0`, `${cluster}.${index}.2`]],
+  ] as const
+  for (const [detail, ids] of refusals) {
+    for (const id of ids) {
+      isProblem(t, await get(app, `/v1/events?after=${id}`), 'invalid_request', { field: 'after', detail })
+      const answer = await ask(app, { method: 'GET', url: '/v1/events', headers: { 'last-event-id': id } })
+      isProblem(t, answer, 'invalid_request', { field: 'Last-Event-ID', detail })
+    }
+  }
+})
+
+t.test('a selection that makes no sense is refused', async (t) => {
+  const fields = {
+    'lock=a&prefix=a': 'lock',
+    'lock=': 'lock',
+    'prefix=%ff': 'query',
+    'prefix=%0a': 'prefix',
+    'state=no': 'state',
+  }
+  for (const [query, field] of Object.entries(fields))
+    isProblem(t, await get(app, `/v1/events?${query}`), 'invalid_request', { field })
+})
+
+t.test('a node takes only so many listeners, and forgets those that hang up', async (t) => {
+  await nobodyListens()
+  const interest = { selection: { prefix: 'none' }, after: null, withState: false }
+  const crowd = Array.from({ length: listenersMax }, () => node.replica?.events.listen(interest, new Ear()))
+  isProblem(t, await get(app, '/v1/events'), 'overloaded')
+  t.match((await get(app, '/metrics')).text, `holdfast_listeners ${listenersMax}`)
+  for (const leave of crowd) leave?.()
+})
+
+t.test('what happened last to a lock is shown, the newest first', async (t) => {
+  await release(app, 'past', { token: tokenOf(await acquire(app, 'past')) })
+  await acquire(app, 'past', { owner: 'billing-7' })
+  await acquire(app, 'past/other')
+  await post(app, lockPath('past', 'break'), { reason: 'it hangs' })
+  const { events } = (await get(app, '/v1/locks/past/events?limit=3')).body
+  t.match(events, [
+    { type: 'broken', id: `${cluster}.`, agoMs: Number, reason: 'it hangs', holder: { owner: 'billing-7' } },
+    { type: 'granted' },
+    { type: 'released' },
+  ])
+  t.match(events, { length: 3 })
+  t.same((await get(app, '/v1/locks/never/events')).body, { events: [] })
+})
+
+t.test('a node that stops ends its streams with a cursor, and does not wait for its listeners', async (t) => {
+  const other = await startOneMember()
+  const { upTo } = await open(t, '', {}, other.app)
+  const client = await LineClient.to(t, other.app)
+  client.send({ id: 1, method: 'GET', path: '/v1/events' })
+  await Promise.all([upTo('synced'), client.answer(1)])
+  await other[Symbol.asyncDispose]()
+  t.match((await upTo('dropped')).at(-1), { id: /\.\d+\.0$/, data: { reason: 'stopping' } })
+  await client.isClosed
+  t.match(client.lines.slice(-2), [{ events: [{ type: 'dropped' }] }, { id: 1, status: 204 }])
+})

@@ -1,0 +1,65 @@
+// What an observer knows who has nothing but events. It throws at an event that cannot follow those before it, and can
+// be compared with the lock table itself.
+import { holdersIn } from '../../src/lockfsm/rules/sharing.ts'
+import type { LockEvent } from '../../src/lockfsm/state/event.ts'
+import type { LockState } from '../../src/lockfsm/state/state.ts'
+import type { Notice } from '../../src/node/events/page.ts'
+
+type Phase = 'absent' | 'waits' | 'holds'
+
+const steps: Readonly<Record<LockEvent['type'], readonly [from: readonly Phase[], to: Phase]>> = {
+  queued: [['absent'], 'waits'],
+  left: [['waits'], 'absent'],
+  granted: [['absent', 'waits'], 'holds'],
+  changed: [['holds'], 'holds'],
+  released: [['holds'], 'absent'],
+  expired: [['holds'], 'absent'],
+  broken: [['holds'], 'absent'],
+  resting: [['absent'], 'holds'],
+  rested: [['holds'], 'absent'],
+  held: [[], 'holds'],
+  waiting: [[], 'waits'],
+}
+
+export class Mirror {
+  readonly #requests = new Map<string, string>()
+  #isWhole = true
+
+  /** Knows the state from the start. */
+  static of(state: LockState, prefix = ''): Mirror {
+    const mirror = new Mirror()
+    for (const lock of state.locks.values()) {
+      if (!lock.name.startsWith(prefix)) continue
+      for (const { sequence } of lock.queue) mirror.#requests.set(`${lock.name} ${sequence}`, 'waits')
+      for (const { sequence, token, terms, metadata } of holdersIn(lock))
+        mirror.#requests.set(`${lock.name} ${sequence}`, holding({ token, fence: terms.fence, metadata }))
+    }
+    return mirror
+  }
+
+  take(event: LockEvent | Notice): void {
+    if (event.type === 'reset') this.#requests.clear()
+    if (event.type === 'reset' || event.type === 'synced') this.#isWhole = event.type === 'synced'
+    if (!('lock' in event)) return
+    const key = `${event.lock} ${'holder' in event ? event.holder.sequence : event.waiter.sequence}`
+    const [from, to] = steps[event.type]
+    const before = this.#requests.get(key) ?? 'absent'
+    if (this.#isWhole && !from.some((phase) => before.startsWith(phase)))
+      throw new Error(`the event ${event.type} is of request ${key}, of which the observer knows: ${before}`)
+    if (to === 'absent') this.#requests.delete(key)
+    else this.#requests.set(key, 'holder' in event ? holding(event.holder) : to)
+  }
+
+  /** Throws unless it knows exactly who holds and who waits. */
+  check(state: LockState, prefix = ''): void {
+    const truth = Mirror.of(state, prefix).#requests
+    for (const key of [...truth.keys(), ...this.#requests.keys()]) {
+      const [is = 'absent', seems = 'absent'] = [truth.get(key), this.#requests.get(key)]
+      if (is !== seems) throw new Error(`request ${key} in the table: ${is}; by the events: ${seems}`)
+    }
+  }
+}
+
+function holding(grant: { token: number | null; fence?: number | null; metadata: string | null }): string {
+  return `holds with token ${grant.token}, fence ${grant.fence ?? null}, metadata ${grant.metadata}`
+}

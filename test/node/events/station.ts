@@ -1,0 +1,96 @@
+// A lock table with its feed of events, on a clock that the test moves, and listeners that note what they are sent.
+import { asIndex } from '../../../src/ids.ts'
+import { replaceState, fromRecords } from '../../../src/lockfsm/checkpoint/load.ts'
+import type { NumberedCommand } from '../../../src/lockfsm/state/command.ts'
+import { toRecords } from '../../../src/lockfsm/state/records.ts'
+import { EventFeed } from '../../../src/node/events/feed.ts'
+import type { Outlet } from '../../../src/node/events/feed.ts'
+import { EventHistory } from '../../../src/node/events/history.ts'
+import type { Cursor, Page } from '../../../src/node/events/page.ts'
+import type { Interest } from '../../../src/node/events/reader.ts'
+import { Mirror } from '../../lockfsm/mirror.ts'
+import { Table } from '../../lockfsm/table.ts'
+import { ManualHost } from '../../support/node/manual-host.ts'
+
+export class Station extends Table {
+  readonly host = new ManualHost()
+  readonly feed: EventFeed
+  isReady = true
+  index = 0
+
+  constructor(historyBytes?: number) {
+    super()
+    const history = new EventHistory(asIndex(0), historyBytes)
+    this.feed = new EventFeed({ host: this.host, lock: this.state, history, isReady: () => this.isReady })
+  }
+
+  override entry(time: number | null, commands: readonly NumberedCommand[]) {
+    const outcomes = super.entry(time, commands)
+    this.feed.applied(asIndex(++this.index))
+    return outcomes
+  }
+
+  /** The entry comes as part of a snapshot. */
+  install(time: number | null, commands: readonly NumberedCommand[]) {
+    const outcomes = super.entry(time, commands)
+    replaceState(this.state, fromRecords([...toRecords(this.state)], this.state.limits))
+    this.feed.installed(asIndex(++this.index))
+    return outcomes
+  }
+
+  listen(interest: Partial<Interest> = {}, ear = new Ear()): Ear {
+    ear.leave = this.feed.listen({ selection: { prefix: '' }, after: null, withState: true, ...interest }, ear)
+    this.host.settle()
+    return ear
+  }
+}
+
+export class Ear implements Outlet {
+  readonly mirror = new Mirror()
+  readonly pages: Page[] = []
+  cursor: Cursor | null = null
+  hasEnded = false
+  leave = (): void => {}
+  /** How many more pages it takes. */
+  room: number
+  #drained: (() => void)[] = []
+
+  constructor(room = Infinity) {
+    this.room = room
+  }
+
+  get isFull(): boolean {
+    return this.room <= 0
+  }
+
+  whenDrained(drained: () => void): void {
+    this.#drained.push(drained)
+  }
+
+  read(pages = Infinity): void {
+    this.room = pages
+    for (const drained of this.#drained.splice(0)) drained()
+  }
+
+  send(page: Page): void {
+    this.room--
+    this.pages.push(page)
+    for (const { cursor, event } of page) {
+      this.cursor = cursor
+      this.mirror.take(event)
+    }
+  }
+
+  end(): void {
+    this.hasEnded = true
+  }
+
+  /** What has come since the last call. */
+  heard(): string[] {
+    const events = this.pages.splice(0).flatMap((page) => page.map(({ event }) => event))
+    return events.map((event) => {
+      if ('lock' in event) return `${event.type} ${event.lock}`
+      return event.type === 'dropped' ? `dropped ${event.reason}` : event.type
+    })
+  }
+}
