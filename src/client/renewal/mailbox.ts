@@ -29,10 +29,17 @@ export function openMailbox(memoryOrBytes: SharedArrayBuffer | number): Mailbox 
   const size = bytes.length
   const usedBytes = (): number => (Atomics.load(header, puts) - Atomics.load(header, takes) + size) % size
 
-  const write = (at: number, text: Buffer): number => {
-    const first = text.copy(bytes, at)
-    if (first < text.length) text.copy(bytes, 0, first)
-    return (at + text.length) % size
+  /** Returns where the next text begins. */
+  const write = (at: number, text: string, length: number): number => {
+    const end = at + lengthBytes + length
+    if (end <= size) {
+      bytes.write(text, bytes.writeUInt32LE(length, at))
+    } else {
+      const whole = Buffer.alloc(lengthBytes + length)
+      whole.write(text, whole.writeUInt32LE(length))
+      whole.copy(bytes, 0, whole.copy(bytes, at))
+    }
+    return end % size
   }
   const read = (at: number, length: number): Buffer => {
     const end = at + length
@@ -43,12 +50,10 @@ export function openMailbox(memoryOrBytes: SharedArrayBuffer | number): Mailbox 
   return {
     memory,
     put: (text) => {
-      const content = Buffer.from(text)
+      const length = Buffer.byteLength(text)
       // One byte always stays free, or a full mailbox would look empty.
-      if (lengthBytes + content.length >= size - usedBytes()) return false
-      const length = Buffer.alloc(lengthBytes)
-      length.writeUInt32LE(content.length)
-      const end = write(write(Atomics.load(header, puts), length), content)
+      if (lengthBytes + length >= size - usedBytes()) return false
+      const end = write(Atomics.load(header, puts), text, length)
       // The position is stored after the bytes, so a reader that sees it sees them too.
       Atomics.store(header, puts, end)
       return true
