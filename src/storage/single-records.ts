@@ -51,7 +51,8 @@ export function nextRecords(
   const encodedMeta = hasMetaChanged ? encodeMeta({ meta, start, installing, version }) : before.encoded.meta
   const encodedPeers = batch.peers === null ? before.encoded.peers : encodePeers(peers)
   const encodedHardState = encodeHardState({
-    ...hardState,
+    currentTerm: hardState.currentTerm,
+    votedFor: hardState.votedFor,
     lastIndex: tip.index,
     chain: tip.chain,
     batches,

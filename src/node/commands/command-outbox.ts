@@ -19,6 +19,8 @@ import type { Submission, Submitted, Submitter, UnstampedCommand } from './submi
  */
 const windowBytes = 4 * 1024 * 1024
 
+const noBytes = new Uint8Array(0)
+
 interface OpenBatch extends CommandBatch {
   readonly commands: Uint8Array[]
   readonly arrived: Arrived[]
@@ -79,7 +81,7 @@ export class CommandOutbox implements Submitter {
     const command: OwnCommand = {
       submission,
       number: null,
-      bytes: new Uint8Array(0),
+      bytes: noBytes,
       batches: new Set(),
       onRoute: null,
       abandoned: false,
