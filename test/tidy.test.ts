@@ -30,6 +30,7 @@ const reach: Readonly<Record<string, Reach>> = {
   'src/lookup.ts': { values: [] },
   'src/unique-id.ts': { values: [] },
   'src/lines.ts': { values: [] },
+  'src/transient.ts': { values: [] },
   'src/open-files.ts': { values: [] },
   'src/raft': { values: ['src/ids.ts', 'src/assert.ts'] },
   'src/lockfsm': { values: ['src/ids.ts', 'src/assert.ts', 'src/words.ts'] },
@@ -63,6 +64,7 @@ const reach: Readonly<Record<string, Reach>> = {
       'src/words.ts',
       'src/unique-id.ts',
       'src/lines.ts',
+      'src/transient.ts',
       'src/codec',
       'src/config.ts',
       'src/node',
@@ -74,7 +76,7 @@ const reach: Readonly<Record<string, Reach>> = {
     types: ['src/raft', 'src/lockfsm'],
   },
   'src/client': {
-    values: ['src/lookup.ts', 'src/unique-id.ts', 'src/lines.ts'],
+    values: ['src/lookup.ts', 'src/unique-id.ts', 'src/lines.ts', 'src/transient.ts'],
     types: ['src/words.ts', 'src/http/api.ts', 'src/http/limits.ts', 'src/http/errors.ts'],
   },
   // `serve` and `dev` also load src/main.ts, with a dynamic import.

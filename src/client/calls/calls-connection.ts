@@ -3,6 +3,7 @@
 // exchange would.
 import type { Duplex } from 'node:stream'
 import { Socket } from 'node:net'
+import { TransientMap } from '../../transient.ts'
 import { LineError, LineReader } from '../../lines.ts'
 import { elapsedMs } from '../shared/clock.ts'
 import type { Instant, Time, Timer } from '../shared/clock.ts'
@@ -47,7 +48,7 @@ export class CallsConnection {
   readonly #time: Time
   readonly #events: ConnectionEvents
   readonly #reader = new LineReader(lineBytesMax)
-  readonly #open = new Map<number, OpenCall>()
+  readonly #open = new TransientMap<number, OpenCall>()
   /** Null until the connection is open. Calls wait for that. */
   #socket: Duplex | null = null
   #lastId = 0
@@ -217,7 +218,7 @@ export class CallsConnection {
       this.#isOver = true
       this.#events.closed()
     }
-    for (const id of [...this.#open.keys()]) {
+    for (const id of this.#open.keys()) {
       const call = this.#take(id)
       if (call === null) continue
       const { asked, ends, heardBefore, isFirst } = call

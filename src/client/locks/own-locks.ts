@@ -1,6 +1,7 @@
 // The locks that this program holds itself. Locks are not re-entrant: work that asks for the lock under which it runs
 // waits for itself, and nobody but the client can tell it so. The client cannot know whether it was the same work that
 // asked, so it says what it knows and never refuses.
+import { TransientMap } from '../../transient.ts'
 import { HoldfastError, isHoldfastError } from '../shared/errors.ts'
 import type { AcquireAsked, LockGrant } from '../calls/acquisition.ts'
 import type { Terms } from '../calls/operations.ts'
@@ -12,7 +13,7 @@ interface Named {
 }
 
 export class OwnLocks {
-  readonly #tokens = new Map<string, readonly number[]>()
+  readonly #tokens = new TransientMap<string, readonly number[]>()
   /** Locks for which a long wait was reported since this program has them. */
   readonly #reported = new Set<string>()
 

@@ -1,6 +1,7 @@
 // Clients, sessions and candidacies are scopes: calls are made inside them. When a scope ends, its calls are cancelled
 // with the reason, and no new one can start. A call also ends with its caller's signal. Listeners are removed from that
 // signal as soon as the call is over, because it may live as long as the process.
+import { TransientSet } from '../../transient.ts'
 import { aborted } from '../shared/endings.ts'
 import type { HoldfastError } from '../shared/errors.ts'
 import { listenTo, Stopper } from '../shared/stop-signal.ts'
@@ -13,7 +14,7 @@ export type CallerSignal = StopSignal & { readonly reason?: unknown }
 export type Nested<Options> = Omit<Options, 'signal'> & { readonly signal?: CallerSignal | undefined }
 
 export class Scope {
-  readonly #calls = new Set<(error: HoldfastError) => void>()
+  readonly #calls = new TransientSet<(error: HoldfastError) => void>()
   #over: (() => HoldfastError) | null = null
   #idle: (() => void)[] = []
 

@@ -1,6 +1,7 @@
 // Leases as the user's thread sees them. Another thread renews them (renewer.ts), whatever this one is doing. This one
 // knows until when each lease is valid, and tells its user when it no longer is. Before it concludes anything it reads
 // the other thread's messages, because after a blocked event loop there may be renewals that it has not seen yet.
+import { TransientMap } from '../../transient.ts'
 import { laterOf, leftMs, lookEveryMs, marginMs, wasSuspended } from '../shared/clock.ts'
 import type { Clock, Instant, Period } from '../shared/clock.ts'
 import { lockLost } from '../shared/endings.ts'
@@ -106,7 +107,7 @@ export class RenewingLeaseManager implements LeaseManager {
   readonly #parts: LeaseManagerParts
   /** Null until something is held, and while there is no renewer. */
   #link: RenewerLink | null = null
-  readonly #held = new Map<number, ManagedLease>()
+  readonly #held = new TransientMap<number, ManagedLease>()
   /** The renewer watches their deadlines, so no timer here has to. */
   readonly #runningOut = new Map<number, ManagedLease>()
   #lastId = 0
@@ -271,12 +272,15 @@ export class RenewingLeaseManager implements LeaseManager {
     if (wasAsleep) this.#awakeSince = now
     if (!wasAsleep && now.monotonicMs < this.#endsAtMs) return this.#lookInTime(now)
     let endsAtMs = Infinity
+    const lastId = this.#lastId
     try {
       for (const id of this.#held.keys()) {
         const remainingMs = this.#remainingMs(id)
         if (remainingMs > 0) endsAtMs = Math.min(endsAtMs, now.monotonicMs + remainingMs)
       }
-      this.#endsAtMs = endsAtMs
+      // A lease that a `lost` callback has added was not looked at.
+      if (lastId === this.#lastId) this.#endsAtMs = endsAtMs
+      else this.#endsAtMs = now.monotonicMs
     } finally {
       // A `lost` callback may throw. The other leases are then looked at soon all the same.
       if (this.#held.size > 0) this.#lookInTime(now)

@@ -7,6 +7,7 @@
 import type { IncomingHttpHeaders } from 'node:http'
 import { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
+import { TransientMap } from '../../transient.ts'
 import { LineError, LineReader } from '../../lines.ts'
 import { appliedIndex, leaderUrl } from '../backend.ts'
 import type { Backend } from '../backend.ts'
@@ -50,7 +51,7 @@ export class CallsConnection implements LineConnection {
   readonly #table: CallTable
   readonly #socket: Duplex
   readonly #reader = new LineReader(lineBytesMax)
-  readonly #open = new Map<number, LineReply>()
+  readonly #open = new TransientMap<number, LineReply>()
   /** Listeners whose next events wait for room. */
   readonly #stalled = new Map<LineReply, () => void>()
   #unread: readonly string[] = []
@@ -58,7 +59,7 @@ export class CallsConnection implements LineConnection {
   #workingBytes = 0
   #out = ''
   /** What the client was last told of the cluster and its leader. */
-  #told = ''
+  #told: { readonly cluster: string | null; readonly leader: string | null } | null = null
   #isEnding = false
 
   constructor(
@@ -244,10 +245,9 @@ export class CallsConnection implements LineConnection {
   #news(): string {
     const cluster = this.#backend.node.founding?.clusterId ?? null
     const leader = leaderUrl(this.#backend)
-    const news = `${JSON.stringify({ cluster, leader })}\n`
-    if (news === this.#told) return ''
-    this.#told = news
-    return news
+    if (this.#told?.cluster === cluster && this.#told.leader === leader) return ''
+    this.#told = { cluster, leader }
+    return `${JSON.stringify(this.#told)}\n`
   }
 
   #onDrained(): void {
@@ -266,9 +266,10 @@ export class CallsConnection implements LineConnection {
   #onClose(): void {
     this.#isEnding = true
     this.#unread = []
-    const open = [...this.#open.values()]
-    this.#open.clear()
-    for (const reply of open) reply.abandon()
+    for (const [id, reply] of this.#open) {
+      this.#open.delete(id)
+      reply.abandon()
+    }
   }
 }
 
@@ -291,15 +292,15 @@ function readLine(text: string): Line | number {
     throw new ProtocolError('a line is not JSON')
   }
   if (!isObject(value)) throw new ProtocolError('a line is not a JSON object')
-  if ('cancel' in value && isId(value.cancel)) return value.cancel
-  const { id, method, path, body }: Readonly<Record<string, unknown>> = { ...value }
+  const { id, method, path, body, cancel } = value
+  if (isId(cancel)) return cancel
   if (!isId(id)) throw new ProtocolError('a call has no id: a whole number from 0 on')
   if (typeof method !== 'string' || typeof path !== 'string')
     throw new ProtocolError(`call ${id} has no method or path`)
   return { id, method, path, body }
 }
 
-function isObject(value: unknown): value is object {
+function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
   return typeof value === 'object' && value !== null && !Array.isArray(value)
 }
 

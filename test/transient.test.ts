@@ -1,0 +1,37 @@
+import fc from 'fast-check'
+import t from 'tap'
+import { TransientMap, TransientSet } from '../src/transient.ts'
+
+t.test('a transient map has what a Map has, in the same order, however often it has moved', async (t) => {
+  const steps = fc.sample(fc.tuple(fc.boolean(), fc.nat(40)), { seed: 1, numRuns: 10_000 })
+  const [transient, model] = [new TransientMap(), new Map()]
+  const differing = steps.findIndex(([isSet, key], step) => {
+    for (const map of [transient, model]) {
+      if (isSet) map.set(key, step)
+      else map.delete(key)
+    }
+    return (
+      transient.size !== model.size ||
+      transient.get(key) !== model.get(key) ||
+      [...transient].join() !== [...model].join()
+    )
+  })
+  t.equal(differing, -1)
+})
+
+t.test('what is deleted during an iteration is left out, also when the set moves meanwhile', async (t) => {
+  const numbers = Array.from({ length: 2000 }, (_, number) => number)
+  const set = new TransientSet<number>()
+  for (const number of numbers) set.add(number)
+  const seen = []
+  for (const number of set) {
+    seen.push(number)
+    set.delete(number)
+    set.delete(number + 1)
+  }
+  t.same(
+    seen,
+    numbers.filter((number) => number % 2 === 0),
+  )
+  t.equal(set.size, 0)
+})
