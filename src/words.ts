@@ -65,6 +65,21 @@ export const waiterEvents = ['queued', 'left', 'waiting'] as const
 export type HolderEventType = (typeof holderEvents)[number]
 export type WaiterEventType = (typeof waiterEvents)[number]
 
+/** What a holder says of its attempt at a run when it releases the lock. */
+export const runOutcomes = ['done', 'failed'] as const
+export type RunOutcome = (typeof runOutcomes)[number]
+
+/**
+ * How a run of a job stands:
+ *
+ * - `running`: somebody holds the lock for it.
+ * - `done`: a holder has done it.
+ * - `failed`: its last attempt failed or was lost; whoever asks next makes another.
+ * - `given_up`: the same, and it has no attempts left.
+ */
+export const runStates = ['running', 'done', 'failed', 'given_up'] as const
+export type RunState = (typeof runStates)[number]
+
 /** The words of a table of numbers, in its order. */
 export function wordsOf<Word extends string>(numbers: Readonly<Record<Word, number>>): readonly Word[] {
   return Object.keys(numbers).filter((key): key is Word => key in numbers)

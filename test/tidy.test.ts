@@ -69,6 +69,7 @@ const reach: Readonly<Record<string, Reach>> = {
       'src/config.ts',
       'src/node',
       'src/lockfsm/views.ts',
+      'src/lockfsm/job-views.ts',
       'src/lockfsm/state/version.ts',
       'src/tls',
       'src/access',

@@ -4,8 +4,9 @@ import { asClusterVersion, asSequence, asSessionId, asTerm, asToken } from '../i
 import type { ClusterTime, Digest, DiskId, Index, LockName, NodeId, ProcessEpoch } from '../ids.ts'
 import type { ClusterId, ClusterVersion, RequestId, Sequence, SessionId, Term, Token } from '../ids.ts'
 import type { CommandId } from '../lockfsm/state/command.ts'
+import type { Once } from '../lockfsm/state/terms.ts'
 import { takeClusterId, takeDiskId, takeNodeId } from './identities.ts'
-import { layoutOf } from './layout.ts'
+import { layoutOf, noneOrOne } from './layout.ts'
 import type { Field } from './layout.ts'
 
 const idMax = 128
@@ -37,3 +38,4 @@ export const identity = text(idMax)
 export const metadata = text(4096)
 
 export const commandId = layoutOf<CommandId>({ node, epoch, number: count })
+export const once = noneOrOne(layoutOf<Once>({ run: label, maxAttempts: count, attempt: count, at: count }))

@@ -28,8 +28,10 @@ import {
 } from './fields.ts'
 import { limits } from './limits.ts'
 import { defaultMode, holderModes, modes, waysToEnd } from '../words.ts'
+import { attemptFields, onceFields, Run, RunOutcome } from './jobs-api.ts'
 
 export * from './cluster-api.ts'
+export * from './jobs-api.ts'
 
 // ---- paths and queries
 
@@ -156,6 +158,7 @@ export const AcquireBody = Type.Object(
           'how long nobody else gets the lock after a holder that did not release it; from cluster version 4 on',
       }),
     ),
+    ...onceFields,
     requestId: Type.Optional(RequestId),
     owner: Type.Optional(Label),
     metadata: Type.Optional(Metadata),
@@ -169,6 +172,7 @@ export const ReleaseBody = Type.Object(
     session: Type.Optional(
       Type.String({ ...SessionId, description: 'if given, it must be the session that holds the lock' }),
     ),
+    outcome: Type.Optional(RunOutcome),
   },
   closed,
 )
@@ -271,6 +275,7 @@ export const Granted = Type.Object({
   maxValidForMs: Type.Optional(
     count('with `maxHoldMs`: how long it can be held from when the request was sent, however often it is renewed'),
   ),
+  ...attemptFields,
   ...share,
 })
 export const StillWaiting = Type.Object(
@@ -301,6 +306,7 @@ export const Released = Type.Object({
         'the lock had been released by its token before: by an earlier attempt of this call, or by somebody else',
     }),
   ),
+  late: Type.Optional(Type.Boolean({ description: 'the lock had been lost before, but its run counts as done' })),
 })
 export const Checked = Type.Object({
   valid: Type.Boolean(),
@@ -380,6 +386,7 @@ export const Problem = Type.Object(
     token: Type.Optional(Token),
     endedBy: Type.Optional(EndedBy),
     reason: Type.Optional(Reason),
+    run: Type.Optional(Run),
     holders: Type.Optional(Holders),
     queueLength: Type.Optional(QueueLength),
     limit: Type.Optional(Type.String({ description: 'which limit is reached' })),

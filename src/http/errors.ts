@@ -48,6 +48,16 @@ const rows = {
     title: 'Already released',
     meaning: 'this request was granted before, and the grant has ended: `token` and `endedBy` say which grant, and how',
   },
+  already_done: {
+    status: 409,
+    title: 'Already done',
+    meaning: 'the run that `once` names is done: `run` says when, and by whom',
+  },
+  attempts_exhausted: {
+    status: 409,
+    title: 'Attempts exhausted',
+    meaning: 'the run that `once` names was given up after `maxAttempts` attempts: `run` has the last',
+  },
   request_cancelled: {
     status: 409,
     title: 'Request cancelled',

@@ -1,7 +1,7 @@
 // Formats for texts whose rules cannot be a regular expression that every language understands. A schema names the
 // format, and this file defines the check and its description for users. (Generated clients copy the patterns of the
 // OpenAPI document into their code, and one that Python cannot read breaks all of it.)
-import { isLockName, isPartOfName, lockNameRule } from './names.ts'
+import { isLockName, isPartOfName, isRunName, lockNameRule, runNameRule } from './names.ts'
 
 interface Format {
   readonly isMet: (text: string) => boolean
@@ -14,6 +14,7 @@ export const pageMax = 1000
 export const formats = {
   'lock-name': { isMet: isLockName, rule: lockNameRule },
   'lock-name-prefix': { isMet: isPartOfName, rule: lockNameRule },
+  'run-name': { isMet: isRunName, rule: runNameRule },
   label: {
     isMet: (text) => !/[\p{Cs}\ufeff]/u.test(text),
     rule: 'must not contain a byte order mark or half of a surrogate pair',

@@ -18,6 +18,8 @@ export const limits = {
   requestIdAloneMin: 16,
   permitsMax: 1_000_000,
   lockDelayMaxMs: 3_600_000,
+  runAttemptsDefault: 3,
+  runAttemptsMax: 1000,
   pageDefault: 100,
   pageMax,
   bodyBytesMax: 64 * 1024,

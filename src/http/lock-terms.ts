@@ -6,7 +6,7 @@ import type { AcquireBody } from './api.ts'
 import { InvalidRequest } from './problem.ts'
 
 /** Throws InvalidRequest if the fields contradict each other. */
-export function termsIn(body: Static<typeof AcquireBody>): Terms {
+export function termsIn(body: Static<typeof AcquireBody>): Omit<Terms, 'once'> {
   const { mode, permits, limit, minHoldMs = 0, maxHoldMs = 0, lockDelayMs = 0 } = body
   const times = { minHoldMs, maxHoldMs, lockDelayMs }
   if (maxHoldMs > 0 && maxHoldMs < minHoldMs) throw new InvalidRequest('maxHoldMs', 'must be at least `minHoldMs`')

@@ -12,6 +12,15 @@ export function isLockName(text: string): boolean {
   return text !== '' && text !== '.' && text !== '..' && isPartOfName(text)
 }
 
+const runBytesMax = 128
+
+export const runNameRule = `must be 1 to ${runBytesMax} bytes of UTF-8 without control characters or byte order marks, and without white space at either end`
+
+/** White space that nobody sees would make two runs of one. */
+export function isRunName(text: string): boolean {
+  return text !== '' && text === text.trim() && Buffer.byteLength(text) <= runBytesMax && isPartOfName(text)
+}
+
 /** Whether a valid lock name can begin with `text`, which may be empty. */
 export function isPartOfName(text: string): boolean {
   // Nearly every name is plain ASCII, with one byte per character.

@@ -13,7 +13,7 @@ import { limits } from './limits.ts'
 export interface RouteNotes {
   /** The name of the call in generated clients. */
   readonly id: string
-  readonly tag: 'sessions' | 'locks' | 'requests' | 'cluster' | 'operation'
+  readonly tag: 'sessions' | 'locks' | 'requests' | 'jobs' | 'cluster' | 'operation'
   readonly summary: string
   readonly answers: Readonly<Record<number, TSchema>>
   readonly problems: readonly ErrorCode[]

@@ -15,6 +15,7 @@ import { answerInOrder } from './pipelining.ts'
 import { Origins, refuseForeignPages } from './origin.ts'
 import { readJsonBodies } from './json-body.ts'
 import { limits } from './limits.ts'
+import { addJobRoutes } from './routes/jobs.ts'
 import { addLockRoutes } from './routes/locks.ts'
 import { Metrics } from './metrics.ts'
 import { CallTable } from './many-calls/call-table.ts'
@@ -40,6 +41,8 @@ export interface ServerSetup {
   readonly allowedOrigins: readonly string[]
   /** How many connections are accepted. Default: any number. */
   readonly clientsMax?: number | null
+  /** Default: that of the machine. */
+  readonly wallClock?: () => number
   /** Absent: clients come without TLS. */
   readonly tls?: TlsPort | undefined
   /** The ports of this node that speak TLS, for the metrics. */
@@ -58,7 +61,7 @@ export async function buildServer(node: ServedNode, setup: ServerSetup): Promise
   const reads = { open: 0 }
   const connections = new Connections(clientsMax, log)
   const metrics = new Metrics({ node, reads, connections, tlsPorts, withProcess: withProcessMetrics })
-  const backend: Backend = { node, log, peerAddresses, metrics, reads }
+  const backend: Backend = { node, log, peerAddresses, metrics, reads, wallClock: setup.wallClock ?? Date.now }
   const app = createApp(backend)
   app.addSchema(Problem)
   readJsonBodies(app)
@@ -81,6 +84,7 @@ export async function buildServer(node: ServedNode, setup: ServerSetup): Promise
   addLockRoutes(app, backend)
   addRequestRoutes(app, backend)
   addEventRoutes(app, backend)
+  addJobRoutes(app, backend)
   addClusterRoutes(app, backend)
   addUpgradeRoute(app, backend)
   addCallsRoute(app, backend)

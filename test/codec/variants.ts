@@ -58,6 +58,11 @@ export const commands: Variants<Command> = {
     { lock, token, reason: 'stuck' },
   ],
   release: [{ lock, token, session: null }],
+  releaseFailed: [{ lock, token, session }],
+  forgetRuns: [
+    { lock, run: null },
+    { lock, run: 'monday' },
+  ],
   renewGrant: [{ lock, token, ttlMs: 5000 }],
   cancelRequest: [{ lock, session: null, requestId }],
   withdraw: [{ attempts: [] }],
@@ -153,6 +158,10 @@ export const records: Readonly<Record<string, StateRecord>> = {
     ...{ kind: 'request', ...living, lock, session, owner: null, askedTtlMs: null, ttlMs: null, attempts: [] },
     ...{ grantedAttempts: [], token, since: time, deadline: null, claimed: true },
     ...{ ...alone, mode: 'shared', fence: asToken(2 ** 33) },
+  },
+  run: {
+    ...{ kind: 'run', sequence: living.sequence, lock, name: 'monday', isDone: true, attempt: 2, maxAttempts: 3 },
+    ...{ requestId, owner: 'a', token, identity: null, endedBy: 'expired', startedAt: 2 ** 40, endedAt: 2 ** 41 },
   },
   released: { kind: 'rememberedRequest', bucket: 1, session: null, requestId, how: 'released', token },
   expired: { kind: 'rememberedRequest', bucket: 1, session: null, requestId, how: 'expired', token },

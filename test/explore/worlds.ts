@@ -45,6 +45,7 @@ export const worlds: Readonly<Record<string, World>> = {
   disks2: raft({ disks: 2, writes: 'instant' }),
   locks: { kind: 'locks', bounds: { commands: 4, passes: 2, modes: 'exclusive' } },
   sharedLocks: { kind: 'locks', bounds: { commands: 4, passes: 1, modes: 'mixed' } },
+  runs: { kind: 'locks', bounds: { commands: 4, passes: 3, modes: 'runs' } },
 }
 
 function raft(bounds: Partial<RaftBounds>): World {
@@ -60,7 +61,7 @@ const words: Readonly<Record<string, readonly string[]>> = {
   writes: ['slow', 'instant'],
   turns: ['short', 'any'],
   from: ['nothing', 'elected', 'uncommitted'],
-  modes: ['exclusive', 'mixed'],
+  modes: ['exclusive', 'mixed', 'runs'],
 }
 
 export const boundNames: readonly string[] = [...Object.keys(smallest), 'passes', 'modes']

@@ -38,6 +38,7 @@ const operations = Object.entries(document.paths).flatMap(([path, methods]) =>
 t.test('the OpenAPI document has exactly the routes of the API', (t) => {
   t.equal(document.openapi, '3.1.0')
   t.same(operations.map(({ name }) => name).sort(), [
+    'DELETE /v1/jobs/{lock}',
     'DELETE /v1/locks/{lock}/requests/{requestId}',
     'DELETE /v1/sessions/{session}',
     'GET /healthz',
@@ -47,6 +48,8 @@ t.test('the OpenAPI document has exactly the routes of the API', (t) => {
     'GET /v1/calls',
     'GET /v1/cluster',
     'GET /v1/events',
+    'GET /v1/jobs',
+    'GET /v1/jobs/{lock}',
     'GET /v1/locks',
     'GET /v1/locks/{lock}',
     'GET /v1/locks/{lock}/events',

@@ -21,6 +21,8 @@ export type LockAction =
   | { readonly kind: 'end'; readonly token: number }
   /** The grant of an unanswered acquire ended in some way. */
   | { readonly kind: 'endUntold' }
+  /** An acquire was refused because of its run (run-model.ts), whoever held the lock. */
+  | { readonly kind: 'noRun' }
   | { readonly kind: 'check'; readonly token: number; readonly said: boolean }
   /** The token of one of the holders; null if there is none. */
   | { readonly kind: 'read'; readonly said: number | null }
@@ -60,6 +62,8 @@ export const lockModel: Model<LockModelState, LockAction> = {
         return holders.flatMap((holder, place) =>
           holder.isLoose ? [{ holders: holders.toSpliced(place, 1), greatest }] : [],
         )
+      case 'noRun':
+        return [state]
       case 'check':
         return action.said ? seen(state, action.token) : unlessHeld(state, action.token)
       case 'read':

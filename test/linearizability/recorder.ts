@@ -2,6 +2,7 @@
 // knows nothing of logs or nodes, so it works for simulated and real clients.
 import { exclusive, linearizeLock, tellBroken } from './lock-model.ts'
 import type { LockAction, LockOperation } from './lock-model.ts'
+import { RunRecorder } from './run-recorder.ts'
 
 /** An operation that was called. If repeats of one request get several answers, the first one counts. */
 export interface Called {
@@ -25,12 +26,14 @@ export interface Judgement {
 }
 
 export class HistoryRecorder {
+  readonly runs: RunRecorder
   readonly #now: () => number
   readonly #locks = new Map<string, Recorded[]>()
   readonly #releases = new Map<number, Called>()
 
   constructor(now: () => number) {
     this.#now = now
+    this.runs = new RunRecorder(now)
   }
 
   /** A request with all its repeats. Until it is answered, it may be granted, and the grant may end, unnoticed. */
@@ -65,7 +68,7 @@ export class HistoryRecorder {
 
   /** Explores about `statesMax` states per lock at most. */
   judge(statesMax: number): Judgement {
-    const broken: string[] = []
+    const broken = [...this.runs.broken()]
     let [operations, undecided] = [0, 0]
     for (const lock of this.#locks.keys()) {
       const history = this.operationsOf(lock)

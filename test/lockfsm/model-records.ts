@@ -47,6 +47,8 @@ export interface ModelRequest {
   /** Changes when an exclusive holder lets others in. */
   mode: Mode
   fence: number | null
+  /** At its run, once it holds. */
+  attempt?: number
   /** How long a wait without a session keeps its place after its last call. */
   keptMs: number
 }
@@ -107,6 +109,8 @@ export function grantedTo(request: ModelRequest, at: number): Said {
     sequence,
     ttlMs: session?.ttlMs ?? ttlMs,
     validForMs,
+    run: terms.once?.run,
+    attempt: request.attempt,
     mode,
     fence: fence ?? undefined,
     permits: mode === 'permits' ? terms.permits : undefined,

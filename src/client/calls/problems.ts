@@ -30,6 +30,8 @@ const meanings: Readonly<Record<ApiErrorCode, Meaning>> = {
   not_found: 'final',
   method_not_allowed: 'final',
   already_released: 'final',
+  already_done: 'final',
+  attempts_exhausted: 'final',
   request_cancelled: 'final',
   held_by_session: 'final',
   limit_mismatch: 'final',

@@ -19,6 +19,7 @@ import { shownHolders } from '../shown.ts'
 import { Routes } from './routes.ts'
 import type { Asked } from './routes.ts'
 import { since } from '../../lockfsm/state/version.ts'
+import { onceIn } from '../runs.ts'
 
 const { LockParams: params } = api
 
@@ -44,6 +45,8 @@ function addLockCommands(routes: Routes, backend: Backend): void {
       'lock_held',
       'wait_timeout',
       'already_released',
+      'already_done',
+      'attempts_exhausted',
       'request_cancelled',
       'session_ended',
       'session_unknown',
@@ -78,12 +81,15 @@ function addLockCommands(routes: Routes, backend: Backend): void {
     body: api.ReleaseBody,
     answers: { 200: api.Released },
     problems: ['token_stale'],
-    command: ({ params, body }) => ({
-      kind: 'release',
-      lock: asLockName(params.lock),
-      token: asToken(body.token),
-      session: body.session === undefined ? null : asSessionId(body.session),
-    }),
+    command: ({ params, body }) => {
+      if (body.outcome === 'failed') checkVersion('outcome', since.once, backend)
+      return {
+        kind: body.outcome === 'failed' ? 'releaseFailed' : 'release',
+        lock: asLockName(params.lock),
+        token: asToken(body.token),
+        session: body.session === undefined ? null : asSessionId(body.session),
+      }
+    },
   })
 }
 
@@ -142,6 +148,8 @@ function acquireCommand(
   if (terms.mode !== 'exclusive') checkVersion(`mode ${terms.mode}`, since.modes, backend)
   for (const field of ['maxHoldMs', 'lockDelayMs'] as const)
     if (terms[field] > 0) checkVersion(field, since.holdingRules, backend)
+  const once = onceIn(body, backend)
+  if (once !== null) checkVersion('once', since.once, backend)
   return {
     kind: 'acquire',
     lock: asLockName(lock),
@@ -152,6 +160,7 @@ function acquireCommand(
     pollMs: pollMs ?? (session === undefined ? waitMs : limits.pollDefaultMs),
     owner: body.owner ?? null,
     metadata: metadataText(body.metadata),
+    once,
     ...terms,
   }
 }
@@ -174,7 +183,7 @@ function checkSessionFields(
 }
 
 /** Members that do not know a field would apply the command without it. */
-function checkVersion(what: string, needed: ClusterVersion, backend: Backend): void {
+export function checkVersion(what: string, needed: ClusterVersion, backend: Backend): void {
   const version = clusterVersion(backend)
   if (version >= needed) return
   // A node that has just started has not applied the entry that raised the version.

@@ -20,7 +20,10 @@ export interface Delta {
 }
 
 /** What belongs to the delta besides the records that wait in `reading`. */
-interface Noted extends Pick<Changes, 'ended' | 'memories' | 'memoriesOf' | 'forgotten' | 'buckets'> {
+interface Noted extends Pick<
+  Changes,
+  'ended' | 'memories' | 'memoriesOf' | 'forgotten' | 'buckets' | 'runs' | 'forgottenRuns'
+> {
   readonly always: readonly RecordChange[]
   /** With their lengths: the last one goes on growing while the delta is read out. */
   readonly blocks: readonly { readonly block: ReleaseBlock; readonly length: number }[]
@@ -35,7 +38,7 @@ interface Noted extends Pick<Changes, 'ended' | 'memories' | 'memoriesOf' | 'for
 export function takeDelta(state: LockState): Delta {
   const { changes } = state
   assert(changes.reading === null, 'a delta is read out completely before the next is taken')
-  const { changed, ended, memories, memoriesOf, forgotten, buckets } = changes
+  const { changed, ended, memories, memoriesOf, forgotten, buckets, runs, forgottenRuns } = changes
   const noted: Noted = {
     always: [...ownedByState(state)],
     blocks: changes.blocks.map((block) => ({ block, length: block.tokens.length })),
@@ -44,6 +47,8 @@ export function takeDelta(state: LockState): Delta {
     memoriesOf,
     forgotten,
     buckets,
+    runs,
+    forgottenRuns,
     endedTokens: takeEndedTokensDelta(state.endedTokens, state.nextEnding),
     oldestBucket: oldestBucketAt(state.time),
   }
@@ -70,7 +75,8 @@ export function takeDelta(state: LockState): Delta {
 /** About how many changes a delta taken now would have. */
 export function changedCount({ changes, endedTokens, nextEnding }: LockState): number {
   const tokens = nextEnding - endedTokens.deltaOrdinal + endedTokens.forgotten.length
-  return changes.changed.length + changes.ended.length + changes.memoryCount + changes.blocks.length + tokens
+  const runs = changes.runs.size + changes.forgottenRuns.length
+  return changes.changed.length + changes.ended.length + changes.memoryCount + changes.blocks.length + tokens + runs
 }
 
 /** Everything in the state as it is now is in a checkpoint: the next delta starts from here. */
@@ -84,6 +90,8 @@ export function beginDelta(state: LockState): void {
   changes.forgotten = []
   changes.memoryCount = 0
   changes.blocks = []
+  changes.runs = new Set()
+  changes.forgottenRuns = []
   changes.buckets = bucketNumbers(state.remembered)
   takeEndedTokensDelta(state.endedTokens, state.nextEnding)
 }
@@ -106,6 +114,8 @@ function* changesOf(noted: Noted, { waiting, captured }: Reading): Generator<Rec
     yield { kind: 'remove', record: { kind: item.kind, sequence: item.sequence }, owner: item, was: null }
   }
   yield* memoryChanges(noted)
+  for (const record of noted.runs) yield { kind: 'put', record, owner: null }
+  for (const was of noted.forgottenRuns) yield { kind: 'remove', record: was, owner: null, was }
   for (const token of noted.endedTokens.kept) {
     yield { kind: 'put', record: { kind: 'endedToken', ...token }, owner: null }
   }

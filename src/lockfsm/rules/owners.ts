@@ -14,6 +14,7 @@ import type { Step } from './answers.ts'
 import { endWait } from './ending.ts'
 import { serveAll } from './queue.ts'
 import { grantOf } from './sharing.ts'
+import { ownerOfAttempt } from './runs.ts'
 
 /** Another identity than the actor's that owns what the command touches; null if there is none. */
 export function otherOwner(state: LockState, command: Command, { identity }: Actor): string | null {
@@ -31,6 +32,8 @@ function ownerOfTouched(state: LockState, command: Command): string | null {
     case 'cancelRequest':
       return ownerOfNamed(state, command)
     case 'release':
+      return ownerOfGrant(state, command) ?? ownerOfAttempt(state, command)
+    case 'releaseFailed':
     case 'renewGrant':
     case 'downgrade':
       return ownerOfGrant(state, command)
@@ -38,6 +41,7 @@ function ownerOfTouched(state: LockState, command: Command): string | null {
     case 'renewSessions':
     // These are made only for operators, or by the nodes themselves.
     case 'breakLock':
+    case 'forgetRuns':
     case 'endWaits':
     case 'nodeStarted':
     case 'nodeLost':

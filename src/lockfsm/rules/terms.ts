@@ -2,25 +2,34 @@
 import type { Mode } from '../../words.ts'
 import type { Request } from '../state/state.ts'
 import { alone, heldTerms } from '../state/terms.ts'
-import type { HeldTerms, Terms } from '../state/terms.ts'
+import type { HeldTerms, Once, Terms } from '../state/terms.ts'
 import { durationMs } from './admission.ts'
 
 const permitsMax = 1_000_000
+const runAttemptsMax = 1_000
+/** Some time in the year 9,892: every language can show it. */
+const momentMax = 25e13
 
-export function termsOf({ mode, permits, limit, minHoldMs, maxHoldMs, lockDelayMs }: Terms): HeldTerms {
-  if (mode === 'exclusive' && minHoldMs === 0 && maxHoldMs === 0 && lockDelayMs === 0) return alone
+export function termsOf({ mode, permits, limit, minHoldMs, maxHoldMs, lockDelayMs, once }: Terms): HeldTerms {
+  if (mode === 'exclusive' && minHoldMs === 0 && maxHoldMs === 0 && lockDelayMs === 0 && once === null) return alone
   const times = {
     minHoldMs: durationMs(minHoldMs),
     maxHoldMs: durationMs(maxHoldMs),
     lockDelayMs: durationMs(lockDelayMs),
   }
-  const own = { mode, permits: 0, limit: 0, ...times, fence: null }
+  const own = { mode, permits: 0, limit: 0, ...times, once: mode === 'exclusive' ? onceOf(once) : null, fence: null }
   if (mode !== 'permits') return heldTerms(own)
-  const most = permitCount(limit, permitsMax)
-  return heldTerms({ ...own, permits: permitCount(permits, most), limit: most })
+  const most = fromOneTo(limit, permitsMax)
+  return heldTerms({ ...own, permits: fromOneTo(permits, most), limit: most })
 }
 
-function permitCount(value: number, max: number): number {
+function onceOf(once: Once | null): Once | null {
+  if (once === null) return null
+  const { run, maxAttempts, at } = once
+  return { run, maxAttempts: fromOneTo(maxAttempts, runAttemptsMax), attempt: 0, at: fromOneTo(at, momentMax) }
+}
+
+function fromOneTo(value: number, max: number): number {
   return value >= 1 ? Math.min(Math.floor(value), max) : 1
 }
 

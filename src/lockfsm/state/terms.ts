@@ -16,6 +16,21 @@ export interface Terms {
   readonly maxHoldMs: number
   /** How long its place is kept from others after a holder that did not release it. */
   readonly lockDelayMs: number
+  /** The run of a job that it is for (runs.ts); only in mode `exclusive`. */
+  readonly once: Once | null
+}
+
+export interface Once {
+  readonly run: string
+  /** If it makes this attempt or a later one, and does not finish, the run is given up. */
+  readonly maxAttempts: number
+  /** Which attempt at the run it makes; 0 until it holds. */
+  readonly attempt: number
+  /**
+   * When it was asked for or, once it holds, granted: milliseconds since 1970 by the clock of the node that was asked.
+   * It is only shown to people, to whom cluster time says nothing. No rule depends on it.
+   */
+  readonly at: number
 }
 
 export interface HeldTerms extends Terms {
@@ -33,6 +48,7 @@ export const defaultTerms: Terms = Object.freeze({
   minHoldMs: 0,
   maxHoldMs: 0,
   lockDelayMs: 0,
+  once: null,
 })
 
 /** The same of a request, which is nearly every one. */
@@ -40,10 +56,10 @@ export const alone: HeldTerms = Object.freeze({ ...defaultTerms, fence: null, id
 
 /** `alone` itself if these terms are no others. */
 export function heldTerms(
-  { mode, permits, limit, minHoldMs, maxHoldMs, lockDelayMs, fence }: Omit<HeldTerms, 'identity'>,
+  { mode, permits, limit, minHoldMs, maxHoldMs, lockDelayMs, once, fence }: Omit<HeldTerms, 'identity'>,
   identity: string | null = null,
 ): HeldTerms {
   const isTimed = minHoldMs > 0 || maxHoldMs > 0 || lockDelayMs > 0
-  if (mode === 'exclusive' && !isTimed && fence === null && identity === null) return alone
-  return { mode, permits, limit, minHoldMs, maxHoldMs, lockDelayMs, fence, identity }
+  if (mode === 'exclusive' && !isTimed && once === null && fence === null && identity === null) return alone
+  return { mode, permits, limit, minHoldMs, maxHoldMs, lockDelayMs, once, fence, identity }
 }

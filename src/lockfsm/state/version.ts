@@ -19,4 +19,5 @@ export const since = {
   modes: asClusterVersion(3),
   holdingRules: asClusterVersion(4),
   owners: asClusterVersion(4),
+  once: asClusterVersion(4),
 } as const

@@ -27,6 +27,8 @@ const everyChange = [
   'put releasedToken',
   'put releaseBlock',
   'put endedToken',
+  'put run',
+  'remove run',
   'remove session',
   'remove request',
   'remove rememberedRequest',

@@ -21,6 +21,7 @@ import type { Reply } from '../machines/frontend.ts'
 import { sleep, start, wait } from '../engine/task.ts'
 import type { Task } from '../engine/task.ts'
 import { defaultTerms } from '../../../src/lockfsm/state/terms.ts'
+import { AskedRun, forgetRun } from './run.ts'
 
 /** `name` and `random` are those of the job. Its requests and attempts are named after it, so all names differ. */
 export interface JobParts extends ClientParts {
@@ -46,6 +47,7 @@ interface AcquireRequest {
 
 interface Asked {
   readonly request: AcquireRequest
+  readonly run: AskedRun | null
   /** Attempts that may still be in flight or may have obtained a grant. */
   hopeful: number
 }
@@ -54,6 +56,7 @@ interface HeldGrant {
   readonly granted: Granted
   readonly lock: LockName
   readonly session: SessionHandle | null
+  readonly run: AskedRun | null
   share: Share
   /** The lock may rest after it. */
   readonly mayRest: boolean
@@ -77,6 +80,7 @@ export class Job {
     const { random, style, locks, session: shared, leaves } = this.#parts
     if (random.chance(style.reads)) return yield* this.read(this.#caller.pickNode())
     if (random.chance(0.03)) return yield* this.#break()
+    if (random.chance(0.01)) return yield* forgetRun(this.#parts, this.#caller)
     const session = random.chance(style.withSession) ? yield* shared.get() : null
     const grant = yield* this.#acquire(random.pick(locks), session)
     // Sometimes it takes a second lock as well, so that sessions end with several.
@@ -104,17 +108,20 @@ export class Job {
     if (mayRest) history.acquire(lock, share)
     const times = { waitMs, pollMs, minHoldMs, maxHoldMs, lockDelayMs }
     const request = { lock, session: session?.id ?? null, requestId, ttlMs, ...times, share }
-    const asked: Asked = { request, hopeful: 0 }
+    const run = share.mode === 'exclusive' && random.chance(0.25) ? new AskedRun(this.#parts, lock) : null
+    const asked: Asked = { request, run, hopeful: 0 }
     const attempts = random.whole(1, 5)
     for (let attempt = 0; attempt < attempts; attempt++) {
       // Now and then the same request is sent twice at once, to one node or to two, and one answer counts.
       const node = this.#caller.pickNode()
       if (random.chance(style.twin)) start(this.#attempt(asked, random.chance(0.4) ? node : this.#caller.pickNode()))
       const { reply, until, lastUntil } = yield* this.#attempt(asked, node)
+      run?.heard(reply.kind === 'outcome' ? reply.result : null, asked.hopeful)
       if (reply.kind !== 'outcome') continue
       const { result } = reply
       noteAnswer(called, result, asked.hopeful)
-      if (result.kind === 'granted') return this.#granted(result, { lock, session, share, mayRest, until, lastUntil })
+      if (result.kind === 'granted')
+        return this.#granted(result, { lock, session, run, share, mayRest, until, lastUntil })
       if (result.kind === 'refused' && result.code === 'session_ended' && session !== null)
         this.#parts.session.over(session)
       if (result.kind !== 'stillWaiting' && result.kind !== 'detached') return null
@@ -128,7 +135,7 @@ export class Job {
   *#attempt(asked: Asked, node: NodeId): Task<{ reply: Reply; until: number; lastUntil: number }> {
     const { random, timeline, checks, name, style } = this.#parts
     const { request } = asked
-    const { share, ...rest } = { ...defaultTerms, ...request }
+    const { share, ...rest } = { ...defaultTerms, ...request, once: asked.run?.once ?? null }
     const mark = `${name}.${++this.#count}`
     const sentAt = timeline.now
     asked.hopeful++
@@ -237,17 +244,21 @@ export class Job {
     const { timeline, random, checks, name, clockRate, style, history } = this.#parts
     const { token } = grant.granted
     const called = history.release(grant.lock, token)
+    const finish = grant.run?.finish(token)
     checks.beliefs.end({ client: name, lock: grant.lock, token })
     for (let attempt = 0; attempt < 4; attempt++) {
       const session = random.chance(0.5) ? grant.granted.session : null
       const reply = yield* this.#caller.call({
-        build: () => ({ kind: 'release', lock: grant.lock, token, session }),
+        build: () => ({ kind: grant.run?.releaseKind ?? 'release', lock: grant.lock, token, session }),
         waitMs: 0,
         patienceMs: random.pick(style.patienceMs),
       })
       if (reply.kind !== 'outcome') continue
-      called.answered({ kind: 'release', token, said: wasEnded(reply.result) ? 'released' : 'stale' })
-      if (reply.result.kind === 'released') checks.promises.released(token)
+      if (reply.result.kind === 'released') finish?.answered()
+      // That does not say how the grant had ended.
+      const isLate = 'late' in reply.result
+      if (!isLate) called.answered({ kind: 'release', token, said: wasEnded(reply.result) ? 'released' : 'stale' })
+      if (reply.result.kind === 'released' && !isLate) checks.promises.released(token)
       else
         assert(
           timeline.now >= this.#countsUntil(grant) || clockRate === null,
@@ -363,4 +374,5 @@ function noteAnswer(called: Called, result: Result, hopeful: number): void {
   if (result.kind === 'granted') called.answered({ kind: 'acquire', token: result.token })
   const isRefused = result.kind === 'refused' && refusalsByOthers.has(result.code)
   if (isRefused && hopeful === 0) called.answered({ kind: 'acquire', token: 'refused' })
+  if (result.kind === 'refused' && 'run' in result && hopeful === 0) called.answered({ kind: 'noRun' })
 }

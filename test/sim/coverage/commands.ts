@@ -17,6 +17,8 @@ export const whyNotSimulated: Readonly<Record<Command['kind'], string | null>> =
   endWaits: 'simulated clients have no keys that could be revoked',
   downgrade: null,
   breakLock: null,
+  releaseFailed: null,
+  forgetRuns: null,
 }
 
 /** The commands that should be in `applied` and are not. */

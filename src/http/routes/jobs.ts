@@ -1,0 +1,68 @@
+// Routes for jobs, the locks that are taken with `once`: list them, show their runs, and forget runs.
+import { asLockName } from '../../ids.ts'
+import { listJobs, viewJob } from '../../lockfsm/job-views.ts'
+import { since } from '../../lockfsm/state/version.ts'
+import { lockInPath } from '../access/needs.ts'
+import * as api from '../api.ts'
+import type { App, Backend } from '../backend.ts'
+import { cursorOf, lockAfter } from '../cursor.ts'
+import { limits } from '../limits.ts'
+import { checkQueryEncoding } from '../names.ts'
+import { shownRun } from '../runs.ts'
+import { checkVersion } from './locks.ts'
+import { Routes } from './routes.ts'
+
+const { LockParams: params } = api
+
+export function addJobRoutes(app: App, backend: Backend): void {
+  const routes = new Routes('jobs', app, backend)
+  routes.read('GET /v1/jobs', {
+    id: 'listJobs',
+    metric: 'list_jobs',
+    summary: 'List the jobs with their last runs, in byte order of their names',
+    needs: { right: 'read', on: 'someLock' },
+    query: api.LocksQuery,
+    answers: { 200: api.JobsView },
+    isLong: true,
+    view: ({ query, url, headers }) => {
+      checkQueryEncoding(url)
+      const { prefix = '' } = query
+      const page = { prefix, after: lockAfter(query.cursor), limit: Number(query.limit ?? limits.pageDefault) }
+      return (state) => {
+        const { jobs, next } = listJobs(state, page)
+        const shown = jobs.map((job) => ({ ...job, last: job.last === null ? null : shownRun(job.last, headers) }))
+        return { body: { jobs: shown, cursor: cursorOf('locks', next) } }
+      }
+    },
+  })
+  routes.read('GET /v1/jobs/:lock', {
+    id: 'readJob',
+    metric: 'read_job',
+    summary: 'Show the last runs of a job',
+    needs: { right: 'read', on: lockInPath },
+    params,
+    query: api.ReadQuery,
+    answers: { 200: api.JobView },
+    view: ({ params, headers }) => {
+      const name = asLockName(params.lock)
+      return (state) => {
+        const job = viewJob(state, name)
+        return { body: { ...job, runs: job.runs.map((run) => shownRun(run, headers)) } }
+      }
+    },
+  })
+  routes.command('DELETE /v1/jobs/:lock', {
+    id: 'forgetRuns',
+    metric: 'forget_runs',
+    summary: 'Forget one run of a job, or all: what is forgotten can run again',
+    needs: { right: 'operate', on: lockInPath },
+    params,
+    query: api.ForgetQuery,
+    answers: { 200: api.RunsForgotten },
+    command: ({ params, query, url }) => {
+      checkQueryEncoding(url)
+      checkVersion('once', since.once, backend)
+      return { kind: 'forgetRuns', lock: asLockName(params.lock), run: query.run ?? null }
+    },
+  })
+}

@@ -1,0 +1,42 @@
+// What is true of the jobs in every state between two entries; a part of invariants.ts.
+import { assert } from '../assert.ts'
+import { firstHolder } from './rules/runs.ts'
+import { isRequestOver } from './state/due.ts'
+import { findRun, isSettled, jobsMax, runsKept } from './state/jobs.ts'
+import type { Job } from './state/jobs.ts'
+import type { LockState, Request } from './state/state.ts'
+
+/** `requests`: all that hold or wait. */
+export function checkJobs(state: LockState, requests: readonly Request[]): void {
+  const { byName, settled } = state.jobs
+  assert(settled.size === 0, 'the queue is served when a run has been settled')
+  assert(byName.size <= jobsMax, 'jobs are limited')
+  let unseen = 0
+  for (const job of byName.values()) {
+    checkJob(state, job)
+    unseen += job.requestCount
+  }
+  for (const request of requests) {
+    const { lock, token, terms } = request
+    if (terms.once === null) continue
+    unseen -= 1
+    assert(byName.get(lock.name)?.requests.get(terms.once.run)?.has(request) === true, 'a job knows its requests')
+    assert(token === null || firstHolder(state, lock.name) === request, 'a job has one attempt at a time')
+    const run = findRun(state, lock.name, terms.once.run)
+    if (run === null) continue
+    if (isSettled(run)) assert(token === null && isRequestOver(request, state.time), 'nobody gets a settled run')
+    else assert(token === null || terms.once.attempt === run.attempt + 1, 'attempts are counted one by one')
+  }
+  assert(unseen === 0, 'the requests of a job live')
+}
+
+function checkJob({ changes, nextSequence }: LockState, { name, runs, requestCount }: Job): void {
+  assert(runs.length > 0 || requestCount > 0, 'a job without runs and requests takes no memory')
+  assert(runs.length <= runsKept, 'runs are limited')
+  assert(new Set(runs.map((run) => run.name)).size === runs.length, 'a run has one record')
+  runs.forEach((run, place) => {
+    assert(run.lock === name, 'a run is found by its job')
+    assert(run.sequence < (runs[place + 1]?.sequence ?? nextSequence), 'runs stand in the order of their ends')
+    assert(changes.runs.has(run) === run.sequence >= changes.bornFrom, 'a run is noted until the next delta')
+  })
+}

@@ -1,0 +1,59 @@
+// Pure reads of jobs and their runs for the HTTP API, like those of locks and sessions in views.ts.
+import type { LockName } from '../ids.ts'
+import { sortedFrom } from './collections/sorted.ts'
+import { owned, tokenOf } from './rules/answers.ts'
+import { firstHolder, runView } from './rules/runs.ts'
+import type { RunView } from './state/outcome.ts'
+import type { LockState } from './state/state.ts'
+import { isBeforePage } from './views.ts'
+
+export interface JobView {
+  readonly job: LockName
+  /** How many requests wait for one of its runs. */
+  readonly waiting: number
+  /** The one under way, then the others, the last to end first. */
+  readonly runs: readonly RunView[]
+}
+
+export interface JobSummary extends Omit<JobView, 'runs'> {
+  readonly runCount: number
+  readonly last: RunView | null
+}
+
+/** A job that has never run looks empty, not missing. */
+export function viewJob(state: LockState, job: LockName): JobView {
+  const { running, ended, waiting } = runsOf(state, job)
+  return { job, waiting, runs: [...running, ...ended.map(runView).reverse()] }
+}
+
+/** In byte order of their names. `next` is the `after` of the next page, null on the last. */
+export function listJobs(
+  state: LockState,
+  { prefix, after, limit }: { prefix: string; after: LockName | null; limit: number },
+): { jobs: readonly JobSummary[]; next: LockName | null } {
+  const jobs: JobSummary[] = []
+  for (const { name } of sortedFrom(state.jobs.inOrder, isBeforePage(prefix, after))) {
+    if (!name.startsWith(prefix)) break
+    if (jobs.length >= limit) return { jobs, next: jobs.at(-1)?.job ?? after }
+    const { running, ended, waiting } = runsOf(state, name)
+    const [last = null] = [...running, ...ended.slice(-1).map(runView)]
+    jobs.push({ job: name, waiting, runCount: running.length + ended.length, last })
+  }
+  return { jobs, next: null }
+}
+
+/** An attempt under way hides the one before it. */
+function runsOf(state: LockState, name: LockName) {
+  const { runs = [], requestCount = 0 } = state.jobs.byName.get(name) ?? {}
+  const running = runUnderWay(state, name)
+  if (running === null) return { running: [], ended: runs, waiting: requestCount }
+  return { running: [running], ended: runs.filter((run) => run.name !== running.name), waiting: requestCount - 1 }
+}
+
+function runUnderWay(state: LockState, lock: LockName): RunView | null {
+  const holder = firstHolder(state, lock)
+  if (holder === null || holder.terms.once === null) return null
+  const { run: name, attempt, maxAttempts, at: startedAt } = holder.terms.once
+  const who = { owner: holder.owner, token: tokenOf(holder), ...owned(holder.terms.identity) }
+  return { name, state: 'running', attempt, maxAttempts, startedAt, ...who }
+}

@@ -1,0 +1,58 @@
+import t from 'tap'
+import { acquire, ask, get, isProblem, release, tokenOf } from '../calling.ts'
+import { startOneMember } from '../one-member.ts'
+
+const member = await startOneMember()
+const { app } = member
+t.teardown(() => member[Symbol.asyncDispose]())
+
+const once = '2026-12-24'
+const moment = /^2\d{3}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z$/
+const forget = (path: string) => ask(app, { method: 'DELETE', url: `/v1/jobs/${path}` })
+
+t.test('a run fails, is done at the second attempt, and then is refused with when and by whom', async (t) => {
+  await release(app, 'backup', { token: tokenOf(await acquire(app, 'backup', { once })), outcome: 'failed' })
+  const second = await acquire(app, 'backup', { once, owner: 'two\nlines' })
+  t.match(second.body, { run: once, attempt: 2 })
+  t.match((await get(app, '/v1/jobs/backup')).body, { runs: [{ state: 'running', requestId: undefined }] })
+  await release(app, 'backup', { token: tokenOf(second) })
+  const refused = await acquire(app, 'backup', { once })
+  isProblem(t, refused, 'already_done')
+  t.match(refused.body, {
+    detail: 'run "2026-12-24" was done by "two\\nlines" at 2',
+    run: { state: 'done', attempt: 2, maxAttempts: 3, requestId: second.body['requestId'], endedAt: moment },
+  })
+})
+
+t.test('a run that was given up can be forgotten, whatever its name', async (t) => {
+  for (const run of ['a b+c&d=/%', '..', '__proto__', '\ufffd', '🎄'.repeat(32)]) {
+    const asked = { once: run, maxAttempts: 1 }
+    await release(app, 'odd', { token: tokenOf(await acquire(app, 'odd', asked)), outcome: 'failed' })
+    isProblem(t, await acquire(app, 'odd', asked), 'attempts_exhausted')
+    t.same((await forget(`odd?run=${encodeURIComponent(run)}`)).body, { job: 'odd', forgotten: 1 })
+  }
+  t.same((await get(app, '/v1/jobs/odd')).body, { job: 'odd', waiting: 0, runs: [] })
+})
+
+t.test('jobs are listed by prefix, page by page', async (t) => {
+  for (const job of ['list/b', 'list/a', 'other']) await acquire(app, job, { once })
+  await acquire(app, 'list/c')
+  await acquire(app, 'list/c', { once, waitMs: 60_000, pollMs: 0 })
+  const first = (await get(app, '/v1/jobs?prefix=list/&limit=2')).body
+  t.match(first, { jobs: [{ job: 'list/a', runCount: 1, last: { name: once, startedAt: moment } }, { job: 'list/b' }] })
+  const second = await get(app, `/v1/jobs?prefix=list/&cursor=${String(first['cursor'])}`)
+  t.same(second.body, { jobs: [{ job: 'list/c', waiting: 1, runCount: 0, last: null }], cursor: null })
+})
+
+t.test('what makes no sense for a run is refused, and names its field', async (t) => {
+  const names = ['', ' ', 'monday ', 'monday\r', 'a\0b', '\ufeffa', '\ud800', 'é'.repeat(65), 20261224, true, null]
+  const wrong = {
+    once: [...names.map((name) => ({ once: name })), { once, mode: 'shared' }, { once, limit: 1 }],
+    maxAttempts: [{ maxAttempts: 2 }, ...[0, 1.5, 1001].map((maxAttempts) => ({ once, maxAttempts }))],
+  }
+  for (const [field, bodies] of Object.entries(wrong))
+    for (const body of bodies) isProblem(t, await acquire(app, 'wrong', body), 'invalid_request', { field })
+  isProblem(t, await release(app, 'wrong', { token: 1, outcome: 'ok' }), 'invalid_request', { field: 'outcome' })
+  for (const query of ['run=', 'run=%ff', 'name=a']) isProblem(t, await forget(`backup?${query}`), 'invalid_request')
+  t.same((await get(app, '/v1/jobs?prefix=wrong')).body, { jobs: [], cursor: null })
+})

@@ -1,0 +1,39 @@
+import t from 'tap'
+import type { RunAction } from './run-model.ts'
+import { RunRecorder } from './run-recorder.ts'
+
+const attempt = (number: number, token = number): RunAction => ({ kind: 'attempt', token, number })
+const unanswered: RunAction = { kind: 'attempt', token: null, number: null }
+const done = (token: number): RunAction => ({ kind: 'finish', token, outcome: 'done' })
+const failed = (token: number): RunAction => ({ kind: 'finish', token, outcome: 'failed' })
+const alreadyDone = (token: number): RunAction => ({ kind: 'refused', code: 'already_done', token })
+const exhausted = (token: number): RunAction => ({ kind: 'refused', code: 'attempts_exhausted', token })
+const forget: RunAction = { kind: 'forget' }
+
+/** One after the other, with two attempts at most. */
+function isExplained(...actions: readonly RunAction[]): boolean {
+  let now = 0
+  const recorder = new RunRecorder(() => now++)
+  for (const action of actions) {
+    const called = recorder.call({ lock: 'x', run: 'monday', maxAttempts: 2 }, action)
+    if (action !== unanswered) called.answered()
+  }
+  return recorder.broken().length === 0
+}
+
+t.test('histories of a run that keeps its rules are explained', async (t) => {
+  t.ok(isExplained(attempt(1), failed(1), attempt(2), done(2), alreadyDone(2)))
+  t.ok(isExplained(unanswered, attempt(2), exhausted(2), done(2), alreadyDone(2)), 'lost, and done late')
+  t.ok(isExplained(attempt(1), forget, done(1), forget, attempt(1, 5)))
+})
+
+t.test('histories that break a rule of runs are not', async (t) => {
+  t.notOk(isExplained(attempt(1), done(1), attempt(2)), 'run again when it is done')
+  t.notOk(isExplained(attempt(1), failed(1), alreadyDone(1)), 'done by nobody')
+  t.notOk(isExplained(attempt(1), attempt(2), done(1)), 'done by a former attempt')
+  t.notOk(isExplained(attempt(1), attempt(2), done(2), alreadyDone(1)), 'ascribed to another')
+  t.notOk(isExplained(attempt(2)), 'an attempt left out')
+  t.notOk(isExplained(attempt(1), attempt(2), attempt(3)), 'one too many')
+  t.notOk(isExplained(attempt(1), exhausted(1)), 'given up early')
+  t.notOk(isExplained(attempt(1), done(1), forget, alreadyDone(1)), 'not forgotten')
+})

@@ -1,0 +1,52 @@
+// Records the history of every run of a job as its clients see it, as recorder.ts does for locks.
+import { linearize } from './checker.ts'
+import type { Operation } from './checker.ts'
+import { runModel } from './run-model.ts'
+import type { RunAction } from './run-model.ts'
+
+/** All who ask for a run must name the same limit. */
+export interface NamedRun {
+  readonly lock: string
+  readonly run: string
+  readonly maxAttempts: number
+}
+
+/** An operation that may take effect at any time until one of these is called. The first answer counts. */
+export interface OpenCall {
+  answered(action?: RunAction): void
+  hadNoEffect(): void
+}
+
+export class RunRecorder {
+  readonly #now: () => number
+  readonly #runs = new Map<string, { readonly maxAttempts: number; readonly operations: Set<Operation<RunAction>> }>()
+
+  constructor(now: () => number) {
+    this.#now = now
+  }
+
+  call({ lock, run, maxAttempts }: NamedRun, action: RunAction, calledAt = this.#now()): OpenCall {
+    const name = `run ${run} of ${lock}`
+    const operations = this.#runs.get(name)?.operations ?? new Set()
+    this.#runs.set(name, { maxAttempts, operations })
+    const open = { action, calledAt, returnedAt: Infinity }
+    operations.add(open)
+    return {
+      answered: (answer = action) => {
+        if (operations.delete(open)) operations.add({ action: answer, calledAt, returnedAt: this.#now() })
+      },
+      hadNoEffect: () => void operations.delete(open),
+    }
+  }
+
+  /** Descriptions of the runs for which no order was found. Their histories are short, so the search always ends. */
+  broken(): readonly string[] {
+    return [...this.#runs].flatMap(([name, { maxAttempts, operations }]) => {
+      if (linearize([...operations], runModel(maxAttempts)).kind === 'linearizable') return []
+      const lines = [...operations].map(
+        (each) => `  ${each.calledAt}..${each.returnedAt} ${JSON.stringify(each.action)}`,
+      )
+      return [[`no order explains the history of ${name}:`, ...lines].join('\n')]
+    })
+  }
+}

@@ -1,0 +1,60 @@
+// The part of the model of the lock table (model.ts) that knows runs of jobs: one list of all attempts that were ever
+// made. No history is long enough for a run to be forgotten by itself.
+import type { ForgetRuns } from '../../src/lockfsm/state/command.ts'
+import type { Terms } from '../../src/lockfsm/state/terms.ts'
+import type { ModelRequest, Said } from './model-records.ts'
+
+interface Made {
+  readonly grant: ModelRequest
+  how: 'done' | 'failed' | 'lost' | 'late'
+}
+
+export class RunModel {
+  private made: Made[] = []
+  private readonly takeSequence: () => void
+
+  constructor(takeSequence: () => void) {
+    this.takeSequence = takeSequence
+  }
+
+  refusal(lock: string, terms: Terms): Said | null {
+    const last = this.last({ lock, terms })
+    if (last === undefined) return null
+    if (last.how === 'done' || last.how === 'late') return { kind: 'refused', code: 'already_done' }
+    const { attempt = 0, terms: asked } = last.grant
+    return attempt < (asked.once?.maxAttempts ?? 0) ? null : { kind: 'refused', code: 'attempts_exhausted' }
+  }
+
+  begin(grant: ModelRequest): void {
+    if (grant.terms.once !== null) grant.attempt = (this.last(grant)?.grant.attempt ?? 0) + 1
+  }
+
+  end(grant: ModelRequest, how: Made['how']): void {
+    const isKnown = grant.isUsed || grant.attempts.length > 0
+    if (grant.terms.once === null || (how === 'lost' && !isKnown)) return
+    this.made.push({ grant, how })
+    this.takeSequence()
+  }
+
+  finishLate(token: number, holders: readonly ModelRequest[]): boolean {
+    const made = this.made.find(({ grant }) => grant.token === token)
+    if (made === undefined || made !== this.last(made.grant)) return false
+    if (made.how === 'lost' && !holders.some((holder) => nameOf(holder) === nameOf(made.grant))) {
+      made.how = 'late'
+      this.takeSequence()
+    }
+    return made.how === 'late'
+  }
+
+  forget({ lock, run }: ForgetRuns): Said {
+    const gone = this.made.filter(({ grant }) => grant.lock === lock && (run === null || nameOf(grant) === run))
+    this.made = this.made.filter((made) => !gone.includes(made))
+    return { kind: 'runsForgotten', forgotten: new Set(gone.map(({ grant }) => nameOf(grant))).size }
+  }
+
+  private last(asked: Pick<ModelRequest, 'lock' | 'terms'>): Made | undefined {
+    return this.made.findLast(({ grant }) => grant.lock === asked.lock && nameOf(grant) === nameOf(asked))
+  }
+}
+
+const nameOf = ({ terms }: Pick<ModelRequest, 'terms'>) => terms.once?.run
