@@ -32,6 +32,8 @@ export interface Config {
   readonly electionTimeoutMaxMs: number
   /** New work is refused while less disk space than this is free; 0: never. */
   readonly diskLowBytes: number
+  /** How much memory the lock table may count; null for as much as the process has. */
+  readonly memoryBytes: number | null
   /** How long after the last member came with a newer program the cluster begins to use what is new. */
   readonly finalizeAfterMs: number
   /** The backup to found the cluster from. */
@@ -124,6 +126,12 @@ export const options: readonly Option[] = [
     variable: 'HOLDFAST_DISK_LOW_BYTES',
     meaning: 'acquires and new sessions are refused while less disk space is free; 0 turns this off',
     byDefault: '268435456 (256 MiB)',
+  },
+  {
+    flag: 'memory-bytes',
+    variable: 'HOLDFAST_MEMORY_BYTES',
+    meaning: 'memory for locks and sessions; the least of all members is the limit of the cluster',
+    byDefault: 'the most that fits: a third of the heap beyond 128 MiB',
   },
   {
     flag: 'checkpoint-entries',
@@ -221,6 +229,8 @@ export function readConfig(args: readonly string[], environment: Readonly<Record
       120_000,
     ),
     diskLowBytes: parseCount('disk-low-bytes', text('disk-low-bytes', String(256 * 1024 ** 2)), 0, 1024 ** 5),
+    memoryBytes:
+      file('memory-bytes') === null ? null : parseCount('memory-bytes', text('memory-bytes'), 4 * 1024 ** 2, 1024 ** 5),
     finalizeAfterMs: parseCount('finalize-after-ms', text('finalize-after-ms', '600000'), 0, 2 ** 31 - 1),
     restore: flags['restore'] ?? variable('HOLDFAST_RESTORE') ?? null,
     compaction: {

@@ -80,6 +80,10 @@ export type RunOutcome = (typeof runOutcomes)[number]
 export const runStates = ['running', 'done', 'failed', 'given_up'] as const
 export type RunState = (typeof runStates)[number]
 
+/** What a node can be short of, so that it takes no new work. */
+export const shortageNumbers = { disk: 0, memory: 1 } as const
+export type Shortage = keyof typeof shortageNumbers
+
 /** The words of a table of numbers, in its order. */
 export function wordsOf<Word extends string>(numbers: Readonly<Record<Word, number>>): readonly Word[] {
   return Object.keys(numbers).filter((key): key is Word => key in numbers)

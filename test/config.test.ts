@@ -15,6 +15,7 @@ t.test('an id and the members are enough, and everything else has a default', (t
     electionTimeoutMinMs: 500,
     electionTimeoutMaxMs: 1000,
     diskLowBytes: 268_435_456,
+    memoryBytes: null,
     restore: null,
     logLevel: 'info',
   })

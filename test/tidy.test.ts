@@ -55,7 +55,7 @@ const reach: Readonly<Record<string, Reach>> = {
       'src/lookup.ts',
       'src/tls',
     ],
-    types: ['src/storage/founding-store.ts'],
+    types: ['src/storage/founding-store.ts', 'src/words.ts'],
   },
   'src/http': {
     values: [

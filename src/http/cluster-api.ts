@@ -30,6 +30,8 @@ export const ClusterView = Type.Object({
       program: orNull(
         Type.String({ description: 'version of Holdfast that it runs; null until this node has heard it' }),
       ),
+      memoryBytes: orNull(count('memory that it has for locks and sessions; null until it has said so')),
+      shortOf: orNull(Type.String({ description: '`disk` or `memory`, while it takes no new work for lack of it' })),
       matchIndex: orNull(
         Type.Integer({ minimum: 0, description: 'last log entry on its disk; only the leader knows' }),
       ),
@@ -59,6 +61,10 @@ export const ClusterView = Type.Object({
     },
     { description: 'what this node has applied; a few that have just ended are still counted' },
   ),
+  memory: Type.Object({
+    usedBytes: count('what locks and sessions count'),
+    limitBytes: orNull(count('the least `memoryBytes` of all members; beyond it new work is refused')),
+  }),
   log: Type.Object({
     firstIndex: count('oldest log entry that this node still has'),
     lastIndex: count('last log entry of this node'),
@@ -97,3 +103,7 @@ export const ReplaceBody = Type.Object(
 )
 export const Replaced = Type.Object({ member: MemberId, incarnation: Type.String() })
 export const Transferred = Type.Object({ leader: MemberId })
+export const Ready = Type.Object({
+  ready: Type.Unsafe<true>({ type: 'boolean', enum: [true] }),
+  refusing: Type.Optional(Type.String({ description: 'why all nodes refuse acquires and new sessions, if they do' })),
+})

@@ -102,6 +102,16 @@ export const figures: readonly Figure[] = [
     read: ({ events }) => events.tooSlow,
     grows: true,
   },
+  {
+    name: 'memory_used_bytes',
+    help: 'What locks and sessions count towards the memory limit.',
+    read: ({ lock }) => counts(lock).bytes,
+  },
+  {
+    name: 'memory_limit_bytes',
+    help: 'The least memory that a member has for them.',
+    read: ({ lock }) => lock.memoryLimit ?? Infinity,
+  },
   { name: 'sessions', help: 'Sessions.', read: ({ lock }) => counts(lock).sessions },
   { name: 'held', help: 'Requests that hold a lock.', read: ({ lock }) => counts(lock).held },
   { name: 'waiting', help: 'Requests that wait for a lock.', read: ({ lock }) => counts(lock).waiting },

@@ -192,7 +192,7 @@ export class Metrics {
       help: 'Space left where the data lies; NaN while it is not known.',
       registers: [this.#registry],
       collect() {
-        this.set(space.freeBytes ?? NaN)
+        this.set(space.disk.freeBytes ?? NaN)
       },
     })
     new Gauge({
@@ -200,7 +200,15 @@ export class Metrics {
       help: '1 while new work is refused for want of disk space.',
       registers: [this.#registry],
       collect() {
-        this.set(space.isLow ? 1 : 0)
+        this.set(space.disk.isLow ? 1 : 0)
+      },
+    })
+    new Gauge({
+      name: 'holdfast_memory_low',
+      help: '1 while new work is refused because the heap, the container or the machine is nearly full.',
+      registers: [this.#registry],
+      collect() {
+        this.set(space.memory?.isLow === true ? 1 : 0)
       },
     })
   }

@@ -6,21 +6,24 @@ import { ProcessCluster, until } from '../support/processes/process-cluster.ts'
 const moreThanThereIs = { 'disk-low-bytes': String(1024 ** 5) }
 const figure = 'holdfast_disk_low 1'
 
-t.test('a node with a full disk refuses acquires of its clients, and as leader those of all clients', async (t) => {
+t.test('a node with a full disk refuses acquires of its clients, says so, and does not stay leader', async (t) => {
   const cluster = await ProcessCluster.start(t, 3)
   const [low, other] = await cluster.followers()
   if (low === undefined || other === undefined) throw new Error('two followers expected')
   await low.stop()
   low.start(moreThanThereIs)
-  await low.ready()
   await until('it notices', async () => (await call(`${low.url}/metrics`, { method: 'GET' })).text.includes(figure))
+  const problem = { code: 'disk_low', detail: `node ${low.id} is short of disk space` }
+  await until('it is not ready for that reason', async () =>
+    (await call(`${low.url}/readyz`, { method: 'GET' })).text.includes(problem.detail),
+  )
   const token = tokenIn(await call(lockUrl(other.url, 'a', 'acquire'), { body: {} }))
   const refused = await call(lockUrl(low.url, 'b', 'acquire'), { body: {} })
-  t.match(refused, { status: 503, body: { code: 'disk_low' }, headers: { 'retry-after': '30' } })
+  t.match(refused, { status: 503, body: problem, headers: { 'retry-after': '30' } })
   t.equal((await call(lockUrl(low.url, 'a', 'release'), { body: { token } })).status, 200)
 
   await call(`${other.url}/v1/cluster/transfer`, { body: { to: low.id } })
-  await until('it leads', async () => (await cluster.leader()) === low)
-  t.match(await call(lockUrl(other.url, 'c', 'acquire'), { body: {} }), { status: 503, body: { code: 'disk_low' } })
+  await until('another leads', async () => (await cluster.leader()) !== low)
+  t.match(await call(lockUrl(other.url, 'c', 'acquire'), { body: {} }), { status: 200 })
   t.match(await call(lockUrl(other.url, 'a', 'check'), { body: { token } }), { status: 200, body: { valid: false } })
 })

@@ -52,6 +52,11 @@ export const commands: Variants<Command> = {
       ...{ ...defaultTerms, mode: 'permits', permits: 2, limit: 5 },
     },
   ],
+  nodeCapacity: [
+    { memoryBytes: null, shortage: null },
+    { memoryBytes: 2 ** 33, shortage: 'disk' },
+    { memoryBytes: 1, shortage: 'memory' },
+  ],
   downgrade: [{ lock, token }],
   breakLock: [
     { lock, token: null, reason: null },

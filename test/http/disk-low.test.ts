@@ -17,10 +17,13 @@ t.test('while disk space is low, new work is refused, but renewals, releases and
   t.match((await get(app, '/metrics')).text, /^holdfast_disk_low 0$/m)
 
   volume.free = 999
-  while (!node.space.isLow) await sleep(20)
+  while (!node.space.disk.isLow) await sleep(20)
   const requestId = 'r-0123456789abcdef'
   const refused = await acquire(app, 'c', { requestId })
-  isProblem(t, refused, 'disk_low', { requestId })
+  const refusing = 'the leader, n1, is short of disk space'
+  isProblem(t, refused, 'disk_low', { requestId, detail: refusing })
+  t.same((await get(app, '/readyz')).body, { ready: true, refusing }, 'renewals must still get here')
+  t.match((await get(app, '/v1/cluster')).body, { members: [{ shortOf: 'disk' }] })
   t.equal(refused.headers['retry-after'], '30')
   isProblem(t, await post(app, '/v1/sessions', {}), 'disk_low')
   t.equal((await post(app, `/v1/sessions/${session}/renew`, {})).status, 200)
@@ -35,6 +38,6 @@ t.test('while disk space is low, new work is refused, but renewals, releases and
   t.match(text, /^holdfast_disk_free_bytes 999$/m)
 
   volume.free = 5000
-  while (node.space.isLow) await sleep(20)
+  while (node.space.disk.isLow) await sleep(20)
   t.equal((await acquire(app, 'c')).status, 200)
 })

@@ -1,5 +1,5 @@
 // The part of the model of the lock table (model.ts) that knows sessions and no locks.
-import type { CommandId, OpenSession } from '../../src/lockfsm/state/command.ts'
+import type { Capacity, CommandId, OpenSession } from '../../src/lockfsm/state/command.ts'
 import { nameOf, valid } from './model-records.ts'
 import type { ModelMemory, ModelRequest, ModelSession, Said } from './model-records.ts'
 
@@ -8,11 +8,23 @@ export class SessionModel {
   protected nextSequence = 1
   protected sessions: ModelSession[] = []
   protected memories: ModelMemory[] = []
+  /** Nodes that have announced too little memory for anything. The others have more than any history needs. */
+  private readonly tiny = new Set<string>()
   protected readonly version: number
 
   /** `version`: the rules of the cluster. */
   constructor(version: number) {
     this.version = version
+  }
+
+  protected announce({ node }: CommandId, { memoryBytes }: Capacity): Said {
+    if (memoryBytes === 1) this.tiny.add(node)
+    else this.tiny.delete(node)
+    return { kind: 'done' }
+  }
+
+  protected get full(): Said | null {
+    return this.tiny.size === 0 ? null : { kind: 'refused', code: 'quota_exceeded', limit: 'memory', max: 1 }
   }
 
   protected open(commandId: CommandId, { requestId, ttlMs, submittedAt }: OpenSession): Said {
@@ -22,6 +34,7 @@ export class SessionModel {
     let session = this.sessions.find((each) => each.requestId === requestId)
     const repeated = session !== undefined
     if (session === undefined) {
+      if (this.full !== null) return this.full
       const id = `s-${this.nextSequence++}`
       const deadline = this.time + ttlMs
       const born = { deadline, attempts: [], emptySince: 0, isUsed: false, lost: 0 }

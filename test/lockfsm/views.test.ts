@@ -177,10 +177,26 @@ t.test('counts tell how many there are of each', async (t) => {
   const { token } = table.hold({ lock: 'a', session })
   table.hold({ lock: 'b', ttlMs: 1_000 })
   table.acquire({ lock: 'a', waitMs: 10_000 })
-  t.same(counts(table.state), { sessions: 1, held: 2, waiting: 1, requests: 3, remembered: 0, endedTokens: 0 })
+  t.same(counts(table.state), {
+    sessions: 1,
+    held: 2,
+    waiting: 1,
+    requests: 3,
+    remembered: 0,
+    endedTokens: 0,
+    bytes: 8704,
+  })
   table.release(token, { lock: 'a' })
   table.at(1_000)
-  t.same(counts(table.state), { sessions: 1, held: 1, waiting: 0, requests: 1, remembered: 2, endedTokens: 1 })
+  t.same(counts(table.state), {
+    sessions: 1,
+    held: 1,
+    waiting: 0,
+    requests: 1,
+    remembered: 2,
+    endedTokens: 1,
+    bytes: 2120,
+  })
 })
 
 t.test('reads change nothing', async (t) => {

@@ -1,5 +1,6 @@
 // All mutants, from one file per topic. README.md says which mistakes of others cannot be made here.
 import { callsMutants } from './calls.ts'
+import { capacityMutants } from './capacity.ts'
 import { commandMutants } from './commands.ts'
 import { diskMutants } from './disks.ts'
 import { electionMutants } from './elections.ts'
@@ -23,6 +24,7 @@ export const mutants: readonly Mutant[] = [
   ...commandMutants,
   ...nodeMutants,
   ...callsMutants,
+  ...capacityMutants,
   ...storageMutants,
 ]
 

@@ -36,7 +36,7 @@ export const lockMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/lockfsm/checkpoint/load.ts',
-        find: 'state.epochs.set(record.node, { epoch: record.epoch, number: record.number, digested });',
+        find: 'state.epochs.set(node, { epoch, number, memoryBytes, shortage, digested });',
         put: '',
       },
     ],

@@ -11,6 +11,7 @@ import { appliedIndex, clusterTime, clusterVersion } from '../backend.ts'
 import type { App, Backend, ServedReplica } from '../backend.ts'
 import { sendProblem, whyNotReady } from '../problem.ts'
 import type { ProblemDetails } from '../problem.ts'
+import { shortageOf } from '../shortages.ts'
 import { Routes } from './routes.ts'
 import { upgradeView } from './upgrade.ts'
 
@@ -127,6 +128,7 @@ function clusterView(backend: Backend) {
     version,
     upgrade: upgradeView(backend, version),
     totals: totalsView(replica),
+    memory: memoryView(replica),
     log: logView(replica),
     digest: digestView(replica),
   }
@@ -145,6 +147,8 @@ function memberView({ node, peerAddresses }: Backend, id: NodeId, leader: NodeId
     incarnation: node.diskIdOf(id),
     reachable,
     program: node.programs.of(id)?.release ?? null,
+    memoryBytes: replica?.lock.epochs.get(id)?.memoryBytes ?? null,
+    shortOf: shortageOf(node, id),
     matchIndex: replica === null ? null : matchIndex(replica, id),
   }
 }
@@ -153,6 +157,11 @@ function totalsView(replica: ServedReplica | null) {
   if (replica?.hasState !== true) return { sessions: 0, held: 0, waiting: 0 }
   const { sessions, held, waiting } = counts(replica.lock)
   return { sessions, held, waiting }
+}
+
+function memoryView(replica: ServedReplica | null): { usedBytes: number; limitBytes: number | null } {
+  if (replica?.hasState !== true) return { usedBytes: 0, limitBytes: null }
+  return { usedBytes: counts(replica.lock).bytes, limitBytes: replica.lock.memoryLimit }
 }
 
 function logView(replica: ServedReplica | null) {

@@ -1,7 +1,9 @@
 // Routes for whoever runs the node: whether the process works, whether clients should use it, and its metrics.
+import type { FastifyReply } from 'fastify'
 import * as api from '../api.ts'
 import type { App, Backend } from '../backend.ts'
 import { sendProblem, whyNotReady } from '../problem.ts'
+import { shortageProblem } from '../shortages.ts'
 import { Routes } from './routes.ts'
 
 export function addHealthRoutes(app: App, backend: Backend): void {
@@ -16,13 +18,10 @@ export function addHealthRoutes(app: App, backend: Backend): void {
   routes.other('GET /readyz', {
     id: 'readiness',
     needs: 'nothing',
-    summary: 'Check that the node can serve: it knows a leader and has applied nearly everything committed',
+    summary: 'Check that the node can serve: it knows a leader, is up to date, and refuses nothing that others accept',
     answers: { 200: api.Ready },
-    problems: ['no_leader'],
-    answer: (reply) => {
-      if (backend.node.replica?.readiness().ready === true) reply.send({ ready: true })
-      else sendProblem(reply, { code: 'no_leader', detail: whyNotReady(backend) })
-    },
+    problems: ['no_leader', 'disk_low', 'overloaded'],
+    answer: (reply) => answerReadiness(backend, reply),
   })
   routes.other('GET /metrics', {
     id: 'metrics',
@@ -34,4 +33,20 @@ export function addHealthRoutes(app: App, backend: Backend): void {
       return reply.type(backend.metrics.contentType).send(text)
     },
   })
+}
+
+/**
+ * A node that refuses new work is not ready as long as clients are better off at another. When the leader refuses it for
+ * all, the nodes say so and stay ready: a balancer without any node would cut off the renewals, and all locks were lost.
+ */
+function answerReadiness(backend: Backend, reply: FastifyReply): void {
+  const { node } = backend
+  const { replica } = node
+  if (replica?.readiness().ready !== true)
+    return sendProblem(reply, { code: 'no_leader', detail: whyNotReady(backend) })
+  const everywhere = shortageProblem(node, replica.leader)
+  const here = shortageProblem(node, node.setup.self)
+  if (everywhere !== null) reply.send({ ready: true, refusing: everywhere.detail })
+  else if (here !== null) sendProblem(reply, here)
+  else reply.send({ ready: true })
 }

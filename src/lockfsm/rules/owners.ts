@@ -45,6 +45,7 @@ function ownerOfTouched(state: LockState, command: Command): string | null {
     case 'endWaits':
     case 'nodeStarted':
     case 'nodeLost':
+    case 'nodeCapacity':
     case 'withdraw':
       return null
     default:

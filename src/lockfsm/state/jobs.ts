@@ -10,6 +10,7 @@ import { isNameBefore, isPlain } from '../collections/byte-order.ts'
 import type { OrderedName } from '../collections/byte-order.ts'
 import { createSorted, insertSorted, removeSorted } from '../collections/sorted.ts'
 import type { Sorted } from '../collections/sorted.ts'
+import { runBytes } from './footprint.ts'
 import type { LockState, Request } from './state.ts'
 
 // Both are part of the rules, like all numbers that `apply` uses: another value needs another cluster version.
@@ -79,12 +80,14 @@ export function keepRun(state: LockState, run: RunRecord): void {
 export function addRun(state: LockState, run: RunRecord): void {
   const { runs } = jobNamed(state.jobs, run.lock)
   runs.splice(runs.findLastIndex(({ sequence }) => sequence < run.sequence) + 1, 0, run)
+  state.livingBytes += runBytes(run)
 }
 
 export function forgetRun(state: LockState, run: RunRecord): void {
   const { jobs, changes } = state
   const job = jobNamed(jobs, run.lock)
   job.runs.splice(job.runs.indexOf(run), 1)
+  state.livingBytes -= runBytes(run)
   if (!changes.runs.delete(run)) changes.forgottenRuns.push(run)
   dropIfEmpty(jobs, job)
 }

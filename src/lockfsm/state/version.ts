@@ -17,6 +17,7 @@ export const since = {
   pollWithoutSession: asClusterVersion(2),
   releaseBlocks: asClusterVersion(3),
   modes: asClusterVersion(3),
+  capacity: asClusterVersion(4),
   holdingRules: asClusterVersion(4),
   owners: asClusterVersion(4),
   once: asClusterVersion(4),

@@ -21,7 +21,9 @@ const renew: UnstampedCommand = { kind: 'renewSessions', renewals: [{ session: a
 
 /** Why an acquire, a new session, a release and a renewal are refused; null if they are accepted. */
 function refusals({ calls = { open: 0, queued: 0 }, isLow = false }) {
-  return [acquire, open, release, renew].map((command) => refusalOf(command, { calls, space: { isLow } }))
+  return [acquire, open, release, renew].map((command) =>
+    refusalOf(command, { calls, space: { shortage: isLow ? 'disk' : null } }),
+  )
 }
 
 t.test('open calls are limited, with a reserve for releases and renewals', async (t) => {

@@ -46,9 +46,9 @@ class Bench {
         send: (to, frame) => this.sent.push(`${to}: ${textOf(frame)}`),
         isConnected: (peer) => this.connected.has(peer),
       },
-      space: {
-        get isLow() {
-          return isLow()
+      capacities: {
+        get refusingFor() {
+          return isLow() ? 'disk' : null
         },
       },
       commands: this.commands,

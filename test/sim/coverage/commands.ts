@@ -6,6 +6,7 @@ import type { Command } from '../../../src/lockfsm/state/command.ts'
 export const whyNotSimulated: Readonly<Record<Command['kind'], string | null>> = {
   nodeStarted: null,
   nodeLost: null,
+  nodeCapacity: null,
   openSession: null,
   renewSessions: null,
   closeSession: null,

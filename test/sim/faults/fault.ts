@@ -6,6 +6,7 @@ import type { Machine } from '../machines/machine.ts'
 import type { Random } from '../engine/random.ts'
 import type { FaultKind } from '../scenario/scenario.ts'
 import type { World } from '../world/world.ts'
+import { runShort } from './shortage.ts'
 
 type Direction = readonly [from: NodeId, to: NodeId]
 
@@ -80,6 +81,8 @@ export class Fault {
       case 'away':
       case 'hitInstalls':
         return this.#disturbProcess(kind, victim, ambushes)
+      case 'shortage':
+        return runShort(this.#world, this.#random, this.#durationMs())
       case 'slowDisk':
       case 'slowDisks':
       case 'slowedDisk':

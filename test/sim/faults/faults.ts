@@ -74,6 +74,7 @@ export class Faults {
       machine.disk.resume()
       machine.disk.slow(1)
       machine.free()
+      machine.relieve()
       machine.faults.stallChance = 0
       if (machine.process !== null) machine.process.fuse = null
       machine.process?.resume()

@@ -1,33 +1,87 @@
-// Histories of disks that fill up: who refuses calls then, whose calls, and that clients can always end what they
+// Histories of disks and memory that fill up: who refuses calls then, whose calls, and that clients can always end what they
 // began.
 import t from 'tap'
 import { asLockName } from '../../../src/ids.ts'
 import { answerOf } from '../world/script.ts'
-import { eager, scene, work } from './scene.ts'
+import type { Script } from '../world/script.ts'
+import type { Machine } from '../machines/machine.ts'
+import { eager, said, scene, work } from './scene.ts'
 
-t.test(
-  'a leader that is short of disk space refuses new work from everybody, but lets existing work end',
-  async (t) => {
-    const { script, a, b } = scene()
-    const grant = script.hold(b, { ttlMs: 600_000 })
-    a.freeBytes = 0
-    script.until(() => a.node?.space.isLow === true, 'it notices')
-    const other = script.acquire(b, { requestId: script.requestId(), lock: asLockName('other'), waitMs: 0 })
-    script.until(() => other.reply !== null, 'it is answered')
-    t.equal(answerOf(other), 'disk_low')
-    t.equal(script.release(b, grant).kind, 'outcome')
-    a.freeBytes = 1e9
-    script.until(() => a.node?.space.isLow === false, 'it notices')
-    const later = script.acquire(b, { requestId: script.requestId(), waitMs: 0 })
-    script.until(() => later.reply !== null, 'it is answered')
-    t.equal(answerOf(later), 'granted')
+function tryAt(script: Script, node: Machine): string {
+  const requestId = script.requestId()
+  const call = script.acquire(node, { requestId, lock: asLockName(requestId), waitMs: 0 })
+  script.until(() => call.reply !== null, 'it is answered')
+  return answerOf(call)
+}
+
+const shortages = [
+  { of: 'disk space', code: 'disk_low', strike: (machine: Machine) => (machine.freeBytes = 0) },
+  {
+    of: 'memory',
+    code: 'overloaded',
+    strike: (machine: Machine) => (machine.memory = { ...machine.memory, freeBytes: 0 }),
   },
-)
+]
+
+for (const { of, code, strike } of shortages) {
+  t.test(
+    `a leader that is short of ${of} hands over to the member that is not, whose clients notice nothing`,
+    async (t) => {
+      const { script, a, b, c } = scene()
+      strike(b)
+      script.pass(15_000)
+      strike(a)
+      const answers = new Set<string>()
+      for (let calls = 0; calls < 1000 && script.replicaOf(c).leader !== c.id; calls++) answers.add(tryAt(script, c))
+      t.same([...answers], ['granted'])
+      script.pass(20_000)
+      t.equal(script.leader.id, c.id)
+      t.equal(said(script, /handing over/), 1)
+    },
+  )
+
+  t.test(`when all are short of ${of} the leader stays and work can end, until one has room again`, async (t) => {
+    const { script, a, b, c } = scene()
+    const grant = script.hold(b, { ttlMs: 600_000 })
+    for (const machine of [c, b, a]) {
+      strike(machine)
+      script.pass(15_000)
+    }
+    t.equal(script.leader.id, a.id)
+    t.equal(tryAt(script, b), code)
+    t.equal(script.release(b, grant).kind, 'outcome')
+    b.relieve()
+    script.pass(2000)
+    t.equal(tryAt(script, b), 'granted')
+  })
+
+  t.test(`a leader that is short of ${of} does not hand over to a disk that hangs, and refuses for all`, async (t) => {
+    const { script, a, b, c } = scene()
+    strike(b)
+    script.pass(15_000)
+    c.disk.slow(1e6)
+    work(script, a, 1)
+    strike(a)
+    script.pass(2000)
+    t.equal(tryAt(script, c), code)
+    t.equal(said(script, /handing over/), 0)
+  })
+}
+
+t.test('the member with the least memory sets the limit, and an idle table that is full gets room again', async (t) => {
+  const { script, a, c } = scene()
+  work(script, a, 40)
+  c.memory = { ...c.memory, tableBytes: 20_000 }
+  script.pass(15_000)
+  t.equal(tryAt(script, a), 'quota_exceeded')
+  script.pass(72_000)
+  t.equal(tryAt(script, a), 'granted')
+})
 
 t.test('a follower that is short of disk space refuses its own clients, and keeps appending', async (t) => {
   const { script, a, b, c } = scene()
   b.freeBytes = 0
-  script.until(() => b.node?.space.isLow === true, 'it notices')
+  script.until(() => b.node?.space.disk.isLow === true, 'it notices')
   const refused = script.acquire(b, { requestId: script.requestId(), waitMs: 0 })
   script.until(() => refused.reply !== null, 'it is answered')
   t.equal(answerOf(refused), 'disk_low')

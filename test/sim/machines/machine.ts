@@ -45,6 +45,8 @@ export interface MachineEvents {
   report(machine: Machine, report: Report): void
 }
 
+const ampleMemory = { freeBytes: 1e9, tableBytes: 1e9 }
+
 export class Machine {
   readonly id: NodeId
   readonly clock: ClockFault
@@ -59,6 +61,8 @@ export class Machine {
   #isFull = false
   /** Free space on its disk. 0 counts as low. */
   freeBytes = 1e9
+  /** What is free of its memory, and how much of it the lock table may have. */
+  memory = ampleMemory
   /** When the process last read a frame from each peer, on its own clock. */
   readonly heardAt = new Map<NodeId, number>()
   /** How many processes have been started so far. */
@@ -165,6 +169,10 @@ export class Machine {
           done(null, opened())
         },
         foundingStore: this.disk.openFounding(),
+        memory: {
+          tableBytes: () => this.memory.tableBytes,
+          freeBytes: (done) => timeline.after(0.1, () => process.arrive(() => done(null, this.memory.freeBytes))),
+        },
         volume: {
           freeBytes: (done) => timeline.after(0.1, () => process.arrive(() => done(null, this.freeBytes))),
         },
@@ -222,6 +230,12 @@ export class Machine {
   free(): void {
     this.#isFull = false
     this.disk.free()
+  }
+
+  /** It is short of nothing any more. */
+  relieve(): void {
+    this.freeBytes = 1e9
+    this.memory = ampleMemory
   }
 
   /** SIGKILL. With `dark` the machine loses power, so that its peers get no resets. */

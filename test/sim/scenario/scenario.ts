@@ -43,6 +43,7 @@ const kindsDrawnApart = [
   'wipe',
   'slowedDisk',
   'fullDisk',
+  'shortage',
   'loseDisk',
   'rotLog',
   'rotState',
@@ -176,6 +177,7 @@ function drawAll(random: Random): Scenario {
     faults: withHandOvers(random.fork('hand-overs'), [
       ...drawFaults(random, clocks, isLong),
       ...withReverts(random.fork('reverts'), drawDiskFaults(random.fork('disk faults'))),
+      ...(random.fork('shortages').chance(0.15) ? (['shortage'] as const) : []),
     ]),
     faultMs: random.pick([500, 1000, 4000, 8000]),
     network: {

@@ -1,15 +1,10 @@
-// Watches the free disk space, and decides when to refuse new work. A write that finds the disk full ends the process
-// (disk-writer.ts), so calls that create a request or a session are refused before that, but never those that make
-// room. The limit leaves room for what still goes on: releases, renewals and expiry in the log, a checkpoint, and
-// LevelDB, which writes a new table before it deletes the old one.
-//
-// The space is checked once a second, not for every call. A follower cannot refuse what others have committed, so it
-// goes on appending. The leader refuses work for everybody, but only when its own disk is low.
+// Watches how much is free of a disk or of memory, and says when that is less than a reserve. It is checked once a
+// second, not for every call.
 import type { Host, Timer } from './host.ts'
 
-/** The file system that holds the data folder. */
+/** Something that fills up: the file system that holds the data folder, or memory. */
 export interface Volume {
-  /** Calls `done` once, later, with the number of bytes that this process may still write. */
+  /** Calls `done` once, later, with the number of bytes that this process may still use. */
   freeBytes(done: (error: Error | null, bytes: number) => void): void
 }
 
@@ -17,7 +12,17 @@ const pollMs = 1000
 /** Work is accepted again only when this much more is free, so that a table that comes and goes does not cause flapping. */
 const marginShare = 1 / 4
 
-export class DiskSpace {
+export interface ReserveParts {
+  readonly host: Host
+  /** For the log. */
+  readonly name: 'disk space' | 'memory'
+  readonly volume: Volume
+  /** It is low below this; with 0 it never is. */
+  readonly lowBytes: number
+}
+
+export class Reserve {
+  readonly #name: string
   readonly #host: Host
   readonly #volume: Volume
   readonly #lowBytes: number
@@ -28,8 +33,8 @@ export class DiskSpace {
   freeBytes: number | null = null
   isLow = false
 
-  /** The disk is low below `lowBytes`; with 0 it never is. */
-  constructor(parts: { readonly host: Host; readonly volume: Volume; readonly lowBytes: number }) {
+  constructor(parts: ReserveParts) {
+    this.#name = parts.name
     this.#host = parts.host
     this.#volume = parts.volume
     this.#lowBytes = parts.lowBytes
@@ -59,11 +64,15 @@ export class DiskSpace {
     this.isLow = isLow
     const details = { freeBytes, lowBytes }
     if (isLow)
-      this.#host.report({ level: 'warn', message: 'disk space is low: acquires and new sessions are refused', details })
+      this.#host.report({
+        level: 'warn',
+        message: `${this.#name} is low: acquires and new sessions are refused`,
+        details,
+      })
     else
       this.#host.report({
         level: 'info',
-        message: 'there is enough disk space again: acquires and new sessions are accepted',
+        message: `there is enough ${this.#name} again: acquires and new sessions are accepted`,
         details,
       })
   }
@@ -71,7 +80,7 @@ export class DiskSpace {
   /** The last known value stays valid: an error is no reason to begin refusing, nor to stop. */
   #cannotAsk(error: Error): void {
     if (!this.#isUnreadable)
-      this.#host.report({ level: 'warn', message: `cannot read the free disk space: ${error.message}` })
+      this.#host.report({ level: 'warn', message: `cannot read the free ${this.#name}: ${error.message}` })
     this.#isUnreadable = true
   }
 }

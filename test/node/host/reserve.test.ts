@@ -1,7 +1,7 @@
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
-import { DiskSpace } from '../../../src/node/host/disk-space.ts'
+import { Reserve } from '../../../src/node/host/reserve.ts'
 import { createVolume } from '../../../src/node/host/process-host.ts'
 import { ManualHost } from '../../support/node/manual-host.ts'
 
@@ -11,7 +11,8 @@ const lowBytes = 1000
 function bench(low = lowBytes) {
   const host = new ManualHost()
   const disk: { free: number | Error; asked: number } = { free: 5000, asked: 0 }
-  const space = new DiskSpace({
+  const space = new Reserve({
+    name: 'disk space',
     host,
     lowBytes: low,
     volume: {
@@ -71,7 +72,12 @@ t.test('the free space is read once a second, until the node stops', async (t) =
 t.test('an answer that arrives after the stop is ignored', async (t) => {
   const host = new ManualHost()
   const answers: (() => void)[] = []
-  const space = new DiskSpace({ host, lowBytes, volume: { freeBytes: (done) => answers.push(() => done(null, 1)) } })
+  const space = new Reserve({
+    name: 'disk space',
+    host,
+    lowBytes,
+    volume: { freeBytes: (done) => answers.push(() => done(null, 1)) },
+  })
   space.start()
   space.stop()
   for (const answer of answers) answer()

@@ -1,0 +1,37 @@
+// How much memory the lock table counts for what it holds. The count follows from the records alone, so a member that
+// has loaded them has the same as one that lived through the history.
+import { costs, textBytes } from '../memory/costs.ts'
+import type { LockState, Request, Session } from './state.ts'
+import { alone, heldTerms } from './terms.ts'
+import type { HeldTerms } from './terms.ts'
+import type { RunRecord } from './jobs.ts'
+
+export function usedBytes({ livingBytes, waiting, remembered, endedTokens, jobs }: LockState): number {
+  const endedBytes = remembered.count * costs.remembered + remembered.nameBytes + endedTokens.bytes
+  return livingBytes + waiting * costs.call + jobs.byName.size * costs.job + endedBytes
+}
+
+/** Added to `livingBytes` when it is made or loaded, and subtracted when it ends. */
+export function bytesOf(item: Session | Request): number {
+  if (item.kind === 'session')
+    return (
+      costs.session +
+      textBytes(item.requestId) +
+      textBytes(item.name) +
+      textBytes(item.identity) +
+      textBytes(item.metadata)
+    )
+  const texts = textBytes(item.id) + textBytes(item.lock.name) + textBytes(item.owner) + textBytes(item.metadata)
+  return costs.request + termsBytes(item.terms) + texts
+}
+
+/** The same for a run of a job. */
+export function runBytes({ lock, name, requestId, owner, identity }: RunRecord): number {
+  return costs.run + textBytes(lock) + textBytes(name) + textBytes(requestId) + textBytes(owner) + textBytes(identity)
+}
+
+/** Requests that ask for nothing special share their terms, with or without an identity. */
+function termsBytes(terms: HeldTerms): number {
+  if (terms === alone || heldTerms(terms) === alone) return 0
+  return costs.terms + textBytes(terms.identity) + textBytes(terms.once?.run ?? null)
+}

@@ -1,0 +1,62 @@
+// The memory of a real process: how much of it the lock table may have, and how much is free. Three things can run out:
+// the heap of V8, the limit of a container, and the machine.
+import { freemem, totalmem } from 'node:os'
+import { getHeapStatistics, setFlagsFromString } from 'node:v8'
+import { runInNewContext } from 'node:vm'
+import type { Memory } from './free-space.ts'
+
+const mebibyte = 2 ** 20
+/** The program, the end of the log, calls in progress and young garbage. */
+const besideTableBytes = 128 * mebibyte
+const tableBytesMin = 8 * mebibyte
+/** Beyond this share of its limit V8 does little else than collect, and soon gives up. */
+const usableHeapShare = 0.85
+const collectBelowBytes = 40 * mebibyte
+const collectEveryMs = 30_000
+
+/**
+ * A third of what the heap has for it: a node that installs a snapshot has the table twice, and collecting needs room.
+ * A heap may be allowed more than there is, and LevelDB and the buffers of sockets are outside of it.
+ */
+export function tableBytesFor({ heapBytes, machineBytes }: { heapBytes: number; machineBytes: number }): number {
+  const share = (Math.min(heapBytes, machineBytes * 0.6) - besideTableBytes) / 3
+  return Math.max(tableBytesMin, Math.floor(share / mebibyte) * mebibyte)
+}
+
+/** The most that the lock table can have in this process. */
+export function tableBytesMax(): number {
+  return tableBytesFor({ heapBytes: getHeapStatistics().heap_size_limit, machineBytes: machineBytes() })
+}
+
+export function createMemory(tableBytes: number): Memory {
+  let collectedAt = -Infinity
+  return {
+    tableBytes: () => tableBytes,
+    freeBytes: (done) => {
+      // It may be garbage, which a node that refuses work would not collect by itself.
+      if (freeHeapBytes() < collectBelowBytes && performance.now() - collectedAt >= collectEveryMs) {
+        collectGarbage()
+        collectedAt = performance.now()
+      }
+      // Only Linux counts as free what caches would give back.
+      const ofMachine = process.platform === 'linux' ? freemem() : Infinity
+      const free = Math.min(freeHeapBytes(), machineBytes() - process.memoryUsage.rss(), ofMachine)
+      setImmediate(done, null, Math.max(0, free))
+    },
+  }
+}
+
+function freeHeapBytes(): number {
+  const { heap_size_limit: limit, used_heap_size: used } = getHeapStatistics()
+  return Math.floor(limit * usableHeapShare) - used
+}
+
+/** Without a container's limit Node.js says 0, or a huge number. */
+function machineBytes(): number {
+  return Math.min(totalmem(), process.constrainedMemory() || Infinity)
+}
+
+function collectGarbage(): void {
+  setFlagsFromString('--expose-gc')
+  runInNewContext('gc()')
+}
