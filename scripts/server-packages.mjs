@@ -1,4 +1,4 @@
-// Puts the packages of the HTTP server (Fastify and its plugins), and the one that makes certificates, into the build,
+// Puts the packages of the HTTP server (Fastify and its plugins), and those for certificates and tokens, into the build,
 // one file for each, with the versions of our lock file. Those who install Holdfast would get the newest versions of
 // everything that these packages need, and some of that refuses the oldest Node.js that we support: `overrides` in a
 // package.json count only in its own checkout.
@@ -8,7 +8,7 @@ import { createRequire } from 'node:module'
 import { basename, dirname, join, relative } from 'node:path'
 
 const require = createRequire(import.meta.url)
-const names = ['fastify', 'find-my-way', '@fastify/swagger', '@fastify/swagger-ui', '@peculiar/x509']
+const names = ['fastify', 'find-my-way', '@fastify/swagger', '@fastify/swagger-ui', '@peculiar/x509', 'jose']
 /** What a package expects to be loaded before it. */
 const before = { '@peculiar/x509': ['reflect-metadata'] }
 const folder = 'build/bundled'
@@ -16,7 +16,7 @@ const mark = join(folder, 'made-from')
 
 /** To be called in the folder of the repository after each compilation. Does nothing that has been done. */
 export async function bundleServerPackages() {
-  const lock = createHash('sha256').update(readFileSync('package-lock.json')).digest('hex')
+  const lock = createHash('sha256').update(readFileSync('package-lock.json')).update(names.join()).digest('hex')
   if (!existsSync(mark) || readFileSync(mark, 'utf8') !== lock) {
     rmSync(folder, { recursive: true, force: true })
     const inputs = await Promise.all(names.map(bundle))
@@ -25,7 +25,7 @@ export async function bundleServerPackages() {
     writeFileSync(join(folder, 'LICENSES.txt'), licences(new Set(inputs.flat().map(packageFolder))))
     writeFileSync(mark, lock)
   }
-  for (const room of ['http', 'tls']) useBundles(`build/src/${room}`)
+  for (const room of ['http', 'tls', 'access']) useBundles(`build/src/${room}`)
 }
 
 /** Returns the files that it was made from. */

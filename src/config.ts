@@ -1,5 +1,7 @@
 // Every tunable of a node with its default, unit and limits, read from flags or, where a flag is absent, the environment.
 import { parseArgs } from 'node:util'
+import { accessOptions, readAccessFlags } from './access/flags.ts'
+import type { AccessFlags } from './access/flags.ts'
 import { asNodeId } from './ids.ts'
 import type { NodeId } from './ids.ts'
 import { readPortTls, tlsOptions } from './tls/flags.ts'
@@ -26,6 +28,10 @@ export interface Config {
   readonly httpTls: PortTls | null
   /** For the other members; null without TLS. */
   readonly peerTls: PortTls | null
+  /** Null: everybody may do everything. */
+  readonly access: AccessFlags | null
+  /** For the record of acts; null: stdout. */
+  readonly auditFile: string | null
   readonly dataFolder: string
   readonly heartbeatMs: number
   readonly electionTimeoutMinMs: number
@@ -103,6 +109,7 @@ export const options: readonly Option[] = [
     byDefault: 'address of this node in `members`',
   },
   ...tlsOptions,
+  ...accessOptions,
   {
     flag: 'heartbeat-ms',
     variable: 'HOLDFAST_HEARTBEAT_MS',
@@ -206,13 +213,18 @@ export function readConfig(args: readonly string[], environment: Readonly<Record
     flags[flag] ?? variable(options.find((known) => known.flag === flag)?.variable ?? '') ?? null
   const wrong = (message: string): Error => new ConfigError(message)
   const httpTls = readPortTls('http', file, wrong)
+  const peerTls = readPortTls('peer', file, wrong)
+  const peerListen = parseAddress('peer-listen', text('peer-listen', addressText(own)))
+  const isAlone = members.size === 1 && isLoopback(peerListen)
   const scheme = httpTls?.isRequired === true ? 'https' : 'http'
   return {
     id,
     members,
     httpTls,
-    peerTls: readPortTls('peer', file, wrong),
-    peerListen: parseAddress('peer-listen', text('peer-listen', addressText(own))),
+    peerTls,
+    peerListen,
+    access: readAccessFlags(file, wrong, { arePeersProven: peerTls?.isRequired === true || isAlone }),
+    auditFile: file('audit-file'),
     http,
     httpUrl: parseUrl('http-url', text('http-url', `${scheme}://${addressText(seenByOthers(http, own))}`)),
     allowedOrigins: (flags['allow-origins'] ?? variable('HOLDFAST_ALLOW_ORIGINS') ?? '')
@@ -312,6 +324,10 @@ function parseLevel(text: string): LogLevel {
 /** `host:port`, as parseAddress reads it. */
 export function addressText({ host, port }: Address): string {
   return `${host.includes(':') ? `[${host}]` : host}:${port}`
+}
+
+export function isLoopback({ host }: Address): boolean {
+  return host === 'localhost' || host === '::1' || /^127(\.\d+){3}$/.test(host)
 }
 
 /** What --help prints. */

@@ -10,6 +10,9 @@ export const allLocks = '*'
 
 export type ScopesByRight = Readonly<Partial<Record<Right, readonly string[]>>>
 
+/** One lock, or all whose names begin so. */
+export type Range = { readonly lock: string } | { readonly prefix: string }
+
 export class Rights {
   static readonly none = new Rights({})
   static readonly all = new Rights({ administer: [allLocks] })
@@ -40,6 +43,18 @@ export class Rights {
 
   onSome(right: Right): boolean {
     return this.#scopes[right].size > 0
+  }
+
+  isSameAs(other: Rights, right: Right): boolean {
+    const [own, others] = [this.#scopes[right], other.#scopes[right]]
+    return own === others || (own.size === others.size && [...own].every((scope) => others.has(scope)))
+  }
+
+  /** The parts of what begins with `prefix` on which the right holds, in byte order. */
+  within(right: Right, prefix: string): readonly Range[] {
+    if (this.under(right, prefix)) return [{ prefix }]
+    const inside = this.scopes(right).filter((scope) => scope.startsWith(prefix))
+    return inside.map((scope) => (scope.endsWith('/') ? { prefix: scope } : { lock: scope }))
   }
 
   /** Where the right holds, also through a higher one: in byte order, and none within another. */

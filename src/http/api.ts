@@ -240,6 +240,7 @@ export const SessionRenewed = Type.Object({
 export const SessionsRenewed = Type.Object({
   renewed: Type.Array(Type.Object({ session: SessionId, validForMs: ValidForMs, requests: Requests, lost: Lost })),
   gone: Type.Array(SessionId, { description: 'ended or unknown' }),
+  notOwned: Type.Optional(Type.Array(SessionId, { description: 'of another identity, and not renewed' })),
 })
 const sessionFacts = {
   session: SessionId,

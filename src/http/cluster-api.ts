@@ -1,4 +1,5 @@
 // The part of the HTTP contract (api.ts) that is about the cluster itself.
+import { NodeAccess } from './access/access-api.ts'
 import { Type } from './schema.ts'
 import { closed, count, oneOf, orNull } from './fields.ts'
 
@@ -53,6 +54,7 @@ export const ClusterView = Type.Object({
       { description: 'null unless the program of this node brings a newer version' },
     ),
   ),
+  access: NodeAccess,
   totals: Type.Object(
     {
       sessions: count('open sessions'),

@@ -9,7 +9,7 @@ import type { App, Backend } from './backend.ts'
 import { errorRows } from './errors.ts'
 import { formatRule } from './formats.ts'
 import { answerUnderWay } from './pipelining.ts'
-import { InvalidRequest, NotReady, problemBody, problemType, sendProblem } from './problem.ts'
+import { InvalidRequest, NotReady, problemBody, problemType, Refusal, sendProblem } from './problem.ts'
 import type { ProblemDetails } from './problem.ts'
 
 /** Answers every request without a route. To be called before any route is added. */
@@ -70,6 +70,7 @@ export function sendError(backend: Backend, error: unknown, request: FastifyRequ
 /** The problem for an error of the framework, or for one thrown while a request was read; null if it is a bug. */
 export function problemOf(error: unknown): ProblemDetails | null {
   if (error instanceof InvalidRequest) return { code: error.code, detail: error.message, field: shortened(error.field) }
+  if (error instanceof Refusal) return error.problem
   if (error instanceof NotReady) return { code: error.code, detail: error.message }
   if (!(error instanceof Error) || !isFastifyError(error)) return null
   const [violation] = error.validation ?? []

@@ -1,5 +1,5 @@
 // What `/metrics` reads from the replica: one number each.
-import { counts } from '../lockfsm/views.ts'
+import { ownerless, counts } from '../lockfsm/views.ts'
 import type { ServedReplica } from './backend.ts'
 
 export interface Figure {
@@ -33,6 +33,11 @@ export const figures: readonly Figure[] = [
     name: 'cluster_time_seconds',
     help: 'Cluster time of the last entry applied.',
     read: ({ clusterTime }) => clusterTime / 1000,
+  },
+  {
+    name: 'without_identity',
+    help: 'Sessions, locks and waiting requests that belong to no identity.',
+    read: ({ lock }) => ownerless(lock),
   },
   { name: 'calls_open', help: 'Calls without an answer, waiting ones included.', read: ({ calls }) => calls.open },
   { name: 'calls_waiting', help: 'Calls whose requests wait in a queue.', read: ({ calls }) => calls.queued },

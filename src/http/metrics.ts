@@ -38,6 +38,7 @@ export class Meter {
 
 export interface MetricsSetup {
   readonly node: ServedNode
+  readonly audit: { readonly refusals: number }
   readonly reads: { readonly open: number }
   readonly connections: Pick<Connections, 'open' | 'max' | 'refused'>
   readonly tlsPorts: readonly TlsPort[]
@@ -49,10 +50,16 @@ export class Metrics {
   readonly #registry = new Registry()
   readonly #meters = new Map<string, Meter>()
 
-  constructor({ node, reads, connections, tlsPorts, withProcess }: MetricsSetup) {
+  constructor({ node, audit, reads, connections, tlsPorts, withProcess }: MetricsSetup) {
     if (withProcess) collectDefaultMetrics({ register: this.#registry })
     this.#registerCalls()
     for (const figure of figures) this.#registerFigure(node, figure)
+    this.#registerFigure(node, {
+      name: 'access_refusals_total',
+      help: 'Calls refused for their key, right, owner or limit; with `--access report`, those that would be.',
+      read: () => audit.refusals,
+      grows: true,
+    })
     this.#registerReads(reads)
     this.#registerConnections(connections)
     this.#registerWrites(node)

@@ -32,8 +32,11 @@ export async function addOpenApi(app: App): Promise<void> {
         license: { name: 'MIT', identifier: 'MIT' },
       },
       servers: [{ url: '/', description: 'the node that gave this document' }],
-      // There is no authentication.
-      security: [],
+      components: {
+        securitySchemes: { key: { type: 'http', scheme: 'bearer', description: 'an access key, or a signed token' } },
+      },
+      // A cluster without an access file needs none.
+      security: [{ key: [] }, {}],
     },
     refResolver: {
       buildLocalReference: ({ $id }, _base, _fragment, i) => (typeof $id === 'string' ? $id : `schema-${i}`),

@@ -33,6 +33,17 @@ export class NotReady extends Error {
   }
 }
 
+/** Thrown if the caller may not make the call. */
+export class Refusal extends Error {
+  override readonly name = 'Refusal'
+  readonly problem: ProblemDetails
+
+  constructor(problem: ProblemDetails) {
+    super(problem.detail)
+    this.problem = problem
+  }
+}
+
 export const problemType = 'application/problem+json; charset=utf-8'
 
 export function problemBody(details: ProblemDetails): ProblemBody {
@@ -45,13 +56,15 @@ export function sendProblem(reply: FastifyReply, details: ProblemDetails, index:
   const body = problemBody(details)
   const { retryAfterS } = errorRows[details.code]
   reply.logIndex = index
+  reply.problemCode = details.code
+  if (details.code === 'unauthenticated') reply.header('www-authenticate', 'Bearer realm="holdfast"')
   if (retryAfterS !== undefined) reply.header('retry-after', String(retryAfterS))
   if (details.allow !== undefined) reply.header('allow', details.allow.join(', '))
   reply.code(body.status).type(problemType).send(body)
 }
 
 /** Why this node does not serve, in words. */
-export function whyNotReady({ node }: Backend): string {
+export function whyNotReady({ node }: Pick<Backend, 'node'>): string {
   if (node.founding === null) return 'the cluster is not founded yet: start all its members'
   if (node.replica === null) return 'this node is still starting'
   const readiness = node.replica.readiness()

@@ -5,6 +5,8 @@
 // compile a hundred serialisers for them, which takes a quarter of a second at every start.
 import type { FastifySchema } from 'fastify'
 import type { TSchema } from 'typebox'
+import type { Right } from '../access/rights.ts'
+import type { Needs } from './access/needs.ts'
 import { problemId } from './api.ts'
 import { errorRows } from './errors.ts'
 import type { ErrorCode } from './errors.ts'
@@ -15,6 +17,7 @@ export interface RouteNotes {
   readonly id: string
   readonly tag: 'sessions' | 'locks' | 'requests' | 'jobs' | 'cluster' | 'operation'
   readonly summary: string
+  readonly needs: Needs<never>
   readonly answers: Readonly<Record<number, TSchema>>
   readonly problems: readonly ErrorCode[]
   /** The request id may also be sent as a header. */
@@ -38,19 +41,26 @@ export const problemsOfCommands: readonly ErrorCode[] = [
 /** Calls that read the lock table may also answer with these. */
 export const problemsOfReads: readonly ErrorCode[] = ['no_leader', 'overloaded']
 
-export function routeSchema({ id, tag, summary, answers, problems, idempotencyKey }: RouteNotes) {
+export function routeSchema({ id, tag, summary, needs, answers, problems, idempotencyKey }: RouteNotes) {
   return {
     operationId: id,
     tags: [tag],
     summary,
     response: answers,
-    problems: [...always, ...problems],
+    problems: [...always, ...problemsOfAccess(needs), ...problems],
+    ...(needs === 'nothing' ? { security: [] } : { 'x-right': needs.right }),
     ...(idempotencyKey === undefined ? {} : { idempotencyKey }),
   }
 }
 
+function problemsOfAccess(needs: Needs<never>): readonly ErrorCode[] {
+  if (needs === 'nothing') return []
+  return ['unauthenticated', 'forbidden', ...(needs.right === 'hold' ? (['not_owner'] as const) : [])]
+}
+
 declare module 'fastify' {
   interface FastifySchema {
+    readonly 'x-right'?: Right
     readonly problems?: readonly ErrorCode[]
     readonly idempotencyKey?: true
   }

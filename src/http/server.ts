@@ -2,8 +2,13 @@
 import { LogController, fastify } from 'fastify'
 import type { FastifyBaseLogger } from 'fastify'
 import type { NodeId } from '../ids.ts'
+import type { Access } from '../access/access.ts'
+import { Audit } from './access/audit.ts'
+import type { AuditSink } from './access/audit.ts'
+import { Gate } from './access/gate.ts'
 import { demandNeeds } from './access/needs.ts'
 import { Problem } from './api.ts'
+import { addAccessRoute } from './routes/access.ts'
 import { addBackupRoute } from './routes/backup.ts'
 import { addClusterRoutes } from './routes/cluster.ts'
 import { addConsoleRoutes } from './routes/console.ts'
@@ -43,6 +48,10 @@ export interface ServerSetup {
   readonly clientsMax?: number | null
   /** Default: that of the machine. */
   readonly wallClock?: () => number
+  /** Absent: everybody may do everything. */
+  readonly access?: Access | undefined
+  /** Absent: no record of acts is kept. */
+  readonly audit?: AuditSink
   /** Absent: clients come without TLS. */
   readonly tls?: TlsPort | undefined
   /** The ports of this node that speak TLS, for the metrics. */
@@ -60,8 +69,10 @@ export async function buildServer(node: ServedNode, setup: ServerSetup): Promise
   const { log, peerAddresses, withProcessMetrics, allowedOrigins, clientsMax = null, tls, tlsPorts = [] } = setup
   const reads = { open: 0 }
   const connections = new Connections(clientsMax, log)
-  const metrics = new Metrics({ node, reads, connections, tlsPorts, withProcess: withProcessMetrics })
-  const backend: Backend = { node, log, peerAddresses, metrics, reads, wallClock: setup.wallClock ?? Date.now }
+  const audit = new Audit(node.setup.self, setup.audit ?? (() => {}))
+  const gate = new Gate(node, setup.access ?? null, audit)
+  const metrics = new Metrics({ node, audit, reads, connections, tlsPorts, withProcess: withProcessMetrics })
+  const backend: Backend = { node, log, peerAddresses, metrics, gate, reads, wallClock: setup.wallClock ?? Date.now }
   const app = createApp(backend)
   app.addSchema(Problem)
   readJsonBodies(app)
@@ -71,6 +82,7 @@ export async function buildServer(node: ServedNode, setup: ServerSetup): Promise
   connections.watch(app)
   const origins = new Origins([node.setup.httpUrl, ...allowedOrigins])
   refuseForeignPages(app, origins)
+  gate.guard(app)
   await addOpenApi(app)
   const routes: { url: string; method: string | string[] }[] = []
   const calls = new CallTable(app)
@@ -88,6 +100,7 @@ export async function buildServer(node: ServedNode, setup: ServerSetup): Promise
   addClusterRoutes(app, backend)
   addUpgradeRoute(app, backend)
   addCallsRoute(app, backend)
+  addAccessRoute(app, backend)
   addHealthRoutes(app, backend)
   addBackupRoute(app, backend)
   addConsoleRoutes(app)

@@ -15,6 +15,7 @@ export interface OpenApiDocument {
 
 interface Route {
   readonly summary?: string
+  readonly 'x-right'?: string
   readonly tags?: readonly string[]
   readonly parameters?: readonly Parameter[]
   readonly requestBody?: { readonly required?: boolean; readonly content: Readonly<Record<string, { schema: Schema }>> }
@@ -81,7 +82,8 @@ if all its fields are optional. Every answer has these headers:
   check \`Holdfast-Cluster\` in its answers.`
 
 function tellRoute({ path, method, route }: { path: string; method: string; route: Route }): string {
-  const parts = [`### ${method} ${path}`, sentence(route.summary ?? '')]
+  const right = route['x-right'] === undefined ? 'Open to all.' : `Right: \`${route['x-right']}\`.`
+  const parts = [`### ${method} ${path}`, `${sentence(route.summary ?? '')} ${right}`]
   const query = (route.parameters ?? []).filter((parameter) => parameter.in !== 'path')
   if (query.length > 0) parts.push(list(query.map(tellParameter)))
   const body = route.requestBody?.content['application/json']?.schema

@@ -44,6 +44,7 @@ t.test('the OpenAPI document has exactly the routes of the API', (t) => {
     'GET /healthz',
     'GET /metrics',
     'GET /readyz',
+    'GET /v1/access',
     'GET /v1/backup',
     'GET /v1/calls',
     'GET /v1/cluster',

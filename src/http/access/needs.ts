@@ -2,7 +2,10 @@
 import type { Right } from '../../access/rights.ts'
 import type { App } from '../backend.ts'
 
-/** The locks that a call concerns, as they go into its command: decoded, never as they stand in the URL. */
+/**
+ * The locks that a call concerns, as they go into its command: decoded, never as they stand in the URL. For a prefix the
+ * right on some lock in it is enough, and the answer must leave out the others.
+ */
 export type Concerned = string | readonly string[] | { readonly prefix: string }
 
 export interface RightNeeded<Asked> {
@@ -22,9 +25,14 @@ export function lockInPath({ params }: { readonly params: { readonly lock: strin
   return params.lock
 }
 
+export function prefixInQuery({ query }: { readonly query: { readonly prefix?: string } }): Concerned {
+  return { prefix: query.prefix ?? '' }
+}
+
 declare module 'fastify' {
   interface FastifyContextConfig {
-    readonly needs?: Needs<never>
+    /** `judged` is for routes/routes.ts to say, which sends every call through the gate. */
+    readonly needs?: 'judged' | 'nothing'
   }
 }
 

@@ -4,6 +4,8 @@
 import { listenersMax } from '../../node/events/feed.ts'
 import type { EventFeed, Outlet } from '../../node/events/feed.ts'
 import type { Interest } from '../../node/events/reader.ts'
+import { listenWithPass } from '../access/listening.ts'
+import type { Pass } from '../access/pass.ts'
 import type { Backend } from '../backend.ts'
 import { NotReady, whyNotReady } from '../problem.ts'
 import type { ProblemDetails } from '../problem.ts'
@@ -13,6 +15,7 @@ import { encodePage } from './encoding.ts'
 import { cursorIn } from './event-id.ts'
 
 export interface Listening extends Omit<Interest, 'after'> {
+  readonly pass: Pass
   /** The id of the last event that the listener has; empty if none. */
   readonly lastId: string
   /** Where the request has it. */
@@ -20,10 +23,13 @@ export interface Listening extends Omit<Interest, 'after'> {
 }
 
 /** Throws InvalidRequest or NotReady. */
-export function beginListening(backend: Backend, reply: Reply, { lastId, field, ...wanted }: Listening): void {
+export function beginListening(backend: Backend, reply: Reply, { pass, lastId, field, ...wanted }: Listening): void {
   const { feed, cluster } = sourceOfEvents(backend)
   const after = lastId === '' ? null : cursorIn(lastId, { cluster, field })
-  const answer = (): void => reply.whenGone(feed.listen({ ...wanted, after }, outletTo(reply.stream(backend), cluster)))
+  const answer = (): void => {
+    const outlet = outletTo(reply.stream(backend), cluster)
+    reply.whenGone(listenWithPass(backend.gate, pass, { feed, interest: { ...wanted, after }, outlet }))
+  }
   beginRead(backend, reply, {
     meter: backend.metrics.meter('events'),
     stale: false,

@@ -2,6 +2,7 @@
 // the call of the HTTP API with the same method and path, and is checked by the same schemas.
 import type { FastifySchema, FastifySchemaValidationError, RouteOptions } from 'fastify'
 import findMyWay from 'find-my-way'
+import type { Caller } from '../access/gate.ts'
 import type { App } from '../backend.ts'
 import { limits } from '../limits.ts'
 import type { Reply } from '../reply.ts'
@@ -16,7 +17,7 @@ export interface CheckedCall {
 }
 
 /** Begins the call. The answer follows. May throw InvalidRequest. */
-export type CarriedCall = (reply: Reply, asked: CheckedCall) => void
+export type CarriedCall = (reply: Reply, asked: CheckedCall, caller: Caller) => void
 
 declare module 'fastify' {
   interface FastifyContextConfig {

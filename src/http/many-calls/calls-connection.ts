@@ -9,6 +9,7 @@ import { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
 import { TransientMap } from '../../transient.ts'
 import { LineError, LineReader } from '../../lines.ts'
+import type { Caller } from '../access/gate.ts'
 import { appliedIndex, leaderUrl } from '../backend.ts'
 import type { Backend } from '../backend.ts'
 import { internal, problemOf, violated } from '../error-handlers.ts'
@@ -50,6 +51,7 @@ export class CallsConnection implements LineConnection {
   readonly #backend: Backend
   readonly #table: CallTable
   readonly #socket: Duplex
+  readonly #caller: Caller
   readonly #reader = new LineReader(lineBytesMax)
   readonly #open = new TransientMap<number, LineReply>()
   /** Listeners whose next events wait for room. */
@@ -65,11 +67,12 @@ export class CallsConnection implements LineConnection {
   constructor(
     backend: Backend,
     table: CallTable,
-    { socket, headers }: { socket: Duplex; headers: IncomingHttpHeaders },
+    { socket, headers, caller }: { socket: Duplex; headers: IncomingHttpHeaders; caller: Caller },
   ) {
     this.#backend = backend
     this.#table = table
     this.#socket = socket
+    this.#caller = caller
     this.headers = headers
   }
 
@@ -199,7 +202,7 @@ export class CallsConnection implements LineConnection {
       if (unwanted !== null) throw unwanted
       const wrong = route.violationIn({ params, querystring: query, body })
       if (wrong !== null) return this.#refuseCall(reply, violated(wrong.violation, wrong.part))
-      route.begin(reply, { params, query, body, headers: this.headers, url: line.path })
+      route.begin(reply, { params, query, body, headers: this.headers, url: line.path }, this.#caller)
     } catch (error) {
       const problem = problemOf(error)
       if (problem === null) reply.fail(error)

@@ -5,6 +5,7 @@
 // HTTP/2 (`curl --http2`), although HTTP lets a server ignore the offer. We give these connections back without it.
 import type { IncomingMessage } from 'node:http'
 import type { Duplex } from 'node:stream'
+import type { Caller } from '../access/gate.ts'
 import type { App, Backend } from '../backend.ts'
 import type { Connections } from '../connections.ts'
 import type { Origins } from '../origin.ts'
@@ -34,17 +35,28 @@ export function acceptSwitches(
       giveBack(app, request, socket, first)
       return
     }
-    // The server would wait for it.
-    if (isClosing) {
-      socket.destroy()
-      return
-    }
-    const connection = new CallsConnection(backend, table, { socket, headers: request.headers })
+    // Node.js has taken its own listener away.
+    socket.on('error', ignore)
+    backend.gate.identify(request, (caller) => {
+      if (!socket.destroyed) socket.off('error', ignore)
+      // The server would wait for it.
+      if (isClosing || socket.destroyed) socket.destroy()
+      // A token is examined once for a connection, and one that is not accepted now may be in a moment.
+      else if (['wrong', 'unchecked'].includes(caller.credential.kind)) giveBack(app, request, socket, first)
+      else open(request, socket, { first, caller })
+    })
+  })
+  function open(
+    { headers }: IncomingMessage,
+    socket: Duplex,
+    { first, caller }: { first: Buffer; caller: Caller },
+  ): void {
+    const connection = new CallsConnection(backend, table, { socket, headers, caller })
     connections.add(connection)
     socket.once('close', () => connections.delete(connection))
     socket.write(`HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: ${callsProtocol}\r\n\r\n`)
     connection.begin(first)
-  })
+  }
   // The server waits for all connections, and the node has answered all calls.
   app.addHook('preClose', (done) => {
     isClosing = true
@@ -52,6 +64,8 @@ export function acceptSwitches(
     done()
   })
 }
+
+function ignore(): void {}
 
 function isForUs({ method, url, headers }: IncomingMessage): boolean {
   return method === 'GET' && url === callsPath && headers.upgrade?.toLowerCase() === callsProtocol

@@ -127,6 +127,7 @@ function clusterView(backend: Backend) {
     clusterTimeMs: clusterTime(backend),
     version,
     upgrade: upgradeView(backend, version),
+    access: { mode: backend.gate.access?.mode ?? 'open', digest: backend.gate.access?.digest ?? null },
     totals: totalsView(replica),
     memory: memoryView(replica),
     log: logView(replica),

@@ -20,7 +20,7 @@ export function addEventRoutes(app: App, backend: Backend): void {
     summary: 'Listen to what happens to locks',
     query: EventsQuery,
     answers: { 200: EventStream },
-    begin: (reply, { query: { lock, prefix, after = '', state }, headers, url }) => {
+    begin: (reply, { query: { lock, prefix, after = '', state }, headers, url }, pass) => {
       checkQueryEncoding(url)
       if (lock !== undefined && prefix !== undefined) throw new InvalidRequest('lock', 'cannot be given with `prefix`')
       const selection = lock === undefined ? { prefix: prefix ?? '' } : { lock: asLockName(lock) }
@@ -28,7 +28,7 @@ export function addEventRoutes(app: App, backend: Backend): void {
       const header = headers['last-event-id']
       const last =
         typeof header === 'string' ? { lastId: header, field: 'Last-Event-ID' } : { lastId: after, field: 'after' }
-      beginListening(backend, reply, { selection, withState: state !== 'false', ...last })
+      beginListening(backend, reply, { pass, selection, withState: state !== 'false', ...last })
     },
   })
   routes.read('GET /v1/locks/:lock/events', {

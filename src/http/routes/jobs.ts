@@ -2,7 +2,8 @@
 import { asLockName } from '../../ids.ts'
 import { listJobs, viewJob } from '../../lockfsm/job-views.ts'
 import { since } from '../../lockfsm/state/version.ts'
-import { lockInPath } from '../access/needs.ts'
+import { lockInPath, prefixInQuery } from '../access/needs.ts'
+import { readablePage } from '../access/readable.ts'
 import * as api from '../api.ts'
 import type { App, Backend } from '../backend.ts'
 import { cursorOf, lockAfter } from '../cursor.ts'
@@ -20,16 +21,19 @@ export function addJobRoutes(app: App, backend: Backend): void {
     id: 'listJobs',
     metric: 'list_jobs',
     summary: 'List the jobs with their last runs, in byte order of their names',
-    needs: { right: 'read', on: 'someLock' },
+    needs: { right: 'read', on: prefixInQuery },
     query: api.LocksQuery,
     answers: { 200: api.JobsView },
     isLong: true,
-    view: ({ query, url, headers }) => {
+    view: ({ query, url, headers }, { rights }) => {
       checkQueryEncoding(url)
       const { prefix = '' } = query
       const page = { prefix, after: lockAfter(query.cursor), limit: Number(query.limit ?? limits.pageDefault) }
       return (state) => {
-        const { jobs, next } = listJobs(state, page)
+        const { rows: jobs, next } = readablePage(rights, page, {
+          rows: (part) => listJobs(state, part).jobs,
+          nameOf: ({ job }) => job,
+        })
         const shown = jobs.map((job) => ({ ...job, last: job.last === null ? null : shownRun(job.last, headers) }))
         return { body: { jobs: shown, cursor: cursorOf('locks', next) } }
       }

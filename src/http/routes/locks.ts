@@ -4,7 +4,8 @@ import { asLockName, asSessionId, asToken, type ClusterVersion } from '../../ids
 import type { Acquire } from '../../lockfsm/state/command.ts'
 import { checkToken, listLocks, viewLock } from '../../lockfsm/views.ts'
 import type { Unstamped } from '../../node/commands/submission.ts'
-import { lockInPath } from '../access/needs.ts'
+import { lockInPath, prefixInQuery } from '../access/needs.ts'
+import { readablePage } from '../access/readable.ts'
 import * as api from '../api.ts'
 import { wordFor } from '../caller-words.ts'
 import { clusterVersion, type App, type Backend } from '../backend.ts'
@@ -219,29 +220,36 @@ function addLockReads(routes: Routes): void {
     params,
     query: api.ReadQuery,
     answers: { 200: api.LockView },
-    view: ({ params, headers }) => {
+    view: ({ params, headers }, pass) => {
       const name = asLockName(params.lock)
       return (state) => {
         const lock = viewLock(state, name)
-        const queue = lock.queue.map((wait) => ({ ...wait, mode: wordFor(headers, wait.mode) }))
+        const queue = lock.queue.map((wait) => ({
+          ...wait,
+          requestId: pass.shownRequestId(wait.requestId, wait.identity),
+          mode: wordFor(headers, wait.mode),
+        }))
         return { body: { ...lock, queue, holders: shownHolders(lock.holders, headers) } }
       }
     },
   })
   routes.read('GET /v1/locks', {
     id: 'listLocks',
-    needs: { right: 'read', on: 'someLock' },
+    needs: { right: 'read', on: prefixInQuery },
     metric: 'list_locks',
     summary: 'List the locks that are held or waited for, in byte order of their names',
     query: api.LocksQuery,
     answers: { 200: api.LocksView },
     isLong: true,
-    view: ({ query, url, headers }) => {
+    view: ({ query, url, headers }, { rights }) => {
       checkQueryEncoding(url)
       const { prefix = '' } = query
       const page = { prefix, after: lockAfter(query.cursor), limit: Number(query.limit ?? limits.pageDefault) }
       return (state) => {
-        const { locks, next } = listLocks(state, page)
+        const { rows: locks, next } = readablePage(rights, page, {
+          rows: (part) => listLocks(state, part).locks,
+          nameOf: ({ lock }) => lock,
+        })
         const shown = locks.map((lock) => ({ ...lock, holders: shownHolders(lock.holders, headers) }))
         return { body: { locks: shown, cursor: cursorOf('locks', next) } }
       }

@@ -4,7 +4,9 @@ import type { IncomingHttpHeaders } from 'node:http'
 import type { FastifyReply, FastifyRequest } from 'fastify'
 import type { Static, TSchema } from 'typebox'
 import type { UnstampedCommand } from '../../node/commands/submission.ts'
+import { anybodyAt } from '../access/gate.ts'
 import type { Needs } from '../access/needs.ts'
+import type { Pass } from '../access/pass.ts'
 import { NoQuery } from '../api.ts'
 import type { App, Backend } from '../backend.ts'
 import { beginCall } from '../client-call.ts'
@@ -60,7 +62,7 @@ interface CommandRoute<Params extends TSchema, Query extends TSchema, Body exten
 interface ReadRoute<Params extends TSchema, Query extends TSchema, Body extends TSchema>
   extends Route<Params, Query, Body>, Counted, Pick<ReadSetup, 'isLong'> {
   /** Returns what makes the answer once the lock table may be read. May throw InvalidRequest. */
-  readonly view: (asked: Asked<Params, Query, Body>) => ReadSetup['view']
+  readonly view: (asked: Asked<Params, Query, Body>, pass: Pass) => ReadSetup['view']
 }
 
 interface OtherRoute<Params extends TSchema, Query extends TSchema, Body extends TSchema> extends Route<
@@ -68,12 +70,12 @@ interface OtherRoute<Params extends TSchema, Query extends TSchema, Body extends
   Query,
   Body
 > {
-  readonly answer: (reply: FastifyReply, asked: Asked<Params, Query, Body>) => unknown
+  readonly answer: (reply: FastifyReply, asked: Asked<Params, Query, Body>, pass: Pass) => unknown
 }
 
 interface StreamRoute<Query extends TSchema> extends Route<None, Query, None> {
   /** May throw InvalidRequest. */
-  readonly begin: (reply: Reply, asked: Asked<None, Query, None>) => void
+  readonly begin: (reply: Reply, asked: Asked<None, Query, None>, pass: Pass) => void
 }
 
 /** Adds the routes with one tag of the OpenAPI document. */
@@ -96,10 +98,10 @@ export class Routes {
     const { command: commandOf, metric, send, problems = [] } = route
     const backend = this.#backend
     const meter = backend.metrics.meter(metric)
-    this.#addCall(methodAndPath, { ...route, problems: [...problemsOfCommands, ...problems] }, (reply, asked) => {
-      const command = commandOf(asked)
+    this.#addCall(methodAndPath, { ...route, problems: [...problemsOfCommands, ...problems] }, (reply, asked, pass) => {
+      const command = pass.sign(commandOf(asked))
       const waitMs = command.kind === 'acquire' ? command.pollMs : 0
-      beginCall(backend, reply, { command, waitMs, meter, ...(send === undefined ? {} : { send }) })
+      beginCall(backend, reply, { command, pass, waitMs, meter, ...(send === undefined ? {} : { send }) })
     })
   }
 
@@ -112,13 +114,16 @@ export class Routes {
     const backend = this.#backend
     const meter = backend.metrics.meter(metric)
     const all = [...(body === undefined ? [] : problemsOfBodies), ...problemsOfReads, ...problems]
-    const begin = (reply: Reply, asked: Asked<Params, Query, Body>): void => {
-      const setup = { meter, stale: isStale(asked.query), view: view(asked) }
+    const begin = (reply: Reply, asked: Asked<Params, Query, Body>, pass: Pass): void => {
+      const setup = { meter, stale: isStale(asked.query), view: view(asked, pass) }
       beginRead(backend, reply, isLong === undefined ? setup : { ...setup, isLong })
     }
     // On a connection for many calls a long answer would delay all that follow it.
     if (isLong === undefined) this.#addCall(methodAndPath, { ...route, problems: all }, begin)
-    else this.#add(methodAndPath, { ...route, problems: all }, (reply, asked) => begin(new HttpReply(reply), asked))
+    else
+      this.#add(methodAndPath, { ...route, problems: all }, (reply, asked, pass) =>
+        begin(new HttpReply(reply), asked, pass),
+      )
   }
 
   /** A route that begins as a read, and whose answer goes on. */
@@ -131,24 +136,30 @@ export class Routes {
     methodAndPath: MethodAndPath,
     route: OtherRoute<Params, Query, Body>,
   ): void {
-    this.#add(methodAndPath, route, route.answer)
+    this.#add(methodAndPath, route, (reply, asked, pass) => {
+      if (pass.isAct) recordWhenOver(reply, pass)
+      return route.answer(reply, asked, pass)
+    })
   }
 
   /** Adds a route whose calls can also be sent over a connection for many calls. */
   #addCall<Params extends TSchema, Query extends TSchema, Body extends TSchema>(
     methodAndPath: MethodAndPath,
     route: Route<Params, Query, Body>,
-    begin: (reply: Reply, asked: Asked<Params, Query, Body>) => void,
+    begin: (reply: Reply, asked: Asked<Params, Query, Body>, pass: Pass) => void,
   ): void {
     // The schemas have validated it, there as here.
-    const carried: CarriedCall = (reply, asked) => begin(reply, asked as Asked<Params, Query, Body>)
-    this.#add(methodAndPath, route, (reply, asked) => begin(new HttpReply(reply), asked), carried)
+    const carried: CarriedCall = (reply, checked, caller) => {
+      const asked = checked as Asked<Params, Query, Body>
+      begin(reply, asked, this.#backend.gate.admit(caller, route, asked))
+    }
+    this.#add(methodAndPath, route, (reply, asked, pass) => begin(new HttpReply(reply), asked, pass), carried)
   }
 
   #add<Params extends TSchema, Query extends TSchema, Body extends TSchema>(
     methodAndPath: MethodAndPath,
     route: Route<Params, Query, Body>,
-    answer: (reply: FastifyReply, asked: Asked<Params, Query, Body>) => unknown,
+    answer: (reply: FastifyReply, asked: Asked<Params, Query, Body>, pass: Pass) => unknown,
     carried?: CarriedCall,
   ): void {
     const [method = '', url = ''] = methodAndPath.split(' ')
@@ -165,11 +176,21 @@ export class Routes {
       ...(bodyBytesMax === undefined ? {} : { bodyLimit: bodyBytesMax }),
       ...(method === 'GET' ? { exposeHeadRoute: hasHead } : {}),
       ...bodyRule(method, body),
-      config: { needs: route.needs, ...(carried === undefined ? {} : { carried }) },
+      config: { needs: 'judged', ...(carried === undefined ? {} : { carried }) },
       // The schemas above have validated it.
-      handler: (request: FastifyRequest, reply) => answer(reply, request as Asked<Params, Query, Body>),
+      handler: (request: FastifyRequest, reply) => {
+        const asked = request as Asked<Params, Query, Body>
+        return answer(reply, asked, this.#backend.gate.admit(request.caller ?? anybodyAt(request.raw), route, asked))
+      },
     })
   }
+}
+
+/** Also if the caller hangs up, because what it has asked for may go ahead. */
+function recordWhenOver(reply: FastifyReply, pass: Pass): void {
+  const record = (): void => pass.recordAct(reply.problemCode ?? (reply.raw.writableEnded ? 'ok' : 'disconnected'))
+  if (reply.raw.destroyed) record()
+  else reply.raw.once('close', record)
 }
 
 /** Only calls that change something are refused to foreign pages (origin.ts). */

@@ -1,6 +1,7 @@
 // Routes for sessions: open, renew one or many, read, close.
 import { asSessionId } from '../../ids.ts'
 import { listSessions, viewSession } from '../../lockfsm/views.ts'
+import { readableOf, unreadableSession } from '../access/readable.ts'
 import * as api from '../api.ts'
 import type { App, Backend } from '../backend.ts'
 import { cursorOf, sessionAfter } from '../cursor.ts'
@@ -88,13 +89,18 @@ function addSessionReads(routes: Routes): void {
     answers: { 200: api.SessionView },
     problems: ['session_ended', 'session_unknown'],
     isLong: true,
-    view: ({ params, headers }) => {
+    view: ({ params, headers }, pass) => {
       const id = asSessionId(params.session)
       return (state) => {
         const session = viewSession(state, id)
         if (session === 'unknown' || session === 'ended') return { problem: noSession(`session_${session}`, id) }
-        const holds = session.holds.map((grant) => ({ ...grant, mode: wordFor(headers, grant.mode) }))
-        return { body: { ...session, holds, metadata: shownMetadata(session.metadata) } }
+        const readable = readableOf(session, pass)
+        if (readable === null) {
+          pass.recordRefusal(unreadableSession)
+          return { problem: unreadableSession }
+        }
+        const holds = readable.holds.map((grant) => ({ ...grant, mode: wordFor(headers, grant.mode) }))
+        return { body: { ...readable, holds, metadata: shownMetadata(session.metadata) } }
       }
     },
   })
@@ -106,8 +112,12 @@ function addSessionReads(routes: Routes): void {
     query: api.SessionsQuery,
     answers: { 200: api.SessionsView },
     isLong: true,
-    view: ({ query }) => {
-      const page = { after: sessionAfter(query.cursor), limit: Number(query.limit ?? limits.pageDefault) }
+    view: ({ query }, { rights, identity }) => {
+      const page = {
+        ownedBy: rights.onAll('read') ? null : identity,
+        after: sessionAfter(query.cursor),
+        limit: Number(query.limit ?? limits.pageDefault),
+      }
       return (state) => {
         const { sessions, next } = listSessions(state, page)
         const shown = sessions.map((session) => ({ ...session, metadata: shownMetadata(session.metadata) }))

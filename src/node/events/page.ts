@@ -8,7 +8,7 @@ export interface Cursor {
   readonly number: number
 }
 
-export type DropReason = 'too_slow' | 'no_leader' | 'stopping'
+export type DropReason = 'too_slow' | 'no_leader' | 'stopping' | 'access'
 
 export type Notice =
   /** What the listener knew is void. The present state follows. */

@@ -41,11 +41,11 @@ export class LineClient {
   }
 
   /** Resolves when the protocol is switched. */
-  static async to(t: Test, app: App): Promise<LineClient> {
+  static async to(t: Test, app: App, key?: string): Promise<LineClient> {
     const socket = await open(await listen(app))
     t.teardown(() => socket.destroy())
     const client = new LineClient(socket)
-    socket.write(offer)
+    socket.write(key === undefined ? offer : offer.replace('Host:', `Authorization: Bearer ${key}\r\nHost:`))
     await client.find(({ leader }) => leader !== undefined)
     return client
   }

@@ -1,0 +1,176 @@
+// The access file: identities with their rights, hashed keys and subjects, and the issuers of tokens. It is JSON that people
+// also edit by hand, so whatever is not understood is an error that names its place: a misspelt `revoked` must not leave a
+// key in force. No message quotes a value, which could be a secret in the wrong place.
+import type { HashedKey } from './keys.ts'
+import { allLocks } from './rights.ts'
+
+export interface AccessFile {
+  readonly identities: Readonly<Record<string, IdentityEntry>>
+  /** By a name that only this file uses. */
+  readonly issuers?: Readonly<Record<string, IssuerEntry>>
+}
+
+export interface IdentityEntry {
+  readonly read?: readonly string[]
+  readonly hold?: readonly string[]
+  readonly operate?: readonly string[]
+  readonly administer?: boolean
+  /** Sessions, locks and waiting requests together. */
+  readonly limit?: number
+  readonly keys?: readonly KeyEntry[]
+  /** By issuer: tokens with one of these as `sub` prove this identity. */
+  readonly subjects?: Readonly<Record<string, readonly string[]>>
+}
+
+export interface KeyEntry extends HashedKey {
+  readonly created?: string
+  readonly revoked?: boolean
+}
+
+export interface IssuerEntry {
+  /** `iss` and `aud` of its tokens. */
+  readonly issuer: string
+  readonly audience: string
+  /** Its public keys (JWKS): a file, or an https URL. Absent: found by OpenID Connect Discovery. */
+  readonly keys?: string
+}
+
+/** A tenth of the sessions, or of the locks without one, that a cluster has room for. */
+export const limitDefault = 100_000
+
+export class AccessFileError extends Error {
+  override readonly name = 'AccessFileError'
+}
+
+/** Throws AccessFileError. */
+export function parseAccessFile(text: string): AccessFile {
+  // Editors on Windows begin a file with a byte order mark.
+  const json = text.replace(/^\ufeff/, '')
+  let value: unknown
+  try {
+    value = JSON.parse(json)
+  } catch (error) {
+    const position = /at position (\d+)/.exec(String(error))?.[1]
+    const line = position === undefined ? '' : ` (line ${json.slice(0, Number(position)).split('\n').length})`
+    throw new AccessFileError(json.trim() === '' ? 'it is empty' : `it is not JSON${line}`)
+  }
+  return checkAccessFile(value)
+}
+
+/** Throws AccessFileError. */
+export function checkAccessFile(value: unknown): AccessFile {
+  wholeFile(value, '')
+  const file = value as AccessFile
+  checkReferences(file)
+  return file
+}
+
+/** Throws AccessFileError if the value at this place is wrong. */
+type Check = (value: unknown, place: string) => void
+
+function wrong(place: string, rule: string): never {
+  throw new AccessFileError(`${place.slice(1).replace(/(hf_\w{12})_\w+/g, '$1_..') || 'it'} ${rule}`)
+}
+
+const must =
+  (be: string, isMet: (value: unknown) => boolean): Check =>
+  (value, place) => {
+    if (!isMet(value)) wrong(place, value === undefined ? 'is missing' : `must be ${be}`)
+  }
+const matching = (be: string, pattern: RegExp): Check =>
+  must(be, (value) => typeof value === 'string' && pattern.test(value))
+const optional =
+  (check: Check): Check =>
+  (value, place) => {
+    if (value !== undefined) check(value, place)
+  }
+const listOf =
+  (check: Check): Check =>
+  (value, place) => {
+    if (!Array.isArray(value)) wrong(place, 'must be a list')
+    for (const [at, each] of value.entries()) check(each, `${place}[${at}]`)
+  }
+const byName =
+  (check: Check): Check =>
+  (value, place) => {
+    for (const [name, each] of fieldsOf(value, place)) {
+      if (!/^[A-Za-z0-9][\w.@:-]{0,63}$/.test(name))
+        wrong(`${place}.${name}`, 'is no name: a letter or digit, then up to 63 of A-Z a-z 0-9 . _ @ : -')
+      check(each, `${place}.${name}`)
+    }
+  }
+const record =
+  <Of>(checks: Readonly<Record<keyof Of, Check>>): Check =>
+  (value, place) => {
+    const fields = fieldsOf(value, place)
+    for (const name of fields.keys())
+      if (!Object.hasOwn(checks, name))
+        wrong(`${place}.${name}`, `is unknown; there are ${Object.keys(checks).join(', ')}`)
+    for (const [name, check] of Object.entries<Check>(checks)) check(fields.get(name), `${place}.${name}`)
+  }
+
+function fieldsOf(value: unknown, place: string): ReadonlyMap<string, unknown> {
+  if (value === undefined) wrong(place, 'is missing')
+  if (typeof value !== 'object' || value === null || Array.isArray(value)) wrong(place, 'must be an object')
+  return new Map(Object.entries(value))
+}
+
+const text = matching('a text of 1 to 512 characters without control characters', /^\P{Cc}{1,512}$/u)
+const flag = must('true or false', (value) => typeof value === 'boolean')
+const scopes = optional(
+  listOf((value, place) => {
+    text(value, place)
+    if (value !== allLocks && String(value).includes('*'))
+      wrong(place, 'is no pattern: write the name of one lock, a prefix that ends in "/", or "*" alone')
+  }),
+)
+const key = record<KeyEntry>({
+  id: matching('12 hexadecimal digits', /^[0-9a-f]{12}$/),
+  sha256: matching('64 hexadecimal digits: the hash of the key, never the key', /^[0-9a-f]{64}$/),
+  created: optional(text),
+  revoked: optional(flag),
+})
+const identity = record<IdentityEntry>({
+  read: scopes,
+  hold: scopes,
+  operate: scopes,
+  administer: optional(flag),
+  limit: optional(must('a whole number from 0 on', (value) => Number.isSafeInteger(value) && Number(value) >= 0)),
+  keys: optional(listOf(key)),
+  subjects: optional(byName(listOf(text))),
+})
+const wholeFile = record<AccessFile>({
+  identities: byName(identity),
+  issuers: optional(byName(record<IssuerEntry>({ issuer: text, audience: text, keys: optional(text) }))),
+})
+
+/** Every key and token must lead to one identity. */
+function checkReferences({ identities, issuers = {} }: AccessFile): void {
+  const places = new Map<string, string>()
+  const once = (what: string, place: string): void => {
+    const first = places.get(what)
+    if (first !== undefined) wrong(place, `is the same as ${first.slice(1)}`)
+    places.set(what, place)
+  }
+  for (const [name, { issuer, keys }] of Object.entries(issuers)) {
+    once(`issuer ${issuer}`, `.issuers.${name}.issuer`)
+    if (keys === undefined ? !isSafeUrl(issuer) : keys.includes('://') && !isSafeUrl(keys))
+      wrong(`.issuers.${name}.keys`, 'must name a file or an https URL')
+  }
+  for (const [name, { keys = [], subjects = {} }] of Object.entries(identities)) {
+    for (const [at, { id }] of keys.entries()) once(`key ${id}`, `.identities.${name}.keys[${at}].id`)
+    for (const [issuer, list] of Object.entries(subjects)) {
+      const place = `.identities.${name}.subjects.${issuer}`
+      if (!Object.hasOwn(issuers, issuer)) wrong(place, 'is not among the issuers')
+      for (const [at, subject] of list.entries()) once(`subject ${issuer} ${subject}`, `${place}[${at}]`)
+    }
+  }
+}
+
+/** Whether nobody on the way can change what comes from there. */
+export function isSafeUrl(url: string): boolean {
+  if (!URL.canParse(url)) return false
+  const { protocol, hostname, username, password } = new URL(url)
+  if (username !== '' || password !== '') return false
+  return protocol === 'https:' || (protocol === 'http:' && ['127.0.0.1', '[::1]'].includes(hostname))
+}

@@ -1,0 +1,114 @@
+// Who is at the other end. That takes two steps, because connections outlive access files: what a caller has sent is
+// examined once and becomes a `Credential`, which holds no secret; what that is worth is asked for every call.
+import type { AccessFile } from './access-file.ts'
+import type { AccessMode } from './flags.ts'
+import type { AccessParts } from './issuer-keys.ts'
+import { hashKey, keyPrefix } from './keys.ts'
+import type { HashedKey } from './keys.ts'
+import { Policy } from './policy.ts'
+import type { Identity } from './policy.ts'
+import { Tokens } from './tokens.ts'
+import type { SignedToken, Unproven } from './tokens.ts'
+
+export type Credential = { readonly kind: 'none' } | SentKey | SignedToken | Unproven
+
+interface SentKey extends HashedKey {
+  readonly kind: 'key'
+  /** Spares the many calls of one connection the comparison. */
+  last: { readonly policy: Policy; readonly standing: Standing } | null
+}
+
+/** What a credential is worth now. */
+export type Standing =
+  | { readonly kind: 'proven'; readonly identity: Identity }
+  | { readonly kind: 'revoked'; readonly identity: Identity; readonly why: string }
+  | { readonly kind: 'none' | Unproven['kind']; readonly identity?: undefined; readonly why: string }
+
+export const noCredential = {
+  kind: 'none',
+  why: 'this cluster needs a key: send "Authorization: Bearer <key>"',
+} as const
+
+export class Access {
+  readonly mode: AccessMode
+  readonly tokens: Tokens
+  readonly #listeners = new Set<(curtailed: ReadonlySet<string>) => void>()
+  #policy: Policy
+
+  constructor(mode: AccessMode, file: AccessFile, parts: AccessParts) {
+    this.mode = mode
+    this.tokens = new Tokens(parts)
+    this.tokens.trust(file.issuers ?? {})
+    this.#policy = new Policy(file)
+  }
+
+  get digest(): string {
+    return this.#policy.digest
+  }
+
+  /** From now on this content of the file holds. */
+  use(file: AccessFile): void {
+    const before = this.#policy
+    this.#policy = new Policy(file)
+    this.tokens.trust(file.issuers ?? {})
+    const curtailed = before.curtailedBy(this.#policy)
+    for (const changed of this.#listeners) changed(curtailed)
+  }
+
+  /** `changed` gets the identities that have lost something. Returns what ends the calls. */
+  whenChanged(changed: (curtailed: ReadonlySet<string>) => void): () => void {
+    this.#listeners.add(changed)
+    return () => void this.#listeners.delete(changed)
+  }
+
+  /** `authorization`: the header. Only a token that is new here takes a promise, which never rejects. */
+  examine(authorization: string | undefined): Credential | Promise<Credential> {
+    // Other schemes are for a proxy on the way.
+    const sent = /^Bearer +(.+)$/i.exec(authorization ?? '')?.[1]
+    if (sent === undefined) return noCredential
+    if (!sent.startsWith(keyPrefix)) return this.tokens.examine(sent)
+    const key = hashKey(sent)
+    if (key !== null) return { kind: 'key', id: key.id, sha256: key.sha256, last: null }
+    return { kind: 'wrong', why: 'the key is cut off, or has characters that do not belong to it' }
+  }
+
+  standingOf(credential: Credential): Standing {
+    switch (credential.kind) {
+      case 'key':
+        if (credential.last?.policy !== this.#policy)
+          credential.last = { policy: this.#policy, standing: this.#ofKey(credential) }
+        return credential.last.standing
+      case 'token':
+        return this.#ofToken(credential)
+      case 'none':
+        return noCredential
+      case 'wrong':
+      case 'unchecked':
+        return credential
+    }
+  }
+
+  #ofKey(key: HashedKey): Standing {
+    const known = this.#policy.ofKey(key)
+    if (known === null)
+      return {
+        kind: 'wrong',
+        why: `the key ${key.id} is not in the access file of this node: it is mistyped, was removed, or is of another cluster`,
+      }
+    const { identity, entry } = known
+    return entry.revoked === true
+      ? { kind: 'revoked', identity, why: `the key ${key.id} was revoked` }
+      : { kind: 'proven', identity }
+  }
+
+  #ofToken(token: SignedToken): Standing {
+    const why = this.tokens.whyLapsed(token)
+    if (why !== null) return { kind: 'wrong', why }
+    const identity = this.#policy.ofSubject(token.issuer.name, token.subject)
+    if (identity !== null) return { kind: 'proven', identity }
+    return {
+      kind: 'wrong',
+      why: `no identity has the subject ${JSON.stringify(token.subject)} of the issuer ${token.issuer.name}`,
+    }
+  }
+}

@@ -1,0 +1,53 @@
+// The flags by which a node learns who may do what, and where it records who did what.
+
+/** `report`: everybody is served, and those who would be refused are recorded. */
+export type AccessMode = 'report' | 'require'
+
+export interface AccessFlags {
+  readonly file: string
+  readonly mode: AccessMode
+}
+
+export const accessOptions = [
+  {
+    flag: 'access-file',
+    variable: 'HOLDFAST_ACCESS_FILE',
+    meaning:
+      'file with identities, their hashed keys and their rights, as `holdfast key` writes it; read again when it changes',
+    byDefault: 'none: everybody may do everything',
+  },
+  {
+    flag: 'access',
+    variable: 'HOLDFAST_ACCESS',
+    meaning: '`require`, or `report`, which serves everybody and records who would be refused',
+    byDefault: 'require, if there is an access file',
+  },
+  {
+    flag: 'audit-file',
+    variable: 'HOLDFAST_AUDIT_FILE',
+    meaning: 'file to which the record of acts is appended',
+    byDefault: 'stdout, as lines with `"log":"audit"`',
+  },
+] as const
+
+/** Null without an access file. `given`: the value of a flag; `wrong`: makes the error for a mistake. */
+export function readAccessFlags(
+  given: (flag: (typeof accessOptions)[number]['flag']) => string | null,
+  wrong: (message: string) => Error,
+  { arePeersProven }: { readonly arePeersProven: boolean },
+): AccessFlags | null {
+  const file = given('access-file')
+  const mode = given('access') ?? 'require'
+  if (mode !== 'report' && mode !== 'require') throw wrong(`--access: ${JSON.stringify(mode)} is not report or require`)
+  if (file === null) {
+    if (given('access') !== null) throw wrong('--access-file is missing: --access needs it')
+    return null
+  }
+  if (mode === 'require' && !arePeersProven) {
+    throw wrong(
+      '--access: rights can be required only once members require TLS of each other (--peer-cert, and no `--peer-tls accept`), ' +
+        'because whoever passes for a member can do anything. Until then give `--access report`',
+    )
+  }
+  return { file, mode }
+}

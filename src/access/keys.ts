@@ -1,0 +1,24 @@
+// Access keys: `hf_<id>_<secret>`. The secret is 256 random bits, so there is nothing to guess: one SHA-256 is enough to
+// store it, and wrong keys need lock nobody out. The id is public, and finds the one hash to compare with.
+import { hash, randomBytes } from 'node:crypto'
+
+/** What nodes know of a key. */
+export interface HashedKey {
+  readonly id: string
+  /** Of the whole key, in hexadecimal. */
+  readonly sha256: string
+}
+
+export const keyPrefix = 'hf_'
+
+export function createKey(): HashedKey & { readonly key: string } {
+  const id = randomBytes(6).toString('hex')
+  const key = `${keyPrefix}${id}_${randomBytes(32).toString('hex')}`
+  return { id, key, sha256: hash('sha256', key) }
+}
+
+/** Null if the text does not have the form of a key. */
+export function hashKey(text: string): HashedKey | null {
+  const id = /^hf_([0-9a-f]{12})_[0-9a-f]{64}$/.exec(text)?.[1]
+  return id === undefined ? null : { id, sha256: hash('sha256', text) }
+}

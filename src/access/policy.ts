@@ -1,0 +1,69 @@
+// One content of the access file, ready for look-ups: whose a key is, and whose a subject. It never changes; a new file is
+// a new policy.
+import { hash, timingSafeEqual } from 'node:crypto'
+import { limitDefault } from './access-file.ts'
+import type { AccessFile, IdentityEntry, KeyEntry } from './access-file.ts'
+import type { HashedKey } from './keys.ts'
+import { allLocks, Rights } from './rights.ts'
+
+export interface Identity {
+  readonly name: string
+  readonly rights: Rights
+  readonly limit: number
+}
+
+interface KnownKey {
+  readonly identity: Identity
+  readonly entry: KeyEntry
+  readonly sha256: Buffer
+}
+
+export class Policy {
+  /** Equal for files that differ only in their white space. */
+  readonly digest: string
+  readonly #identities = new Map<string, Identity>()
+  readonly #keys = new Map<string, KnownKey>()
+  readonly #subjects = new Map<string, Identity>()
+
+  constructor(file: AccessFile) {
+    this.digest = hash('sha256', JSON.stringify(file)).slice(0, 12)
+    for (const [name, given] of Object.entries(file.identities)) {
+      const identity = { name, rights: rightsOf(given), limit: given.limit ?? limitDefault }
+      this.#identities.set(name, identity)
+      for (const entry of given.keys ?? [])
+        this.#keys.set(entry.id, { identity, entry, sha256: Buffer.from(entry.sha256) })
+      for (const [issuer, subjects] of Object.entries(given.subjects ?? {}))
+        for (const subject of subjects) this.#subjects.set(`${issuer} ${subject}`, identity)
+    }
+  }
+
+  /** Null if there is no key with this id and this hash. */
+  ofKey({ id, sha256 }: HashedKey): Pick<KnownKey, 'identity' | 'entry'> | null {
+    const known = this.#keys.get(id)
+    return known !== undefined && timingSafeEqual(known.sha256, Buffer.from(sha256)) ? known : null
+  }
+
+  ofSubject(issuerName: string, subject: string): Identity | null {
+    return this.#subjects.get(`${issuerName} ${subject}`) ?? null
+  }
+
+  /** The identities that `next` deprives of a key, a subject or the right to hold some lock. */
+  curtailedBy(next: Policy): ReadonlySet<string> {
+    const names = new Set<string>()
+    for (const { identity, entry } of this.#keys.values()) {
+      const now = next.ofKey(entry)
+      const isKept = now?.identity.name === identity.name && now.entry.revoked !== true
+      if (entry.revoked !== true && !isKept) names.add(identity.name)
+    }
+    for (const [subject, { name }] of this.#subjects) if (next.#subjects.get(subject)?.name !== name) names.add(name)
+    for (const { name, rights } of this.#identities.values()) {
+      const now = next.#identities.get(name)?.rights ?? Rights.none
+      if (!rights.scopes('hold').every((scope) => now.on('hold', scope))) names.add(name)
+    }
+    return names
+  }
+}
+
+export function rightsOf({ read = [], hold = [], operate = [], administer }: IdentityEntry): Rights {
+  return new Rights({ read, hold, operate, administer: administer === true ? [allLocks] : [] })
+}

@@ -1,0 +1,136 @@
+// Signed tokens (JWT) of the issuers that the access file names. A signature is checked once, and the token then remembered
+// by its hash. Checks run one at a time: they share their threads with the writes of the log, which forged tokens must not
+// hold up.
+import { hash } from 'node:crypto'
+import { decodeJwt, decodeProtectedHeader, errors, jwtVerify } from 'jose'
+import type { IssuerEntry } from './access-file.ts'
+import { IssuerKeys } from './issuer-keys.ts'
+import type { AccessParts } from './issuer-keys.ts'
+
+/** Only those with a public key. */
+const algorithms = ['RS256', 'RS384', 'RS512', 'PS256', 'PS384', 'PS512', 'ES256', 'ES384', 'ES512', 'EdDSA', 'Ed25519']
+/** By how much the clocks of issuer and node may differ. */
+const toleranceS = 30
+const rememberedMax = 20_000
+const waitingMax = 1000
+
+export interface SignedToken {
+  readonly kind: 'token'
+  readonly issuer: IssuerKeys
+  readonly keyId: string | undefined
+  readonly subject: string
+  /** Milliseconds since 1970. */
+  readonly expiresAt: number
+}
+
+/** `unchecked`: this node cannot tell now; another may. */
+export interface Unproven {
+  readonly kind: 'wrong' | 'unchecked'
+  readonly why: string
+}
+
+type Examined = SignedToken | Unproven
+
+const expired = 'the token has expired'
+
+export class Tokens {
+  readonly #parts: AccessParts
+  /** By `iss`. */
+  #issuers: ReadonlyMap<string, IssuerKeys> = new Map()
+  /** Oldest first. */
+  readonly #remembered = new Map<string, SignedToken>()
+  #lastCheck: Promise<unknown> = Promise.resolve()
+  #waiting = 0
+
+  constructor(parts: AccessParts) {
+    this.#parts = parts
+  }
+
+  /** An issuer whose entry is as before keeps its keys. */
+  trust(issuers: Readonly<Record<string, IssuerEntry>>): void {
+    const next = Object.entries(issuers).map(([name, entry]) => {
+      const known = this.#issuers.get(entry.issuer)
+      const isSame = known?.name === name && known.entry.audience === entry.audience && known.entry.keys === entry.keys
+      return [entry.issuer, isSame ? known : new IssuerKeys(name, entry, this.#parts)] as const
+    })
+    this.#issuers = new Map(next)
+  }
+
+  /** Reads the keys of those issuers again for which it is time. Never rejects. */
+  async look(): Promise<void> {
+    await Promise.all([...this.#issuers.values()].map((issuer) => issuer.look({ isUrgent: false })))
+  }
+
+  /** Why a token that was good is no longer; null if it still is. */
+  whyLapsed({ issuer, keyId, expiresAt }: SignedToken): string | null {
+    if (this.#parts.now() >= expiresAt) return expired
+    const isTrusted = this.#issuers.get(issuer.entry.issuer) === issuer && issuer.has(keyId)
+    return isTrusted ? null : 'the issuer of the token, or the key that signed it, is no longer trusted'
+  }
+
+  /** Never rejects. */
+  examine(token: string): Examined | Promise<Examined> {
+    const digest = hash('sha256', token)
+    const known = this.#remembered.get(digest)
+    if (known !== undefined && this.whyLapsed(known) === null) return known
+    const claimed = claimedIn(token)
+    if (claimed === null)
+      return { kind: 'wrong', why: 'what was sent is neither an access key (hf_..) nor a signed token' }
+    const issuer = this.#issuers.get(claimed.issuer)
+    if (issuer === undefined) return { kind: 'wrong', why: 'the issuer of the token is not in the access file' }
+    if (this.#waiting >= waitingMax) return { kind: 'unchecked', why: 'too many tokens are waiting to be checked' }
+    return this.#checkInTurn(token, { digest, issuer, keyId: claimed.keyId })
+  }
+
+  async #checkInTurn(token: string, { digest, issuer, keyId }: Signer & { digest: string }): Promise<Examined> {
+    this.#waiting++
+    if (!issuer.has(keyId)) await issuer.look({ isUrgent: true })
+    const check = this.#lastCheck.then(() => verify(token, { issuer, keyId }, this.#parts.now()))
+    this.#lastCheck = check
+    const examined = await check
+    this.#waiting--
+    if (examined.kind === 'token') this.#remembered.set(digest, examined)
+    const [oldest] = this.#remembered.keys()
+    if (oldest !== undefined && this.#remembered.size > rememberedMax) this.#remembered.delete(oldest)
+    return examined
+  }
+}
+
+type Signer = Pick<SignedToken, 'issuer' | 'keyId'>
+
+/** What a token says of its signer, unproven; null if it is no token. */
+function claimedIn(token: string): { issuer: string; keyId: string | undefined } | null {
+  try {
+    return { issuer: decodeJwt(token).iss ?? '', keyId: decodeProtectedHeader(token).kid }
+  } catch {
+    return null
+  }
+}
+
+async function verify(token: string, { issuer, keyId }: Signer, nowMs: number): Promise<Examined> {
+  const { find, entry, name } = issuer
+  if (find === null) return { kind: 'unchecked', why: `this node could not read the keys of the issuer ${name}` }
+  try {
+    const { payload } = await jwtVerify(token, find, {
+      algorithms,
+      issuer: entry.issuer,
+      audience: entry.audience,
+      requiredClaims: ['exp', 'sub'],
+      clockTolerance: toleranceS,
+      currentDate: new Date(nowMs),
+    })
+    const { sub: subject, exp = 0 } = payload
+    if (typeof subject !== 'string') return { kind: 'wrong', why: 'the token has no valid claim "sub"' }
+    return { kind: 'token', issuer, keyId, subject, expiresAt: (exp + toleranceS) * 1000 }
+  } catch (error) {
+    return { kind: 'wrong', why: whyWrong(error, issuer) }
+  }
+}
+
+function whyWrong(error: unknown, { name, entry }: IssuerKeys): string {
+  if (error instanceof errors.JWTExpired) return expired
+  if (!(error instanceof errors.JWTClaimValidationFailed))
+    return `the token is not signed by a key of the issuer ${name}`
+  if (error.claim === 'aud') return `the token is not meant for the audience ${entry.audience}`
+  return error.claim === 'nbf' ? 'the token is not valid yet' : `the token has no valid claim "${error.claim}"`
+}

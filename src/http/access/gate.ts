@@ -1,0 +1,109 @@
+// The one place where calls are let in, whichever way they came. A call that passes gets a `Pass`, which goes with it to its
+// answer. Rights are judged here and never in the lock table: nodes may have different files for a while, and must still
+// apply every entry alike.
+import type { IncomingMessage } from 'node:http'
+import { noCredential } from '../../access/access.ts'
+import type { Access, Credential, Standing } from '../../access/access.ts'
+import { since } from '../../lockfsm/state/version.ts'
+import { ownerless } from '../../lockfsm/views.ts'
+import type { App, ServedNode } from '../backend.ts'
+import { NotReady, Refusal, whyNotReady } from '../problem.ts'
+import type { AskedParts, Audit } from './audit.ts'
+import { Pass } from './pass.ts'
+import type { JudgedRoute } from './pass.ts'
+import { Revocations } from './revocations.ts'
+
+/** The other end of a request, or of a connection for many calls. */
+export interface Caller {
+  readonly credential: Credential
+  readonly address: string | null
+}
+
+declare module 'fastify' {
+  interface FastifyRequest {
+    /** Null if the node has no access file. */
+    caller: Caller | null
+  }
+}
+
+export class Gate {
+  /** Null: everybody may do everything. */
+  readonly access: Access | null
+  readonly audit: Audit
+  /** Null unless rights are required. */
+  readonly revocations: Revocations | null
+  readonly node: ServedNode
+
+  constructor(node: ServedNode, access: Access | null, audit: Audit) {
+    this.node = node
+    this.access = access
+    this.audit = audit
+    this.revocations = access?.mode === 'require' ? new Revocations(node, access) : null
+  }
+
+  /** To be called before the routes are added. */
+  guard(app: App): void {
+    app.decorateRequest('caller', null)
+    app.addHook('onClose', (_app, done) => {
+      this.revocations?.close()
+      this.audit.flush()
+      done()
+    })
+    if (this.access === null) return
+    app.addHook('preHandler', (request, _reply, done) => {
+      this.identify(request.raw, (caller) => {
+        request.caller = caller
+        done()
+      })
+    })
+  }
+
+  /** Calls `known` at once, unless the signature of a token has to be checked. */
+  identify({ headers, socket }: IncomingMessage, known: (caller: Caller) => void): void {
+    const address = socket.remoteAddress ?? null
+    const examined = this.access?.examine(headers.authorization) ?? noCredential
+    if (examined instanceof Promise) void examined.then((credential) => known({ credential, address }))
+    else known({ credential: examined, address })
+  }
+
+  /** Throws Refusal, or NotReady. */
+  admit<Asked extends AskedParts>(caller: Caller, route: JudgedRoute<Asked>, asked: Asked): Pass {
+    const pass = new Pass(this, caller, route as JudgedRoute<AskedParts>, asked)
+    const objection = pass.objection()
+    if (objection === null) return pass
+    pass.recordRefusal(objection)
+    if (this.isEnforced) throw new Refusal(objection)
+    return pass
+  }
+
+  get isEnforced(): boolean {
+    return this.access?.mode === 'require'
+  }
+
+  standingOf({ credential }: Caller): Standing {
+    return this.access?.standingOf(credential) ?? noCredential
+  }
+
+  /** Whether commands can name their actors. Throws NotReady. */
+  hasOwners(): boolean {
+    const { replica } = this.node
+    return (replica !== null && replica.lock.version >= since.owners) || this.#surelyNot()
+  }
+
+  /** Throws NotReady. */
+  readonly hasOwnerless = (): boolean => {
+    const { replica } = this.node
+    return (replica !== null && ownerless(replica.lock) > 0) || this.#surelyNot()
+  }
+
+  /** A node that has just started must conclude nothing from what its table lacks. */
+  #surelyNot(): false {
+    if (this.node.replica?.readiness().ready !== true) throw new NotReady(whyNotReady(this))
+    return false
+  }
+}
+
+/** For a node without an access file, which looks at no header. */
+export function anybodyAt({ socket }: IncomingMessage): Caller {
+  return { credential: noCredential, address: socket.remoteAddress ?? null }
+}

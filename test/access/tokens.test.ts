@@ -1,0 +1,103 @@
+import t from 'tap'
+import type { Test } from 'tap'
+import { once } from 'node:events'
+import { writeFileSync } from 'node:fs'
+import { createServer } from 'node:http'
+import { join } from 'node:path'
+import { exportJWK, generateKeyPair, SignJWT, UnsecuredJWT } from 'jose'
+import type { JWTPayload } from 'jose'
+import { startGuarded } from '../http/access/guarded.ts'
+import { isProblem } from '../http/calling.ts'
+import { acquire, LineClient } from '../http/many-calls/line-client.ts'
+
+const startS = 2_000_000_000
+const claims = {
+  iss: 'https://cluster.example',
+  aud: ['holdfast'],
+  sub: 'system:serviceaccount:a:b',
+  exp: startS + 3600,
+}
+const identities = { billing: { hold: ['*'], subjects: { k8s: [claims.sub] } } }
+
+async function signer(kid: string, alg = 'ES256') {
+  const { publicKey, privateKey } = await generateKeyPair(alg)
+  return {
+    keySet: JSON.stringify({ keys: [{ kid, alg, ...(await exportJWK(publicKey)) }] }),
+    sign: (other: object = {}) =>
+      new SignJWT({ ...claims, ...other } as JWTPayload).setProtectedHeader({ alg, kid }).sign(privateKey),
+  }
+}
+
+async function trusting(t: Test, issuer: { issuer: string; keys?: string }) {
+  const clock = { s: startS }
+  const issuers = { k8s: { audience: 'holdfast', ...issuer } }
+  return { clock, ...(await startGuarded(t, identities, { issuers, now: () => clock.s * 1000 })) }
+}
+
+t.test('a token proves the identity that names its subject, and any other is told why not', async (t) => {
+  const { keySet, sign } = await signer('one', 'RS256')
+  const { using } = await trusting(t, { issuer: claims.iss, keys: join(t.testdir({ keySet }), 'keySet') })
+  t.has((await using(await sign()).get('/v1/access')).body, { identity: 'billing' })
+  const withPublicKeyAsSecret = new SignJWT(claims)
+    .setProtectedHeader({ alg: 'HS256', kid: 'one' })
+    .sign(Buffer.from(keySet))
+  const cases: [string, RegExp][] = [
+    [await sign({ exp: startS - 60 }), /has expired/],
+    [await sign({ exp: undefined }), /no valid claim "exp"/],
+    [await sign({ nbf: startS + 60 }), /not valid yet/],
+    [await sign({ aud: 'vault' }), /not meant for the audience holdfast/],
+    [await sign({ iss: 'https://other.example' }), /issuer of the token is not in the access file/],
+    [await sign({ sub: 'billing' }), /no identity has the subject "billing"/],
+    [await (await signer('one')).sign(), /not signed by a key of the issuer k8s/],
+    [new UnsecuredJWT(claims).encode(), /not signed/],
+    [await withPublicKeyAsSecret, /not signed/],
+  ]
+  for (const [token, detail] of cases)
+    isProblem(t, await using(token).lock('acquire', 'x'), 'unauthenticated', { detail })
+})
+
+t.test('on a kept connection a token ends when it expires, or when its issuer withdraws the key', async (t) => {
+  const { keySet, sign } = await signer('one')
+  const keys = join(t.testdir({ keySet }), 'keySet')
+  const { app, clock, access } = await trusting(t, { issuer: claims.iss, keys })
+  const short = await LineClient.to(t, app, await sign({ exp: startS + 60 }))
+  const long = await LineClient.to(t, app, await sign())
+  let id = 0
+  const said = async (lines: LineClient) => {
+    lines.send(acquire(++id, `x${id}`))
+    return (await lines.answer(id)).body?.detail ?? 'granted'
+  }
+  t.equal(await said(short), 'granted')
+  clock.s += 100
+  t.match([await said(short), await said(long)], [/has expired/, 'granted'])
+  writeFileSync(keys, (await signer('two')).keySet)
+  await access.tokens.look()
+  t.match(await said(long), /no longer trusted/)
+})
+
+t.test('keys are discovered, follow the issuer, and outlast its outage; unknown ones do not flood it', async (t) => {
+  const [one, two] = [await signer('one'), await signer('two')]
+  let keySet: string | null = null
+  let asked = 0
+  const server = createServer(({ url }, answer) => {
+    asked++
+    if (keySet === null) answer.writeHead(500).end()
+    else answer.end(url === '/keys' ? keySet : JSON.stringify({ issuer: iss, jwks_uri: `${iss}/keys` }))
+  }).listen(0, '127.0.0.1')
+  await once(server, 'listening')
+  t.teardown(() => server.close().closeAllConnections())
+  const iss: string = `http://127.0.0.1:${Object(server.address()).port}`
+  const { using, clock, access } = await trusting(t, { issuer: iss })
+  const statusWith = async ({ sign }: typeof one) => (await using(await sign({ iss })).get('/v1/locks/x')).status
+  t.equal(await statusWith(one), 503, 'another node may know the keys')
+  keySet = one.keySet
+  clock.s += 10
+  t.same([await statusWith(one), await statusWith(two), await statusWith(two), asked], [200, 401, 401, 3])
+  keySet = two.keySet
+  clock.s += 10
+  t.same([await statusWith(two), await statusWith(one)], [200, 401])
+  keySet = null
+  clock.s += 1000
+  await access.tokens.look()
+  t.equal(await statusWith(two), 200)
+})

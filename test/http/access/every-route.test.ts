@@ -1,0 +1,108 @@
+// Walks the OpenAPI document, so that a route which is added later is tried here without anybody thinking of it.
+import t from 'tap'
+import { fastify } from 'fastify'
+import { rightNames } from '../../../src/access/rights.ts'
+import type { Right } from '../../../src/access/rights.ts'
+import { demandNeeds } from '../../../src/http/access/needs.ts'
+import { eventually } from '../calling.ts'
+import type { Asked } from '../calling.ts'
+import { LineClient } from '../many-calls/line-client.ts'
+import { startGuarded } from './guarded.ts'
+
+interface Schema {
+  readonly type?: string
+  readonly enum?: readonly unknown[]
+  readonly required?: readonly string[]
+  readonly properties?: Readonly<Record<string, Schema>>
+  readonly items?: Schema
+  readonly minItems?: number
+  readonly minimum?: number
+}
+
+interface Operation {
+  readonly operationId: string
+  readonly 'x-right'?: Right
+  readonly requestBody?: { readonly content: Readonly<Record<string, { readonly schema: Schema }>> }
+}
+
+/** The least that fits the schema. */
+function sampleOf(schema: Schema = {}, name = '', place = 0): unknown {
+  const { type, required = [], properties = {}, items, minItems = 1, minimum = 1 } = schema
+  if (type === 'object') return Object.fromEntries(required.map((each) => [each, sampleOf(properties[each], each)]))
+  if (type === 'array') return Array.from({ length: minItems }, (_, at) => sampleOf(items, name, at))
+  if (type === 'integer') return minimum
+  return schema.enum?.[0] ?? (/address/i.test(name) ? '127.0.0.1:1' : String(place).repeat(32))
+}
+
+const cluster = await startGuarded(t, {
+  nothing: {},
+  read: { read: ['*'] },
+  hold: { hold: ['*'] },
+  operate: { operate: ['*'] },
+  administer: { administer: true },
+  elsewhere: { operate: ['elsewhere/'] },
+})
+const { paths }: { paths: Record<string, Record<string, Operation>> } = JSON.parse(
+  (await cluster.using(null).get('/openapi.json')).text,
+)
+const routes = Object.entries(paths).flatMap(([template, methods]) =>
+  Object.entries(methods).map(([method, { operationId, requestBody, 'x-right': right }]) => ({
+    ...{ operationId, right, template },
+    method: method.toUpperCase() as Asked['method'],
+    path: template.replaceAll(/\{\w+\}/g, 'x'),
+    body: requestBody && sampleOf(requestBody.content['application/json']?.schema),
+  })),
+)
+
+t.test('only these routes are open to all', async (t) => {
+  const open = routes.filter(({ right }) => right === undefined).map(({ path }) => path)
+  t.same(open.sort(), ['/healthz', '/readyz', '/v1/access', '/v1/calls'])
+})
+
+t.test(
+  'every other is refused without a key, with the right below its own, and with a right on other locks',
+  async (t) => {
+    for (const { operationId, right, template, method, path, body } of routes) {
+      if (right === undefined) continue
+      const below = rightNames[rightNames.indexOf(right) - 1] ?? 'nothing'
+      t.equal((await cluster.using(null).call(method, path, body)).body.code, 'unauthenticated', operationId)
+      t.equal((await cluster.as(below).call(method, path, body)).body.code, 'forbidden', operationId)
+      t.match(cluster.acts.at(-1), { identity: below, act: operationId, outcome: 'forbidden' })
+      if (/\{lock\}|"locks?"/.test(template + JSON.stringify(body)))
+        t.equal((await cluster.as('elsewhere').call(method, path, body)).body.code, 'forbidden', operationId)
+      if (method !== 'GET' && operationId !== 'checkToken') t.not(right, 'read', `${operationId} changes something`)
+      if (method !== 'GET' && path.startsWith('/v1/cluster')) t.equal(right, 'administer', operationId)
+    }
+  },
+)
+
+t.test('a connection for many calls is no way around', async (t) => {
+  for (const [key, code] of [
+    [undefined, 'unauthenticated'],
+    [cluster.keys.nothing, 'forbidden'],
+  ]) {
+    const lines = await LineClient.to(t, cluster.app, key)
+    lines.send(...routes.map(({ method, path, body }, id) => ({ id, method, path, body })))
+    const answers = await Promise.all(routes.map((_, id) => lines.answer(id)))
+    const carried = answers.filter(({ body }) => body?.detail?.includes('no such call') !== true)
+    t.same([...new Set(carried.map(({ body }) => body?.code))], [code])
+  }
+})
+
+t.test('every route for operators and administrators stands in the record of acts', async (t) => {
+  for (const { operationId, right, method, path, body } of routes) {
+    if (right !== 'operate' && right !== 'administer') continue
+    const answer = await cluster.as(right).call(method, path, body)
+    t.notOk([401, 403].includes(answer.status), operationId)
+    const act = await eventually(
+      () => cluster.acts.find(({ act, identity }) => act === operationId && identity === right) ?? null,
+    )
+    t.match(act, { time: /^\d{4}-.*Z$/, address: '127.0.0.1', outcome: answer.body.code ?? 'ok' }, operationId)
+  }
+})
+
+t.test('a route without a right does not start', async (t) => {
+  const app = fastify()
+  demandNeeds(app)
+  t.throws(() => app.get('/forgotten', () => ''), /GET \/forgotten does not say which right it needs/)
+})

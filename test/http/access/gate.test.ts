@@ -1,0 +1,211 @@
+import t from 'tap'
+import { createKey } from '../../../src/access/keys.ts'
+import { acquire, isProblem, openSession, tokenOf } from '../calling.ts'
+import { acquire as acquireLine, LineClient } from '../many-calls/line-client.ts'
+import { serve } from '../one-member.ts'
+import { startGuarded } from './guarded.ts'
+
+const team = {
+  ann: { hold: ['team/'] },
+  bob: { hold: ['team/'] },
+  lead: { operate: ['team/'] },
+  root: { administer: true },
+}
+const locksIn = (text: string) => [...text.matchAll(/"lock":"(.*?)"/g)].map(([, name]) => name)
+const requestId = 'a-request-of-ann-0123456789'
+
+t.test('a wrong key is told what is wrong with it, and no answer or record repeats its secret', async (t) => {
+  const { using, keys, acts } = await startGuarded(t, team)
+  const cases: [string | null, RegExp][] = [
+    [null, /needs a key/],
+    [keys.ann.slice(0, -1), /cut off/],
+    [createKey().key, /another cluster/],
+    [keys.bob.slice(0, 16) + keys.ann.slice(16), /mistyped/],
+    [keys.ann.slice(16), /neither an access key/],
+  ]
+  for (const [key, detail] of cases) {
+    const answer = await using(key).lock('acquire', 'team/x', { requestId, metadata: { private: 1 } })
+    isProblem(t, answer, 'unauthenticated', { detail })
+    t.match(answer.headers['www-authenticate'], /^Bearer/)
+    t.notMatch(answer.text + JSON.stringify(acts), new RegExp(`${keys.ann.slice(16, 40)}|${requestId}|private`))
+  }
+  t.equal(acts.length, cases.length)
+})
+
+t.test('a right names one lock or what lies below a slash, in exactly these bytes', async (t) => {
+  const ann = (await startGuarded(t, { ann: { hold: ['team', 'a/b/', 'caf\u00e9/'] } })).as('ann')
+  for (const name of ['team', 'a/b/', 'a/b/c/d', 'caf\u00e9/x'])
+    t.equal((await ann.lock('acquire', name)).status, 200, name)
+  for (const name of ['team2', 'team/x', 'Team', 'a/b', 'a/bc', 'a%2Fb%2Fc', '*'])
+    t.equal((await ann.lock('acquire', name)).status, 403, name)
+  t.equal(
+    (await ann.lock('acquire', 'team2')).body.detail,
+    'nothing was done: ann may not hold "team2", only "a/b/", "caf\u00e9/", "team"',
+  )
+  t.match((await ann.lock('acquire', 'cafe\u0301/x')).body.detail, /Unicode form NFC/)
+  t.equal((await ann.get('/v1/locks/%74eam')).status, 200, 'the decoded name counts')
+})
+
+t.test('a request id is shown to its owner alone, and is of no use to others', async (t) => {
+  const { as, untilWaiting } = await startGuarded(t, team)
+  const token = tokenOf(await as('bob').lock('acquire', 'team/x'))
+  const waiting = as('ann').lock('acquire', 'team/x', { requestId, waitMs: 60_000 })
+  await untilWaiting(1)
+  const session = await as('ann').openSession()
+  await as('ann').lock('acquire', 'team/x', { session, requestId, waitMs: 60_000, pollMs: 0 })
+  for (const path of ['/v1/locks/team%2Fx', `/v1/sessions/${session}`]) {
+    t.match((await as('ann').get(path)).text, requestId)
+    for (const other of ['bob', 'root'] as const) {
+      const { text } = await as(other).get(path)
+      t.match(text, '"identity":"ann"')
+      t.notMatch(text, requestId)
+    }
+  }
+  isProblem(t, await as('bob').lock('acquire', 'team/x', { requestId, waitMs: 60_000 }), 'not_owner')
+  await as('bob').lock('release', 'team/x', { token })
+  t.equal((await waiting).status, 200)
+})
+
+t.test('only owner and operators end a lock or a session, and only the operators are recorded', async (t) => {
+  const { as, acts } = await startGuarded(t, team)
+  const session = await as('ann').openSession()
+  await as('lead').lock('release', 'team/x', { token: tokenOf(await as('lead').lock('acquire', 'team/x')) })
+  const token = tokenOf(await as('ann').lock('acquire', 'team/x'))
+  isProblem(t, await as('bob').lock('release', 'team/x', { token }), 'not_owner')
+  t.equal((await as('lead').lock('release', 'team/x', { token })).status, 200)
+  isProblem(t, await as('lead').call('DELETE', `/v1/sessions/${session}`), 'not_owner')
+  t.equal((await as('root').call('DELETE', `/v1/sessions/${session}`)).status, 204)
+  t.match(acts, [
+    { identity: 'bob', act: 'releaseLock', outcome: 'not_owner' },
+    { identity: 'lead', act: 'releaseLock', object: { lock: 'team/x', token }, outcome: 'ok', owners: ['ann'] },
+    { identity: 'lead', act: 'closeSession', outcome: 'not_owner' },
+    { identity: 'root', act: 'closeSession', object: { session }, outcome: 'ok', owners: ['ann'] },
+  ])
+})
+
+t.test('renewals that a node sends together are each judged for their own caller', async (t) => {
+  const { as } = await startGuarded(t, team)
+  const sessions = [await as('ann').openSession(), await as('bob').openSession()]
+  const answers = await Promise.all(
+    (['ann', 'bob', 'ann', 'bob'] as const).map((name) => as(name).call('POST', '/v1/sessions/renew', { sessions })),
+  )
+  for (const [at, { body }] of answers.entries())
+    t.match(body, { renewed: [{ session: sessions[at % 2] }], gone: { length: 0 }, notOwned: [sessions[(at + 1) % 2]] })
+})
+
+t.test('lists have only what the caller may read, page after page', async (t) => {
+  const { as } = await startGuarded(t, { ann: { read: ['d/', 'b', 'e'], hold: ['a/', 'a/1'] }, root: team.root })
+  const session = await as('root').openSession()
+  for (const name of ['a', 'a/1', 'a/2', 'b', 'b2', 'c/1', 'd/1', 'e2'])
+    await as('root').lock('acquire', name, { session })
+  const pages = []
+  for (let cursor: unknown = ''; typeof cursor === 'string';) {
+    const { text, body } = await as('ann').get(`/v1/locks?limit=1${cursor && `&cursor=${cursor}`}`)
+    pages.push(locksIn(text))
+    cursor = body.cursor
+  }
+  t.same(pages, [['a/1'], ['a/2'], ['b'], ['d/1']])
+  t.same(locksIn((await as('ann').get(`/v1/sessions/${session}`)).text), pages.flat())
+  isProblem(t, await as('ann').get('/v1/locks?prefix=c'), 'forbidden')
+  isProblem(t, await as('ann').get(`/v1/sessions/${await as('root').openSession()}`), 'forbidden')
+  const own = await as('ann').openSession()
+  t.match((await as('ann').get('/v1/sessions')).body['sessions'], { length: 1, 0: { session: own } })
+})
+
+t.test('what was taken without an identity is kept and ended without one, and nothing else', async (t) => {
+  const { as, using, node } = await startGuarded(t, team)
+  const before = await serve(node)
+  t.teardown(() => before.close())
+  const token = tokenOf(await acquire(before, 'old'))
+  const session = await openSession(before)
+  const owned = tokenOf(await as('ann').lock('acquire', 'team/x'))
+  const stranger = using(null)
+  t.equal((await stranger.lock('renew', 'old', { token })).status, 200)
+  t.equal((await stranger.call('POST', `/v1/sessions/${session}/renew`)).status, 200)
+  isProblem(t, await stranger.lock('acquire', 'new', { session }), 'unauthenticated')
+  isProblem(t, await stranger.lock('release', 'team/x', { token: owned }), 'not_owner')
+  await stranger.call('DELETE', `/v1/locks/x/requests/${requestId}`)
+  t.equal(node.replica?.lock.remembered.count, 0, 'strangers leave nothing behind')
+  t.equal((await stranger.lock('release', 'old', { token })).status, 200)
+  t.equal((await stranger.call('DELETE', `/v1/sessions/${session}`)).status, 204)
+  isProblem(t, await stranger.lock('release', 'team/x', { token: owned }), 'unauthenticated')
+})
+
+t.test('while refusals are only reported everybody is served, and locks get their owners already', async (t) => {
+  const { as, using, acts } = await startGuarded(t, { ...team, bob: { ...team.bob, limit: 0 } }, { mode: 'report' })
+  tokenOf(await using(null).lock('acquire', 'a'))
+  tokenOf(await as('ann').lock('acquire', 'b'))
+  const token = tokenOf(await as('bob').lock('acquire', 'team/x'))
+  t.equal((await as('ann').lock('release', 'team/x', { token })).status, 200)
+  const reported = acts.filter(({ enforced }) => enforced === false).map(({ outcome }) => outcome)
+  t.same(reported, ['unauthenticated', 'forbidden', 'quota_exceeded', 'not_owner'])
+})
+
+t.test('a revoked key waits, renews and takes no more, but keeps and may release what it holds', async (t) => {
+  const { app, as, using, keys, revoke, addKey, untilWaiting } = await startGuarded(t, team)
+  const ofBob = tokenOf(await as('bob').lock('acquire', 'team/y'))
+  const lead = as('lead')
+  const token = tokenOf(await lead.lock('acquire', 'team/x'))
+  const session = await lead.openSession()
+  await lead.lock('acquire', 'team/y', { session, waitMs: 600_000, pollMs: 0 })
+  const waiting = lead.lock('acquire', 'team/y', { waitMs: 60_000 })
+  const lines = await LineClient.to(t, app, keys.lead)
+  lines.send(acquireLine(1, 'team/y', { session, waitMs: 600_000 }))
+  await untilWaiting(3)
+  const next = using(addKey('lead'))
+  revoke('lead')
+  isProblem(t, await waiting, 'unauthenticated', { detail: /was revoked/ })
+  lines.send(acquireLine(2, 'team/z'))
+  t.match([await lines.answer(1), await lines.answer(2)], [{ status: 401 }, { status: 401 }])
+  await untilWaiting(0)
+  isProblem(t, await lead.lock('renew', 'team/x', { token }), 'unauthenticated')
+  isProblem(t, await lead.lock('release', 'team/y', { token: ofBob }), 'not_owner')
+  t.equal((await next.lock('renew', 'team/x', { token })).status, 200, 'another key of the identity goes on')
+  t.equal((await lead.lock('release', 'team/x', { token })).status, 200)
+})
+
+t.test('the answer names the limit and whose it is, and the caller can ask how far it is', async (t) => {
+  const { as, using } = await startGuarded(t, { ann: { hold: ['a/'], read: ['*'], limit: 1 } })
+  await as('ann').openSession()
+  isProblem(t, await as('ann').lock('acquire', 'a/x'), 'quota_exceeded', { limit: 'identity', max: 1, identity: 'ann' })
+  const rights = { read: ['*'], hold: ['a/'], operate: [], administer: [] }
+  t.same((await as('ann').get('/v1/access')).body, { mode: 'require', identity: 'ann', rights, limit: 1, used: 1 })
+  t.has((await using(null).get('/v1/access')).body, { mode: 'require', identity: null })
+})
+
+t.test('thousands of wrong keys reach neither the log nor the record, and lock nobody out', async (t) => {
+  const { app, as, acts, node, keys } = await startGuarded(t, team)
+  const lines = await LineClient.to(t, app, keys.ann.slice(0, 16) + '0'.repeat(64))
+  lines.send(...Array.from({ length: 3000 }, (_, id) => acquireLine(id, `team/${id}`)))
+  tokenOf(await as('ann').lock('acquire', 'team/x'))
+  await lines.answer(2999)
+  t.equal(node.replica?.lock.held, 1)
+  t.equal(acts.length, 5)
+  const { text } = await as('ann').get('/metrics')
+  t.match(text, 'holdfast_access_refusals_total 3000')
+  t.notMatch(text, /\bann\b/)
+})
+
+t.test('a listener hears only of the locks that it may read, and only while it may', async (t) => {
+  const readers = { one: { read: ['a/'] }, two: { read: ['a/', 'b'] }, root: team.root }
+  const { app, as, keys, revoke, change, node } = await startGuarded(t, readers)
+  for (const name of ['a/before', 'secret/before']) await as('root').lock('acquire', name)
+  const both = [await LineClient.to(t, app, keys.one), await LineClient.to(t, app, keys.two)]
+  const hear = (text: string) =>
+    Promise.all(both.map((lines) => lines.find((line) => JSON.stringify(line).includes(text))))
+  for (const lines of both) lines.send({ id: 1, method: 'GET', path: '/v1/events' })
+  await hear('synced')
+  for (const name of ['secret/after', 'b2', 'b', 'a/after']) await as('root').lock('acquire', name)
+  await hear('a/after')
+  revoke('one')
+  change('two', { read: ['a/'] })
+  await hear('"type":"dropped","reason":"access"')
+  t.same(
+    both.map(({ lines }) => locksIn(JSON.stringify(lines))),
+    [
+      ['a/before', 'a/after'],
+      ['a/before', 'b', 'a/after'],
+    ],
+  )
+  t.equal(node.replica?.events.listeners, 0)
+})
