@@ -72,7 +72,6 @@ function holdfast() {
   const setup = { self: 'n1', members: ['n1', 'n2', 'n3'], httpUrl: 'http://127.0.0.1:7101' }
   const peers = { isConnected: () => true, httpUrlOf: () => 'http://127.0.0.1:7102' }
   const node = { setup, founding: null, replica, peers }
-  return buildServer(node, { log: console, peerAddresses: new Map(), withProcessMetrics: false })
 }
 
 async function bare() {

@@ -7,15 +7,12 @@ import type { NodeId } from './ids.ts'
 import { readPortTls, tlsOptions } from './tls/flags.ts'
 import type { PortTls } from './tls/flags.ts'
 
-export interface Address {
-  readonly host: string
-  readonly port: number
-}
-
 export interface Config {
   readonly id: NodeId
   /** Addresses at which the members reach each other, ascending by id. */
   readonly members: ReadonlyMap<NodeId, Address>
+  /** Addresses of members of the cluster to join. With none, `members` found one. */
+  readonly join: readonly Address[]
   /** Where this node listens for peers; by default its own address in `members`. */
   readonly peerListen: Address
   /** Where this node listens for clients. */
@@ -60,6 +57,8 @@ export interface CompactionSizes {
 export type LogLevel = (typeof logLevels)[number]
 export const logLevels = ['error', 'warn', 'info', 'debug', 'silent'] as const
 
+const nodeIdPattern = /^[A-Za-z0-9._-]{1,32}$/
+
 /** A flag or variable is missing or makes no sense. */
 export class ConfigError extends Error {
   override readonly name = 'ConfigError'
@@ -79,8 +78,22 @@ export const options: readonly Option[] = [
   {
     flag: 'members',
     variable: 'HOLDFAST_MEMBERS',
-    meaning: 'ids of all members and their addresses for each other: `n1=host:port,n2=..`; the same on every node',
-    byDefault: 'required',
+    meaning:
+      'ids of the members that found the cluster, and their addresses for each other: `n1=host:port,n2=..`; the same on all of them',
+    byDefault: 'required without `join`',
+  },
+  {
+    flag: 'join',
+    variable: 'HOLDFAST_JOIN',
+    meaning:
+      'peer addresses of some members of a running cluster: `host:port,..`. The node founds none, and waits to be added',
+    byDefault: 'none',
+  },
+  {
+    flag: 'peer-address',
+    variable: 'HOLDFAST_PEER_ADDRESS',
+    meaning: 'address at which the other members reach this node',
+    byDefault: 'address of this node in `members`',
   },
   { flag: 'data', variable: 'HOLDFAST_DATA', meaning: 'data folder of this node', byDefault: '`.holdfast/<id>`' },
   {
@@ -106,7 +119,7 @@ export const options: readonly Option[] = [
     flag: 'peer-listen',
     variable: 'HOLDFAST_PEER_LISTEN',
     meaning: 'address to listen on for the other members',
-    byDefault: 'address of this node in `members`',
+    byDefault: '`peer-address`',
   },
   ...tlsOptions,
   ...accessOptions,
@@ -200,31 +213,29 @@ export function readConfig(args: readonly string[], environment: Readonly<Record
   }
   const count = (flag: string, byDefault: number): number =>
     parseCount(flag, text(flag, String(byDefault)), 1, 1024 ** 5)
-  const members = parseMembers(text('members'))
-  const id = asNodeId(text('id'))
-  const own = members.get(id)
-  if (own === undefined) throw new ConfigError(`--id: ${id} is not one of --members`)
+  const given = (flag: string): string | null =>
+    flags[flag] ?? variable(options.find((known) => known.flag === flag)?.variable ?? '') ?? null
+  const { id, own, members, join } = readMembers(text, given)
   const http = parseAddress('http', text('http', '127.0.0.1:7100'))
   const electionTimeoutMinMs = parseCount('election-timeout-min-ms', text('election-timeout-min-ms', '500'), 50, 60_000)
   const heartbeatMs = parseCount('heartbeat-ms', text('heartbeat-ms', '75'), 10, 10_000)
   if (heartbeatMs * 3 > electionTimeoutMinMs)
     throw new ConfigError('--heartbeat-ms must be at most a third of --election-timeout-min-ms')
-  const file = (flag: string): string | null =>
-    flags[flag] ?? variable(options.find((known) => known.flag === flag)?.variable ?? '') ?? null
   const wrong = (message: string): Error => new ConfigError(message)
-  const httpTls = readPortTls('http', file, wrong)
-  const peerTls = readPortTls('peer', file, wrong)
+  const httpTls = readPortTls('http', given, wrong)
+  const peerTls = readPortTls('peer', given, wrong)
   const peerListen = parseAddress('peer-listen', text('peer-listen', addressText(own)))
-  const isAlone = members.size === 1 && isLoopback(peerListen)
+  const isAlone = members.size === 1 && join.length === 0 && isLoopback(peerListen)
   const scheme = httpTls?.isRequired === true ? 'https' : 'http'
   return {
     id,
     members,
+    join,
     httpTls,
     peerTls,
     peerListen,
-    access: readAccessFlags(file, wrong, { arePeersProven: peerTls?.isRequired === true || isAlone }),
-    auditFile: file('audit-file'),
+    access: readAccessFlags(given, wrong, { arePeersProven: peerTls?.isRequired === true || isAlone }),
+    auditFile: given('audit-file'),
     http,
     httpUrl: parseUrl('http-url', text('http-url', `${scheme}://${addressText(seenByOthers(http, own))}`)),
     allowedOrigins: (flags['allow-origins'] ?? variable('HOLDFAST_ALLOW_ORIGINS') ?? '')
@@ -242,7 +253,7 @@ export function readConfig(args: readonly string[], environment: Readonly<Record
     ),
     diskLowBytes: parseCount('disk-low-bytes', text('disk-low-bytes', String(256 * 1024 ** 2)), 0, 1024 ** 5),
     memoryBytes:
-      file('memory-bytes') === null ? null : parseCount('memory-bytes', text('memory-bytes'), 4 * 1024 ** 2, 1024 ** 5),
+      given('memory-bytes') === null ? null : parseCount('memory-bytes', text('memory-bytes'), 4 * 1024 ** 2, 1024 ** 5),
     finalizeAfterMs: parseCount('finalize-after-ms', text('finalize-after-ms', '600000'), 0, 2 ** 31 - 1),
     restore: flags['restore'] ?? variable('HOLDFAST_RESTORE') ?? null,
     compaction: {
@@ -254,6 +265,35 @@ export function readConfig(args: readonly string[], environment: Readonly<Record
     },
     logLevel: parseLevel(text('log-level', 'info')),
   }
+}
+
+/** Who this node is, and how it finds the others. `text` reads a flag that is required, `given` one that is not. */
+function readMembers(
+  text: (flag: string) => string,
+  given: (flag: string) => string | null,
+): Pick<Config, 'id' | 'members' | 'join'> & { readonly own: Address } {
+  const join = given('join')?.split(',').map(parseContact) ?? []
+  const members = new Map(join.length > 0 && given('members') === null ? [] : parseMembers(text('members')))
+  const id = asNodeId(text('id'))
+  if (join.length === 0 && !members.has(id)) throw new ConfigError(`--id: ${id} is not one of --members`)
+  if (!nodeIdPattern.test(id))
+    throw new ConfigError(`--id: ${quoted(id)} is not 1 to 32 letters, digits, ".", "_" or "-"`)
+  if (join.length > 0 && given('restore') !== null)
+    throw new ConfigError('--restore founds a new cluster and --join enters a running one: give only one of them')
+  const listed = given('peer-address') === null ? members.get(id) : undefined
+  const own = listed ?? parseAddress('peer-address', text('peer-address'))
+  if (listed === undefined && isWildcard(own))
+    throw new ConfigError(`--peer-address: nobody reaches this node at ${own.host}. Give that to --peer-listen`)
+  return { id, own, members: members.set(id, own), join }
+}
+
+/** A part of `--join`. It may have an id in front, as in `--members`. */
+function parseContact(part: string): Address {
+  if (/^\s*https?:\/\//.test(part))
+    throw new ConfigError(
+      `--join: ${quoted(part)} is an address for clients. \`holdfast members\` shows those for peers`,
+    )
+  return parseAddress('join', part.trim().replace(/^([^=]+=|tcp:\/\/)/, ''))
 }
 
 function parseFlags(args: readonly string[]): Readonly<Record<string, string | undefined>> {
@@ -269,7 +309,7 @@ function parseMembers(text: string): ReadonlyMap<NodeId, Address> {
   const members = new Map<NodeId, Address>()
   for (const part of text.split(',').sort()) {
     const [id = '', address = '', ...rest] = part.split('=')
-    if (!/^[A-Za-z0-9._-]{1,32}$/.test(id) || address === '' || rest.length > 0)
+    if (!nodeIdPattern.test(id) || address === '' || rest.length > 0)
       throw new ConfigError(`--members: ${quoted(part)} is not id=host:port`)
     if (members.has(asNodeId(id))) throw new ConfigError(`--members names ${id} twice`)
     members.set(asNodeId(id), parseAddress('members', address))
@@ -280,18 +320,16 @@ function parseMembers(text: string): ReadonlyMap<NodeId, Address> {
 
 /** An address that means all interfaces leads nowhere from another machine, so we take the host that the peers use. */
 function seenByOthers(http: Address, own: Address): Address {
-  return http.host === '0.0.0.0' || http.host === '::' ? { host: own.host, port: http.port } : http
+  return isWildcard(http) ? { host: own.host, port: http.port } : http
 }
 
 /** `host:port`; IPv6 hosts in brackets. */
 function parseAddress(flag: string, text: string): Address {
-  const match = /^(?:\[([0-9A-Fa-f:.]+)\]|([^:[\]\s]+)):(\d{1,5})$/.exec(text)
-  const host = match?.[1] ?? match?.[2]
-  const port = Number(match?.[3])
-  if (host === undefined || port < 1 || port > 65_535) {
+  const address = readAddress(text)
+  if (address === null) {
     throw new ConfigError(`--${flag}: ${quoted(text)} is not host:port (write an IPv6 host in brackets)`)
   }
-  return { host, port }
+  return address
 }
 
 function parseCount(flag: string, text: string, min: number, max: number): number {
@@ -319,11 +357,6 @@ function parseLevel(text: string): LogLevel {
   const level = logLevels.find((known) => known === text)
   if (level === undefined) throw new ConfigError(`--log-level: ${quoted(text)} is not one of ${logLevels.join(', ')}`)
   return level
-}
-
-/** `host:port`, as parseAddress reads it. */
-export function addressText({ host, port }: Address): string {
-  return `${host.includes(':') ? `[${host}]` : host}:${port}`
 }
 
 export function isLoopback({ host }: Address): boolean {

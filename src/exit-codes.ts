@@ -33,6 +33,7 @@ export const exitCodes: Readonly<Record<Ending, { readonly code: number; readonl
   stranger: { code: 11, meaning: 'the cluster knows this node with another disk' },
   old_run: { code: 12, meaning: 'another process uses a copy of this data, or the data is an old copy' },
   diverged: { code: 15, meaning: 'the state of this node differs from that of the others' },
+  removed: { code: 20, meaning: 'this node was removed from its cluster' },
   write_failed: { code: 13, meaning: 'a write to the disk failed' },
   stop_cut_short: { code: 14, meaning: 'an orderly stop took too long, or was cut short by a second signal' },
 }

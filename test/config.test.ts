@@ -1,5 +1,6 @@
 import t from 'tap'
-import { addressText, ConfigError, logLevels, options, readConfig, usage } from '../src/config.ts'
+import { addressText } from '../src/address.ts'
+import { ConfigError, logLevels, options, readConfig, usage } from '../src/config.ts'
 
 const least = ['--id', 'n1', '--members', 'n1=127.0.0.1:7201,n2=127.0.0.1:7202,n3=127.0.0.1:7203']
 

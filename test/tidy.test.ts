@@ -21,7 +21,8 @@ const reach: Readonly<Record<string, Reach>> = {
   'src/ids.ts': { values: [] },
   'src/words.ts': { values: [] },
   'src/assert.ts': { values: [] },
-  'src/config.ts': { values: ['src/ids.ts', 'src/tls/flags.ts', 'src/access/flags.ts'] },
+  'src/address.ts': { values: [] },
+  'src/config.ts': { values: ['src/address.ts', 'src/ids.ts', 'src/tls/flags.ts', 'src/access/flags.ts'] },
   'src/exposure.ts': { values: ['src/config.ts'] },
   'src/tls': { values: [] },
   'src/access': { values: [] },
@@ -36,12 +37,13 @@ const reach: Readonly<Record<string, Reach>> = {
   'src/raft': { values: ['src/ids.ts', 'src/assert.ts'] },
   'src/lockfsm': { values: ['src/ids.ts', 'src/assert.ts', 'src/words.ts'] },
   'src/codec': {
-    values: ['src/ids.ts', 'src/assert.ts', 'src/words.ts'],
+    values: ['src/address.ts', 'src/ids.ts', 'src/assert.ts', 'src/words.ts'],
     types: ['src/raft', 'src/lockfsm', 'src/storage/state-store.ts', 'src/storage/founding-store.ts'],
   },
   'src/storage': { values: ['src/ids.ts', 'src/assert.ts', 'src/codec'], types: ['src/raft', 'src/lockfsm'] },
   'src/node': {
     values: [
+      'src/address.ts',
       'src/ids.ts',
       'src/assert.ts',
       'src/codec',
@@ -60,6 +62,7 @@ const reach: Readonly<Record<string, Reach>> = {
   },
   'src/http': {
     values: [
+      'src/address.ts',
       'src/ids.ts',
       'src/assert.ts',
       'src/words.ts',

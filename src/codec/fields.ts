@@ -6,7 +6,7 @@ import type { ClusterId, ClusterVersion, RequestId, Sequence, SessionId, Term, T
 import type { CommandId } from '../lockfsm/state/command.ts'
 import type { Once } from '../lockfsm/state/terms.ts'
 import { takeClusterId, takeDiskId, takeNodeId } from './identities.ts'
-import { layoutOf, noneOrOne } from './layout.ts'
+import { layoutOf, noneOrOne, takeWhole } from './layout.ts'
 import type { Field } from './layout.ts'
 
 const idMax = 128
@@ -17,6 +17,10 @@ export const flag: Field<boolean> = { take: (reader) => reader.flag() }
 export const text = (lengthMax: number): Field<string> => ({ take: (reader) => reader.text(lengthMax) })
 
 export const node: Field<NodeId> = { take: takeNodeId }
+export const nodes: Field<readonly NodeId[]> = {
+  put: (ids, row) => void row.push(ids.map((id) => [id])),
+  take: (reader) => reader.rows(100).map((row) => takeWhole(row, node.take)),
+}
 export const disk: Field<DiskId> = { take: takeDiskId }
 export const clusterId: Field<ClusterId> = { take: takeClusterId }
 export const epoch: Field<ProcessEpoch> = { take: (reader) => asProcessEpoch(reader.count()) }

@@ -1,12 +1,14 @@
 // What nodes send each other over a link: the handshake, then frames of the kinds below.
 import type { ClusterId, ClusterVersion, Digest, DiskId, Index, NodeId } from '../ids.ts'
 import type { Message, VoterProof } from '../raft/message.ts'
-import { clusterId, clusterVersion, count, digest, disk, flag, index, node, text } from './fields.ts'
+import { clusterId, clusterVersion, count, digest, disk, flag, index, node, nodes, text } from './fields.ts'
 import { takeDiskId } from './identities.ts'
 import { introduction } from './introduction.ts'
 import type { Introduction } from './introduction.ts'
-import { layoutOfKinds, orNull, takeWhole, textOf, wordOf } from './layout.ts'
+import { addedLater, layoutOfKinds, orNull, takeWhole, textOf, wordOf } from './layout.ts'
 import type { Field } from './layout.ts'
+import { memberFrames } from './member-frame.ts'
+import type { Description, Inquiry, MemberFrame } from './member-frame.ts'
 import { message } from './message.ts'
 import { pack, unpack } from './packr.ts'
 import { snapshotFrames } from './snapshot-frame.ts'
@@ -25,10 +27,11 @@ export type Frame =
   | ReplaceRefused
   | DigestReport
   | SnapshotFrame
+  | MemberFrame
   | RaiseRequest
 
 /** Everything that goes over a link: frames between nodes, and those that only the two ends of the link handle. */
-export type LinkFrame = Frame | Keepalive
+export type LinkFrame = Frame | Keepalive | Inquiry | Description
 
 /** The first frame of the node that dialled. */
 export interface Hello {
@@ -49,6 +52,8 @@ export interface Rejected {
   readonly kind: 'rejected'
   readonly reason: RejectReason
   readonly detail: string
+  /** A committed entry as of which the refused node is no member; null if that is not why it is refused. */
+  readonly absentAt: Index | null
 }
 
 /** Sent as text. */
@@ -160,15 +165,10 @@ const voterProof: Field<VoterProof | null> = {
   },
 }
 
-const nodes: Field<readonly NodeId[]> = {
-  put: (ids, row) => void row.push(ids.map((id) => [id])),
-  take: (reader) => reader.rows(100).map((row) => takeWhole(row, node.take)),
-}
-
 const layout = layoutOfKinds<LinkFrame>('frame', {
   hello: [1, { to: node, from: introduction }],
   welcome: [2, { from: introduction }],
-  rejected: [3, { reason: textOf(rejectReasons), detail: text(1000) }],
+  rejected: [3, { reason: textOf(rejectReasons), detail: text(1000), absentAt: addedLater(orNull(index), null) }],
   foundingUpdate: [4, { clusterId: orNull(clusterId), founded: flag }],
   raft: [5, { voter: voterProof, message }],
   forward: [6, { batch: count, commands: { take: (reader) => reader.bytesList(listMax) } }],
@@ -184,6 +184,7 @@ const layout = layoutOfKinds<LinkFrame>('frame', {
   // Only for members that know cluster version 2.
   raiseRequest: [18, { version: clusterVersion, without: nodes }],
   ...snapshotFrames,
+  ...memberFrames,
 })
 
 export function encodeFrame(frame: LinkFrame): Uint8Array {

@@ -14,8 +14,9 @@ import {
   type Term,
 } from '../ids.ts'
 import type { FoundingRecord } from '../storage/founding-store.ts'
+import { address } from './configuration.ts'
 import { clusterId, disk, epoch, flag, index, node, sequence, term, text, token } from './fields.ts'
-import { layoutOf, noneOrOne, orNull, rowOf, rowsOf } from './layout.ts'
+import { addedLater, layoutOf, noneOrOne, orNull, rowOf, rowsOf } from './layout.ts'
 import type { Field, WritingField } from './layout.ts'
 import { FormatError } from './packr.ts'
 
@@ -34,6 +35,10 @@ export interface Introduction {
   readonly now: LogEnd | null
   readonly founding: FoundingView
   readonly program: Program
+  /** Where it is reached, for those whose logs do not say so yet; null until the members first change. */
+  readonly address: string | null
+  /** A committed entry as of which its disk is that of a member; 0 if it is a founder's, or it does not say. */
+  readonly memberSince: Index
 }
 
 /** The term that a node is in, and its last entry. */
@@ -59,7 +64,7 @@ const logMark = 'log in term '
 
 /** How far a node has come with the founding of the cluster (DESIGN 6, Identity). */
 export interface FoundingView {
-  /** The members it was configured with, ascending, joined by commas. */
+  /** The founders, or those that it is to found a cluster with: ascending, joined by commas. */
   readonly members: string
   /** The limits it was configured with. Those of the first member become the cluster's. */
   readonly limits: Readonly<Record<string, number>>
@@ -116,7 +121,7 @@ const restored = layoutOf<NonNullable<FoundingRecord['restored']>>({
   firstToken: token,
   firstSequence: sequence,
 })
-const record = layoutOf<FoundingRecord>({ clusterId, members, limits, restored: noneOrOne(restored) })
+export const foundingRecord = layoutOf<FoundingRecord>({ clusterId, members, limits, restored: noneOrOne(restored) })
 
 type Stated = Omit<Introduction, 'program' | 'now'>
 
@@ -135,9 +140,11 @@ const stated = rowOf(
         backup: orNull(sha256),
         founded: flag,
         clusterId: orNull(clusterId),
-        record: noneOrOne(record),
+        record: noneOrOne(foundingRecord),
       }),
     ),
+    address: addedLater(orNull(address), null),
+    memberSince: addedLater(index, asIndex(0)),
   }),
 )
 

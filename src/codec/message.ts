@@ -3,6 +3,7 @@
 import { asClusterTime, asIndex, asTerm } from '../ids.ts'
 import type { Entry, EntryNote } from '../raft/entry.ts'
 import type { AppendEntries, Message } from '../raft/message.ts'
+import { membersChanged } from './configuration.ts'
 import { clusterVersion, count, disk, flag, index, node, term } from './fields.ts'
 import { layoutOfKinds, orNull, rowOf } from './layout.ts'
 import type { DependentField } from './layout.ts'
@@ -16,6 +17,7 @@ const note = rowOf(
     checkpoint: [1, {}],
     memberReplaced: [2, { member: node, diskId: disk }],
     versionRaised: [3, { version: clusterVersion }],
+    membersChanged: [9, membersChanged],
   }),
 )
 

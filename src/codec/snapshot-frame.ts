@@ -3,8 +3,9 @@
 // was given up are not taken for the next.
 import type { ClusterId, Term } from '../ids.ts'
 import type { Checkpoint, RecordBytes } from '../storage/state-store.ts'
+import { configuration } from './configuration.ts'
 import { clusterId, count, digest, index, term, time } from './fields.ts'
-import { takeDiskId, takeHex, takeNodeId } from './identities.ts'
+import { takeHex } from './identities.ts'
 import { layoutOf, rowOf, wordOf } from './layout.ts'
 import type { Field, Kinds } from './layout.ts'
 import { FormatError } from './packr.ts'
@@ -51,11 +52,6 @@ export interface SnapshotWanted {
 const recordsMax = 1_000_000
 const replies = { taken: 0, installed: 1, refused: 2 } as const
 
-const diskIds: Field<Checkpoint['diskIds']> = {
-  put: (disks, row) => void row.push(Object.entries(disks)),
-  take: (reader) => Object.fromEntries(reader.rows(100).map((row) => [takeNodeId(row), takeDiskId(row)])),
-}
-
 const checkpoint = rowOf(
   layoutOf<Checkpoint>({
     index,
@@ -65,7 +61,7 @@ const checkpoint = rowOf(
     digest,
     records: count,
     oldestBucket: count,
-    diskIds,
+    configuration,
   }),
 )
 

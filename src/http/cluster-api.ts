@@ -23,6 +23,9 @@ export const ClusterView = Type.Object({
       id: MemberId,
       httpUrl: orNull(Type.String({ description: 'null until this node has met the member' })),
       peerUrl: Type.String(),
+      learner: Type.Optional(
+        Type.Boolean({ description: 'it is still catching up, and has no vote; absent from nodes of 0.1.0' }),
+      ),
       role: oneOf(['leader', 'follower', 'candidate', 'unknown'], { description: 'as far as this node knows' }),
       incarnation: orNull(
         Type.String({ description: 'id of the disk with which it is a member; null until the cluster is founded' }),
@@ -105,6 +108,28 @@ export const ReplaceBody = Type.Object(
 )
 export const Replaced = Type.Object({ member: MemberId, incarnation: Type.String() })
 export const Transferred = Type.Object({ leader: MemberId })
+
+const NewMemberId = Type.String({ pattern: '^[A-Za-z0-9._-]{1,32}$', description: 'member id' })
+const PeerAddress = Type.String({ maxLength: 300, description: '`host:port` at which the other members reach it' })
+const force = (description: string) => Type.Optional(Type.Boolean({ description }))
+export const MemberParams = Type.Object({ id: NewMemberId })
+export const AddMemberBody = Type.Object(
+  { id: NewMemberId, address: PeerAddress, force: force('although a voter does not answer') },
+  closed,
+)
+export const RemoveMemberBody = Type.Object(
+  { force: force('although those that are left and answer are no majority; nothing is granted until they are') },
+  closed,
+)
+export const MoveMemberBody = Type.Object(
+  { address: PeerAddress, force: force('although it does not answer there yet') },
+  closed,
+)
+export const MemberChanged = Type.Object({
+  member: MemberId,
+  changed: Type.Boolean({ description: 'false if it was so already' }),
+  voters: Type.Array(MemberId, { description: 'the members that vote now' }),
+})
 export const Ready = Type.Object({
   ready: Type.Unsafe<true>({ type: 'boolean', enum: [true] }),
   refusing: Type.Optional(Type.String({ description: 'why all nodes refuse acquires and new sessions, if they do' })),

@@ -128,6 +128,16 @@ const rows = {
     title: 'Replacement under way',
     meaning: 'nothing was done: another member is being replaced. Try again when that is finished',
   },
+  member_change_refused: {
+    status: 409,
+    title: 'Change of members refused',
+    meaning: 'nothing was done: `detail` says what stands against the change, and what to do',
+  },
+  majority_at_risk: {
+    status: 409,
+    title: 'Majority at risk',
+    meaning: 'nothing was done: members do not answer. `detail` says what the change would cost; `force` makes it',
+  },
   upgrade_incomplete: {
     status: 409,
     title: 'Upgrade incomplete',

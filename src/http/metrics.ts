@@ -254,14 +254,16 @@ export class Metrics {
   }
 
   #registerPeers(node: ServedNode): void {
-    const { self, members } = node.setup
+    const { self } = node.setup
     new Gauge({
       name: 'holdfast_peer_connected',
       help: '1 when frames can be sent to this member.',
       labelNames: ['peer'],
       registers: [this.#registry],
       collect() {
-        for (const peer of members) if (peer !== self) this.set({ peer }, node.peers.isConnected(peer) ? 1 : 0)
+        this.reset()
+        for (const { id: peer } of node.members)
+          if (peer !== self) this.set({ peer }, node.peers.isConnected(peer) ? 1 : 0)
       },
     })
     new Gauge({

@@ -29,6 +29,7 @@ import { addOpenApi, addOpenApiRoute } from './open-api.ts'
 import { addEventRoutes } from './routes/events.ts'
 import { addHealthRoutes } from './routes/health.ts'
 import { refuseConnection, refuseOtherMethods, addErrorHandlers, sendError } from './error-handlers.ts'
+import { addMemberRoutes } from './routes/members.ts'
 import { addRequestRoutes } from './routes/requests.ts'
 import { addCallsRoute } from './routes/calls.ts'
 import { speakTls } from './secure-port.ts'
@@ -38,8 +39,6 @@ import { addUpgradeRoute } from './routes/upgrade.ts'
 
 export interface ServerSetup {
   readonly log: FastifyBaseLogger
-  /** The peer address of each member: `host:port`. */
-  readonly peerAddresses: ReadonlyMap<NodeId, string>
   /** Adds metrics of the process. Only one server per process can have them. */
   readonly withProcessMetrics: boolean
   /** Where else than at the node's own addresses pages may come from that change something. */
@@ -66,13 +65,13 @@ const idleMs = 620_000
 const keepAliveProbeMs = 15_000
 
 export async function buildServer(node: ServedNode, setup: ServerSetup): Promise<App> {
-  const { log, peerAddresses, withProcessMetrics, allowedOrigins, clientsMax = null, tls, tlsPorts = [] } = setup
+  const { log, withProcessMetrics, allowedOrigins, clientsMax = null, tls, tlsPorts = [] } = setup
   const reads = { open: 0 }
   const connections = new Connections(clientsMax, log)
   const audit = new Audit(node.setup.self, setup.audit ?? (() => {}))
   const gate = new Gate(node, setup.access ?? null, audit)
   const metrics = new Metrics({ node, audit, reads, connections, tlsPorts, withProcess: withProcessMetrics })
-  const backend: Backend = { node, log, peerAddresses, metrics, gate, reads, wallClock: setup.wallClock ?? Date.now }
+  const backend: Backend = { node, log, metrics, gate, reads, wallClock: setup.wallClock ?? Date.now }
   const app = createApp(backend)
   app.addSchema(Problem)
   readJsonBodies(app)
@@ -99,6 +98,7 @@ export async function buildServer(node: ServedNode, setup: ServerSetup): Promise
   addJobRoutes(app, backend)
   addClusterRoutes(app, backend)
   addUpgradeRoute(app, backend)
+  addMemberRoutes(app, backend)
   addCallsRoute(app, backend)
   addAccessRoute(app, backend)
   addHealthRoutes(app, backend)

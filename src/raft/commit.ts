@@ -8,17 +8,15 @@ import type { Effect } from './effect.ts'
 import type { Entry } from './entry.ts'
 import { entryBytes, shrinkWindow, termAt, windowFirst, windowSlice } from './log.ts'
 import { loadOldEntries } from './old-entries.ts'
-import { reachedByMajority } from './quorum.ts'
+import { reachedByVoters } from './quorum.ts'
 import type { Leader, RaftState } from './state.ts'
 
 /**
  * Moves the leader's commit index to what a majority has on disk. The leader's own disk is one of them, like any other.
  */
 export function advanceCommit(state: RaftState, leader: Leader, effects: Effect[]): void {
-  const durable: number[] = [state.durability.durableIndex]
   // While a member is being replaced, neither its old disk nor its new one is a voter (H28).
-  for (const progress of leader.progress.values()) durable.push(progress.voterMatchIndex)
-  const index = asIndex(reachedByMajority(durable))
+  const index = asIndex(reachedByVoters(state, leader, 'voterMatchIndex', state.durability.durableIndex))
   // Entries of earlier terms are committed only indirectly, by one of our own term after them.
   if (index <= state.commitIndex || termAt(state.log, index) !== state.currentTerm) return
   const committed = windowSlice(state.log, {
@@ -34,10 +32,8 @@ export function advanceCommit(state: RaftState, leader: Leader, effects: Effect[
 }
 
 /** Whether the leader's own disk, once it has everything, would commit entries that enough others have already. */
-export function commitsByOwnDisk({ log, commitIndex }: RaftState, { progress }: Leader): boolean {
-  const durable: number[] = [log.lastIndex]
-  for (const { voterMatchIndex } of progress.values()) durable.push(voterMatchIndex)
-  return reachedByMajority(durable) > commitIndex
+export function commitsByOwnDisk(state: RaftState, leader: Leader): boolean {
+  return reachedByVoters(state, leader, 'voterMatchIndex', state.log.lastIndex) > state.commitIndex
 }
 
 /** Whether the leader has committed an entry of its own term. Until then it does not know what is committed (thesis §6.4). */

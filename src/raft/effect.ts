@@ -21,6 +21,7 @@ export type Effect =
   | IgnoreSnapshot
   | StoreVoterSince
   | RefuseReplacement
+  | RefuseChange
 
 /** One atomic write: first the truncation, then the entries. Write numbers only grow. */
 export interface Persist {
@@ -129,4 +130,19 @@ export interface RefuseReplacement {
   readonly member: NodeId
   readonly diskId: DiskId
   readonly reason: 'notLeader' | 'transferring' | 'unknownMember' | 'takingOver' | 'underWay' | 'alreadyCurrent'
+}
+
+/** The change of members requested in this step was not appended and never will be. */
+export interface RefuseChange {
+  readonly kind: 'refuseChange'
+  readonly reason:
+    | 'notLeader'
+    | 'transferring'
+    | 'takingOver'
+    | 'underWay'
+    | 'unknownMember'
+    | 'alreadyMember'
+    | 'tooMany'
+    | 'lastVoter'
+    | 'notCaughtUp'
 }

@@ -4,12 +4,13 @@
 import { assert } from '../assert.ts'
 import { asTerm } from '../ids.ts'
 import type { Index, NodeId, Term } from '../ids.ts'
+import { isEligible } from './configuration.ts'
 import { persistHardState, send, writeUnderWayMs } from './durability.ts'
 import type { Effect } from './effect.ts'
 import { lastTerm } from './log.ts'
 import { isFromVoter, isVoter } from './members.ts'
 import type { Message, PreVote, PreVoteResponse, RequestVote, RequestVoteResponse, Sender } from './message.ts'
-import { isQuorum, reachedByMajority } from './quorum.ts'
+import { isQuorum, reachedByVoters } from './quorum.ts'
 import {
   awaitLeader,
   becomeCandidate,
@@ -41,7 +42,7 @@ export function tickElection(state: RaftState, effects: Effect[]): void {
 
 /** Whether we may ask for votes: we must be a voter ourselves, and have a state to lead with. */
 export function mayCampaign(state: RaftState): boolean {
-  return isVoter(state) && state.hasState
+  return isVoter(state) && state.hasState && isEligible(state)
 }
 
 /** The leader's process is certainly gone, so there is no leader to protect and no timeout to wait for (DESIGN 3). */
@@ -159,9 +160,8 @@ export function hearsLeader(state: RaftState): boolean {
 
 /** Check-quorum: a leader out of contact with a majority for an election timeout steps down (thesis §6.2). */
 export function checkQuorum(state: RaftState, leader: Leader, effects: Effect[]): void {
-  const contacts = [state.now]
-  for (const progress of leader.progress.values()) contacts.push(progress.contactAt)
-  if (state.now - reachedByMajority(contacts) <= state.options.electionTimeoutMaxMs) return
+  const contactAt = reachedByVoters(state, leader, 'contactAt', state.now)
+  if (state.now - contactAt <= state.options.electionTimeoutMaxMs) return
   stepDown(state, leader, effects)
 }
 
@@ -199,5 +199,5 @@ function nextTerm(state: RaftState): Term {
 }
 
 function broadcast(state: RaftState, effects: Effect[], message: Message): void {
-  for (const member of state.members) if (member !== state.self) send(state, effects, member, message)
+  for (const member of state.voters) if (member !== state.self) send(state, effects, member, message)
 }

@@ -13,7 +13,7 @@ export interface Entry {
 }
 
 /** What an entry tells the members themselves, besides its payload. */
-export type EntryNote = CheckpointRequest | MemberReplaced | VersionRaised
+export type EntryNote = CheckpointRequest | MemberReplaced | MembersChanged | VersionRaised
 
 /** Asks every member for a checkpoint of its state, to be taken when it has applied this entry. */
 export interface CheckpointRequest {
@@ -27,6 +27,27 @@ export interface MemberReplaced {
   readonly kind: 'memberReplaced'
   readonly member: NodeId
   readonly diskId: DiskId
+}
+
+/** From this entry on, these are the members (thesis §4.1). They differ from those before in `member` alone. */
+export interface MembersChanged {
+  readonly kind: 'membersChanged'
+  readonly change: 'add' | 'promote' | 'remove' | 'move'
+  readonly member: NodeId
+  readonly configuration: Configuration
+}
+
+/** All members, ascending by id. */
+export type Configuration = readonly Member[]
+
+export interface Member {
+  readonly id: NodeId
+  /** Its current disk. */
+  readonly diskId: DiskId
+  /** Where the others reach it; opaque to raft. Null until the members first change: so long, flags say it. */
+  readonly address: string | null
+  /** It gets the log, but is part of no majority (thesis §4.2.1). */
+  readonly isLearner: boolean
 }
 
 /**
@@ -48,8 +69,8 @@ export interface LogStart {
 
 /** A checkpoint as the core sees it: the state after applying the entry at `index`. */
 export interface SnapshotMeta extends LogStart {
-  /** The current disk of each member after that entry. */
-  readonly diskIds: ReadonlyMap<NodeId, DiskId>
+  /** The members after that entry. */
+  readonly configuration: Configuration
 }
 
 export interface HardState {

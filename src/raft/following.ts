@@ -12,7 +12,7 @@ import { persistEntries, send } from './durability.ts'
 import type { Effect } from './effect.ts'
 import type { Entry } from './entry.ts'
 import { append, lastIndexNotAbove, replaceFrom, termAt } from './log.ts'
-import { updateVoterProof } from './members.ts'
+import { updateMembers } from './members.ts'
 import type { AppendEntries } from './message.ts'
 import { becomeFollower, drawElectionTimeout } from './roles.ts'
 import type { Follower, RaftState } from './state.ts'
@@ -108,8 +108,9 @@ function keepEntries(state: RaftState, entries: readonly Entry[], effects: Effec
   if (lacking < 0) return
   const fresh = lacking === 0 ? entries : entries.slice(lacking)
   const replaced = (fresh[0]?.index ?? Infinity) <= log.lastIndex
+  const changesBefore = log.changes.length
   if (replaced) replaceFrom(log, fresh)
   else append(log, fresh)
-  updateVoterProof(state)
+  if (replaced || log.changes.length > changesBefore) updateMembers(state)
   persistEntries(state, effects, { entries: fresh, replaced })
 }

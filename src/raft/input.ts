@@ -19,6 +19,7 @@ export type Input = { readonly now: number } & (
   | SnapshotReceived
   | SnapshotEnded
   | ReplaceMember
+  | ChangeMembers
   | VoterSinceStored
 )
 
@@ -129,6 +130,22 @@ export interface ReplaceMember {
   readonly member: NodeId
   readonly diskId: DiskId
 }
+
+/** Appends a change of members, or is answered with `refuseChange`. */
+export interface ChangeMembers {
+  readonly kind: 'changeMembers'
+  readonly change: MemberChange
+  /** For members that have no address in the log yet. */
+  readonly addresses: ReadonlyMap<NodeId, string>
+}
+
+/** It names the disk, so that a late request does not hit a later member of the same name. */
+export type MemberChange = { readonly member: NodeId; readonly diskId: DiskId } & (
+  | { readonly kind: 'add'; readonly address: string }
+  | { readonly kind: 'promote' }
+  | { readonly kind: 'remove' }
+  | { readonly kind: 'move'; readonly address: string }
+)
 
 /** Answers `storeVoterSince`: our disk now records which entry made it a voter. */
 export interface VoterSinceStored {

@@ -4,6 +4,7 @@
 // equal logs.
 import { assert } from '../assert.ts'
 import type { Index, NodeId, Term } from '../ids.ts'
+import { configurationAt, votersOf } from './configuration.ts'
 import { entryBytes, lastTerm, termAt, windowFirst } from './log.ts'
 import type { Log } from './log.ts'
 import { isVoter, proofOf } from './members.ts'
@@ -77,7 +78,7 @@ export function checkBesideLog(state: RaftState): void {
   assert(windowFirst(log) > log.start.index, 'the window lies in the log')
   const safe = Math.max(durability.durableIndex, log.start.index)
   assert(windowFirst(log) <= safe + 1, 'what is not durable is in memory')
-  checkReplacements(state)
+  checkChanges(state)
   const proof = proofOf(state)
   const isKnown = proof?.disk === state.voterProof?.disk && proof?.since === state.voterProof?.since
   assert(isKnown, 'a member knows whether it is a voter')
@@ -115,16 +116,19 @@ export function checkLog(log: Log): void {
     assert(termAt(log, index) === term, 'entries are of the terms that the spans say')
 }
 
-function checkReplacements({ log, role, commitIndex }: RaftState): void {
+function checkChanges(state: RaftState): void {
+  const { log, role, commitIndex } = state
   let before = log.start.index
-  for (const { index } of log.replacements) {
-    assert(index > before && index <= log.lastIndex, 'replacements are entries of the log, in order')
+  for (const { index } of log.changes) {
+    assert(index > before && index <= log.lastIndex, 'changes of members are entries of the log, in order')
     before = index
   }
-  // A new leader does not know yet which of several replacements were committed.
+  const voters = votersOf(configurationAt(state, log.lastIndex))
+  assert(voters.join() === state.voters.join(), 'the voters are those of the newest configuration in the log')
+  // A new leader does not know yet which of several changes were committed.
   if (role.kind !== 'leader' || commitIndex < role.termStart) return
-  const uncommitted = log.replacements.filter(({ index }) => index > commitIndex).length
-  assert(uncommitted <= 1, 'one member is replaced at a time')
+  const uncommitted = log.changes.filter(({ index }) => index > commitIndex).length
+  assert(uncommitted <= 1, 'one member changes at a time')
 }
 
 function checkUnsynced({ durability, log }: RaftState): void {
@@ -152,6 +156,9 @@ function checkLeader(state: RaftState, leader: Leader): void {
   assert(state.votedFor === state.self, 'a leader has voted for itself')
   assert(leader.termStart <= state.log.lastIndex, 'the no-op of the term is in the log')
   assert(leader.clock.time <= Math.max(leader.clock.limit, state.log.lastTime), 'cluster time keeps to its limit')
+  const others = state.members.filter((member) => member !== state.self)
+  const knowsAll = others.length === leader.progress.size && others.every((member) => leader.progress.has(member))
+  assert(knowsAll, 'a leader sends to all other members, and to nobody else')
   const { window } = state.log
   let uncommitted = 0
   for (let place = window.length - 1; place >= 0; place--) {

@@ -1,12 +1,12 @@
 // The log as the core sees it (§5.3): where it starts, the term of every entry, the bodies of the newest entries, and
-// the entries that replace a member.
+// the entries that change the members or their disks.
 //
 // Older bodies are only on disk, and read back when needed (old-entries.ts), so memory stays bounded while the log
 // grows. Terms are kept as spans: a log of a million entries has as many spans as it saw elections.
 import { assert } from '../assert.ts'
 import { asClusterTime, asIndex, asTerm } from '../ids.ts'
-import type { ClusterTime, DiskId, Index, NodeId, Term } from '../ids.ts'
-import type { Entry, EntryNote, LogStart } from './entry.ts'
+import type { ClusterTime, Index, Term } from '../ids.ts'
+import type { Entry, EntryNote, LogStart, MemberReplaced, MembersChanged } from './entry.ts'
 
 export interface Log {
   /** The place of the entry before the first, of which nothing else is left; 0, 0 if nothing was ever trimmed (§7). */
@@ -20,7 +20,7 @@ export interface Log {
   readonly window: Entry[]
   windowBytes: number
   /** Those in the log, ascending. */
-  readonly replacements: Replacement[]
+  readonly changes: LoggedChange[]
 }
 
 export type LogPlace = Pick<LogStart, 'index' | 'term'>
@@ -40,11 +40,10 @@ export interface StoredLog {
   readonly notes: readonly StoredNote[]
 }
 
-/** From the entry at `index` on, `diskId` is the current disk of `member`. */
-export interface Replacement {
+/** An entry that changes the members, or the disk of one. */
+export interface LoggedChange {
   readonly index: Index
-  readonly member: NodeId
-  readonly diskId: DiskId
+  readonly note: MemberReplaced | MembersChanged
 }
 
 export interface StoredNote {
@@ -66,12 +65,12 @@ export function createLog(stored: StoredLog): Log {
     spans: [...stored.spans],
     window: [],
     windowBytes: 0,
-    replacements: stored.notes.flatMap(({ index: at, note }) => replacementBy(at, note)),
+    changes: stored.notes.flatMap(({ index: at, note }) => changeBy(at, note)),
   }
 }
 
-function replacementBy(index: Index, note: EntryNote | undefined): readonly Replacement[] {
-  return note?.kind === 'memberReplaced' ? [{ index, member: note.member, diskId: note.diskId }] : []
+function changeBy(index: Index, note: EntryNote | undefined): readonly LoggedChange[] {
+  return note?.kind === 'memberReplaced' || note?.kind === 'membersChanged' ? [{ index, note }] : []
 }
 
 /** Index of the oldest body in memory; `lastIndex + 1` when there is none. */
@@ -124,7 +123,7 @@ export function append(log: Log, entries: readonly Entry[]): void {
     log.lastTime = entry.time
     log.window.push(entry)
     log.windowBytes += entryBytes(entry)
-    log.replacements.push(...replacementBy(entry.index, entry.note))
+    log.changes.push(...changeBy(entry.index, entry.note))
   }
 }
 
@@ -139,7 +138,7 @@ export function replaceFrom(log: Log, entries: readonly Entry[]): void {
   const kept = Math.max(0, log.window.length - (log.lastIndex - first.index + 1))
   for (const dropped of log.window.splice(kept)) log.windowBytes -= entryBytes(dropped)
   while ((log.spans.at(-1)?.firstIndex ?? 0) >= first.index) log.spans.pop()
-  while ((log.replacements.at(-1)?.index ?? 0) >= first.index) log.replacements.pop()
+  while ((log.changes.at(-1)?.index ?? 0) >= first.index) log.changes.pop()
   log.lastIndex = asIndex(first.index - 1)
   // After a restart the body of the entry before may be on disk only. The appended entries set the time again.
   log.lastTime = log.window.at(-1)?.time ?? asClusterTime(0)
@@ -159,7 +158,7 @@ export function startAt(log: Log, index: Index): void {
   if (cut !== undefined) spans[0] = { term: cut.term, firstIndex: asIndex(index + 1) }
   const kept = Math.min(log.window.length, log.lastIndex - index)
   for (const dropped of log.window.splice(0, log.window.length - kept)) log.windowBytes -= entryBytes(dropped)
-  while ((log.replacements[0]?.index ?? Infinity) <= index) log.replacements.shift()
+  while ((log.changes[0]?.index ?? Infinity) <= index) log.changes.shift()
 }
 
 /** Drops every entry; the log starts, and for now ends, at `start` (§7). */
@@ -168,7 +167,7 @@ export function startOver(log: Log, { index, term, time }: LogStart): void {
   log.lastIndex = index
   log.lastTime = time
   log.windowBytes = 0
-  for (const list of [log.spans, log.window, log.replacements]) list.length = 0
+  for (const list of [log.spans, log.window, log.changes]) list.length = 0
 }
 
 /** The bodies of `from..to` that are in memory: always the first, then as many as fit in `bytesMax`. */

@@ -1,24 +1,26 @@
 // Which disk of a member is a voter (DESIGN 6, "Coming back after a wipe"; H28). A lost disk takes its promises with
 // it: catching up brings back its entries but not its votes. So votes, acknowledgements and answers to rounds are
-// accepted only from a member's *current disk*: the one named by the newest memberReplaced in our own log, committed or
-// not, or else by the checkpoint or the founding. With any other disk the member is what the thesis calls non-voting
-// (§4.2.1): it gets entries, and the size of a majority stays the same.
+// accepted only from a member's *current disk*: the one named by the newest configuration in our own log, committed or
+// not (configuration.ts). With any other disk the member gets entries but has no vote, and the size of a majority stays
+// the same.
+//
+// This is about disks alone. Whether a member is a learner, or was removed, is for those to say who count its answers:
+// its own log may lack the entry that promotes it, or have a removal that will be taken back (thesis §4.1).
 import { asIndex } from '../ids.ts'
 import type { DiskId, Index, NodeId } from '../ids.ts'
-import type { Log, Replacement } from './log.ts'
+import { configurationAt, memberIn, votersOf } from './configuration.ts'
+import type { LoggedChange } from './log.ts'
 import type { VoterProof } from './message.ts'
 import type { RaftState } from './state.ts'
 
 /** The disk that our log names for `member`; null if it is not a member. */
-export function currentDisk({ log, diskIds }: RaftState, member: NodeId): DiskId | null {
-  return newestReplacement(log, member)?.diskId ?? diskIds.get(member) ?? null
+export function currentDisk({ configuration }: RaftState, member: NodeId): DiskId | null {
+  return memberIn(configuration, member)?.diskId ?? null
 }
 
-/** The current disk of each member after the entry at `index`, which is in the log or at its start. */
-export function disksAt({ log, diskIds }: RaftState, index: Index): ReadonlyMap<NodeId, DiskId> {
-  const then = new Map(diskIds)
-  for (const each of log.replacements) if (each.index <= index) then.set(each.member, each.diskId)
-  return then
+/** The current disk of `member` after the entry at `index`; null if it is not a member there. */
+export function diskAt(state: RaftState, member: NodeId, index: Index): DiskId | null {
+  return memberIn(configurationAt(state, index), member)?.diskId ?? null
 }
 
 /**
@@ -32,22 +34,30 @@ export function isFromVoter(state: RaftState, member: NodeId, voter: VoterProof 
 
 /** The newest entry in our log that names the disk of `member`; 0 if it was named before the log starts, which is committed. */
 export function currentDiskSince({ log }: RaftState, member: NodeId): Index {
-  return newestReplacement(log, member)?.index ?? asIndex(0)
+  // Called several times a step, and most logs contain no change.
+  if (log.changes.length === 0) return asIndex(0)
+  return log.changes.findLast(({ note }) => note.member === member && diskNamedBy(note) !== null)?.index ?? asIndex(0)
 }
 
-/** Called several times a step, and most logs contain no replacement. */
-function newestReplacement({ replacements }: Log, member: NodeId): Replacement | null {
-  if (replacements.length === 0) return null
-  return replacements.findLast((each) => each.member === member) ?? null
+/** The disk that an entry gives to the member that it concerns; null if that keeps its disk, or goes. */
+export function diskNamedBy(note: LoggedChange['note']): DiskId | null {
+  if (note.kind === 'memberReplaced') return note.diskId
+  return note.change === 'add' ? (memberIn(note.configuration, note.member)?.diskId ?? null) : null
 }
 
-/** Whether we are a voter, and know it. */
+/** Whether our disk may vote, and we know it. */
 export function isVoter({ voterProof }: Pick<RaftState, 'voterProof'>): boolean {
   return voterProof !== null
 }
 
 /** Must be called when the log, its start or the disk has changed, before anything else is sent. */
-export function updateVoterProof(state: RaftState): void {
+export function updateMembers(state: RaftState): void {
+  const configuration = configurationAt(state, state.log.lastIndex)
+  if (configuration !== state.configuration) {
+    state.configuration = configuration
+    state.members = configuration.map(({ id }) => id)
+    state.voters = votersOf(configuration)
+  }
   state.voterProof = proofOf(state)
 }
 
@@ -65,5 +75,12 @@ export function proofOf(state: RaftState): VoterProof | null {
  */
 function hasVoterDisk(state: RaftState): boolean {
   const { voterSince, diskId, self } = state
-  return voterSince !== null && currentDisk(state, self) === diskId && voterSince >= currentDiskSince(state, self)
+  const isCurrent = (currentDisk(state, self) ?? diskId) === diskId
+  return voterSince !== null && isCurrent && voterSince >= currentDiskSince(state, self)
+}
+
+/** Whether we, as the leader, hear from the current disk of `member`. */
+export function isHeard({ role, options }: RaftState, member: NodeId, now: number): boolean {
+  const progress = role.kind === 'leader' ? role.progress.get(member) : undefined
+  return progress !== undefined && progress.roundAnswered > 0 && now - progress.contactAt < options.electionTimeoutMinMs
 }

@@ -5,7 +5,7 @@ import { persistEntries } from './durability.ts'
 import type { Effect } from './effect.ts'
 import type { Entry, EntryNote } from './entry.ts'
 import { append, entryBytes } from './log.ts'
-import { updateVoterProof } from './members.ts'
+import { updateMembers } from './members.ts'
 import type { Leader, RaftState } from './state.ts'
 
 /** How many bytes the log still takes before proposals are refused as `overloaded`; negative when it is over the limit. */
@@ -42,7 +42,7 @@ export function appendOwn(state: RaftState, leader: Leader, { payload, note }: P
     ...(note !== null && { note }),
   }
   append(state.log, [entry])
-  if (note !== null) updateVoterProof(state)
+  if (note !== null) updateMembers(state)
   leader.uncommittedBytes += entryBytes(entry)
   persistEntries(state, effects, { entries: [entry], replaced: false })
 }

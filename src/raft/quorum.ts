@@ -1,15 +1,28 @@
 // Majority arithmetic: the only place that decides whether votes, acknowledgements, answers to rounds or contacts are a
-// majority.
+// majority. Only the voters of our newest configuration count: no learner (B17), and no leader that has removed itself
+// (B95).
 import type { NodeId } from '../ids.ts'
-import type { RaftState } from './state.ts'
+import type { Leader, RaftState } from './state.ts'
 
 export function majority(memberCount: number): number {
   return Math.floor(memberCount / 2) + 1
 }
 
 /** Whether the votes of these members are a majority. */
-export function isQuorum({ members }: Pick<RaftState, 'members'>, voters: ReadonlySet<NodeId>): boolean {
-  return voters.size >= majority(members.length)
+export function isQuorum({ voters }: Pick<RaftState, 'voters'>, granted: ReadonlySet<NodeId>): boolean {
+  return voters.filter((voter) => granted.has(voter)).length >= majority(voters.length)
+}
+
+/** How far a majority of the voters has come by one measure of their progress. `own`: how far the leader has. */
+export function reachedByVoters(
+  { self, voters }: RaftState,
+  { progress }: Leader,
+  measure: 'voterMatchIndex' | 'roundAnswered' | 'contactAt',
+  own: number,
+): number {
+  const values: number[] = []
+  for (const voter of voters) values.push(voter === self ? own : (progress.get(voter)?.[measure] ?? 0))
+  return reachedByMajority(values)
 }
 
 /** The greatest value that a majority of the members has reached; one value per member, in any order. */

@@ -7,7 +7,7 @@ import { hasCommittedInTerm } from './commit.ts'
 import { send } from './durability.ts'
 import type { Effect } from './effect.ts'
 import type { ReadIndex, ReadIndexResponse } from './message.ts'
-import { reachedByMajority } from './quorum.ts'
+import { reachedByVoters } from './quorum.ts'
 import type { Leader, RaftState } from './state.ts'
 
 export interface LeaderReads {
@@ -68,9 +68,7 @@ export function assignReads(state: RaftState, leader: Leader): void {
 export function confirmReads(state: RaftState, leader: Leader, effects: Effect[]): void {
   const { confirming } = leader.reads
   if (confirming === null) return
-  const answered = [leader.rounds.current]
-  for (const progress of leader.progress.values()) answered.push(progress.roundAnswered)
-  if (reachedByMajority(answered) < confirming.round) return
+  if (reachedByVoters(state, leader, 'roundAnswered', leader.rounds.current) < confirming.round) return
   leader.reads.confirming = null
   for (const { from, id } of confirming.requests) {
     if (from === state.self) effects.push({ kind: 'readReady', id, index: confirming.index })

@@ -8,9 +8,10 @@
 // entered a later term. Every later leader has the entry, because one of them voted for it.
 import { asIndex } from '../ids.ts'
 import { hasCommittedInTerm } from './commit.ts'
+import { isChanging, isEligible } from './configuration.ts'
 import type { Effect, RefuseReplacement } from './effect.ts'
 import type { ReplaceMember } from './input.ts'
-import { currentDisk, currentDiskSince, isVoter, updateVoterProof } from './members.ts'
+import { currentDisk, currentDiskSince, isVoter, updateMembers } from './members.ts'
 import { createProgress } from './progress.ts'
 import { appendOwn } from './propose.ts'
 import type { RaftState } from './state.ts'
@@ -34,9 +35,9 @@ export function replaceMember(state: RaftState, request: ReplaceMember, effects:
 }
 
 function whyNot(state: RaftState, { member, diskId }: ReplaceMember): RefuseReplacement['reason'] | null {
-  const { role, log, members, self } = state
+  const { role, members, self } = state
   if (role.kind !== 'leader') return 'notLeader'
-  if (role.transfer !== null) return 'transferring'
+  if (role.transfer !== null || !isEligible(state)) return 'transferring'
   // The new disk is no voter until the entry is committed, so a leader that replaced itself would lead without a vote.
   if (!members.includes(member) || member === self) return 'unknownMember'
   // Until then it does not know which replacement was the last to be committed (B93).
@@ -44,7 +45,7 @@ function whyNot(state: RaftState, { member, diskId }: ReplaceMember): RefuseRepl
   // The entry may not be committed yet. Whoever asks a second time follows it in the log, as the first did.
   if (currentDisk(state, member) === diskId) return 'alreadyCurrent'
   // One at a time: two majorities that each leave out a different member need not intersect (B94).
-  return (log.replacements.at(-1)?.index ?? 0) > state.commitIndex ? 'underWay' : null
+  return isChanging(state) ? 'underWay' : null
 }
 
 /** Must be called when the log, the commit index or the disk has changed: we may now know that our disk is a voter. */
@@ -64,5 +65,5 @@ export function storeVoterSince(state: RaftState, effects: Effect[]): void {
 export function onVoterSinceStored(state: RaftState): void {
   state.voterSince = state.storingVoterSince
   state.storingVoterSince = null
-  updateVoterProof(state)
+  updateMembers(state)
 }

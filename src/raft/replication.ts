@@ -52,13 +52,16 @@ interface Recipient {
 }
 
 function sendEntries(state: RaftState, leader: Leader, { member, progress }: Recipient, effects: Effect[]): void {
-  while (progress.nextIndex <= state.log.lastIndex && hasRoom(progress, state.options)) {
+  // A learner gets only what is committed. With a better log than all living voters it could not lead, and would refuse
+  // its vote to one of them whose log has its promotion (script `learner-ahead-of-the-voters`).
+  const to = state.voters.includes(member) ? state.log.lastIndex : state.commitIndex
+  while (progress.nextIndex <= to && hasRoom(progress, state.options)) {
     if (progress.nextIndex < windowFirst(state.log)) {
-      progress.load = loadOldEntries(state, { from: progress.nextIndex, to: state.log.lastIndex }, effects)
+      progress.load = loadOldEntries(state, { from: progress.nextIndex, to }, effects)
       return
     }
     const bytesMax = state.options.appendBytesMax
-    const entries = windowSlice(state.log, { from: progress.nextIndex, to: state.log.lastIndex, bytesMax })
+    const entries = windowSlice(state.log, { from: progress.nextIndex, to, bytesMax })
     sendAppend(state, leader, { member, progress, entries }, effects)
   }
 }

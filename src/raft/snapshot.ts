@@ -4,12 +4,13 @@
 import { asIndex } from '../ids.ts'
 import type { Index, NodeId } from '../ids.ts'
 import { applyCommitted } from './commit.ts'
+import { configurationAt } from './configuration.ts'
 import { persistSnapshot, persistTrim } from './durability.ts'
 import type { Effect } from './effect.ts'
 import type { SnapshotMeta } from './entry.ts'
 import type { SnapshotReceived } from './input.ts'
 import { startAt, startOver, termAt } from './log.ts'
-import { disksAt, updateVoterProof } from './members.ts'
+import { updateMembers } from './members.ts'
 import { awaitSnapshot, probeFrom } from './progress.ts'
 import type { Progress } from './progress.ts'
 import { awaitLeader, enterTerm } from './roles.ts'
@@ -25,9 +26,9 @@ export function trimLog(state: RaftState, upTo: Index, effects: Effect[]): void 
   for (const from of loads.values()) end = Math.min(end, from - 1)
   if (end <= log.start.index) return
   const start = asIndex(end)
-  state.diskIds = disksAt(state, start)
+  state.startConfiguration = configurationAt(state, start)
   startAt(log, start)
-  updateVoterProof(state)
+  updateMembers(state)
   persistTrim(state, effects, start)
 }
 
@@ -93,8 +94,8 @@ function install(state: RaftState, snapshot: SnapshotMeta, effects: Effect[]): v
     role.verifiedIndex = asIndex(Math.min(role.verifiedIndex, sameUpTo))
     role.acknowledgedIndex = asIndex(Math.min(role.acknowledgedIndex, sameUpTo))
   }
-  state.diskIds = snapshot.diskIds
-  updateVoterProof(state)
+  state.startConfiguration = snapshot.configuration
+  updateMembers(state)
   state.commitIndex = asIndex(Math.max(state.commitIndex, snapshot.index))
   state.appliedIndex = snapshot.index
   state.hasState = true

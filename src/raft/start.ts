@@ -1,25 +1,24 @@
 // How a member begins: as a follower of nobody, with what is on its disk (Figure 2, §5.2).
 import type { DiskId, Index, NodeId } from '../ids.ts'
 import { createDurability } from './durability.ts'
-import type { HardState } from './entry.ts'
+import type { Configuration, HardState } from './entry.ts'
 import { createLog } from './log.ts'
 import type { StoredLog } from './log.ts'
-import { updateVoterProof } from './members.ts'
+import { updateMembers } from './members.ts'
 import type { RaftOptions } from './options.ts'
 import { drawElectionTimeout, followerOf } from './roles.ts'
 import type { RaftState } from './state.ts'
 
 export interface RaftSetup {
   readonly self: NodeId
-  readonly members: readonly NodeId[]
   readonly options: RaftOptions
   readonly random: () => number
   readonly now: number
   readonly stored: StoredLog & { readonly hardState: HardState }
   /** Index of the loaded checkpoint, which is in the log or at its start; 0 without one. */
   readonly applied: Index
-  /** The current disks there, from the checkpoint or else from the founding. */
-  readonly diskIds: ReadonlyMap<NodeId, DiskId>
+  /** The members there, from the checkpoint or else from the founding. */
+  readonly configuration: Configuration
   /** Our own disk, and the entry that made it a voter, as stored there. */
   readonly diskId: DiskId
   readonly voterSince: Index | null
@@ -30,7 +29,6 @@ export function createRaft(setup: RaftSetup): RaftState {
   const { stored, applied } = setup
   const state: RaftState = {
     self: setup.self,
-    members: [...setup.members].sort(),
     options: setup.options,
     random: setup.random,
     now: setup.now,
@@ -51,9 +49,12 @@ export function createRaft(setup: RaftSetup): RaftState {
     voterSince: setup.voterSince,
     storingVoterSince: null,
     voterProof: null,
-    diskIds: setup.diskIds,
+    startConfiguration: setup.configuration,
+    configuration: [],
+    members: [],
+    voters: [],
     hasState: setup.hasState,
   }
-  updateVoterProof(state)
+  updateMembers(state)
   return state
 }

@@ -3,6 +3,7 @@
 import type { DiskId, Index, WriteNumber, NodeId, Term } from '../ids.ts'
 import type { LeaderClock } from './cluster-time.ts'
 import type { Durability } from './durability.ts'
+import type { Configuration } from './entry.ts'
 import type { Log } from './log.ts'
 import type { VoterProof } from './message.ts'
 import type { RaftOptions } from './options.ts'
@@ -13,8 +14,6 @@ import type { Transfer } from './transfer.ts'
 
 export interface RaftState {
   readonly self: NodeId
-  /** All members, self included, ascending. */
-  readonly members: readonly NodeId[]
   readonly options: RaftOptions
   /** Seeded generator of numbers in [0, 1), for election timeouts only. */
   readonly random: () => number
@@ -47,6 +46,15 @@ export interface RaftState {
   /** The load whose entries are to be applied; null if there is none. */
   applyLoad: number | null
 
+  // Who the members are (configuration.ts). `updateMembers` derives all but the first.
+  /** The members where the log starts, or at a later checkpoint. */
+  startConfiguration: Configuration
+  /** The members where the log ends. We may be none of them: not yet, or no longer. */
+  configuration: Configuration
+  /** Their ids, and those of the ones that make majorities; ascending. */
+  members: readonly NodeId[]
+  voters: readonly NodeId[]
+
   // Which disk of each member is a voter (members.ts).
   /** Our own disk. */
   readonly diskId: DiskId
@@ -56,10 +64,8 @@ export interface RaftState {
   voterSince: Index | null
   /** What `voterSince` will be once it is stored; null if that is not under way. */
   storingVoterSince: Index | null
-  /** Goes with every message that we send; null while we are not a voter. Kept up to date by `updateVoterProof`. */
+  /** Goes with every message that we send; null while we are not a voter. Kept up to date by `updateMembers`. */
   voterProof: VoterProof | null
-  /** The current disks where the log starts; later entries may name others. */
-  diskIds: ReadonlyMap<NodeId, DiskId>
   /** False: the records of our state are lost, so we neither apply nor campaign until a snapshot is installed. */
   hasState: boolean
 }

@@ -22,6 +22,7 @@ import {
 import { acknowledgeStored, onAppendEntries } from './following.ts'
 import type { EntriesLoaded, Input, Persisted, Received } from './input.ts'
 import { checkTransition, summarize } from './invariants.ts'
+import { changeMembers } from './member-changes.ts'
 import type { Message, Sender } from './message.ts'
 import { propose } from './propose.ts'
 import { onReadIndex, onReadIndexResponse, read } from './reads.ts'
@@ -98,6 +99,8 @@ function take(state: RaftState, input: Input, effects: Effect[]): void {
       return onSnapshotEnded(state, input.to, input.index)
     case 'replaceMember':
       return replaceMember(state, input, effects)
+    case 'changeMembers':
+      return changeMembers(state, input, effects)
     case 'voterSinceStored':
       return onVoterSinceStored(state)
     default:
@@ -127,7 +130,8 @@ function onEntriesLoaded(state: RaftState, input: EntriesLoaded, effects: Effect
 }
 
 function onMessage(state: RaftState, { from, voter, message }: Received, effects: Effect[]): void {
-  if (!state.members.includes(from) || from === state.self || !isSound(message)) return
+  // The sender may be a member by an entry that we lack, and the only one that can bring it to us (thesis §4.1).
+  if (from === state.self || !isSound(message)) return
   const sender = { from, voter }
   if (message.term > state.currentTerm && entersTerm(state, sender, message)) enterTerm(state, message.term, effects)
   if (message.term < state.currentTerm) return onOldTerm(state, sender, message, effects)

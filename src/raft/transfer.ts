@@ -1,12 +1,14 @@
 // Leadership transfer (thesis §3.10). The leader refuses new proposals until the target has every entry, has been told
 // to campaign and has taken over, or until time is up. A leader whose own disk is slow (DESIGN 3) *offers* leadership
 // in the same way, but only briefly, and only if a majority has better disks: all of them may be slow, and somebody
-// must lead (B62, H35).
+// must lead (B62, H35). A leader that has removed itself hands over once that is committed (thesis §4.2.2).
 import type { Index, NodeId } from '../ids.ts'
+import { isEligible } from './configuration.ts'
 import { send, writeUnderWayMs } from './durability.ts'
 import { campaign, mayCampaign, slowWriteMs } from './election.ts'
 import type { Effect } from './effect.ts'
 import type { TimeoutNow } from './message.ts'
+import { stepDown } from './roles.ts'
 import type { Leader, RaftState } from './state.ts'
 
 /** A leader whose own write has been under way this long offers leadership, and again after the same time. */
@@ -14,7 +16,7 @@ export const offerAfterMs = 3000
 
 export interface Transfer {
   readonly to: NodeId
-  /** False: nobody asked, we offer leadership because our disk is slow. */
+  /** False: nobody asked, we offer leadership because our disk is slow, or because we are removed. */
   readonly isAsked: boolean
   /** When the leader gives up. */
   deadline: number
@@ -30,7 +32,7 @@ export function transferLeadership(state: RaftState, to: NodeId | null, effects:
     return
   }
   const target = to ?? mostUpToDate(state, role)
-  if (target === null || !state.members.includes(target)) {
+  if (target === null || !state.voters.includes(target)) {
     effects.push({ kind: 'refuseTransfer', reason: 'unknownMember' })
   } else if (role.transfer !== null && role.transfer.isAsked && role.transfer.to !== target) {
     effects.push({ kind: 'refuseTransfer', reason: 'alreadyTransferring' })
@@ -57,6 +59,7 @@ export function tellWhenUpToDate(state: RaftState, leader: Leader, effects: Effe
 
 /** The transfer timer of a leader: gives up a transfer that was not taken, offers leadership while its disk hangs. */
 export function tickTransfer(state: RaftState, leader: Leader, effects: Effect[]): void {
+  if (!isEligible(state)) return resign(state, leader, effects)
   const { transfer } = leader
   const isSlow = writeUnderWayMs(state) >= offerAfterMs
   if (transfer !== null && state.now >= transfer.deadline) {
@@ -66,6 +69,18 @@ export function tickTransfer(state: RaftState, leader: Leader, effects: Effect[]
     leader.transfer = null
   }
   if (leader.transfer === null && isSlow && state.now >= leader.nextOfferAt) offer(state, leader, effects)
+}
+
+/** Our removal is committed: we lead until a successor was told to campaign, or until none could be (B95). */
+function resign(state: RaftState, leader: Leader, effects: Effect[]): void {
+  const to = mostUpToDate(state, leader)
+  if (leader.transfer === null && to !== null) {
+    const deadline = state.now + state.options.electionTimeoutMinMs
+    leader.transfer = { to, isAsked: false, deadline, isTimeoutNowSent: false }
+    tellWhenUpToDate(state, leader, effects)
+  }
+  const { transfer } = leader
+  if (transfer === null || transfer.isTimeoutNowSent || state.now >= transfer.deadline) stepDown(state, leader, effects)
 }
 
 /**
@@ -93,11 +108,11 @@ export function onTimeoutNow(state: RaftState, from: NodeId, message: TimeoutNow
   campaign(state, true, effects)
 }
 
-/** The member with the longest durable log among those in contact within an election timeout. */
+/** The voter with the longest durable log among those in contact within an election timeout. */
 function mostUpToDate(state: RaftState, leader: Leader): NodeId | null {
   let best: { member: NodeId; voterMatchIndex: Index } | null = null
   for (const [member, { voterMatchIndex, contactAt }] of leader.progress) {
-    if (state.now - contactAt > state.options.electionTimeoutMaxMs) continue
+    if (!state.voters.includes(member) || state.now - contactAt > state.options.electionTimeoutMaxMs) continue
     if (best === null || voterMatchIndex > best.voterMatchIndex) best = { member, voterMatchIndex }
   }
   return best?.member ?? null

@@ -6,6 +6,7 @@
 // Everything is written and read a block at a time, so a backup of any size needs little memory.
 import { createHash } from 'node:crypto'
 import { unreachable } from '../assert.ts'
+import { configuration } from '../codec/configuration.ts'
 import { FormatError, pack, unpack } from '../codec/packr.ts'
 import type { Reader } from '../codec/packr.ts'
 import {
@@ -217,8 +218,10 @@ function takeRestored(reader: Reader): Restored | null {
 
 function checkpointRow(checkpoint: Checkpoint | null): readonly unknown[] {
   if (checkpoint === null) return []
-  const { index, term, time, chain, digest, records, oldestBucket, diskIds } = checkpoint
-  return [index, term, time, chain, digest, records, oldestBucket, Object.entries(diskIds)]
+  const { index, term, time, chain, digest, records, oldestBucket } = checkpoint
+  const row: unknown[] = [index, term, time, chain, digest, records, oldestBucket]
+  configuration.put(checkpoint.configuration, row)
+  return row
 }
 
 function takeCheckpoint(reader: Reader): Checkpoint | null {
@@ -230,7 +233,7 @@ function takeCheckpoint(reader: Reader): Checkpoint | null {
     reader.count(),
     reader.count(),
   ]
-  const diskIds = Object.fromEntries(reader.rows(100).map((row) => [row.text(32), asDiskId(row.text(64))]))
+  const members = configuration.take(reader)
   reader.end()
-  return { index, term, time, chain, digest, records, oldestBucket, diskIds }
+  return { index, term, time, chain, digest, records, oldestBucket, configuration: members }
 }

@@ -37,9 +37,9 @@ export function checkDisk(folder: string, log: StoredLog, record: FoundingRecord
     return { kind: 'founding', meta, record }
   }
   const own = record.members.find((member) => member.id === meta.node)
-  // A disk that replaces a lost one records that it is not a voter before it stores the founding of the others.
+  // A disk that comes later records that it is not a voter before it stores the founding of the others.
   const isFounder = own?.diskId === meta.diskId
-  if (own === undefined || (!isFounder && meta.voterSince !== null && !meta.founded)) {
+  if ((own === undefined && meta.voterSince === 0) || (!isFounder && meta.voterSince !== null && !meta.founded)) {
     throw damaged(folder, `the founding file belongs to another disk: this one is ${meta.diskId} of ${meta.node}`)
   }
   if (meta.founded) return { kind: 'founded', meta, record }

@@ -1,13 +1,18 @@
 // The note of an entry as bytes, between the numbers of its value and its payload: one byte for the kind, then the
-// texts that belong to the kind, each after a byte with its length, or two bytes with a cluster version.
-import type { EntryNote } from '../raft/entry.ts'
+// texts that belong to the kind, each after a byte with its length, or two bytes with a cluster version. A change
+// of members is a row as on the wire, after two bytes with its length.
+import { membersChanged } from '../codec/configuration.ts'
+import { layoutOfKinds, takeWhole } from '../codec/layout.ts'
+import { FormatError, pack, unpack } from '../codec/packr.ts'
+import type { EntryNote, MembersChanged } from '../raft/entry.ts'
 import { unreachable } from '../assert.ts'
 import { toDiskId, toNodeId } from './checked-json.ts'
 import { asClusterVersion } from '../ids.ts'
 
 /** These tags stay on disk: a tag is never reused for another kind. */
-const tags = { none: 0, checkpoint: 1, memberReplaced: 2, versionRaised: 3 } as const
+const tags = { none: 0, checkpoint: 1, memberReplaced: 2, versionRaised: 3, membersChanged: 9 } as const
 
+const changeLayout = layoutOfKinds<MembersChanged>('note', { membersChanged: [tags.membersChanged, membersChanged] })
 const none = Buffer.of(tags.none)
 const checkpoint = Buffer.of(tags.checkpoint)
 
@@ -20,6 +25,8 @@ export function encodeNote(note: EntryNote | undefined): Buffer {
       return Buffer.concat([Buffer.of(tags.memberReplaced), textBytes(note.member), textBytes(note.diskId)])
     case 'versionRaised':
       return Buffer.of(tags.versionRaised, note.version >> 8, note.version & 0xff)
+    case 'membersChanged':
+      return changeBytes(note)
     default:
       return unreachable(note)
   }
@@ -54,8 +61,29 @@ export function decodeNote(value: Buffer, start: number): DecodedNote | null {
         note: { kind: 'versionRaised', version: asClusterVersion(value.readUInt16BE(start + 1)) },
         end: start + 3,
       }
+    case tags.membersChanged:
+      return readChange(value, start + 1)
     default:
       return null
+  }
+}
+
+function changeBytes(note: MembersChanged): Buffer {
+  const row: unknown[] = []
+  changeLayout.put(note, row)
+  const bytes = pack(row)
+  return Buffer.concat([Buffer.of(tags.membersChanged, bytes.length >> 8, bytes.length & 0xff), bytes])
+}
+
+function readChange(value: Buffer, start: number): DecodedNote | null {
+  if (value.length < start + 2) return null
+  const end = start + 2 + value.readUInt16BE(start)
+  if (end > value.length) return null
+  try {
+    return { note: takeWhole(unpack(value.subarray(start + 2, end)), changeLayout.take), end }
+  } catch (error) {
+    if (error instanceof FormatError) return null
+    throw error
   }
 }
 

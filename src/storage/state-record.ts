@@ -3,7 +3,9 @@
 // wrong value nor the right value of another key is accepted.
 import { crc32 } from 'node:zlib'
 import { asDigest } from '../ids.ts'
+import type { Configuration, Member } from '../raft/entry.ts'
 import { isCount, isObject, toDiskId, toNodeId } from './checked-json.ts'
+import type { JsonObject } from './checked-json.ts'
 import { damaged, FormatVersionError } from './damage.ts'
 import { formatVersion, recordHeaderBytes, sealJson, unsealJson } from './log-record.ts'
 import { placeOf, toTip } from './meta-record.ts'
@@ -71,8 +73,8 @@ export interface StoredCurrent extends StoredState {
 
 export function encodeCurrent({ batches, generation, checkpoint }: StoredCurrent): Buffer {
   if (checkpoint === null) return sealJson({ batches, generation, checkpoint })
-  const { digest, records, oldestBucket, diskIds } = checkpoint
-  const fields = { ...placeOf(checkpoint), digest, records, oldestBucket, incarnations: diskIds }
+  const { digest, records, oldestBucket, configuration } = checkpoint
+  const fields = { ...placeOf(checkpoint), digest, records, oldestBucket, ...configurationFields(configuration) }
   return sealJson({ batches, generation, checkpoint: fields })
 }
 
@@ -90,15 +92,33 @@ export function decodeCurrent(where: string, value: Buffer): StoredCurrent {
 /** Undefined if it is not valid. */
 function toCheckpoint(value: unknown): Checkpoint | undefined {
   const place = toTip(value)
-  if (!isObject(value) || place === null || !isObject(value['incarnations'])) return undefined
+  if (!isObject(value) || place === null) return undefined
   const { digest, records, oldestBucket } = value
   if (!isCount(digest) || digest >= 2 ** 48 || !isCount(records) || !isCount(oldestBucket)) return undefined
-  const diskIds: Checkpoint['diskIds'] = Object.fromEntries(
-    Object.entries(value['incarnations']).flatMap(([node, text]) => {
-      const diskId = toDiskId(text)
-      return toNodeId(node) === null || diskId === null ? [] : [[node, diskId]]
-    }),
-  )
-  if (Object.keys(diskIds).length !== Object.keys(value['incarnations']).length) return undefined
-  return { ...place, digest: asDigest(digest), records, oldestBucket, diskIds }
+  const configuration = toConfiguration(value)
+  return configuration && { ...place, digest: asDigest(digest), records, oldestBucket, configuration }
+}
+
+/** Addresses and learners are left out while there are none, as Holdfast 0.1.0 wrote it. */
+function configurationFields(members: Configuration): JsonObject {
+  const addresses = members.flatMap(({ id, address }) => (address === null ? [] : [[id, address]]))
+  const learners = members.filter(({ isLearner }) => isLearner).map(({ id }) => id)
+  return {
+    incarnations: Object.fromEntries(members.map(({ id, diskId }) => [id, diskId])),
+    ...(addresses.length > 0 && { addresses: Object.fromEntries(addresses) }),
+    ...(learners.length > 0 && { learners }),
+  }
+}
+
+/** Undefined if it is not valid. */
+function toConfiguration({ incarnations, addresses = {}, learners = [] }: JsonObject): Configuration | undefined {
+  if (!isObject(incarnations) || !isObject(addresses) || !Array.isArray(learners)) return undefined
+  const members: Member[] = []
+  for (const name of Object.keys(incarnations).sort()) {
+    const [id, diskId] = [toNodeId(name), toDiskId(incarnations[name])]
+    const address = Object.hasOwn(addresses, name) ? addresses[name] : null
+    if (id === null || diskId === null || (address !== null && typeof address !== 'string')) return undefined
+    members.push({ id, diskId, address, isLearner: learners.includes(id) })
+  }
+  return members
 }

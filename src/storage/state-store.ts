@@ -3,7 +3,8 @@
 // generation beside the current one. The store treats records as bytes and does not know their meaning or their digest.
 //
 // Unlike a damaged log, a damaged state costs only itself: the node can wipe it and install a snapshot.
-import type { ClusterTime, Digest, DiskId, Index, Term } from '../ids.ts'
+import type { ClusterTime, Digest, Index, Term } from '../ids.ts'
+import type { Configuration } from '../raft/entry.ts'
 import { type ChainHash, DamagedError } from './log-store.ts'
 
 /** Describes a checkpoint: the state after the entry at `index`. */
@@ -18,8 +19,8 @@ export interface Checkpoint {
   readonly records: number
   /** Remembered records of earlier buckets are void, and may still be on disk. */
   readonly oldestBucket: number
-  /** The current disks at `index`, by node. */
-  readonly diskIds: Readonly<Record<string, DiskId>>
+  /** The members at `index`. */
+  readonly configuration: Configuration
 }
 
 export interface StoredState {

@@ -94,17 +94,19 @@ const introduced = {
   },
   program: firstProgram,
   now: null,
+  address: null,
+  memberSince: asIndex(0),
 }
 
 export const frames: Variants<LinkFrame> = {
   hello: [{ to: member, from: introduced }],
-  welcome: [{ from: introduced }],
+  welcome: [{ from: introduced }, { from: { ...introduced, address: 'b:2', memberSince: index } }],
   rejected: (
     [
       ...(['wrong_address', 'not_a_member', 'other_members', 'other_backup', 'foreign_cluster'] as const),
       ...(['stranger', 'old_run', 'replaced', 'lost_data'] as const),
     ] as const
-  ).map((reason) => ({ reason, detail: '' })),
+  ).map((reason) => ({ reason, detail: '', absentAt: null })),
   foundingUpdate: [{ clusterId, founded: true }],
   raft: Object.entries(messages).flatMap(([kind, list]) =>
     list.map((fields) => ({ voter: null, message: { kind, ...fields } as Message })),
@@ -125,7 +127,7 @@ export const frames: Variants<LinkFrame> = {
       ...{ transfer: 1, clusterId, term },
       checkpoint: {
         ...{ index, term, time, chain: 'ab'.repeat(16), digest: asDigest(1), records: 1, oldestBucket: 0 },
-        diskIds: {},
+        configuration: [],
       },
     },
   ],
@@ -133,6 +135,27 @@ export const frames: Variants<LinkFrame> = {
   snapshotEnd: [{ transfer: 1, chunks: 0 }],
   snapshotReply: (['taken', 'installed', 'refused'] as const).map((result) => ({ transfer: 1, number: 0, result })),
   snapshotWanted: [{}],
+  inquiry: [{}],
+  description: [
+    {
+      node: member,
+      diskId,
+      knows: asClusterVersion(4),
+      record: null,
+      isJoining: true,
+      joins: clusterId,
+      index,
+      configuration: [{ id: member, diskId, address: 'b:2', isLearner: true }],
+    },
+  ],
+  changeRequest: [
+    ...(['add', 'move'] as const).map((kind) => ({ kind, member, diskId, address: 'b:2' })),
+    ...(['promote', 'remove'] as const).map((kind) => ({ kind, member, diskId })),
+  ].map((change) => ({ id: 1, change, isForced: true })),
+  changeRefused: [
+    ...(['notLeader', 'transferring', 'takingOver', 'underWay', 'unknownMember', 'alreadyMember'] as const),
+    ...(['tooMany', 'lastVoter', 'notCaughtUp', 'removeFirst', 'noMajority'] as const),
+  ].map((reason) => ({ id: 1, reason, silent: [member] })),
   raiseRequest: [{ version: asClusterVersion(2), without: [member] }],
 }
 

@@ -76,8 +76,19 @@ export const trustsSnapshots: Core = (state, input) => {
 /** H28: an empty disk counts as soon as it is named as a replacement. */
 export const countsWhoIsNamed: Core = (state, input) => {
   if (input.kind !== 'message' || input.voter !== null) return step(state, input)
-  const disk = state.log.replacements.findLast(({ member }) => member === input.from)?.diskId
-  return step(state, { ...input, voter: disk === undefined ? null : { disk, since: state.log.lastIndex } })
+  const disk = currentDiskSince(state, input.from) > 0 ? currentDisk(state, input.from) : null
+  return step(state, { ...input, voter: disk === null ? null : { disk, since: state.log.lastIndex } })
+}
+
+/** B17, B95: a leader commits what it and any one other member have, whether they vote or not. */
+export const countsNonVoters: Core = (state, input) => {
+  const effects: Effect[] = [...step(state, input)]
+  const { role, voters } = state
+  if (role.kind !== 'leader') return effects
+  state.voters = [state.self, ...role.progress.keys()]
+  advanceCommit(state, role, effects)
+  state.voters = voters
+  return effects
 }
 
 /** Mutation 12: tokens start again from 1 when no lock is held. */

@@ -134,23 +134,27 @@ function checkBelief({ leads, log }: Aspect, belief: Belief, members: readonly A
 }
 
 /**
- * A committed entry stays durable on a majority of the disks that count. A lost disk counts as having it until it is
- * replaced (H28).
+ * A committed entry stays durable on a disk of every majority of the voters. A lost disk counts as having it until it
+ * is replaced (H28).
  */
 function checkStillDurable(members: readonly Aspect[], { committed }: Past): void {
   const holds = (entries: readonly Entry[]): boolean => committed.every(({ term }, at) => entries[at]?.term === term)
   const log = members.find((member) => holds(member.log))?.log.slice(0, committed.length)
   assert(log !== undefined, `nobody has committed entry ${committed.length}`)
+  const voters = votersAfter(log, foundedWith(everybody))
   const durableOn = members.filter(({ disk, lost }, place) => {
     const id = everybody[place] ?? self
-    const naming = log.findLast(({ note }) => note?.kind === 'memberReplaced' && note.member === id)
-    const named = naming?.note?.kind === 'memberReplaced' ? naming.note.diskId : firstDiskOf(id)
-    const knows = ({ voterSince, start }: Disk): boolean =>
-      voterSince !== null && Math.max(voterSince, start) >= (naming?.index ?? 0)
+    const naming = namingIn({ entries: log }, id)
+    const named = voters.find((voter) => voter.id === id)?.diskId
+    const knows = ({ voterSince, start }: Disk): boolean => voterSince !== null && Math.max(voterSince, start) >= naming
     return [disk, ...lost].some((each) => each.diskId === named && knows(each) && holds(each.entries))
   }).length
+  // With a change under way its majorities commit, also what came before it. They may be half of the voters there.
+  const isChanging = members.some(
+    (member) => holds(member.log) && votersAfter(member.log, foundedWith(everybody)).length !== voters.length,
+  )
   assert(
-    durableOn >= majority(members.length),
+    durableOn >= majority(voters.length) || (isChanging && durableOn * 2 === voters.length),
     `committed entry ${committed.length} is durable on ${durableOn} disks only`,
   )
 }

@@ -61,6 +61,8 @@ function tellEvent(event: Exclude<MemberEvent, Hears>, { state, queue, disk }: M
       return `is told to hand over to ${event.to}`
     case 'replaces':
       return `is told that ${event.member} has the disk ${event.diskId}`
+    case 'changes':
+      return `is told to ${event.change.kind} ${event.change.member}`
     case 'restarts':
       return `crashes with ${event.durable} of ${queue.length} writes done, and restarts`
     case 'losesItsDisk':

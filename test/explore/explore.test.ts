@@ -99,6 +99,13 @@ const cores: readonly {
     steps: 7,
   },
   {
+    name: 'counts itself after its own removal',
+    core: broken.countsNonVoters,
+    bounds: { changes: 1 },
+    message: /durable on 1 disks only/,
+    steps: 5,
+  },
+  {
     name: 'counts a disk as soon as it is named as a replacement',
     core: broken.countsWhoIsNamed,
     bounds: { disks: 1 },

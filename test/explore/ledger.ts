@@ -22,6 +22,8 @@ export interface Budget {
   readonly checkpoints: number
   /** Disks that are lost, or that come back. */
   readonly disks: number
+  /** Members that are added, promoted or removed. */
+  readonly changes: number
 }
 
 export type Expense = keyof Budget
@@ -49,6 +51,7 @@ const expenses = [
   'transfers',
   'checkpoints',
   'disks',
+  'changes',
 ] as const satisfies readonly Expense[]
 
 /** Pages are interned, like everything else. */
@@ -64,8 +67,21 @@ export class Ledger {
 
   /** The first page. */
   open(budget: Budget): number {
-    const { commands, heartbeats, drops, duplicates, cuts, crashes, reads, transfers, checkpoints, disks } = budget
-    const left = { commands, heartbeats, drops, duplicates, cuts, crashes, reads, transfers, checkpoints, disks }
+    const { commands, heartbeats, drops, duplicates, cuts, crashes, reads, transfers, checkpoints, disks, changes } =
+      budget
+    const left = {
+      commands,
+      heartbeats,
+      drops,
+      duplicates,
+      cuts,
+      crashes,
+      reads,
+      transfers,
+      checkpoints,
+      disks,
+      changes,
+    }
     return this.pages.numberOf({ left, past: { committed: [], readFrom: 0 } })
   }
 

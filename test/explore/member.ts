@@ -83,13 +83,12 @@ export function started({ disk, lost, led }: Pick<Member, 'disk' | 'lost' | 'led
   const image = imageOf(disk)
   const state = createRaft({
     self,
-    members: everybody,
     options,
     random,
     now: 0,
     stored: { ...storedLogOf(image), hardState: disk.hardState },
     applied: disk.checkpoint,
-    diskIds: snapshotAt(image, disk.checkpoint, foundedWith(everybody)).diskIds,
+    configuration: snapshotAt(image, disk.checkpoint, foundedWith(everybody)).configuration,
     diskId: disk.diskId,
     voterSince: disk.voterSince,
     hasState: true,
@@ -138,7 +137,8 @@ export function settled({ state, queue, outbox, ...rest }: Member): Member {
     ...rest,
     state: {
       ...state,
-      members: everybody,
+      members: state.members.toSorted(),
+      voters: state.voters.toSorted(),
       now: 0,
       preVoteRound: 0,
       nextLoad: 1,

@@ -18,8 +18,9 @@ export interface RaftBounds extends Budget {
   /**
    * `nothing`: newly founded. `elected`: n1 leads term 1, and everybody knows that its first entry is committed.
    * `uncommitted`: in addition, n1 and n2 have a second entry on disk, and all messages about it are lost (Figure 8).
+   * `learner`: as `elected`, but n3 is a learner that has caught up. `alone`: so is n2.
    */
-  readonly from: 'nothing' | 'elected' | 'uncommitted'
+  readonly from: 'nothing' | 'elected' | 'uncommitted' | 'learner' | 'alone'
 }
 
 export interface Move {
@@ -40,6 +41,7 @@ const expenses: Partial<Record<MemberEvent['kind'], Expense>> = {
   reads: 'reads',
   handsOver: 'transfers',
   trims: 'checkpoints',
+  changes: 'changes',
   losesItsDisk: 'disks',
   getsADiskBack: 'disks',
 }
@@ -63,6 +65,16 @@ export function movesOf(circle: Circle, said: number, { turns }: RaftBounds): re
   return moves
 }
 
+/** A member that is added again comes with the disk that it had, which is harder than an empty one. */
+export function changeOf(kind: 'add' | 'promote' | 'remove', member: NodeId): MemberChange {
+  const diskId = firstDiskOf(member)
+  return kind === 'add' ? { kind, member, diskId, address: 'anywhere' } : { kind, member, diskId }
+}
+
+const possibleChanges = everybody.flatMap((member) =>
+  (['add', 'promote', 'remove'] as const).map((kind) => changeOf(kind, member)),
+)
+
 /** Events of a member that need no message. */
 export function ownEvents(member: Member, { terms, turns }: RaftBounds): readonly MemberEvent[] {
   const { state, queue, disk } = member
@@ -80,6 +92,8 @@ export function ownEvents(member: Member, { terms, turns }: RaftBounds): readonl
     if (turns === 'any') events.push({ kind: 'ticks' })
     events.push({ kind: 'beats' }, { kind: 'proposes' })
     events.push({ kind: 'handsOver', to: next }, { kind: 'handsOver', to: last })
+    for (const change of possibleChanges)
+      if (whyNotChange(state, change) === null) events.push({ kind: 'changes', change })
     if (role.transfer !== null) events.push({ kind: 'givesTransferUp' })
   }
   // A checkpoint covers applied entries, and is written when the log is durable up to them.

@@ -25,7 +25,7 @@ export function renamed<Data>(data: Data, naming: Naming): Data
 export function renamed(data: unknown, naming: Naming): unknown {
   if (typeof data === 'string') return renamedText(data, naming)
   if (typeof data !== 'object' || data === null || data instanceof Uint8Array) return data
-  if (Array.isArray(data)) return data.map((each: unknown) => renamed(each, naming))
+  if (Array.isArray(data)) return inOrder(data.map((each: unknown) => renamed(each, naming)))
   if (data instanceof Set) return new Set([...data].map((each: unknown) => renamed(each, naming)))
   if (data instanceof Map) {
     const entries = [...data].map((entry: readonly unknown[]) => renamed(entry, naming))
@@ -35,6 +35,13 @@ export function renamed(data: unknown, naming: Naming): unknown {
   const copy: Record<string, unknown> = {}
   for (const [key, value] of Object.entries(data)) copy[key] = renamed(value, naming)
   return copy
+}
+
+/** A configuration is in the order of the names. */
+function inOrder(list: readonly unknown[]): readonly unknown[] {
+  const isMember = (each: unknown): each is Configuration[number] =>
+    typeof each === 'object' && each !== null && 'isLearner' in each
+  return list.every(isMember) ? ascending(list) : list
 }
 
 function renamedText(text: string, naming: Naming): string {

@@ -47,7 +47,10 @@ export class RaftSpace implements Space {
     if (this.#bounds.from === 'nothing') return state
     this.#happen(state, 0, { kind: 'timesOut' })
     this.#calmDown(state)
-    if (this.#bounds.from === 'elected') return state
+    const { from } = this.#bounds
+    if (from === 'learner' || from === 'alone') this.#makeLearner(state, last)
+    if (from === 'alone') this.#makeLearner(state, nextOne)
+    if (from !== 'uncommitted') return state
     this.#happen(state, 0, { kind: 'proposes' })
     this.#happen(state, 0, { kind: 'stores', count: 1, endsTurn: true })
     const toNext = this.#circle.seats.at(state[0] ?? 0).underWay[0]
@@ -108,13 +111,24 @@ export class RaftSpace implements Space {
     state[place] = this.#circle.after(state[place] ?? 0, this.#circle.events.numberOf(event))
   }
 
+  #makeLearner(state: Row, member: NodeId): void {
+    const changes = (['remove', 'add'] as const).map(
+      (kind) => ({ kind: 'changes', change: changeOf(kind, member) }) as const,
+    )
+    for (const event of [...changes, { kind: 'beats' } as const]) {
+      this.#happen(state, 0, event)
+      state[3] = this.#ledger.commit(state[3] ?? 0, this.#circle.seats.at(state[0] ?? 0).member)
+      this.#calmDown(state)
+    }
+  }
+
   /** Delivers all messages and completes all writes. */
   #calmDown(state: Row): void {
     for (;;) {
       const calming = this.choices(state).find((choice) => {
         const { event, said, expense, isLate } = this.#choices.moveOf(choice)
         if (expense !== null || event === null || isLate) return false
-        return said !== null || this.#circle.events.at(event).kind === 'stores'
+        return said !== null || ['stores', 'storesThatItCounts'].includes(this.#circle.events.at(event).kind)
       })
       if (calming === undefined) return
       this.perform(state.slice(), calming, state)

@@ -29,6 +29,7 @@ export type MemberEvent =
   | { readonly kind: 'storesThatItCounts' | 'ticks' | 'beats' | 'proposes' | 'reads' | 'trims' | 'givesTransferUp' }
   | { readonly kind: 'handsOver'; readonly to: NodeId }
   | { readonly kind: 'replaces'; readonly member: NodeId; readonly diskId: DiskId }
+  | { readonly kind: 'changes'; readonly change: MemberChange }
   /** Its process ends with that many writes done, and a new one starts. */
   | { readonly kind: 'restarts'; readonly durable: number }
   /** It restarts with an empty disk, or with the first one that it lost. */
@@ -154,6 +155,8 @@ class Turn {
         return this.#give({ kind: 'transferLeadership', to: event.to })
       case 'replaces':
         return this.#give({ kind: 'replaceMember', member: event.member, diskId: event.diskId })
+      case 'changes':
+        return this.#give({ kind: 'changeMembers', change: event.change, addresses: new Map() })
       case 'meets':
         if (event.restarted) this.#step({ kind: 'peerGone', peer: event.peer }, 0)
         return this.#give({ kind: 'peerConnected', peer: event.peer, restarted: event.restarted })
@@ -178,15 +181,14 @@ class Turn {
     this.#give({ kind: 'tick' }, state.role.kind === 'leader' ? quorumLostMs : timeoutMs)
     if (state.role.kind !== 'preCandidate') return
     const { preVoteRound } = state.role
-    const disk = currentDisk(state, next)
-    assert(disk !== null, 'every member has a disk in force')
     const message = {
       kind: 'preVoteResponse',
       term: asTerm(state.currentTerm + 1),
       preVoteRound,
       granted: true,
     } as const
-    this.#give({ kind: 'message', from: next, voter: { disk, since: state.log.lastIndex }, message }, timeoutMs)
+    for (const { id: from, diskId: disk } of state.configuration)
+      this.#give({ kind: 'message', from, voter: { disk, since: state.log.lastIndex }, message }, timeoutMs)
   }
 
   #store(count: number): void {
@@ -254,6 +256,7 @@ class Turn {
       case 'refuseRead':
       case 'refuseTransfer':
       case 'refuseReplacement':
+      case 'refuseChange':
       // The core's state already says that this is under way.
       case 'storeVoterSince':
         return

@@ -24,6 +24,7 @@ export const smallest: RaftBounds = {
   transfers: 0,
   checkpoints: 0,
   disks: 0,
+  changes: 0,
   network: 'fifo',
   writes: 'slow',
   turns: 'short',
@@ -43,6 +44,10 @@ export const worlds: Readonly<Record<string, World>> = {
   snapshots: raft({ checkpoints: 1, crashes: 1 }),
   disks: raft({ disks: 1 }),
   disks2: raft({ disks: 2, writes: 'instant' }),
+  removals: raft({ changes: 1, crashes: 1 }),
+  shrinking: raft({ changes: 2 }),
+  learners: raft({ from: 'learner', changes: 1, crashes: 1 }),
+  growing: raft({ from: 'alone', changes: 2, writes: 'instant' }),
   locks: { kind: 'locks', bounds: { commands: 4, passes: 2, modes: 'exclusive' } },
   sharedLocks: { kind: 'locks', bounds: { commands: 4, passes: 1, modes: 'mixed' } },
   runs: { kind: 'locks', bounds: { commands: 4, passes: 3, modes: 'runs' } },
@@ -60,7 +65,7 @@ const words: Readonly<Record<string, readonly string[]>> = {
   network: ['fifo', 'any'],
   writes: ['slow', 'instant'],
   turns: ['short', 'any'],
-  from: ['nothing', 'elected', 'uncommitted'],
+  from: ['nothing', 'elected', 'uncommitted', 'learner', 'alone'],
   modes: ['exclusive', 'mixed', 'runs'],
 }
 

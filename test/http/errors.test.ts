@@ -25,6 +25,8 @@ t.test('the error codes and their statuses stay the same, because programs rely 
     wait_timeout: 423,
     quota_exceeded: 429,
     replacement_under_way: 409,
+    member_change_refused: 409,
+    majority_at_risk: 409,
     upgrade_incomplete: 409,
     protocol_not_switched: 426,
     internal: 500,

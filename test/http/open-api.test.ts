@@ -8,7 +8,7 @@ import { startOneMember } from './one-member.ts'
 
 const member = await startOneMember()
 const { app, node } = member
-const diskId = () => node.diskIdOf(asNodeId('n1'))
+const diskId = () => node.members[0]?.diskId
 t.teardown(() => member[Symbol.asyncDispose]())
 
 interface Operation {

@@ -15,7 +15,6 @@ async function listen(t: Test, own: Issued, isRequired: boolean, clientsMax: num
   const tls = await tlsPort(files, null, isRequired)
   const given = {
     log: createLog('n1', 'silent'),
-    peerAddresses: new Map(),
     allowedOrigins: [],
     withProcessMetrics: false,
   }

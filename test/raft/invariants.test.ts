@@ -5,7 +5,6 @@ import { AssertionFailure } from '../../src/assert.ts'
 import { asClusterTime, asDiskId, asIndex, asWriteNumber, asNodeId, asTerm } from '../../src/ids.ts'
 import { checkState, checkTransition, summarize } from '../../src/raft/invariants.ts'
 import type { Summary } from '../../src/raft/invariants.ts'
-import type { Replacement } from '../../src/raft/log.ts'
 import type { RaftState } from '../../src/raft/state.ts'
 import {
   accepted,
@@ -52,8 +51,8 @@ function replacing(): RaftState {
   return core.state
 }
 
-function replacement(index: number): Replacement {
-  return { index: asIndex(index), member: asNodeId('n2'), diskId: asDiskId('n2.2') }
+function replacement(index: number): LoggedChange {
+  return { index: asIndex(index), note: { kind: 'memberReplaced', member: asNodeId('n2'), diskId: asDiskId('n2.2') } }
 }
 
 function candidate(): RaftState {
@@ -140,9 +139,9 @@ const breaches: [string, () => RaftState, (state: RaftState) => void][] = [
   ],
   ['what counts was acknowledged', leader, (state) => (leading(state).progress.voterMatchIndex = asIndex(3))],
   ['a member knows whether it is a voter', follower, (state) => (state.voterProof = null)],
-  ['one member is replaced at a time', replacing, (state) => state.log.replacements.push(replacement(6))],
-  ['replacements are entries of the log, in order', replacing, (state) => state.log.replacements.push(replacement(5))],
-  ['replacements are entries of the log, in order', leader, (state) => state.log.replacements.push(replacement(9))],
+  ['one member changes at a time', replacing, (state) => state.log.changes.push(replacement(6))],
+  ['changes of members are entries of the log, in order', replacing, (state) => state.log.changes.push(replacement(5))],
+  ['changes of members are entries of the log, in order', leader, (state) => state.log.changes.push(replacement(9))],
   [
     'terms do not decrease behind the start',
     follower,

@@ -72,7 +72,7 @@ function checkEqual(log: Log, model: Model): void {
   }
   expect(log.start.index === start && log.spans[0]?.firstIndex === entries[start]?.index, 'start')
   const replaced = entries.filter(({ index, note }) => index > start && note?.kind === 'memberReplaced')
-  expect(String(log.replacements.map(({ index }) => index)) === String(replaced.map(({ index }) => index)), 'notes')
+  expect(String(log.changes.map(({ index }) => index)) === String(replaced.map(({ index }) => index)), 'notes')
 }
 
 const terms = fc.array(fc.integer({ min: 1, max: 6 }), { maxLength: 12 }).map((list) => list.sort((a, b) => a - b))
@@ -150,7 +150,7 @@ t.test(
 t.test('§7 a log that was reset to a snapshot continues after it', async (t) => {
   const log = logOf([entry(1, 1, 5)])
   append(log, [entry(2, 1, 15), entry(3, 2, 5)])
-  t.equal(log.replacements.length, 1, 'entry 2 replaces a member')
+  t.equal(log.changes.length, 1, 'entry 2 replaces a member')
   const after = { index: asIndex(9), term: asTerm(4), time: asClusterTime(90) }
   startOver(log, after)
   t.match(log, { lastIndex: 9, lastTime: 90, spans: [], window: [], windowBytes: 0, replacements: [] })
@@ -173,10 +173,7 @@ t.test('§7 a stored log knows where it starts, and which of its notes replace a
   const notes = [note(10), { index: asIndex(11), note: { kind: 'checkpoint' as const } }, note(12)]
   const stored = { start, lastIndex: asIndex(12), lastTime: asClusterTime(91), spans, notes }
   const log = createLog(stored)
-  t.same(log.replacements, [
-    { index: 10, member: 'n2', diskId: 'd10' },
-    { index: 12, member: 'n2', diskId: 'd12' },
-  ])
+  t.same(log.changes, [note(10), note(12)])
   t.equal(termAt(log, asIndex(9)), 4)
   t.equal(termAt(log, asIndex(12)), 5)
 })

@@ -196,7 +196,7 @@ t.test(
     give(core, { kind: 'entriesLoaded', load: load ?? 0, entries: entriesFrom(1, [1]) })
     give(core, { kind: 'trimLog', upTo: asIndex(2) })
     t.equal(currentDisk(core.state, asNodeId('n3')), 'n3.3')
-    t.equal(core.state.diskIds.get(asNodeId('n3')), 'n3.2')
+    t.equal(core.state.startConfiguration[2]?.diskId, 'n3.2')
     receiveSnapshot(core, [9, 2], { currentDisk: { n3: 'n3.4' } })
     t.equal(currentDisk(core.state, asNodeId('n3')), 'n3.4')
   },

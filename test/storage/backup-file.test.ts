@@ -22,7 +22,7 @@ const checkpoint: Checkpoint = {
   digest,
   records: 3,
   oldestBucket: 7,
-  diskIds: { n2: asDiskId('5'.repeat(32)) },
+  configuration: firstConfiguration([{ id: asNodeId('n2'), diskId: asDiskId('5'.repeat(32)) }]),
 }
 const entries = someEntries({ from: 11, to: 14, term: 3 }).map((entry) =>
   entry.index === 12 ? { ...entry, note: someReplacement } : entry,

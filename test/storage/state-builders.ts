@@ -36,7 +36,7 @@ export function checkpointOf(model: Model, fields: Partial<Checkpoint> = {}): Ch
     digest: asDigest(records.reduce((sum, record) => (sum + someRules.hashRecord(record)) % 2 ** 48, 0)),
     records: records.length,
     oldestBucket: 0,
-    diskIds: { n1: asDiskId('1'.repeat(32)) },
+    configuration: firstConfiguration([{ id: asNodeId('n1'), diskId: asDiskId('1'.repeat(32)) }]),
     ...fields,
   }
 }

@@ -45,6 +45,8 @@ const meanings: Readonly<Record<ApiErrorCode, Meaning>> = {
   wait_timeout: 'final',
   quota_exceeded: 'final',
   replacement_under_way: 'final',
+  member_change_refused: 'final',
+  majority_at_risk: 'final',
   upgrade_incomplete: 'final',
   protocol_not_switched: 'final',
   internal: 'broken',

@@ -3,6 +3,7 @@ import type { FastifyReply } from 'fastify'
 import type { NodeId } from '../../ids.ts'
 import { unreachable } from '../../assert.ts'
 import { asDiskId, asNodeId } from '../../ids.ts'
+import type { ListedMember } from '../../node/membership/roster.ts'
 import type { ReplaceResult } from '../../node/operators/replacements.ts'
 import { counts } from '../../lockfsm/views.ts'
 import * as api from '../api.ts'
@@ -57,7 +58,7 @@ function transfer(backend: Backend, reply: FastifyReply, to: string | undefined)
       if (result === 'done' && leader !== null) {
         reply.send({ leader })
       } else if (result === 'unknownMember') {
-        sendProblem(reply, { code: 'invalid_request', detail: `to: ${to} is not a member`, field: 'to' })
+        sendProblem(reply, { code: 'invalid_request', detail: `to: ${to} is not a member that votes`, field: 'to' })
       } else if (result === 'noLeader') {
         sendProblem(reply, { code: 'no_leader', detail: whyNotReady(backend) })
       } else {
@@ -94,7 +95,7 @@ function replaceProblem(result: Exclude<ReplaceResult, 'done'>, backend: Backend
     case 'underWay':
       return {
         code: 'replacement_under_way',
-        detail: 'nothing was done: another member is being replaced. Try again when that is finished',
+        detail: 'nothing was done: another member is being changed. Try again when that is finished',
       }
     case 'transferring':
     case 'takingOver':
@@ -121,7 +122,7 @@ function clusterView(backend: Backend) {
     self: setup.self,
     leader,
     term: replica?.core.raft.currentTerm ?? 0,
-    members: setup.members.map((id) => memberView(backend, id, leader)),
+    members: node.members.map((member) => memberView(backend, member, leader)),
     commitIndex: replica?.core.raft.commitIndex ?? 0,
     appliedIndex: appliedIndex(backend),
     clusterTimeMs: clusterTime(backend),
@@ -135,7 +136,7 @@ function clusterView(backend: Backend) {
   }
 }
 
-function memberView({ node, peerAddresses }: Backend, id: NodeId, leader: NodeId | null) {
+function memberView({ node }: Backend, { id, diskId, address, isLearner }: ListedMember, leader: NodeId | null) {
   const { replica, setup, peers } = node
   const isSelf = id === setup.self
   const httpUrl = isSelf ? setup.httpUrl : peers.httpUrlOf(id)
@@ -143,9 +144,10 @@ function memberView({ node, peerAddresses }: Backend, id: NodeId, leader: NodeId
   return {
     id,
     httpUrl,
-    peerUrl: `tcp://${peerAddresses.get(id) ?? ''}`,
+    peerUrl: `tcp://${address ?? ''}`,
+    learner: isLearner,
     role: id === leader ? 'leader' : isSelf ? ownRole(replica) : reachable && leader !== null ? 'follower' : 'unknown',
-    incarnation: node.diskIdOf(id),
+    incarnation: diskId,
     reachable,
     program: node.programs.of(id)?.release ?? null,
     memoryBytes: replica?.lock.epochs.get(id)?.memoryBytes ?? null,

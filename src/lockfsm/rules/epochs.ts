@@ -15,7 +15,7 @@ export function epochOf(state: LockState, node: NodeId, stored: number): Process
   return asProcessEpoch(rangeOf(state, node) * epochsPerDisk + stored)
 }
 
-/** The command to apply when a node returns with another disk: nobody waits for attempts of the disk before. */
+/** The command to apply when a node gets another disk, or is removed: nobody waits for attempts of the disk that it had. */
 export function diskReplaced(state: LockState, node: NodeId): NumberedCommand {
   const epoch = asProcessEpoch((rangeOf(state, node) + 1) * epochsPerDisk)
   return { commandId: { node, epoch, number: 0 }, command: { kind: 'nodeStarted' } }

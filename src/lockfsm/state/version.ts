@@ -18,6 +18,7 @@ export const since = {
   releaseBlocks: asClusterVersion(3),
   modes: asClusterVersion(3),
   capacity: asClusterVersion(4),
+  memberChanges: asClusterVersion(4),
   holdingRules: asClusterVersion(4),
   owners: asClusterVersion(4),
   once: asClusterVersion(4),

@@ -9,13 +9,14 @@ import type {
   IgnoreSnapshot,
   InstallSnapshot,
   LoadEntries,
+  RefuseChange,
   RefuseReplacement,
   RefuseTransfer,
   RoleChanged,
   Send,
 } from '../../raft/effect.ts'
 import type { CheckpointRequest, Entry, VersionRaised } from '../../raft/entry.ts'
-import type { Input } from '../../raft/input.ts'
+import type { ChangeMembers, Input } from '../../raft/input.ts'
 import type { Message, VoterProof } from '../../raft/message.ts'
 import type { RaftState } from '../../raft/state.ts'
 import { commitsByOwnDisk } from '../../raft/commit.ts'
@@ -58,6 +59,7 @@ export class RaftDriver {
   /** Writes up to here are durable. The core learns of it in the next turn. */
   #durableWrite = asWriteNumber(0)
   #refusal: Extract<NotDoneCode, 'no_leader' | 'overloaded'> | null = null
+  #changeRefusal: RefuseChange['reason'] | null = null
   /** Committed entries that this node, as a follower, applies at the end of `drain`; null outside of it. */
   #postponed: Entry[] | null = null
 
@@ -123,6 +125,13 @@ export class RaftDriver {
     return this.#refusal
   }
 
+  /** Appends a change of members. Returns why not; null if it was appended. */
+  changeMembers(input: Omit<ChangeMembers, 'kind'>, now: number): RefuseChange['reason'] | null {
+    this.#changeRefusal = null
+    this.step({ kind: 'changeMembers', now, ...input })
+    return this.#changeRefusal
+  }
+
   #applyPostponed(): void {
     if (this.#postponed === null || this.#postponed.length === 0) return
     const entries = this.#postponed
@@ -156,6 +165,9 @@ export class RaftDriver {
       case 'refuseProposal':
         // During a transfer the next leader will take the commands, or we will afterwards.
         this.#refusal = effect.reason === 'overloaded' ? 'overloaded' : 'no_leader'
+        return
+      case 'refuseChange':
+        this.#changeRefusal = effect.reason
         return
       case 'refuseTransfer':
         return this.#events.transferRefused(effect.reason)

@@ -11,6 +11,9 @@ export function tableEntry(lock: LockState, { time, payload, note }: Entry): Tab
   switch (note?.kind) {
     case 'memberReplaced':
       return { time, commands: [diskReplaced(lock, note.member)] }
+    case 'membersChanged':
+      // The record of its epochs stays, so that a later member of that name repeats none of its attempts (H24).
+      return { time, commands: note.change === 'remove' ? [diskReplaced(lock, note.member)] : [] }
     case 'versionRaised':
       return { time, commands: decodePayload(payload), version: note.version }
     default:

@@ -8,13 +8,12 @@ import { connect } from 'node:net'
 import type { Socket, TcpNetConnectOpts } from 'node:net'
 import { connect as connectTls } from 'node:tls'
 import type { TLSSocket } from 'node:tls'
-import type { NodeId } from '../../ids.ts'
 import { objectionTo } from '../../tls/certificates.ts'
 import { remoteOf } from '../../tls/tls-port.ts'
 import type { TlsPort } from '../../tls/tls-port.ts'
 import { whyUntrusted } from '../../tls/why-untrusted.ts'
 import type { Report } from '../host/host.ts'
-import type { Link, LinkClosed } from './wire.ts'
+import type { Destination, Link, LinkClosed } from './wire.ts'
 
 export interface MemberTlsSetup {
   readonly port: TlsPort
@@ -26,8 +25,8 @@ export type AcceptedSocket = (socket: Socket, objectionTo?: Link['objectionTo'])
 
 export class MemberTls {
   readonly #setup: MemberTlsSetup
-  /** Members to whom the next dial goes without TLS. */
-  readonly #plainNext = new Set<NodeId>()
+  /** Addresses to which the next dial goes without TLS. */
+  readonly #plainNext = new Set<string>()
   /** What was last reported of each member or remote host. */
   readonly #reported = new Map<string, string>()
 
@@ -35,20 +34,24 @@ export class MemberTls {
     this.#setup = setup
   }
 
-  dial(peer: NodeId, options: TcpNetConnectOpts): { readonly socket: Socket; readonly isSecure: boolean } {
-    if (this.#plainNext.delete(peer)) return { socket: connect(options), isSecure: false }
+  dial(
+    { node, address }: Destination,
+    options: TcpNetConnectOpts,
+  ): { readonly socket: Socket; readonly isSecure: boolean } {
+    if (this.#plainNext.delete(address)) return { socket: connect(options), isSecure: false }
     const { ca, cert, key } = this.#setup.port.setup.credentials.current.options
     const checkServerIdentity = (_host: string, { raw }: { raw: Buffer }): Error | undefined => {
-      const objection = objectionTo(new X509Certificate(raw), peer)
+      const objection = node === null ? null : objectionTo(new X509Certificate(raw), node)
       return objection === null ? undefined : new Error(objection)
     }
     return { socket: connectTls({ ...options, ca, cert, key, checkServerIdentity }), isSecure: true }
   }
 
   /** A dialled link with TLS has closed before anything was heard over it. */
-  failed(peer: NodeId, { why, detail }: LinkClosed): void {
+  failed({ node, address }: Destination, { why, detail }: LinkClosed): void {
     if (this.#setup.port.setup.isRequired || why === 'refused' || why === 'local') return
-    this.#plainNext.add(peer)
+    this.#plainNext.add(address)
+    const peer = node ?? address
     this.#report(peer, `there is no link with TLS to ${peer}, so the next goes without`, detail)
   }
 

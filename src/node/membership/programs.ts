@@ -10,8 +10,6 @@ import { asClusterVersion } from '../../ids.ts'
 
 export interface ProgramsSetup {
   readonly self: NodeId
-  /** All members, including this one. */
-  readonly members: readonly NodeId[]
   readonly program: Program
   /** How long after the last member came with a newer program the leader raises the version. */
   readonly finalizeAfterMs: number
@@ -19,6 +17,8 @@ export interface ProgramsSetup {
 
 export interface ProgramsParts {
   now(): number
+  /** All present members, learners included. */
+  members(): readonly NodeId[]
   isConnected(member: NodeId): boolean
 }
 
@@ -76,7 +76,7 @@ export class Programs {
 
   /** The newest version that all members know, except for those in `without`; the cluster can have it. */
   common(without: readonly NodeId[] = []): ClusterVersion {
-    const members = this.#setup.members.filter((member) => !without.includes(member))
+    const members = this.#parts.members().filter((member) => !without.includes(member))
     return asClusterVersion(Math.min(...members.map((member) => this.of(member)?.knows ?? 1)))
   }
 
@@ -85,7 +85,7 @@ export class Programs {
    * gone, so it must not be connected.
    */
   missing(current: ClusterVersion, without: readonly NodeId[]): MissingProgram | null {
-    for (const member of this.#setup.members) {
+    for (const member of this.#parts.members()) {
       const [program, isConnected] = [this.of(member), this.#isConnected(member)]
       const isReady = without.includes(member) ? !isConnected : isConnected && (program?.knows ?? 1) > current
       if (!isReady) return { member, program, isConnected }

@@ -57,7 +57,7 @@ t.test('S7 /v1/cluster shows the digest of the last checkpoint and where the tri
 t.test('replacing a disk by itself succeeds, but a leader or an unknown member gets no new disk', async (t) => {
   const member = await startOneMember()
   t.teardown(() => member[Symbol.asyncDispose]())
-  const diskId = member.node.diskIdOf(asNodeId('n1'))
+  const diskId = member.node.members[0]?.diskId
   const replace = (id: string, disk: string | null) =>
     post(member.app, `/v1/cluster/members/${id}/replace`, { incarnation: disk })
   t.same((await replace('n1', diskId)).body, { member: 'n1', incarnation: diskId })
@@ -100,8 +100,7 @@ t.test('a node that has not read its disk yet says that it is starting, not that
   t.teardown(() => member[Symbol.asyncDispose]())
   const { node } = member
   const { setup, founding, space, peers, programs } = node
-  const diskIdOf = (id: NodeId) => node.diskIdOf(id)
-  const app = await serve({ setup, founding, space, peers, programs, diskIdOf, replica: null })
+  const app = await serve({ setup, founding, space, peers, programs, members: node.members, replica: null })
   t.teardown(() => app.close())
   isProblem(t, await get(app, '/readyz'), 'no_leader', { detail: /starting/ })
 })

@@ -21,7 +21,7 @@ const meta = {
   founded: true,
   voterSince: asIndex(0),
 }
-const diskIds = new Map([['n1', asDiskId('a')]])
+const configuration = foundedWith([asNodeId('n1')])
 
 /** Checkpoints of a lock table, on a disk that completes writes when the test says so. The log has 100 entries. */
 class Bench {
@@ -68,7 +68,7 @@ class Bench {
   }
 
   mark(index: number): void {
-    this.checkpoints.marked({ index: asIndex(index), term: asTerm(1), time: asClusterTime(0) }, diskIds)
+    this.checkpoints.marked({ index: asIndex(index), term: asTerm(1), time: asClusterTime(0) }, configuration)
   }
 
   completeDisk(): void {
@@ -120,7 +120,7 @@ t.test('a checkpoint is the state at its entry, whatever is applied while it is 
   t.equal(bench.stored(), atMark)
   const [made] = bench.made
   t.match(made, { index: 50, term: 1, digest: expected.digest, records: expected.records, oldestBucket: 0 })
-  t.same(made?.diskIds, { n1: 'a' })
+  t.same(made?.configuration, configuration)
   t.same(bench.state.stored.checkpoint, made)
   t.equal(bench.checkpoints.made, 1)
 })

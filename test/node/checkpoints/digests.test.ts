@@ -8,12 +8,16 @@ const [n1, n2, n3, n4, n5] = [asNodeId('n1'), asNodeId('n2'), asNodeId('n3'), as
 const settleMs = 10_000
 
 /** n1 in a cluster of that many members: it makes digests, hears those of others, and returns the consequence. */
-function among(members: number) {
-  const digests = new Digests(n1, members)
+function among(members: number, learners: readonly NodeId[] = []) {
+  const digests = new Digests(n1)
+  const configuration = foundedWith([n1, n2, n3, n4, n5].slice(0, members)).map((member) => ({
+    ...member,
+    isLearner: learners.includes(member.id),
+  }))
   return {
     digests,
     made: (digest: number, { at = 10, now = 0 } = {}): Divergence | null =>
-      digests.made(asIndex(at), asDigest(digest), now),
+      digests.made({ index: asIndex(at), digest: asDigest(digest), configuration }, now),
     heard: (node: NodeId, digest: number, { at = 10, now = 0 } = {}): Divergence | null =>
       digests.heard(node, asIndex(at), asDigest(digest), now),
   }
@@ -143,4 +147,14 @@ t.test('digests for indices that we have not reached do not displace those that 
   t.equal(digests.expire(settleMs), 'undecided', 'the difference is still known')
   made(2, { at: 11, now: settleMs })
   t.equal(heard(n3, 1, { at: 11 }), 'differs', 'the digests for our next index are kept')
+})
+
+t.test('S7 a learner that differs stops nobody but itself', async (t) => {
+  const voter = among(4, [n3, n4])
+  t.same(
+    [voter.made(7), voter.heard(n3, 8), voter.heard(n4, 8), voter.digests.expire(settleMs)],
+    [null, null, null, null],
+  )
+  const learner = among(2, [n1])
+  t.same([learner.made(8), learner.heard(n2, 7)], [null, 'differs'])
 })

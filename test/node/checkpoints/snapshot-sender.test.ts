@@ -57,8 +57,8 @@ class Bench {
     const writer = state.begin()
     for (let number = 1; number <= records; number++) writer.put(record(number))
     const at = { index: asIndex(index), term: asTerm(1), time: asClusterTime(0), chain: '' }
-    const diskIds = { n1: asDiskId('a') }
-    writer.commit({ ...at, digest: asDigest(records), records, oldestBucket: 0, diskIds }, () => {})
+    const configuration = foundedWith([asNodeId('n1')])
+    writer.commit({ ...at, digest: asDigest(records), records, oldestBucket: 0, configuration }, () => {})
     this.settle()
   }
 

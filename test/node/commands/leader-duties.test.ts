@@ -71,7 +71,6 @@ class Bench {
     writer.store({ meta }, () => {})
     const raft = createRaft({
       self,
-      members: [self, n2, n3],
       options: defaultRaftOptions,
       random: () => 0.5,
       now: 0,

@@ -38,7 +38,6 @@ export class CoreBench {
     const start = { index: asIndex(0), term: asTerm(0), time: asClusterTime(0) }
     const raft = createRaft({
       self,
-      members,
       options: defaultRaftOptions,
       random: () => 0.5,
       now: 0,

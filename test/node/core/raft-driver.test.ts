@@ -38,7 +38,6 @@ class Bench {
     disk.store({ meta }, () => {})
     const raft = createRaft({
       self,
-      members: [self, n2, n3],
       options: { ...defaultRaftOptions, ...options },
       random: () => 0.5,
       now: 0,

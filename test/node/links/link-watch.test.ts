@@ -119,7 +119,6 @@ t.test('a stopped watch does nothing, even if a check was already deferred', asy
 t.test('over TCP, a silent link is closed at once, even if the other end has not read what was sent', async (t) => {
   const wire = await createTcpWire({
     listen: { host: '127.0.0.1', port: 0 },
-    peers: new Map([[asNodeId('n2'), { host: '127.0.0.1', port: 1 }]]),
     frameBytesMax: 1_000_000,
     queueBytesMax: 64_000_000,
     dialTimeoutMs: 60_000,

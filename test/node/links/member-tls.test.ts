@@ -17,6 +17,7 @@ interface Member {
 }
 
 interface OpenWire {
+  readonly n2Port: number
   readonly wire: TcpWire
   readonly reports: Report[]
 }
@@ -28,7 +29,6 @@ async function open(t: Test, id: string, tls: Member | null, n2Port = 1): Promis
   const port = tls && (await tlsPort(writeCredentials(t, id, tls.own, tls.ca), id, tls.isRequired ?? true))
   const wire = await createTcpWire({
     listen: { host: '127.0.0.1', port: 0 },
-    peers: new Map([[n2, { host: '127.0.0.1', port: n2Port }]]),
     ...{ frameBytesMax: 100_000, queueBytesMax: 4_000_000, dialTimeoutMs: 2000 },
     tls: port === null ? undefined : { port, report: (report) => reports.push(report) },
   })
@@ -37,20 +37,23 @@ async function open(t: Test, id: string, tls: Member | null, n2Port = 1): Promis
     return { onOpen: () => {}, onFrame: (frame) => link.send(frame), onClose: () => {} }
   })
   t.teardown(() => wire.close())
-  return { wire, reports, accepted }
+  return { wire, n2Port, reports, accepted }
 }
 
 /** Dials n2 and sends a frame. Resolves with the answer, or why there was none. */
-function greet({ wire }: OpenWire): Promise<string | LinkClosed> {
+function greet({ wire, n2Port }: OpenWire): Promise<string | LinkClosed> {
   return new Promise((resolve) => {
-    const link = wire.dial(n2, {
-      onOpen: () => link.send(Buffer.from('hello')),
-      onFrame: (frame) => {
-        resolve(Buffer.from(frame).toString())
-        link.close()
+    const link = wire.dial(
+      { node: n2, address: `127.0.0.1:${n2Port}` },
+      {
+        onOpen: () => link.send(Buffer.from('hello')),
+        onFrame: (frame) => {
+          resolve(Buffer.from(frame).toString())
+          link.close()
+        },
+        onClose: resolve,
       },
-      onClose: resolve,
-    })
+    )
   })
 }
 

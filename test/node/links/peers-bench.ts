@@ -18,7 +18,10 @@ export class Bench {
   verdict: RejectReason | null = null
   readonly peers = new Peers({
     self,
-    members: [self, n2, n3],
+    roster: new Roster({ self, members: [self, n2, n3], addresses: addressesOf([self, n2, n3]) }, () => null),
+    describe: () => {
+      throw new Error('nobody inquires')
+    },
     host: this.host,
     wire: this.wire,
     processOf: () => null,
@@ -27,7 +30,7 @@ export class Bench {
     refusalOf: () => this.verdict,
     version: () => firstClusterVersion,
     met: ({ node, epoch }) => this.heard.push(`met ${node} epoch ${epoch}`),
-    rejected: (peer, reason) => this.heard.push(`${peer} rejected us: ${reason}`),
+    rejected: (peer, { reason }) => this.heard.push(`${peer} rejected us: ${reason}`),
     connected: (peer, restarted) => this.heard.push(`connected ${peer}${restarted ? ' restarted' : ''}`),
     gone: (peer) => this.heard.push(`gone ${peer}`),
     frame: (from, frame) => {

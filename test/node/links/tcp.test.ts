@@ -10,14 +10,14 @@ const peer = asNodeId('n2')
 const limits = { frameBytesMax: 100_000, queueBytesMax: 4_000_000, dialTimeoutMs: 300 }
 
 async function someWire(t: Test, options: Partial<TcpOptions> = {}): Promise<TcpWire> {
-  const wire = await createTcpWire({ listen: { host: '127.0.0.1', port: 0 }, peers: new Map(), ...limits, ...options })
+  const wire = await createTcpWire({ listen: { host: '127.0.0.1', port: 0 }, ...limits, ...options })
   t.teardown(() => wire.close())
   return wire
 }
 
 /** A wire that finds `n2` at that port. */
-function wireTo(t: Test, port: number, options: Partial<TcpOptions> = {}): Promise<TcpWire> {
-  return someWire(t, { peers: new Map([[peer, { host: '127.0.0.1', port }]]), ...options })
+async function wireTo(t: Test, port: number, options: Partial<TcpOptions> = {}) {
+  return Object.assign(await someWire(t, options), { peer: { node: peer, address: `127.0.0.1:${port}` } })
 }
 
 /** The callbacks of a link, in order: `open`, frames as text, `closed <why>`. */
@@ -78,7 +78,7 @@ async function linkedPair(t: Test, options: Partial<TcpOptions> = {}) {
   const incoming = nextLink(accepting)
   const dialling = await wireTo(t, accepting.port, options)
   const record = new Record()
-  const link = dialling.dial(peer, record)
+  const link = dialling.dial(dialling.peer, record)
   await record.reaches(1)
   return { dialled: { link, record }, accepted: await incoming, accepting, dialling }
 }
@@ -138,7 +138,7 @@ t.test('a received frame is not overwritten by later ones', async (t) => {
   wire.listen(() => ({ onOpen: () => {}, onFrame: (frame) => kept.push(frame), onClose: () => {} }))
   const other = await wireTo(t, wire.port)
   const record = new Record()
-  const link = other.dial(peer, record)
+  const link = other.dial(other.peer, record)
   await record.reaches(1)
   for (let round = 0; round < 300; round++) {
     link.send(Buffer.alloc(1 + ((round * 37) % 3000), round))
@@ -160,7 +160,7 @@ t.test('the frames of one turn are sent in one write, at once by a flush', async
   const address = server.address()
   const wire = await wireTo(t, typeof address === 'object' && address !== null ? address.port : 0)
   const record = new Record()
-  const link = wire.dial(peer, record)
+  const link = wire.dial(wire.peer, record)
   await record.reaches(1)
   for (let frame = 0; frame < 50; frame++) link.send(Buffer.alloc(20))
   t.equal(link.queuedBytes, 50 * 28)
@@ -174,12 +174,12 @@ t.test('the frames of one turn are sent in one write, at once by a flush', async
 })
 
 t.test('if nobody listens, the link closes as refused', async (t) => {
-  const gone = await createTcpWire({ listen: { host: '127.0.0.1', port: 0 }, peers: new Map(), ...limits })
+  const gone = await createTcpWire({ listen: { host: '127.0.0.1', port: 0 }, ...limits })
   const { port } = gone
   await gone.close()
   const wire = await wireTo(t, port)
   const record = new Record()
-  wire.dial(peer, record)
+  wire.dial(wire.peer, record)
   t.same(record.events, [], 'no callback before dial has returned')
   await record.reaches(1)
   await settle()
@@ -200,7 +200,7 @@ t.test('if nobody answers in time, the link closes as unreachable', async (t) =>
   await settle()
   const wire = await wireTo(t, port)
   const record = new Record()
-  wire.dial(peer, record)
+  wire.dial(wire.peer, record)
   await record.reaches(1)
   t.same(record.events, ['closed unreachable'])
 })
@@ -338,7 +338,7 @@ t.test('a handler that closes its link in the middle of a chunk gets no further 
   })
   const other = await wireTo(t, wire.port)
   const record = new Record()
-  const link = other.dial(peer, record)
+  const link = other.dial(other.peer, record)
   await record.reaches(1)
   for (const text of ['a', 'b', 'c']) link.send(Buffer.from(text))
   await isClosed
@@ -351,7 +351,7 @@ t.test('a link that is closed while it is dialled never opens', async (t) => {
   accepting.listen(() => new Record())
   const wire = await wireTo(t, accepting.port)
   const record = new Record()
-  wire.dial(peer, record).close()
+  wire.dial(wire.peer, record).close()
   t.same(record.events, [], 'no callback within the call')
   await record.reaches(1)
   await settle()
@@ -377,17 +377,17 @@ t.test('closing the wire closes its links, and frees the port', async (t) => {
   await dialled.record.reaches(2)
   t.same(dialled.record.events, ['open', 'closed closed'])
   const record = new Record()
-  dialling.dial(peer, record)
+  dialling.dial(dialling.peer, record)
   await record.reaches(1)
   t.same(record.events, ['closed refused'])
-  const again = await createTcpWire({ listen: { host: '127.0.0.1', port }, peers: new Map(), ...limits })
-  await t.rejects(createTcpWire({ listen: { host: '127.0.0.1', port }, peers: new Map(), ...limits }), {
+  const again = await createTcpWire({ listen: { host: '127.0.0.1', port }, ...limits })
+  await t.rejects(createTcpWire({ listen: { host: '127.0.0.1', port }, ...limits }), {
     code: 'EADDRINUSE',
   })
   await again.close()
   await dialling.close()
   const late = new Record()
-  dialling.dial(peer, late)
+  dialling.dial(dialling.peer, late)
   await late.reaches(1)
   t.same(late.events, ['closed local'])
 })

@@ -17,6 +17,8 @@ export function introduce(node: NodeId, { epoch = 1, diskId = 'i' } = {}): Intro
     founding,
     program: firstProgram,
     now: null,
+    address: null,
+    memberSince: asIndex(0),
   }
 }
 

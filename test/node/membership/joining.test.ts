@@ -55,6 +55,8 @@ class Bench {
         self,
         members,
         httpUrl: 'http://n2',
+        addresses: addressesOf(['n1', 'n2', 'n3']),
+        join: [],
         limits: defaultLimits,
         raft: defaultRaftOptions,
         compaction: defaultCompaction,
@@ -99,7 +101,7 @@ class Bench {
   refuse(node: NodeId): void {
     const link = this.wire.newest(node)
     link.open()
-    link.frame({ kind: 'rejected', reason: 'stranger', detail: 'who are you' })
+    link.frame({ kind: 'rejected', reason: 'stranger', detail: 'who are you', absentAt: null })
   }
 
   crash(): void {

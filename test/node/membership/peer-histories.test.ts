@@ -21,6 +21,8 @@ function coming({ epoch = 2, term = 5, lastIndex = 100, diskId = 'first' } = {})
     founding: { members: '', limits: {}, backup: null, clusterId: null, record: null, founded: true },
     program: firstProgram,
     now: null,
+    address: null,
+    memberSince: asIndex(0),
   }
 }
 

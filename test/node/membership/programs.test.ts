@@ -16,8 +16,8 @@ class Bench {
   now = 0
   readonly cutOff = new Set<NodeId>()
   readonly programs = new Programs(
-    { self: n1, members: [n1, n2, n3], program: newer, finalizeAfterMs: waitMs },
-    { now: () => this.now, isConnected: (member) => !this.cutOff.has(member) },
+    { self: n1, program: newer, finalizeAfterMs: waitMs },
+    { now: () => this.now, members: () => [n1, n2, n3], isConnected: (member) => !this.cutOff.has(member) },
   )
 
   meet(member: NodeId, program: Program): void {

@@ -33,8 +33,8 @@ class Bench {
     const { host, core } = this.cores
     const program = { release: '2.0.0', knows: asClusterVersion(2) }
     this.programs = new Programs(
-      { self, members, program, finalizeAfterMs: 1000 },
-      { now: () => host.now(), isConnected: (member) => !this.cutOff.has(member) },
+      { self, program, finalizeAfterMs: 1000 },
+      { now: () => host.now(), members: () => members, isConnected: (member) => !this.cutOff.has(member) },
     )
     this.administration = new Administration({
       self,

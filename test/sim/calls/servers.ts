@@ -45,8 +45,8 @@ class Place implements ServedNode {
     return this.#node.peers
   }
 
-  diskIdOf(...asked: Parameters<ServedNode['diskIdOf']>): ReturnType<ServedNode['diskIdOf']> {
-    return this.#node.diskIdOf(...asked)
+  get members(): ServedNode['members'] {
+    return this.#node.members
   }
 }
 

@@ -14,7 +14,7 @@ import { MemoryDisk } from '../../../src/testing/memory-disk.ts'
 import type { Machine } from '../machines/machine.ts'
 import { Script } from '../world/script.ts'
 import { RaftChecks } from './raft-checks.ts'
-import { updateVoterProof } from '../../../src/raft/members.ts'
+import { updateMembers } from '../../../src/raft/members.ts'
 
 interface Scene {
   readonly script: Script
@@ -49,12 +49,12 @@ function raftOf({ node }: Machine): RaftState {
 /** `machine` leads `term` with an empty log, as if it knew nothing. */
 function leadFromNothing(machine: Machine, term: number): void {
   const raft = raftOf(machine)
-  const { self, members, options, random, now, diskId, diskIds } = raft
+  const { self, options, random, now, diskId, configuration } = raft
   const hardState = { currentTerm: asTerm(term), votedFor: self }
   const start = { index: asIndex(0), term: asTerm(0), time: raft.log.lastTime }
   const empty = { start, lastIndex: asIndex(0), lastTime: start.time, spans: [], notes: [] }
-  const identity = { diskId, diskIds, voterSince: asIndex(0), hasState: true, applied: asIndex(0) }
-  Object.assign(raft, createRaft({ self, members, options, random, now, ...identity, stored: { ...empty, hardState } }))
+  const identity = { diskId, configuration, voterSince: asIndex(0), hasState: true, applied: asIndex(0) }
+  Object.assign(raft, createRaft({ self, options, random, now, ...identity, stored: { ...empty, hardState } }))
   becomeLeader(raft, [])
 }
 
@@ -167,7 +167,7 @@ t.test('5 an entry that is applied before its predecessor is detected', async (t
   raftOf(a).log.spans.splice(0, 1, { term: raftOf(a).currentTerm, firstIndex: asIndex(2) })
   raftOf(a).log.window.splice(0)
   raftOf(a).log.windowBytes = 0
-  updateVoterProof(raftOf(a))
+  updateMembers(raftOf(a))
   t.throws(() => fresh.turned(a), /^5: n\d applied entry 2 with a gap/)
 })
 

@@ -51,6 +51,8 @@ export class Machine {
   readonly id: NodeId
   readonly clock: ClockFault
   readonly faults: ProcessFaults
+  /** The flags about members with which its next process starts. */
+  flags: Pick<NodeSetup, 'members' | 'addresses' | 'join'>
   disk: MemoryDisk
   process: SimProcess | null = null
   node: HoldfastNode | null = null
@@ -74,11 +76,17 @@ export class Machine {
 
   constructor(parts: MachineParts) {
     this.id = parts.setup.self
+    this.flags = parts.setup
     this.clock = parts.clock
     this.faults = parts.faults
     this.#parts = parts
     this.#random = parts.random.fork(this.id)
     this.disk = this.#newDisk()
+  }
+
+  /** Where its next process listens. */
+  get address(): string {
+    return this.flags.addresses.get(this.id) ?? addressOf(this.id)
   }
 
   get isUp(): boolean {
@@ -150,12 +158,12 @@ export class Machine {
     try {
       const log = this.disk.openLog()
       const { finalizeAfterMs } = programs
-      const setup = { ...this.#parts.setup, program: programs.next(this, log.version), finalizeAfterMs }
+      const setup = { ...this.#parts.setup, ...this.flags, program: programs.next(this, log.version), finalizeAfterMs }
       let state = this.#openState()
       const opened = (): StateStore => crashingState(state, process, () => this.#stateStored())
       const parts: NodeParts = {
         host: process,
-        wire: network.wireOf(this.id, process),
+        wire: network.wireOf(this.id, process, this.address),
         store: crashingLog(isResumed ? beforeItsRun(log) : log, process, {
           writes: (batch) => events.writes(this, batch),
           closed: () => this.#closed(process),

@@ -33,9 +33,14 @@ export type FrameObserver = (from: NodeId, to: NodeId, bytes: Uint8Array) => () 
 const unreachableAfterMs = 2000
 const knockAgainAfterMs = 1000
 
+/** The host of an address is the name of its machine. A node moves by listening at another port. */
+export function addressOf(node: NodeId, port = 1): string {
+  return `${node}:${port}`
+}
+
 /** How machines are connected to the network. */
 export interface Attachment {
-  wireOf(node: NodeId, process: SimProcess): Wire
+  wireOf(node: NodeId, process: SimProcess, listensAt: string): Wire
   powered(node: NodeId): void
   /** Its kernel resets its links, unless the whole machine went dark. */
   processEnded(node: NodeId, dark: boolean): void
@@ -44,6 +49,7 @@ export interface Attachment {
 }
 
 interface Listener extends Place {
+  readonly address: string
   readonly accept: (link: Link) => LinkHandlers
 }
 
@@ -75,15 +81,15 @@ export class SimNetwork implements Medium, Attachment {
     this.#observer = parts.observer
   }
 
-  wireOf(node: NodeId, process: SimProcess): Wire {
+  wireOf(node: NodeId, process: SimProcess, listensAt: string): Wire {
     return {
       listen: (accept) => {
         process.burn()
-        this.#listeners.set(node, { node, process, accept })
+        this.#listeners.set(node, { node, process, address: listensAt, accept })
       },
-      dial: (peer, handlers) => {
+      dial: ({ address }, handlers) => {
         process.burn()
-        return this.#dial({ node, process }, peer, handlers)
+        return this.#dial({ node, process }, address, handlers)
       },
       flush: () => {},
     }
@@ -94,7 +100,7 @@ export class SimNetwork implements Medium, Attachment {
       wireOf: (node, process) => ({
         listen: () => {},
         flush: () => {},
-        dial: (peer, handlers) => this.#dial({ node, process, isUnseen: true }, peer, handlers),
+        dial: ({ address }, handlers) => this.#dial({ node, process, isUnseen: true }, address, handlers),
       }),
       powered: () => {},
       processEnded: (node) => this.#endLinksOf(node),
@@ -202,14 +208,15 @@ export class SimNetwork implements Medium, Attachment {
     return this.faults.delayMinMs + this.random.exponential(this.faults.delayMeanMs) + extraMs
   }
 
-  #dial(from: Place, to: NodeId, handlers: LinkHandlers): Link {
+  #dial(from: Place, address: string, handlers: LinkHandlers): Link {
+    const to = asNodeId(address.slice(0, address.indexOf(':')))
     const connection = new Connection(this, from, to, handlers)
     this.#connections.add(connection)
     const isCut = () => this.isCut(from.node, to) || this.isCut(to, from.node)
     const knock = () => {
       if (isCut()) return
       const listener = this.#listeners.get(to)
-      if (listener === undefined) connection.failed('refused')
+      if (listener?.address !== address) connection.failed('refused')
       else connection.accepted(listener, listener.accept)
     }
     this.timeline.after(this.delay(from.node, to), () => {

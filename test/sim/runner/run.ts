@@ -197,6 +197,7 @@ function judgeEnd({ failures, wiped, dataLosses }: World, machine: Machine): voi
     damaged: loss !== null && loss !== 'lost',
     old_run: loss === 'lostTail',
     diverged: false,
+    removed: false,
   }
   assert(isExpected[failure.code], () => `${machine.id} ended: ${failure.code}, ${failure.message}`)
   if (failure.code !== 'stranger') failures.delete(machine.id)

@@ -226,6 +226,8 @@ export class World {
         setup: {
           self,
           members: ids,
+          addresses: new Map(ids.map((id) => [id, addressOf(id)])),
+          join: [],
           httpUrl: `http://${self}`,
           limits: defaultLimits,
           diskLowBytes: 1,

@@ -59,16 +59,25 @@ export class FakeLink implements Link {
   }
 }
 
+/** Peer addresses as flags give them: n1 has port 7201. */
+export function addressesOf(members: readonly string[]): ReadonlyMap<NodeId, string> {
+  return new Map(members.map((id) => [asNodeId(id), `127.0.0.1:720${id.slice(1)}`]))
+}
+
 export class FakeWire implements Wire {
   /** Links that the node dialled, by peer, the newest last. */
   readonly dialled = new Map<NodeId, FakeLink[]>()
+  /** All addresses that were dialled, in order. */
+  readonly addresses: string[] = []
   #accept: ((link: Link) => LinkHandlers) | null = null
 
   listen(accept: (link: Link) => LinkHandlers): void {
     this.#accept = accept
   }
 
-  dial(peer: NodeId, handlers: LinkHandlers): Link {
+  dial({ node, address }: Destination, handlers: LinkHandlers): Link {
+    const peer = node ?? asNodeId(address)
+    this.addresses.push(address)
     const link = new FakeLink()
     link.attach(handlers)
     this.dialled.set(peer, [...(this.dialled.get(peer) ?? []), link])

@@ -75,7 +75,7 @@ export class RecordedNode {
       digest: asDigest(digest),
       records: records.length,
       oldestBucket: 0,
-      diskIds: {},
+      configuration: [],
     }
     this.#checkpoint = { checkpoint, records }
   }

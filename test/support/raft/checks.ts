@@ -19,6 +19,7 @@ import type { LogImage, PrefixNames } from './log-image.ts'
 
 export interface History {
   readonly names: PrefixNames
+  readonly founders: Configuration
   /** The leader of each term. */
   readonly leaderOf: Map<Term, NodeId>
   /** The vote that each disk of a member *sent* in each term. */
@@ -57,10 +58,11 @@ interface Reckoning {
   committed: number | null
 }
 
-export function createHistory(names: PrefixNames, startTime: ClusterTime | 0): History {
+export function createHistory(names: PrefixNames, startTime: ClusterTime | 0, founders: Configuration): History {
   const committed: number[] = []
   return {
     names,
+    founders,
     leaderOf: new Map(),
     votes: new Map(),
     prefixOf: new Map(),
@@ -174,32 +176,24 @@ function checkCommit(history: History, member: Observed, all: readonly Observed[
   const prefix = prefixAt(log, state.commitIndex)
   // H28: durable on the current disks, if these know that they are voters. One of them may have been lost since it
   // acknowledged.
+  const voters = votersAfter(log.entries, history.founders)
   const durableOn = all.filter(({ id, disk }) => {
-    const voterSince = currentDisk(state, id)
+    const voterSince = voters.find((voter) => voter.id === id)?.diskId
     const naming = namingIn(log, id)
     if (disk.diskId === voterSince)
       return knowsThatItCounts(disk, naming) && prefixAt(disk.log, state.commitIndex) === prefix
     const former = disk.lost.find(({ diskId }) => diskId === voterSince)
     return former !== undefined && knowsThatItCounts(former, naming) && former.everDurable.has(prefix ?? 0)
   }).length
-  assert(durableOn >= majority(all.length), `committed on quorum: ${state.commitIndex} is durable on ${durableOn} only`)
+  assert(
+    durableOn >= majority(voters.length),
+    `committed on quorum: ${state.commitIndex} is durable on ${durableOn} only`,
+  )
   history.committedLog.entries.push(...log.entries.slice(history.committed.length, state.commitIndex))
   for (const name of log.prefixes.slice(history.committed.length, state.commitIndex)) {
     history.committed.push(name)
     history.committedIn.push(state.currentTerm)
   }
-}
-
-/** The newest entry in a log that names the disk of `member`; 0 if there is none. */
-function namingIn({ entries }: LogImage, member: NodeId): Index {
-  const naming = entries.findLast(({ note }) => note?.kind === 'memberReplaced' && note.member === member)
-  return naming?.index ?? asIndex(0)
-}
-
-/** The disk that this entry names. */
-function namedIn(log: LogImage, member: NodeId): DiskId {
-  const note = log.entries[namingIn(log, member) - 1]?.note
-  return note?.kind === 'memberReplaced' ? note.diskId : firstDiskOf(member)
 }
 
 /**
@@ -224,19 +218,21 @@ export function checkMatch(leader: Observed, peer: NodeId, disk: Disk): void {
 }
 
 /**
- * Called after a write that dropped entries. Everything ever committed is durable on a majority of the disks that are
- * voters (C06).
+ * Called after a write that dropped entries. Everything ever committed is durable on a disk of every majority of the
+ * voters (C06). Of an even number that may be half of them, while a change of members is under way.
  */
 export function checkStillDurable(history: History, members: readonly Pick<Observed, 'id' | 'disk'>[]): void {
   const committed = asIndex(history.committed.length)
   const prefix = history.committed.at(-1) ?? emptyPrefix
+  const voters = votersAfter(history.committedLog.entries, history.founders)
   // A wiped disk may have had the entry, and has it again before it is a voter.
   const durableOn = members.filter(({ id, disk }) => {
-    const isDurableVoter =
-      disk.diskId === namedIn(history.committedLog, id) && knowsThatItCounts(disk, namingIn(history.committedLog, id))
+    const named = voters.find((voter) => voter.id === id)?.diskId
+    if (named === undefined) return false
+    const isDurableVoter = disk.diskId === named && knowsThatItCounts(disk, namingIn(history.committedLog, id))
     return !isDurableVoter || prefixAt(disk.log, committed) === prefix
   }).length
-  assert(durableOn >= majority(members.length), `committed entry ${committed} is durable on ${durableOn} disks only`)
+  assert(durableOn * 2 >= voters.length, `committed entry ${committed} is durable on ${durableOn} disks only`)
 }
 
 export function checkApply(member: Observed, effect: Apply, applied: number): void {

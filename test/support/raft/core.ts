@@ -74,14 +74,13 @@ export function startCore({
   const stored = { ...storedLogOf(image), hardState }
   const setup = {
     self: asNodeId('n1'),
-    members: ids,
     options: { ...defaultRaftOptions, notifyCommit: 'always' as const, ...options },
     random,
     now: 0,
     stored,
     applied: image.start,
     diskId: asDiskId(disk),
-    diskIds: new Map(ids.map((id) => [id, asDiskId(currentDisk[id] ?? firstDiskOf(id))])),
+    configuration: foundedWith(ids, currentDisk),
     voterSince,
     hasState,
   }
@@ -129,11 +128,11 @@ export function tickAfter(core: Core, ms: number): readonly Effect[] {
 export function receiveSnapshot(
   core: Core,
   [index, term]: readonly [index: number, term: number],
-  given: { senderTerm?: number; currentDisk?: Readonly<Record<string, string>> } = {},
+  given: { senderTerm?: number; configuration?: Configuration; currentDisk?: Readonly<Record<string, string>> } = {},
 ): readonly Effect[] {
   const { currentDisk = {}, senderTerm = core.state.currentTerm } = given
-  const diskIds = new Map(core.state.members.map((id) => [id, asDiskId(currentDisk[id] ?? firstDiskOf(id))]))
-  const snapshot = { index: asIndex(index), term: asTerm(term), time: asClusterTime(0), diskIds }
+  const { configuration = foundedWith(core.state.members, currentDisk) } = given
+  const snapshot = { index: asIndex(index), term: asTerm(term), time: asClusterTime(0), configuration }
   return give(core, { kind: 'snapshotReceived', snapshot, senderTerm: asTerm(senderTerm) })
 }
 

@@ -8,19 +8,20 @@ export function firstDiskOf(member: NodeId): DiskId {
   return asDiskId(`${member}.1`)
 }
 
-export function foundedWith(members: readonly NodeId[]): ReadonlyMap<NodeId, DiskId> {
-  return new Map(members.map((member) => [member, firstDiskOf(member)]))
+/** `disks`: those that are not the first of their members. */
+export function foundedWith(members: readonly NodeId[], disks: Readonly<Record<string, string>> = {}): Configuration {
+  return firstConfiguration(members.map((id) => ({ id, diskId: asDiskId(disks[id] ?? firstDiskOf(id)) })))
 }
 
 /** The setup of `self` when it restarts with its original disk. */
 export function foundedSetup(
   self: NodeId,
   members: readonly NodeId[],
-): Pick<RaftSetup, 'applied' | 'diskId' | 'diskIds' | 'voterSince' | 'hasState'> {
+): Pick<RaftSetup, 'applied' | 'diskId' | 'configuration' | 'voterSince' | 'hasState'> {
   return {
     applied: asIndex(0),
     diskId: firstDiskOf(self),
-    diskIds: foundedWith(members),
+    configuration: foundedWith(members),
     voterSince: asIndex(0),
     hasState: true,
   }

@@ -111,10 +111,28 @@ export function startAt(image: LogImage, index: Index): LogStart {
 }
 
 /** The description of a checkpoint after the entry at `index`, in a cluster founded with these disks. */
-export function snapshotAt(image: LogImage, index: Index, founded: ReadonlyMap<NodeId, DiskId>): SnapshotMeta {
-  const diskIds = new Map(founded)
-  for (const { note } of image.entries.slice(0, index)) {
-    if (note?.kind === 'memberReplaced') diskIds.set(note.member, note.diskId)
-  }
-  return { ...startAt(image, index), diskIds }
+export function snapshotAt(image: LogImage, index: Index, founded: Configuration): SnapshotMeta {
+  return { ...startAt(image, index), configuration: membersAfter(image.entries.slice(0, index), founded) }
+}
+
+/** The members after these entries, worked out without the core. */
+export function membersAfter(entries: readonly Entry[], before: Configuration): Configuration {
+  return entries.reduce((members, { note }) => {
+    if (note?.kind === 'membersChanged') return note.configuration
+    if (note?.kind !== 'memberReplaced') return members
+    return members.map((member) => (member.id === note.member ? { ...member, diskId: note.diskId } : member))
+  }, before)
+}
+
+/** Those of them that make majorities. */
+export function votersAfter(entries: readonly Entry[], before: Configuration): Configuration {
+  return membersAfter(entries, before).filter(({ isLearner }) => !isLearner)
+}
+
+/** The newest of these entries that gives `member` a disk; 0 if there is none. */
+export function namingIn({ entries }: { readonly entries: readonly Entry[] }, member: NodeId): Index {
+  const names = ({ note }: Entry): boolean =>
+    (note?.kind === 'memberReplaced' || (note?.kind === 'membersChanged' && note.change === 'add')) &&
+    note.member === member
+  return entries.findLast(names)?.index ?? asIndex(0)
 }

@@ -24,6 +24,7 @@ export function printEntries(entries: readonly Entry[]): string {
 
 function printNote({ note }: Entry): string {
   if (note === undefined) return ''
+  if (note.kind === 'membersChanged') return `:${note.change} ${note.member}`
   if (note.kind === 'versionRaised') return `:version ${note.version}`
   return note.kind === 'checkpoint' ? ':checkpoint' : `:${note.member} is ${note.diskId}`
 }
@@ -103,6 +104,8 @@ export function printEffect(effect: Effect): { text: string; trace: 'disk' | 'ap
       return { text: `ignores a snapshot of ${effect.snapshot.index}/${effect.snapshot.term}`, trace: null }
     case 'storeVoterSince':
       return { text: `stores that ${effect.diskId} is a voter since entry ${effect.since}`, trace: null }
+    case 'refuseChange':
+      return { text: `changes no member: ${effect.reason}`, trace: null }
     case 'refuseReplacement':
       return { text: `does not replace ${effect.member}: ${effect.reason}`, trace: null }
     case 'send':

@@ -32,7 +32,7 @@ export function forget(member: Member, isForgotten: (transfer: SnapshotTransfer)
 }
 
 /** The description of a checkpoint of committed entries. */
-export function snapshotOf({ history, members }: World, index: Index): SnapshotMeta {
+export function snapshotOf({ history }: World, index: Index): SnapshotMeta {
   assert(index > 0 && index <= history.committed.length, `a snapshot of ${index}, which is not committed`)
-  return snapshotAt(history.committedLog, index, foundedWith(members.map(({ id }) => id)))
+  return snapshotAt(history.committedLog, index, history.founders)
 }

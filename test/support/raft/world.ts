@@ -95,6 +95,8 @@ export interface World {
 export interface WorldSetup {
   readonly members: readonly { readonly id: NodeId; readonly random: () => number; readonly stored: StoredAtFirst }[]
   readonly options?: Partial<RaftOptions>
+  /** How many of them found the cluster; by default all. The others have empty disks, and can be added. */
+  readonly founders?: number | undefined
   readonly networkMs: number
   readonly diskMs: number | null
   readonly watch?: (event: WorldEvent) => void
@@ -103,10 +105,11 @@ export interface WorldSetup {
 export function createWorld(setup: WorldSetup): World {
   const names: PrefixNames = new Map()
   const options: RaftOptions = { ...defaultRaftOptions, notifyCommit: 'always', ...setup.options }
-  const ids = setup.members.map(({ id }) => id)
+  const founders = foundedWith(setup.members.slice(0, setup.founders).map(({ id }) => id))
   const members = setup.members.map(({ id, random, stored }): Member => {
     const disk = createDisk(names, firstDiskOf(id), stored, setup.diskMs)
-    const state = load({ id, random, disk }, { members: ids, options, now: 0 })
+    if (!founders.some((founder) => founder.id === id)) disk.voterSince = null
+    const state = loadCore({ id, random, disk }, { founders, options, now: 0 })
     const queues = { outbox: [], loads: [], inbox: [], transfers: [], received: new Map() }
     const clock = { isStalled: false, clockAhead: 0, lastTickAt: 0, reckoned: null }
     return {
@@ -123,7 +126,7 @@ export function createWorld(setup: WorldSetup): World {
     }
   })
   const startTime = Math.max(0, ...members.map(({ state }) => state.log.lastTime))
-  const history = createHistory(names, asClusterTime(startTime))
+  const history = createHistory(names, asClusterTime(startTime), founders)
   for (const { log } of members) for (const entry of log.entries) checkLogMatching(history, log, entry)
   const network = createNetwork(setup.networkMs)
   return {
@@ -136,19 +139,6 @@ export function createWorld(setup: WorldSetup): World {
     timer: null,
     watch: setup.watch ?? (() => undefined),
   }
-}
-
-function load(
-  { id, random, disk }: Pick<Member, 'id' | 'random' | 'disk'>,
-  setup: { members: readonly NodeId[]; options: RaftOptions; now: number },
-): RaftState {
-  const { diskId, voterSince, checkpoint, log, hardState } = disk
-  const stored = { ...storedLogOf(log), hardState }
-  // Lost records can be rebuilt as long as the log starts at its first entry.
-  const hasState = checkpoint !== null || log.start === 0
-  const applied = checkpoint ?? log.start
-  const { diskIds } = snapshotAt(log, applied, foundedWith(setup.members))
-  return createRaft({ ...setup, self: id, random, stored, diskId, voterSince, applied, diskIds, hasState })
 }
 
 export function memberOf(world: World, id: NodeId): Member {
@@ -216,6 +206,7 @@ function carryOut(world: World, member: Member, effect: Effect): void {
     case 'refuseTransfer':
     case 'roleChanged':
     case 'refuseReplacement':
+    case 'refuseChange':
       return
     case 'sendSnapshot':
       return beginTransfer(world, member, effect.to, world.snapshotMs ?? Infinity)
@@ -376,7 +367,7 @@ export function restart(world: World, member: Member, options: { dropOldFrames: 
   const { id } = member
   if (options.dropOldFrames) loseAll(world.network, ({ from, to }) => from === id || to === id)
   const now = world.now + member.clockAhead
-  member.state = load(member, { members: world.members.map((other) => other.id), options: world.options, now })
+  member.state = loadCore(member, { founders: world.history.founders, options: world.options, now })
   member.log = copyImage(member.disk.log)
   member.appliedIndex = member.state.appliedIndex
   member.lastTickAt = now

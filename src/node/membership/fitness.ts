@@ -1,0 +1,33 @@
+// Whether the node that answers at an address is the one that an operator means to add or to move there.
+import type { Description } from '../../codec/member-frame.ts'
+import type { ClusterId, ClusterVersion, DiskId, NodeId } from '../../ids.ts'
+
+export interface ExpectedNode {
+  readonly member: NodeId
+  /** Null for a new member. */
+  readonly diskId: DiskId | null
+  readonly clusterId: ClusterId
+  readonly version: ClusterVersion
+}
+
+const startAnew = 'start it with an empty data folder and --join'
+
+/** What is wrong with it, as the rest of a sentence that begins with the node; null if nothing is. */
+export function whyUnfit(found: Description, { member, diskId, clusterId, version }: ExpectedNode): string | null {
+  const { node, record, joins, knows } = found
+  if (node !== member) return `is ${node}, not ${member}`
+  if (record !== null && record.clusterId !== clusterId) {
+    const founders = record.members.map(({ id }) => id).join(', ')
+    return `belongs to another cluster, ${record.clusterId}, founded by ${founders}. Clusters cannot be merged, because each has granted locks and tokens of its own. When no client uses that one any more, ${startAnew}`
+  }
+  if (diskId !== null)
+    return found.diskId === diskId
+      ? null
+      : `has another disk than ${member}: start it with the data folder of that member`
+  if (record !== null) return `has the data of a member that was removed: ${startAnew}`
+  if (!found.isJoining) return `waits to found a cluster of its own: ${startAnew}`
+  if (joins === null) return 'reaches no member at the addresses of its --join: its log says why'
+  if (joins !== clusterId)
+    return `waits for another cluster, ${joins}: give its --join the address of a member of this one`
+  return knows < version ? `runs a program that does not know version ${version} of this cluster: upgrade it` : null
+}

@@ -1,0 +1,102 @@
+// What a node does that was started with `--join`: it asks members who the members are, until a committed entry names
+// its own disk. Until then it stores nothing of the cluster, so a wrong address leaves no trace. A node that belongs to
+// a cluster already asks only to learn where the others are.
+import type { Description } from '../../codec/member-frame.ts'
+import type { ClusterId, DiskId, Index, NodeId } from '../../ids.ts'
+import { memberIn } from '../../raft/configuration.ts'
+import type { Configuration } from '../../raft/entry.ts'
+import type { FoundingRecord } from '../../storage/founding-store.ts'
+import type { Host, Report } from '../host/host.ts'
+import type { InquiryResult } from '../links/inquiry.ts'
+import type { Destination } from '../links/wire.ts'
+
+const askAgainMs = { waiting: 200, member: 2000 }
+
+export interface JoiningParts {
+  readonly self: NodeId
+  readonly diskId: DiskId
+  /** Our own peer address, and those given to `--join`. */
+  readonly address: string
+  readonly join: readonly string[]
+  /** The cluster that this disk belongs to; null if it is new. */
+  readonly clusterId: ClusterId | null
+  readonly host: Host
+  inquire(to: Destination, done: (result: InquiryResult) => void): void
+  /** Whether a leader has found this node. */
+  hasLeader(): boolean
+  /** Called once. `since`: a committed entry as of which our disk is a member's; null if the answer names none. */
+  found(record: FoundingRecord, members: Configuration, since: Index | null): void
+}
+
+export class Joining {
+  readonly #parts: JoiningParts
+  /** The addresses that are being asked: those of the flag, and those of the members named there. */
+  readonly #contacts = new Set<string>()
+  readonly #reported = new Set<string>()
+  #clusterId: ClusterId | null
+  #isDone = false
+
+  constructor(parts: JoiningParts) {
+    this.#parts = parts
+    this.#clusterId = parts.clusterId
+  }
+
+  /** The cluster that has answered first; null until one has. No other can add this node. */
+  get clusterId(): ClusterId | null {
+    return this.#clusterId
+  }
+
+  start(): void {
+    for (const address of this.#parts.join) this.#contact(address)
+  }
+
+  #contact(address: string): void {
+    if (this.#contacts.has(address) || address === this.#parts.address) return
+    this.#contacts.add(address)
+    this.#ask(address)
+  }
+
+  #ask(address: string): void {
+    const { host, clusterId } = this.#parts
+    if (this.#isDone || this.#parts.hasLeader()) return
+    this.#parts.inquire({ node: null, address }, (result) => {
+      if (result.kind === 'description') this.#onDescription(address, result)
+      else if (!this.#isDone) this.#report('warn', `--join: no member answers at ${address}: ${result.why}`)
+      host.setTimer(clusterId === null ? askAgainMs.waiting : askAgainMs.member, () => this.#ask(address))
+    })
+  }
+
+  #onDescription(from: string, { record, configuration, index }: Description): void {
+    const { self, diskId, address, clusterId } = this.#parts
+    if (record === null) return this.#report('warn', `--join: the node at ${from} belongs to no cluster yet`)
+    this.#clusterId ??= record.clusterId
+    if (record.clusterId !== this.#clusterId) return this.#reportOtherCluster(from, record.clusterId)
+    if (this.#isDone || configuration.length === 0) return
+    const own = memberIn(configuration, self)
+    if (own?.diskId === diskId || clusterId !== null) {
+      this.#isDone = true
+      return this.#parts.found(record, configuration, own?.diskId === diskId ? index : null)
+    }
+    for (const member of configuration) if (member.id !== self && member.address !== null) this.#contact(member.address)
+    const add = `holdfast members add ${self} ${address}`
+    if (own === null) return this.#report('info', `waiting to be added to cluster ${record.clusterId}: ${add}`)
+    this.#report(
+      'warn',
+      `${self} is a member with another disk than this one, ${diskId}. If that is lost for good: holdfast members remove ${self}, then ${add}`,
+    )
+  }
+
+  #reportOtherCluster(from: string, other: ClusterId): void {
+    const consequence =
+      this.#parts.clusterId === null
+        ? `another address leads to cluster ${this.#clusterId}, for which this node waits. Give addresses of one cluster only`
+        : `this node stays in cluster ${this.#clusterId}, whose data it has. Only a node with an empty data folder can join another`
+    this.#report('error', `--join: ${from} belongs to cluster ${other}, but ${consequence}`)
+  }
+
+  #report(level: Report['level'], message: string): void {
+    if (this.#reported.has(message)) return
+    this.#reported.add(message)
+    this.#parts.host.report({ level, message })
+  }
+}

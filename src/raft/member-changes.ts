@@ -1,0 +1,75 @@
+// How the leader adds, promotes, removes and moves members (thesis §4). Every change is one entry and concerns one
+// member, so any majority before it and any majority after it share a voter. There is no joint consensus.
+//
+// A new member begins as a learner, which changes no majority. When it is promoted its disk may vote already
+// (members.ts), so it counts from the moment it has stored the promotion, and helps to commit that very entry.
+import { unreachable } from '../assert.ts'
+import { hasCommittedInTerm } from './commit.ts'
+import { ascending, isChanging, isEligible, memberIn } from './configuration.ts'
+import type { Effect, RefuseChange } from './effect.ts'
+import type { Configuration, MembersChanged } from './entry.ts'
+import type { ChangeMembers, MemberChange } from './input.ts'
+import { createProgress } from './progress.ts'
+import { appendOwn } from './propose.ts'
+import type { RaftState } from './state.ts'
+
+/** Every commit waits for a majority, so more members only slow a cluster down. */
+export const membersMax = 9
+
+/** Appends the change, or refuses it with a reason. */
+export function changeMembers(state: RaftState, { change, addresses }: ChangeMembers, effects: Effect[]): void {
+  const { role } = state
+  const reason = whyNotChange(state, change)
+  if (reason !== null || role.kind !== 'leader') {
+    effects.push({ kind: 'refuseChange', reason: reason ?? 'notLeader' })
+    return
+  }
+  const { kind, member } = change
+  const before = state.configuration.map((each) => ({
+    ...each,
+    address: each.address ?? addresses.get(each.id) ?? null,
+  }))
+  const note: MembersChanged = { kind: 'membersChanged', change: kind, member, configuration: changed(before, change) }
+  appendOwn(state, role, { payload: new Uint8Array(0), note }, effects)
+  if (kind === 'add') role.progress.set(member, createProgress(state.commitIndex, state.now))
+  if (kind === 'remove') role.progress.delete(member)
+}
+
+/** Why the change would be refused now; null if it would be appended. */
+export function whyNotChange(state: RaftState, change: MemberChange): RefuseChange['reason'] | null {
+  const { role, configuration, voters } = state
+  if (role.kind !== 'leader') return 'notLeader'
+  if (role.transfer !== null || !isEligible(state)) return 'transferring'
+  // An earlier leader may have left another change in some log. Only a commit of our term keeps it from coming back,
+  // and its majorities need not share a voter with those of ours (B93).
+  if (!hasCommittedInTerm(state, role)) return 'takingOver'
+  // One at a time, replaced disks included: majorities that are two changes apart need not share a voter (B94).
+  if (isChanging(state)) return 'underWay'
+  const member = memberIn(configuration, change.member)
+  if (change.kind === 'add') {
+    if (member !== null) return 'alreadyMember'
+    return configuration.length < membersMax ? null : 'tooMany'
+  }
+  if (member?.diskId !== change.diskId) return 'unknownMember'
+  if (change.kind === 'remove' && !member.isLearner && voters.length === 1) return 'lastVoter'
+  if (change.kind !== 'promote') return null
+  if (!member.isLearner) return 'alreadyMember'
+  // The entry may need this member to be committed, so its disk must have shown that it may vote.
+  return role.progress.get(member.id)?.voterMatchIndex === 0 ? 'notCaughtUp' : null
+}
+
+function changed(members: Configuration, change: MemberChange): Configuration {
+  const { member: id, diskId } = change
+  switch (change.kind) {
+    case 'add':
+      return ascending([...members, { id, diskId, address: change.address, isLearner: true }])
+    case 'promote':
+      return members.map((member) => (member.id === id ? { ...member, isLearner: false } : member))
+    case 'remove':
+      return members.filter((member) => member.id !== id)
+    case 'move':
+      return members.map((member) => (member.id === id ? { ...member, address: change.address } : member))
+    default:
+      return unreachable(change)
+  }
+}
