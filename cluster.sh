@@ -7,7 +7,7 @@ set -euo pipefail
 usage() {
   cat <<'TEXT'
 usage: ./cluster.sh VERB
-  up [3|5]   installs and builds if needed, starts the nodes that are down, waits until all serve
+  up [1|3|5] installs and builds if needed, starts the nodes that are down, waits until all serve
   down       shuts all nodes down
   status     a table of all nodes
   start N    starts node N and waits until it answers; for a majority it waits only a few seconds
@@ -16,6 +16,8 @@ usage: ./cluster.sh VERB
   restart    restarts all nodes, one after the other, so that no lock is lost; builds first if the sources have changed
   logs [N]   shows the end of the log of node N, or of all nodes
   wipe       stops all nodes and deletes their data
+  add N      starts node N (1 to 9) with an empty disk, makes it a member, and waits until it votes
+  remove N   takes node N out of the cluster, whether it runs or not, and deletes its data
   replace N  starts node N, which has lost its disk, with an empty one, after telling the cluster
   backup FILE         writes everything committed to a new file while the nodes keep running
   restore FILE [3|5]  starts a new cluster from such a file; there must be no data yet
@@ -50,9 +52,20 @@ if [[ -f $folder/cluster ]]; then
     fail "the cluster in $folder has the base ports $http_base and $peer_base"
 fi
 
+# The numbers of its nodes. Once members were added or removed, the file `members` has them.
+read_nodes() {
+  local n
+  if [[ -f $folder/members ]]; then nodes=$(<"$folder/members")
+  else nodes=$(for ((n = 1; n <= size; n++)); do say "$n"; done); fi
+  size=$(($(wc -w <<<"$nodes")))
+}
+read_nodes
+
+is_member() { [[ $nodes == *$1* ]]; }
+
 members() {
   local n list=()
-  for ((n = 1; n <= size; n++)); do list+=("n$n=127.0.0.1:$((peer_base + n))"); done
+  for n in $nodes; do list+=("n$n=127.0.0.1:$((peer_base + n))"); done
   (IFS=,; say "${list[*]}")
 }
 
@@ -114,8 +127,13 @@ start_node() {
   fi
   [[ -z $(ask "$port" /healthz) ]] || fail "port $port is in use by another program (set HOLDFAST_HTTP_BASE to use other ports)"
   mkdir -p "$folder/n$n"
+  local among=(--members "$(members)")
+  # A founder, too: with an empty disk it must not found the cluster a second time.
+  if [[ -f $folder/members ]] || ! is_member "$n"; then
+    among=(--join "$(members)" --peer-address "127.0.0.1:$((peer_base + n))")
+  fi
   # The node must neither keep our lock file open nor end with our terminal.
-  setsid_if_there node "$main" --id "n$n" --members "$(members)" --http "127.0.0.1:$port" \
+  setsid_if_there node "$main" --id "n$n" "${among[@]}" --http "127.0.0.1:$port" \
     --http-url "$(url "$n")" --peer-listen "127.0.0.1:$((peer_base + n))" --data "$folder/n$n" \
     </dev/null >>"$log" 2>&1 9>&- &
   pid=$!
@@ -167,7 +185,7 @@ kill_node() { signal_node KILL "$1"; }
 # Runs `with_node` for all nodes at the same time; fails if one of them fails.
 for_all() {
   local n status=0 jobs=()
-  for ((n = 1; n <= size; n++)); do
+  for n in $nodes; do
     with_node "$n" "$1" &
     jobs+=($!)
   done
@@ -177,7 +195,7 @@ for_all() {
 
 any_running() {
   local n
-  for ((n = 1; n <= size; n++)); do is_running "$n" && return 0; done
+  for n in $nodes; do is_running "$n" && return 0; done
   return 1
 }
 
@@ -192,22 +210,23 @@ build() {
 
 up() {
   local wanted=${1:-$((size > 0 ? size : 3))} n
-  [[ $wanted == 3 || $wanted == 5 ]] || fail 'a local cluster has 3 or 5 nodes'
+  [[ $wanted == [135] || ($wanted == "$size" && $size != 0) ]] || fail 'a local cluster begins with 1, 3 or 5 nodes'
   ((size == 0 || size == wanted)) || fail "there is a cluster of $size nodes in $folder; ./cluster.sh wipe deletes it"
   build
   mkdir -p "$folder"
   folder=$(spelled "$folder")
   size=$wanted
+  read_nodes
   say "$size $http_base $peer_base" >"$folder/cluster"
   for_all start_node
-  for ((n = 1; n <= size; n++)); do wait_ready "$n"; done
-  say "$size nodes serve; any of them takes any call (API: $(url 1)/docs):"
-  for ((n = 1; n <= size; n++)); do say "  n$n  $(url "$n")"; done
-  say "In a browser, who holds what: $(url 1)/"
+  for n in $nodes; do wait_ready "$n"; done
+  say "$size nodes serve; any of them takes any call (API: $(url "${nodes:0:1}")/docs):"
+  for n in $nodes; do say "  n$n  $(url "$n")"; done
+  say "In a browser, who holds what: $(url "${nodes:0:1}")/"
   say 'Take a lock:'
-  say "  curl -H 'content-type: application/json' -d '{\"ttlMs\": 30000}' $(url 1)/v1/locks/hello/acquire"
+  say "  curl -H 'content-type: application/json' -d '{\"ttlMs\": 30000}' $(url "${nodes:0:1}")/v1/locks/hello/acquire"
   # With other ports than the usual ones, the command line must be told where the cluster is.
-  ((http_base == 7100)) || say "  HOLDFAST_ENDPOINTS=$(url 1) npx holdfast run hello -- echo hello"
+  ((http_base == 7100)) || say "  HOLDFAST_ENDPOINTS=$(url "${nodes:0:1}") npx holdfast run hello -- echo hello"
 }
 
 # Waits until node N is ready, for at most so many seconds; fails at once, and shows why, when it ends.
@@ -235,7 +254,7 @@ restart() {
   # The nodes have loaded the program that they run, and go on with it until it is their turn.
   node "$root/scripts/setup.mjs" --build || fail 'the program could not be built, so no node was restarted'
   leader=$(leader_number)
-  for ((n = 1; n <= size; n++)); do
+  for n in $nodes; do
     if is_running "$n"; then
       [[ $n == "$leader" ]] || old+=("$n")
     else
@@ -257,7 +276,7 @@ wait_for_others() {
   local other ready running deadline=$((SECONDS + 60))
   while :; do
     ready=0 running=0
-    for ((other = 1; other <= size; other++)); do
+    for other in $nodes; do
       [[ $other != "$1" ]] && is_running "$other" || continue
       running=$((running + 1))
       [[ $(ask "$((http_base + other))" /readyz) != 200 ]] || ready=$((ready + 1))
@@ -273,18 +292,19 @@ See ./cluster.sh status. If that does not matter: ./cluster.sh down, then ./clus
 # Prints the number of the node that leads; nothing if there is none.
 leader_number() {
   local n answer
-  for ((n = 1; n <= size; n++)); do
+  for n in $nodes; do
     answer=$(answer_of "$((http_base + n))" /v1/cluster)
     [[ $answer =~ \"leader\":\"n([1-9])\" ]] && { say "${BASH_REMATCH[1]}"; return; }
   done
   return 0
 }
 
-# Runs the remaining arguments unless another restart is under way: two at once could stop a majority.
+# Runs the remaining arguments unless a restart or a change is under way: two at once could stop a majority.
 alone() {
   command -v flock >/dev/null || { "$@"; return; }
   (
-    flock -n 9 || fail 'another restart is under way'
+    flock -n 9 || fail 'another restart is under way, or a change of members'
+    read_nodes
     "$@"
   ) 9>"$folder/restart.lock"
 }
@@ -295,7 +315,7 @@ status() {
     say "no cluster in $folder; ./cluster.sh up starts one"
     return
   fi
-  for ((n = 1; n <= size; n++)); do
+  for n in $nodes; do
     rows+=("n$n=$(url "$n")=$(is_running "$n" && echo alive || echo down)")
   done
   node "$root/scripts/cluster-status.mjs" "${rows[@]}"
@@ -313,7 +333,7 @@ logs() {
     tail -n 100 "$folder/n$1.log" | readable
     return
   fi
-  for ((n = 1; n <= size; n++)); do
+  for n in $nodes; do
     say "==> n$n"
     [[ ! -f $folder/n$n.log ]] || tail -n 20 "$folder/n$n.log" | readable
   done
@@ -323,13 +343,56 @@ logs() {
 wipe() {
   local n
   for_all stop_node
-  for ((n = 1; n <= size; n++)); do
+  for n in $nodes; do
     [[ -z $(ask "$((http_base + n))" /healthz) ]] || fail "something still answers at $(url "$n"), so nothing was deleted"
   done
-  for ((n = 1; n <= size; n++)); do rm -rf "$folder/n$n" "$folder/n$n".{log,pid,lock}; done
-  rm -f "$folder/cluster" "$folder/restart.lock"
+  for n in $nodes; do rm -rf "$folder/n$n" "$folder/n$n".{log,pid,lock}; done
+  rm -f "$folder/cluster" "$folder/members" "$folder/restart.lock"
   rmdir "$folder" 2>/dev/null || true
   say "no cluster in $folder any more"
+}
+
+# Runs `holdfast members` with the remaining arguments.
+change_members() {
+  local n urls=
+  for n in $nodes; do urls+=$(url "$n"),; done
+  node "$root/build/src/cli/main.js" members "$@" --endpoints "$urls"
+}
+
+# Whether the cluster itself counts node N among its members. If no node answers, it may.
+is_listed() {
+  local list
+  list=$(change_members ls 2>/dev/null) || return 0
+  [[ $list == *$'\n'"n$1 "* ]]
+}
+
+add() {
+  local n=$1 status=0
+  ! is_member "$n" || { say "n$n is a member already"; return; }
+  change_members ls >/dev/null
+  with_node "$n" start_node
+  change_members add "n$n" "127.0.0.1:$((peer_base + n))" || status=$?
+  if ((status != 0)) && ! is_listed "$n"; then
+    discard "$n"
+    fail "n$n was not added"
+  fi
+  printf '%s\n' "$nodes" "$n" | sort >"$folder/members"
+  wait_ready "$n"
+  say "n$n answers at $(url "$n")"
+}
+
+remove() {
+  local n=$1
+  is_member "$n" || { say "n$n is not a member"; return; }
+  ! is_listed "$n" || change_members remove "n$n" || fail "n$n was not removed"
+  grep -vx "$n" <<<"$nodes" >"$folder/members"
+  read_nodes
+  discard "$n"
+}
+
+discard() {
+  with_node "$1" stop_node >/dev/null
+  rm -rf "$folder/n$1" "$folder/n$1".{log,pid,lock}
 }
 
 # A refused node with an empty folder prints the id of its new disk. The other nodes are told that id, then the node
@@ -339,6 +402,12 @@ replace() {
   (with_node "$n" start_node) >/dev/null 2>&1 || true
   while is_running "$n"; do
     [[ $(ask "$((http_base + n))" /readyz) != 200 ]] || { say "n$n is a member and serves; there is nothing to replace"; return; }
+    # With --join it is not refused, but waits.
+    if [[ -f $folder/members && ! -f $folder/n$n/founding ]]; then
+      remove "$n"
+      add "$n"
+      return
+    fi
     ((SECONDS < deadline)) || fail "n$n is neither refused nor ready; see ./cluster.sh logs $n"
     sleep 0.1
   done
@@ -347,7 +416,7 @@ replace() {
     say "$line" >&2
     fail "n$n was refused for another reason than an empty folder, so it cannot be replaced"
   }
-  for ((other = 1; other <= size; other++)); do ((other == n)) || urls+=("$(url "$other")"); done
+  for other in $nodes; do ((other == n)) || urls+=("$(url "$other")"); done
   node "$root/scripts/cluster-replace.mjs" "n$n" "${BASH_REMATCH[1]}" "${urls[@]}"
   with_node "$n" start_node
   wait_ready "$n"
@@ -358,8 +427,8 @@ backup() {
   local file=${1:-} n urls=()
   [[ -n $file ]] || fail 'into which file? ./cluster.sh backup FILE'
   [[ ! -e $file ]] || fail "$file exists"
-  node_number 1 >/dev/null
-  for ((n = 1; n <= size; n++)); do urls+=("$(url "$n")"); done
+  need_cluster
+  for n in $nodes; do urls+=("$(url "$n")"); done
   node "$root/scripts/cluster-backup.mjs" "$file" "${urls[@]}"
 }
 
@@ -367,7 +436,7 @@ backup() {
 restore() {
   local file=${1:-} n
   [[ -f $file ]] || fail "which file? There is no file ${file:-without a name}"
-  for n in 1 2 3 4 5; do
+  for n in {1..9}; do
     [[ -z $(ls -A "$folder/n$n" 2>/dev/null) ]] || fail "there is data in $folder/n$n; ./cluster.sh wipe deletes it"
   done
   HOLDFAST_RESTORE=$(spelled "$file")
@@ -375,10 +444,12 @@ restore() {
   up "${2:-}"
 }
 
+need_cluster() { ((size > 0)) || fail "no cluster in $folder; ./cluster.sh up starts one"; }
+
 # Prints the number of an existing node.
 node_number() {
-  ((size > 0)) || fail "no cluster in $folder; ./cluster.sh up starts one"
-  [[ ${1:-} =~ ^n?([1-9])$ && ${BASH_REMATCH[1]} -le $size ]] || fail "which node? 1 to $size"
+  need_cluster
+  [[ ${1:-} =~ ^n?([1-9])$ ]] && is_member "${BASH_REMATCH[1]}" || fail "which node? One of ${nodes//$'\n'/, }"
   say "${BASH_REMATCH[1]}"
 }
 
@@ -400,13 +471,18 @@ case $verb in
     with_node "$n" "${verb}_node"
     ;;
   restart)
-    node_number 1 >/dev/null
+    need_cluster
     alone restart
     ;;
   replace)
     n=$(node_number "${2:-}")
     build
     replace "$n"
+    ;;
+  add | remove)
+    need_cluster
+    [[ ${2:-} =~ ^n?([1-9])$ ]] || fail 'which node? 1 to 9'
+    alone "$verb" "${BASH_REMATCH[1]}"
     ;;
   logs) logs "${2:+$(node_number "$2")}" ;;
   wipe) wipe ;;

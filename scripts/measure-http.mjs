@@ -71,7 +71,8 @@ function holdfast() {
   }
   const setup = { self: 'n1', members: ['n1', 'n2', 'n3'], httpUrl: 'http://127.0.0.1:7101' }
   const peers = { isConnected: () => true, httpUrlOf: () => 'http://127.0.0.1:7102' }
-  const node = { setup, founding: null, replica, peers }
+  const node = { setup, members: [], founding: null, replica, peers }
+  return buildServer(node, { log: console, withProcessMetrics: false })
 }
 
 async function bare() {

@@ -2,6 +2,8 @@
 import { parseArgs } from 'node:util'
 import { accessOptions, readAccessFlags } from './access/flags.ts'
 import type { AccessFlags } from './access/flags.ts'
+import { addressText, isWildcard, readAddress } from './address.ts'
+import type { Address } from './address.ts'
 import { asNodeId } from './ids.ts'
 import type { NodeId } from './ids.ts'
 import { readPortTls, tlsOptions } from './tls/flags.ts'
@@ -253,7 +255,9 @@ export function readConfig(args: readonly string[], environment: Readonly<Record
     ),
     diskLowBytes: parseCount('disk-low-bytes', text('disk-low-bytes', String(256 * 1024 ** 2)), 0, 1024 ** 5),
     memoryBytes:
-      given('memory-bytes') === null ? null : parseCount('memory-bytes', text('memory-bytes'), 4 * 1024 ** 2, 1024 ** 5),
+      given('memory-bytes') === null
+        ? null
+        : parseCount('memory-bytes', text('memory-bytes'), 4 * 1024 ** 2, 1024 ** 5),
     finalizeAfterMs: parseCount('finalize-after-ms', text('finalize-after-ms', '600000'), 0, 2 ** 31 - 1),
     restore: flags['restore'] ?? variable('HOLDFAST_RESTORE') ?? null,
     compaction: {

@@ -7,6 +7,7 @@ import { addElect } from './elect.ts'
 import { withExamples } from './flags.ts'
 import { addAcquire, addRelease, addRenew } from './leases.ts'
 import { addLs, addSessions, addShow } from './lists.ts'
+import { addMembers } from './members.ts'
 import { writeErr, writeOut } from './output.ts'
 import { addRun } from './run.ts'
 import { addServe } from './serve.ts'
@@ -31,6 +32,6 @@ export function createProgram(): Command {
   )
   for (const add of [addRun, addElect, addAcquire, addRenew, addRelease]) add(program)
   for (const add of [addLs, addShow, addSessions, addWatch, addStatus, addTop]) add(program)
-  for (const add of [addFinalizeUpgrade, addServe, addDev, addCompletion]) add(program)
+  for (const add of [addMembers, addFinalizeUpgrade, addServe, addDev, addCompletion]) add(program)
   return program
 }

@@ -1,7 +1,6 @@
 // The HTTP side of a node: a Fastify application with all routes. It does not listen by itself.
 import { LogController, fastify } from 'fastify'
 import type { FastifyBaseLogger } from 'fastify'
-import type { NodeId } from '../ids.ts'
 import type { Access } from '../access/access.ts'
 import { Audit } from './access/audit.ts'
 import type { AuditSink } from './access/audit.ts'

@@ -2,10 +2,11 @@
 // rule of our own prevents. A walk must find every one of them.
 import { asIndex, asNodeId, asProcessEpoch, asToken } from '../../src/ids.ts'
 import { apply } from '../../src/lockfsm/apply.ts'
-import { commitUpTo } from '../../src/raft/commit.ts'
+import { advanceCommit, commitUpTo } from '../../src/raft/commit.ts'
 import { persistEntries } from '../../src/raft/durability.ts'
 import type { Effect } from '../../src/raft/effect.ts'
 import { replaceFrom, termAt } from '../../src/raft/log.ts'
+import { currentDisk, currentDiskSince } from '../../src/raft/members.ts'
 import { reachedByMajority } from '../../src/raft/quorum.ts'
 import { step } from '../../src/raft/step.ts'
 import type { Table } from './lock-space.ts'

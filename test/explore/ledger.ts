@@ -105,9 +105,10 @@ export class Ledger {
 
   #reckonCommitted({ left, past }: Page, number: number): number {
     const member = this.#members.at(number)
-    const { commitIndex, currentTerm: by, role } = member.state
+    const { commitIndex, currentTerm: by } = member.state
     const log = logOf(member)
-    assert(role.kind === 'leader', `entry ${commitIndex} is committed by a member that does not lead`)
+    // A leader that commits its own removal steps down in the same turn.
+    assert(member.led.includes(by), `entry ${commitIndex} is committed by a member that does not lead`)
     assert(log[commitIndex - 1]?.term === by, 'a leader commits by counting only entries of its own term')
     const fresh = log.slice(past.committed.length, commitIndex).map(({ term }) => ({ term, by }))
     return this.pages.numberOf({ left, past: { ...past, committed: [...past.committed, ...fresh] } })

@@ -1,9 +1,13 @@
 // What can happen next because of one member: an event of its own, or the delivery of a message that it has sent.
 // Whether the budget and the other members allow it depends on the whole state (raft-space.ts).
+import type { NodeId } from '../../src/ids.ts'
+import type { MemberChange } from '../../src/raft/input.ts'
+import { whyNotChange } from '../../src/raft/member-changes.ts'
+import { firstDiskOf } from '../support/raft/founding.ts'
 import type { Circle } from './circle.ts'
 import type { Budget, Expense } from './ledger.ts'
 import type { Member } from './member.ts'
-import { last, next, self } from './names.ts'
+import { everybody, last, next, self } from './names.ts'
 import type { MemberEvent } from './turn.ts'
 
 export interface RaftBounds extends Budget {

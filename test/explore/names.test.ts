@@ -2,9 +2,10 @@
 // repeats every step of some walks with other names.
 import t from 'tap'
 import type { Effect } from '../../src/raft/effect.ts'
+import type { RaftState } from '../../src/raft/state.ts'
 import { step } from '../../src/raft/step.ts'
 import { textOf } from './interned.ts'
-import { everybody, mirrored, renamed, turnedBy } from './names.ts'
+import { mirrored, renamed, turnedBy } from './names.ts'
 import type { Naming } from './names.ts'
 import { RaftSpace } from './raft-space.ts'
 import { explore } from './search.ts'
@@ -15,25 +16,27 @@ t.test('the core behaves the same whatever the members are called', async (t) =>
   let steps = 0
   const compared: Core = (state, input) => {
     const others = [mirrored, turnedBy(1), turnedBy(2)].map((naming) => {
-      const other = { ...renamed(state, naming), members: everybody }
+      const other = renamedState(state, naming)
       return { naming, other, effects: step(other, renamed(input, naming)) }
     })
     const effects = step(state, input)
     for (const { naming, other, effects: theirs } of others) {
-      const ours = textOf([{ ...renamed(state, naming), members: everybody }, inOrder(renamed(effects, naming))])
+      const ours = textOf([renamedState(state, naming), inOrder(renamed(effects, naming))])
       if (textOf([other, inOrder(theirs)]) !== ours) t.fail(`${naming.join()}: ${textOf(input)} at ${textOf(state)}`)
     }
     steps++
     return effects
   }
-  for (const bounds of [
-    { commands: 1, crashes: 1, drops: 1 },
-    { disks: 1, checkpoints: 1 },
-  ]) {
+  for (const bounds of [{ commands: 1, crashes: 1, drops: 1 }, { disks: 1, checkpoints: 1 }, { changes: 2 }]) {
     explore(new RaftSpace({ ...smallest, ...bounds }, compared), 5000)
   }
   t.ok(steps > 1000, `compared ${steps} steps`)
 })
+
+function renamedState(state: RaftState, naming: Naming): RaftState {
+  const other = renamed(state, naming)
+  return { ...other, members: other.members.toSorted(), voters: other.voters.toSorted() }
+}
 
 /** Messages to different members have no order among each other; the core sends them in the order of names. */
 function inOrder(effects: readonly Effect[]): readonly Effect[] {

@@ -2,6 +2,8 @@
 // equal, and what one of them does is known for all.
 import { asNodeId } from '../../src/ids.ts'
 import type { NodeId } from '../../src/ids.ts'
+import { ascending } from '../../src/raft/configuration.ts'
+import type { Configuration } from '../../src/raft/entry.ts'
 
 export const self = asNodeId('n1')
 export const next = asNodeId('n2')

@@ -2,7 +2,6 @@ import t from 'tap'
 import { Value } from 'typebox/value'
 import * as api from '../../src/http/api.ts'
 import { errorCodes, errorRows } from '../../src/http/errors.ts'
-import { asNodeId } from '../../src/ids.ts'
 import { acquire, ask, get, openSession, post } from './calling.ts'
 import { startOneMember } from './one-member.ts'
 
@@ -58,6 +57,9 @@ t.test('the OpenAPI document has exactly the routes of the API', (t) => {
     'GET /v1/sessions',
     'GET /v1/sessions/{session}',
     'POST /v1/cluster/finalize-upgrade',
+    'POST /v1/cluster/members',
+    'POST /v1/cluster/members/{id}/move',
+    'POST /v1/cluster/members/{id}/remove',
     'POST /v1/cluster/members/{id}/replace',
     'POST /v1/cluster/transfer',
     'POST /v1/locks/{lock}/acquire',
@@ -156,6 +158,8 @@ t.test('a body is required exactly where one of its fields is', (t) => {
     .filter(({ operation }) => operation.requestBody?.required === true)
     .map(({ path }) => path)
   t.same(required.sort(), [
+    '/v1/cluster/members',
+    '/v1/cluster/members/{id}/move',
     '/v1/cluster/members/{id}/replace',
     '/v1/locks/{lock}/check',
     '/v1/locks/{lock}/downgrade',

@@ -51,7 +51,7 @@ export const diskMutants: readonly Mutant[] = [
       },
       {
         file: 'src/raft/members.ts',
-        find: 'return voterSince !== null && currentDisk(state, self) === diskId && voterSince >= currentDiskSince(state, self);',
+        find: 'return voterSince !== null && isCurrent && voterSince >= currentDiskSince(state, self);',
         put: 'return voterSince !== null;',
       },
       {
@@ -110,7 +110,7 @@ export const diskMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/raft/replacement.ts',
-        find: "(log.replacements.at(-1)?.index ?? 0) > state.commitIndex ? 'underWay' : null",
+        find: "isChanging(state) ? 'underWay' : null",
         put: 'null',
       },
     ],

@@ -46,8 +46,8 @@ export const electionMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/raft/election.ts',
-        find: 'state.now - reachedByMajority(contacts) <= state.options.electionTimeoutMaxMs',
-        put: 'contacts.length > 0',
+        find: 'state.now - contactAt <= state.options.electionTimeoutMaxMs',
+        put: 'true',
       },
     ],
   },

@@ -69,7 +69,7 @@ export const nodeMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/node/links/dialled-link.ts',
-        find: "if (closed.why === 'refused')",
+        find: "if (closed.why === 'refused' && wasThere)",
         put: 'if (true)',
       },
     ],

@@ -58,8 +58,8 @@ export const replicationMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/raft/reads.ts',
-        find: 'reachedByMajority(answered) < confirming.round',
-        put: 'reachedByMajority(answered) < confirming.round - 1',
+        find: 'leader.rounds.current) < confirming.round',
+        put: 'leader.rounds.current) < confirming.round - 1',
       },
     ],
   },
@@ -108,8 +108,8 @@ export const replicationMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/raft/commit.ts',
-        find: 'const durable = [state.durability.durableIndex];',
-        put: 'const durable = [state.log.lastIndex];',
+        find: "'voterMatchIndex', state.durability.durableIndex)",
+        put: "'voterMatchIndex', state.log.lastIndex)",
       },
     ],
   },
@@ -119,7 +119,7 @@ export const replicationMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/raft/reads.ts',
-        find: 'if (reachedByMajority(answered) < confirming.round)\n        return;',
+        find: "if (reachedByVoters(state, leader, 'roundAnswered', leader.rounds.current) < confirming.round)\n        return;",
         put: '',
       },
     ],

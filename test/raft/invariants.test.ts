@@ -5,6 +5,7 @@ import { AssertionFailure } from '../../src/assert.ts'
 import { asClusterTime, asDiskId, asIndex, asWriteNumber, asNodeId, asTerm } from '../../src/ids.ts'
 import { checkState, checkTransition, summarize } from '../../src/raft/invariants.ts'
 import type { Summary } from '../../src/raft/invariants.ts'
+import type { LoggedChange } from '../../src/raft/log.ts'
 import type { RaftState } from '../../src/raft/state.ts'
 import {
   accepted,

@@ -121,9 +121,8 @@ t.test(
   },
 )
 
-t.test('messages from strangers and from the member itself are dropped', async (t) => {
+t.test('messages from the member itself are dropped', async (t) => {
   const core = startCore()
-  t.same(receive(core, 'n9', append({ term: 5 })), [])
   t.same(receive(core, 'n1', append({ term: 5 })), [])
   t.equal(core.state.currentTerm, 0)
 })

@@ -4,7 +4,17 @@ import { join } from 'node:path'
 import fc from 'fast-check'
 import t from 'tap'
 import { hashRecord } from '../../src/codec/record.ts'
-import { asClusterId, asDigest, asDiskId, asIndex, asSequence, asToken, firstClusterVersion } from '../../src/ids.ts'
+import {
+  asClusterId,
+  asDigest,
+  asDiskId,
+  asIndex,
+  asNodeId,
+  asSequence,
+  asToken,
+  firstClusterVersion,
+} from '../../src/ids.ts'
+import { firstConfiguration } from '../../src/raft/configuration.ts'
 import { BackupError, BackupEncoder, backupHashBytes, backupTitle } from '../../src/storage/backup-format.ts'
 import { hashBackup, readBackup } from '../../src/storage/backup-file.ts'
 import type { BackupPart } from '../../src/storage/backup-format.ts'

@@ -75,12 +75,12 @@ export class Capacities {
   /** To whom we can hand over now: a voter that answers, whose disk keeps up, and that is short of nothing. */
   #successor({ progress, transfer, termStart }: Leader): NodeId | null {
     const { core, lock } = this.#parts
-    const { now, commitIndex, appliedIndex, options } = core.raft
+    const { now, commitIndex, appliedIndex, options, voters } = core.raft
     const isKnown = lock.version >= since.capacity && appliedIndex >= termStart
     if (!isKnown || transfer !== null || now < this.#handOverAt) return null
     for (const [member, { contactAt, voterMatchIndex }] of progress) {
       const keepsUp = now - contactAt < options.electionTimeoutMinMs && voterMatchIndex >= commitIndex
-      if (keepsUp && lock.epochs.get(member)?.shortage === null) return member
+      if (keepsUp && voters.includes(member) && lock.epochs.get(member)?.shortage === null) return member
     }
     return null
   }

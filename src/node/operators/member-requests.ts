@@ -20,8 +20,8 @@ import type { Roster } from '../membership/roster.ts'
 /** For how long a refusal that may pass is not final, and the pause before the next attempt. */
 const patienceMs = 1500
 const pauseMs = 100
-/** After this time without an answer, the outcome is unknown. */
-export const changeWaitMs = 5000
+/** After this time without an answer, the outcome is unknown. Clients give up a node that is silent for longer. */
+const changeWaitMs = 3200
 
 export type MemberRequest = { readonly member: NodeId; readonly isForced: boolean } & (
   | { readonly kind: 'add' | 'move'; readonly address: string }

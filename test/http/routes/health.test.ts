@@ -1,7 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
-import { asNodeId } from '../../../src/ids.ts'
-import type { NodeId } from '../../../src/ids.ts'
 import { defaultCompaction } from '../../../src/node/checkpoints/compaction.ts'
 import { acquire, eventually, get, isProblem, lockPath, openSession, post } from '../calling.ts'
 import type { Body } from '../calling.ts'
@@ -57,7 +55,7 @@ t.test('S7 /v1/cluster shows the digest of the last checkpoint and where the tri
 t.test('replacing a disk by itself succeeds, but a leader or an unknown member gets no new disk', async (t) => {
   const member = await startOneMember()
   t.teardown(() => member[Symbol.asyncDispose]())
-  const diskId = member.node.members[0]?.diskId
+  const diskId = member.node.members[0]?.diskId ?? null
   const replace = (id: string, disk: string | null) =>
     post(member.app, `/v1/cluster/members/${id}/replace`, { incarnation: disk })
   t.same((await replace('n1', diskId)).body, { member: 'n1', incarnation: diskId })

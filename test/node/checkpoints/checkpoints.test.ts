@@ -12,6 +12,7 @@ import type { LogStore } from '../../../src/storage/log-store.ts'
 import type { Checkpoint, RecordBytes, StateStore } from '../../../src/storage/state-store.ts'
 import { ManualHost } from '../../support/node/manual-host.ts'
 import { MemoryDisk } from '../../../src/testing/memory-disk.ts'
+import { foundedWith } from '../../support/raft/founding.ts'
 import { checkpointOf, hold, lockTable, recordsOf, textOf } from '../lock-tables.ts'
 
 const meta = {

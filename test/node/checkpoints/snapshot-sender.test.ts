@@ -1,11 +1,12 @@
 import t from 'tap'
-import { asClusterId, asClusterTime, asDigest, asDiskId, asIndex, asNodeId, asTerm } from '../../../src/ids.ts'
+import { asClusterId, asClusterTime, asDigest, asIndex, asNodeId, asTerm } from '../../../src/ids.ts'
 import type { Index } from '../../../src/ids.ts'
 import type { SnapshotFrame, SnapshotReply } from '../../../src/codec/snapshot-frame.ts'
 import { SnapshotSender } from '../../../src/node/checkpoints/snapshot-sender.ts'
 import type { RecordBytes, StateStore, StateView } from '../../../src/storage/state-store.ts'
 import { ManualHost } from '../../support/node/manual-host.ts'
 import { MemoryDisk } from '../../../src/testing/memory-disk.ts'
+import { foundedWith } from '../../support/raft/founding.ts'
 
 const [n2, n3] = [asNodeId('n2'), asNodeId('n3')]
 const silenceMs = 15_000

@@ -1,6 +1,5 @@
 import { connect } from 'node:net'
 import t from 'tap'
-import { asNodeId } from '../../../src/ids.ts'
 import { LinkWatches } from '../../../src/node/links/link-watch.ts'
 import { createProcessHost } from '../../../src/node/host/process-host.ts'
 import { createTcpWire } from '../../../src/node/links/tcp.ts'

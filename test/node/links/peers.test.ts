@@ -55,6 +55,7 @@ t.test('a peer that is not one of us is refused on either link, and told why on 
 t.test('a peer that wanted to reach another node, or that is not a member, is told so', async (t) => {
   const bench = new Bench()
   t.match(bench.beDialled({}, n3).sent, [{ kind: 'rejected', reason: 'wrong_address' }])
+  bench.verdict = 'not_a_member'
   const stranger = bench.wire.arrive()
   stranger.frame({ kind: 'hello', to: self, from: introduce(asNodeId('n9')) })
   t.match(stranger.sent, [{ kind: 'rejected', reason: 'not_a_member' }])

@@ -41,7 +41,7 @@ function foundingOf(
 }
 
 function introductionOf(node: NodeId, founding: Founding, diskId = 'first'): Introduction {
-  const rest = { version: 1, httpUrl: '', program: firstProgram, now: null }
+  const rest = { version: 1, httpUrl: '', program: firstProgram, now: null, address: null, memberSince: asIndex(0) }
   return {
     ...rest,
     node,

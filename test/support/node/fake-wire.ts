@@ -2,8 +2,9 @@
 // was sent.
 import { decodeFrame, encodeFrame } from '../../../src/codec/frame.ts'
 import type { LinkFrame } from '../../../src/codec/frame.ts'
+import { asNodeId } from '../../../src/ids.ts'
 import type { NodeId } from '../../../src/ids.ts'
-import type { Link, LinkClosed, LinkHandlers, Wire } from '../../../src/node/links/wire.ts'
+import type { Destination, Link, LinkClosed, LinkHandlers, Wire } from '../../../src/node/links/wire.ts'
 
 export class FakeLink implements Link {
   readonly remote = 'somewhere'

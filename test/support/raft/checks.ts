@@ -4,17 +4,16 @@
 // present state.
 import { assert } from '../../../src/assert.ts'
 import { asIndex } from '../../../src/ids.ts'
-import type { ClusterTime, DiskId, Index, NodeId, Term } from '../../../src/ids.ts'
+import type { ClusterTime, Index, NodeId, Term } from '../../../src/ids.ts'
 import type { Apply, Persist, ReadReady } from '../../../src/raft/effect.ts'
-import type { Entry } from '../../../src/raft/entry.ts'
+import type { Configuration, Entry } from '../../../src/raft/entry.ts'
 import type { Message, VoterProof } from '../../../src/raft/message.ts'
 import { lastTerm } from '../../../src/raft/log.ts'
 import { currentDisk } from '../../../src/raft/members.ts'
 import { majority } from '../../../src/raft/quorum.ts'
 import type { RaftState } from '../../../src/raft/state.ts'
 import type { Disk } from './disk.ts'
-import { firstDiskOf } from './founding.ts'
-import { emptyPrefix, imageTermAt, payloadText, prefixAt } from './log-image.ts'
+import { emptyPrefix, imageTermAt, namingIn, payloadText, prefixAt, votersAfter } from './log-image.ts'
 import type { LogImage, PrefixNames } from './log-image.ts'
 
 export interface History {

@@ -4,8 +4,11 @@ import { assert } from '../../../src/assert.ts'
 import { asDiskId, asIndex, asTerm } from '../../../src/ids.ts'
 import type { DiskId, Index, WriteNumber, NodeId, Term } from '../../../src/ids.ts'
 import type { InstallSnapshot, Persist } from '../../../src/raft/effect.ts'
-import type { Entry, HardState } from '../../../src/raft/entry.ts'
-import { createImage, installedImage, writeImage } from './log-image.ts'
+import type { Configuration, Entry, HardState } from '../../../src/raft/entry.ts'
+import type { RaftOptions } from '../../../src/raft/options.ts'
+import { createRaft } from '../../../src/raft/start.ts'
+import type { RaftState } from '../../../src/raft/state.ts'
+import { createImage, installedImage, snapshotAt, storedLogOf, writeImage } from './log-image.ts'
 import type { LogImage, PrefixNames } from './log-image.ts'
 
 /** The contents of a disk. */

@@ -3,8 +3,8 @@
 // hash, but exact).
 import { assert } from '../../../src/assert.ts'
 import { asClusterTime, asIndex, asTerm } from '../../../src/ids.ts'
-import type { DiskId, Index, NodeId, Term } from '../../../src/ids.ts'
-import type { Entry, LogStart, SnapshotMeta } from '../../../src/raft/entry.ts'
+import type { Index, NodeId, Term } from '../../../src/ids.ts'
+import type { Configuration, Entry, LogStart, SnapshotMeta } from '../../../src/raft/entry.ts'
 import type { StoredLog, TermSpan } from '../../../src/raft/log.ts'
 
 /** Numbers for each (prefix, next entry) ever seen; 0 is the empty log. */

@@ -3,7 +3,6 @@
 import { assert } from '../../../src/assert.ts'
 import type { Index, NodeId, Term } from '../../../src/ids.ts'
 import type { SnapshotMeta } from '../../../src/raft/entry.ts'
-import { foundedWith } from './founding.ts'
 import { snapshotAt } from './log-image.ts'
 import type { Member, World } from './world.ts'
 

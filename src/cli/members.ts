@@ -1,0 +1,155 @@
+// `holdfast members`: who the members are, and the commands that add, remove and move one while the cluster works.
+import { setTimeout as pause } from 'node:timers/promises'
+import type { Command } from 'commander'
+import { processEnvironment } from '../client/environment.ts'
+import { isHoldfastError } from '../client/index.ts'
+import { openStore } from './connection.ts'
+import type { ClusterNow } from './connection.ts'
+import { Failure } from './failures.ts'
+import { durationOrForever, withConnection, withExamples } from './flags.ts'
+import type { ConnectionFlags } from './flags.ts'
+import { askNodes } from './nodes.ts'
+import { Output } from './output.ts'
+import { printable, tableLines } from './table.ts'
+
+interface ChangeFlags extends ConnectionFlags {
+  readonly force: boolean
+}
+
+/** A living node answers at once. */
+const answerMaxMs = 2000
+const pollMs = 200
+
+export function addMembers(program: Command): void {
+  const members = withExamples(
+    program.command('members'),
+    'holdfast members',
+    'holdfast members add n4 10.0.0.4:7200   # after n4 was started with --join',
+    'holdfast members remove n2',
+  )
+    .summary('shows the members, and adds, removes or moves one')
+    .description(
+      'Members change one at a time while the cluster works. To replace one that is gone, remove it first, then add the new one.',
+    )
+  const verb = (usage: string, example: string): Command =>
+    withConnection(withExamples(members.command(usage, { isDefault: usage === 'ls' }), `holdfast members ${example}`))
+  verb('ls', 'ls --json').description('shows the members as the leader sees them').action(list)
+  verb('add <id> <address>', 'add n4 10.0.0.4:7200')
+    .description('adds a node that was started with --join, at its peer address, and waits until it votes')
+    .option('--force', 'although a member does not answer', false)
+    .option('--wait <duration>', 'how long to wait for it to catch up (default: 10m)', durationOrForever)
+    .action(add)
+  verb('remove <id>', 'remove n2')
+    .description('removes a member, whether it runs or not')
+    .option('--force', 'although the rest is no majority now: nothing is granted until it is', false)
+    .action(async (id: string, flags: ChangeFlags) => {
+      const answer = await change(flags, `/${encodeURIComponent(id)}/remove`, {})
+      report(flags, answer, `${id} is removed`)
+    })
+  verb('move <id> <address>', 'move n3 10.0.1.3:7200')
+    .description('tells the others the peer address at which a member was started with its data')
+    .option('--force', 'although it does not answer there yet', false)
+    .action(async (id: string, address: string, flags: ChangeFlags) => {
+      const answer = await change(flags, `/${encodeURIComponent(id)}/move`, { address: bare(address) })
+      report(flags, answer, `${id} is at ${bare(address)}`)
+    })
+}
+
+async function list(flags: ConnectionFlags): Promise<void> {
+  const view = await bestView(flags)
+  if (view === null) throw new Failure('unreachable', 'no member answers. Check --endpoints (or HOLDFAST_ENDPOINTS)')
+  const { clusterId, leader, members, commitIndex, self } = view
+  const rows = members.map(({ id, learner, reachable, matchIndex, peerUrl, httpUrl, program }) => [
+    id,
+    id === leader ? 'leader' : learner === true ? 'learner' : 'voter',
+    reachable ? 'yes' : 'no',
+    matchIndex === null ? null : Math.max(0, commitIndex - matchIndex),
+    bare(peerUrl),
+    httpUrl,
+    program ?? null,
+  ])
+  const output = new Output(flags)
+  const header = ['MEMBER', 'ROLE', 'REACHED', 'BEHIND', 'PEER ADDRESS', 'CLIENT ADDRESS', 'PROGRAM']
+  output.result({ clusterId, leader, members }, () => tableLines(header, rows))
+  if (self !== leader) output.remark(`no leader answers: this is what ${self} knows`)
+}
+
+async function add(id: string, address: string, flags: ChangeFlags & { readonly wait?: number }): Promise<void> {
+  const { wait = 600_000 } = flags
+  const answer = await change(flags, '', { id, address: bare(address) })
+  if (answer.voters.includes(id)) return report(flags, answer, `${id} is a member already`)
+  if (wait === 0) return report(flags, answer, `${id} is a learner, and will vote as soon as it keeps up`)
+  new Output(flags).remark(`${id} is a learner: waiting until it keeps up`)
+  for (const until = performance.now() + wait; performance.now() < until; await pause(pollMs)) {
+    const view = await bestView(flags)
+    if (view === null) continue
+    const voters = view.members.filter(({ learner }) => learner !== true).map((member) => member.id)
+    if (voters.includes(id)) return report(flags, { ...answer, voters }, `${id} votes`)
+    if (view.self === view.leader && !view.members.some((member) => member.id === id))
+      throw new Failure('refused', `${id} was removed again meanwhile`)
+  }
+  throw new Failure(
+    'outcome_unknown',
+    `${id} is still a learner, and will vote as soon as it keeps up. \`holdfast members\` shows how far it is`,
+  )
+}
+
+interface Changed {
+  readonly voters: readonly string[]
+}
+
+async function change(flags: ChangeFlags, path: string, body: object): Promise<Changed> {
+  // Otherwise chance would decide which of two clusters is changed.
+  await bestView(flags)
+  await using store = openStore(flags)
+  const answer = await store.operations
+    .post(`/v1/cluster/members${path}`, { force: flags.force, ...body })
+    .catch((cause: unknown) => {
+      if (!isHoldfastError(cause) || (cause.code !== 'not_found' && cause.code !== 'outcome_unknown')) throw cause
+      const said = printable(cause.message.replace(`${cause.code}: `, ''))
+      throw new Failure(
+        cause.code === 'not_found' ? 'refused' : cause.code,
+        `${said}. \`holdfast members\` shows who the members are`,
+        { cause },
+      )
+    })
+  if (isChanged(answer)) return answer
+  throw new Failure('outcome_unknown', 'the answer was not that of Holdfast. Check --endpoints')
+}
+
+function isChanged(answer: unknown): answer is Changed {
+  return typeof answer === 'object' && answer !== null && 'voters' in answer && Array.isArray(answer.voters)
+}
+
+function report(flags: ConnectionFlags, answer: Changed, what: string): void {
+  const { voters } = answer
+  const spare = Math.floor((voters.length - 1) / 2)
+  new Output(flags).result(answer, () => [
+    `${what}. Voters: ${voters.join(', ')}; ${spare === 0 ? 'none' : spare} of them may fail`,
+  ])
+}
+
+/** The view of the leader, or else of the node that is furthest; null if no member answers. Refuses two clusters. */
+async function bestView({ endpoints, timeout }: ConnectionFlags): Promise<ClusterNow | null> {
+  const environment = processEnvironment()
+  const nodes = await askNodes(environment, { endpoints, timeoutMs: Math.min(answerMaxMs, timeout) })
+  environment.close()
+  const views = nodes.flatMap((node) => (node.kind === 'answered' && node.view.clusterId !== null ? [node.view] : []))
+  const clusters = [...new Set(views.map(({ clusterId }) => clusterId))]
+  if (clusters.length > 1) {
+    const parts = clusters.map(
+      (id) => `${views.flatMap(({ clusterId, self }) => (clusterId === id ? [self] : [])).join(', ')} to ${id}`,
+    )
+    throw new Failure(
+      'refused',
+      `these nodes belong to ${clusters.length} clusters, each of which grants every lock: ${parts.join('; ')}. Keep one, and add the other nodes to it with empty data folders and --join`,
+    )
+  }
+  views.sort((a, b) => b.term - a.term || b.commitIndex - a.commitIndex)
+  return views.find(({ self, leader }) => self === leader) ?? views[0] ?? null
+}
+
+/** `GET /v1/cluster` shows peer addresses as URLs. */
+function bare(address: string): string {
+  return address.replace(/^tcp:\/\//, '')
+}
