@@ -2,6 +2,7 @@
 // --seconds N (per load), --only SUBSTRING (of a load's name), --json FILE (.bench.json), --compare FILE (an earlier
 // JSON).
 // `npm run bench -- failover [--trials N]`: outages after SIGKILL and SIGSTOP of the leader.
+// `npm run bench -- host-loss [--trials N]`: outages after the cable of the leader's host is pulled.
 // `npm run bench -- million [--locks N] [--sessions N] [--minutes N]`: a million held locks; --only held, cost or
 // endless.
 // `npm run bench -- client`: what the client costs compared with a plain agent, and for idle locks; --only 16, 64,
@@ -14,6 +15,7 @@ import { measureClient } from './client.ts'
 import { BenchCluster } from './cluster.ts'
 import { measureContended } from './contended.ts'
 import { measureFailover } from './failover.ts'
+import { measureHostLoss } from './host-loss.ts'
 import { measureMillion } from './million.ts'
 import { measurePairs } from './pairs.ts'
 import { measurePeers } from './peers/peers.ts'
@@ -45,6 +47,7 @@ const gathering = new Gathering()
 const isWanted = (load: string) => load.includes(options.only)
 
 if (positionals[0] === 'failover') await runFailover(Number(options.trials))
+else if (positionals[0] === 'host-loss') await measureHostLoss(Number(options.trials), gathering)
 else if (positionals[0] === 'million') await runMillion()
 else if (positionals[0] === 'client') await runClient()
 else if (positionals[0] === 'sessions') await runSessions()

@@ -52,6 +52,12 @@ export class NamespacedNetwork implements PeerNetwork {
     return new NamespacedNetwork(nodes)
   }
 
+  /** Pulls the cable of a host, so that neither members nor clients hear anything of it. Returns what plugs it in. */
+  unplug(id: string): () => void {
+    ip(`link set ${id} down`)
+    return () => ip(`link set ${id} up`)
+  }
+
   trouble(troubles: readonly Trouble[]): Promise<() => Promise<void>> {
     return this.#troubles.add(troubles)
   }

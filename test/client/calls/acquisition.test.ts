@@ -6,7 +6,7 @@ import { granted, problem, stillWaiting, VirtualEnvironment } from '../../suppor
 import type { Scripted, Sent } from '../../support/client/virtual-environment.ts'
 
 const endpoints = ['http://a:7101', 'http://b:7101', 'http://c:7101'] as const
-const [a, b] = endpoints
+const [a] = endpoints
 const withdrawn: Scripted = { status: 200, body: { state: 'withdrawn' } }
 const ready: Scripted = { status: 200, body: { ready: true } }
 
@@ -275,23 +275,15 @@ t.test('a client leaves a node that hangs during a wait early enough to keep its
   t.equal(world.pendingTimers, 0)
 })
 
-t.test('a wait stays at a node that fails one readiness check, and leaves it after two', async (t) => {
-  for (const { looks, leaves } of [
-    { looks: 1, leaves: false },
-    { looks: 2, leaves: true },
-  ]) {
-    let probes = 0
-    const world = new VirtualEnvironment((request) => {
-      if (request.path === '/readyz') return probes++ < looks ? problem(503, 'no_leader') : ready
-      return { ...granted(request), afterMs: 40_000 }
-    })
-    const operations = new Operations({ environment: world, options: resolveOptions({ endpoints: [a, b], onTrouble }) })
-    await world.run(operations.acquire({ lock: 'x', waitMs: 200_000 }))
-    t.equal(world.sent.filter(({ path }) => path.endsWith('/acquire')).length, leaves ? 2 : 1)
-  }
+t.test('a node that keeps answering calls is not probed', async (t) => {
+  const { world, operations } = start((request, count) => ({ ...granted(request), afterMs: 150 * (count + 1) }), {
+    endpoints: [a],
+  })
+  await world.run(Promise.all(Array.from({ length: 20 }, () => operations.acquire({ lock: 'x', waitMs: 9000 }))))
+  t.equal(world.sent.length, 20)
 })
 
-t.test('a leader whose machine is gone delays calls by little more than a second', async (t) => {
+t.test('a leader whose machine is gone delays calls by about half a second', async (t) => {
   let isGone = false
   const world = new VirtualEnvironment((request) => {
     if (isGone && request.endpoint === a) return 'silence'
@@ -314,7 +306,7 @@ t.test('a leader whose machine is gone delays calls by little more than a second
     isGone = true
     const before = world.nowMs
     await world.run(Promise.resolve<unknown>(call()))
-    t.ok(world.nowMs - before < 1600, `${world.nowMs - before} ms`)
+    t.ok(world.nowMs - before < 600, `${world.nowMs - before} ms`)
   }
 })
 
@@ -339,15 +331,18 @@ t.test(
   },
 )
 
-t.test('many waits at one node share one readiness check every five seconds', async (t) => {
-  const { world, operations } = start((request) => ({ ...granted(request), afterMs: 40_000 }), {
-    endpoints: [a],
-  })
-  const calls = Array.from({ length: 50 }, () => operations.acquire({ lock: 'x', waitMs: 100_000 }))
-  await world.run(Promise.all(calls))
-  const looks = world.sent.filter(({ path }) => path === '/readyz').length
-  t.ok(looks >= 7 && looks <= 9, `${looks}`)
-})
+t.test(
+  'many waits at one node share one readiness check that comes more and more rarely, down to every five seconds',
+  async (t) => {
+    const { world, operations } = start((request) => ({ ...granted(request), afterMs: 40_000 }), {
+      endpoints: [a],
+    })
+    const calls = Array.from({ length: 50 }, () => operations.acquire({ lock: 'x', waitMs: 100_000 }))
+    await world.run(Promise.all(calls))
+    const looks = world.sent.filter(({ path }) => path === '/readyz').length
+    t.equal(looks, 5 + 6, 'five in the first 6.2 s')
+  },
+)
 
 t.test('invalid options are rejected before anything is sent', async (t) => {
   const { world, operations } = start((request) => granted(request))

@@ -24,7 +24,8 @@ function start(answer: (request: Sent, count: number) => Scripted, options: Part
   return { world, operations }
 }
 
-const asked = ({ sent }: VirtualEnvironment) => sent.map(({ endpoint }) => endpoint)
+const asked = ({ sent }: VirtualEnvironment) =>
+  sent.filter(({ path }) => path !== '/readyz').map(({ endpoint }) => endpoint)
 
 t.test('a call moves on from an endpoint that refuses, disconnects, hangs or answers nonsense', async (t) => {
   for (const bad of [{ fails: 'refused' }, { fails: 'lost' }, { fails: 'bad_answer' }, 'silence'] as const) {
@@ -351,7 +352,7 @@ t.test('validForMs counts from when the answered attempt was sent', async (t) =>
     endpoint === a ? 'silence' : { status: 200, body, afterMs: 700 },
   )
   const { sentAt } = await world.run(operations.renewLock(letGo))
-  t.equal(sentAt.monotonicMs, world.sent[1]?.atMs)
+  t.equal(sentAt.monotonicMs, world.sent.findLast(({ method }) => method === 'POST')?.atMs)
   t.equal(world.nowMs - sentAt.monotonicMs, 700)
 })
 

@@ -1,0 +1,78 @@
+// The trials of host-loss.ts, inside their sandbox. Arguments: a folder, and how many trials. For each trial and kind of
+// caller it adds a line to the file `outages` there: the time from pulling the cable until every such caller has been
+// granted a lock that it asked for afterwards.
+import { appendFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { LockClient } from '../src/client/index.ts'
+import { NamespacedNetwork } from '../test/chaos/namespaced-network.ts'
+import { endWithStarter } from '../test/chaos/sandbox.ts'
+import { call, lockUrl, tokenIn } from '../test/support/processes/http-client.ts'
+import { until } from '../test/support/processes/process-cluster.ts'
+import { seconds } from './pairs.ts'
+
+/** Takes a lock, and resolves to what releases it. */
+type Take = (lock: string) => Promise<() => Promise<unknown>>
+
+const callers = 4
+
+endWithStarter()
+const [folder = '', trials = ''] = process.argv.slice(2)
+const network = await NamespacedNetwork.lay({ size: 3, folder, program: null })
+const { nodes } = network
+for (const node of nodes) node.start()
+for (let trial = 0; trial < Number(trials); trial++) await runTrial(trial)
+process.exit(0)
+
+async function runTrial(trial: number): Promise<void> {
+  const leader = await until('all are connected, and follow one leader', settledLeader)
+  const endpoints = nodes.map(({ url }) => url)
+  await using following = new LockClient({ endpoints })
+  await using spreading = new LockClient({ endpoints, followLeader: false })
+  const kinds: Readonly<Record<string, Take>> = {
+    'plain HTTP at another node': overHttp(nodes.find(({ id }) => id !== leader)?.url ?? ''),
+    LockClient: through(following),
+    'LockClient that does not follow the leader': through(spreading),
+  }
+  const loss = { at: Infinity }
+  const loads = Object.entries(kinds).map(async ([who, take]) => {
+    const each = Array.from({ length: callers }, (_, number) => outageOf(take, `${trial}/${who}/${number}`, loss))
+    appendFileSync(join(folder, 'outages'), `${who}\t${Math.max(...(await Promise.all(each)))}\n`)
+  })
+  await seconds(1 + Math.random())
+  const plugIn = network.unplug(leader)
+  loss.at = performance.now()
+  await Promise.all(loads)
+  plugIn()
+  // What was sent meanwhile is repeated by TCP, or its link is dialled anew.
+  await seconds(3)
+}
+
+async function settledLeader(): Promise<string | null> {
+  await Promise.all(nodes.map((node) => node.ready()))
+  const [first = null, ...others] = await Promise.all(nodes.map(async (node) => (await node.view())?.leader))
+  return others.every((leader) => leader === first) ? first : null
+}
+
+async function outageOf(take: Take, lock: string, loss: { readonly at: number }): Promise<number> {
+  for (;;) {
+    const isAfter = performance.now() >= loss.at
+    const release = await take(lock)
+    const grantedAt = performance.now()
+    await release()
+    if (isAfter) return grantedAt - loss.at
+  }
+}
+
+function through(client: LockClient): Take {
+  return async (name) => {
+    const lock = await client.acquire(name)
+    return () => lock.release()
+  }
+}
+
+function overHttp(url: string): Take {
+  return async (lock) => {
+    const token = tokenIn(await call(lockUrl(url, lock, 'acquire'), { body: {} }))
+    return () => call(lockUrl(url, lock, 'release'), { body: { token } })
+  }
+}

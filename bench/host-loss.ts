@@ -1,0 +1,22 @@
+// How long no lock is granted when the cable of the leader's host is pulled. Unlike a process that is killed, such a host
+// closes no connection. The hosts are network namespaces, so the trials run in a sandbox (host-loss-trials.ts).
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { runInSandbox, whyNoNamespaces } from '../test/chaos/sandbox.ts'
+import type { Gathering } from './report.ts'
+
+export async function measureHostLoss(trials: number, gathering: Gathering): Promise<void> {
+  const why = whyNoNamespaces()
+  if (why !== null) throw new Error(`this benchmark needs network namespaces, ip and nft: ${why}`)
+  const folder = mkdtempSync(join(tmpdir(), 'holdfast-bench-'))
+  process.once('exit', () => rmSync(folder, { recursive: true, force: true, maxRetries: 5 }))
+  const program = [fileURLToPath(new URL('host-loss-trials.js', import.meta.url)), folder, String(trials)]
+  const code = await runInSandbox(program, { hasNamespaces: true, signal: new AbortController().signal })
+  if (code !== 0) throw new Error(`the trials ended with ${code}`)
+  for (const line of readFileSync(join(folder, 'outages'), 'utf8').trim().split('\n')) {
+    const [who, outageMs] = line.split('\t')
+    gathering.add(`cable of the leader out, ${who}`, { 'to the next grant': [Number(outageMs), 'ms'] })
+  }
+}

@@ -1,0 +1,85 @@
+// Asks a node whether it is ready. How long an answer may take depends on the network and on this process, so a node is
+// not judged by the clock alone: if it is late or not ready, others are asked for comparison.
+import { pause } from '../shared/pause.ts'
+import { Stopper } from '../shared/stop-signal.ts'
+import type { StopSignal } from '../shared/stop-signal.ts'
+import { ExchangeError } from './exchange.ts'
+import type { Platform } from './platform.ts'
+import { problemIn } from './problems.ts'
+
+const probeMs = 1000
+/** How much earlier than the others the node is asked. */
+const headStartMs = 250
+/** If this process was blocked, all answers come at once, in any order. */
+const graceMs = 50
+
+type Readiness = 'ready' | 'unready' | 'silent'
+/** `worse`: another node has answered while this one has not, or is ready while this one is not. */
+export type Finding = Readiness | 'worse'
+
+export class Probe {
+  readonly #environment: Platform
+  readonly #stopper = new Stopper()
+
+  constructor(environment: Platform) {
+    this.#environment = environment
+  }
+
+  async examine(endpoint: string, others: readonly string[]): Promise<Finding> {
+    const own = this.#ask(endpoint)
+    const early = await Promise.race([own, this.#pause(headStartMs)])
+    if (early === 'ready') return early
+    const isBetter = (other: Readiness): boolean => (early === 'unready' ? other === 'ready' : other !== 'silent')
+    const comparison = this.#isAny(others, isBetter)
+    if (early !== null) return (await comparison) ? 'worse' : early
+    const compared = async (): Promise<Finding> => {
+      if (!(await comparison)) return own
+      await this.#pause(graceMs)
+      return 'worse'
+    }
+    const verdict = compared()
+    return Promise.race([verdict, own.then((late) => (late === 'silent' ? verdict : late))])
+  }
+
+  /** Ends all exchanges and pauses. What `examine` finds after this means nothing. */
+  stop(): void {
+    this.#stopper.stop()
+  }
+
+  /** Resolves with the first endpoint that is so, or with the last that is not. */
+  #isAny(endpoints: readonly string[], is: (readiness: Readiness) => boolean): Promise<boolean> {
+    return new Promise((resolve, reject) => {
+      const asked = endpoints.map(async (endpoint) => {
+        if (is(await this.#ask(endpoint))) resolve(true)
+      })
+      Promise.all(asked).then(() => resolve(false), reject)
+    })
+  }
+
+  async #ask(endpoint: string, { mayRepeat } = { mayRepeat: true }): Promise<Readiness> {
+    const signal: StopSignal = this.#stopper
+    if (signal.aborted) return 'silent'
+    try {
+      const answer = await this.#environment.exchange({
+        endpoint,
+        method: 'GET',
+        path: '/readyz',
+        timeoutMs: probeMs,
+        signal,
+      })
+      // A node that takes no new work still answers the calls that it has.
+      const code = problemIn(answer)?.code
+      return answer.status === 503 && code !== 'disk_low' && code !== 'overloaded' ? 'unready' : 'ready'
+    } catch (error) {
+      if (!(error instanceof ExchangeError)) throw error
+      if (error.wasStale && mayRepeat) return this.#ask(endpoint, { mayRepeat: false })
+      // Any answer at all shows that the endpoint is alive.
+      return error.kind === 'bad_answer' ? 'ready' : 'silent'
+    }
+  }
+
+  async #pause(delayMs: number): Promise<null> {
+    await pause(this.#environment, { delayMs, signal: this.#stopper }).catch(() => {})
+    return null
+  }
+}
