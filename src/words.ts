@@ -84,6 +84,20 @@ export type RunState = (typeof runStates)[number]
 export const shortageNumbers = { disk: 0, memory: 1 } as const
 export type Shortage = keyof typeof shortageNumbers
 
+/**
+ * What keeps a waiting request from a lock:
+ *
+ * - `holder`: it is held in a way that leaves no room.
+ * - `permits`: too few permits are free.
+ * - `rest`: nobody holds it, but it rests after a minimum hold or a lock delay.
+ * - `queue`: there would be room, but others came first.
+ * - `other_lock`: it is free, but the request wants another lock with it that is not.
+ *
+ * A later version may have other reasons.
+ */
+export type WaitsFor = (typeof reasonsToWait)[number]
+export const reasonsToWait = ['holder', 'permits', 'rest', 'queue', 'other_lock'] as const
+
 /** The words of a table of numbers, in its order. */
 export function wordsOf<Word extends string>(numbers: Readonly<Record<Word, number>>): readonly Word[] {
   return Object.keys(numbers).filter((key): key is Word => key in numbers)

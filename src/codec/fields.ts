@@ -6,7 +6,7 @@ import type { ClusterId, ClusterVersion, RequestId, Sequence, SessionId, Term, T
 import type { CommandId } from '../lockfsm/state/command.ts'
 import type { Once } from '../lockfsm/state/terms.ts'
 import { takeClusterId, takeDiskId, takeNodeId } from './identities.ts'
-import { layoutOf, noneOrOne, takeWhole } from './layout.ts'
+import { layoutOf, listOf, noneOrOne, orNull, takeWhole } from './layout.ts'
 import type { Field } from './layout.ts'
 
 const idMax = 128
@@ -31,8 +31,11 @@ export const digest: Field<Digest> = { take: (reader) => asDigest(reader.count()
 export const time: Field<ClusterTime> = { take: (reader) => asClusterTime(reader.count()) }
 
 export const lock: Field<LockName> = { take: (reader) => asLockName(reader.text(512)) }
+export const otherLocks = orNull(listOf(lock))
 export const session: Field<SessionId> = { take: (reader) => asSessionId(reader.text(idMax)) }
 export const requestId: Field<RequestId> = { take: (reader) => asRequestId(reader.text(idMax)) }
+/** In records an id may have a suffix: that of a further part of a request for several locks. */
+export const storedRequestId: Field<RequestId> = { take: (reader) => asRequestId(reader.text(idMax + 3)) }
 export const token: Field<Token> = { take: (reader) => asToken(reader.count()) }
 export const sequence: Field<Sequence> = { take: (reader) => asSequence(reader.count()) }
 /** What a holder calls itself. */

@@ -100,6 +100,16 @@ export function rowsOf<Value>({ put, take }: Layout<Value>, countMax: number): W
   }
 }
 
+/** Values that are written as they are, in a row of their own. */
+export function listOf<Value>(field: Field<Value>): Field<readonly Value[]> {
+  return {
+    take: (reader) => {
+      const list = reader.row()
+      return Array.from({ length: list.remaining }, () => field.take(list))
+    },
+  }
+}
+
 /** An optional row, as a list of none or one. */
 export function noneOrOne<Value>(layout: Layout<Value>): Field<Value | null> {
   const list = rowsOf(layout, 1)

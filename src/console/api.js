@@ -5,7 +5,7 @@
 const patienceMs = 10_000
 
 /** The cluster version whose words, such as the modes of a holder, this console knows. */
-const headers = { 'holdfast-api': '3' }
+const headers = { 'holdfast-api': '4' }
 
 /** Why a call has failed: with a `code` of the API, or `unreachable` if no node has answered. */
 export class Failure extends Error {

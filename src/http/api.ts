@@ -26,11 +26,14 @@ import {
   TtlMs,
   ValidForMs,
 } from './fields.ts'
+import { Fence, HolderCount, Holders, Obstacles, Position, QueueLength, Reason, share } from './holders-api.ts'
+import { SeveralCount, SeveralWaiters, WaitedMs, WaitEndsInMs, Waiter } from './holders-api.ts'
 import { limits } from './limits.ts'
-import { defaultMode, holderModes, modes, waysToEnd } from '../words.ts'
+import { defaultMode, modes, waysToEnd } from '../words.ts'
 import { attemptFields, onceFields, Run, RunOutcome } from './jobs-api.ts'
 
 export * from './cluster-api.ts'
+export { Holder } from './holders-api.ts'
 export * from './jobs-api.ts'
 
 // ---- paths and queries
@@ -191,35 +194,6 @@ export const CheckBody = Type.Object({ token: Token }, closed)
 
 export const Nothing = Type.Null()
 
-const waitingShare = {
-  permits: Type.Optional(Type.Integer({ ...Permits, description: 'in mode `permits`: how many' })),
-  limit: Type.Optional(Type.Integer({ ...Permits, description: 'in mode `permits`: of how many' })),
-}
-const Fence = Type.Integer({
-  minimum: 1,
-  maximum: Number.MAX_SAFE_INTEGER,
-  description: 'in mode `shared`: one number for all who share the lock at a time; read with the token after it',
-})
-const Reason = Type.String({ description: 'with `endedBy` `broken`: what was said by whoever ended it' })
-const share = { fence: Type.Optional(Fence), ...waitingShare }
-export const Holder = Type.Object({
-  session: orNull(SessionId),
-  owner: orNull(Type.String()),
-  identity: Identity,
-  mode: oneOf(holderModes, {
-    description: '`resting`: nobody holds it, but it is kept from others until its minimum hold is over',
-  }),
-  token: Token,
-  sequence: Sequence,
-  heldMs: count('time since the grant'),
-  expiresInMs: count('for people; up to a second too long'),
-  metadata: ShownMetadata,
-  ...share,
-})
-const Holders = Type.Array(Holder, { description: 'the first ones, in the order of their tokens' })
-const HolderCount = Type.Optional(count('how many share the lock; absent if nobody does'))
-const QueueLength = count('number of waiting requests')
-const Position = Type.Integer({ minimum: 1, description: '1 is next' })
 const Cursor = orNull(Type.String({ description: 'for the next page; null on the last' }))
 
 export const SessionOpened = Type.Object({ session: SessionId, ttlMs: TtlMs, validForMs: ValidForMs })
@@ -320,25 +294,20 @@ export const LockView = Type.Object({
   holders: Holders,
   holderCount: HolderCount,
   queueLength: QueueLength,
-  queue: Type.Array(
-    Type.Object({
-      sequence: Sequence,
-      position: Position,
-      session: orNull(SessionId),
-      requestId: Type.String(),
-      owner: orNull(Type.String()),
-      identity: Identity,
-      mode: Mode,
-      waitedMs: count('time in the queue'),
-      ...waitingShare,
-    }),
-    { description: 'the first 100' },
-  ),
+  queue: Type.Array(Waiter, { description: 'the first 100' }),
+  severalCount: SeveralCount,
+  waitingForSeveral: Type.Optional(SeveralWaiters),
   appliedIndex: AppliedIndex,
 })
 export const LocksView = Type.Object({
   locks: Type.Array(
-    Type.Object({ lock: Type.String(), holders: Holders, holderCount: HolderCount, queueLength: QueueLength }),
+    Type.Object({
+      lock: Type.String(),
+      holders: Holders,
+      holderCount: HolderCount,
+      queueLength: QueueLength,
+      severalCount: SeveralCount,
+    }),
   ),
   cursor: Cursor,
   appliedIndex: AppliedIndex,
@@ -349,6 +318,9 @@ export const RequestView = Type.Object({
   sequence: Type.Optional(Sequence),
   position: Type.Optional(Position),
   queueLength: Type.Optional(QueueLength),
+  waitedMs: Type.Optional(WaitedMs),
+  waitEndsInMs: Type.Optional(WaitEndsInMs),
+  blockedBy: Type.Optional(Obstacles),
   token: Type.Optional(orNull(Token)),
   endedBy: Type.Optional(
     Type.Unsafe<Static<typeof EndedBy> | null>({ type: ['string', 'null'], enum: [...waysToEnd, null] }),
@@ -387,6 +359,7 @@ export const Problem = Type.Object(
     endedBy: Type.Optional(EndedBy),
     reason: Type.Optional(Reason),
     run: Type.Optional(Run),
+    lock: Type.Optional(Type.String({ description: 'of several locks that were asked for: one that was not free' })),
     holders: Type.Optional(Holders),
     queueLength: Type.Optional(QueueLength),
     limit: Type.Optional(Type.String({ description: 'which limit is reached' })),

@@ -15,8 +15,8 @@ const laterWords: Readonly<
   resting: { since: 2, before: 'exclusive' },
   shared: { since: 3, before: 'exclusive' },
   permits: { since: 3, before: 'exclusive' },
-  broken: { since: 3, before: 'unknown' },
-  max_hold: { since: 3, before: 'expired' },
+  broken: { since: 4, before: 'unknown' },
+  max_hold: { since: 4, before: 'expired' },
 }
 
 /** `word` as the caller can read it. */

@@ -40,6 +40,8 @@ export function refuseOtherMethods(
     methodsOf.set(url, methods)
   }
   for (const [url, methods] of methodsOf) {
+    // A lock may have the name of a call for several locks, and is read at the same path.
+    if (/^\/v1\/locks\/\w+$/.test(url)) for (const one of methodsOf.get('/v1/locks/:lock') ?? []) methods.add(one)
     const allow = [...methods].sort()
     const refuse = (_request: FastifyRequest, reply: FastifyReply): void =>
       sendProblem(reply, {

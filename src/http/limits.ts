@@ -16,6 +16,7 @@ export const limits = {
   metadataDepthMax: 32,
   labelMax: 256,
   requestIdAloneMin: 16,
+  locksPerRequestMax: 64,
   permitsMax: 1_000_000,
   lockDelayMaxMs: 3_600_000,
   runAttemptsDefault: 3,

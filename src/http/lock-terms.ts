@@ -13,9 +13,9 @@ export function termsIn(body: Static<typeof AcquireBody>): Omit<Terms, 'once'> {
   if (mode === 'permits' || (mode === undefined && limit !== undefined)) {
     if (limit === undefined) throw new InvalidRequest('limit', 'must say how many permits there are in all')
     if (permits !== undefined && permits > limit) throw new InvalidRequest('permits', 'must be at most `limit`')
-    return { mode: 'permits', permits: permits ?? 1, limit, ...times }
+    return { mode: 'permits', permits: permits ?? 1, limit, others: null, ...times }
   }
   if (limit !== undefined) throw new InvalidRequest('limit', `makes no sense in mode ${mode}`)
   if (permits !== undefined) throw new InvalidRequest('permits', 'makes sense only with `limit`')
-  return { mode: mode ?? defaultMode, permits: 0, limit: 0, ...times }
+  return { mode: mode ?? defaultMode, permits: 0, limit: 0, others: null, ...times }
 }

@@ -34,6 +34,7 @@ import { addCallsRoute } from './routes/calls.ts'
 import { speakTls } from './secure-port.ts'
 import type { TlsPort } from '../tls/tls-port.ts'
 import { addSessionRoutes } from './routes/sessions.ts'
+import { addSeveralRoutes } from './routes/several.ts'
 import { addUpgradeRoute } from './routes/upgrade.ts'
 
 export interface ServerSetup {
@@ -92,6 +93,7 @@ export async function buildServer(node: ServedNode, setup: ServerSetup): Promise
   addOpenApiRoute(app)
   addSessionRoutes(app, backend)
   addLockRoutes(app, backend)
+  addSeveralRoutes(app, backend)
   addRequestRoutes(app, backend)
   addEventRoutes(app, backend)
   addJobRoutes(app, backend)

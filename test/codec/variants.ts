@@ -51,6 +51,11 @@ export const commands: Variants<Command> = {
       ...{ owner: null, metadata: null, submittedAt: time },
       ...{ ...defaultTerms, mode: 'permits', permits: 2, limit: 5 },
     },
+    {
+      ...{ lock, session, requestId, ttlMs: null, waitMs: 0, pollMs: 50000 },
+      ...{ owner: null, metadata: null, submittedAt: time },
+      ...{ ...defaultTerms, others: [asLockName('c'), asLockName('a')] },
+    },
   ],
   nodeCapacity: [
     { memoryBytes: null, shortage: null },
@@ -68,6 +73,7 @@ export const commands: Variants<Command> = {
     { lock, run: null },
     { lock, run: 'monday' },
   ],
+  releaseAll: [{ grants: [{ lock, token }], session }],
   renewGrant: [{ lock, token, ttlMs: 5000 }],
   cancelRequest: [{ lock, session: null, requestId }],
   withdraw: [{ attempts: [] }],
@@ -181,6 +187,11 @@ export const records: Readonly<Record<string, StateRecord>> = {
       attempts: [],
     },
     ...{ grantedAttempts: [], token: null, since: time, deadline: null, claimed: true },
+  },
+  waitForSeveral: {
+    ...{ kind: 'request', ...living, lock, session, owner: null, askedTtlMs: null, ttlMs: null, attempts: [] },
+    ...{ grantedAttempts: [], token: null, since: time, deadline: time, claimed: false },
+    ...{ ...alone, others: [asLockName('c')] },
   },
   sharedGrant: {
     ...{ kind: 'request', ...living, lock, session, owner: null, askedTtlMs: null, ttlMs: null, attempts: [] },

@@ -51,6 +51,8 @@ export const worlds: Readonly<Record<string, World>> = {
   locks: { kind: 'locks', bounds: { commands: 4, passes: 2, modes: 'exclusive' } },
   sharedLocks: { kind: 'locks', bounds: { commands: 4, passes: 1, modes: 'mixed' } },
   runs: { kind: 'locks', bounds: { commands: 4, passes: 3, modes: 'runs' } },
+  pairOfLocks: { kind: 'locks', bounds: { commands: 4, passes: 1, modes: 'pair' } },
+  timedLocks: { kind: 'locks', bounds: { commands: 3, passes: 4, modes: 'timed' } },
 }
 
 function raft(bounds: Partial<RaftBounds>): World {
@@ -66,7 +68,7 @@ const words: Readonly<Record<string, readonly string[]>> = {
   writes: ['slow', 'instant'],
   turns: ['short', 'any'],
   from: ['nothing', 'elected', 'uncommitted', 'learner', 'alone'],
-  modes: ['exclusive', 'mixed', 'runs'],
+  modes: ['exclusive', 'mixed', 'runs', 'pair', 'timed'],
 }
 
 export const boundNames: readonly string[] = [...Object.keys(smallest), 'passes', 'modes']

@@ -62,6 +62,8 @@ t.test('the OpenAPI document has exactly the routes of the API', (t) => {
     'POST /v1/cluster/members/{id}/remove',
     'POST /v1/cluster/members/{id}/replace',
     'POST /v1/cluster/transfer',
+    'POST /v1/locks/acquire',
+    'POST /v1/locks/release',
     'POST /v1/locks/{lock}/acquire',
     'POST /v1/locks/{lock}/break',
     'POST /v1/locks/{lock}/check',

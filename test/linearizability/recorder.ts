@@ -9,6 +9,14 @@ export interface Called {
   answered(action: LockAction): void
 }
 
+/** A request for several locks. */
+export interface CalledForAll {
+  /** In the order of its locks. */
+  granted(tokens: readonly number[]): void
+  /** This lock was not free. That says nothing of the others. */
+  refused(lock: string): void
+}
+
 interface Recorded {
   action: LockAction
   readonly calledAt: () => number
@@ -30,6 +38,7 @@ export class HistoryRecorder {
   readonly #now: () => number
   readonly #locks = new Map<string, Recorded[]>()
   readonly #releases = new Map<number, Called>()
+  readonly #firstSeenAt = new Map<number, number>()
 
   constructor(now: () => number) {
     this.#now = now
@@ -39,6 +48,37 @@ export class HistoryRecorder {
   /** A request with all its repeats. Until it is answered, it may be granted, and the grant may end, unnoticed. */
   acquire(lock: string, share = exclusive): Called {
     return this.#call(lock, { kind: 'acquire', token: null, share })
+  }
+
+  /**
+   * All are granted at one moment. Locks are judged one by one, so that is said by the times: once anybody has seen one
+   * of the tokens, the request has taken effect on every lock, even if its own answer comes much later.
+   */
+  acquireAll(locks: readonly string[]): CalledForAll {
+    const calledAt = this.#now()
+    const parts = locks.map((lock) => {
+      const recorded: Recorded = {
+        action: { kind: 'acquire', token: null },
+        calledAt: () => calledAt,
+        returnedAt: Infinity,
+      }
+      this.#add(lock, recorded)
+      return { lock, recorded }
+    })
+    return {
+      granted: (tokens) => {
+        const returnedAt = Math.min(this.#now(), ...tokens.map((token) => this.#firstSeenAt.get(token) ?? Infinity))
+        for (const [place, { recorded }] of parts.entries())
+          Object.assign(recorded, { action: { kind: 'acquire', token: tokens[place] }, returnedAt })
+      },
+      refused: (busy) => {
+        for (const { lock, recorded } of parts) {
+          if (lock === busy)
+            Object.assign(recorded, { action: { kind: 'acquire', token: 'refused' }, returnedAt: this.#now() })
+          else this.#locks.set(lock, this.#locks.get(lock)?.filter((each) => each !== recorded) ?? [])
+        }
+      },
+    }
   }
 
   /** An exclusive holder lets others in. */
@@ -62,7 +102,11 @@ export class HistoryRecorder {
   look(lock: string): Called {
     const calledAt = this.#now()
     return {
-      answered: (action) => this.#add(lock, { action, calledAt: () => calledAt, returnedAt: this.#now() }),
+      answered: (action) => {
+        this.#add(lock, { action, calledAt: () => calledAt, returnedAt: this.#now() })
+        if (action.kind === 'read' && action.said !== null && !this.#firstSeenAt.has(action.said))
+          this.#firstSeenAt.set(action.said, this.#now())
+      },
     }
   }
 

@@ -132,3 +132,7 @@ export function restsUntil({ heldSince, terms: { minHoldMs, lockDelayMs } }: Mod
   const wasGivenBack = how === 'released' || how === 'session_closed'
   return Math.max(heldSince + minHoldMs, wasGivenBack ? 0 : time + lockDelayMs)
 }
+
+export function locksOf({ lock, terms }: ModelRequest): readonly string[] {
+  return [lock, ...(terms.others ?? [])]
+}

@@ -32,6 +32,8 @@ t.test('a lock shows its holder, the length of its queue and the first hundred w
       heldMs: 1_500,
       expiresInMs: day - 1_500,
       metadata: '{}',
+      silentMs: 1_500,
+      alive: true,
     },
   ])
   t.equal(view.queueLength, 120)
@@ -44,6 +46,9 @@ t.test('a lock shows its holder, the length of its queue and the first hundred w
     owner: 'b',
     mode: 'exclusive',
     waitedMs: 500,
+    waitEndsInMs: day - 500,
+    attended: true,
+    waitsFor: 'holder',
   })
 })
 
@@ -108,7 +113,14 @@ t.test('a request shows whether it waits, holds or has ended, and how', async (t
   const { token } = table.hold({ requestId: 'one' })
   table.acquire({ session, requestId: 'two', waitMs: day, pollMs: day })
   t.same(view('one'), { state: 'granted', session: null, sequence: 2, token })
-  t.same(view('two', { of: session }), { state: 'waiting', session, sequence: 3, position: 1, queueLength: 1 })
+  t.hasStrict(view('two', { of: session }), {
+    state: 'waiting',
+    session,
+    sequence: 3,
+    position: 1,
+    queueLength: 1,
+    blockedBy: [{ holders: [{ token }] }],
+  })
   t.equal(view('one', { lock: 'y' }), null)
   t.equal(view('two'), null)
   t.equal(view('one', { of: session }), null)

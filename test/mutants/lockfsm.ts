@@ -81,8 +81,8 @@ export const lockMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/lockfsm/rules/queue.ts',
-        find: 'const next = lock.queue[0];',
-        put: 'const next = lock.queue.at(-1);',
+        find: '?? lock.queue[0];',
+        put: '?? lock.queue.at(-1);',
       },
     ],
   },

@@ -134,8 +134,8 @@ export const timeMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/lockfsm/rules/queue.ts',
-        find: 'granted(request, attempt.carriedAt)',
-        put: 'granted(request, step.state.time)',
+        find: 'grantedAll(step.state, request, attempt.carriedAt)',
+        put: 'grantedAll(step.state, request, step.state.time)',
       },
     ],
   },

@@ -137,7 +137,7 @@ function addBreak(routes: Routes, backend: Backend): void {
  * Throws InvalidRequest if fields contradict each other, or need a later version of the cluster; NotReady if this node does
  * not know the version yet.
  */
-function acquireCommand(
+export function acquireCommand(
   { params: { lock }, body, headers }: Asked<typeof params, typeof api.NoQuery, typeof api.AcquireBody>,
   backend: Backend,
 ): Unstamped<Acquire> {

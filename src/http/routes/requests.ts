@@ -5,6 +5,7 @@ import { lockInPath } from '../access/needs.ts'
 import * as api from '../api.ts'
 import type { App, Backend } from '../backend.ts'
 import { wordFor } from '../caller-words.ts'
+import { shownObstacles } from '../shown.ts'
 import { Routes } from './routes.ts'
 
 const { RequestParams: params } = api
@@ -24,6 +25,8 @@ export function addRequestRoutes(app: App, backend: Backend): void {
       const asked = namedBy(params, query)
       return (state) => {
         const request = viewRequest(state, asked)
+        if (request?.state === 'waiting')
+          return { body: { ...request, blockedBy: shownObstacles(request.blockedBy, headers) } }
         if (request !== null) {
           const endedBy = 'endedBy' in request ? request.endedBy : null
           return { body: endedBy === null ? request : { ...request, endedBy: wordFor(headers, endedBy) } }

@@ -8,6 +8,8 @@ export const costs = {
   request: 560,
   /** Besides that, for a request with terms of its own, and its place among those who share a lock. */
   terms: 360,
+  /** Besides that, for each further name in a request for several locks. */
+  otherLock: 32,
   /** Besides that, while a request waits: its call, which any one node may have to keep open. */
   call: 6144,
   /** An ended request or session, whatever the length of its id. */

@@ -24,8 +24,9 @@ export function announceEnd(state: LockState, grant: Request, endedBy: GrantEndi
   state.events.push(holderEvent(state, isRest(grant) ? 'rested' : endings[endedBy], grant, endedBy, reason))
 }
 
+/** A wait for several locks joins no queue. */
 export function announceWaiter(state: LockState, type: 'queued' | 'left', wait: Request): void {
-  state.events.push(waiterEvent(state, type, wait))
+  if (wait.terms.others === null) state.events.push(waiterEvent(state, type, wait))
 }
 
 export function holderEvent(

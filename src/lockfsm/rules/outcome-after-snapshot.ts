@@ -1,12 +1,13 @@
 // The answer to a command whose outcome this node never saw, because a snapshot replaced the entry that held it (H19).
 // Only an attempt that is still in the set of its request can be answered. Any other may have been granted and
 // withdrawn, been refused, or never have arrived, and the records do not say which.
-import { granted, validForMs } from './answers.ts'
+import { grantedAll, validForMs } from './answers.ts'
 import type { Acquire, OpenSession, CommandId } from '../state/command.ts'
 import type { Granted, Queued, SessionOpened } from '../state/outcome.ts'
 import { requestsOf } from '../state/state.ts'
 import type { LockState } from '../state/state.ts'
 import { grantedAttemptsOf } from '../state/granted-attempts.ts'
+import { lostPlace } from './several.ts'
 
 /** Null if this attempt is in no set. `validForMs` is measured from now, because this node has not seen the entry. */
 export function outcomeAfterSnapshot(
@@ -27,5 +28,6 @@ export function outcomeAfterSnapshot(
   const request = session === undefined ? undefined : requestsOf(state, session).get(command.requestId)
   if (request === undefined) return null
   if (request.attempts.some(isOurs)) return { kind: 'queued' }
-  return grantedAttemptsOf(request).some(isOurs) ? granted(request, state.time) : null
+  if (lostPlace(state, request) !== null) return null
+  return grantedAttemptsOf(request).some(isOurs) ? grantedAll(state, request, state.time) : null
 }

@@ -13,16 +13,17 @@ import { done, refused } from './answers.ts'
 import type { Step } from './answers.ts'
 import { endWait } from './ending.ts'
 import { serveAll } from './queue.ts'
+import { awaitedBy } from './several.ts'
 import { grantOf } from './sharing.ts'
 import { ownerOfAttempt } from './runs.ts'
 
 /** Another identity than the actor's that owns what the command touches; null if there is none. */
 export function otherOwner(state: LockState, command: Command, { identity }: Actor): string | null {
-  const owner = ownerOfTouched(state, command)
+  const owner = ownerOfTouched(state, command, identity)
   return owner === identity ? null : owner
 }
 
-function ownerOfTouched(state: LockState, command: Command): string | null {
+function ownerOfTouched(state: LockState, command: Command, actor: string | null): string | null {
   switch (command.kind) {
     case 'openSession':
       return ownerOfSession(state, state.openings.get(command.requestId))
@@ -37,6 +38,11 @@ function ownerOfTouched(state: LockState, command: Command): string | null {
     case 'renewGrant':
     case 'downgrade':
       return ownerOfGrant(state, command)
+    case 'releaseAll':
+      return (
+        command.grants.map((grant) => ownerOfGrant(state, grant)).find((owner) => owner !== null && owner !== actor) ??
+        null
+      )
     // Each session is renewed or refused by itself (sessions.ts).
     case 'renewSessions':
     // These are made only for operators, or by the nodes themselves.
@@ -97,7 +103,7 @@ export function endWaits(step: Step, { identity }: EndWaits): Result {
   const touched = new Set<Lock>()
   for (const wait of waits.sort((a, b) => a.sequence - b.sequence)) {
     endWait(step, wait, 'request_cancelled')
-    touched.add(wait.lock)
+    for (const lock of awaitedBy(step.state, wait)) touched.add(lock)
   }
   serveAll(step, touched)
   return done

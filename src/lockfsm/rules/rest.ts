@@ -58,7 +58,10 @@ function restOf(state: LockState, { lock, terms }: Request, until: ClusterTime):
     owner: restingOwner,
     metadata: null,
     askedTtlMs: ttlMs,
-    terms: heldTerms({ ...terms, minHoldMs: 0, maxHoldMs: 0, lockDelayMs: 0, once: null }, terms.identity),
+    terms: heldTerms(
+      { ...terms, minHoldMs: 0, maxHoldMs: 0, lockDelayMs: 0, once: null, others: null },
+      terms.identity,
+    ),
     ttlMs,
     attempts: noAttempts,
     grantedAttempts: noGrantedAttempts,

@@ -10,6 +10,7 @@ import type { Step } from './answers.ts'
 import { endGrant, endWait, rememberSession } from './ending.ts'
 import { serveAll } from './queue.ts'
 import { liveSession } from './sessions.ts'
+import { awaitedBy } from './several.ts'
 
 export function closeSession(step: Step, id: SessionId): void {
   const session = liveSession(step.state, id)
@@ -41,7 +42,7 @@ export function endSession(step: Step, session: Session, touched: Set<Lock>): re
   session.requests.clear()
   for (const wait of waitsInOrder(requests)) {
     endWait(step, wait, 'session_ended')
-    touched.add(wait.lock)
+    for (const lock of awaitedBy(state, wait)) touched.add(lock)
   }
   return grantsInOrder(requests)
 }

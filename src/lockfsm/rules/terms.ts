@@ -2,22 +2,42 @@
 import type { Mode } from '../../words.ts'
 import type { Request } from '../state/state.ts'
 import { alone, heldTerms } from '../state/terms.ts'
-import type { HeldTerms, Once, Terms } from '../state/terms.ts'
+import type { HeldTerms, Once } from '../state/terms.ts'
 import { durationMs } from './admission.ts'
+import type { Acquire } from '../state/command.ts'
+import { severalLimits } from './several.ts'
 
 const permitsMax = 1_000_000
 const runAttemptsMax = 1_000
 /** Some time in the year 9,892: every language can show it. */
 const momentMax = 25e13
 
-export function termsOf({ mode, permits, limit, minHoldMs, maxHoldMs, lockDelayMs, once }: Terms): HeldTerms {
-  if (mode === 'exclusive' && minHoldMs === 0 && maxHoldMs === 0 && lockDelayMs === 0 && once === null) return alone
+export function termsOf(command: Acquire): HeldTerms {
+  const { mode, permits, limit, minHoldMs, maxHoldMs, lockDelayMs, once } = command
+  const others = othersOf(command)
+  if (
+    mode === 'exclusive' &&
+    minHoldMs === 0 &&
+    maxHoldMs === 0 &&
+    lockDelayMs === 0 &&
+    once === null &&
+    others === null
+  )
+    return alone
   const times = {
     minHoldMs: durationMs(minHoldMs),
     maxHoldMs: durationMs(maxHoldMs),
     lockDelayMs: durationMs(lockDelayMs),
   }
-  const own = { mode, permits: 0, limit: 0, ...times, once: mode === 'exclusive' ? onceOf(once) : null, fence: null }
+  const own = {
+    mode,
+    permits: 0,
+    limit: 0,
+    ...times,
+    once: mode === 'exclusive' ? onceOf(once) : null,
+    others,
+    fence: null,
+  }
   if (mode !== 'permits') return heldTerms(own)
   const most = fromOneTo(limit, permitsMax)
   return heldTerms({ ...own, permits: fromOneTo(permits, most), limit: most })
@@ -27,6 +47,12 @@ function onceOf(once: Once | null): Once | null {
   if (once === null) return null
   const { run, maxAttempts, at } = once
   return { run, maxAttempts: fromOneTo(maxAttempts, runAttemptsMax), attempt: 0, at: fromOneTo(at, momentMax) }
+}
+
+function othersOf({ lock, mode, once, others }: Acquire): HeldTerms['others'] {
+  if (others === null || mode !== 'exclusive' || once !== null) return null
+  const distinct = [...new Set([lock, ...others])].slice(1, severalLimits.locksPerRequestMax)
+  return distinct.length === 0 ? null : distinct
 }
 
 function fromOneTo(value: number, max: number): number {

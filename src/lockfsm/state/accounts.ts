@@ -23,12 +23,17 @@ export function ownedTerms({ accounts }: LockState, terms: HeldTerms, identity: 
   return (terms === alone ? accounts.get(identity)?.alone : undefined) ?? heldTerms(terms, identity)
 }
 
+/** A wait for several locks counts as the grants that it may become. */
+export function weightOf(item: Session | Request): number {
+  return item.kind === 'request' && item.token === null ? 1 + (item.terms.others?.length ?? 0) : 1
+}
+
 export function countIn({ accounts }: LockState, item: Session | Request): void {
   const identity = identityOf(item)
   if (identity === null) return
   const account = accounts.get(identity)
-  if (account === undefined) accounts.set(identity, { count: 1, alone: heldTerms(alone, identity) })
-  else account.count += 1
+  if (account === undefined) accounts.set(identity, { count: weightOf(item), alone: heldTerms(alone, identity) })
+  else account.count += weightOf(item)
 }
 
 export function countOut({ accounts }: LockState, item: Session | Request): void {
@@ -36,7 +41,7 @@ export function countOut({ accounts }: LockState, item: Session | Request): void
   if (identity === null) return
   const account = accounts.get(identity)
   assert(account !== undefined, 'whoever has something has an account')
-  account.count -= 1
+  account.count -= weightOf(item)
   if (account.count === 0) accounts.delete(identity)
 }
 
@@ -45,8 +50,8 @@ export function usedBy({ accounts }: LockState, identity: string): number {
 }
 
 /** How many sessions and requests were taken without an identity. */
-export function ownerless({ accounts, sessions, held, waiting }: LockState): number {
-  let count = sessions.size + held + waiting
+export function ownerless({ accounts, sessions, held, waiting, severalWaits }: LockState): number {
+  let count = sessions.size + held + waiting - severalWaits.requests + severalWaits.count
   for (const account of accounts.values()) count -= account.count
   return count
 }

@@ -22,7 +22,12 @@ export function bytesOf(item: Session | Request): number {
       textBytes(item.metadata)
     )
   const texts = textBytes(item.id) + textBytes(item.lock.name) + textBytes(item.owner) + textBytes(item.metadata)
-  return costs.request + termsBytes(item.terms) + texts
+  const bytes = costs.request + termsBytes(item.terms) + texts
+  const { others } = item.terms
+  if (others === null) return bytes
+  const names = others.reduce((sum, name) => sum + costs.otherLock + textBytes(name), 0)
+  // A wait for several locks counts as the grants that it may become, each with one of the names.
+  return item.token === null ? (1 + others.length) * bytes + 2 * names : bytes + names
 }
 
 /** The same for a run of a job. */

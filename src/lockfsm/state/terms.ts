@@ -1,6 +1,6 @@
 // On what terms a request holds its lock: beside whom, and for how long. Nearly all requests have the same terms, so
 // they share one object, and a held lock takes no memory for them.
-import type { Token } from '../../ids.ts'
+import type { LockName, Token } from '../../ids.ts'
 import { defaultMode } from '../../words.ts'
 import type { Mode } from '../../words.ts'
 
@@ -18,6 +18,8 @@ export interface Terms {
   readonly lockDelayMs: number
   /** The run of a job that it is for (runs.ts); only in mode `exclusive`. */
   readonly once: Once | null
+  /** The locks that it wants at once with its own (several.ts); only in mode `exclusive`, and not for a run. */
+  readonly others: readonly LockName[] | null
 }
 
 export interface Once {
@@ -49,6 +51,7 @@ export const defaultTerms: Terms = Object.freeze({
   maxHoldMs: 0,
   lockDelayMs: 0,
   once: null,
+  others: null,
 })
 
 /** The same of a request, which is nearly every one. */
@@ -56,10 +59,11 @@ export const alone: HeldTerms = Object.freeze({ ...defaultTerms, fence: null, id
 
 /** `alone` itself if these terms are no others. */
 export function heldTerms(
-  { mode, permits, limit, minHoldMs, maxHoldMs, lockDelayMs, once, fence }: Omit<HeldTerms, 'identity'>,
+  { mode, permits, limit, minHoldMs, maxHoldMs, lockDelayMs, once, others, fence }: Omit<HeldTerms, 'identity'>,
   identity: string | null = null,
 ): HeldTerms {
   const isTimed = minHoldMs > 0 || maxHoldMs > 0 || lockDelayMs > 0
-  if (mode === 'exclusive' && !isTimed && once === null && fence === null && identity === null) return alone
-  return { mode, permits, limit, minHoldMs, maxHoldMs, lockDelayMs, once, fence, identity }
+  if (mode === 'exclusive' && !isTimed && once === null && others === null && fence === null && identity === null)
+    return alone
+  return { mode, permits, limit, minHoldMs, maxHoldMs, lockDelayMs, once, others, fence, identity }
 }

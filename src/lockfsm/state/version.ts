@@ -22,4 +22,6 @@ export const since = {
   holdingRules: asClusterVersion(4),
   owners: asClusterVersion(4),
   once: asClusterVersion(4),
+  several: asClusterVersion(4),
+  refusalsChangeNothing: asClusterVersion(4),
 } as const

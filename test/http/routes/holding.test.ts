@@ -6,7 +6,7 @@ const member = await startOneMember()
 const { app } = member
 t.teardown(() => member[Symbol.asyncDispose]())
 
-const headers = { 'holdfast-api': '3' }
+const headers = { 'holdfast-api': '4' }
 const breakLock = (lock: string, body: object = {}) => post(app, lockPath(lock, 'break'), body)
 
 t.test('whoever breaks a lock says why, and its holder is told', async (t) => {

@@ -11,7 +11,14 @@ t.test('GET of a request shows whether it is waiting, granted or ended', async (
   const session = await openSession(app)
   const { sequence } = (await acquire(app, 'life', { session, waitMs: 60_000, pollMs: 0, requestId: 'r' })).body
   const url = `/v1/locks/life/requests/r?session=${session}`
-  t.same((await get(app, url)).body, { state: 'waiting', session, sequence, position: 1, queueLength: 1 })
+  t.hasStrict((await get(app, url)).body, {
+    state: 'waiting',
+    session,
+    sequence,
+    position: 1,
+    queueLength: 1,
+    blockedBy: [{ holders: [{ token: holder }] }],
+  })
   await release(app, 'life', { token: holder })
   const granted = await get(app, url)
   t.match(granted.body, { state: 'granted', session, sequence })

@@ -13,6 +13,8 @@ import { holdersIn } from '../../../src/lockfsm/rules/sharing.ts'
 import { fits } from '../../linearizability/lock-model.ts'
 import type { Share } from '../../linearizability/lock-model.ts'
 import { isRest } from '../../../src/lockfsm/rules/rest.ts'
+import { isFurtherPart } from '../../../src/lockfsm/rules/several.ts'
+import { checkAllOrNone, isPartOf, lockByLock } from './several.ts'
 
 /** When something ended, in virtual time and in cluster time, and whether a client had asked for it. */
 export interface End {
@@ -74,7 +76,8 @@ export class LifetimeChecks {
   readonly #carriedAt = new Map<string, ClusterTime>()
   #lastToken = 0
 
-  applied(entry: AppliedEntry): void {
+  applied(whole: AppliedEntry): void {
+    const entry = { ...whole, outcomes: whole.outcomes.flatMap(lockByLock) }
     this.#endedNow = []
     this.#sessionsEndedNow = []
     this.#passTime(entry)
@@ -90,6 +93,7 @@ export class LifetimeChecks {
     this.#follow(entry)
     this.#checkEnds(entry)
     this.#noteGrants(entry)
+    checkAllOrNone(whole, this.grants)
     for (const { to, result } of entry.outcomes)
       this.#checkValidity(`${to.node}/${to.epoch}/${to.number}`, result, entry)
   }
@@ -118,13 +122,12 @@ export class LifetimeChecks {
       )
       if (life === undefined || command.session === null || own === undefined) continue
       // An acquire that names a session shows that its client knows the id.
-      if (command.kind === 'acquire') life.claimed = true
+      if (command.kind === 'acquire') life.claimed ||= own.result.kind !== 'refused'
       else this.#endSession(command.session, life, end)
     }
     for (const { command } of commands) {
       if (command.kind !== 'cancelRequest') continue
-      const grant = this.#byRequest.get(keyOf(command))
-      if (grant !== undefined && this.#live.has(grant) && !holds(entry.state, grant)) this.#end(grant, end)
+      for (const grant of this.#live) if (isPartOf(grant, command) && !holds(entry.state, grant)) this.#end(grant, end)
     }
   }
 
@@ -201,7 +204,7 @@ export class LifetimeChecks {
       begun.set(token, { ...common, lock, session, requestId, token, deadline, lastAt, share, ended: null })
       const [next] = viewLock(state, lock).queue
       assert(
-        next === undefined || next.sequence > sequence || isRest(holder),
+        next === undefined || next.sequence > sequence || isRest(holder) || isFurtherPart(holder),
         () => `L2: sequence ${sequence} was served before ${next?.sequence}`,
       )
     }

@@ -6,6 +6,8 @@ import type { Home, SharedFacts } from './call.ts'
 import type { LockChecks } from '../checks/lock-checks.ts'
 import { ClientSession } from './session.ts'
 import { Job } from './job.ts'
+import type { JobParts } from './job.ts'
+import { SeveralJob } from './several-job.ts'
 import type { Frontend } from '../machines/frontend.ts'
 import type { Random } from '../engine/random.ts'
 import type { ClientStyle } from '../scenario/scenario.ts'
@@ -82,14 +84,20 @@ export class Client {
   *#go(job: string): Task<boolean> {
     if (this.#parts.shared.closing) return false
     this.#busyTasks++
-    yield* this.#job(job).run()
+    const parts = this.#partsOf(job)
+    const wantsSeveral = parts.locks.length > 1 && parts.random.fork('several').chance(0.1)
+    yield* (wantsSeveral ? new SeveralJob(parts) : new Job(parts)).run()
     this.#busyTasks--
     return true
   }
 
   #job(name: string): Job {
+    return new Job(this.#partsOf(name))
+  }
+
+  #partsOf(name: string): JobParts {
     const random = this.#parts.random.fork(name)
-    return new Job({ ...this.#parts, name, random, session: this.#session, home: this.#home, leaves: this.#leaves })
+    return { ...this.#parts, name, random, session: this.#session, home: this.#home, leaves: this.#leaves }
   }
 
   /** Runs something in parallel with its tasks. */

@@ -12,6 +12,7 @@ export const whyNotSimulated: Readonly<Record<Command['kind'], string | null>> =
   closeSession: null,
   acquire: null,
   release: null,
+  releaseAll: null,
   renewGrant: null,
   cancelRequest: null,
   withdraw: null,

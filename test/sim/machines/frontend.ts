@@ -186,10 +186,14 @@ export function markOf(command: Command): string | null {
 
 /** The first version of the cluster that knows all of the command. Until a node has heard of it, its API refuses. */
 function versionFor(command: Command): ClusterVersion {
-  if (command.kind === 'downgrade' || command.kind === 'breakLock') return firstWith.modes
+  if (command.kind === 'downgrade') return firstWith.modes
+  if (command.kind === 'breakLock') return firstWith.holdingRules
+  if (command.kind === 'releaseAll') return firstWith.several
   if (command.kind === 'releaseFailed' || command.kind === 'forgetRuns') return firstWith.once
   if (command.kind !== 'acquire') return firstClusterVersion
   if (command.once !== null) return firstWith.once
-  if (command.mode !== 'exclusive' || command.maxHoldMs > 0 || command.lockDelayMs > 0) return firstWith.modes
+  if (command.others !== null) return firstWith.several
+  if (command.maxHoldMs > 0 || command.lockDelayMs > 0) return firstWith.holdingRules
+  if (command.mode !== 'exclusive') return firstWith.modes
   return command.minHoldMs > 0 ? firstWith.minHold : firstClusterVersion
 }

@@ -1,0 +1,131 @@
+// Why somebody waits, as reads of the table: who holds the lock, whether they still renew it and how long they can keep
+// it, and who is ahead. None of this is in records or outcomes; it follows from them.
+import type { LockName, RequestId, Sequence, SessionId } from '../ids.ts'
+import type { Mode, WaitsFor } from '../words.ts'
+import { holdersMentioned, holdersOf, owned, placeInLine, shareOf } from './rules/answers.ts'
+import { isRest } from './rules/rest.ts'
+import { awaitedBy, isFreeFor, namesOf, severalWaitsFor } from './rules/several.ts'
+import { grantOf, hasRoom } from './rules/sharing.ts'
+import type { HolderView, Owned, Share } from './state/outcome.ts'
+import type { Lock, LockState, Request } from './state/state.ts'
+
+interface Prospects {
+  /** Since it was last renewed, or began. Absent if renewals no longer matter: it ends by `endsInMs` before. */
+  readonly silentMs?: number
+  /** Silent for at most half its TTL. Clients renew after a third. */
+  readonly alive?: boolean
+  /** Until it ends however often it is renewed: by its longest hold, or because the rest is over. */
+  readonly endsInMs?: number
+}
+
+export interface HolderDetails extends HolderView, Prospects {}
+
+export interface WaiterView extends Pick<Share, 'permits' | 'limit'>, Owned {
+  readonly sequence: Sequence
+  readonly position: number
+  readonly session: SessionId | null
+  readonly requestId: RequestId
+  readonly owner: string | null
+  readonly mode: Mode
+  readonly waitedMs: number
+  /** Until it gives up, unless it asks again. */
+  readonly waitEndsInMs: number
+  /** A call waits for its answer right now. */
+  readonly attended: boolean
+  readonly waitsFor: WaitsFor
+}
+
+export interface SeveralWaiterView extends WaiterView {
+  readonly locks: readonly LockName[]
+  /** Those that it cannot have now. */
+  readonly busy: readonly LockName[]
+}
+
+/** A lock that a request cannot have now. */
+export interface Obstacle {
+  readonly lock: LockName
+  readonly waitsFor: WaitsFor
+  /** The first ten of each. */
+  readonly holders: readonly HolderDetails[]
+  readonly ahead: readonly WaiterView[]
+  readonly aheadCount: number
+}
+
+const waitersMentioned = 10
+const obstaclesMentioned = 10
+
+export function holderDetails(state: LockState, lock: Lock, max = holdersMentioned): readonly HolderDetails[] {
+  return holdersOf(state, lock, max).map((holder) => {
+    const grant = grantOf(lock, holder.token)
+    return grant === null ? holder : Object.assign(holder, prospectsOf(state, grant))
+  })
+}
+
+function prospectsOf({ time }: LockState, grant: Request): Prospects {
+  const { since, session, terms } = grant
+  const { ttlMs, deadline } = session ?? grant
+  if (ttlMs === null || deadline === null) return {}
+  const lastAt = terms.maxHoldMs === 0 ? null : since + terms.maxHoldMs
+  if (isRest(grant) || (session === null && deadline === lastAt)) return { endsInMs: deadline - time }
+  // A renewal with a shorter TTL leaves the deadline where it was.
+  const silentMs = Math.max(0, time - (deadline - ttlMs))
+  const alive = silentMs <= ttlMs / 2
+  return lastAt === null ? { silentMs, alive } : { silentMs, alive, endsInMs: lastAt - time }
+}
+
+export function waiterView(state: LockState, lock: Lock, wait: Request): WaiterView {
+  return {
+    sequence: wait.sequence,
+    position: placeInLine(lock, wait) + 1,
+    session: wait.session?.id ?? null,
+    requestId: wait.id,
+    owner: wait.owner,
+    mode: wait.terms.mode,
+    waitedMs: state.time - wait.since,
+    waitEndsInMs: Math.max(0, (wait.deadline ?? 0) - state.time),
+    attended: wait.attempts.length > 0,
+    waitsFor: whatFor(lock, wait),
+    ...shareOf(wait),
+    ...owned(wait.terms.identity),
+  }
+}
+
+/** The first of those who want this lock together with others. */
+export function severalWaiters(state: LockState, lock: Lock): readonly SeveralWaiterView[] {
+  return severalWaitsFor(state, lock)
+    .slice(0, waitersMentioned)
+    .map(({ request }) => ({
+      locks: namesOf(request),
+      busy: busyFor(state, request).map(({ name }) => name),
+      ...waiterView(state, lock, request),
+    }))
+}
+
+export function obstaclesOf(state: LockState, wait: Request): readonly Obstacle[] {
+  return busyFor(state, wait)
+    .slice(0, obstaclesMentioned)
+    .map((lock) => {
+      const aheadCount = placeInLine(lock, wait)
+      const ahead = lock.queue
+        .slice(0, Math.min(aheadCount, waitersMentioned))
+        .map((each) => waiterView(state, lock, each))
+      return { lock: lock.name, waitsFor: whatFor(lock, wait), holders: holderDetails(state, lock), ahead, aheadCount }
+    })
+}
+
+function busyFor(state: LockState, wait: Request): readonly Lock[] {
+  return awaitedBy(state, wait).filter((lock) => !isFreeFor(lock, wait.sequence))
+}
+
+function whatFor(lock: Lock, { sequence, terms }: Request): WaitsFor {
+  if (isFreeFor(lock, sequence)) return 'other_lock'
+  if (hasRoom(lock, terms)) return 'queue'
+  const working = firstWorking(lock)
+  if (working === null) return 'rest'
+  return terms.mode === 'permits' && working.terms.mode === 'permits' ? 'permits' : 'holder'
+}
+
+function firstWorking({ holder, sharers }: Lock): Request | null {
+  for (const grant of sharers?.grants.values() ?? [holder]) if (grant !== null && !isRest(grant)) return grant
+  return null
+}

@@ -1,0 +1,34 @@
+// What one entry may do to the holders of locks, whether or not anybody is told: a request for both locks gets both,
+// nobody holds beyond its longest hold, and after a holder that did not give the lock back it rests for its delay.
+import { assert } from '../../src/assert.ts'
+import { tokenOf } from '../../src/lockfsm/rules/answers.ts'
+import { isRest } from '../../src/lockfsm/rules/rest.ts'
+import { holdersIn } from '../../src/lockfsm/rules/sharing.ts'
+import type { LockState, Request } from '../../src/lockfsm/state/state.ts'
+
+const endsWithDelay: ReadonlySet<string | undefined> = new Set(['expired', 'broken', 'max_hold'])
+
+export function grantsOf(state: LockState): readonly Request[] {
+  return [...state.locks.values()].flatMap(holdersIn)
+}
+
+/** `before`: the grants before the entry. */
+export function checkHolds(state: LockState, before: readonly Request[]): void {
+  const { time, locks, endedTokens } = state
+  for (const grant of grantsOf(state)) {
+    const { id, since, terms } = grant
+    assert(terms.maxHoldMs === 0 || time < since + terms.maxHoldMs, `${id} holds beyond its longest hold`)
+    if (before.includes(grant)) continue
+    for (const other of terms.others ?? [])
+      assert(locks.get(other)?.holder?.id.startsWith(id) === true, `${id} is granted without ${other}`)
+  }
+  for (const grant of before) {
+    const { lockDelayMs } = grant.terms
+    if (lockDelayMs === 0 || !endsWithDelay.has(endedTokens.byToken.get(tokenOf(grant))?.endedBy)) continue
+    const next = locks.get(grant.lock.name)?.holder ?? null
+    assert(
+      next !== null && isRest(next) && next.deadline === time + lockDelayMs,
+      `the lock does not rest after ${grant.id}`,
+    )
+  }
+}

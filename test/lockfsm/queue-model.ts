@@ -1,0 +1,188 @@
+// The part of the model of the lock table (model.ts) that no command asks for: who gets a lock next, and what ends as
+// time passes.
+import { compareEnds, fits, grantedTo, keyOf, locksOf, restsUntil } from './model-records.ts'
+import type { ModelAttempt, ModelRequest, ModelSession, Said } from './model-records.ts'
+import { RunModel } from './run-model.ts'
+import { SessionModel } from './session-model.ts'
+
+export class QueueModel extends SessionModel {
+  protected nextToken = 1
+  protected readonly runs = new RunModel(() => this.nextSequence++)
+  /** Locks at which something has ended since the queues were served. */
+  private touched: string[] = []
+  protected requests: ModelRequest[] = []
+  protected released: { lock: string; token: number; at: number }[] = []
+  protected readonly ended: { lock: string; token: number; how: string }[] = []
+  protected said: { to: string; said: Said }[] = []
+
+  protected lapse(): void {
+    this.memories = this.memories.filter(({ at }) => this.isRemembered(at))
+    this.released = this.released.filter(({ at }) => this.isRemembered(at))
+    for (const wait of this.requests.filter(({ token }) => token === null)) {
+      if (wait.session !== null && this.isOver(wait.session)) this.refuseAll(wait, { code: 'session_ended' })
+      else if (wait.until <= this.time) this.refuseAll(wait, { code: 'wait_timeout' })
+      else if (wait.session === null && wait.attempts.length === 0 && wait.emptySince + wait.keptMs <= this.time)
+        this.drop(wait)
+    }
+    this.leave((_, until) => until <= this.time, this.betweenCallsMs)
+    for (const grant of this.requests.filter(({ token }) => token !== null).sort((a, b) => compareEnds(a, b))) {
+      const { session } = grant
+      if (session !== null && this.isOver(session))
+        this.end(grant, session.deadline <= this.time ? 'expired' : 'unclaimed')
+      else if (grant.lastUntil <= this.time || (session === null && grant.until <= this.time))
+        this.end(grant, session !== null || grant.until === grant.lastUntil ? 'max_hold' : 'expired')
+      else if (this.isUnclaimed(grant)) this.end(grant, 'unclaimed')
+    }
+    for (const session of this.sessions.filter((each) => this.isOver(each))) this.forget(session)
+    this.serve()
+  }
+
+  protected isUnclaimed(grant: ModelRequest): boolean {
+    const keptMs = grant.session === null ? grant.keptMs : 30_000
+    return grant.attempts.length === 0 && !grant.isUsed && grant.emptySince + keptMs <= this.time
+  }
+
+  /** Removes attempts from waiting requests. */
+  protected leave(isLeaving: (name: string, until: number) => boolean, keptMs = 2_000): void {
+    for (const wait of this.requests.filter(({ token }) => token === null)) {
+      const leaving = wait.attempts.filter(({ name, until }) => isLeaving(name, until))
+      for (const { name } of leaving) this.tell(name, this.leftOf(wait, keptMs > 2_000))
+      if (leaving.length > 0) this.keep(wait, (attempt) => !leaving.includes(attempt), keptMs)
+    }
+  }
+
+  protected keep(request: ModelRequest, isKept: (attempt: ModelAttempt) => boolean, keptMs = 2_000): void {
+    const { attempts } = request
+    request.attempts = attempts.filter(isKept)
+    if (attempts.length === 0 || request.attempts.length > 0) return
+    request.emptySince = this.time
+    request.keptMs = keptMs
+  }
+
+  /** Which of two waits for several locks goes first depends on the lock at which they are tried. */
+  protected serve(): void {
+    for (const lock of new Set([...this.touched.sort(), ...this.requests.flatMap(locksOf).sort()])) {
+      for (const wait of this.requests.filter((each) => each.token === null && each.lock === lock)) {
+        const refusal = this.runs.refusal(lock, wait.terms)
+        if (refusal !== null) this.refuseAll(wait, refusal)
+      }
+      for (;;) {
+        const next = this.requests.find(
+          (each) => each.token === null && locksOf(each).includes(lock) && this.canHold(each),
+        )
+        if (next === undefined) break
+        this.holdAll(next)
+        for (const { name, at } of next.attempts) this.tell(name, this.granted(next, at))
+      }
+    }
+    this.touched = []
+  }
+
+  protected holdersOf(lock: string): readonly ModelRequest[] {
+    return this.requests.filter((request) => request.lock === lock && request.token !== null)
+  }
+
+  /** Each of its locks has room, and nobody has waited longer for that lock alone. */
+  protected canHold(request: ModelRequest): boolean {
+    const earlier = this.requests.filter(
+      ({ token, terms, sequence }) => token === null && terms.others === null && sequence < request.sequence,
+    )
+    return locksOf(request).every(
+      (lock) => fits(request, this.holdersOf(lock)) && !earlier.some((each) => each.lock === lock),
+    )
+  }
+
+  protected holdAll(request: ModelRequest): void {
+    this.hold(request)
+    for (const [place, lock] of (request.terms.others ?? []).entries()) {
+      const own = { id: `${request.id}+${place + 1}`, lock, sequence: this.nextSequence++, token: this.nextToken++ }
+      this.requests.push({
+        ...request,
+        ...own,
+        attempts: [...request.attempts],
+        terms: { ...request.terms, others: null },
+      })
+    }
+  }
+
+  protected granted(request: ModelRequest, at: number): Said {
+    const [, ...parts] = this.partsOf(request.session?.id ?? null, request.id).map((part) => grantedTo(part, at))
+    const others = parts.map(({ lock, token, validForMs }) => ({ lock, token, validForMs }))
+    return { ...grantedTo(request, at), others: request.terms.others === null ? undefined : others }
+  }
+
+  /** The request, and its grants of other locks. An id that was forgotten may be used again for a single lock. */
+  protected partsOf(session: string | null, requestId: string): readonly ModelRequest[] {
+    const [first] = this.find(session, requestId)
+    if (first?.terms.others === null) return [first]
+    return this.requests.filter((each) => each.id.split('+')[0] === requestId && (each.session?.id ?? null) === session)
+  }
+
+  protected hold(request: ModelRequest): void {
+    const [other] = this.holdersOf(request.lock)
+    request.token = this.nextToken++
+    if (request.mode === 'shared') {
+      request.fence = other?.fence ?? request.token
+      // No token is the number after a fence.
+      if (other === undefined) this.nextToken++
+    }
+    request.heldSince = this.time
+    this.runs.begin(request)
+    if (request.terms.maxHoldMs > 0) request.lastUntil = this.time + request.terms.maxHoldMs
+    request.until = Math.min(this.time + request.ttlMs, request.lastUntil)
+    if (request.session !== null && request.attempts.length === 0) request.emptySince = this.time
+  }
+
+  protected end(grant: ModelRequest, how: string, mayRest = how !== 'unclaimed'): void {
+    this.drop(grant)
+    if (how !== 'released') this.runs.end(grant, 'lost')
+    const token = grant.token ?? NaN
+    this.memories.push({ key: keyOf(grant.session, grant.id), at: this.time, how, token, lock: grant.lock })
+    if (how === 'released') this.released.push({ lock: grant.lock, token, at: this.time })
+    else this.ended.push({ lock: grant.lock, token, how })
+    const until = restsUntil(grant, how, this.time)
+    if (grant.session !== null && ['broken', 'max_hold'].includes(how)) grant.session.lost++
+    if (mayRest && until > this.time) this.rest(grant, until)
+  }
+
+  /** Nobody can name the request of a resting lock. */
+  protected rest({ lock, mode, fence, terms }: ModelRequest, until: number): void {
+    const held = { token: this.nextToken++, ttlMs: until - this.time, until, heldSince: this.time, lastUntil: Infinity }
+    const request = { id: `#${held.token}`, lock, session: null, askedTtlMs: held.ttlMs, sequence: this.nextSequence++ }
+    const how = {
+      mode,
+      fence,
+      terms: { ...terms, minHoldMs: 0, maxHoldMs: 0, lockDelayMs: 0, once: null, others: null },
+    }
+    this.requests.push({ ...request, ...held, ...how, attempts: [], emptySince: this.time, isUsed: true, keptMs: 0 })
+  }
+
+  protected refuseAll(wait: ModelRequest, refusal: Said): void {
+    this.drop(wait)
+    for (const { name } of wait.attempts) this.tell(name, { kind: 'refused', ...refusal })
+  }
+
+  protected drop(request: ModelRequest): void {
+    this.touched.push(...(request.token === null ? locksOf(request) : [request.lock]))
+    this.requests = this.requests.filter((each) => each !== request)
+  }
+
+  protected forget(session: ModelSession): void {
+    this.sessions = this.sessions.filter((each) => each !== session)
+    this.memories = this.memories.filter(({ key }) => !key.startsWith(`${session.id} `))
+    this.memories.push({ key: `opening ${session.requestId}`, how: session.id, ...this.noToken })
+  }
+
+  protected tell(to: string, said: Said): void {
+    this.said.push({ to, said })
+  }
+
+  protected leftOf({ id, session, sequence }: ModelRequest, mayComeAgain: boolean): Said {
+    if (session === null && !mayComeAgain) return { kind: 'detached', requestId: id }
+    return { kind: 'stillWaiting', session: session?.id ?? null, sequence }
+  }
+
+  protected find(session: string | null, requestId: string): readonly ModelRequest[] {
+    return this.requests.filter((request) => request.id === requestId && (request.session?.id ?? null) === session)
+  }
+}

@@ -1,0 +1,82 @@
+import t from 'tap'
+import fc from 'fast-check'
+import { asClusterTime } from '../../src/ids.ts'
+import { apply } from '../../src/lockfsm/apply.ts'
+import type { NumberedCommand } from '../../src/lockfsm/state/command.ts'
+import type { Outcome } from '../../src/lockfsm/state/outcome.ts'
+import { createState, defaultLimits } from '../../src/lockfsm/state/state.ts'
+import type { Limits, LockState } from '../../src/lockfsm/state/state.ts'
+import { newestClusterVersion } from '../../src/lockfsm/state/version.ts'
+import { anyHistory, anyLimits } from './commands.ts'
+import { sortedRecords } from './table.ts'
+import { anyWorld, tightLimits, World } from './world.ts'
+import { nextDeadline } from '../../src/lockfsm/rules/expiry.ts'
+
+const refusals = new Set<string>()
+
+function newest(limits: Partial<Limits>): LockState {
+  return Object.assign(createState({ ...defaultLimits, ...limits }), { version: newestClusterVersion })
+}
+
+/** The number of a node's last command is noted whatever the command does. */
+function contents(state: LockState): string {
+  return sortedRecords(state)
+    .filter((record) => !record.includes('"nodeEpoch"'))
+    .join('\n')
+}
+
+/** What time ends, and what the start of a node ends, is not the doing of the command, so it comes in an entry before. */
+function applyAlone(state: LockState, time: number, numbered: NumberedCommand): readonly Outcome[] {
+  const entry = (each: NumberedCommand) => apply(state, { time: asClusterTime(time), commands: [each] })
+  const earlier = entry({ commandId: { ...numbered.commandId, number: 0 }, command: { kind: 'nodeStarted' } })
+  // A grant without any TTL, which no gateway lets through, is due as soon as it is made.
+  while ((nextDeadline(state) ?? Infinity) <= time) apply(state, { time: asClusterTime(time), commands: [] })
+  const before = contents(state)
+  const outcomes = entry(numbered)
+  const result = outcomes.at(-1)?.result
+  if (result?.kind === 'refused') {
+    const refusal = `${numbered.command.kind} ${result.code}`
+    refusals.add(refusal)
+    if (outcomes.length > 1 || contents(state) !== before) throw new Error(`${refusal} has changed the state`)
+  }
+  return [...earlier, ...outcomes]
+}
+
+t.test('a refusal changes nothing, whatever the command and however odd its numbers', async (t) => {
+  fc.assert(
+    fc.property(anyHistory, anyLimits, (history, limits) => {
+      const state = newest(limits)
+      for (const { movedMs, commands } of history) {
+        const time = state.time + movedMs
+        for (const command of commands) applyAlone(state, time, command)
+      }
+    }),
+    { numRuns: 60, seed: 16 },
+  )
+  fc.assert(
+    fc.property(anyWorld, fc.constantFrom(defaultLimits, tightLimits), (entries, limits) => {
+      const [world, state] = [new World(), newest(limits)]
+      for (const { movedMs, actions } of entries) {
+        const time = state.time + movedMs
+        for (const command of world.commands(actions, time)) world.learn(applyAlone(state, time, command))
+      }
+    }),
+    { numRuns: 80, seed: 16 },
+  )
+  const expected = {
+    acquire:
+      'too_old session_unknown session_ended lock_held already_released request_cancelled request_mismatch limit_mismatch quota_exceeded',
+    openSession: 'too_old session_ended request_mismatch quota_exceeded',
+    release: 'token_stale',
+    renewGrant: 'token_stale held_by_session',
+    downgrade: 'token_stale not_exclusive',
+    breakLock: 'token_stale',
+    cancelRequest: 'session_unknown request_mismatch quota_exceeded',
+  }
+  const all = Object.entries(expected).flatMap(([kind, codes]) => codes.split(' ').map((code) => `${kind} ${code}`))
+  t.same(
+    all.filter((refusal) => !refusals.has(refusal)),
+    [],
+    'the histories reach these refusals',
+  )
+})

@@ -1,0 +1,37 @@
+// Checks that a request for several locks gets them all in one entry, and passes nobody who waited before it (L2). To
+// the other checks each of its locks is a grant like any other.
+import { assert } from '../../../src/assert.ts'
+import type { Token } from '../../../src/ids.ts'
+import type { Outcome } from '../../../src/lockfsm/state/outcome.ts'
+import type { AppliedEntry, Grant } from './lifetimes.ts'
+
+type RequestName = Pick<Grant, 'session' | 'requestId'>
+
+/** An outcome that speaks of several locks, as one for each. */
+export function lockByLock({ to, result }: Outcome): readonly Outcome[] {
+  if (result.kind === 'releasedAll') return result.released.map((each) => ({ to, result: each }))
+  const others = result.kind === 'granted' ? (result.others ?? []) : []
+  return [result, ...others].map((each) => ({ to, result: each }))
+}
+
+export function isPartOf(grant: RequestName, { session, requestId }: RequestName): boolean {
+  return grant.session === session && grant.requestId.split('+')[0] === requestId
+}
+
+/** `grants` must have those of this entry, whether or not anybody was told of them. */
+export function checkAllOrNone({ state, index }: AppliedEntry, grants: ReadonlyMap<Token, Grant>): void {
+  for (const { holder } of state.locks.values()) {
+    if (holder === null || holder.token === null || holder.terms.others === null) continue
+    const first = grants.get(holder.token)
+    if (first?.index !== index) continue
+    const parts = [...grants.values()].filter((grant) => grant.index === index && isPartOf(grant, first))
+    for (const name of holder.terms.others) {
+      assert(
+        parts.some(({ lock }) => lock === name),
+        () => `H56: request ${holder.id} got ${first.lock} without ${name}`,
+      )
+      const next = state.locks.get(name)?.queue[0]?.sequence ?? Infinity
+      assert(next > holder.sequence, () => `L2: sequence ${holder.sequence} was served before ${next}`)
+    }
+  }
+}
