@@ -49,6 +49,6 @@ function manifest() {
   return {
     ...{ name: 'holdfast-client', version, description: 'The client of Holdfast, a replicated lock store', license },
     ...{ type, engines, preferUnplugged, bin, main, types, exports: ours, typesVersions: { '*': untilTypeScript5 } },
-    dependencies: { commander: dependencies.commander },
+    dependencies: { commander: dependencies.commander, croner: dependencies.croner },
   }
 }

@@ -1,25 +1,24 @@
-// A scheduler whose clock is slightly off, as clocks are. When its time comes it runs the job, unless another scheduler
-// has done so. Arguments: name, how late its clock is in milliseconds, the file that the job writes to.
+// One of several machines that schedule the same job. Arguments: its name, the job, its time zone, its file.
 import { appendFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { LockClient } from 'holdfast/client'
 import { endpoints } from '../endpoints.js'
 import { say } from '../processes.js'
 
-const [name, lateMs, report] = process.argv.slice(2)
-const client = new LockClient({ endpoints, owner: name, ttlMs: 5000 })
+const [name, job, timeZone, report] = process.argv.slice(2)
+const client = new LockClient({ endpoints, owner: name, ttlMs: 3000 })
 
-await sleep(Number(lateMs))
-try {
-  // It tries once and does not wait. The job takes no time, but the lock is kept for a minute. Otherwise the last
-  // scheduler, whose clock is a second late, would find it free and run the job again. In production, keep it for an
-  // hour.
-  await client.withLock('nightly-report', { waitMs: 0, minHoldMs: 60_000 }, async ({ token }) => {
-    appendFileSync(report, `report by ${name}, token ${token}\n`)
-    say({ ran: token })
-  })
-} catch (error) {
-  if (error.code !== 'lock_held') throw error
-  say({ skipped: error.details.holders[0]?.owner ?? 'held' })
+async function writeReport({ run, token, signal }) {
+  say({ began: run.name, attempt: run.attempt })
+  // The first attempt takes long enough for its machine to be killed.
+  await sleep(run.attempt === 1 ? 60_000 : 100, null, { signal })
+  appendFileSync(report, `report of ${run.name} by ${name}, token ${token}\n`)
+  say({ finished: run.name })
 }
-await client.close()
+
+// Nobody was up last night, so that run is due at once.
+const when = { cron: '30 2 * * *', timeZone }
+const schedule = client.schedule(job, when, writeReport, { catchUpMs: 48 * 3_600_000 })
+
+process.once('SIGTERM', () => void schedule.stop().then(() => client.close()))
+say({ next: schedule.next })

@@ -1,21 +1,39 @@
-// Five schedulers share one job. It runs once, although they all start it and their clocks differ.
+// Four machines schedule one nightly job. The one that gets it is killed at work, the next in line does it, and the
+// others leave it alone.
 import assert from 'node:assert/strict'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
+import { LockClient } from 'holdfast/client'
+import { endpoints } from '../endpoints.js'
 import { startProgram } from '../processes.js'
 
 const folder = mkdtempSync(join(tmpdir(), 'holdfast-example-'))
 const report = join(folder, 'reports.txt')
+// A job of its own each time, or a cluster that has seen this example today would rightly run nothing.
+const job = `nightly-report/${basename(folder)}`
+// Where it is not 02:30 just now, so that no second run comes due meanwhile.
+const timeZone = new Date().getUTCHours() < 12 ? 'Asia/Tokyo' : 'Europe/Berlin'
+const client = new LockClient({ endpoints })
+const machines = [1, 2, 3, 4].map((number) =>
+  startProgram(import.meta.dirname, 'scheduler.js', `host-${number}`, job, timeZone, report),
+)
+const firstToSay = (word) => Promise.any(machines.map((one) => one.heard((line) => word in line).then(() => one)))
 try {
-  const schedulers = [0, 0, 150, 400, 1000].map((lateMs, number) =>
-    startProgram(import.meta.dirname, 'scheduler.js', `host-${number + 1}`, String(lateMs), report),
-  )
-  await Promise.all(schedulers.map(({ ended }) => ended))
+  await Promise.all(machines.map((one) => one.heard((line) => 'next' in line)))
+  const first = await firstToSay('began')
+  const { began } = await first.heard((line) => 'began' in line)
+  first.kill('SIGKILL')
+  console.log(`${first.name} is killed`)
+
+  const second = await firstToSay('finished')
+  const { run } = await client.once(job, began, () => assert.fail('a latecomer runs it again'))
+  assert.deepEqual([run.state, run.attempt, run.owner], ['done', 2, second.name])
   const lines = readFileSync(report, 'utf8').trim().split('\n')
   assert.equal(lines.length, 1)
-  assert.equal(schedulers.filter(({ said }) => said.some(({ skipped }) => skipped !== undefined)).length, 4)
-  console.log(`the job ran once: ${lines[0]}`)
+  console.log(`the job ran once to its end: ${lines[0]}`)
 } finally {
+  for (const machine of machines) machine.kill('SIGTERM')
+  await Promise.all([client.close(), ...machines.map(({ ended }) => ended)])
   rmSync(folder, { recursive: true, force: true })
 }

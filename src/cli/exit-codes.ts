@@ -22,7 +22,10 @@ export const exitCodes: Readonly<Record<Ending, { readonly code: number; readonl
     code: 116,
     meaning: 'it is unknown whether it was done; repeating it is safe',
   },
-  refused: { code: 117, meaning: 'the cluster refused: a limit is reached, or what was named does not exist' },
+  refused: {
+    code: 117,
+    meaning: 'the cluster refused: a limit is reached, a run was given up, or what was named does not exist',
+  },
   bug: { code: 119, meaning: 'a bug in this program: please report it' },
   cannot_run: { code: 126, meaning: 'the command cannot be executed; the lock is not held' },
   no_such_command: { code: 127, meaning: 'the command was not found; the lock is not held' },

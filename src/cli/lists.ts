@@ -18,7 +18,7 @@ interface ListFlags extends ConnectionFlags {
 }
 
 /** On a terminal wider cells are cut, because names may have 512 bytes. Programs need whole names. */
-const cellMax = isatty(1) ? 48 : Infinity
+export const cellMax = isatty(1) ? 48 : Infinity
 
 export function addLs(program: Command): void {
   const command = withExamples(program.command('ls'), 'holdfast ls', 'holdfast ls jobs/ --json')
@@ -54,7 +54,7 @@ export function addSessions(program: Command): void {
   })
 }
 
-function limitOption(): Option {
+export function limitOption(): Option {
   return new Option('--limit <count>', 'how many to list at most').default(1000).argParser(count({ min: 1 }))
 }
 

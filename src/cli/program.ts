@@ -5,6 +5,7 @@ import { addCompletion } from './completion.ts'
 import { addDev } from './dev.ts'
 import { addElect } from './elect.ts'
 import { withExamples } from './flags.ts'
+import { addForget, addJobs, addRuns } from './jobs.ts'
 import { addAcquire, addRelease, addRenew } from './leases.ts'
 import { addLs, addSessions, addShow } from './lists.ts'
 import { addMembers } from './members.ts'
@@ -32,6 +33,7 @@ export function createProgram(): Command {
   )
   for (const add of [addRun, addElect, addAcquire, addRenew, addRelease]) add(program)
   for (const add of [addLs, addShow, addSessions, addWatch, addStatus, addTop]) add(program)
+  for (const add of [addJobs, addRuns, addForget]) add(program)
   for (const add of [addMembers, addFinalizeUpgrade, addServe, addDev, addCompletion]) add(program)
   return program
 }

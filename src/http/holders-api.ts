@@ -2,6 +2,7 @@
 import { holderModes, reasonsToWait } from '../words.ts'
 import { count, Identity, Mode, oneOf, orNull, Permits, Sequence, SessionId, ShownMetadata, Token } from './fields.ts'
 import { Type } from './schema.ts'
+import { attemptFields } from './jobs-api.ts'
 
 const waitingShare = {
   permits: Type.Optional(Type.Integer({ ...Permits, description: 'in mode `permits`: how many' })),
@@ -34,6 +35,7 @@ export const Holder = Type.Object({
   endsInMs: Type.Optional(count('in the same reads: time until its `maxHoldMs` or the rest is over')),
   metadata: ShownMetadata,
   ...share,
+  ...attemptFields,
 })
 export const Holders = Type.Array(Holder, { description: 'the first ones, in the order of their tokens' })
 export const HolderCount = Type.Optional(count('how many share the lock; absent if nobody does'))

@@ -21,7 +21,8 @@ export async function endHold(members: Members, { lock, token, session }: Holder
       ? await members.ask({
           method: 'POST',
           url: `/v1/locks/${encodeURIComponent(lock)}/release`,
-          payload: { token },
+          // A run whose holder has lost the lock is not done.
+          payload: { token, outcome: 'failed' },
         })
       : await members.ask({ method: 'DELETE', url: `/v1/sessions/${encodeURIComponent(session)}` })
   if (![200, 204, 412].includes(status)) throw unexpected(status, body)

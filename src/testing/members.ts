@@ -8,12 +8,14 @@ import type { Chance } from './chance.ts'
 import { Member } from './member.ts'
 import { MemoryNetwork } from './memory-network.ts'
 import type { Time } from './time.ts'
+import { newestClusterVersion } from '../lockfsm/state/version.ts'
 
 export interface MembersSetup {
   readonly nodes: number
   readonly raft: RaftOptions
   readonly time: Time
   readonly chance: Chance
+  readonly wallClock: () => number
   isCut(a: NodeId, b: NodeId): boolean
 }
 
@@ -45,13 +47,15 @@ export class Members {
 
   /** Founds a cluster. Resolves when every member is ready. */
   static async found(setup: MembersSetup): Promise<Members> {
-    const { nodes, raft, time, chance } = setup
+    const { nodes, raft, time, chance, wallClock } = setup
     const network = new MemoryNetwork({ isCut: (a, b) => setup.isCut(a, b) })
     const ids = Array.from({ length: nodes }, (_, position) => asNodeId(`n${position + 1}`))
-    const created = ids.map((id) => Member.create({ id, members: ids, raft, time, chance, network }))
+    const created = ids.map((id) => Member.create({ id, members: ids, raft, time, chance, wallClock, network }))
     const members = new Members({ network, all: await Promise.all(created), time })
     for (const member of members.all) member.start()
     await members.ready()
+    const isRaised = ({ node }: Member): boolean => node?.replica?.lock.version === newestClusterVersion
+    await time.until(() => members.all.every(isRaised), 'the cluster has the newest version')
     return members
   }
 

@@ -18,6 +18,7 @@ const pages = [
   'README.md',
   'docs/http.md',
   'docs/sharing.md',
+  'docs/once.md',
   'docs/events.md',
   'docs/getting-started.md',
 ]

@@ -9,6 +9,7 @@ import { lockMutants } from './lockfsm.ts'
 import type { Mutant } from './mutant.ts'
 import { nodeMutants } from './node.ts'
 import { replicationMutants } from './replication.ts'
+import { runMutants } from './runs.ts'
 import { sharingMutants } from './sharing.ts'
 import { storageMutants } from './storage.ts'
 import { timeMutants } from './time.ts'
@@ -21,6 +22,7 @@ export const mutants: readonly Mutant[] = [
   ...lockMutants,
   ...sharingMutants,
   ...holdingMutants,
+  ...runMutants,
   ...commandMutants,
   ...nodeMutants,
   ...callsMutants,

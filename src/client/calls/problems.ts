@@ -5,7 +5,7 @@ import type { ErrorCode as ApiErrorCode } from '../../http/errors.ts'
 import { HoldfastError } from '../shared/errors.ts'
 import type { EndedBy } from '../../words.ts'
 import type { CommonDetails, Holder } from '../shared/errors.ts'
-import { areHolders } from './answers.ts'
+import { areHolders, isRun } from './answers.ts'
 import type { ExchangeAnswer } from './exchange.ts'
 import { isCount, isRecord, isText, wordOf } from './shapes.ts'
 import type { Check, Checked } from './shapes.ts'
@@ -67,6 +67,7 @@ const details = {
   token: isCount,
   endedBy: isEnding,
   holders: areHolders,
+  run: isRun,
   queueLength: isCount,
   limit: isText,
   max: isCount,

@@ -18,7 +18,8 @@ const bugs: ReadonlySet<string> = new Set<ErrorCode>([
   'internal',
 ])
 
-export function statusFor(code: string): 423 | 500 | 503 {
+export function statusFor(code: string): 409 | 423 | 500 | 503 {
+  if (code === 'already_done' || code === 'attempts_exhausted') return 409
   if (busy.has(code)) return 423
   // Everything else passes: an outage, a limit, a lock that was lost.
   return bugs.has(code) ? 500 : 503

@@ -4,6 +4,7 @@
 // `AbortSignal` can be handed on as it is, also under `exactOptionalPropertyTypes`.
 import type { Mode } from '../../words.ts'
 import type { HoldfastError, Holder } from './errors.ts'
+import type { HeldRun, ReleaseOptions, RunOptions } from './runs.ts'
 
 /**
  * What happens when a lock is lost: when its deadline comes and no renewal has been answered, or when the cluster says
@@ -69,7 +70,7 @@ export interface ShareOptions {
   readonly permits?: number | undefined
 }
 
-export interface AcquireOptions extends CallOptions, ShareOptions {
+export interface AcquireOptions extends CallOptions, ShareOptions, RunOptions {
   /** How long to wait in the queue. 0 tries once, `Infinity` waits forever. Default: 60,000. */
   readonly waitMs?: number | undefined
   /**
@@ -159,6 +160,13 @@ export interface ClientLock extends Lock {
    * back. Rejects with `not_exclusive` if it has permits.
    */
   downgrade(options?: CallOptions): Promise<void>
+  /** Null unless it was taken with `once`. */
+  readonly run: HeldRun | null
+  /**
+   * As in `Lock`. Only this call says that a run is done: if the lock is disposed of before, or its client or session
+   * is closed, the attempt has failed.
+   */
+  release(options?: ReleaseOptions): Promise<void>
 }
 
 export interface SessionOptions extends CallOptions {

@@ -51,6 +51,7 @@ t.test('the work to withdraw 20,000 requests grows linearly with their number', 
     random: () => 0,
     randomId: () => 'r',
     exchange: () => new Promise<never>(() => {}),
+    wallClock: () => 0,
     createLeaseManager: () => {
       throw new Error('nothing is kept')
     },

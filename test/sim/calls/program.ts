@@ -62,6 +62,7 @@ export class Program {
     const environment: Environment = {
       ...common,
       exchange: calls.exchange,
+      wallClock: () => 0,
       createLeaseManager: (options) =>
         sameThreadLeaseManager(options, {
           environment: { ...common, exchange: renewals.exchange },

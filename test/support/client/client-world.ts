@@ -154,6 +154,7 @@ function environment(exchange: Environment['exchange'], leases: ManualLeaseManag
     random: Math.random,
     randomId: () => `${Math.floor(Math.random() * 1e15)}`.padStart(24, '0') + `${++last}`.padStart(8, '0'),
     exchange,
+    wallClock: () => 0,
     createLeaseManager: (options) => {
       leases.options = options
       return leases

@@ -53,6 +53,10 @@ export class VirtualEnvironment implements Environment {
     return { cancel: () => void this.#timers.delete(id) }
   }
 
+  wallClock(): number {
+    return this.clock.now().monotonicMs
+  }
+
   random(): number {
     return this.chances[this.#draws++ % this.chances.length] ?? 0
   }

@@ -1,0 +1,160 @@
+// A job that every process schedules and one of them runs. At each planned time all ask for the run of that name; one
+// works, and the others stand by. The wall clock only decides when this process asks: a late one still names the same
+// run. A run is tried until the next one is due. So neither an outage nor slow work piles up runs, and nobody asks for a
+// run so old that the store has forgotten it.
+import { isPermanent } from '../locks/campaign.ts'
+import type { ClientContext } from '../locks/client-context.ts'
+import { isHoldfastError } from '../shared/errors.ts'
+import { mustBe } from '../shared/invalid.ts'
+import { checkFunction } from '../shared/options.ts'
+import { pause } from '../shared/pause.ts'
+import { listenTo } from '../shared/stop-signal.ts'
+import { checkOnce, runOnce } from './once.ts'
+import { lastDue, runNameOf, timetableOf } from './timetable.ts'
+import type { Timetable } from './timetable.ts'
+import type { RunWork, Schedule, ScheduledWork, ScheduleOptions, When } from '../shared/job-types.ts'
+
+export interface Scheduled {
+  readonly name: string
+  readonly when: When
+  readonly work: ScheduledWork
+  readonly options: ScheduleOptions
+}
+
+/** Timers notice neither that the clock was set nor that the machine was suspended. */
+const lookEveryMs = 1000
+const retryDefaultMs = 10_000
+const retryDoublingsMax = 6
+
+export class RunningSchedule implements Schedule {
+  readonly name: string
+  readonly #context: ClientContext
+  readonly #asked: Scheduled
+  readonly #timetable: Timetable
+  readonly #stopping = new AbortController()
+  readonly #ended: Promise<void>
+
+  /** Throws `invalid_option` or `closed`. */
+  constructor(context: ClientContext, asked: Scheduled) {
+    checkSchedule(asked)
+    context.scope.throwIfOver()
+    this.name = asked.name
+    this.#context = context
+    this.#asked = asked
+    const from = Math.max(0, this.#now() - Math.ceil(asked.options.catchUpMs ?? 0))
+    this.#timetable = timetableOf(asked.when, from)
+    this.#ended = this.#live(from)
+  }
+
+  get next(): Date | null {
+    const next = this.#isOver() ? null : this.#timetable(this.#now())
+    return next === null ? null : new Date(next)
+  }
+
+  stop(): Promise<void> {
+    this.#stopping.abort()
+    return this.#ended
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.stop()
+  }
+
+  async #live(from: number): Promise<void> {
+    const { signal } = this.#asked.options
+    const leave = signal === undefined ? () => {} : listenTo(signal, () => this.#stopping.abort())
+    try {
+      for (let due = await this.#due(from); due !== null; due = await this.#due(due)) await this.#run(due)
+    } catch (error) {
+      // Only the user's `when` throws here. Without it nothing can be planned.
+      this.#report(error)
+    } finally {
+      this.#stopping.abort()
+      leave()
+    }
+  }
+
+  /** Waits for a planned time later than `last`, and returns the latest that has come; null at the end. */
+  async #due(last: number): Promise<number | null> {
+    let after = last
+    let first = this.#timetable(after)
+    while (first !== null && !this.#isOver()) {
+      const now = this.#now()
+      if (first <= now) return lastDue(this.#timetable, { first, now })
+      if (now >= after) await this.#pause(Math.min(first - now, lookEveryMs))
+      // The clock was set back. If it had been a year ahead, the job must not rest for a year.
+      else [after, first] = [now, this.#timetable(now)]
+    }
+    return null
+  }
+
+  async #run(planned: number): Promise<void> {
+    const { retryMs = retryDefaultMs } = this.#asked.options
+    const until = this.#timetable(planned) ?? Infinity
+    const leftMs = (): number => Math.max(0, until - this.#now())
+    for (let failures = 0; leftMs() > 0 && !this.#isOver(); failures++) {
+      if ((await this.#attempt(planned, leftMs())) === 'over') return
+      await this.#pause(Math.min(leftMs(), retryMs * 2 ** Math.min(failures, retryDoublingsMax)))
+    }
+  }
+
+  async #attempt(planned: number, waitMs: number): Promise<'over' | 'again'> {
+    const { name, work: scheduled, options } = this.#asked
+    let hasBegun = false
+    const work: RunWork<unknown> = (attempt) => {
+      hasBegun = true
+      return scheduled({ plannedAt: new Date(planned), ...attempt })
+    }
+    try {
+      const asked = { name, run: runNameOf(planned), work, options: { ...options, waitMs } }
+      await runOnce(this.#context, asked, this.#stopping.signal)
+      return 'over'
+    } catch (error) {
+      const code = isHoldfastError(error) ? error.code : null
+      const wasStopped = this.#isOver() && (code === 'closed' || code === 'aborted')
+      // That another is still at it when the next run is due is no trouble of this client.
+      if (wasStopped || (!hasBegun && (code === 'wait_timeout' || code === 'lock_held'))) return 'over'
+      this.#report(error)
+      return !hasBegun && (code === 'attempts_exhausted' || isPermanent(error)) ? 'over' : 'again'
+    }
+  }
+
+  /** An `onError` that throws must not end the schedule. */
+  #report(error: unknown): void {
+    const { onError = (unheard) => warn(this.name, unheard) } = this.#asked.options
+    try {
+      onError(error)
+    } catch (thrown) {
+      warn(this.name, thrown)
+    }
+  }
+
+  /** The end of the schedule cuts it short. */
+  async #pause(delayMs: number): Promise<void> {
+    const { scope, environment } = this.#context
+    await scope.run(this.#stopping.signal, (signal) => pause(environment, { delayMs, signal })).catch(() => {})
+  }
+
+  #isOver(): boolean {
+    return this.#stopping.signal.aborted || this.#context.scope.isOver || this.#asked.options.signal?.aborted === true
+  }
+
+  #now(): number {
+    return Math.floor(this.#context.environment.wallClock())
+  }
+}
+
+function checkSchedule({ name, work, options }: Scheduled): void {
+  checkOnce({ name, run: runNameOf(0), work, options })
+  const { catchUpMs = 0, retryMs = retryDefaultMs, onError } = options
+  if (typeof catchUpMs !== 'number' || !(catchUpMs >= 0))
+    throw mustBe('catchUpMs', 'a number of milliseconds, 0 or more', catchUpMs)
+  if (typeof retryMs !== 'number' || !(retryMs > 0))
+    throw mustBe('retryMs', 'a number of milliseconds above 0', retryMs)
+  checkFunction('onError', onError)
+}
+
+function warn(job: string, error: unknown): void {
+  const why = error instanceof Error ? (error.stack ?? error.message) : String(error)
+  process.emitWarning(`the scheduled job ${job} failed: ${why}`, 'HoldfastWarning')
+}

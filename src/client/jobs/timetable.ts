@@ -1,0 +1,86 @@
+// The planned times of a job, in milliseconds since 1970. A run is named by its planned time, so every machine must
+// find the same ones, whatever its time zone and whenever it has started. Nothing here reads a clock.
+import { Cron } from 'croner'
+import { invalid, mustBe } from '../shared/invalid.ts'
+import type { When } from '../shared/job-types.ts'
+
+/** The first planned time later than `after`; null if there is none. */
+export type Timetable = (after: number) => number | null
+
+/** Every second is nearly always a star too many, and the runs that a job keeps would cover less than two minutes. */
+const gapMinMs = 2000
+/** Enough for all times within a minute. */
+const timesChecked = 32
+
+/** Throws `invalid_option`, also if nothing is planned after `from`, or far too much. */
+export function timetableOf(when: When, from: number): Timetable {
+  const next = typeof when === 'function' ? ofFunction(when) : ofCron(when)
+  let time = next(from)
+  if (time === null) throw invalid('when', 'never fires: no day to come fits it')
+  for (let count = 0; count < timesChecked; count++) {
+    const later = next(time)
+    if (later === null) break
+    if (later - time < gapMinMs) {
+      const hint = typeof when === 'function' ? '' : ' (of six fields, the first is the second)'
+      throw invalid('when', `fires constantly: runs must be at least ${gapMinMs} ms apart${hint}`)
+    }
+    time = later
+  }
+  return next
+}
+
+/** The last planned time up to `now`, of which `first` is one. By halving, because a clock may have jumped by years. */
+export function lastDue(next: Timetable, { first, now }: { readonly first: number; readonly now: number }): number {
+  let [due, until] = [first, now]
+  while (due < until) {
+    const middle = Math.floor((due + until) / 2)
+    const later = next(middle)
+    if (later !== null && later <= now) due = later
+    else until = middle
+  }
+  return due
+}
+
+/** `2026-12-24T23:59:00Z` */
+export function runNameOf(planned: number): string {
+  return new Date(planned).toISOString().replace('.000Z', 'Z')
+}
+
+function ofFunction(when: (after: Date) => unknown): Timetable {
+  const ask: Timetable = (after) => {
+    const time = when(new Date(after))
+    if (time === null) return null
+    if (time instanceof Date && time.getTime() > after) return time.getTime()
+    throw mustBe('when', `a function that returns null or a Date later than ${runNameOf(after)}`, time)
+  }
+  return (after) => {
+    const time = ask(after)
+    if (time === null || ask(time - 1) === time) return time
+    throw invalid(
+      'when',
+      'must plan fixed times, such as full hours: with "an hour later" each machine has its own runs',
+    )
+  }
+}
+
+function ofCron(when: Exclude<When, Function>): Timetable {
+  const { cron, timeZone } = typeof when === 'string' ? { cron: when, timeZone: 'UTC' } : { ...when }
+  if (typeof cron !== 'string') throw mustBe('when', 'a cron expression, { cron, timeZone }, or a function', when)
+  if (!isTimeZone(timeZone)) throw mustBe('when.timeZone', "the name of a time zone, such as 'Europe/Berlin'", timeZone)
+  try {
+    // Without a function it only computes, and sets no timer.
+    const pattern = new Cron(cron.trim(), { timezone: timeZone })
+    return (after) => pattern.nextRun(new Date(after))?.getTime() ?? null
+  } catch (error) {
+    const why = error instanceof Error ? error.message.replace(/^Cron\w+: /, '') : String(error)
+    throw invalid('when', `is no cron expression like '30 2 * * *': ${why}`, error)
+  }
+}
+
+function isTimeZone(timeZone: unknown): boolean {
+  try {
+    return typeof timeZone === 'string' && new Intl.DateTimeFormat('en', { timeZone }).resolvedOptions().timeZone !== ''
+  } catch {
+    return false
+  }
+}

@@ -1,0 +1,111 @@
+// Runs of jobs from the client's side. Above all, nothing but finished work may say that a run is done.
+import t from 'tap'
+import { TestCluster } from '../../src/testing/index.ts'
+
+const cluster = await TestCluster.start({ time: 'virtual', nodes: 1 })
+t.teardown(() => cluster.stop())
+const client = cluster.client({ owner: 'a' })
+const once = 'monday'
+const lastRun = async (job: string) => (await client.runs(job))[0]
+const crash = () => Promise.reject(new Error('disk full'))
+
+t.test('the first fails, the second does the run, and the third is told so', async (t) => {
+  cluster.setDate('2026-12-24T03:00:00Z')
+  const first = t.rejects(client.once('backup', once, crash), { message: 'disk full' })
+  const others = ['b', 'c'].map((owner) => client.once('backup', once, ({ run }) => run, { owner }))
+  await first
+  t.match(await Promise.all(others), [
+    { ran: true, result: { name: once, attempt: 2 } },
+    { ran: false, run: { owner: 'b', endedAt: /^2026-12-24T03:00/ } },
+  ])
+  await t.rejects(client.acquire('backup', { once }), { code: 'already_done', statusCode: 409 })
+  t.same(await client.tryWithLock('backup', { once }, crash), { ran: false })
+  const nested = client.once('outer', once, () => client.acquire('backup', { once }), { maxAttempts: 1 })
+  await t.rejects(nested, { code: 'already_done' }, 'that another job is done is an error of the work')
+  await t.rejects(client.once('outer', once, crash), { code: 'attempts_exhausted' })
+})
+
+t.test('a run is not done by disposing, closing or losing its lock', async (t) => {
+  const asked = { once, maxAttempts: 10 }
+  const [closing, adopting, session] = [cluster.client(), cluster.client(), await client.session()]
+  await (await client.acquire('left', asked))[Symbol.asyncDispose]()
+  await closing.acquire('left', asked)
+  await closing.close()
+  await session.acquire('left', asked)
+  await session.close()
+  await cluster.loseLock(await client.acquire('left', asked))
+  await adopting.adopt('left', (await client.acquire('left', asked)).token)
+  await adopting.close()
+  t.match(await lastRun('left'), { state: 'failed', attempt: 5 })
+  {
+    await using lock = await client.acquire('left', asked)
+    await t.rejects(lock.release({ outcome: 'fail' as 'failed' }), { code: 'invalid_option' })
+    await lock.release()
+  }
+  t.match(await lastRun('left'), { state: 'done', attempt: 6 })
+})
+
+t.test('work that returns after it was told to stop has not done its run, unless it says so', async (t) => {
+  const stop = new AbortController()
+  await t.rejects(
+    client.once('halfway', once, () => stop.abort(), { signal: stop.signal }),
+    { code: 'aborted' },
+  )
+  await t.rejects(
+    client.once('halfway', once, () => cluster.loseLock('halfway')),
+    { code: 'lock_lost' },
+  )
+  t.match(await lastRun('halfway'), { state: 'failed', attempt: 2 })
+  const ran = await client.once('halfway', once, async ({ lock }) => {
+    await cluster.loseLock(lock)
+    await lock.release({ outcome: 'done' })
+  })
+  t.match([ran, await lastRun('halfway')], [{ ran: true }, { state: 'done', attempt: 3 }])
+})
+
+t.test('H50 a holder that was paused can still say "done", but not once another is at it', async (t) => {
+  const slow = cluster.client({ ttlMs: 1_000 })
+  const [alone, overtaken] = [await slow.acquire('late', { once }), await slow.acquire('later', { once })]
+  const paused = await cluster.pauseHolder(alone)
+  await cluster.until(client.acquire('later', { once }))
+  paused.resume()
+  await t.rejects(alone.release(), { code: 'lock_lost' })
+  await cluster.until(alone.release({ outcome: 'done' }))
+  await t.rejects(overtaken.release({ outcome: 'done' }), { code: 'lock_lost' })
+  t.match([await lastRun('late'), await lastRun('later')], [{ state: 'done' }, { state: 'running', attempt: 2 }])
+})
+
+t.test('a release that is sent again says what it said at first', async (t) => {
+  const cutOff = cluster.client({ timeoutMs: 500 })
+  const session = await cutOff.session()
+  const [failed, done] = [await session.acquire('failed', { once }), await cutOff.acquire('done', { once })]
+  const partition = cluster.partition([cutOff])
+  await t.rejects(cluster.until(failed.release({ outcome: 'failed' })))
+  await t.rejects(cluster.until(done.release()))
+  await partition.heal()
+  await cluster.advance(3_000)
+  await cluster.until(cutOff.close())
+  t.match(
+    [await lastRun('failed'), await lastRun('done')],
+    [{ state: 'failed', endedBy: 'released' }, { state: 'done' }],
+  )
+})
+
+t.test('a grant that came too late to be used does not finish its run', async (t) => {
+  const [first, slow] = [await client.acquire('unused', { once }), cluster.client({ ttlMs: 1_000 })]
+  const second = slow.acquire('unused', { once })
+  await cluster.advance(10)
+  const partition = cluster.partition([slow])
+  await first.release({ outcome: 'failed' })
+  await cluster.advance(2_000)
+  await partition.heal()
+  t.match((await cluster.until(second)).run, { attempt: 3 })
+})
+
+t.test('odd names and options are refused before anything is sent', async (t) => {
+  const refused = { code: 'invalid_option' }
+  for (const name of [undefined, '', 'monday\n', ' monday', 'x'.repeat(129), new Date(), 24])
+    await t.rejects(client.once('odd', name as string, crash), refused)
+  for (const options of [{ once, limit: 2 }, { once, maxAttempts: 0 }, { maxAttempts: 2 }])
+    await t.rejects(client.acquire('odd', options), refused)
+})

@@ -1,0 +1,131 @@
+// Schedules of several clients, with wall clocks that differ and jump.
+import t from 'tap'
+import type { Test } from 'tap'
+import type { ScheduledWork, ScheduleOptions, When } from '../../src/client/index.ts'
+import { TestCluster } from '../../src/testing/index.ts'
+
+const cluster = await TestCluster.start({ time: 'virtual', nodes: 1 })
+t.teardown(() => cluster.stop())
+
+/** A job of this test, a second before 23:59 on the 24th. */
+function jobOf(t: Test, when: When = '59 23 * * *') {
+  cluster.setDate('2026-12-24T23:58:59Z')
+  const begun: string[] = []
+  const errors: unknown[] = []
+  const start = (given: ScheduleOptions & { work?: ScheduledWork; clockAheadMs?: number } = {}) => {
+    const { work, clockAheadMs = 0, ...options } = given
+    const client = cluster.client({ clockAheadMs, ttlMs: 2_000, timeoutMs: 1_000 })
+    const noted: ScheduledWork = (held) => (begun.push(`${held.run.name} ${held.run.attempt}`), work?.(held))
+    t.teardown(() => cluster.until(client.close()))
+    return { client, schedule: client.schedule(t.name, when, noted, { onError: (e) => errors.push(e), ...options }) }
+  }
+  return { begun, errors, start }
+}
+
+async function jumpTo(date: string): Promise<void> {
+  cluster.setDate(date)
+  await cluster.advance(3_000)
+}
+
+function slowWork() {
+  let finish = (): void => {}
+  const finished = new Promise<void>((resolve) => (finish = resolve))
+  return { work: () => finished, finish }
+}
+
+t.test('a job due at 23:59 that a machine starts after midnight is still the run of the old day', async (t) => {
+  const { begun, errors, start } = jobOf(t)
+  for (const clockAheadMs of [0, 0, -30_000])
+    t.same(start({ clockAheadMs }).schedule.next, new Date('2026-12-24T23:59Z'))
+  await cluster.advance(999)
+  t.same(begun, [])
+  await cluster.advance(100)
+  await jumpTo('2026-12-25T00:00:31Z')
+  await jumpTo('2026-12-25T23:59:00Z')
+  t.same([begun, errors], [['2026-12-24T23:59:00Z 1', '2026-12-25T23:59:00Z 1'], []])
+})
+
+t.test('another machine takes over from one that stops in the middle of a run', async (t) => {
+  const { begun, errors, start } = jobOf(t)
+  const { work, finish } = slowWork()
+  start({ work, retryMs: 100 })
+  start({ clockAheadMs: -500 })
+  await cluster.advance(2_000)
+  const paused = await cluster.pauseHolder(t.name)
+  await cluster.advance(3_000)
+  paused.resume()
+  finish()
+  await cluster.advance(3_000)
+  t.same(begun, ['2026-12-24T23:59:00Z 1', '2026-12-24T23:59:00Z 2'])
+  t.match(errors, { length: 1, 0: { code: 'lock_lost' } })
+})
+
+t.test('a process that is alone tries again, gives up, and goes on with the next run', async (t) => {
+  const { begun, errors, start } = jobOf(t)
+  start({ work: () => Promise.reject(new Error('disk full')), maxAttempts: 2, retryMs: 3_000 })
+  await cluster.advance(3_900)
+  t.equal(begun.length, 1)
+  await cluster.advance(30_000)
+  t.match(errors, { length: 3, 1: { message: 'disk full' }, 2: { code: 'attempts_exhausted' } })
+  await jumpTo('2026-12-25T23:59:00Z')
+  t.same(begun.slice(1), ['2026-12-24T23:59:00Z 2', '2026-12-25T23:59:00Z 1'])
+})
+
+t.test('H52 a clock that jumps a year ahead and back neither makes up for a year nor rests for one', async (t) => {
+  const { begun, start } = jobOf(t)
+  start()
+  for (const date of ['2027-12-25T12:00Z', '2026-12-24T23:58:58Z', '2026-12-24T23:58:58Z']) await jumpTo(date)
+  t.same(begun, ['2027-12-24T23:59:00Z 1', '2026-12-24T23:59:00Z 1'])
+})
+
+t.test('runs do not pile up behind slow work or an outage', async (t) => {
+  const { begun, errors, start } = jobOf(t, '*/5 * * * * *')
+  const { work, finish } = slowWork()
+  const clients = [start({ work }).client, start({ work }).client]
+  await cluster.advance(18_000)
+  finish()
+  await cluster.advance(1_000)
+  t.same([begun, errors], [['2026-12-24T23:59:00Z 1', '2026-12-24T23:59:15Z 1'], []])
+  const partition = cluster.partition(clients)
+  await cluster.advance(19_000)
+  await partition.heal()
+  await cluster.advance(2_500)
+  t.same(begun.slice(2), ['2026-12-24T23:59:35Z 1'])
+  t.ok(errors.length > 0, 'the runs that were missed are reported')
+})
+
+t.test('a new schedule catches up only if it is asked to', async (t) => {
+  const { begun, start } = jobOf(t)
+  start()
+  start({ catchUpMs: 3_600_000 })
+  await cluster.advance(100)
+  t.same(begun, [])
+  for (const catchUpMs of [86_400_000, Infinity]) start({ catchUpMs })
+  await cluster.advance(100)
+  t.same(begun, ['2026-12-23T23:59:00Z 1'])
+})
+
+t.test('stopping lets work finish, ends the wait of who stands by, and begins nothing more', async (t) => {
+  const { begun, errors, start } = jobOf(t)
+  const { work, finish } = slowWork()
+  const abort = new AbortController()
+  const { client, schedule } = start({ work })
+  for (const signal of [abort.signal, AbortSignal.abort()]) start({ clockAheadMs: -500, signal })
+  await cluster.advance(2_000)
+  const stopped = schedule.stop()
+  abort.abort()
+  await cluster.advance(100)
+  t.match(await client.inspect(t.name), { holders: { length: 1 }, queueLength: 0 })
+  finish()
+  await stopped
+  t.match(await client.runs(t.name), [{ state: 'done' }])
+  await jumpTo('2026-12-25T23:59:00Z')
+  t.same([begun.length, errors, schedule.next], [1, [], null])
+})
+
+t.test('wrong arguments throw at once', async (t) => {
+  const { start } = jobOf(t)
+  for (const options of [{ retryMs: 0 }, { catchUpMs: NaN }, { maxAttempts: 0 }, { ttlMs: 5 }])
+    t.throws(() => start(options), { code: 'invalid_option' })
+  t.throws(jobOf(t, '0 0 30 2 *').start, { code: 'invalid_option' })
+})
