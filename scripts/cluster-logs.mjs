@@ -2,16 +2,14 @@
 // stdin; a line that is not from a node's log stays as it is.
 import { createInterface } from 'node:readline'
 import { printable } from '../build/src/cli/table.js'
-
-const levels = { 10: 'trace', 20: 'debug', 30: 'info', 40: 'warn', 50: 'error', 60: 'fatal' }
+import { formatted } from '../build/src/http/log-formats.js'
 
 for await (const line of createInterface({ input: process.stdin })) console.log(printable(readable(line)))
 
 function readable(line) {
   try {
-    const { level, time, node, msg, ...details } = JSON.parse(line)
-    const more = Object.keys(details).length === 0 ? '' : ` ${JSON.stringify(details)}`
-    return `${new Date(time).toISOString()} ${(levels[level] ?? String(level)).padEnd(5)} ${node} ${msg}${more}`
+    const fields = JSON.parse(line)
+    return 'msg' in fields ? formatted(fields, 'text') : line
   } catch {
     return line
   }

@@ -1,13 +1,15 @@
 // Every tunable of a node with its default, unit and limits, read from flags or, where a flag is absent, the environment.
 import { parseArgs } from 'node:util'
-import { accessOptions, readAccessFlags } from './access/flags.ts'
+import { readAccessFlags } from './access/flags.ts'
 import type { AccessFlags } from './access/flags.ts'
 import { addressText, isWildcard, readAddress } from './address.ts'
 import type { Address } from './address.ts'
 import { asNodeId } from './ids.ts'
 import type { NodeId } from './ids.ts'
-import { readPortTls, tlsOptions } from './tls/flags.ts'
+import { readPortTls } from './tls/flags.ts'
 import type { PortTls } from './tls/flags.ts'
+import { logFormats, logLevels, options } from './flags.ts'
+import type { LogFormat, LogLevel } from './flags.ts'
 
 export interface Config {
   readonly id: NodeId
@@ -43,8 +45,10 @@ export interface Config {
   readonly finalizeAfterMs: number
   /** The backup to found the cluster from. */
   readonly restore: string | null
+  readonly neverFound: boolean
   readonly compaction: CompactionSizes
   readonly logLevel: LogLevel
+  readonly logFormat: LogFormat
 }
 
 /** When checkpoints are made, and how much of the log is kept behind them. */
@@ -56,9 +60,6 @@ export interface CompactionSizes {
   readonly heldBytesMax: number
 }
 
-export type LogLevel = (typeof logLevels)[number]
-export const logLevels = ['error', 'warn', 'info', 'debug', 'silent'] as const
-
 const nodeIdPattern = /^[A-Za-z0-9._-]{1,32}$/
 
 /** A flag or variable is missing or makes no sense. */
@@ -66,140 +67,6 @@ export class ConfigError extends Error {
   override readonly name = 'ConfigError'
   readonly code = 'config'
 }
-
-/** One line of the table in docs/reference.md. */
-export interface Option {
-  readonly flag: string
-  readonly variable: string
-  readonly meaning: string
-  readonly byDefault: string
-}
-
-export const options: readonly Option[] = [
-  { flag: 'id', variable: 'HOLDFAST_ID', meaning: 'id of this node', byDefault: 'required' },
-  {
-    flag: 'members',
-    variable: 'HOLDFAST_MEMBERS',
-    meaning:
-      'ids of the members that found the cluster, and their addresses for each other: `n1=host:port,n2=..`; the same on all of them',
-    byDefault: 'required without `join`',
-  },
-  {
-    flag: 'join',
-    variable: 'HOLDFAST_JOIN',
-    meaning:
-      'peer addresses of some members of a running cluster: `host:port,..`. The node founds none, and waits to be added',
-    byDefault: 'none',
-  },
-  {
-    flag: 'peer-address',
-    variable: 'HOLDFAST_PEER_ADDRESS',
-    meaning: 'address at which the other members reach this node',
-    byDefault: 'address of this node in `members`',
-  },
-  { flag: 'data', variable: 'HOLDFAST_DATA', meaning: 'data folder of this node', byDefault: '`.holdfast/<id>`' },
-  {
-    flag: 'http',
-    variable: 'HOLDFAST_HTTP',
-    meaning: 'address to listen on for clients',
-    byDefault: '`127.0.0.1:7100`',
-  },
-  {
-    flag: 'http-url',
-    variable: 'HOLDFAST_HTTP_URL',
-    meaning: 'URL under which clients reach this node; `Holdfast-Leader` tells it to them',
-    byDefault:
-      '`http://<http>`, or `https://` if TLS is required; if `http` is `0.0.0.0`, with the host of this node in `members`',
-  },
-  {
-    flag: 'allow-origins',
-    variable: 'HOLDFAST_ALLOW_ORIGINS',
-    meaning: 'addresses under which browsers reach this node through a proxy: `https://locks.example,..`',
-    byDefault: 'none; pages from `http-url` and from the address itself are always allowed',
-  },
-  {
-    flag: 'peer-listen',
-    variable: 'HOLDFAST_PEER_LISTEN',
-    meaning: 'address to listen on for the other members',
-    byDefault: '`peer-address`',
-  },
-  ...tlsOptions,
-  ...accessOptions,
-  {
-    flag: 'heartbeat-ms',
-    variable: 'HOLDFAST_HEARTBEAT_MS',
-    meaning: 'time between heartbeats of the leader',
-    byDefault: '75',
-  },
-  {
-    flag: 'election-timeout-min-ms',
-    variable: 'HOLDFAST_ELECTION_TIMEOUT_MIN_MS',
-    meaning: 'shortest election timeout; each timeout is drawn at random',
-    byDefault: '500',
-  },
-  {
-    flag: 'election-timeout-max-ms',
-    variable: 'HOLDFAST_ELECTION_TIMEOUT_MAX_MS',
-    meaning: 'longest election timeout',
-    byDefault: 'twice the shortest',
-  },
-  {
-    flag: 'disk-low-bytes',
-    variable: 'HOLDFAST_DISK_LOW_BYTES',
-    meaning: 'acquires and new sessions are refused while less disk space is free; 0 turns this off',
-    byDefault: '268435456 (256 MiB)',
-  },
-  {
-    flag: 'memory-bytes',
-    variable: 'HOLDFAST_MEMORY_BYTES',
-    meaning: 'memory for locks and sessions; the least of all members is the limit of the cluster',
-    byDefault: 'the most that fits: a third of the heap beyond 128 MiB',
-  },
-  {
-    flag: 'checkpoint-entries',
-    variable: 'HOLDFAST_CHECKPOINT_ENTRIES',
-    meaning: 'a checkpoint is due after this many log entries, ..',
-    byDefault: '10000',
-  },
-  {
-    flag: 'checkpoint-records',
-    variable: 'HOLDFAST_CHECKPOINT_RECORDS',
-    meaning: '.. or after this many changed records, ..',
-    byDefault: '20000',
-  },
-  {
-    flag: 'checkpoint-log-bytes',
-    variable: 'HOLDFAST_CHECKPOINT_LOG_BYTES',
-    meaning: '.. or after this much log',
-    byDefault: '8388608 (8 MiB)',
-  },
-  {
-    flag: 'log-tail-bytes',
-    variable: 'HOLDFAST_LOG_TAIL_BYTES',
-    meaning: 'how much log to keep before a checkpoint, for members that were away',
-    byDefault: '4194304 (4 MiB)',
-  },
-  {
-    flag: 'log-held-bytes',
-    variable: 'HOLDFAST_LOG_HELD_BYTES',
-    meaning: 'how much log to keep at most for a running backup, or for a member that is getting a snapshot',
-    byDefault: '1073741824 (1 GiB)',
-  },
-  {
-    flag: 'finalize-after-ms',
-    variable: 'HOLDFAST_FINALIZE_AFTER_MS',
-    meaning:
-      'how long after the last member was upgraded the cluster begins to use what is new; until then every node can go back',
-    byDefault: '600000 (10 minutes)',
-  },
-  {
-    flag: 'restore',
-    variable: 'HOLDFAST_RESTORE',
-    meaning: 'backup file to found a new cluster from; the same file on every node',
-    byDefault: 'none',
-  },
-  { flag: 'log-level', variable: 'HOLDFAST_LOG_LEVEL', meaning: logLevels.join(', '), byDefault: 'info' },
-]
 
 /** Reads flags and, where they are absent, variables. Throws ConfigError naming the flag. */
 export function readConfig(args: readonly string[], environment: Readonly<Record<string, string | undefined>>): Config {
@@ -267,7 +134,9 @@ export function readConfig(args: readonly string[], environment: Readonly<Record
       tailBytes: count('log-tail-bytes', 4 * 1024 ** 2),
       heldBytesMax: count('log-held-bytes', 1024 ** 3),
     },
-    logLevel: parseLevel(text('log-level', 'info')),
+    neverFound: parseSwitch('never-found', text('never-found', 'false')),
+    logLevel: parseWord('log-level', text('log-level', 'info'), logLevels),
+    logFormat: parseWord('log-format', text('log-format', 'json'), logFormats),
   }
 }
 
@@ -303,7 +172,11 @@ function parseContact(part: string): Address {
 function parseFlags(args: readonly string[]): Readonly<Record<string, string | undefined>> {
   try {
     const known = Object.fromEntries(options.map(({ flag }) => [flag, { type: 'string' as const }]))
-    return parseArgs({ args: [...args], options: known, strict: true, allowPositionals: false }).values
+    const switches = options.filter(({ isSwitch }) => isSwitch).map(({ flag }) => `--${flag}`)
+    const isAlone = (arg: string, place: number): boolean =>
+      switches.includes(arg) && (args[place + 1] ?? '-').startsWith('-')
+    const valued = args.map((arg, place) => (isAlone(arg, place) ? `${arg}=true` : arg))
+    return parseArgs({ args: valued, options: known, strict: true, allowPositionals: false }).values
   } catch (error) {
     throw new ConfigError(error instanceof Error ? error.message : String(error))
   }
@@ -357,26 +230,17 @@ function quoted(text: string): string {
   return JSON.stringify(text)
 }
 
-function parseLevel(text: string): LogLevel {
-  const level = logLevels.find((known) => known === text)
-  if (level === undefined) throw new ConfigError(`--log-level: ${quoted(text)} is not one of ${logLevels.join(', ')}`)
-  return level
+function parseWord<Word extends string>(flag: string, text: string, words: readonly Word[]): Word {
+  const word = words.find((known) => known === text.toLowerCase())
+  if (word === undefined) throw new ConfigError(`--${flag}: ${quoted(text)} is not one of ${words.join(', ')}`)
+  return word
+}
+
+function parseSwitch(flag: string, text: string): boolean {
+  const on = ['true', 'yes', '1']
+  return on.includes(parseWord(flag, text, [...on, 'false', 'no', '0']))
 }
 
 export function isLoopback({ host }: Address): boolean {
   return host === 'localhost' || host === '::1' || /^127(\.\d+){3}$/.test(host)
-}
-
-/** What --help prints. */
-export function usage(): string {
-  const lines = options.map(
-    ({ flag, variable, meaning, byDefault }) => `  --${flag}  (${variable})\n      ${meaning}; default: ${byDefault}`,
-  )
-  return [
-    'Runs one node of a Holdfast cluster; with --version, only prints its version. Each flag can also be set by the variable behind it.',
-    '',
-    ...lines,
-  ]
-    .join('\n')
-    .replaceAll('`', '')
 }

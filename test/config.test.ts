@@ -1,6 +1,7 @@
 import t from 'tap'
 import { addressText } from '../src/address.ts'
-import { ConfigError, logLevels, options, readConfig, usage } from '../src/config.ts'
+import { ConfigError, readConfig } from '../src/config.ts'
+import { logLevels, options, usage } from '../src/flags.ts'
 
 const least = ['--id', 'n1', '--members', 'n1=127.0.0.1:7201,n2=127.0.0.1:7202,n3=127.0.0.1:7203']
 
@@ -19,6 +20,8 @@ t.test('an id and the members are enough, and everything else has a default', (t
     memoryBytes: null,
     restore: null,
     logLevel: 'info',
+    logFormat: 'json',
+    neverFound: false,
   })
   t.same([...config.members.keys()], ['n1', 'n2', 'n3'])
   t.end()
@@ -168,4 +171,17 @@ t.test('a port has TLS if it has a certificate, which clients then require unles
     [[...web, '--http-tls', 'yes'], '--http-tls: "yes" is not accept or require'],
   ]
   for (const [flags, message] of wrong) t.throws(() => readConfig([...least, ...flags], {}), new ConfigError(message))
+})
+
+t.test('--never-found works alone, with a value and as a variable, and a typo does not turn it off', async (t) => {
+  const one = ['--id', 'n1', '--members', 'n1=a:1']
+  for (const args of [
+    ['--never-found', ...one],
+    [...one, '--never-found'],
+    [...one, '--never-found', 'true'],
+  ])
+    t.equal(readConfig(args, {}).neverFound, true)
+  t.equal(readConfig(one, { HOLDFAST_NEVER_FOUND: 'True' }).neverFound, true)
+  t.equal(readConfig([...one, '--never-found=false'], { HOLDFAST_NEVER_FOUND: '1' }).neverFound, false)
+  t.throws(() => readConfig(one, { HOLDFAST_NEVER_FOUND: 'ture' }), /--never-found: "ture" is not one of true/)
 })

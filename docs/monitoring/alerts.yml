@@ -16,6 +16,13 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: 'only {{ $value }} of the nodes answer, which is no majority: nothing is granted, and locks end'
+      # Where nodes are discovered, as in Kubernetes, those that are gone are no targets, and have no `up` at all.
+      - alert: HoldfastNoNodes
+        expr: absent(up{job="holdfast"})
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: 'Prometheus knows no node of the job holdfast: all are gone, or nobody watches them'
       - alert: HoldfastNoLeader
         expr: holdfast_has_leader == 0
         for: 15s
@@ -50,6 +57,17 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: '{{ $labels.instance }} is short of disk space'
+      - alert: HoldfastMemoryNearLimit
+        expr: max(holdfast_memory_used_bytes / holdfast_memory_limit_bytes) > 0.8
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: 'locks and sessions take {{ $value | humanizePercentage }} of their memory; beyond it new ones are refused'
+      - alert: HoldfastMemoryLow
+        expr: holdfast_memory_low == 1
+        labels: { severity: critical }
+        annotations:
+          summary: '{{ $labels.instance }} is short of memory'
       - alert: HoldfastDiskHangs
         expr: holdfast_log_write_under_way_seconds > 1
         for: 15s

@@ -65,8 +65,17 @@ export function sendProblem(reply: FastifyReply, details: ProblemDetails, index:
 
 /** Why this node does not serve, in words. */
 export function whyNotReady({ node }: Pick<Backend, 'node'>): string {
-  if (node.founding === null) return 'the cluster is not founded yet: start all its members'
+  if (node.founding === null) return whyNotFounded(node)
   if (node.replica === null) return 'this node is still starting'
   const readiness = node.replica.readiness()
   return readiness.ready ? 'no leader answered in time' : readiness.reason
+}
+
+function whyNotFounded({ setup: { self, members, join, neverFound }, peers }: Backend['node']): string {
+  if (join.length > 0) return 'this node is no member yet: add it with `holdfast members add`'
+  if (neverFound === true)
+    return 'the data folder is empty, and --never-found forbids a new cluster: is its disk mounted?'
+  const missing = members.filter((member) => member !== self && !peers.isConnected(member))
+  if (missing.length === 0) return 'the cluster is not founded yet'
+  return `the cluster is not founded yet: ${self} does not reach ${missing.join(', ')}. Start them; if they run, see their logs`
 }

@@ -4,7 +4,7 @@
 import { readFileSync } from 'node:fs'
 import { exitCodes } from '../../src/cli/exit-codes.ts'
 import { createProgram } from '../../src/cli/program.ts'
-import { options } from '../../src/config.ts'
+import { options } from '../../src/flags.ts'
 import { exitCodes as nodeExitCodes } from '../../src/exit-codes.ts'
 import { errorRows } from '../../src/http/errors.ts'
 import { root } from './pages.ts'

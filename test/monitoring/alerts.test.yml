@@ -71,6 +71,38 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, instance: n2 }
             exp_annotations: { summary: 'one of ten writes to the log of n2 takes more than 475ms' }
+  - name: all targets disappear
+    interval: 15s
+    input_series:
+      - { series: 'up{job="holdfast", instance="n1"}', values: '1x8 stale' }
+    alert_rule_test:
+      - { eval_time: 2m, alertname: HoldfastNoNodes, exp_alerts: [] }
+      - eval_time: 5m
+        alertname: HoldfastNoNodes
+        exp_alerts:
+          - exp_labels: { severity: critical, job: holdfast }
+            exp_annotations:
+              summary: 'Prometheus knows no node of the job holdfast: all are gone, or nobody watches them'
+  - name: memory fills up, while a node that starts knows no limit
+    interval: 15s
+    input_series:
+      - { series: 'holdfast_memory_used_bytes{instance="n1"}', values: '0x20' }
+      - { series: 'holdfast_memory_limit_bytes{instance="n1"}', values: '0x20' }
+      - { series: 'holdfast_memory_used_bytes{instance="n2"}', values: '70x8 90x12' }
+      - { series: 'holdfast_memory_limit_bytes{instance="n2"}', values: '100x20' }
+      - { series: 'holdfast_memory_low{instance="n2"}', values: '0x8 1x12' }
+    alert_rule_test:
+      - { eval_time: 2m, alertname: HoldfastMemoryNearLimit, exp_alerts: [] }
+      - eval_time: 5m
+        alertname: HoldfastMemoryNearLimit
+        exp_alerts:
+          - exp_labels: { severity: warning }
+            exp_annotations: { summary: 'locks and sessions take 90% of their memory; beyond it new ones are refused' }
+      - eval_time: 5m
+        alertname: HoldfastMemoryLow
+        exp_alerts:
+          - exp_labels: { severity: critical, instance: n2 }
+            exp_annotations: { summary: 'n2 is short of memory' }
   - name: a disk hangs, and fills up
     interval: 15s
     input_series:

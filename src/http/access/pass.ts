@@ -82,6 +82,11 @@ export class Pass {
     return needs !== 'nothing' && (needs.right === 'operate' || needs.right === 'administer')
   }
 
+  /** Who has asked for what, for the log. */
+  described(outcome: string): Act {
+    return this.#act({ outcome })
+  }
+
   recordAct(outcome: string, owners: readonly string[] = []): void {
     this.#gate.audit.act(this.#act({ outcome, ...(owners.length > 0 && { owners }) }))
   }

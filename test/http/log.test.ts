@@ -1,0 +1,45 @@
+import t from 'tap'
+import { formatted } from '../../src/http/log-formats.ts'
+import type { LogLine } from '../../src/http/log-formats.ts'
+import { Repeats } from '../../src/http/log-repeats.ts'
+import { ManualHost } from '../support/node/manual-host.ts'
+
+function bench() {
+  const host = new ManualHost()
+  const written: LogLine[] = []
+  const repeats = new Repeats({ write: (line) => written.push(line), after: (ms, run) => host.setTimer(ms, run) })
+  const say = (msg: string, more = {}) =>
+    repeats.write(JSON.stringify({ level: 40, time: host.now(), node: 'n1', msg, ...more }))
+  return { host, written, say }
+}
+
+t.test('a message that comes twice a second is written ever more rarely, and each time is counted', async (t) => {
+  const { host, written, say } = bench()
+  for (let count = 0; count < 400; count++) {
+    say('refused a link', { port: count })
+    host.pass(500)
+  }
+  host.pass(200_000)
+  t.same(
+    written.map(({ repeated }) => repeated),
+    [undefined, 9, 20, 40, 80, 120, 120, 10],
+  )
+  say('refused a link')
+  t.equal(written.length, 9, 'after a quiet time it is news again')
+})
+
+t.test('lines for debugging and about bugs are all written, and a flood of different messages is not', async (t) => {
+  const { written, say } = bench()
+  for (const more of [{ level: 20 }, { level: 20 }, { instance: 'a' }, { instance: 'b' }]) say('the same', more)
+  t.equal(written.length, 4)
+  for (let count = 0; count < 5000; count++) say(`stranger ${count}`)
+  say('the majority is lost', { level: 50 })
+  t.same([written.length, written.at(-1)?.level], [4 + 1001 + 1, 50])
+})
+
+t.test('levels and times can be words, and no text forges a line', async (t) => {
+  const line = { level: 40, time: 1500, node: 'n1', to: 'x\u202e', msg: 'a\nb' }
+  t.same(JSON.parse(formatted(line, 'json')), line)
+  t.same(JSON.parse(formatted(line, 'json-words')), { ...line, level: 'warn', time: '1970-01-01T00:00:01.500Z' })
+  t.equal(formatted(line, 'text'), '1970-01-01T00:00:01.500Z warn  n1 a\\x0ab {"to":"x\\u{202e}"}')
+})

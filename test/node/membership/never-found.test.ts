@@ -1,0 +1,18 @@
+import t from 'tap'
+import { asDiskId, asNodeId } from '../../../src/ids.ts'
+import { Founding } from '../../../src/node/membership/founding.ts'
+
+t.test('H27 an empty disk that must never found a cluster stores no founding record', async (t) => {
+  const self = asNodeId('n1')
+  const empty = {
+    self,
+    members: [self],
+    diskId: asDiskId('new'),
+    limits: {},
+    restored: null,
+    record: null,
+    founded: false,
+  }
+  t.equal(new Founding(empty).nextStep()?.kind, 'storeRecord')
+  t.equal(new Founding({ ...empty, neverFound: true }).nextStep(), null)
+})
