@@ -85,11 +85,11 @@ const reach: Readonly<Record<string, Reach>> = {
     types: ['src/raft', 'src/lockfsm'],
   },
   'src/client': {
-    values: ['src/lookup.ts', 'src/unique-id.ts', 'src/lines.ts', 'src/transient.ts'],
+    values: ['src/tls/why-untrusted.ts', 'src/lookup.ts', 'src/unique-id.ts', 'src/lines.ts', 'src/transient.ts'],
     types: ['src/words.ts', 'src/http/api.ts', 'src/http/limits.ts', 'src/http/errors.ts'],
   },
   // `serve` and `dev` also load src/main.ts, with a dynamic import.
-  'src/cli': { values: ['src/release.ts', 'src/client'], types: ['src/http/api.ts'] },
+  'src/cli': { values: ['src/release.ts', 'src/client', 'src/access'], types: ['src/http/api.ts', 'src/tls/issue.ts'] },
   'src/testing': {
     values: [
       'src/release.ts',
@@ -104,6 +104,7 @@ const reach: Readonly<Record<string, Reach>> = {
       'src/storage/load-records.ts',
       'src/storage/log-record.ts',
       'src/node',
+      'src/access',
       'src/http',
       'src/client',
     ],

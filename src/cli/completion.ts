@@ -40,12 +40,16 @@ function verbsOf(program: Command): readonly Verb[] {
   return help.visibleCommands(program).map((command) => ({
     name: command.name(),
     about: help.subcommandDescription(command),
-    flags: help
-      .visibleOptions(command)
+    flags: [command, ...command.commands]
+      .flatMap((each) => help.visibleOptions(each))
+      .filter(({ long }, at, all) => all.findIndex((first) => first.long === long) === at)
       .flatMap(({ long, description, required, optional }) =>
         long === undefined || long === null ? [] : [{ long, about: description, takesValue: required || optional }],
       ),
-    choices: command.registeredArguments.flatMap(({ argChoices }) => argChoices ?? []),
+    choices: [
+      ...command.commands.map((each) => each.name()),
+      ...command.registeredArguments.flatMap(({ argChoices }) => argChoices ?? []),
+    ],
     runsCommand: command.registeredArguments.some((argument) => argument.name() === 'command'),
   }))
 }

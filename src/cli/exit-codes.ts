@@ -24,7 +24,8 @@ export const exitCodes: Readonly<Record<Ending, { readonly code: number; readonl
   },
   refused: {
     code: 117,
-    meaning: 'the cluster refused: a limit is reached, a run was given up, or what was named does not exist',
+    meaning:
+      'the cluster refused: a key or right is missing, a limit is reached, a run was given up, or what was named does not exist',
   },
   bug: { code: 119, meaning: 'a bug in this program: please report it' },
   cannot_run: { code: 126, meaning: 'the command cannot be executed; the lock is not held' },

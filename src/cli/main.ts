@@ -44,10 +44,11 @@ function failureOfReading({ exitCode, message }: CommanderError): Failure {
   if (exitCode === 0) process.exit(0)
   // Without any command, help was printed.
   if (message === '(outputHelp)') process.exit(exitCodes.usage.code)
-  // An address may contain a password, which must not get into a log.
+  // An address may contain a password and an argument a key, which must not get into a log.
   const said = message
     .replace(/^error: /, '')
     .replace(/\.$/, '')
+    .replaceAll(/(hf_\w{12})_\w+/g, '$1_..')
     .replaceAll(/[^/\s'",]*@/g, '...@')
   return new Failure(
     'usage',

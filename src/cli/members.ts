@@ -131,7 +131,7 @@ function report(flags: ConnectionFlags, answer: Changed, what: string): void {
 
 /** The view of the leader, or else of the node that is furthest; null if no member answers. Refuses two clusters. */
 async function bestView({ endpoints, timeout }: ConnectionFlags): Promise<ClusterNow | null> {
-  const environment = processEnvironment()
+  const environment = processEnvironment({ endpoints })
   const nodes = await askNodes(environment, { endpoints, timeoutMs: Math.min(answerMaxMs, timeout) })
   environment.close()
   const views = nodes.flatMap((node) => (node.kind === 'answered' && node.view.clusterId !== null ? [node.view] : []))

@@ -1,6 +1,9 @@
 // The command line, as commander sees it. Each command is defined in the file that implements it; this file puts them
 // together. Every help text begins with examples.
 import { Command } from 'commander'
+import { addKey } from './access/key.ts'
+import { addTls } from './access/tls.ts'
+import { addWhoami } from './access/whoami.ts'
 import { addCompletion } from './completion.ts'
 import { addDev } from './dev.ts'
 import { addElect } from './elect.ts'
@@ -35,5 +38,6 @@ export function createProgram(): Command {
   for (const add of [addLs, addShow, addSessions, addWatch, addStatus, addTop]) add(program)
   for (const add of [addJobs, addRuns, addForget]) add(program)
   for (const add of [addMembers, addFinalizeUpgrade, addServe, addDev, addCompletion]) add(program)
+  for (const add of [addWhoami, addKey, addTls]) add(program)
   return program
 }

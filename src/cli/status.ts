@@ -1,6 +1,7 @@
 // `holdfast status`: a table of all nodes, and whether the cluster works.
 import type { Command } from 'commander'
 import { processEnvironment } from '../client/environment.ts'
+import { accessRemarks } from './access/remarks.ts'
 import { Failure } from './failures.ts'
 import { withConnection, withExamples } from './flags.ts'
 import type { ConnectionFlags } from './flags.ts'
@@ -17,7 +18,7 @@ export function addStatus(program: Command): void {
     .summary('shows every node, and which one leads')
     .description('Shows the cluster as every node sees it. The exit code is 0 when a leader has a majority.')
   withConnection(command).action(async (flags: ConnectionFlags) => {
-    const environment = processEnvironment()
+    const environment = processEnvironment(flags)
     const timeoutMs = Math.min(answerMaxMs, flags.timeout)
     const nodes = await askNodes(environment, { endpoints: flags.endpoints, timeoutMs })
     environment.close()
@@ -26,7 +27,10 @@ export function addStatus(program: Command): void {
     output.result({ leader, nodes }, () => tableLines(nodeHeader, nodeRows(nodes)))
     const upgrade = upgradeRemark(nodes)
     if (upgrade !== null) output.remark(upgrade)
+    for (const remark of accessRemarks(nodes)) output.remark(remark)
     if (leader !== null) return
+    if (nodes.some((node) => node.kind === 'silent' && node.why === 'refused'))
+      throw new Failure('refused', 'the nodes want a key that may read, in HOLDFAST_KEY or HOLDFAST_KEY_FILE')
     const isAnswered = nodes.some(({ kind }) => kind === 'answered')
     throw new Failure(
       'unreachable',

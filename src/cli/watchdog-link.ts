@@ -7,6 +7,7 @@ import type { Span } from './due.ts'
 import { markVariable } from './process-tree.ts'
 import { writeMessage } from './watchdog-messages.ts'
 import type { Message } from './watchdog-messages.ts'
+import { environmentWithoutKey } from './access/without-key.ts'
 
 const program = fileURLToPath(new URL('watchdog.js', import.meta.url))
 /** It needs about 8 MB of its own. The rest of its apparent memory is the program, shared with `run`. */
@@ -64,7 +65,7 @@ export class WatchdogLink {
   }
 
   #start(): ChildProcess {
-    const { NODE_OPTIONS: _ours, [markVariable]: _outer, ...env } = process.env
+    const { NODE_OPTIONS: _ours, [markVariable]: _outer, ...env } = environmentWithoutKey()
     const started = spawn(process.execPath, [...flags, program], {
       stdio: ['pipe', 'pipe', 'ignore'],
       detached: true,

@@ -32,6 +32,7 @@ import { limits } from './limits.ts'
 import { defaultMode, modes, waysToEnd } from '../words.ts'
 import { attemptFields, onceFields, Run, RunOutcome } from './jobs-api.ts'
 
+export * from './access/access-api.ts'
 export * from './cluster-api.ts'
 export { Holder } from './holders-api.ts'
 export * from './jobs-api.ts'

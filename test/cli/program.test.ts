@@ -11,7 +11,7 @@ import { freePort, until } from '../support/processes/process-cluster.ts'
 import { holdfast, start, temporaryFolder } from './command-line.ts'
 
 const verbs = createProgram().commands.map((command) => command.name())
-const toCluster = verbs.filter((verb) => !['serve', 'dev', 'completion'].includes(verb))
+const toCluster = verbs.filter((verb) => !['serve', 'dev', 'key', 'tls', 'completion'].includes(verb))
 
 t.test('--help lists every command', async (t) => {
   const { code, out } = await holdfast(t, ['--help'])
@@ -153,6 +153,8 @@ t.test('bash completes commands and flags, and nothing after a flag that needs a
   t.same(complete('run', '--tt'), ['--ttl'])
   t.same(complete('run', '--ttl', ''), [])
   t.ok(complete('ls', '--').includes('--json'))
+  t.same(complete('key', 'rev'), ['revoke'])
+  t.same(complete('key', 'add', '--ho'), ['--hold'])
   t.same(complete('completion', 'z'), ['zsh'])
   t.ok(complete('run', 'name', '--', 'bas').includes('bash'))
 })

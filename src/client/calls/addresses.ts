@@ -4,6 +4,7 @@ import type { Agent } from 'node:http'
 import { request as tlsRequest } from 'node:https'
 import type { Timers } from '../shared/clock.ts'
 import { PlainAgent, SecureAgent } from './connections.ts'
+import { Credentials } from '../shared/credentials.ts'
 
 export interface Address {
   readonly send: typeof request
@@ -11,15 +12,18 @@ export interface Address {
   readonly hostname: string
   readonly port: string
   readonly hostHeader: string
+  readonly credentials: Credentials
 }
 
 export class Addresses {
   readonly #agent: PlainAgent
   readonly #tlsAgent: SecureAgent
+  readonly #credentials: Credentials
 
-  constructor(timers: Timers) {
+  constructor(timers: Timers, credentials = new Credentials()) {
+    this.#credentials = credentials
     this.#agent = new PlainAgent(timers)
-    this.#tlsAgent = new SecureAgent(timers)
+    this.#tlsAgent = new SecureAgent(timers, credentials)
   }
 
   /** `endpoint`: `http://host:port` or `https://host:port`. */
@@ -33,6 +37,7 @@ export class Addresses {
       hostname: hostname.startsWith('[') ? hostname.slice(1, -1) : hostname,
       port: port === '' ? (isTls ? '443' : '80') : port,
       hostHeader: host,
+      credentials: this.#credentials,
     }
   }
 

@@ -9,6 +9,7 @@ import type { ExchangeEnds } from './calls-connection.ts'
 import { wasEstablished } from './connections.ts'
 import { exchangeAlone, ExchangeError, knownWords, whyFailed } from './exchange.ts'
 import type { ExchangeRequest } from './exchange.ts'
+import { againWithNewKey, keyWithheld } from './key-failures.ts'
 import { elapsedMs } from '../shared/clock.ts'
 import type { Instant, Time } from '../shared/clock.ts'
 
@@ -25,6 +26,8 @@ export class Carrier {
   readonly #time: Time
   /** Open or being opened. */
   #connection: CallsConnection | null = null
+  /** With which it was opened. */
+  #key: string | null = null
   /** When single calls were last found to be the only way; null if they are not. */
   #declinedAt: Instant | null = null
 
@@ -34,6 +37,16 @@ export class Carrier {
   }
 
   exchange(asked: ExchangeRequest, ends: ExchangeEnds): void {
+    const { credentials } = this.#address
+    if (!credentials.maySendTo(asked.endpoint)) return ends.fail(keyWithheld(asked))
+    const key = credentials.key()
+    // A connection is as good as the key that opened it. The calls under way on it go on.
+    if (key !== this.#key) this.#connection?.retire()
+    this.#key = key
+    this.#carry(asked, credentials.hasKeyFile ? againWithNewKey(asked, ends, credentials) : ends)
+  }
+
+  #carry(asked: ExchangeRequest, ends: ExchangeEnds): void {
     if (asked.signal?.aborted === true) {
       ends.fail(new ExchangeError('aborted', `${asked.endpoint}: aborted`, { mayBeDone: false }))
       return
@@ -109,6 +122,7 @@ export class Carrier {
       connection: 'Upgrade',
       upgrade: 'holdfast-calls',
       'holdfast-api': knownWords,
+      ...(this.#key !== null && { authorization: `Bearer ${this.#key}` }),
     }
     const request = send({ hostname, port, agent, path: '/v1/calls', headers })
     request.end()

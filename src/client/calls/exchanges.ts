@@ -4,17 +4,23 @@ import type { Time } from '../shared/clock.ts'
 import { Addresses } from './addresses.ts'
 import { Carrier } from './carrier.ts'
 import type { ExchangeAnswer, ExchangeRequest } from './exchange.ts'
+import { Credentials } from '../shared/credentials.ts'
+import type { CredentialSources } from '../shared/credentials.ts'
 
 /** What exchanges need of their process. Simulations replace it. */
 export interface ExchangeParts extends Time {
   readonly addresses: Pick<Addresses, 'of' | 'close'>
 }
 
+export function processParts(credentials?: CredentialSources): ExchangeParts {
+  return { ...systemTimers, clock: systemClock, addresses: new Addresses(systemTimers, new Credentials(credentials)) }
+}
+
 export class Exchanges {
   readonly #parts: ExchangeParts
   readonly #carriers = new Map<string, Carrier>()
 
-  constructor(parts: ExchangeParts = { ...systemTimers, clock: systemClock, addresses: new Addresses(systemTimers) }) {
+  constructor(parts: ExchangeParts = processParts()) {
     this.#parts = parts
   }
 

@@ -7,7 +7,7 @@ import { existsSync } from 'node:fs'
 import { MessageChannel, receiveMessageOnPort, Worker } from 'node:worker_threads'
 import type { MessagePort } from 'node:worker_threads'
 import { systemClock } from '../shared/clock.ts'
-import { Exchanges } from '../calls/exchanges.ts'
+import { Exchanges, processParts } from '../calls/exchanges.ts'
 import type { FromRenewer } from './renewer-messages.ts'
 import { renewInThisThread } from './same-thread-renewal.ts'
 import { packed, wakeUp } from './packed-messages.ts'
@@ -18,9 +18,15 @@ import { networkSettings } from './network-settings.ts'
 import type { NetworkSettings } from './network-settings.ts'
 import { renewingProcess } from './renewing-process.ts'
 import { workerText } from './worker-text.ts'
+import { noCredentials } from '../shared/credentials.ts'
+import type { CredentialSources } from '../shared/credentials.ts'
+
+interface RenewerSetup extends RenewalOptions {
+  readonly credentials: CredentialSources
+}
 
 /** The `workerData` of the thread. */
-export interface WorkerData extends RenewalOptions {
+export interface WorkerData extends RenewerSetup {
   readonly port: MessagePort
   readonly mailbox: SharedArrayBuffer
   readonly network: NetworkSettings
@@ -29,7 +35,7 @@ export interface WorkerData extends RenewalOptions {
 /** Room for what a few thousand short locks write between two looks of the other thread. */
 const mailboxBytes = 512 * 1024
 
-export function workerLeaseManager(options: RenewalOptions): LeaseManager {
+export function workerLeaseManager(renewal: RenewalOptions, credentials = noCredentials): LeaseManager {
   const programs = threadPrograms()
   const neverBegan = (error: unknown): void => {
     programs.shift()
@@ -40,6 +46,7 @@ export function workerLeaseManager(options: RenewalOptions): LeaseManager {
     )
   }
   const connect = (events: LinkEvents): RenewerLink => {
+    const options = { credentials, ...renewal }
     try {
       const [program] = programs
       if (program !== undefined) return connectToThread(program, options, { ...events, neverBegan })
@@ -83,8 +90,8 @@ function warn(text: string): void {
   process.emitWarning(text, 'HoldfastWarning')
 }
 
-function connectToThisThread(options: RenewalOptions, events: LinkEvents): RenewerLink {
-  const exchanges = new Exchanges()
+function connectToThisThread(options: RenewerSetup, events: LinkEvents): RenewerLink {
+  const exchanges = new Exchanges(processParts(options.credentials))
   const link = renewInThisThread(options, renewingProcess(exchanges), events)
   return {
     ...link,
@@ -100,7 +107,7 @@ interface ThreadEvents extends LinkEvents {
   neverBegan(error: unknown): void
 }
 
-function connectToThread(program: URL | string, options: RenewalOptions, events: ThreadEvents): RenewerLink {
+function connectToThread(program: URL | string, options: RenewerSetup, events: ThreadEvents): RenewerLink {
   const { port1, port2 } = new MessageChannel()
   const mailbox = openMailbox(mailboxBytes)
   const network = networkSettings({ isSecure: options.endpoints.some((endpoint) => endpoint.startsWith('https:')) })

@@ -4,7 +4,7 @@
 // While locks come and go, the thread looks into its mailbox at short intervals, which is soon enough for any renewal
 // or deadline. When nothing has come for a while it sleeps until it is woken.
 import { parentPort, receiveMessageOnPort, workerData } from 'node:worker_threads'
-import { Exchanges } from '../calls/exchanges.ts'
+import { Exchanges, processParts } from '../calls/exchanges.ts'
 import { unpacked, wakeUp } from './packed-messages.ts'
 import type { Packed } from './packed-messages.ts'
 import type { WorkerData } from './renewal-thread.ts'
@@ -13,7 +13,7 @@ import { useNetworkSettings } from './network-settings.ts'
 import { Renewer } from './renewer.ts'
 import { renewingProcess } from './renewing-process.ts'
 
-const { port, mailbox: memory, network, ...options }: WorkerData = workerData
+const { port, mailbox: memory, network, credentials, ...options }: WorkerData = workerData
 useNetworkSettings(network)
 /** Short compared with the shortest TTL. */
 const lookEveryMs = 25
@@ -23,7 +23,7 @@ const mailbox = openMailbox(memory)
 const arrived: Packed[] = []
 
 const renewer = new Renewer(options, {
-  ...renewingProcess(new Exchanges()),
+  ...renewingProcess(new Exchanges(processParts(credentials))),
   receive: () => {
     const message = fromMailbox() ?? arrived.shift() ?? read()
     return message === undefined ? undefined : unpacked(message)

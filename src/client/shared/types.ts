@@ -21,6 +21,12 @@ export type OnLost = 'abort' | 'exit' | 'kill'
 export interface ClientOptions {
   /** `http://host:port` of each node. One is enough to start with; name all of them, so that the client survives losing one. */
   readonly endpoints: readonly string[]
+  /** An access key or a signed token, for a cluster that asks who calls. Default: HOLDFAST_KEY. */
+  readonly key?: string | undefined
+  /** A file with the key instead, which is read again when it changes. Default: HOLDFAST_KEY_FILE. */
+  readonly keyFile?: string | undefined
+  /** A file with the only authorities to trust for `https://`. Default: HOLDFAST_CA_FILE, or else those of Node.js. */
+  readonly caFile?: string | undefined
   /** Shown to others as the `owner` of everything this client holds. Default: host name and process id. */
   readonly owner?: string | undefined
   /** How long a lock or session outlives its last renewal: 1000 to 86,400,000. Default: 30,000. */

@@ -12,6 +12,7 @@ import type { Party } from './party.ts'
 import type { LaneStyle } from './lane.ts'
 import { Wire } from './wire.ts'
 import type { WireEnd } from './wire-end.ts'
+import { Credentials } from '../../../src/client/shared/credentials.ts'
 
 /**
  * What a proxy does with the offer to switch protocols: it drops the offer, as most do unless they are told otherwise,
@@ -120,5 +121,5 @@ class WireAgent extends Agent {
 
 function addressOf(endpoint: string, agent: Agent): Address {
   const { hostname, port, host } = new URL(endpoint)
-  return { send: request, agent, hostname, port, hostHeader: host }
+  return { send: request, agent, hostname, port, hostHeader: host, credentials: new Credentials() }
 }

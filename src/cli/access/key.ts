@@ -1,0 +1,165 @@
+// `holdfast key`: makes, lists, revokes and removes access keys. It changes the access file and asks no node, so there is no
+// first key to be had from a cluster, and nobody can lock himself out.
+import { Option } from 'commander'
+import type { Command } from 'commander'
+import { AccessFileError, checkAccessFile, limitDefault, parseAccessFile } from '../../access/access-file.ts'
+import type { AccessFile, IdentityEntry, KeyEntry } from '../../access/access-file.ts'
+import { createKey, hashKey } from '../../access/keys.ts'
+import { Failure } from '../failures.ts'
+import { count, withExamples } from '../flags.ts'
+import { Output } from '../output.ts'
+import { printable, tableLines } from '../table.ts'
+import { readText, replaceFile } from './files.ts'
+
+interface FileFlags {
+  readonly file: string
+  readonly json: boolean
+}
+
+type AddFlags = FileFlags & Omit<IdentityEntry, 'keys' | 'subjects'>
+type Identities = Map<string, IdentityEntry>
+
+const scoped = ['read', 'hold', 'operate'] as const
+
+export function addKey(program: Command): void {
+  const key = withExamples(
+    program.command('key'),
+    'holdfast key add billing --hold billing/ > billing.key',
+    'holdfast key revoke 3f9c1a7be042',
+  ).summary('makes, lists and revokes access keys, in the access file')
+  const verb = (usage: string, about: string, ...examples: string[]): Command =>
+    withExamples(key.command(usage), ...examples.map((example) => `holdfast key ${example}`))
+      .description(about)
+      .addOption(
+        new Option('--file <path>', 'the access file').default(
+          process.env['HOLDFAST_ACCESS_FILE']?.trim() || 'access.json',
+          'HOLDFAST_ACCESS_FILE, or access.json',
+        ),
+      )
+      .option('--json', 'prints results and errors as JSON', false)
+  const more = (scope: string, before: readonly string[] = []): readonly string[] => [...before, scope]
+  verb(
+    'add <identity>',
+    'prints a new key, once; rights are added to those that the identity has',
+    "add billing --hold billing/ --read '*' > billing.key",
+    'add admin --administer > admin.key',
+  )
+    .option('--read <scope>', "may see these locks: one name, a prefix that ends in /, or '*'; can be repeated", more)
+    .option('--hold <scope>', 'may also take them', more)
+    .option('--operate <scope>', 'may also end what others hold', more)
+    .option('--administer', 'may do everything, also with the cluster')
+    .option(
+      '--limit <count>',
+      `sessions, locks and waiting requests that it may have (default: ${limitDefault})`,
+      count({ min: 0 }),
+    )
+    .action(add)
+  verb('ls', 'lists the identities with their keys and rights', 'ls').action(list)
+  verb(
+    'revoke <key-id|identity>',
+    'the key, or all of the identity, can only release from now on',
+    'revoke billing',
+  ).action((which: string, flags: FileFlags) =>
+    changeKeys(which, flags, 'revoked', (entry) => [{ ...entry, revoked: true }]),
+  )
+  verb(
+    'remove <key-id|identity>',
+    'the key, or all of the identity, can do nothing from now on',
+    'remove 3f9c1a7be042',
+  ).action((which: string, flags: FileFlags) => changeKeys(which, flags, 'removed', () => []))
+}
+
+function add(name: string, { file, json, ...given }: AddFlags): void {
+  const { key, id, sha256 } = createKey()
+  change(file, { mayBeNew: true }, (identities) => {
+    if (!identities.has(name) && rightsText(given) === '')
+      throw new Failure(
+        'usage',
+        `${file} does not have this identity yet: give it --read, --hold, --operate or --administer`,
+      )
+    const { keys = [], ...before } = identities.get(name) ?? {}
+    const entry = { ...before, ...given, keys: [...keys, { id, sha256, created: new Date().toISOString() }] }
+    for (const right of scoped)
+      if (given[right]) entry[right] = [...new Set([...(before[right] ?? []), ...given[right]])]
+    identities.set(name, entry)
+  })
+  const output = new Output({ json })
+  output.result({ identity: name, id, key }, () => [key])
+  output.remark(`the key ${id} of ${name} is not shown again. Its hash is in ${file}: bring that to every node`)
+}
+
+function changeKeys(
+  named: string,
+  flags: FileFlags,
+  done: string,
+  into: (entry: KeyEntry) => readonly KeyEntry[],
+): void {
+  // Whoever has found a key where it should not be will paste all of it.
+  const which = hashKey(named.trim())?.id ?? named
+  const changed: { identity: string; id: string }[] = []
+  change(flags.file, { mayBeNew: false }, (identities) => {
+    for (const [identity, entry] of identities) {
+      const keys = entry.keys?.flatMap((each) => {
+        if (each.id !== which && identity !== which) return [each]
+        changed.push({ identity, id: each.id })
+        return into(each)
+      })
+      if (keys !== undefined) identities.set(identity, { ...entry, keys })
+    }
+    if (changed.length === 0)
+      throw new Failure('usage', `${flags.file} has no such key. \`holdfast key ls\` lists them`)
+  })
+  const output = new Output(flags)
+  output.result({ [done]: changed }, () => changed.map(({ identity, id }) => `${done} the key ${id} of ${identity}`))
+  output.remark(`bring ${flags.file} to every node`)
+}
+
+function list(flags: FileFlags): void {
+  const file = read(flags.file, { mayBeNew: false })
+  const rows = Object.entries(file.identities).flatMap(([name, entry]) => {
+    const keys = (entry.keys ?? []).map(({ id, created, revoked }) => [
+      revoked ? `${id} (revoked)` : id,
+      created?.slice(0, 10) ?? null,
+    ])
+    const subjects = Object.entries(entry.subjects ?? {}).flatMap(([issuer, all]) =>
+      all.map((one) => [`${issuer}: ${one}`, null]),
+    )
+    const proofs = keys.length + subjects.length > 0 ? [...keys, ...subjects] : [[null, null]]
+    return proofs.map((proof) => [name, ...proof, entry.limit ?? limitDefault, rightsText(entry)])
+  })
+  new Output(flags).result(file, () => tableLines(['IDENTITY', 'KEY', 'CREATED', 'LIMIT', 'RIGHTS'], rows))
+}
+
+function rightsText(entry: IdentityEntry): string {
+  if (entry.administer === true) return 'administer'
+  return scoped.flatMap((right) => (entry[right] ? [`${right} ${entry[right].join(' ')}`] : [])).join('; ')
+}
+
+function change(file: string, how: { readonly mayBeNew: boolean }, edit: (identities: Identities) => void): void {
+  // It has no secret, and the node may run as another user.
+  replaceFile(file, 0o644, () => {
+    const before = read(file, how)
+    const identities = new Map(Object.entries(before.identities))
+    edit(identities)
+    const after = checked('nothing was done', () =>
+      checkAccessFile({ ...before, identities: Object.fromEntries(identities) }),
+    )
+    return `${JSON.stringify(after, null, 2)}\n`
+  })
+}
+
+function read(file: string, { mayBeNew }: { readonly mayBeNew: boolean }): AccessFile {
+  const text = readText(file)
+  if (mayBeNew && (text ?? '').trim() === '') return { identities: {} }
+  if (text === null) throw new Failure('usage', `there is no file ${file}. Name the access file with --file`)
+  return checked(`the access file ${file} cannot be used`, () => parseAccessFile(text))
+}
+
+function checked(lead: string, make: () => AccessFile): AccessFile {
+  try {
+    return make()
+  } catch (error) {
+    if (!(error instanceof AccessFileError)) throw error
+    throw new Failure('usage', `${lead}: ${printable(error.message)}`, { cause: error })
+  }
+}

@@ -1,0 +1,31 @@
+// What `holdfast status` says of access: why nodes would not talk to it, and which of them judge differently.
+import type { NodeNow } from '../nodes.ts'
+import { printable } from '../table.ts'
+
+/** From this cluster version on, locks and sessions have owners. */
+const ownersSince = 4
+
+export function accessRemarks(nodes: readonly NodeNow[]): readonly string[] {
+  const views = nodes.flatMap((node) => (node.kind === 'answered' ? [node.view] : []))
+  const refusals = grouped(
+    nodes.flatMap((node) => (node.kind === 'silent' && node.detail ? [[node.url, node.detail]] : [])),
+  )
+  const files = grouped(views.map(({ self, access }) => [self, access?.digest ?? 'none']))
+  const modes = grouped(views.map(({ self, access }) => [self, access?.mode ?? 'open']))
+  const lacksOwners = views.some(
+    ({ access, leader, version = 1 }) => access?.mode === 'require' && leader !== null && version < ownersSince,
+  )
+  return [
+    ...refusals,
+    ...(files.length > 1 ? [`the access files differ (${files.join('; ')})`] : []),
+    ...(modes.length > 1 ? [`the nodes differ in --access (${modes.join('; ')})`] : []),
+    ...(lacksOwners ? ['until the upgrade is final, locks have no owners, and anybody can release them'] : []),
+  ].map(printable)
+}
+
+/** One text for each thing that is said: `n1, n2: what`. */
+function grouped(said: readonly (readonly [who: string, what: string])[]): readonly string[] {
+  const groups = new Map<string, Set<string>>()
+  for (const [who, what] of said) groups.set(what, (groups.get(what) ?? new Set<string>()).add(who))
+  return [...groups].map(([what, who]) => `${[...who].join(', ')}: ${what}`)
+}

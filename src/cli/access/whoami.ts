@@ -1,0 +1,51 @@
+// `holdfast whoami`: whom the cluster takes this program for, and what it may do.
+import type { Command } from 'commander'
+import type { Static } from 'typebox'
+import { rightNames } from '../../access/rights.ts'
+import { fitting, isCount, isText, listOf, orNull, shapeOf } from '../../client/calls/shapes.ts'
+import type { Checked } from '../../client/calls/shapes.ts'
+import type { CallerView } from '../../http/api.ts'
+import { openStore } from '../connection.ts'
+import { Failure } from '../failures.ts'
+import { withConnection, withExamples } from '../flags.ts'
+import type { ConnectionFlags } from '../flags.ts'
+import { Output } from '../output.ts'
+import { printable } from '../table.ts'
+
+const scopes = listOf(isText)
+const isCallerView = fitting<Static<typeof CallerView>>()(
+  shapeOf({
+    mode: isText,
+    identity: orNull(isText),
+    rights: shapeOf({ read: scopes, hold: scopes, operate: scopes, administer: scopes }),
+    limit: orNull(isCount),
+    used: isCount,
+  }),
+)
+
+export function addWhoami(program: Command): void {
+  const command = withExamples(program.command('whoami'), 'holdfast whoami')
+    .summary('shows whose the key is, and what it may do')
+    .description(
+      'Shows the identity that the key in HOLDFAST_KEY or HOLDFAST_KEY_FILE proves, its rights and its limit.',
+    )
+  withConnection(command).action(async (flags: ConnectionFlags) => {
+    await using store = openStore(flags)
+    const caller = await store.operations.get('/v1/access')
+    if (!isCallerView(caller)) throw new Failure('unreachable', 'the answer did not come from Holdfast')
+    new Output(flags).result(caller, () => linesOf(caller).map(printable))
+  })
+}
+
+function linesOf({ mode, identity, rights, limit, used }: Checked<typeof isCallerView>): readonly string[] {
+  if (mode === 'open') return ['anybody: the node has no access file, and everybody may do everything']
+  const who =
+    identity === null
+      ? 'nobody: no key was given'
+      : `${identity}, with ${used} of at most ${limit} sessions, locks and waiting requests`
+  if (mode === 'report') return [who, 'may do everything: the node only reports who would be refused']
+  return [
+    who,
+    ...rightNames.filter((right) => rights[right].length > 0).map((right) => `may ${right} ${rights[right].join(' ')}`),
+  ]
+}

@@ -1,0 +1,144 @@
+// The client's key, and whom it trusts. Both may be in files that others exchange while the program runs, as Kubernetes
+// does with tokens, so each thread reads them again by itself. No message contains a key.
+import { readFileSync, statSync } from 'node:fs'
+import { resolve } from 'node:path'
+import { invalid } from './invalid.ts'
+import { resolveEndpoint } from './options.ts'
+import type { ClientOptions } from './types.ts'
+
+const rereadMs = 1000
+
+export type CredentialOptions = Pick<ClientOptions, 'endpoints' | 'key' | 'keyFile' | 'caFile'>
+
+/** A text as it was at the start, and the file in which a newer one may be. */
+interface Source {
+  readonly text: string
+  readonly file: string | null
+}
+
+/** Plain data, for the thread that renews. */
+export interface CredentialSources {
+  /** The origins that the user has named. */
+  readonly endpoints: readonly string[]
+  readonly key: Source | null
+  readonly authorities: Source | null
+}
+
+export const noCredentials: CredentialSources = { endpoints: [], key: null, authorities: null }
+
+/** From the options or, where they are silent, the environment. Throws `invalid_option`. */
+export function resolveCredentials(options: CredentialOptions, variables = process.env): CredentialSources {
+  const given = (name: string, value: unknown): Given | null => (value === undefined ? null : { name, value })
+  // An empty variable counts as none: docker compose passes on what is not set as empty.
+  const variable = (name: string): Given | null => given(name, variables[name]?.trim() || undefined)
+  const [key, keyFile] =
+    options.key === undefined && options.keyFile === undefined
+      ? [variable('HOLDFAST_KEY'), variable('HOLDFAST_KEY_FILE')]
+      : [given('key', options.key), given('keyFile', options.keyFile)]
+  if (key !== null && keyFile !== null) throw invalid(key.name, `cannot be given together with ${keyFile.name}`)
+  const caFile = given('caFile', options.caFile) ?? variable('HOLDFAST_CA_FILE')
+  return {
+    endpoints: options.endpoints.map(resolveEndpoint),
+    key: key === null ? keyFile && sourceIn(keyFile, keys) : sourceOfKey(key),
+    authorities: caFile && sourceIn(caFile, certificates),
+  }
+}
+
+export class Credentials {
+  readonly #endpoints: readonly string[]
+  readonly #key: KeptText | null
+  readonly #authorities: KeptText | null
+  /** Whether the key may change. */
+  readonly hasKeyFile: boolean
+
+  constructor({ endpoints, key, authorities }: CredentialSources = noCredentials) {
+    this.#endpoints = endpoints
+    this.#key = key && new KeptText(key, keys)
+    this.#authorities = authorities && new KeptText(authorities, certificates)
+    this.hasKeyFile = key !== null && key.file !== null
+  }
+
+  /** Null without one. `ageMaxMs`: how long ago its file may have been read. */
+  key(ageMaxMs = rereadMs): string | null {
+    return this.#key?.read(ageMaxMs) ?? null
+  }
+
+  /** Any answer can name an address, and only a certificate says who is there. */
+  maySendTo(endpoint: string): boolean {
+    return this.#key === null || endpoint.startsWith('https:') || this.#endpoints.includes(endpoint)
+  }
+
+  /** For a new connection. With a key, certificates are checked even if the process has turned that off. */
+  tlsOptions(): { readonly ca?: string; readonly rejectUnauthorized?: true } {
+    return {
+      ...(this.#authorities && { ca: this.#authorities.read(0) }),
+      ...(this.#key && { rejectUnauthorized: true }),
+    }
+  }
+}
+
+interface Given {
+  readonly name: string
+  readonly value: unknown
+}
+
+interface Content {
+  readonly what: string
+  readonly form: RegExp
+}
+
+const keys: Content = {
+  what: 'one access key (hf_..) or one signed token',
+  form: /^(?:hf_\w+|[\w-]+\.[\w-]+\.[\w-]+)$/,
+}
+const certificates: Content = { what: 'certificates in PEM', form: /-----END (?:TRUSTED )?CERTIFICATE-----/ }
+
+/** While the file is gone or has something else in it, the last good text stays. */
+class KeptText {
+  readonly #file: string | null
+  readonly #content: Content
+  #text: string
+  #readAt = -Infinity
+
+  constructor({ text, file }: Source, content: Content) {
+    this.#text = text
+    this.#file = file
+    this.#content = content
+  }
+
+  read(ageMaxMs: number): string {
+    if (this.#file === null || performance.now() - this.#readAt < ageMaxMs) return this.#text
+    this.#readAt = performance.now()
+    const found = textIn(this.#file, this.#content)
+    if (typeof found === 'string') this.#text = found
+    return this.#text
+  }
+}
+
+function sourceOfKey({ name, value }: Given): Source {
+  const text = typeof value === 'string' ? value.trim() : ''
+  if (!keys.form.test(text)) throw invalid(name, `must be ${keys.what}, and nothing else`)
+  return { text, file: null }
+}
+
+function sourceIn({ name, value }: Given, content: Content): Source {
+  if (typeof value !== 'string' || /hf_\w{40}|eyJ[\w-]+\.eyJ|-----BEGIN/.test(value))
+    throw invalid(name, 'must be the name of a file, not its content')
+  // The program may change its folder later.
+  const file = resolve(value)
+  const text = textIn(file, content)
+  if (typeof text !== 'string') throw invalid(name, `${value} ${text.why}`)
+  // A pipe, as from `<(command)`, can be read only once.
+  return { text, file: statSync(file, { throwIfNoEntry: false })?.isFile() === false ? null : file }
+}
+
+function textIn(file: string, { what, form }: Content): string | { readonly why: string } {
+  try {
+    const bytes = readFileSync(file)
+    // PowerShell writes UTF-16. Trimming takes away the byte order mark, too.
+    const text = bytes.toString(bytes[0] === 0xff ? 'utf16le' : 'utf8').trim()
+    return form.test(text) ? text : { why: `must contain ${what}` }
+  } catch (error) {
+    return { why: `cannot be read (${error instanceof Error && 'code' in error ? String(error.code) : String(error)})` }
+  }
+}

@@ -1,0 +1,57 @@
+// `holdfast key` and `holdfast tls`, which need no cluster, and what `status` says of access.
+import t from 'tap'
+import { X509Certificate } from 'node:crypto'
+import { chmodSync, readFileSync, statSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { accessRemarks } from '../../src/cli/access/remarks.ts'
+import type { NodeNow } from '../../src/cli/nodes.ts'
+import { keep } from '../support/tls/test-certificates.ts'
+import { holdfast, temporaryFolder } from './command-line.ts'
+
+t.test('keys are shown once, rights add up, and a mistake leaves the file as it was', async (t) => {
+  const file = join(temporaryFolder(t), 'access.json')
+  const key = (words: string) => holdfast(t, ['key', ...words.split(' ')], { HOLDFAST_ACCESS_FILE: file })
+  const first = await key('add --hold a/ ann')
+  t.match(first.out, /^hf_[0-9a-f]{12}_[0-9a-f]{64}\n$/)
+  chmodSync(file, 0o640)
+  await key('add ann --hold b --limit 7')
+  const revoked = await key(`revoke ${first.out}`)
+  const written = readFileSync(file, 'utf8')
+  t.notMatch(written + first.err + revoked.out, first.out.slice(16, 40))
+  t.equal(statSync(file).mode & 0o777, 0o640)
+  t.match((await key('ls')).out, /\nann +\w{12} \(revoked\) .* 7 +hold a\/ b\nann +\w{12} +\d{4}-/)
+  t.match(await key('add anne'), { code: 112, err: /does not have this identity yet/ })
+  t.match(await key('add ann --hold c/*'), { code: 112, out: /^$/, err: /is no pattern/ })
+  writeFileSync(`${file}.new`, '')
+  t.match(await key('remove ann'), { code: 112, err: /another command is changing it/ })
+  t.equal(readFileSync(file, 'utf8'), written)
+})
+
+t.test(
+  'a certificate serves a member and keeps its hosts when it is renewed; an authority is never replaced',
+  async (t) => {
+    const dir = temporaryFolder(t)
+    const tls = (words: string) => holdfast(t, ['tls', ...words.split(' '), '--dir', dir])
+    await tls('ca')
+    t.match(await tls('ca'), { code: 112, err: /already/ })
+    await tls('cert n1 --host locks.example,[::1]')
+    t.match(await tls('cert n1'), { code: 0 })
+    const files = { certificate: join(dir, 'n1.pem'), key: join(dir, 'n1.key'), authorities: join(dir, 'ca.pem') }
+    await t.resolves(keep(files, 'n1'))
+    t.equal(
+      new X509Certificate(readFileSync(files.certificate)).subjectAltName,
+      'DNS:n1, DNS:locks.example, IP Address:0:0:0:0:0:0:0:1',
+    )
+    t.equal(statSync(files.key).mode & 0o777, 0o600)
+  },
+)
+
+t.test('status names the nodes whose access files differ', async (t) => {
+  const node = (self: string, digest: string | null, mode = 'require') =>
+    ({ kind: 'answered', url: self, view: { self, version: 4, access: { mode, digest } } }) as NodeNow
+  t.same(accessRemarks([node('n1', 'aa'), node('n2', 'aa')]), [])
+  t.same(accessRemarks([node('n1', 'aa'), node('n2', null, 'open'), node('n3', 'aa')]), [
+    'the access files differ (n1, n3: aa; n2: none)',
+    'the nodes differ in --access (n1, n3: require; n2: open)',
+  ])
+})

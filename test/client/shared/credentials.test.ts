@@ -1,0 +1,122 @@
+// The real client, with its renewing thread, at nodes that want keys and speak TLS.
+import t from 'tap'
+import type { Test } from 'tap'
+import { once } from 'node:events'
+import { rmSync, writeFileSync } from 'node:fs'
+import { createServer } from 'node:http'
+import { join } from 'node:path'
+import { inspect } from 'node:util'
+import { createKey } from '../../../src/access/keys.ts'
+import { Exchanges, processParts } from '../../../src/client/calls/exchanges.ts'
+import { LockClient } from '../../../src/client/lock-client.ts'
+import { Credentials, resolveCredentials } from '../../../src/client/shared/credentials.ts'
+import type { CredentialOptions } from '../../../src/client/shared/credentials.ts'
+import { startGuarded } from '../../http/access/guarded.ts'
+import { eventually, tokenOf } from '../../http/calling.ts'
+import { listen } from '../../http/raw-connection.ts'
+import { authority, certificate, days, tlsPort, writeCredentials } from '../../support/tls/test-certificates.ts'
+import { createServer as createTlsServer } from 'node:https'
+
+const { key } = createKey()
+const endpoints: readonly string[] = []
+
+function getWith(t: Test, options: CredentialOptions) {
+  const exchanges = new Exchanges(processParts(resolveCredentials(options, {})))
+  t.teardown(() => exchanges.close())
+  return (endpoint: string) => exchanges.exchange({ endpoint, method: 'GET', path: '/', timeoutMs: 30_000 })
+}
+
+t.test('a key is taken as people save it, and a mistake is named without the key', async (t) => {
+  const folder = t.testdir({
+    unix: `${key}\n`,
+    windows: Buffer.from(`\ufeff${key}\r\n`, 'utf16le'),
+    two: `${key}\n${key}\n`,
+    empty: '',
+  })
+  const keyFrom = (variables: NodeJS.ProcessEnv, options = {}) =>
+    new Credentials(resolveCredentials({ endpoints, ...options }, variables)).key()
+  for (const file of ['unix', 'windows'])
+    t.equal(keyFrom({ HOLDFAST_KEY: '', HOLDFAST_KEY_FILE: join(folder, file) }), key)
+  t.equal(keyFrom({ HOLDFAST_KEY: `${key}\r\n` }), key)
+  t.equal(keyFrom({ HOLDFAST_KEY_FILE: 'missing' }, { key }), key, 'an option goes before both variables')
+  const mistakes: [NodeJS.ProcessEnv, RegExp][] = [
+    [{ HOLDFAST_KEY: `"${key}"` }, /HOLDFAST_KEY: must be one access key .* nothing else$/],
+    [{ HOLDFAST_KEY: key, HOLDFAST_KEY_FILE: 'a' }, /together with HOLDFAST_KEY_FILE$/],
+    [{ HOLDFAST_KEY_FILE: key }, /FILE: must be the name of a file, not its content$/],
+    [{ HOLDFAST_KEY_FILE: 'missing' }, /missing cannot be read \(ENOENT\)$/],
+    [{ HOLDFAST_KEY_FILE: join(folder, 'two') }, /two must contain one access key/],
+    [{ HOLDFAST_CA_FILE: join(folder, 'empty') }, /must contain certificates/],
+  ]
+  for (const [variables, message] of mistakes) t.throws(() => keyFrom(variables), { code: 'invalid_option', message })
+  const kept = new Credentials(resolveCredentials({ endpoints, keyFile: join(folder, 'unix') }))
+  rmSync(join(folder, 'unix'))
+  t.equal(kept.key(0), key, 'a file that is being replaced costs nothing')
+})
+
+t.test('the key goes to endpoints, and to other addresses only if their certificate is valid', async (t) => {
+  const ca = await authority()
+  const caFile = join(t.testdir({ ca: ca.certificate }), 'ca')
+  const heard: unknown[] = []
+  const serve = async (own: typeof ca | null): Promise<string> => {
+    const server = own === null ? createServer() : createTlsServer({ cert: own.certificate, key: own.key })
+    server.on('request', ({ headers }, answer) => {
+      heard.push(headers.authorization)
+      answer.writeHead(204).end()
+    })
+    await once(server.listen(0, '127.0.0.1'), 'listening')
+    t.teardown(() => server.close())
+    return `${own === null ? 'http' : 'https'}://127.0.0.1:${Object(server.address()).port}`
+  }
+  const named = await serve(null)
+  const get = getWith(t, { endpoints: [named], key, caFile })
+  const here = ['127.0.0.1']
+  const strangers: [string, RegExp][] = [
+    [await serve(null), /not asked, because the key goes only to endpoints/],
+    [await serve(await certificate(ca, here, days(-9, -1))), /its certificate has expired/],
+    [await serve(await certificate(ca, here, days(1, 9))), /not valid yet/],
+    [await serve(await certificate(ca, ['other.example'])), /does not match/],
+    [await serve(await certificate(await authority('other'), here)), /not trusted here.*HOLDFAST_CA_FILE/],
+    [await serve(await authority('self')), /self-signed|not meant for this end/],
+    [named.replace('http', 'https'), /does this node speak http/],
+  ]
+  for (const [url, message] of strangers) await t.rejects(get(url), { kind: 'refused', message })
+  t.same(heard, [])
+  await get(named)
+  await get(await serve(await certificate(ca, here)))
+  t.same(heard, [`Bearer ${key}`, `Bearer ${key}`])
+})
+
+t.test('key, certificate and authority change under a held lock and a waiting call, and cost neither', async (t) => {
+  const [keyFile, caFile] = [join(t.testdir(), 'key'), join(t.testdirName, 'ca')]
+  const issue = async (name: string) => {
+    const ca = await authority(name)
+    writeFileSync(caFile, ca.certificate)
+    return writeCredentials(t, 'node', await certificate(ca, ['127.0.0.1']))
+  }
+  const tls = await tlsPort(await issue('old'), null)
+  const { app, as, keys, addKey, revoke, untilWaiting } = await startGuarded(
+    t,
+    { ann: { hold: ['*'] }, bob: { hold: ['*'] } },
+    { tls },
+  )
+  const url = `https://127.0.0.1:${await listen(app)}`
+  await t.rejects(getWith(t, { endpoints })(url.replace('https', 'http')), /this port speaks TLS: use https:\/\/$/)
+  writeFileSync(keyFile, keys.ann)
+  await using client = new LockClient({ endpoints: [url], keyFile, caFile, followLeader: false })
+  const held = await client.acquire('held', { ttlMs: 6000 })
+  const token = tokenOf(await as('bob').lock('acquire', 'wanted'))
+  const waiting = client.acquire('wanted', { waitMs: 60_000 })
+  await untilWaiting(1)
+  t.notMatch(inspect([client, held], { depth: null, showHidden: true }), keys.ann)
+
+  await issue('new')
+  await tls.setup.credentials.look()
+  writeFileSync(keyFile, addKey('ann'))
+  revoke('ann')
+  const deadline = (): number => performance.now() + held.remainingMs()
+  const before = deadline()
+  await eventually(() => held.signal.aborted || deadline() > before + 1000 || null)
+  t.doesNotThrow(() => held.assertHeld(), 'the thread has renewed with the new files')
+  await as('bob').lock('release', 'wanted', { token })
+  t.equal((await waiting).token, token + 1)
+})
