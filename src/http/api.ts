@@ -36,6 +36,7 @@ export * from './access/access-api.ts'
 export * from './cluster-api.ts'
 export { Holder } from './holders-api.ts'
 export * from './jobs-api.ts'
+export * from './proclaim-api.ts'
 
 // ---- paths and queries
 
@@ -366,6 +367,7 @@ export const Problem = Type.Object(
     limit: Type.Optional(Type.String({ description: 'which limit is reached' })),
     max: Type.Optional(Type.Integer({ description: 'its value' })),
     identity: Type.Optional(Type.String({ description: 'whose limit it is' })),
+    revision: Type.Optional(count('that of the metadata which the holder has')),
     allow: Type.Optional(Type.Array(Type.String(), { description: 'methods of this path' })),
   },
   { $id: problemId, description: 'RFC 9457' },

@@ -78,6 +78,11 @@ const rows = {
     title: 'Not exclusive',
     meaning: 'only an exclusive holder can let others share the lock',
   },
+  revision_stale: {
+    status: 409,
+    title: 'Stale revision',
+    meaning: 'nothing was done: the holder has other metadata of this or a later revision, which `revision` names',
+  },
   session_ended: {
     status: 410,
     title: 'Session ended',

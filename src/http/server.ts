@@ -29,6 +29,7 @@ import { addEventRoutes } from './routes/events.ts'
 import { addHealthRoutes } from './routes/health.ts'
 import { refuseConnection, refuseOtherMethods, addErrorHandlers, sendError } from './error-handlers.ts'
 import { addMemberRoutes } from './routes/members.ts'
+import { addProclaimRoute } from './routes/proclaim.ts'
 import { addRequestRoutes } from './routes/requests.ts'
 import { addCallsRoute } from './routes/calls.ts'
 import { speakTls } from './secure-port.ts'
@@ -94,6 +95,7 @@ export async function buildServer(node: ServedNode, setup: ServerSetup): Promise
   addSessionRoutes(app, backend)
   addLockRoutes(app, backend)
   addSeveralRoutes(app, backend)
+  addProclaimRoute(app, backend)
   addRequestRoutes(app, backend)
   addEventRoutes(app, backend)
   addJobRoutes(app, backend)

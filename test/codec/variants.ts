@@ -63,6 +63,10 @@ export const commands: Variants<Command> = {
     { memoryBytes: 1, shortage: 'memory' },
   ],
   downgrade: [{ lock, token }],
+  proclaim: [
+    { lock, token, metadata: null, revision: null },
+    { lock, token, metadata: '{}', revision: 7 },
+  ],
   breakLock: [
     { lock, token: null, reason: null },
     { lock, token, reason: 'stuck' },
@@ -201,6 +205,10 @@ export const records: Readonly<Record<string, StateRecord>> = {
   run: {
     ...{ kind: 'run', sequence: living.sequence, lock, name: 'monday', isDone: true, attempt: 2, maxAttempts: 3 },
     ...{ requestId, owner: 'a', token, identity: null, endedBy: 'expired', startedAt: 2 ** 40, endedAt: 2 ** 41 },
+  },
+  proclaimedGrant: {
+    ...{ kind: 'request', ...living, lock, session, owner: null, askedTtlMs: null, ttlMs: null, attempts: [] },
+    ...{ grantedAttempts: [], token, since: time, deadline: null, claimed: true, ...alone, revision: 7 },
   },
   released: { kind: 'rememberedRequest', bucket: 1, session: null, requestId, how: 'released', token },
   expired: { kind: 'rememberedRequest', bucket: 1, session: null, requestId, how: 'expired', token },

@@ -10,6 +10,22 @@ const at = (calledAt: number, returnedAt: number, action: LockAction): LockOpera
 const never = Infinity
 const verdict = (...operations: LockOperation[]) => linearizeLock(operations).kind
 
+t.test('the value of a holder is the last that it proclaimed, also after a call without an answer', async (t) => {
+  const before = [
+    at(0, 1, { kind: 'acquire', token: 1 }),
+    at(2, never, { kind: 'proclaim', token: 1, revision: 1, said: null }),
+    at(4, 5, { kind: 'proclaim', token: 1, revision: 2, said: 'done' }),
+  ]
+  const then = (action: LockAction) => verdict(...before, at(6, 7, action))
+  t.equal(then({ kind: 'readValue', token: 1, revision: 2 }), 'linearizable')
+  t.equal(then({ kind: 'proclaim', token: 1, revision: 1, said: 'outdated' }), 'linearizable')
+  t.equal(then({ kind: 'readValue', token: 1, revision: 1 }), 'broken')
+  t.equal(then({ kind: 'proclaim', token: 1, revision: 1, said: 'done' }), 'broken')
+  t.equal(then({ kind: 'proclaim', token: 1, revision: 3, said: 'outdated' }), 'broken')
+  t.equal(then({ kind: 'proclaim', token: 1, revision: 3, said: 'stale' }), 'broken')
+  t.equal(then({ kind: 'proclaim', token: 2, revision: 3, said: 'done' }), 'broken')
+})
+
 t.test('valid histories have an order', (t) => {
   t.equal(
     verdict(

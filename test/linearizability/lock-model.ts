@@ -17,6 +17,15 @@ export type LockAction =
   | { readonly kind: 'release'; readonly token: number; readonly said: 'released' | 'stale' | null }
   /** An exclusive holder lets others in. */
   | { readonly kind: 'downgrade'; readonly token: number; readonly said: 'shared' | 'stale' | null }
+  /** A holder changes its value to that of this revision. `outdated`: it has a later one. */
+  | {
+      readonly kind: 'proclaim'
+      readonly token: number
+      readonly revision: number
+      readonly said: 'done' | 'outdated' | 'stale' | null
+    }
+  /** The holder of this token was seen with the value of this revision. */
+  | { readonly kind: 'readValue'; readonly token: number; readonly revision: number }
   /** The grant ended by itself: at its deadline, or because nobody claimed it. */
   | { readonly kind: 'end'; readonly token: number }
   /** The grant of an unanswered acquire ended in some way. */
@@ -37,6 +46,8 @@ interface Holder {
   readonly share: Share
   /** The holder's acquire was not answered, so its grant may end at any time. */
   readonly isLoose: boolean
+  /** Of its value; absent until it proclaims one. */
+  readonly revision?: number
 }
 
 interface LockModelState {
@@ -56,6 +67,12 @@ export const lockModel: Model<LockModelState, LockAction> = {
         return action.said === 'stale' ? unlessHeld(state, action.token) : without(state, action.token)
       case 'downgrade':
         return action.said === 'stale' ? unlessHeld(state, action.token) : downgrade(state, action.token)
+      case 'proclaim':
+        return action.said === 'stale' ? unlessHeld(state, action.token) : proclaim(state, action)
+      case 'readValue':
+        return holders.some(({ token, revision = 0 }) => token === action.token && revision === action.revision)
+          ? [state]
+          : []
       case 'end':
         return without(state, action.token)
       case 'endUntold':
@@ -75,7 +92,10 @@ export const lockModel: Model<LockModelState, LockAction> = {
     [
       greatest,
       ...holders
-        .map(({ token, above, share, isLoose }) => `${token ?? `>${above}`} ${share.mode} ${share.permits} ${isLoose}`)
+        .map(
+          ({ token, above, share, isLoose, revision }) =>
+            `${token ?? `>${above}`} ${share.mode} ${share.permits} ${isLoose} ${revision}`,
+        )
         .sort(),
     ].join(),
 }
@@ -123,6 +143,17 @@ function downgrade({ holders, greatest }: LockModelState, token: number): readon
   return [
     { holders: holders.map((holder) => (holder.token === token ? { ...holder, share: shared } : holder)), greatest },
   ]
+}
+
+function proclaim(
+  state: LockModelState,
+  { token, revision, said }: Extract<LockAction, { kind: 'proclaim' }>,
+): readonly LockModelState[] {
+  const holder = state.holders.find((each) => each.token === token)
+  if (holder === undefined) return []
+  if (revision < (holder.revision ?? 0)) return said === 'outdated' ? [state] : []
+  if (said === 'outdated') return []
+  return [{ ...state, holders: state.holders.map((each) => (each === holder ? { ...holder, revision } : each)) }]
 }
 
 /** A client has seen that `token` holds the lock. It may be that of a holder whose token nobody knew. */

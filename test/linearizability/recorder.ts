@@ -86,6 +86,10 @@ export class HistoryRecorder {
     return this.#call(lock, { kind: 'downgrade', token, said: null })
   }
 
+  proclaim(lock: string, token: number, revision: number): Called {
+    return this.#call(lock, { kind: 'proclaim', token, revision, said: null })
+  }
+
   /** The grant ends by itself, but not before `until()`, which is called when the history is judged. */
   endsBy(lock: string, token: number, until: () => number): void {
     this.#add(lock, { action: { kind: 'end', token }, calledAt: until, returnedAt: Infinity })

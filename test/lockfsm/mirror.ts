@@ -50,6 +50,12 @@ export class Mirror {
     else this.#requests.set(key, 'holder' in event ? holding(event.holder) : to)
   }
 
+  /** Takes the events of the entry that was just applied, which must explain all that it changed. */
+  follow(state: LockState): void {
+    for (const event of state.events) this.take(event)
+    this.check(state)
+  }
+
   /** Throws unless it knows exactly who holds and who waits. */
   check(state: LockState, prefix = ''): void {
     const truth = Mirror.of(state, prefix).#requests

@@ -49,6 +49,8 @@ export interface ModelRequest {
   fence: number | null
   /** At its run, once it holds. */
   attempt?: number
+  /** What its holder has proclaimed last. */
+  proclaimed?: { readonly revision: number; readonly metadata: string | null }
   /** How long a wait without a session keeps its place after its last call. */
   keptMs: number
 }

@@ -36,6 +36,7 @@ const meanings: Readonly<Record<ApiErrorCode, Meaning>> = {
   held_by_session: 'final',
   limit_mismatch: 'final',
   not_exclusive: 'final',
+  revision_stale: 'final',
   session_ended: 'final',
   token_stale: 'final',
   too_large: 'final',
@@ -71,6 +72,7 @@ const details = {
   queueLength: isCount,
   limit: isText,
   max: isCount,
+  revision: isCount,
 } satisfies Readonly<Record<string, Check<unknown>>>
 
 type Details = { -readonly [Name in keyof typeof details]?: Checked<(typeof details)[Name]> }

@@ -37,6 +37,7 @@ function ownerOfTouched(state: LockState, command: Command, actor: string | null
     case 'releaseFailed':
     case 'renewGrant':
     case 'downgrade':
+    case 'proclaim':
       return ownerOfGrant(state, command)
     case 'releaseAll':
       return (

@@ -37,6 +37,7 @@ export function termsOf(command: Acquire): HeldTerms {
     once: mode === 'exclusive' ? onceOf(once) : null,
     others,
     fence: null,
+    revision: 0,
   }
   if (mode !== 'permits') return heldTerms(own)
   const most = fromOneTo(limit, permitsMax)

@@ -38,6 +38,8 @@ export interface Once {
 export interface HeldTerms extends Terms {
   /** What all who share the lock have in common while they do; null unless it is held in mode `shared`. */
   readonly fence: Token | null
+  /** Of its metadata; 0 until its holder changes that (proclaiming.ts). */
+  readonly revision: number
   /** Whose request it is; null if it was made without an identity. */
   readonly identity: string | null
 }
@@ -55,15 +57,15 @@ export const defaultTerms: Terms = Object.freeze({
 })
 
 /** The same of a request, which is nearly every one. */
-export const alone: HeldTerms = Object.freeze({ ...defaultTerms, fence: null, identity: null })
+export const alone: HeldTerms = Object.freeze({ ...defaultTerms, fence: null, revision: 0, identity: null })
 
 /** `alone` itself if these terms are no others. */
 export function heldTerms(
-  { mode, permits, limit, minHoldMs, maxHoldMs, lockDelayMs, once, others, fence }: Omit<HeldTerms, 'identity'>,
+  { mode, permits, limit, minHoldMs, maxHoldMs, lockDelayMs, once, others, fence, revision }: Omit<HeldTerms, 'identity'>,
   identity: string | null = null,
 ): HeldTerms {
   const isTimed = minHoldMs > 0 || maxHoldMs > 0 || lockDelayMs > 0
-  if (mode === 'exclusive' && !isTimed && once === null && others === null && fence === null && identity === null)
+  if (mode === 'exclusive' && !isTimed && once === null && others === null && fence === null && revision === 0 && identity === null)
     return alone
-  return { mode, permits, limit, minHoldMs, maxHoldMs, lockDelayMs, once, others, fence, identity }
+  return { mode, permits, limit, minHoldMs, maxHoldMs, lockDelayMs, once, others, fence, revision, identity }
 }

@@ -20,6 +20,7 @@ export const since = {
   capacity: asClusterVersion(4),
   memberChanges: asClusterVersion(4),
   holdingRules: asClusterVersion(4),
+  proclaim: asClusterVersion(4),
   owners: asClusterVersion(4),
   once: asClusterVersion(4),
   several: asClusterVersion(4),

@@ -13,6 +13,7 @@ import type { Random } from '../engine/random.ts'
 import type { Called } from '../../linearizability/recorder.ts'
 import { Caller } from './call.ts'
 import type { Home } from './call.ts'
+import { proclaimTwice } from './proclaiming.ts'
 import { factsOf } from '../checks/reads.ts'
 import type { ClientSession, SessionHandle } from './session.ts'
 import type { ClientParts } from './clients.ts'
@@ -196,6 +197,7 @@ export class Job {
     const { timeline, random, style } = this.#parts
     const grants = second === null ? [first] : [first, second]
     const shortestMs = Math.min(...grants.map(({ granted }) => granted.ttlMs))
+    if (random.fork('value').chance(0.1)) yield* proclaimTwice(this.#parts, this.#caller, first.granted)
     // Sometimes it renews only shortly before the TTL ends, and would notice a grant that was given back (H10, H11).
     const isIdle = first.session === null && random.chance(0.15)
     if (isIdle) yield* sleep(timeline, shortestMs * random.between(0.5, 0.95))

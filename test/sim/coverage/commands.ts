@@ -18,6 +18,7 @@ export const whyNotSimulated: Readonly<Record<Command['kind'], string | null>> =
   withdraw: null,
   endWaits: 'simulated clients have no keys that could be revoked',
   downgrade: null,
+  proclaim: null,
   breakLock: null,
   releaseFailed: null,
   forgetRuns: null,

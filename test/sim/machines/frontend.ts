@@ -190,6 +190,7 @@ function versionFor(command: Command): ClusterVersion {
   if (command.kind === 'breakLock') return firstWith.holdingRules
   if (command.kind === 'releaseAll') return firstWith.several
   if (command.kind === 'releaseFailed' || command.kind === 'forgetRuns') return firstWith.once
+  if (command.kind === 'proclaim') return firstWith.proclaim
   if (command.kind !== 'acquire') return firstClusterVersion
   if (command.once !== null) return firstWith.once
   if (command.others !== null) return firstWith.several

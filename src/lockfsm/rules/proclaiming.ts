@@ -1,0 +1,28 @@
+// A holder changes its metadata, as a leader does to tell its address. The command may have lain in a buffer for minutes,
+// and must not undo a later one then (H60). So each change has a revision, and only a higher one takes effect.
+import { changeRequest } from '../state/changes.ts'
+import type { Proclaim } from '../state/command.ts'
+import type { Result } from '../state/outcome.ts'
+import { refused } from './answers.ts'
+import type { Step } from './answers.ts'
+import { announceHolder } from './events.ts'
+import { heldBy, stale } from './grants.ts'
+import { isRest } from './rest.ts'
+
+export function proclaim(step: Step, command: Proclaim): Result {
+  const { state } = step
+  const { lock, token, metadata } = command
+  const grant = heldBy(step, lock, token)
+  if (grant === null || isRest(grant)) return stale(state, lock, token)
+  const current = grant.terms.revision
+  const revision = command.revision ?? current + 1
+  const isRepeat = revision === current && metadata === grant.metadata
+  if (isRepeat) return { kind: 'proclaimed', lock, token, revision }
+  const isNewer = Number.isSafeInteger(revision) && revision > current
+  if (!isNewer) return refused({ code: 'revision_stale', token, revision: current })
+  const change = changeRequest(state, grant)
+  change.metadata = metadata
+  change.terms = { ...grant.terms, revision }
+  announceHolder(state, 'changed', grant)
+  return { kind: 'proclaimed', lock, token, revision }
+}
