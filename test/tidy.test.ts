@@ -121,7 +121,7 @@ const reach: Readonly<Record<string, Reach>> = {
 const rooms: Readonly<Record<string, readonly string[]>> = {
   'src/lockfsm': ['collections', 'memory', 'state', 'rules', 'checkpoint'],
   'src/node': ['host', 'links', 'core', 'membership', 'checkpoints', 'commands', 'calls', 'events', 'operators'],
-  'src/client': ['shared', 'calls', 'renewal', 'locks', 'jobs'],
+  'src/client': ['shared', 'calls', 'renewal', 'locks', 'jobs', 'watching'],
   'test/sim': [
     ...['engine', 'machines', 'scenario', 'coverage', 'checks', 'clients', 'world', 'faults', 'renewal', 'runner'],
     ...['calls', 'histories', 'properties'],

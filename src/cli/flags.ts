@@ -55,10 +55,8 @@ export function plainText(text: string): string {
   return text
 }
 
-export function everyOption(): Option {
-  return new Option('--every <duration>', 'how often to ask the cluster')
-    .default(1000, '1s')
-    .argParser(duration({ minMs: 100 }))
+export function everyOption(description = 'how often to ask the cluster'): Option {
+  return new Option('--every <duration>', description).default(1000, '1s').argParser(duration({ minMs: 100 }))
 }
 
 /** For `argParser`. Returns milliseconds. */

@@ -13,6 +13,7 @@ import { addAcquire, addRelease, addRenew } from './leases.ts'
 import { addLs, addSessions, addShow } from './lists.ts'
 import { addMembers } from './members.ts'
 import { writeErr, writeOut } from './output.ts'
+import { addProclaim } from './proclaim.ts'
 import { addRun } from './run.ts'
 import { addServe } from './serve.ts'
 import { addStatus } from './status.ts'
@@ -34,7 +35,7 @@ export function createProgram(): Command {
     'holdfast run nightly-report -- ./report.sh       # on one machine at a time',
     'holdfast top                                     # which locks are held, and who waits',
   )
-  for (const add of [addRun, addElect, addAcquire, addRenew, addRelease]) add(program)
+  for (const add of [addRun, addElect, addProclaim, addAcquire, addRenew, addRelease]) add(program)
   for (const add of [addLs, addShow, addSessions, addWatch, addStatus, addTop]) add(program)
   for (const add of [addJobs, addRuns, addForget]) add(program)
   for (const add of [addMembers, addFinalizeUpgrade, addServe, addDev, addCompletion]) add(program)

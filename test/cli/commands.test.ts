@@ -148,6 +148,18 @@ t.test('watch prints every change of the holder until it is interrupted', async 
   t.equal((await watch.ended).code, 130)
 })
 
+t.test('watch prints the events of all locks with a prefix, among them what a holder proclaims', async (t) => {
+  const token = tokenIn(await call(lockUrl(url, 'a b/1', 'acquire'), { body: { owner: 'me', ttlMs: 60_000 } }))
+  const watch = start(t, ['watch', '--prefix', 'a b/'], here)
+  await watch.says(/reset\n.*held +a b\/1 {2}me .*\n.*synced\n/)
+  t.match(await holdfast(t, ['proclaim', 'a b/1', String(token), 'port 80'], here), { code: 0 })
+  await watch.says(`changed   a b/1  me  token ${token}  port 80\n`)
+  await call(`${url}/v1/locks/a%20b%2F1/break`, { body: { reason: 'two\nlines' } })
+  await watch.says(/broken .*\(two.+lines\)\n/)
+  watch.signal('SIGINT')
+  t.equal((await watch.ended).code, 130)
+})
+
 t.test('elect runs the command while it is leader, and watchers see the value of the leader', async (t) => {
   const watch = start(t, ['elect', 'boss', '--every', '100ms'], here)
   await watch.says('no leader')
@@ -161,8 +173,7 @@ t.test('elect runs the command while it is leader, and watchers see the value of
   t.equal((await first.ended).code, 143)
   // Its input is empty, so the command ends by itself with its own exit code, and the candidacy ends with it.
   t.match(await second.ended, { code: 4, out: /in office \d+/, err: /elected leader of boss/ })
-  // The second may have been leader for so short that the watcher, who asks now and then, has missed it.
-  await watch.says(/http:\/\/one[^]*(http:\/\/two|no leader)/)
+  await watch.says(/http:\/\/one\n.*http:\/\/two\n.*no leader\n/)
   watch.signal('SIGTERM')
   t.match(await watch.ended, { code: 143 })
   t.ok(await isFree(url, 'boss'))

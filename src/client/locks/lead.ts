@@ -3,13 +3,13 @@
 import { isPermanent, pauseBeforeCampaign } from './campaign.ts'
 import type { ClientContext } from './client-context.ts'
 import { isHoldfastError } from '../shared/errors.ts'
-import type { LeadOptions, Work } from '../shared/types.ts'
+import type { LeadOptions, ClientWork } from '../shared/types.ts'
 import { withLock } from './with-lock.ts'
 
 export interface Leading {
   readonly name: string
   readonly options: LeadOptions
-  readonly work: Work<unknown>
+  readonly work: ClientWork<unknown>
 }
 
 /** Resolves when the work has returned while it led, or when the caller or the client wants to stop. */
@@ -20,7 +20,7 @@ export async function lead(context: ClientContext, { name, options, work }: Lead
   for (let failures = 0; !isOver(); failures++) {
     let hasBegun = false
     try {
-      const term: Work<unknown> = (held) => {
+      const term: ClientWork<unknown> = (held) => {
         hasBegun = true
         return work(held)
       }

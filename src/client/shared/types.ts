@@ -173,6 +173,11 @@ export interface ClientLock extends Lock {
    * is closed, the attempt has failed.
    */
   release(options?: ReleaseOptions): Promise<void>
+  /**
+   * Replaces the metadata that others see, at most 4 KiB as JSON. Its `value` is that of a leader. Calls take effect in
+   * their order. Clusters know this from version 4 on.
+   */
+  proclaim(metadata: Readonly<Record<string, unknown>>, options?: CallOptions): Promise<void>
 }
 
 export interface SessionOptions extends CallOptions {
@@ -247,7 +252,7 @@ export interface LeaderInfo {
   readonly token: number
   /** The `owner` that the leader's client gave. */
   readonly owner: string | null
-  /** The `value` that the leader campaigned with. */
+  /** The `value` that the leader campaigned with, or has proclaimed since. */
   readonly value: unknown
 }
 
@@ -280,6 +285,12 @@ export interface Election extends AsyncDisposable {
   campaign(): void
   /** Gives up the office, or the place in line. */
   resign(options?: CallOptions): Promise<void>
+}
+
+/** A candidate as the client gives it. `Election` has only what the first release had. */
+export interface ClientElection extends Election {
+  /** Changes the leader's `value`, also for its later terms of office. Rejects with `lock_lost` unless it leads. */
+  proclaim(value: unknown, options?: CallOptions): Promise<void>
 }
 
 /** Something that the client tried to end, without any node confirming it. It ends by itself, after its TTL at the latest. */

@@ -1,0 +1,75 @@
+// Reads the server-sent events of a node. Events that users are not shown, such as those of a later version, still move
+// the cursor.
+import { LineError, LineReader } from '../../lines.ts'
+import { isHolder } from '../calls/answers.ts'
+import { isCount, isRecord, isText, orAbsent, orNull, shapeOf } from '../calls/shapes.ts'
+import type { WatchEvent } from '../shared/event-types.ts'
+
+/** No event is nearly as long. */
+const lineBytesMax = 1024 * 1024
+
+const ofLock = { lock: isText, queueLength: isCount }
+const holds = shapeOf({ ...ofLock, holder: isHolder })
+const ends = shapeOf({ ...ofLock, holder: isHolder, endedBy: isText, reason: orAbsent(isText) })
+const waiter = shapeOf({ sequence: isCount, session: orNull(isText), owner: orNull(isText), waitedMs: isCount })
+const waits = shapeOf({ ...ofLock, waiter })
+const shapes = new Map<unknown, (event: unknown) => boolean>(
+  Object.entries({
+    granted: holds,
+    changed: holds,
+    held: holds,
+    resting: holds,
+    released: ends,
+    expired: ends,
+    broken: ends,
+    rested: ends,
+    queued: waits,
+    left: waits,
+    waiting: waits,
+    reset: isRecord,
+    synced: isRecord,
+  } satisfies Record<WatchEvent['type'], unknown>),
+)
+
+export class EventParser {
+  /** Where to go on after the events that were returned; null to begin again. */
+  cursor: string | null
+  /** Something came that no node sends. Nothing more is read. */
+  isBroken = false
+  readonly #lines = new LineReader(lineBytesMax)
+  #id = ''
+  #data = ''
+
+  constructor(cursor: string | null) {
+    this.cursor = cursor
+  }
+
+  /** Returns the events that have become complete. */
+  take(chunk: Uint8Array): readonly WatchEvent[] {
+    const events: WatchEvent[] = []
+    try {
+      for (const line of this.isBroken ? [] : this.#lines.take(chunk)) {
+        if (line.startsWith('id:')) this.#id = line.slice('id:'.length).trim()
+        else if (line.startsWith('data:')) this.#data = line.slice('data:'.length)
+        else if (line.trim() === '' && this.#data !== '') this.#complete(events)
+      }
+    } catch (error) {
+      if (!(error instanceof LineError || error instanceof SyntaxError)) throw error
+      this.isBroken = true
+    }
+    return events
+  }
+
+  #complete(events: WatchEvent[]): void {
+    const id = this.#id === '' ? null : this.#id
+    const event: { readonly type?: unknown } = { id, ...JSON.parse(this.#data) }
+    this.#data = ''
+    if (isEvent(event)) events.push(event)
+    else if (shapes.has(event.type) || !isText(event.type)) throw new SyntaxError('an event lacks a field')
+    this.cursor = id
+  }
+}
+
+function isEvent(event: { readonly type?: unknown }): event is WatchEvent {
+  return shapes.get(event.type)?.(event) === true
+}

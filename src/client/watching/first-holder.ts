@@ -1,0 +1,40 @@
+// Who holds one lock, from its events: at the start, and whenever that is another or has other metadata. The moment
+// between a holder and the next in line is no change, because nobody could have found the lock free.
+import type { Holder } from '../shared/errors.ts'
+import type { Batch } from './subscription.ts'
+
+export interface FirstHolder {
+  /** Of several the one that has held longest; null if the lock is free. */
+  readonly holder: Holder | null
+  readonly queueLength: number
+}
+
+export async function* firstHolders(batches: AsyncIterable<Batch>): AsyncGenerator<FirstHolder, void> {
+  let holders = new Map<number, Holder>()
+  let queueLength = 0
+  let isSynced = false
+  let told: string | null = null
+  for await (const batch of batches) {
+    for (const [place, event] of batch.entries()) {
+      if ('lock' in event) queueLength = event.queueLength
+      if ('holder' in event) {
+        if (event.endedBy === undefined) holders.set(event.holder.token, event.holder)
+        else holders.delete(event.holder.token)
+      } else if (event.type === 'reset') {
+        holders.clear()
+        queueLength = 0
+        isSynced = false
+      } else if (event.type === 'synced') {
+        // New holders may have come between those of the state.
+        holders = new Map([...holders].sort(([a], [b]) => a - b))
+        isSynced = true
+      }
+      const [holder = null] = holders.values()
+      const isPassedOn = holder === null && (queueLength > 0 || batch[place + 1]?.type === 'resting')
+      const now = JSON.stringify([holder?.token, holder?.metadata])
+      if (!isSynced || isPassedOn || now === told) continue
+      told = now
+      yield { holder, queueLength }
+    }
+  }
+}

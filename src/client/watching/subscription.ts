@@ -1,0 +1,156 @@
+// The events of some locks for as long as they are wanted: one stream after another, at whichever node answers, each
+// going on after the last event of the one before. Only a refusal ends it; an outage may last as long as it likes.
+//
+// Nodes of the first release have no events. There a single lock is read again and again, and each change is a reset.
+import type { LockNow } from '../calls/answers.ts'
+import type { ByteStream } from '../calls/byte-stream.ts'
+import type { Operations } from '../calls/operations.ts'
+import type { Platform } from '../calls/platform.ts'
+import { isHoldfastError } from '../shared/errors.ts'
+import type { HoldfastError } from '../shared/errors.ts'
+import { pause } from '../shared/pause.ts'
+import { listenTo } from '../shared/stop-signal.ts'
+import type { StopSignal } from '../shared/stop-signal.ts'
+import { EventParser } from './event-parser.ts'
+import type { Watched, WatchEvent, WatchOptions } from '../shared/event-types.ts'
+
+/** A node says something every three seconds. */
+const silenceMaxMs = 10_000
+const pauseMinMs = 100
+const pauseMaxMs = 2000
+const pollDefaultMs = 1000
+/** After so many the nodes are asked for events again, because they may have been upgraded. */
+const pollsMax = 30
+
+export interface SubscriptionParts {
+  readonly environment: Pick<Platform, 'setTimer' | 'random'>
+  readonly operations: Pick<Operations, 'events' | 'lock'>
+}
+
+export interface SubscriptionTerms extends Omit<WatchOptions, 'signal'> {
+  readonly watched: Watched
+  readonly signal: StopSignal
+  /** How often nodes without events are asked. */
+  readonly pollMs?: number
+  /** Called once for each outage that outlasts the time limit of a call. */
+  readonly onOutage?: (error: HoldfastError) => void
+}
+
+/** Events that arrived together. */
+export type Batch = readonly WatchEvent[]
+
+export class Subscription implements AsyncIterable<Batch> {
+  readonly #parts: SubscriptionParts
+  readonly #terms: SubscriptionTerms
+  #cursor: string | null
+  #hasBegun = false
+  /** Attempts since something was last heard. */
+  #failures = 0
+  #isOutageTold = false
+  /** What the last poll found; null after a stream. */
+  #polled: string | null = null
+
+  constructor(parts: SubscriptionParts, terms: SubscriptionTerms) {
+    this.#parts = parts
+    this.#terms = terms
+    this.#cursor = terms.after ?? null
+  }
+
+  /** Ends when the signal fires. Throws a HoldfastError if the cluster refuses. */
+  async *[Symbol.asyncIterator](): AsyncGenerator<Batch, void> {
+    const { signal } = this.#terms
+    while (!signal.aborted) {
+      try {
+        yield* await this.#open()
+      } catch (error) {
+        if (signal.aborted) return
+        this.#onFailure(error)
+      }
+      await this.#pause(this.#parts.environment.random() * Math.min(pauseMaxMs, pauseMinMs * 2 ** this.#failures++))
+    }
+  }
+
+  async #open(): Promise<AsyncIterable<Batch>> {
+    const { watched, state = true, signal } = this.#terms
+    const selection = typeof watched === 'string' ? { lock: watched } : { prefix: watched.prefix }
+    const query = { after: this.#cursor ?? undefined, state: String(state), ...selection }
+    try {
+      return this.#read(await this.#parts.operations.events(query, { signal }))
+    } catch (error) {
+      if (isHoldfastError(error) && error.code === 'not_found' && typeof watched === 'string')
+        return this.#poll(watched)
+      throw error
+    }
+  }
+
+  #onFailure(error: unknown): void {
+    if (!isHoldfastError(error) || error.code === 'invalid_option') throw error
+    // The cursor came from a node, so the cluster has been restored since.
+    if (this.#hasBegun && error.code === 'invalid_request' && error.details.field === 'after') {
+      this.#cursor = null
+      return
+    }
+    // During an upgrade only some nodes have events.
+    if (this.#hasBegun && error.code === 'not_found') return
+    if (error.details.status !== undefined && error.details.status < 500) throw error
+    if (!this.#isOutageTold) this.#terms.onOutage?.(error)
+    this.#isOutageTold = true
+  }
+
+  async *#read(stream: ByteStream): AsyncGenerator<Batch, void> {
+    const { signal } = this.#terms
+    const parser = new EventParser(this.#cursor)
+    const leave = listenTo(signal, () => stream.close())
+    this.#polled = null
+    try {
+      while (!signal.aborted && !parser.isBroken) {
+        const silence = this.#parts.environment.setTimer(silenceMaxMs, () => stream.close())
+        const chunk = await stream.read()
+        silence.cancel()
+        if (chunk === null) return
+        const events = parser.take(chunk)
+        this.#cursor = parser.cursor
+        if (events.length === 0) continue
+        this.#heard()
+        yield events
+      }
+    } finally {
+      leave()
+      stream.close()
+    }
+  }
+
+  async *#poll(lock: string): AsyncGenerator<Batch, void> {
+    const { signal, state = true, pollMs = pollDefaultMs } = this.#terms
+    for (let polls = 0; polls < pollsMax; polls++) {
+      const now = await this.#parts.operations.lock(lock, { signal })
+      const found = JSON.stringify([
+        now.holders.map(({ token, mode, metadata }) => [token, mode, metadata]),
+        now.queue.map(({ sequence }) => sequence),
+      ])
+      this.#heard()
+      this.#cursor = null
+      if (found !== this.#polled)
+        yield [{ id: null, type: 'reset' }, ...(state ? stateOf(now) : []), { id: null, type: 'synced' }]
+      this.#polled = found
+      await this.#pause(pollMs)
+    }
+  }
+
+  #heard(): void {
+    this.#hasBegun = true
+    this.#failures = 0
+    this.#isOutageTold = false
+  }
+
+  #pause(delayMs: number): Promise<void> {
+    return pause(this.#parts.environment, { delayMs, signal: this.#terms.signal }).catch(() => {})
+  }
+}
+
+function stateOf({ lock, holders, queue, queueLength }: LockNow): Batch {
+  return [
+    ...holders.map((holder): WatchEvent => ({ id: null, type: 'held', lock, queueLength, holder })),
+    ...queue.map((waiter): WatchEvent => ({ id: null, type: 'waiting', lock, queueLength, waiter })),
+  ]
+}

@@ -1,0 +1,89 @@
+// Watching locks and observing a leader, as loops in the hands of users. A loop begins with its first step, and ends
+// when it is left, when its signal aborts, or when the client is closed.
+import { checkCall } from '../locks/arguments.ts'
+import type { ClientContext } from '../locks/client-context.ts'
+import type { Holder } from '../shared/errors.ts'
+import { mustBe } from '../shared/invalid.ts'
+import { checkLockName } from '../shared/options.ts'
+import { listenTo, Stopper } from '../shared/stop-signal.ts'
+import type { StopSignal } from '../shared/stop-signal.ts'
+import type { LeaderInfo } from '../shared/types.ts'
+import { firstHolders } from './first-holder.ts'
+import { Subscription } from './subscription.ts'
+import type { ObserveOptions, Watched, WatchEvent, WatchOptions } from '../shared/event-types.ts'
+
+/** Throws `invalid_option` or `closed`. */
+export function watch(
+  context: ClientContext,
+  watched: Watched,
+  options: WatchOptions,
+): AsyncGenerator<WatchEvent, void> {
+  checkWatch(watched, options)
+  context.scope.throwIfOver()
+  const { after, state } = options
+  return whileWanted(context, options, async function* (signal) {
+    for await (const batch of new Subscription(context, { watched, after, state, signal })) yield* batch
+  })
+}
+
+/** Throws `invalid_option` or `closed`. */
+export function observe(
+  context: ClientContext,
+  name: string,
+  options: ObserveOptions,
+): AsyncGenerator<LeaderInfo | null, void> {
+  checkLockName(name)
+  checkCall(options)
+  context.scope.throwIfOver()
+  return whileWanted(context, options, async function* (signal) {
+    let wasVacant = false
+    for await (const { holder } of firstHolders(new Subscription(context, { watched: name, signal }))) {
+      const leader = leaderOf(holder)
+      if (leader !== null || !wasVacant) yield leader
+      wasVacant = leader === null
+    }
+  })
+}
+
+/** Nobody leads while the lock rests. */
+export function leaderOf(holder: Holder | null): LeaderInfo | null {
+  if (holder === null || holder.mode === 'resting') return null
+  return { token: holder.token, owner: holder.owner, value: holder.metadata?.['value'] ?? null }
+}
+
+/** To the client's scope the loop is a call that ends at once when it is cancelled, whatever the loop's body is doing. */
+async function* whileWanted<Item>(
+  { scope }: ClientContext,
+  { signal: caller }: ObserveOptions,
+  itemsUntil: (signal: StopSignal) => AsyncIterable<Item>,
+): AsyncGenerator<Item, void> {
+  if (scope.isOver || caller?.aborted === true) return
+  const stopper = new Stopper()
+  const asCall = scope.run(caller, (signal) => {
+    listenTo(signal, () => stopper.stop())
+    return new Promise<void>((resolve) => listenTo(stopper, resolve))
+  })
+  try {
+    for await (const item of itemsUntil(stopper)) {
+      if (stopper.aborted) return
+      yield item
+    }
+  } finally {
+    stopper.stop()
+    await asCall
+  }
+}
+
+function checkWatch(watched: unknown, options: WatchOptions): void {
+  if (typeof watched !== 'object' || watched === null) checkLockName(watched)
+  else {
+    const prefix = 'prefix' in watched ? watched.prefix : undefined
+    if (typeof prefix !== 'string') throw mustBe('prefix', 'a string', prefix)
+    // These are no names, but names can begin so.
+    if (!['', '.', '..'].includes(prefix)) checkLockName(prefix)
+  }
+  checkCall(options)
+  const { after = null, state = true } = options
+  if (after !== null && typeof after !== 'string') throw mustBe('after', 'the id of an event', after)
+  if (typeof state !== 'boolean') throw mustBe('state', 'true or false', state)
+}
