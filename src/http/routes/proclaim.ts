@@ -17,7 +17,7 @@ export function addProclaimRoute(app: App, backend: Backend): void {
     params: api.LockParams,
     body: api.ProclaimBody,
     answers: { 200: api.Proclaimed },
-    problems: ['token_stale', 'revision_stale'],
+    problems: ['token_stale', 'revision_stale', 'quota_exceeded'],
     command: ({ params, body }) => {
       checkVersion('proclaim', since.proclaim, backend)
       return {

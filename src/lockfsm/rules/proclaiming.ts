@@ -1,10 +1,13 @@
 // A holder changes its metadata, as a leader does to tell its address. The command may have lain in a buffer for minutes,
 // and must not undo a later one then (H60). So each change has a revision, and only a higher one takes effect.
+import { textBytes } from '../memory/costs.ts'
 import { changeRequest } from '../state/changes.ts'
 import type { Proclaim } from '../state/command.ts'
+import { bytesOf } from '../state/footprint.ts'
 import type { Result } from '../state/outcome.ts'
 import { refused } from './answers.ts'
 import type { Step } from './answers.ts'
+import { memoryQuota } from './capacity.ts'
 import { announceHolder } from './events.ts'
 import { heldBy, stale } from './grants.ts'
 import { isRest } from './rest.ts'
@@ -20,9 +23,14 @@ export function proclaim(step: Step, command: Proclaim): Result {
   if (isRepeat) return { kind: 'proclaimed', lock, token, revision }
   const isNewer = Number.isSafeInteger(revision) && revision > current
   if (!isNewer) return refused({ code: 'revision_stale', token, revision: current })
+  const mayGrow = current === 0 || textBytes(metadata) > textBytes(grant.metadata)
+  const noRoom = mayGrow ? memoryQuota(state) : null
+  if (noRoom !== null) return noRoom
+  state.livingBytes -= bytesOf(grant)
   const change = changeRequest(state, grant)
   change.metadata = metadata
   change.terms = { ...grant.terms, revision }
+  state.livingBytes += bytesOf(grant)
   announceHolder(state, 'changed', grant)
   return { kind: 'proclaimed', lock, token, revision }
 }

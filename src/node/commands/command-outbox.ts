@@ -8,7 +8,7 @@ import type { NotDoneCode } from '../../codec/frame.ts'
 import type { ClusterTime, Index, NodeId, ProcessEpoch } from '../../ids.ts'
 import type { Command } from '../../lockfsm/state/command.ts'
 import type { Outcome, Result } from '../../lockfsm/state/outcome.ts'
-import { createsRequest } from './submission.ts'
+import { createsRequest, takesRoom } from './submission.ts'
 import type { CommandBatch } from './command-batch.ts'
 import type { Arrived } from './intake.ts'
 import type { Submission, Submitted, Submitter, UnstampedCommand } from './submission.ts'
@@ -144,7 +144,7 @@ export class CommandOutbox implements Submitter {
       this.#leaveRoute(command)
       if (!isLast) again = Math.min(again, position)
       // If there is no room even for commands that may use the reserve, there is none for any.
-      shouldWait ||= code === 'no_leader' || !isLast || !createsRequest(command.submission.command)
+      shouldWait ||= code === 'no_leader' || !isLast || !takesRoom(command.submission.command)
     }
     if (code === 'no_leader') for (const command of this.#sent.slice(again)) this.#leaveRoute(command)
     this.#position = Math.min(this.#position, again)
@@ -263,7 +263,7 @@ export class CommandOutbox implements Submitter {
     command.onRoute = batch
     this.#bytesOnRoute += bytes.length
     commands.push(bytes)
-    arrived.push({ number, createsRequest: createsRequest(submission.command), bytes })
+    arrived.push({ number, takesRoom: takesRoom(submission.command), bytes })
   }
 
   #leaveRoute(command: OwnCommand): void {

@@ -46,3 +46,12 @@ t.test('neither a former holder nor the token of a rest proclaims anything', asy
   t.match(proclaim(table, table.holder() ?? 0, 'rest'), { code: 'token_stale' })
   t.same(shown(table), [null])
 })
+
+t.test('in a full table a value can change, but not grow', async (t) => {
+  const table = new Table()
+  const { token } = table.hold()
+  proclaim(table, token, 'short')
+  table.send({ kind: 'nodeCapacity', memoryBytes: 1, shortage: null })
+  t.match(proclaim(table, token, 'long'.repeat(100)), { code: 'quota_exceeded', limit: 'memory' })
+  t.match(proclaim(table, token, 'other'), { kind: 'proclaimed', revision: 2 })
+})

@@ -40,3 +40,8 @@ t.test('calls that wait in a queue have a limit of their own, and use up no othe
 t.test('while disk space is low, acquires and new sessions are refused', async (t) => {
   t.same(refusals({ isLow: true }), ['disk_low', 'disk_low', null, null])
 })
+
+t.test('new metadata does not use the reserve that renewals need', async (t) => {
+  const command = { kind: 'proclaim', lock, token: asToken(1), metadata: '{}', revision: null } as const
+  t.equal(refusalOf(command, { calls: { open: 10_000, queued: 0 }, space: { shortage: null } }), 'overloaded')
+})
