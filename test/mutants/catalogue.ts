@@ -4,6 +4,7 @@ import { capacityMutants } from './capacity.ts'
 import { commandMutants } from './commands.ts'
 import { diskMutants } from './disks.ts'
 import { electionMutants } from './elections.ts'
+import { eventMutants } from './events.ts'
 import { holdingMutants } from './holding.ts'
 import { lockMutants } from './lockfsm.ts'
 import type { Mutant } from './mutant.ts'
@@ -25,6 +26,7 @@ export const mutants: readonly Mutant[] = [
   ...runMutants,
   ...commandMutants,
   ...nodeMutants,
+  ...eventMutants,
   ...callsMutants,
   ...capacityMutants,
   ...storageMutants,

@@ -1,6 +1,7 @@
 // Which cluster versions this program knows. Replicas must apply an entry alike, whatever program each of them runs. So
 // whoever changes what `apply` does with a command, a number that it uses, or what a record contains, adds a version
-// here, and keeps the old rules for states that have not reached it (`state.version`). That holds for corrections, too.
+// here, and keeps the old rules for states that have not reached it (`state.version`). That holds for corrections, too,
+// and for the events of an entry.
 //
 //   1  the rules of Holdfast 0.1.0
 //   2  a lock can rest after its grant has ended (`minHoldMs`); a request without a session can be polled (`pollMs`)

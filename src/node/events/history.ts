@@ -70,7 +70,7 @@ export class EventHistory {
     this.#bytes += bytes
   }
 
-  /** A snapshot has replaced the entries up to `index`, and it has no events. */
+  /** A snapshot has replaced the entries up to `index`, and it has no events (H61). */
   skipTo(index: Index): void {
     this.#entries = []
     this.#bytes = 0

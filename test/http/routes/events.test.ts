@@ -3,10 +3,10 @@ import type { Test } from 'tap'
 import { get as httpGet } from 'node:http'
 import type { IncomingMessage } from 'node:http'
 import { listenersMax } from '../../../src/node/events/feed.ts'
-import { Ear } from '../../node/events/station.ts'
+import { Ear, Station } from '../../node/events/station.ts'
 import { acquire, ask, eventually, get, isProblem, lockPath, post, release, tokenOf } from '../calling.ts'
 import { LineClient } from '../many-calls/line-client.ts'
-import { startOneMember } from '../one-member.ts'
+import { serveReplica, startOneMember } from '../one-member.ts'
 import { listen } from '../raw-connection.ts'
 
 const member = await startOneMember()
@@ -82,7 +82,7 @@ t.test('listeners that share a connection get all of a long state when it is rea
   t.equal(count('held'), 3000)
 })
 
-t.test('a cursor that lies or is of another cluster is refused', async (t) => {
+t.test('H62 a cursor that lies or is of another cluster is refused', async (t) => {
   const index = Number((await acquire(app, 'once')).headers['holdfast-index'])
   const refusals = [
     [/not the id/, ['7', `${cluster}.1`, `${cluster}.-1.0`, `${cluster}.0.0`, `${cluster}.${'9'.repeat(30)}.0`]],
@@ -96,6 +96,24 @@ t.test('a cursor that lies or is of another cluster is refused', async (t) => {
       isProblem(t, answer, 'invalid_request', { field: 'Last-Event-ID', detail })
     }
   }
+})
+
+t.test('H62 a node judges a cursor only when it has applied what is committed', async (t) => {
+  const station = new Station()
+  const behind = await serveReplica({
+    events: station.feed,
+    read: (request) => {
+      for (const lock of ['seen', 'unseen']) station.hold({ lock })
+      request.ready()
+      station.host.settle()
+      station.feed.stop()
+    },
+  })
+  t.teardown(() => behind.close())
+  const id = `${String((await get(behind, '/healthz')).headers['holdfast-cluster'])}.1.1`
+  const { response, upTo } = await open(t, `after=${id}`, {}, behind)
+  if (t.equal(response.statusCode, 200))
+    t.match(await upTo('dropped'), [{ data: { lock: 'unseen' } }, { name: 'synced' }])
 })
 
 t.test('a selection that makes no sense is refused', async (t) => {

@@ -27,7 +27,7 @@ t.test('a listener gets the present state of its locks, unless it does without, 
 })
 
 t.test(
-  'events are numbered before they are selected, and a listener can go on in the middle of an entry',
+  'H63 events are numbered before they are selected, and a listener can go on in the middle of an entry',
   async (t) => {
     const station = new Station()
     const ear = station.listen({ selection: { prefix: 'b' } })
@@ -37,15 +37,18 @@ t.test(
   },
 )
 
-t.test('a snapshot has no events: whoever listens, or comes with a cursor from before it, gets a reset', async (t) => {
-  const station = new Station()
-  const ear = station.listen()
-  const after = ear.cursor
-  ear.heard()
-  station.install(null, [station.numbered(station.acquireCommand({}))])
-  station.host.settle()
-  for (const each of [ear, station.listen({ after })]) t.same(each.heard(), ['reset', 'held x', 'synced'])
-})
+t.test(
+  'H61 a snapshot has no events: whoever listens, or comes with a cursor from before it, gets a reset',
+  async (t) => {
+    const station = new Station()
+    const ear = station.listen()
+    const after = ear.cursor
+    ear.heard()
+    station.install(null, [station.numbered(station.acquireCommand({}))])
+    station.host.settle()
+    for (const each of [ear, station.listen({ after })]) t.same(each.heard(), ['reset', 'held x', 'synced'])
+  },
+)
 
 t.test('a cursor that is too old gets a reset, but that of a listener to quiet locks moves along', async (t) => {
   const station = new Station(2000)
@@ -97,7 +100,7 @@ t.test(
   },
 )
 
-t.test('a node that is cut off or stops sends its listeners away, but not for an election', async (t) => {
+t.test('H64 a node that is cut off or stops sends its listeners away, but not for an election', async (t) => {
   const station = new Station()
   const ear = station.listen()
   for (const isReady of [false, true, false]) {

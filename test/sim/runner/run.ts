@@ -2,6 +2,8 @@
 // cluster comes to rest and works again (C29-C31), and finally compares all members.
 import { assert } from '../../../src/assert.ts'
 import type { Events } from '../scenario/events.ts'
+import { Observer } from '../clients/observer.ts'
+import { start } from '../engine/task.ts'
 import { Faults } from '../faults/faults.ts'
 import { found } from '../faults/founding.ts'
 import { describeRareEvents } from '../coverage/rare-events.ts'
@@ -143,6 +145,7 @@ function live(world: World, isLeftHealed: boolean): Histories {
   if (!found(world)) return none
   const faults = new Faults(world)
   for (const client of world.clients) client.start()
+  startObservers(world)
   world.onProcessEnd = (machine) => {
     const failure = world.failures.get(machine.id) ?? null
     judgeEnd(world, machine)
@@ -162,6 +165,13 @@ function live(world: World, isLeftHealed: boolean): Histories {
   compareReplicas(world)
   restoreRepeatedly(world)
   return judgeHistory(world)
+}
+
+/** One listens to all locks, and one to the first. */
+function startObservers({ timeline, random, frontend, lockChecks, machines, facts, locks }: World): void {
+  const parts = { timeline, frontend, checks: lockChecks, nodes: machines.map(({ id }) => id), shared: facts }
+  for (const prefix of ['', ...locks.slice(0, 1)])
+    start(new Observer({ ...parts, random: random.fork(`observer of ${prefix}`) }, prefix).run())
 }
 
 /** S1, S2, S3, S6 as clients see them: one order of their calls explains every answer. */

@@ -1,0 +1,104 @@
+// Mistakes with events, and with the values that holders proclaim.
+import type { Mutant } from './mutant.ts'
+
+export const eventMutants: readonly Mutant[] = [
+  {
+    name: 'a wait ends without an event',
+    breaks: 'B115',
+    tests: ['lockfsm/rules/events'],
+    edits: [{ file: 'src/lockfsm/rules/ending.ts', find: "announceWaiter(state, 'left', wait)", put: '' }],
+  },
+  {
+    name: 'a grant ends without an event',
+    breaks: 'B115',
+    tests: ['lockfsm/rules/events'],
+    edits: [{ file: 'src/lockfsm/rules/ending.ts', find: 'announceEnd(state, grant, endedBy, reason)', put: '' }],
+  },
+  {
+    name: 'a new value is no event',
+    breaks: 'B115',
+    tests: ['lockfsm/rules/proclaiming'],
+    edits: [{ file: 'src/lockfsm/rules/proclaiming.ts', find: "announceHolder(state, 'changed', grant)", put: '' }],
+  },
+  {
+    name: 'a late copy brings back an earlier value',
+    breaks: 'H60',
+    tests: ['lockfsm/rules/proclaiming'],
+    edits: [{ file: 'src/lockfsm/rules/proclaiming.ts', find: ' && revision > current', put: '' }],
+  },
+  {
+    name: 'the revision of a value is not stored',
+    breaks: 'H60',
+    tests: ['lockfsm/rules/proclaiming'],
+    edits: [{ file: 'src/lockfsm/state/records.ts', find: 'request.terms.revision', put: '0' }],
+  },
+  {
+    name: 'the token of a rest proclaims a value',
+    breaks: "a rest is nobody's",
+    tests: ['lockfsm/rules/proclaiming'],
+    unseen: 'simulated clients use only their own tokens',
+    edits: [{ file: 'src/lockfsm/rules/proclaiming.ts', find: ' || isRest(grant)', put: '' }],
+  },
+  {
+    name: 'listeners go on over the events that a snapshot has replaced',
+    breaks: 'H61',
+    tests: ['node/events/feed'],
+    edits: [{ file: 'src/node/events/feed.ts', find: 'this.#parts.history.skipTo(index)', put: '' }],
+  },
+  {
+    name: 'listeners go on over events that are forgotten',
+    breaks: 'H61',
+    tests: ['node/events/feed'],
+    unseen: 'no simulated state or history is that long',
+    edits: [
+      { file: 'src/node/events/history.ts', find: 'this.#forgotten = index;\n            count++', put: 'count++' },
+    ],
+  },
+  {
+    name: 'a listener gets the events of its last entry again',
+    breaks: 'B115',
+    tests: ['node/events/feed'],
+    edits: [{ file: 'src/node/events/history.ts', find: 'index === after.index ? after.number : 0', put: '0' }],
+  },
+  {
+    name: 'events are numbered after they are selected',
+    breaks: 'H63',
+    tests: ['node/events/feed'],
+    edits: [{ file: 'src/node/events/history.ts', find: 'number: passed + 1', put: 'number: page.length + 1' }],
+  },
+  {
+    name: 'events in the middle of a reset have a cursor',
+    breaks: 'H61',
+    tests: ['node/events/feed'],
+    unseen: 'no simulated state or history is that long',
+    edits: [{ file: 'src/node/events/reader.ts', find: 'this.#state === null ? page :', put: 'true ? page :' }],
+  },
+  {
+    name: 'the state of a reset has a wait that has ended since',
+    breaks: 'B115',
+    tests: ['node/events/feed'],
+    unseen: 'no simulated state or history is that long',
+    edits: [{ file: 'src/lockfsm/present.ts', find: 'requestsOf(state, session).get(id) === request', put: 'true' }],
+  },
+  {
+    name: 'a cursor is judged without a read round',
+    breaks: 'H62',
+    tests: ['http/routes/events'],
+    unseen: 'the simulator has no HTTP',
+    edits: [{ file: 'src/http/events/listen.ts', find: 'stale: false', put: 'stale: true' }],
+  },
+  {
+    name: 'a node that is cut off keeps its listeners',
+    breaks: 'H64',
+    tests: ['node/events/feed'],
+    unseen: 'simulated listeners leave by themselves',
+    edits: [{ file: 'src/node/events/feed.ts', find: 'now - this.#readyAt >= cutOffAfterMs', put: 'false' }],
+  },
+  {
+    name: 'events pile up for a listener that does not read',
+    breaks: 'bounded memory',
+    tests: ['node/events/feed'],
+    unseen: 'simulated listeners have no buffers',
+    edits: [{ file: 'src/node/events/feed.ts', find: 'if (outlet.isFull)', put: 'if (false)' }],
+  },
+]

@@ -1,0 +1,37 @@
+// Checks events (C28). Those of the reference must explain its table, and a listener must be sent exactly these, in
+// their order and under their cursors, at whichever members it listens.
+import { assert } from '../../../src/assert.ts'
+import type { LockEvent } from '../../../src/lockfsm/state/event.ts'
+import type { LockState } from '../../../src/lockfsm/state/state.ts'
+import type { Cursor, Item } from '../../../src/node/events/page.ts'
+import { Mirror } from '../../lockfsm/mirror.ts'
+import { isSameData } from './same-data.ts'
+
+export class EventChecks {
+  readonly mirror = new Mirror()
+  readonly #byIndex = new Map<number, readonly LockEvent[]>()
+
+  /** The reference has applied the entry at `index`. */
+  applied({ events }: LockState, index: number): void {
+    this.#byIndex.set(index, events)
+    for (const event of events) this.mirror.take(event)
+  }
+
+  /** A listener to this prefix, whose last item had the cursor `from`, is sent the next. */
+  sent(prefix: string, from: Cursor | null, { cursor: to, event }: Item): void {
+    if (from === null) return
+    if (to === null) return assert(event.type === 'reset', () => `C28: ${event.type} has no cursor`)
+    const way = (): string => `from ${from.index}.${from.number} to ${to.index}.${to.number}`
+    assert((to.index - from.index || to.number - from.number) >= 0, () => `C28: a listener goes back ${way()}`)
+    const due: LockEvent[] = []
+    for (let index = from.index; index <= to.index; index++) {
+      const events = this.#byIndex.get(index) ?? []
+      const between = events.slice(index === from.index ? from.number : 0, index === to.index ? to.number : undefined)
+      due.push(...between.filter(({ lock }) => lock.startsWith(prefix)))
+    }
+    assert(
+      isSameData(due, 'lock' in event ? [event] : []),
+      () => `C28: ${way()} a listener is sent ${JSON.stringify(event)} for ${JSON.stringify(due)}`,
+    )
+  }
+}

@@ -1,0 +1,70 @@
+// A client that only listens to events. It goes from node to node with its cursor, whether or not they fail, and at
+// times stops reading. All that it is sent is compared with the log, and what it then knows with the table.
+import { assert } from '../../../src/assert.ts'
+import type { Cursor, Page } from '../../../src/node/events/page.ts'
+import type { Replica } from '../../../src/node/replica.ts'
+import { Mirror } from '../../lockfsm/mirror.ts'
+import { sleep } from '../engine/task.ts'
+import type { Task } from '../engine/task.ts'
+import type { ClientParts } from './clients.ts'
+
+type ObserverParts = Pick<ClientParts, 'timeline' | 'random' | 'frontend' | 'checks' | 'nodes' | 'shared'>
+
+export class Observer {
+  readonly #parts: ObserverParts
+  readonly #prefix: string
+  readonly #mirror = new Mirror()
+  #cursor: Cursor | null = null
+
+  constructor(parts: ObserverParts, prefix: string) {
+    this.#parts = parts
+    this.#prefix = prefix
+  }
+
+  *run(): Task {
+    const { timeline, random, frontend, nodes, shared } = this.#parts
+    while (!shared.closing) {
+      const stay = { isOver: false, leave: (): void => {} }
+      const evaluate = (replica: Replica): void => {
+        if (!stay.isOver) stay.leave = this.#listen(replica)
+      }
+      frontend.read(random.pick(nodes), { evaluate, reply: () => {} })
+      yield* sleep(timeline, random.between(0, random.pick([500, 5000, 20_000])))
+      stay.isOver = true
+      stay.leave()
+    }
+  }
+
+  #listen(replica: Replica): () => void {
+    const { timeline, random } = this.#parts
+    const after = this.#cursor
+    assert(after === null || replica.events.isPossible(after), 'C28: a member refuses the cursor of another')
+    let readsAt = 0
+    return replica.events.listen(
+      { selection: { prefix: this.#prefix }, after, withState: true },
+      {
+        get isFull() {
+          return timeline.now < readsAt
+        },
+        whenDrained: (drained) => void timeline.at(readsAt, drained),
+        send: (page) => {
+          if (random.chance(0.03)) readsAt = timeline.now + random.between(0, 15_000)
+          this.#take(page, replica)
+        },
+        end: () => {},
+      },
+    )
+  }
+
+  #take(page: Page, { lock }: Replica): void {
+    const { timeline, checks } = this.#parts
+    for (const item of page) {
+      const from = this.#cursor
+      this.#cursor = item.cursor
+      // After this turn, when the reference has applied everything that the member has.
+      timeline.after(0, () => checks.events.sent(this.#prefix, from, item))
+      this.#mirror.take(item.event)
+      if (item.event.type === 'synced') this.#mirror.check(lock, this.#prefix)
+    }
+  }
+}
