@@ -8,6 +8,7 @@
 // `npm run bench -- client`: what the client costs compared with a plain agent, and for idle locks; --only 16, 64,
 // idle.
 // `npm run bench -- sessions [--sessions N]`: sessions that are only kept alive, each by a program of its own.
+// `npm run bench -- listeners`: what a thousand listeners to events cost those who take locks.
 // `npm run bench -- peers`: the same locks in etcd, ZooKeeper and Redis, in turns; --only 'C = 64', 'one lock' or a
 // system's name.
 import { measureBare } from './bare.ts'
@@ -16,6 +17,7 @@ import { BenchCluster } from './cluster.ts'
 import { measureContended } from './contended.ts'
 import { measureFailover } from './failover.ts'
 import { measureHostLoss } from './host-loss.ts'
+import { measureListeners } from './listeners.ts'
 import { measureMillion } from './million.ts'
 import { measurePairs } from './pairs.ts'
 import { measurePeers } from './peers/peers.ts'
@@ -51,6 +53,7 @@ else if (positionals[0] === 'host-loss') await measureHostLoss(Number(options.tr
 else if (positionals[0] === 'million') await runMillion()
 else if (positionals[0] === 'client') await runClient()
 else if (positionals[0] === 'sessions') await runSessions()
+else if (positionals[0] === 'listeners') await runListeners()
 else if (positionals[0] === 'peers') await runPeers()
 else for (let round = 0; round < Number(options.rounds); round++) await runRound(Number(options.seconds))
 
@@ -120,6 +123,10 @@ async function runClient(): Promise<void> {
 async function runSessions(): Promise<void> {
   const { sessions, rounds, seconds } = options
   await measureSessions({ sessions: Number(sessions), rounds: Number(rounds), loadSeconds: Number(seconds) }, gathering)
+}
+
+async function runListeners(): Promise<void> {
+  await measureListeners({ rounds: Number(options.rounds), loadSeconds: Number(options.seconds) }, gathering)
 }
 
 async function runPeers(): Promise<void> {
