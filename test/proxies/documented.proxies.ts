@@ -114,8 +114,12 @@ for (const name of ['nginx', 'haproxy'] as const) {
     const upgrade = { connection: 'Upgrade', upgrade: 'holdfast-calls' }
     t.equal((await ask(proxy, { path: '/v1/calls', headers: upgrade })).status, 101)
 
+    const watch = start(t, ['watch', '--events', lock], environment)
+    await watch.says('synced')
+
     const first = start(t, ['run', lock, '--', 'sh', '-c', 'echo first; sleep 70'], environment)
     await first.says('first')
+    await watch.says('granted')
     const path = `/v1/locks/${encodeURIComponent(lock)}`
     t.match(JSON.parse((await ask(proxy, { path })).text), { lock, holders: [{}] })
     const next = holdfast(t, ['run', '--wait', '5m', lock, '--', 'echo', 'second'], environment)
@@ -128,6 +132,9 @@ for (const name of ['nginx', 'haproxy'] as const) {
     t.equal((await ask(proxy, { path: `${path}/acquire`, body })).status, 423)
     t.match(await first.ended, { code: 0, err: '' })
     t.match(await next, { code: 0, out: 'second\n', err: '' })
+    await watch.says(/released[^]*released/)
+    watch.signal('SIGINT')
+    t.same((await watch.ended).out.match(/reset|synced/g), ['reset', 'synced'], 'one stream has brought all events')
     t.equal((await call(lockUrl(node.url, lock, 'acquire'), { body: {} })).status, 200)
   })
 }

@@ -6,8 +6,7 @@ import type { LockNow } from '../calls/answers.ts'
 import type { ByteStream } from '../calls/byte-stream.ts'
 import type { Operations } from '../calls/operations.ts'
 import type { Platform } from '../calls/platform.ts'
-import { isHoldfastError } from '../shared/errors.ts'
-import type { HoldfastError } from '../shared/errors.ts'
+import { HoldfastError, isHoldfastError } from '../shared/errors.ts'
 import { pause } from '../shared/pause.ts'
 import { listenTo } from '../shared/stop-signal.ts'
 import type { StopSignal } from '../shared/stop-signal.ts'
@@ -77,9 +76,10 @@ export class Subscription implements AsyncIterable<Batch> {
     try {
       return this.#read(await this.#parts.operations.events(query, { signal }))
     } catch (error) {
-      if (isHoldfastError(error) && error.code === 'not_found' && typeof watched === 'string')
-        return this.#poll(watched)
-      throw error
+      if (!isHoldfastError(error) || error.code !== 'not_found') throw error
+      if (typeof watched === 'string') return this.#poll(watched)
+      const message = 'not_found: nodes of 0.1.0 send no events, so only a single lock can be watched there'
+      throw new HoldfastError('not_found', message, { details: error.details })
     }
   }
 
