@@ -4,10 +4,10 @@
 import type { LockName } from '../ids.ts'
 import { isNameBefore, orderedName } from './collections/byte-order.ts'
 import { sortedFrom } from './collections/sorted.ts'
-import { holderEvent, waiterEvent } from './rules/events.ts'
+import { factsOf } from './rules/events.ts'
 import { isRest } from './rules/rest.ts'
 import { grantOf, holdersIn } from './rules/sharing.ts'
-import type { LockEvent } from './state/event.ts'
+import type { EventFacts } from './state/event.ts'
 import { requestsOf } from './state/state.ts'
 import type { Lock, LockState } from './state/state.ts'
 
@@ -21,7 +21,7 @@ export function isSelected(selection: Selection, name: LockName): boolean {
 }
 
 /** Unlike the views it includes what is past its deadline, because the event of its end is still to come. */
-export function* presentState(state: LockState, selection: Selection): Generator<LockEvent, void> {
+export function* presentState(state: LockState, selection: Selection): Generator<EventFacts, void> {
   let locks = locksAfter(state, selection, null)
   while (locks.length > 0) {
     for (const lock of locks) yield* requestsFor(state, lock)
@@ -41,11 +41,11 @@ function locksAfter(state: LockState, selection: Selection, last: Lock | null): 
   return locks
 }
 
-function* requestsFor(state: LockState, lock: Lock): Generator<LockEvent, void> {
+function* requestsFor(state: LockState, lock: Lock): Generator<EventFacts, void> {
   for (const request of [...holdersIn(lock), ...lock.queue]) {
     const { token, session, id } = request
     if (token === null) {
-      if (requestsOf(state, session).get(id) === request) yield waiterEvent(state, 'waiting', request)
-    } else if (grantOf(lock, token) === request) yield holderEvent(state, isRest(request) ? 'resting' : 'held', request)
+      if (requestsOf(state, session).get(id) === request) yield factsOf(state, 'waiting', request)
+    } else if (grantOf(lock, token) === request) yield factsOf(state, isRest(request) ? 'resting' : 'held', request)
   }
 }

@@ -1,5 +1,6 @@
 // What an observer knows who has nothing but events. It throws at an event that cannot follow those before it, and can
 // be compared with the lock table itself.
+import { eventOf } from '../../src/lockfsm/rules/events.ts'
 import { holdersIn } from '../../src/lockfsm/rules/sharing.ts'
 import type { LockEvent } from '../../src/lockfsm/state/event.ts'
 import type { LockState } from '../../src/lockfsm/state/state.ts'
@@ -20,6 +21,9 @@ const steps: Readonly<Record<LockEvent['type'], readonly [from: readonly Phase[]
   held: [[], 'holds'],
   waiting: [[], 'waits'],
 }
+
+/** Those of the last entry. */
+export const eventsOf = (state: LockState): readonly LockEvent[] => state.events.map(eventOf)
 
 export class Mirror {
   readonly #requests = new Map<string, string>()
@@ -52,7 +56,7 @@ export class Mirror {
 
   /** Takes the events of the entry that was just applied, which must explain all that it changed. */
   follow(state: LockState): void {
-    for (const event of state.events) this.take(event)
+    for (const event of eventsOf(state)) this.take(event)
     this.check(state)
   }
 

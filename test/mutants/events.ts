@@ -50,21 +50,31 @@ export const eventMutants: readonly Mutant[] = [
     breaks: 'H61',
     tests: ['node/events/feed'],
     unseen: 'no simulated state or history is that long',
-    edits: [
-      { file: 'src/node/events/history.ts', find: 'this.#forgotten = index;\n            count++', put: 'count++' },
-    ],
+    edits: [{ file: 'src/node/events/history.ts', find: 'this.#start = cursorOf(oldest)', put: '' }],
   },
   {
     name: 'a listener gets the events of its last entry again',
     breaks: 'B115',
     tests: ['node/events/feed'],
-    edits: [{ file: 'src/node/events/history.ts', find: 'index === after.index ? after.number : 0', put: '0' }],
+    edits: [
+      {
+        file: 'src/node/events/history.ts',
+        find: 'this.#countUpTo(after)',
+        put: 'this.#countUpTo({ ...after, number: 0 })',
+      },
+    ],
   },
   {
     name: 'events are numbered after they are selected',
     breaks: 'H63',
     tests: ['node/events/feed'],
-    edits: [{ file: 'src/node/events/history.ts', find: 'number: passed + 1', put: 'number: page.length + 1' }],
+    edits: [
+      {
+        file: 'src/node/events/history.ts',
+        find: 'cursor = cursorOf(slot)',
+        put: 'cursor = { index: slot.index, number: page.length + 1 }',
+      },
+    ],
   },
   {
     name: 'events in the middle of a reset have a cursor',

@@ -25,8 +25,7 @@ export function encodePage(page: Page, framing: Framing, cluster: string): Buffe
 export function shownEvent(event: Item['event']): object {
   if (!('holder' in event)) return event
   const { type, lock, queueLength, endedBy, reason } = event
-  const expiresInMs = endedBy === null ? Math.max(0, event.holder.expiresInMs) : 0
-  const holder = { ...event.holder, expiresInMs, metadata: shownMetadata(event.holder.metadata) }
+  const holder = { ...event.holder, metadata: shownMetadata(event.holder.metadata) }
   return { type, lock, queueLength, holder, endedBy: endedBy ?? undefined, reason: reason ?? undefined }
 }
 

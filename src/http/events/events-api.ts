@@ -32,6 +32,7 @@ const Waiter = Type.Object({
   waitedMs: count('time in the queue'),
   permits: Type.Optional(Permits),
   limit: Type.Optional(Permits),
+  identity: Holder.properties.identity,
 })
 const PastEvent = Type.Object({
   id: Type.String({ description: 'the same at every node' }),

@@ -1,10 +1,11 @@
 // The events of an entry, noted by the rules as things happen. An event is known at every node by its entry and its
 // number there. So which events an entry has, and in what order, is a rule like any other: to change it takes a new
 // cluster version (state/version.ts), or a listener that goes on at another node would miss some (H63).
-import type { GrantEnding, HolderEventType, WaiterEventType } from '../../words.ts'
-import type { HolderEvent, WaiterEvent } from '../state/event.ts'
+import type { GrantEnding, HolderEventType } from '../../words.ts'
+import type { EventFacts, LockEvent } from '../state/event.ts'
+import type { HolderView } from '../state/outcome.ts'
 import type { LockState, Request } from '../state/state.ts'
-import { holderView, shareOf } from './answers.ts'
+import { livesUntil, owned, shareOf, tokenOf } from './answers.ts'
 import { isRest } from './rest.ts'
 
 const endings: Readonly<Record<GrantEnding, HolderEventType>> = {
@@ -17,38 +18,70 @@ const endings: Readonly<Record<GrantEnding, HolderEventType>> = {
 }
 
 export function announceHolder(state: LockState, type: 'granted' | 'changed' | 'resting', grant: Request): void {
-  state.events.push(holderEvent(state, type, grant))
+  state.events.push(factsOf(state, type, grant))
 }
 
 export function announceEnd(state: LockState, grant: Request, endedBy: GrantEnding, reason: string | null): void {
-  state.events.push(holderEvent(state, isRest(grant) ? 'rested' : endings[endedBy], grant, endedBy, reason))
+  state.events.push(factsOf(state, isRest(grant) ? 'rested' : endings[endedBy], grant, endedBy, reason))
 }
 
 /** A wait for several locks joins no queue. */
 export function announceWaiter(state: LockState, type: 'queued' | 'left', wait: Request): void {
-  if (wait.terms.others === null) state.events.push(waiterEvent(state, type, wait))
+  if (wait.terms.others === null) state.events.push(factsOf(state, type, wait))
 }
 
-export function holderEvent(
+export function factsOf(
   state: LockState,
-  type: HolderEventType,
-  grant: Request,
+  type: LockEvent['type'],
+  request: Request,
   endedBy: GrantEnding | null = null,
   reason: string | null = null,
-): HolderEvent {
-  const { name, queue } = grant.lock
-  return { type, lock: name, queueLength: queue.length, holder: holderView(state, grant), endedBy, reason }
+): EventFacts {
+  const { lock, token } = request
+  return {
+    type,
+    lock: lock.name,
+    queueLength: lock.queue.length,
+    sequence: request.sequence,
+    session: request.session?.id ?? null,
+    owner: request.owner,
+    terms: request.terms,
+    ageMs: state.time - request.since,
+    token,
+    expiresInMs: token === null || endedBy !== null ? 0 : Math.max(0, livesUntil(request) - state.time),
+    metadata: token === null ? null : request.metadata,
+    endedBy,
+    reason,
+  }
 }
 
-export function waiterEvent(state: LockState, type: WaiterEventType, wait: Request): WaiterEvent {
-  const { lock, sequence, session, owner, terms, since } = wait
-  const waiter = {
-    sequence,
-    session: session?.id ?? null,
-    owner,
-    mode: terms.mode,
-    waitedMs: state.time - since,
-    ...shareOf(wait),
+export function eventOf(facts: Readonly<EventFacts>): LockEvent {
+  const { type, lock, queueLength, sequence, session, owner, terms, ageMs, expiresInMs, metadata, endedBy, reason } =
+    facts
+  if (type === 'queued' || type === 'left' || type === 'waiting') {
+    const waiter = {
+      sequence,
+      session,
+      owner,
+      mode: terms.mode,
+      waitedMs: ageMs,
+      ...shareOf(facts),
+      ...owned(terms.identity),
+    }
+    return { type, lock, queueLength, waiter }
   }
-  return { type, lock: lock.name, queueLength: lock.queue.length, waiter }
+  const mode = type === 'resting' || type === 'rested' ? 'resting' : terms.mode
+  const holder: HolderView = {
+    session,
+    owner,
+    mode,
+    token: tokenOf(facts),
+    sequence,
+    heldMs: ageMs,
+    expiresInMs,
+    metadata,
+    ...shareOf(facts),
+    ...owned(terms.identity),
+  }
+  return { type, lock, queueLength, holder, endedBy, reason }
 }

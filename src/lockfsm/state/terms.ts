@@ -61,11 +61,30 @@ export const alone: HeldTerms = Object.freeze({ ...defaultTerms, fence: null, re
 
 /** `alone` itself if these terms are no others. */
 export function heldTerms(
-  { mode, permits, limit, minHoldMs, maxHoldMs, lockDelayMs, once, others, fence, revision }: Omit<HeldTerms, 'identity'>,
+  {
+    mode,
+    permits,
+    limit,
+    minHoldMs,
+    maxHoldMs,
+    lockDelayMs,
+    once,
+    others,
+    fence,
+    revision,
+  }: Omit<HeldTerms, 'identity'>,
   identity: string | null = null,
 ): HeldTerms {
   const isTimed = minHoldMs > 0 || maxHoldMs > 0 || lockDelayMs > 0
-  if (mode === 'exclusive' && !isTimed && once === null && others === null && fence === null && revision === 0 && identity === null)
+  if (
+    mode === 'exclusive' &&
+    !isTimed &&
+    once === null &&
+    others === null &&
+    fence === null &&
+    revision === 0 &&
+    identity === null
+  )
     return alone
   return { mode, permits, limit, minHoldMs, maxHoldMs, lockDelayMs, once, others, fence, revision, identity }
 }

@@ -4,11 +4,12 @@
 import type { Index, LockName } from '../../ids.ts'
 import type { LockState } from '../../lockfsm/state/state.ts'
 import type { Host, Timer } from '../host/host.ts'
-import type { EventHistory, Excerpt, Moment, PastEvent } from './history.ts'
+import type { EventHistory, Excerpt, PastEvent } from './history.ts'
 import { PacedWork } from './paced-work.ts'
 import type { Cursor, DropReason, Page } from './page.ts'
 import { EventReader } from './reader.ts'
 import type { Interest } from './reader.ts'
+import type { Moment } from './slot.ts'
 import { Topics } from './topics.ts'
 import type { Topic } from './topics.ts'
 
@@ -194,6 +195,6 @@ export class EventFeed {
   }
 
   #moment(): Moment {
-    return { time: this.#parts.lock.time, now: this.#parts.host.now() }
+    return { time: this.#parts.lock.time, now: Math.floor(this.#parts.host.now()) }
   }
 }

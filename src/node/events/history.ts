@@ -1,27 +1,16 @@
 // The latest events that this node has applied, in memory. All listeners read from here, each at its own cursor, so one
 // that is behind has no queue of its own. It is kept while nobody listens, too: listeners come from nodes that fail.
-import type { ClusterTime, Index, LockName } from '../../ids.ts'
+import type { Index, LockName } from '../../ids.ts'
 import { isSelected } from '../../lockfsm/present.ts'
 import type { Selection } from '../../lockfsm/present.ts'
-import type { LockEvent } from '../../lockfsm/state/event.ts'
-import { bytesOf, pageBytes } from './page.ts'
+import type { EventFacts, LockEvent } from '../../lockfsm/state/event.ts'
+import { pageBytes } from './page.ts'
 import type { Cursor, Item, Page } from './page.ts'
+import { clear, createSlot, eventIn, fill } from './slot.ts'
+import type { Moment, Slot } from './slot.ts'
 
-/** About 50,000 events. */
-const historyBytes = 16 * 1024 * 1024
-const entryBytes = 256
-
-/** By the cluster's clock, and by this node's. */
-export interface Moment {
-  readonly time: ClusterTime
-  readonly now: number
-}
-
-interface EntryEvents extends Moment {
-  readonly index: Index
-  readonly events: readonly LockEvent[]
-  readonly bytes: number
-}
+const eventsMax = 50_000
+const bytesMax = 16 * 1024 * 1024
 
 export interface Excerpt {
   readonly page: Page
@@ -36,18 +25,20 @@ export interface PastEvent {
 }
 
 export class EventHistory {
-  readonly #bytesMax: number
-  /** Only those that have events, in the order of the log. */
-  #entries: EntryEvents[] = []
+  readonly #capacity: number
+  /** A ring, with the oldest event at `#first`. */
+  readonly #slots: Slot[] = []
+  #first = 0
+  #count = 0
   #bytes = 0
-  /** All events of the entries after this one are here. */
-  #forgotten: Index
+  /** All events after this are here. */
+  #start: Cursor
   #applied: Index
 
-  constructor(applied: Index, bytesMax = historyBytes) {
-    this.#forgotten = applied
+  constructor(applied: Index, capacity = eventsMax) {
     this.#applied = applied
-    this.#bytesMax = bytesMax
+    this.#start = this.end
+    this.#capacity = capacity
   }
 
   get applied(): Index {
@@ -60,53 +51,48 @@ export class EventHistory {
   }
 
   /** To be called for every entry. */
-  add(index: Index, events: readonly LockEvent[], { time, now }: Moment): void {
+  add(index: Index, events: readonly EventFacts[], moment: Moment): void {
     this.#applied = index
-    if (events.length === 0) return
-    if (this.#bytes > this.#bytesMax) this.#forgetOldest()
-    let bytes = entryBytes
-    for (const event of events) bytes += bytesOf(event)
-    this.#entries.push({ index, events, bytes, time, now })
-    this.#bytes += bytes
+    let number = 0
+    for (const facts of events) {
+      while (this.#count === this.#capacity || this.#bytes > bytesMax) this.#forgetOldest()
+      const slot = this.#at(this.#count++)
+      fill(slot, facts, index, ++number, moment)
+      this.#bytes += slot.bytes
+    }
   }
 
   /** A snapshot has replaced the entries up to `index`, and it has no events (H61). */
   skipTo(index: Index): void {
-    this.#entries = []
-    this.#bytes = 0
-    this.#forgotten = index
+    while (this.#count > 0) this.#forgetOldest()
     this.#applied = index
+    this.#start = this.end
   }
 
   /** Whether every event after the cursor is here. */
-  reaches({ index }: Cursor): boolean {
-    return index > this.#forgotten
+  reaches(cursor: Cursor): boolean {
+    return !isBefore(cursor, this.#start)
   }
 
   /** Whether a node that is no further than this one can have given out the cursor. */
   isPossible(cursor: Cursor): boolean {
-    if (!this.reaches(cursor)) return true
-    const entry = this.#entries[this.#placeOf(cursor.index)]
-    const count = entry?.index === cursor.index ? entry.events.length : 0
-    return cursor.index <= this.end.index && cursor.number <= count
+    if (cursor.number === 0) return cursor.index <= this.end.index
+    const passed = this.#countUpTo(cursor)
+    return !isBefore(passed === 0 ? this.#start : this.#at(passed - 1), cursor)
   }
 
   /** A page of the selected events after the cursor, up to the entry at `until`. */
   read(selection: Selection, after: Cursor, until: number): Excerpt {
     const page: Item[] = []
     let bytes = 0
-    for (let place = this.#placeOf(after.index); ; place++) {
-      const entry = this.#entries[place]
-      if (entry === undefined || entry.index > until) break
-      const { index, events } = entry
-      for (let passed = index === after.index ? after.number : 0; passed < events.length; passed++) {
-        const event = events[passed]
-        if (event === undefined || !isSelected(selection, event.lock)) continue
-        const cursor = { index, number: passed + 1 }
-        page.push({ cursor, event })
-        bytes += bytesOf(event)
-        if (bytes >= pageBytes) return { page, next: cursor }
-      }
+    for (let place = this.#countUpTo(after); place < this.#count; place++) {
+      const slot = this.#at(place)
+      if (slot.index > until) break
+      if (!isSelected(selection, slot.lock)) continue
+      const cursor = cursorOf(slot)
+      page.push({ cursor, event: eventIn(slot) })
+      bytes += slot.bytes
+      if (bytes >= pageBytes) return { page, next: cursor }
     }
     return { page, next: until < after.index ? after : { index: until + 1, number: 0 } }
   }
@@ -114,40 +100,47 @@ export class EventHistory {
   /** The last events of a lock, the newest first. */
   lastOf(lock: LockName, limit: number, present: Moment): readonly PastEvent[] {
     const found: PastEvent[] = []
-    for (const { index, events, time, now } of this.#entries.toReversed()) {
+    for (let place = this.#count - 1; place >= 0 && found.length < limit; place--) {
+      const slot = this.#at(place)
+      if (slot.lock !== lock) continue
       // Each clock may say too little: cluster time stands still while nothing is held, and a node may apply late.
-      const agoMs = Math.floor(Math.max(present.time - time, present.now - now))
-      for (let number = events.length; number > 0; number--) {
-        const event = events[number - 1]
-        if (event?.lock !== lock) continue
-        found.push({ cursor: { index, number }, event, agoMs })
-        if (found.length === limit) return found
-      }
+      const agoMs = Math.max(present.time - slot.time, present.now - slot.now)
+      found.push({ cursor: cursorOf(slot), event: eventIn(slot), agoMs })
     }
     return found
   }
 
-  /** An eighth at a time, because all the others have to move. */
-  #forgetOldest(): void {
-    let count = 0
-    for (const { index, bytes } of this.#entries) {
-      if (this.#bytes <= (this.#bytesMax * 7) / 8) break
-      this.#bytes -= bytes
-      this.#forgotten = index
-      count++
-    }
-    this.#entries.splice(0, count)
+  /** Counted from the oldest event. */
+  #at(place: number): Slot {
+    return (this.#slots[(this.#first + place) % this.#capacity] ??= createSlot())
   }
 
-  /** Of the first entry at or after `index`. */
-  #placeOf(index: number): number {
+  #forgetOldest(): void {
+    const oldest = this.#at(0)
+    this.#start = cursorOf(oldest)
+    this.#bytes -= oldest.bytes
+    this.#first = (this.#first + 1) % this.#capacity
+    this.#count--
+    clear(oldest)
+  }
+
+  /** How many of the events are not after the cursor. */
+  #countUpTo(cursor: Cursor): number {
     let low = 0
-    let high = this.#entries.length
+    let high = this.#count
     while (low < high) {
       const middle = (low + high) >> 1
-      if ((this.#entries[middle]?.index ?? Infinity) < index) low = middle + 1
-      else high = middle
+      if (isBefore(cursor, this.#at(middle))) high = middle
+      else low = middle + 1
     }
     return low
   }
+}
+
+function cursorOf({ index, number }: Slot): Cursor {
+  return { index, number }
+}
+
+function isBefore(a: Cursor, b: Cursor): boolean {
+  return a.index < b.index || (a.index === b.index && a.number < b.number)
 }

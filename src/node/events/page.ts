@@ -1,6 +1,6 @@
 // What a listener is sent: events of locks and notices about the stream itself, a page at a time. Listeners that want
 // the same get the same page, so that it is encoded once.
-import type { LockEvent } from '../../lockfsm/state/event.ts'
+import type { EventFacts, LockEvent } from '../../lockfsm/state/event.ts'
 
 /** A place among all events, the same at every node: after the `number`-th of the entry at `index`; 0 is before its first. */
 export interface Cursor {
@@ -31,8 +31,6 @@ export type Page = readonly Item[]
 export const pageBytes = 64 * 1024
 
 /** Roughly what an event takes, in memory as well as encoded. */
-export function bytesOf(event: LockEvent): number {
-  const bytes = 256 + event.lock.length
-  if ('waiter' in event) return bytes + (event.waiter.owner?.length ?? 0)
-  return bytes + (event.holder.owner?.length ?? 0) + (event.holder.metadata?.length ?? 0)
+export function bytesOf({ lock, owner, metadata }: Readonly<EventFacts>): number {
+  return 256 + lock.length + (owner?.length ?? 0) + (metadata?.length ?? 0)
 }

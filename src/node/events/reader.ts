@@ -3,7 +3,8 @@
 // meanwhile are sent between the pages of the state, in the order of time, so nothing older follows something newer.
 import { presentState } from '../../lockfsm/present.ts'
 import type { Selection } from '../../lockfsm/present.ts'
-import type { LockEvent } from '../../lockfsm/state/event.ts'
+import { eventOf } from '../../lockfsm/rules/events.ts'
+import type { EventFacts } from '../../lockfsm/state/event.ts'
 import type { LockState } from '../../lockfsm/state/state.ts'
 import type { EventHistory, Excerpt } from './history.ts'
 import { bytesOf, pageBytes } from './page.ts'
@@ -26,7 +27,7 @@ export class EventReader {
   readonly #interest: Interest
   #cursor: Cursor
   /** The rest of the present state; null except during a reset. */
-  #state: Iterator<LockEvent, unknown> | null = null
+  #state: Iterator<EventFacts, unknown> | null = null
   #isSynced = false
 
   constructor(history: EventHistory, lock: LockState, interest: Interest) {
@@ -86,7 +87,7 @@ export class EventReader {
         this.#isSynced = true
         return [...page, { cursor: this.#cursor, event: { type: 'synced' } }]
       }
-      page.push({ cursor: null, event: next.value })
+      page.push({ cursor: null, event: eventOf(next.value) })
       bytes += bytesOf(next.value)
     }
     return page

@@ -4,6 +4,7 @@ import fc from 'fast-check'
 import { EventParser } from '../../../src/client/watching/event-parser.ts'
 import { encodePage } from '../../../src/http/events/encoding.ts'
 import { Table } from '../../lockfsm/table.ts'
+import { eventsOf } from '../../lockfsm/mirror.ts'
 
 function streamOf(owners: readonly string[]): Buffer {
   const table = new Table()
@@ -11,7 +12,7 @@ function streamOf(owners: readonly string[]): Buffer {
     null,
     owners.map((owner) => table.numbered(table.acquireCommand({ owner, waitMs: 1000 }))),
   )
-  const page = table.state.events.map((event, place) => ({ event, cursor: { index: 1, number: place + 1 } }))
+  const page = eventsOf(table.state).map((event, place) => ({ event, cursor: { index: 1, number: place + 1 } }))
   return encodePage(page, 'eventStream', 'c')
 }
 

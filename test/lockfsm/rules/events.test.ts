@@ -1,23 +1,36 @@
 import t from 'tap'
 import { asToken } from '../../../src/ids.ts'
 import { lockNamed, Table } from '../table.ts'
+import { eventsOf } from '../mirror.ts'
 
 const typesIn = ({ state }: Table) => state.events.map(({ type }) => type)
 
 t.test('an entry has the events of what it did, in that order', async (t) => {
   const table = new Table()
   const { token } = table.hold({ owner: 'first', metadata: '{"a":1}' })
-  t.match(table.state.events, [{ type: 'granted', lock: 'x', holder: { token, owner: 'first', metadata: '{"a":1}' } }])
+  t.match(eventsOf(table.state), [
+    { type: 'granted', lock: 'x', holder: { token, owner: 'first', metadata: '{"a":1}' } },
+  ])
   table.acquire({ owner: 'second', waitMs: 9000 })
-  t.match(table.state.events, [{ type: 'queued', queueLength: 1, waiter: { owner: 'second', sequence: 2 } }])
+  t.match(eventsOf(table.state), [{ type: 'queued', queueLength: 1, waiter: { owner: 'second', sequence: 2 } }])
   table.acquire({ owner: 'third', waitMs: 500 })
   table.at(500)
-  t.match(table.state.events, [{ type: 'left', queueLength: 1, waiter: { owner: 'third', waitedMs: 500 } }])
+  t.match(eventsOf(table.state), [{ type: 'left', queueLength: 1, waiter: { owner: 'third', waitedMs: 500 } }])
   table.release(token)
-  t.match(table.state.events, [
+  t.match(eventsOf(table.state), [
     { type: 'released', endedBy: 'released', holder: { token, heldMs: 500 } },
     { type: 'granted', queueLength: 0, holder: { owner: 'second', sequence: 2 } },
   ])
+})
+
+t.test('an event shows a holder as a refusal does', async (t) => {
+  for (const terms of [{}, { mode: 'shared' }, { limit: 3, maxHoldMs: 500 }] as const) {
+    const table = new Table()
+    table.hold({ session: table.open(), owner: 'me', metadata: '{}', ...terms })
+    const shown = eventsOf(table.state).map((event) => 'holder' in event && event.holder)
+    const { result } = table.acquire()
+    t.strictSame(shown, 'holders' in result && result.holders)
+  }
 })
 
 t.test('refusals, repeats and renewals are no events', async (t) => {
@@ -38,16 +51,16 @@ t.test('the end of a grant says how it came, and a rest is not taken for a holde
   const table = new Table()
   const { token } = table.hold({ lockDelayMs: 1000 })
   table.send({ kind: 'breakLock', lock: lockNamed('x'), token: asToken(token), reason: 'it hangs' })
-  t.match(table.state.events, [{ type: 'broken', reason: 'it hangs' }, { type: 'resting' }])
+  t.match(eventsOf(table.state), [{ type: 'broken', reason: 'it hangs' }, { type: 'resting' }])
   table.at(1000)
   t.same(typesIn(table), ['rested'])
   table.hold({ maxHoldMs: 1000 })
   table.at(2000)
-  t.match(table.state.events, [{ type: 'expired', endedBy: 'max_hold' }])
+  t.match(eventsOf(table.state), [{ type: 'expired', endedBy: 'max_hold' }])
   const session = table.open()
   table.hold({ session })
   table.close(session)
-  t.match(table.state.events, [{ type: 'released', endedBy: 'session_closed', holder: { session } }])
+  t.match(eventsOf(table.state), [{ type: 'released', endedBy: 'session_closed', holder: { session } }])
 })
 
 t.test('a holder that lets others in has changed before they are granted the lock', async (t) => {
@@ -55,5 +68,5 @@ t.test('a holder that lets others in has changed before they are granted the loc
   const { token } = table.hold()
   table.acquire({ mode: 'shared', waitMs: 1000 })
   table.downgrade(token)
-  t.match(table.state.events, [{ type: 'changed', holder: { token, mode: 'shared' } }, { type: 'granted' }])
+  t.match(eventsOf(table.state), [{ type: 'changed', holder: { token, mode: 'shared' } }, { type: 'granted' }])
 })

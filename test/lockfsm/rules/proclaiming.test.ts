@@ -2,6 +2,7 @@ import t from 'tap'
 import { asToken } from '../../../src/ids.ts'
 import { viewLock } from '../../../src/lockfsm/views.ts'
 import { lockNamed, Table } from '../table.ts'
+import { eventsOf } from '../mirror.ts'
 
 const lock = lockNamed('x')
 const proclaim = (table: Table, token: number, metadata: string, revision: number | null = null) =>
@@ -14,7 +15,7 @@ t.test('a holder changes its own metadata, which a repeat of its acquire does no
   const { token, requestId } = table.hold(asked)
   table.hold(asked)
   t.same(proclaim(table, token, 'new'), { kind: 'proclaimed', lock, token, revision: 1 })
-  t.match(table.state.events, [{ type: 'changed', holder: { token, metadata: 'new' } }])
+  t.match(eventsOf(table.state), [{ type: 'changed', holder: { token, metadata: 'new' } }])
   t.equal(table.hold({ requestId, ...asked }).token, token)
   t.same(shown(table), ['new', 'old'])
 })
@@ -28,7 +29,7 @@ t.test('H60 a late copy does not bring back an earlier value, and a repeat is no
   t.match(proclaim(table, token, 'first', 1), { code: 'revision_stale', revision: 2 })
   t.match(proclaim(table, token, 'other', 2), { code: 'revision_stale', revision: 2 })
   t.match(proclaim(table, token, 'second', 2), { kind: 'proclaimed', revision: 2 })
-  t.same([table.state.events, shown(table)], [[], ['second']])
+  t.same([eventsOf(table.state), shown(table)], [[], ['second']])
 })
 
 t.test('after the highest revision there is no next', async (t) => {

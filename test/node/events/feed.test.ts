@@ -1,6 +1,7 @@
 import t from 'tap'
 import fc from 'fast-check'
 import type { Page } from '../../../src/node/events/page.ts'
+import { eventsOf } from '../../lockfsm/mirror.ts'
 import { lockNamed } from '../../lockfsm/table.ts'
 import { anyWorld, World } from '../../lockfsm/world.ts'
 import { Ear, Station } from './station.ts'
@@ -51,7 +52,7 @@ t.test(
 )
 
 t.test('a cursor that is too old gets a reset, but that of a listener to quiet locks moves along', async (t) => {
-  const station = new Station(2000)
+  const station = new Station(4)
   const selection = { prefix: 'quiet' }
   const ear = station.listen({ selection })
   const old = ear.cursor
@@ -60,6 +61,32 @@ t.test('a cursor that is too old gets a reset, but that of a listener to quiet l
   t.same(ear.heard(), ['reset', 'synced', 'progress'])
   t.same(station.listen({ selection, after: ear.cursor }).heard(), ['synced'])
   t.same(station.listen({ selection, after: old }).heard(), ['reset', 'synced'])
+})
+
+t.test('the history gives back each event as it was, and keeps fewer of those that are large', async (t) => {
+  const small = new Station(3)
+  const ear = small.listen()
+  const happened: unknown[] = []
+  const acts = [
+    () => small.hold({ session: small.open(), mode: 'shared', owner: 'a', metadata: '1', lockDelayMs: 5 }),
+    () => small.acquire({ limit: 2, waitMs: 9000 }),
+    () => small.entry(7, [small.numbered({ kind: 'breakLock', lock: lockNamed('x'), token: null, reason: 'why' })]),
+    () => small.at(12),
+  ]
+  ear.heard()
+  for (const act of acts) {
+    act()
+    happened.push(...eventsOf(small.state))
+    small.host.settle()
+  }
+  t.strictSame(
+    ear.pages.flat().map(({ event }) => event),
+    happened,
+  )
+
+  const station = new Station()
+  for (let count = 0; count < 20; count++) station.release(station.hold({ metadata: 'x'.repeat(2 ** 20) }).token)
+  t.equal(station.feed.lastOf(lockNamed('x'), 100).length, 16)
 })
 
 t.test('a state that changes while it is sent is exact in the end, and has no cursor before', async (t) => {
@@ -147,7 +174,7 @@ t.test(
     const moves = fc.infiniteStream(fc.constantFrom('stall', 'read', 'read', 'move', 'move', 'none', 'none'))
     fc.assert(
       fc.property(anyWorld, moves, fc.constantFrom('', 'a'), (entries, moves, prefix) => {
-        const [world, steady, forgetful] = [new World(), new Station(), new Station(3000)]
+        const [world, steady, forgetful] = [new World(), new Station(), new Station(6)]
         let at = steady
         const ear = at.listen({ selection: { prefix } })
         for (const { movedMs, actions, reload } of entries) {

@@ -18,9 +18,9 @@ export class Station extends Table {
   isReady = true
   index = 0
 
-  constructor(historyBytes?: number) {
+  constructor(eventsMax?: number) {
     super()
-    const history = new EventHistory(asIndex(0), historyBytes)
+    const history = new EventHistory(asIndex(0), eventsMax)
     this.feed = new EventFeed({ host: this.host, lock: this.state, history, isReady: () => this.isReady })
   }
 

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { Mirror } from '../../lockfsm/mirror.ts'
+import { eventsOf, Mirror } from '../../lockfsm/mirror.ts'
 import { Table } from '../../lockfsm/table.ts'
 import { EventChecks } from './events.ts'
 
@@ -14,7 +14,7 @@ t.test('an event that is lost, repeated or under another cursor is detected', as
     checks.sent(
       '',
       { index: 1, number: from },
-      { cursor: { index: 1, number: to }, event: table.state.events[place] ?? { type: 'progress' } },
+      { cursor: { index: 1, number: to }, event: eventsOf(table.state)[place] ?? { type: 'progress' } },
     )
   t.doesNotThrow(sent(1, 2, 1))
   for (const wrong of [sent(0, 2, 1), sent(1, 1, 0), sent(0, 1, 1), sent(1, 2, 2), sent(2, 1, 2)])

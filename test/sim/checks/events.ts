@@ -4,7 +4,7 @@ import { assert } from '../../../src/assert.ts'
 import type { LockEvent } from '../../../src/lockfsm/state/event.ts'
 import type { LockState } from '../../../src/lockfsm/state/state.ts'
 import type { Cursor, Item } from '../../../src/node/events/page.ts'
-import { Mirror } from '../../lockfsm/mirror.ts'
+import { eventsOf, Mirror } from '../../lockfsm/mirror.ts'
 import { isSameData } from './same-data.ts'
 
 export class EventChecks {
@@ -12,7 +12,8 @@ export class EventChecks {
   readonly #byIndex = new Map<number, readonly LockEvent[]>()
 
   /** The reference has applied the entry at `index`. */
-  applied({ events }: LockState, index: number): void {
+  applied(state: LockState, index: number): void {
+    const events = eventsOf(state)
     this.#byIndex.set(index, events)
     for (const event of events) this.mirror.take(event)
   }

@@ -1,0 +1,90 @@
+// The place of one event in the history. Slots are written over instead of made anew. New objects would live just long
+// enough for the collector to move them among the old ones, and that costs more than all else about an event.
+import { asClusterTime, asLockName, asSequence } from '../../ids.ts'
+import type { ClusterTime } from '../../ids.ts'
+import { eventOf } from '../../lockfsm/rules/events.ts'
+import type { EventFacts, LockEvent } from '../../lockfsm/state/event.ts'
+import { alone } from '../../lockfsm/state/terms.ts'
+import { bytesOf } from './page.ts'
+
+/** By the cluster's clock, and in whole milliseconds by this node's. */
+export interface Moment {
+  time: ClusterTime
+  now: number
+}
+
+export interface Slot extends EventFacts, Moment {
+  index: number
+  number: number
+  bytes: number
+  /** Null until somebody asks for it. */
+  event: LockEvent | null
+}
+
+const noLock = asLockName('')
+
+export function createSlot(): Slot {
+  return {
+    index: 0,
+    number: 0,
+    bytes: 0,
+    time: asClusterTime(0),
+    now: 0,
+    event: null,
+    type: 'left',
+    lock: noLock,
+    queueLength: 0,
+    sequence: asSequence(1),
+    session: null,
+    owner: null,
+    terms: alone,
+    ageMs: 0,
+    token: null,
+    expiresInMs: 0,
+    metadata: null,
+    endedBy: null,
+    reason: null,
+  }
+}
+
+export function fill(
+  slot: Slot,
+  facts: Readonly<EventFacts>,
+  index: number,
+  number: number,
+  { time, now }: Moment,
+): void {
+  slot.index = index
+  slot.number = number
+  slot.bytes = bytesOf(facts)
+  slot.time = time
+  slot.now = now
+  slot.type = facts.type
+  slot.lock = facts.lock
+  slot.queueLength = facts.queueLength
+  slot.sequence = facts.sequence
+  slot.session = facts.session
+  slot.owner = facts.owner
+  slot.terms = facts.terms
+  slot.ageMs = facts.ageMs
+  slot.token = facts.token
+  slot.expiresInMs = facts.expiresInMs
+  slot.metadata = facts.metadata
+  slot.endedBy = facts.endedBy
+  slot.reason = facts.reason
+}
+
+/** Lets go of whatever may be large. To be called before the slot is filled again. */
+export function clear(slot: Slot): void {
+  slot.event = null
+  slot.lock = noLock
+  slot.owner = null
+  slot.terms = alone
+  slot.metadata = null
+}
+
+/** The same object for all who ask, so that it is encoded once. */
+export function eventIn(slot: Slot): LockEvent {
+  slot.event ??= eventOf(slot)
+  return slot.event
+}
