@@ -30,13 +30,13 @@ t.test(
     }
     await cluster.advance(1)
     for (const node of ['n1', 'n2', 'n3']) {
-      const partition = await cluster.partition([node])
+      const partition = cluster.partition([node])
       await work(node)
       t.same(changesIn(seen), expected)
       await partition.heal()
       await cluster.failover({ how: 'crash' })
     }
-    const partition = await cluster.partition([watcher])
+    const partition = cluster.partition([watcher])
     await work('unseen')
     await cluster.advance(30_000)
     t.same(changesIn(seen), expected.slice(0, -2))

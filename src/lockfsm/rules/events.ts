@@ -5,7 +5,7 @@ import type { GrantEnding, HolderEventType } from '../../words.ts'
 import type { EventFacts, LockEvent } from '../state/event.ts'
 import type { HolderView } from '../state/outcome.ts'
 import type { LockState, Request } from '../state/state.ts'
-import { livesUntil, owned, shareOf, tokenOf } from './answers.ts'
+import { livesUntil, owned, runOf, shareOf, tokenOf } from './answers.ts'
 import { isRest } from './rest.ts'
 
 const endings: Readonly<Record<GrantEnding, HolderEventType>> = {
@@ -81,6 +81,7 @@ export function eventOf(facts: Readonly<EventFacts>): LockEvent {
     expiresInMs,
     metadata,
     ...shareOf(facts),
+    ...runOf(facts),
     ...owned(terms.identity),
   }
   return { type, lock, queueLength, holder, endedBy, reason }

@@ -24,7 +24,7 @@ t.test('an entry has the events of what it did, in that order', async (t) => {
 })
 
 t.test('an event shows a holder as a refusal does', async (t) => {
-  for (const terms of [{}, { mode: 'shared' }, { limit: 3, maxHoldMs: 500 }] as const) {
+  for (const terms of [{}, { mode: 'shared' }, { limit: 3, maxHoldMs: 500 }, { once: 'monday' }] as const) {
     const table = new Table()
     table.hold({ session: table.open(), owner: 'me', metadata: '{}', ...terms })
     const shown = eventsOf(table.state).map((event) => 'holder' in event && event.holder)

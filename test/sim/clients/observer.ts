@@ -46,7 +46,7 @@ export class Observer {
         get isFull() {
           return timeline.now < readsAt
         },
-        whenDrained: (drained) => void timeline.at(readsAt, drained),
+        whenDrained: (drained) => timeline.at(readsAt, drained),
         send: (page) => {
           if (random.chance(0.03)) readsAt = timeline.now + random.between(0, 15_000)
           this.#take(page, replica)
