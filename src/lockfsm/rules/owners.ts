@@ -12,7 +12,7 @@ import type { Lock, LockState, Request, Session } from '../state/state.ts'
 import { done, refused } from './answers.ts'
 import type { Step } from './answers.ts'
 import { endWait } from './ending.ts'
-import { serveAll } from './queue.ts'
+import { serveAll, settleLock } from './queue.ts'
 import { awaitedBy } from './several.ts'
 import { grantOf } from './sharing.ts'
 import { ownerOfAttempt } from './runs.ts'
@@ -21,6 +21,15 @@ import { ownerOfAttempt } from './runs.ts'
 export function otherOwner(state: LockState, command: Command, { identity }: Actor): string | null {
   const owner = ownerOfTouched(state, command, identity)
   return owner === identity ? null : owner
+}
+
+/**
+ * Must be called before owners are compared. A command that finds a holder past its deadline grants the lock to the
+ * next, whose token it may have guessed.
+ */
+export function settleNamed(step: Step, command: Command): void {
+  if (command.kind === 'releaseAll') for (const { lock } of command.grants) settleLock(step, lock)
+  else if ('token' in command && (command.token ?? 0) >= step.state.nextToken) settleLock(step, command.lock)
 }
 
 function ownerOfTouched(state: LockState, command: Command, actor: string | null): string | null {

@@ -86,3 +86,20 @@ t.test('after a revocation the waits without a call end; grants and the waits of
     ['attended', 'of bob'],
   )
 })
+
+t.test('a grant has its owner also if the very command that names its token brings it about', async (t) => {
+  const table = new Table()
+  const actor = (identity: string) => ({ identity, limit: null, mayOperate: false })
+  const { lock } = table.hold({ ttlMs: 1_000 })
+  table.send({ by: actor('billing'), ...table.acquireCommand({ waitMs: 5_000 }) })
+  // So much is due before the holder that the entry leaves it over.
+  table.hold({ lock: 'busy' })
+  table.entry(
+    0,
+    Array.from({ length: 1_000 }, () => table.numbered(table.acquireCommand({ lock: 'busy', waitMs: 1 }))),
+  )
+  const token = table.state.nextToken
+  const guess = table.numbered({ kind: 'release', lock, token, session: null, by: actor('other') })
+  t.match(table.entry(1_000, [guess]).at(-1)?.result, { code: 'not_owner' })
+  t.equal(table.holder(), token)
+})
