@@ -11,6 +11,9 @@ export function checkJobs(state: LockState, requests: readonly Request[]): void 
   const { byName, settled } = state.jobs
   assert(settled.size === 0, 'the queue is served when a run has been settled')
   assert(byName.size <= jobsMax, 'jobs are limited')
+  const owners = [...byName.values()].flatMap(({ runs }) => runs.at(-1)?.identity ?? [])
+  const counted = [...state.jobs.owned].flatMap(([identity, count]) => Array.from({ length: count }, () => identity))
+  assert(owners.sort().join() === counted.sort().join(), 'the jobs of each identity are counted')
   let unseen = 0
   for (const job of byName.values()) {
     checkJob(state, job)

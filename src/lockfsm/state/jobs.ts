@@ -50,12 +50,14 @@ export interface Job extends OrderedName {
 export interface Jobs {
   readonly byName: Map<LockName, Job>
   readonly inOrder: Sorted<Job>
+  /** Derived: how many jobs each identity has. A job belongs to whoever made its last attempt. */
+  readonly owned: Map<string, number>
   /** The run that has just come to its end, until the queue of its lock is served. Empty between commands. */
   readonly settled: Map<LockName, string>
 }
 
 export function createJobs(): Jobs {
-  return { byName: new Map(), inOrder: createSorted<Job>(isNameBefore), settled: new Map() }
+  return { byName: new Map(), inOrder: createSorted<Job>(isNameBefore), owned: new Map(), settled: new Map() }
 }
 
 export function findRun({ jobs }: LockState, lock: LockName, name: string): RunRecord | null {
@@ -79,14 +81,18 @@ export function keepRun(state: LockState, run: RunRecord): void {
 /** Records are loaded in any order. */
 export function addRun(state: LockState, run: RunRecord): void {
   const { runs } = jobNamed(state.jobs, run.lock)
+  countOwner(state.jobs, runs, -1)
   runs.splice(runs.findLastIndex(({ sequence }) => sequence < run.sequence) + 1, 0, run)
+  countOwner(state.jobs, runs, 1)
   state.livingBytes += runBytes(run)
 }
 
 export function forgetRun(state: LockState, run: RunRecord): void {
   const { jobs, changes } = state
   const job = jobNamed(jobs, run.lock)
+  countOwner(jobs, job.runs, -1)
   job.runs.splice(job.runs.indexOf(run), 1)
+  countOwner(jobs, job.runs, 1)
   state.livingBytes -= runBytes(run)
   if (!changes.runs.delete(run)) changes.forgottenRuns.push(run)
   dropIfEmpty(jobs, job)
@@ -112,6 +118,14 @@ export function leaveJob({ jobs }: LockState, request: Request): void {
   if (requests.size === 0) job.requests.delete(once.run)
   job.requestCount -= 1
   dropIfEmpty(jobs, job)
+}
+
+function countOwner({ owned }: Jobs, runs: readonly RunRecord[], change: number): void {
+  const identity = runs.at(-1)?.identity ?? null
+  if (identity === null) return
+  const count = (owned.get(identity) ?? 0) + change
+  if (count === 0) owned.delete(identity)
+  else owned.set(identity, count)
 }
 
 function jobNamed({ byName, inOrder }: Jobs, name: LockName): Job {

@@ -178,3 +178,18 @@ t.test('no other identity can finish a run, also when its holder has lost the lo
   table.send({ ...release, ...as('billing') })
   t.match(runs(table), [{ state: 'done', identity: 'billing' }])
 })
+
+t.test('an identity with a limit cannot use up the jobs of all others', async (t) => {
+  const table = new Table()
+  const run = (identity: string, job: string, name = once) => {
+    const by = { identity, limit: 2, mayOperate: false }
+    const { result } = table.send({ by, ...table.acquireCommand({ lock: job, once: name }) })
+    return result.kind === 'granted' ? table.release(result.token, { lock: job }) : result
+  }
+  for (const job of ['x', 'y']) run('billing', job)
+  table.reload()
+  t.match(run('billing', 'z'), { code: 'quota_exceeded', limit: 'jobs', max: 2, identity: 'billing' })
+  t.match([run('billing', 'x', 'next'), run('other', 'w')], [{ kind: 'released' }, { kind: 'released' }])
+  forget(table, null)
+  t.match(run('billing', 'z'), { kind: 'released' })
+})
