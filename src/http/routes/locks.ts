@@ -189,6 +189,8 @@ export function checkVersion(what: string, needed: ClusterVersion, backend: Back
   if (version >= needed) return
   // A node that has just started has not applied the entry that raised the version.
   if (backend.node.replica?.readiness().ready !== true) throw new NotReady(whyNotReady(backend))
+  if (backend.node.programs.isFirstRaiseAhead(version))
+    throw new NotReady('the cluster was just founded, and gets its version when all members have met')
   const [field = what] = what.split(' ')
   const advice = 'upgrade every node, then finalize the upgrade'
   throw new InvalidRequest(field, `${what} needs cluster version ${needed}, and this cluster has ${version}: ${advice}`)

@@ -101,6 +101,11 @@ export class Programs {
     return this.#isNewCluster || waitedMs >= this.#setup.finalizeAfterMs ? version : null
   }
 
+  /** A new cluster serves for a moment with the first version, until its members have told each other their programs. */
+  isFirstRaiseAhead(current: ClusterVersion): boolean {
+    return this.#isNewCluster && [...this.#known.values()].every(({ knows }) => knows > current)
+  }
+
   /** How long the way back stays open; null if nothing newer is known to all, or a member is missing. */
   dueInMs(current: ClusterVersion): number | null {
     if (this.common() <= current || this.missing(current, []) !== null) return null

@@ -75,6 +75,13 @@ t.test(
   },
 )
 
+t.test('nor does a node of a cluster that was just founded and has not got its version yet', async (t) => {
+  await using member = await startOneMember()
+  Object.assign(member.node.replica?.lock ?? {}, { version: 1 })
+  member.node.programs.due = () => null
+  isProblem(t, await acquire(member.app, 'early', { once: 'monday' }), 'no_leader', { detail: /just founded/ })
+})
+
 t.test('a word of a later version goes only to callers that say they know it', async (t) => {
   const member = await startOneMember()
   t.teardown(() => member[Symbol.asyncDispose]())

@@ -123,3 +123,13 @@ t.test('an operator can leave out a member that is gone, but none that is there'
   t.equal(bench.programs.common([n3]), 2)
   t.equal(bench.programs.common(), 1)
 })
+
+t.test('a cluster that was just founded is about to be raised, unless a member runs an older program', async (t) => {
+  const bench = new Bench()
+  t.notOk(bench.programs.isFirstRaiseAhead(firstClusterVersion), 'one that is upgraded waits for minutes')
+  bench.programs.founded()
+  t.ok(bench.programs.isFirstRaiseAhead(firstClusterVersion))
+  t.notOk(bench.programs.isFirstRaiseAhead(newer.knows))
+  bench.meet(n2, firstProgram)
+  t.notOk(bench.programs.isFirstRaiseAhead(firstClusterVersion))
+})
