@@ -97,8 +97,11 @@ t.test('a grant that came too late to be used does not finish its run', async (t
   await cluster.advance(10)
   const partition = cluster.partition([slow])
   await first.release({ outcome: 'failed' })
-  await cluster.advance(2_000)
+  // Without it the next attempt would begin at once, and no late word would count.
+  const between = await cluster.until(client.acquire('unused'))
   await partition.heal()
+  await cluster.advance(1_000)
+  await between.release()
   t.match((await cluster.until(second)).run, { attempt: 3 })
 })
 
