@@ -11,6 +11,7 @@ import type { Mutant } from './mutant.ts'
 import { nodeMutants } from './node.ts'
 import { replicationMutants } from './replication.ts'
 import { runMutants } from './runs.ts'
+import { severalMutants } from './several.ts'
 import { sharingMutants } from './sharing.ts'
 import { storageMutants } from './storage.ts'
 import { timeMutants } from './time.ts'
@@ -24,6 +25,7 @@ export const mutants: readonly Mutant[] = [
   ...sharingMutants,
   ...holdingMutants,
   ...runMutants,
+  ...severalMutants,
   ...commandMutants,
   ...nodeMutants,
   ...eventMutants,

@@ -32,4 +32,34 @@ export const holdingMutants: readonly Mutant[] = [
     tests: ['lockfsm/rules/breaking'],
     edits: [{ file: 'src/lockfsm/rules/breaking.ts', find: 'serve(step, first.lock)', put: '' }],
   },
+  {
+    name: 'a session keeps a lock past its longest hold',
+    breaks: 'a promised time',
+    tests: ['lockfsm/rules/holding'],
+    edits: [
+      {
+        file: 'src/lockfsm/state/due.ts',
+        find: 'terms.maxHoldMs === 0 ? own',
+        put: 'terms.maxHoldMs === 0 || own === null ? own',
+      },
+    ],
+  },
+  {
+    name: 'a lock delay also follows a release',
+    breaks: 'L2',
+    tests: ['lockfsm/rules/holding'],
+    edits: [{ file: 'src/lockfsm/rules/rest.ts', find: 'isGivenBack(endedBy) ? 0 : lockDelayMs', put: 'lockDelayMs' }],
+  },
+  {
+    name: 'a lock that was broken passes on without its lock delay',
+    breaks: 'a promised time',
+    tests: ['lockfsm/rules/breaking'],
+    edits: [{ file: 'src/lockfsm/rules/breaking.ts', find: '{ reason }', put: '{ reason, mayRest: false }' }],
+  },
+  {
+    name: 'a refused acquire keeps its session from being given back',
+    breaks: 'a refusal changes nothing',
+    tests: ['lockfsm/refusals'],
+    edits: [{ file: 'src/lockfsm/rules/requests.ts', find: 'session !== null && mayChange', put: 'session !== null' }],
+  },
 ]
