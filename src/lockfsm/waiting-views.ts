@@ -107,7 +107,7 @@ export function obstaclesOf(state: LockState, wait: Request): readonly Obstacle[
     .map((lock) => {
       const aheadCount = placeInLine(lock, wait)
       const ahead = lock.queue
-        .slice(0, Math.min(aheadCount, waitersMentioned))
+        .first(Math.min(aheadCount, waitersMentioned))
         .map((each) => waiterView(state, lock, each))
       return { lock: lock.name, waitsFor: whatFor(lock, wait), holders: holderDetails(state, lock), ahead, aheadCount }
     })

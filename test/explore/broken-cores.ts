@@ -114,8 +114,12 @@ export const endsEarly: Table = (state, entry) => {
 export const passesOver: Table = (state, entry) => {
   const isRelease = entry.commands.some(({ command }) => command.kind === 'release')
   const lines = [...state.locks.values()].map(({ queue }) => queue).filter(({ length }) => isRelease && length > 1)
-  const firsts = lines.map((queue) => queue.splice(0, 1))
+  const firsts = lines.map((queue) => queue.first(1))
+  for (const queue of lines) queue.remove(0)
   const outcomes = apply(state, entry)
-  lines.forEach((queue, place) => queue.unshift(...(firsts[place] ?? [])))
+  lines.forEach((queue, place) => {
+    for (const wait of firsts[place] ?? []) queue.push(wait)
+    queue.sort((a, b) => a.sequence - b.sequence)
+  })
   return outcomes
 }

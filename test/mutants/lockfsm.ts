@@ -81,7 +81,7 @@ export const lockMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/lockfsm/rules/queue.ts',
-        find: '?? lock.queue[0];',
+        find: '?? lock.queue.at(0);',
         put: '?? lock.queue.at(-1);',
       },
     ],

@@ -30,7 +30,9 @@ export const severalMutants: readonly Mutant[] = [
     name: 'a wait for several locks passes who came earlier',
     breaks: 'L2',
     tests: ['lockfsm/rules/several'],
-    edits: [{ file: 'src/lockfsm/rules/several.ts', find: '(queue[0]?.sequence ?? Infinity) > sequence', put: 'true' }],
+    edits: [
+      { file: 'src/lockfsm/rules/several.ts', find: '(queue.at(0)?.sequence ?? Infinity) > sequence', put: 'true' },
+    ],
   },
   {
     name: 'a wait for several locks is not tried while anybody is in a queue',
@@ -39,8 +41,8 @@ export const severalMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/lockfsm/rules/queue.ts',
-        find: 'nextForSeveral(state, lock) ?? lock.queue[0]',
-        put: 'lock.queue[0] ?? nextForSeveral(state, lock) ?? undefined',
+        find: 'nextForSeveral(state, lock) ?? lock.queue.at(0)',
+        put: 'lock.queue.at(0) ?? nextForSeveral(state, lock) ?? undefined',
       },
     ],
   },

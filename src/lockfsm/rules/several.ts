@@ -71,7 +71,7 @@ export function removeSeveralWait(state: LockState, wait: Request): void {
 
 /** Whether nobody holds the lock, and nobody in its queue came before `sequence`. */
 export function isFreeFor({ holder, sharers, queue }: Lock, sequence: number): boolean {
-  return holder === null && sharers === null && (queue[0]?.sequence ?? Infinity) > sequence
+  return holder === null && sharers === null && (queue.at(0)?.sequence ?? Infinity) > sequence
 }
 
 /** The earliest request that waits for this lock among others and can have them all now; null if there is none. */

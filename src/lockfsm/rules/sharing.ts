@@ -11,13 +11,13 @@ import type { ClusterTime, Token } from '../../ids.ts'
 import { isRequestOver } from '../state/due.ts'
 import type { Lock, LockState, Request } from '../state/state.ts'
 import { takeToken } from '../state/state.ts'
-import type { HeldTerms, Terms } from '../state/terms.ts'
+import type { Terms } from '../state/terms.ts'
 
 /** Whether somebody with these terms could hold the lock now, beside those who do. */
 export function hasRoom({ holder, sharers }: Lock, { mode, permits, limit }: Terms): boolean {
   if (holder !== null) return false
   if (sharers === null) return true
-  const theirs = termsOfSharers(sharers)
+  const theirs = sharers.terms
   if (mode !== theirs.mode) return false
   return mode === 'shared' || (limit === theirs.limit && sharers.permits + permits <= limit)
 }
@@ -35,7 +35,7 @@ export function enter(request: Request): void {
     lock.holder = request
     return
   }
-  lock.sharers ??= { grants: new Map(), permits: 0 }
+  lock.sharers ??= { grants: new Map(), terms, permits: 0 }
   lock.sharers.grants.set(tokenOf(request), request)
   lock.sharers.permits += terms.permits
 }
@@ -61,7 +61,7 @@ export function grantOf({ holder, sharers }: Lock, token: Token): Request | null
 
 /** The fence of a request that comes to share the lock, or of an exclusive holder that lets others in. */
 export function fenceFor(state: LockState, { sharers }: Lock): Token {
-  const { fence } = sharers === null ? { fence: null } : termsOfSharers(sharers)
+  const { fence } = sharers === null ? { fence: null } : sharers.terms
   if (fence !== null) return fence
   const first = takeToken(state)
   // This is the number that readers raise the mark to.
@@ -75,7 +75,7 @@ export function fenceFor(state: LockState, { sharers }: Lock): Token {
  */
 export function agreedLimit({ sharers, queue }: Lock, time: ClusterTime): number | null {
   // Also one past its deadline, which keeps its place until its turn to end, and may leave a rest behind.
-  const held = sharers === null ? null : termsOfSharers(sharers)
+  const held = sharers === null ? null : sharers.terms
   if (held?.mode === 'permits') return held.limit
   const last = queue.findLast((wait) => wait.terms.mode === 'permits' && !isRequestOver(wait, time))
   return last?.terms.limit ?? null
@@ -87,13 +87,6 @@ export function sortHolders({ sharers }: Lock): void {
   const sorted = [...sharers.grants].sort(([a], [b]) => a - b)
   sharers.grants.clear()
   for (const [token, grant] of sorted) sharers.grants.set(token, grant)
-}
-
-/** All of them have the same mode, limit and fence. */
-export function termsOfSharers({ grants }: NonNullable<Lock['sharers']>): HeldTerms {
-  const [first] = grants.values()
-  assert(first !== undefined, 'somebody is in every group')
-  return first.terms
 }
 
 function tokenOf({ token }: Request): Token {

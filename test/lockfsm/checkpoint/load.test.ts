@@ -34,7 +34,7 @@ t.test('H25 queues keep their order, whatever order their records were loaded in
     const { loaded } = load(table, { seed })
     checkState(loaded)
     t.same(
-      loaded.locks.get(lockNamed('x'))?.queue.map(({ id }) => id),
+      Array.from(loaded.locks.get(lockNamed('x'))?.queue ?? [], ({ id }) => id),
       table.queue(),
     )
   }

@@ -212,9 +212,10 @@ t.test('L2 a waiter that is overtaken is detected', async (t) => {
   table.acquire({ waitMs: 5000 })
   table.acquire({ waitMs: 5000 })
   const { lock } = holderOf(table)
-  const skipped = lock.queue.splice(0, 1)
+  const skipped = lock.queue.first(1)
+  lock.queue.remove(0)
   table.retell = (outcomes) => {
-    lock.queue.push(...skipped)
+    for (const wait of skipped) lock.queue.push(wait)
     return outcomes
   }
   t.throws(() => table.release(token), /^L2: sequence 3 was served before 2/)

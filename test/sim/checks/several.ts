@@ -30,7 +30,7 @@ export function checkAllOrNone({ state, index }: AppliedEntry, grants: ReadonlyM
         parts.some(({ lock }) => lock === name),
         () => `H56: request ${holder.id} got ${first.lock} without ${name}`,
       )
-      const next = state.locks.get(name)?.queue[0]?.sequence ?? Infinity
+      const next = state.locks.get(name)?.queue.at(0)?.sequence ?? Infinity
       assert(next > holder.sequence, () => `L2: sequence ${holder.sequence} was served before ${next}`)
     }
   }
