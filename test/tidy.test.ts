@@ -86,7 +86,7 @@ const reach: Readonly<Record<string, Reach>> = {
   },
   'src/client': {
     values: ['src/tls/why-untrusted.ts', 'src/lookup.ts', 'src/unique-id.ts', 'src/lines.ts', 'src/transient.ts'],
-    types: ['src/words.ts', 'src/http/api.ts', 'src/http/limits.ts', 'src/http/errors.ts'],
+    types: ['src/words.ts', 'src/http/api.ts', 'src/http/several-api.ts', 'src/http/limits.ts', 'src/http/errors.ts'],
   },
   // `serve` and `dev` also load src/main.ts, with a dynamic import.
   'src/cli': { values: ['src/release.ts', 'src/client', 'src/access'], types: ['src/http/api.ts', 'src/tls/issue.ts'] },

@@ -67,6 +67,8 @@ const details = {
   session: isText,
   token: isCount,
   endedBy: isEnding,
+  reason: isText,
+  lock: isText,
   holders: areHolders,
   run: isRun,
   queueLength: isCount,
@@ -80,6 +82,7 @@ type Details = { -readonly [Name in keyof typeof details]?: Checked<(typeof deta
 export interface Problem {
   readonly code: ApiErrorCode
   readonly endedBy: EndedBy | null
+  readonly reason?: string
 }
 
 export interface ProblemMeaning {
@@ -91,7 +94,8 @@ export interface ProblemMeaning {
 export function problemIn({ status, body }: Pick<ExchangeAnswer, 'status' | 'body'>): Problem | null {
   if (status < 400 || !isRecord(body)) return null
   const { code, endedBy } = { code: body['code'], endedBy: body['endedBy'] }
-  return isCode(code) ? { code, endedBy: isEnding(endedBy) ? endedBy : null } : null
+  const reason = isText(body['reason']) ? { reason: body['reason'] } : {}
+  return isCode(code) ? { code, endedBy: isEnding(endedBy) ? endedBy : null, ...reason } : null
 }
 
 /** Null if this is not an error that a node sends. `about` is what the caller knows, for the error's details. */
@@ -103,7 +107,7 @@ export function refusalIn(answer: ExchangeAnswer, about: CommonDetails): Problem
   const detail = body['detail']
   if (meaning === null || !isText(detail)) return null
   const said = detailsIn(body)
-  const which = about.lock === undefined ? '' : ` (lock ${about.lock}${heldBy(said.holders)})`
+  const which = about.lock === undefined ? '' : ` (lock ${said.lock ?? about.lock}${heldBy(said.holders)})`
   // Messages end up in logs and before the eyes of visitors, and with a token anybody can release a lock.
   const text = detail.replace(/\btoken \d+/g, 'the token')
   const error = new HoldfastError(code, `${code}: ${text}${which}`, { details: { ...about, status, ...said } })

@@ -55,8 +55,9 @@ export async function askFor(
 ): Promise<LockGrant> {
   const { lock } = asked
   const waits = (): void => {
-    if (ownLocks.isToReport(lock))
-      options.onTrouble({ kind: 'waits_for_itself', message: `still waiting for lock ${lock}: ${why}`, lock })
+    const own = [lock, ...(asked.others ?? [])].find((name) => ownLocks.isToReport(name))
+    if (own !== undefined)
+      options.onTrouble({ kind: 'waits_for_itself', message: `still waiting for lock ${own}: ${why}`, lock: own })
   }
   try {
     return await operations.acquire({ waits, ...asked })
@@ -65,7 +66,7 @@ export async function askFor(
     const { code, details } = error
     // Whoever meant seconds sees it here.
     const message = error.message.replace(' in time', ` within ${asked.waitMs} ms`)
-    const isOwn = details.holders?.some(({ token }) => ownLocks.has(lock, token)) === true
+    const isOwn = details.holders?.some(({ token }) => ownLocks.has(details.lock ?? lock, token)) === true
     if (message === error.message && !isOwn) throw error
     throw new HoldfastError(code, isOwn ? `${message}: ${why}` : message, { details })
   }

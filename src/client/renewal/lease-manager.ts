@@ -4,7 +4,7 @@
 import { TransientMap } from '../../transient.ts'
 import { laterOf, leftMs, lookEveryMs, marginMs, wasSuspended } from '../shared/clock.ts'
 import type { Clock, Instant, Period } from '../shared/clock.ts'
-import { lockLost } from '../shared/endings.ts'
+import { howEnded, lockLost } from '../shared/endings.ts'
 import type { HoldfastError } from '../shared/errors.ts'
 import type { FromRenewer, LeaseName, LeaseToRenew, ToRenewer, WhyLost } from './renewer-messages.ts'
 import type { OnLost, Trouble } from '../shared/types.ts'
@@ -39,8 +39,8 @@ export interface Lease {
    * after `forget`, or before `hold` has returned.
    */
   readonly lost: (reason: HoldfastError) => void
-  /** Called when a session was renewed, with the number of locks that it holds or waits for. */
-  readonly renewed?: (requests: number) => void
+  /** Called when a session was renewed, with the number of locks that it holds or waits for, and has lost so far. */
+  readonly renewed?: (requests: number, lost: number) => void
   /** Called when less than a third of its TTL is left and its renewals fail. */
   readonly late?: (trouble: Trouble) => void
 }
@@ -297,11 +297,11 @@ export class RenewingLeaseManager implements LeaseManager {
     switch (message.kind) {
       case 'renewed': {
         const now = this.#parts.clock.now()
-        for (const { id, validForMs, requests } of message.leases) {
+        for (const { id, validForMs, requests, lost } of message.leases) {
           const held = this.#find(id)
           if (held === undefined) continue
           held.valid = laterOf(held.valid, { from: message.sentAt, ms: validForMs }, now)
-          if (requests !== null) held.lease.renewed?.(requests)
+          if (requests !== null) held.lease.renewed?.(requests, lost)
         }
         return
       }
@@ -352,5 +352,5 @@ function reasonOf({ what }: Lease, why: WhyLost): HoldfastError {
   if (why.kind === 'moved') return lockLost({ ...named, why: 'the endpoints belong to another cluster now' })
   const { code, endedBy } = why
   if (endedBy === null) return lockLost({ ...named, why: `the cluster reports that it has ended (${code})` })
-  return lockLost({ ...named, why: `the cluster reports that it has ended (${code}, ${endedBy})`, endedBy })
+  return lockLost({ ...named, ...howEnded(why, `the cluster reports that it has ended (${code}, ${endedBy})`) })
 }

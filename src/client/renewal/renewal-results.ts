@@ -34,7 +34,12 @@ function answered(state: RenewalState, renewal: Renewal, answer: NodeAnswer, now
     switch (answerToIt.kind) {
       case 'renewed':
         noteRenewed(lease, { from: renewal.sentAt, ms: answerToIt.validForMs }, now)
-        renewed.push({ id: lease.id, validForMs: answerToIt.validForMs, requests: answerToIt.requests })
+        renewed.push({
+          id: lease.id,
+          validForMs: answerToIt.validForMs,
+          requests: answerToIt.requests,
+          lost: answerToIt.lost,
+        })
         break
       case 'ended':
         noteEnded(lease, now)

@@ -41,6 +41,8 @@ export interface Renewed {
   readonly validForMs: number
   /** How many locks a session holds or waits for; null for a lock. */
   readonly requests: number | null
+  /** How many locks were taken from a session so far. */
+  readonly lost: number
 }
 
 export type WhyLost =
@@ -56,4 +58,5 @@ export interface ReportedEnd {
   /** An error code of the API. */
   readonly code: string
   readonly endedBy: EndedBy | null
+  readonly reason?: string
 }

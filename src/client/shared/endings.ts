@@ -21,7 +21,26 @@ export interface Loss {
   readonly token?: number
   readonly session?: string
   readonly endedBy?: EndedBy
+  readonly reason?: string
   readonly cause?: unknown
+}
+
+/** What the store says of a token that holds no more. */
+export interface StoreEnding {
+  readonly endedBy?: EndedBy | null | undefined
+  readonly reason?: string | undefined
+}
+
+/** `otherwise` is for the usual ends. A reason is quoted: a line break in it must not forge a line in a log. */
+export function howEnded(
+  { endedBy = null, reason }: StoreEnding,
+  otherwise: string,
+): Pick<Loss, 'why' | 'endedBy' | 'reason'> {
+  if (endedBy === null) return { why: otherwise }
+  if (endedBy === 'max_hold') return { why: 'it was held for its longest time', endedBy }
+  if (endedBy !== 'broken') return { why: otherwise, endedBy }
+  if (reason === undefined) return { why: 'somebody broke it', endedBy }
+  return { why: `somebody broke it: ${JSON.stringify(reason)}`, endedBy, reason }
 }
 
 export function lockLost({ what, why, cause, ...details }: Loss): HoldfastError {

@@ -2,9 +2,11 @@
 // milliseconds. Promises reject with a `HoldfastError` (errors.ts) and nothing else, except for errors thrown by the
 // user's own functions, which pass through unchanged. An option that is `undefined` counts as absent, so an optional
 // `AbortSignal` can be handed on as it is, also under `exactOptionalPropertyTypes`.
-import type { Mode } from '../../words.ts'
+import type { Mode, WaitsFor } from '../../words.ts'
 import type { HoldfastError, Holder } from './errors.ts'
 import type { HeldRun, ReleaseOptions, RunOptions } from './runs.ts'
+import type { HoldingOptions } from './holding.ts'
+import type { AcquireAllOptions, LockGroup } from './several.ts'
 
 /**
  * What happens when a lock is lost: when its deadline comes and no renewal has been answered, or when the cluster says
@@ -76,7 +78,7 @@ export interface ShareOptions {
   readonly permits?: number | undefined
 }
 
-export interface AcquireOptions extends CallOptions, ShareOptions, RunOptions {
+export interface AcquireOptions extends CallOptions, HoldingOptions, ShareOptions, RunOptions {
   /** How long to wait in the queue. 0 tries once, `Infinity` waits forever. Default: 60,000. */
   readonly waitMs?: number | undefined
   /**
@@ -209,6 +211,12 @@ export interface Session extends AsyncDisposable {
   close(options?: CallOptions): Promise<void>
 }
 
+/** A session as the client gives it. `Session` has only what the first release had, because programs implement it, too. */
+export interface ClientSession extends Session {
+  /** Like `acquireAll` of the client. */
+  acquireAll(names: readonly string[], options?: Omit<AcquireAllOptions, 'ttlMs' | 'onLost'>): Promise<LockGroup>
+}
+
 export interface AdoptOptions extends CallOptions, Pick<AcquireOptions, 'ttlMs' | 'onLost'> {}
 
 /** A request in a lock's queue. */
@@ -220,10 +228,20 @@ export interface Waiter {
   /** The name that the waiting client gave itself. */
   readonly owner: string | null
   readonly waitedMs: number
+  /** What is in its way, when it gives up, and whether a call waits for it now. Older clusters do not tell. */
+  readonly waitsFor?: WaitsFor | undefined
+  readonly waitEndsInMs?: number | undefined
+  readonly attended?: boolean | undefined
   /** Absent in answers of the first release. */
   readonly mode?: Mode | undefined
   readonly permits?: number | undefined
   readonly limit?: number | undefined
+}
+
+export interface SeveralWaiter extends Waiter {
+  readonly locks: readonly string[]
+  /** Those that it cannot have now. */
+  readonly busy: readonly string[]
 }
 
 /** Who holds a lock and who waits for it, at the time of the answer. */
@@ -236,6 +254,9 @@ export interface LockInfo {
   readonly queueLength: number
   /** The first in line; of a long queue not all. */
   readonly queue: readonly Waiter[]
+  /** How many want it together with other locks, and the first of them; absent if nobody does. */
+  readonly severalCount?: number | undefined
+  readonly waitingForSeveral?: readonly SeveralWaiter[] | undefined
 }
 
 export interface LeadOptions extends Pick<AcquireOptions, 'ttlMs' | 'owner' | 'onLost'> {

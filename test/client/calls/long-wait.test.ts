@@ -127,10 +127,10 @@ t.test('if somebody else releases a lock that has its own session, the client en
   const { client, member, leases } = await startWorld(t)
   const sessions = async () => (await member.app.inject('/v1/sessions')).json().sessions.length
   const locks = [await client.acquire('taken away', { waitMs }), await client.elect('deposed').elected()]
-  for (const { renewed } of leases.all) renewed?.(1)
+  for (const { renewed } of leases.all) renewed?.(1, 0)
   t.equal(await sessions(), 2, 'a session whose lock is held stays')
   for (const { name, token } of locks)
     await member.app.inject({ method: 'POST', url: `/v1/locks/${name}/release`, payload: { token } })
-  for (const { renewed } of leases.all) renewed?.(0)
+  for (const { renewed } of leases.all) renewed?.(0, 0)
   await eventually(async () => ((await sessions()) === 0 ? true : null))
 })

@@ -62,7 +62,7 @@ class Bench {
 
   renewed(id: number, sentAtMs: number): void {
     const sentAt = { monotonicMs: sentAtMs, sinceBootMs: null }
-    this.unread.push({ kind: 'renewed', sentAt, leases: [{ id, validForMs: 2990, requests: null }] })
+    this.unread.push({ kind: 'renewed', sentAt, leases: [{ id, validForMs: 2990, requests: null, lost: 0 }] })
   }
 
   /** The event loop runs: due timers fire, but nothing reads the unread messages. */

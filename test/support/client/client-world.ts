@@ -4,7 +4,7 @@
 import type { Test } from 'tap'
 import { elapsedMs, systemClock } from '../../../src/client/shared/clock.ts'
 import { HoldfastError } from '../../../src/client/shared/errors.ts'
-import { ExchangeError } from '../../../src/client/calls/exchange.ts'
+import { ExchangeError, knownWords } from '../../../src/client/calls/exchange.ts'
 import type { ExchangeAnswer, ExchangeRequest } from '../../../src/client/calls/exchange.ts'
 import type { LeaseManager, LeaseHandle, RenewalOptions, Lease } from '../../../src/client/renewal/lease-manager.ts'
 import { LockClient } from '../../../src/client/lock-client.ts'
@@ -164,7 +164,8 @@ function environment(exchange: Environment['exchange'], leases: ManualLeaseManag
 }
 
 async function inject({ app }: OneMember, { method, path, body }: ExchangeRequest): Promise<ExchangeAnswer> {
-  const answer = await ask(app, { method, url: path, ...(body === undefined ? {} : { body }) })
+  const headers = { 'holdfast-api': knownWords }
+  const answer = await ask(app, { method, url: path, headers, ...(body === undefined ? {} : { body }) })
   const leader = answer.headers['holdfast-leader']
   return {
     status: answer.status,

@@ -1,0 +1,73 @@
+// The calls about the end of grants that go beyond releasing one: releasing several together, breaking a lock, and asking
+// what became of a token.
+import type { StoreEnding } from '../shared/endings.ts'
+import { HoldfastError } from '../shared/errors.ts'
+import type { BreakOptions, Broken } from '../shared/holding.ts'
+import { checkLabel, checkLockName } from '../shared/options.ts'
+import type { NamedGrant } from './acquisition.ts'
+import * as answers from './answers.ts'
+import type { Answered, CallTerms, SimpleCall } from './calls.ts'
+import type { Terms } from './operations.ts'
+
+type Send = <Result>(
+  call: SimpleCall<Result>,
+  terms: Terms,
+  more: Pick<CallTerms, 'effect' | 'about'>,
+) => Promise<Answered<Result>>
+
+export class EndingCalls {
+  readonly #send: Send
+
+  constructor(send: Send) {
+    this.#send = send
+  }
+
+  /**
+   * Resolves to a function that says of each grant what its own release would have: whether somebody else had released it
+   * before, or it throws `token_stale`.
+   */
+  async releaseAll(
+    asked: { readonly locks: readonly NamedGrant[]; readonly session?: string | undefined } & Terms,
+  ): Promise<(grant: NamedGrant) => boolean> {
+    const { locks, session } = asked
+    const call = {
+      method: 'POST',
+      path: '/v1/locks/release',
+      body: { locks, session },
+      check: answers.areAllReleased,
+    } as const
+    const { result, mayBeRepeated } = await this.#send(call, asked, { effect: 'repeatable' })
+    return ({ lock, token }) => {
+      const isIt = (each: NamedGrant): boolean => each.lock === lock && each.token === token
+      const released = result.released.find(isIt)
+      if (released !== undefined) return answers.isRepeatedRelease(released) && !mayBeRepeated
+      const { endedBy = 'unknown', reason } = result.stale.find(isIt) ?? {}
+      const details = { lock, token, endedBy, ...(reason === undefined ? {} : { reason }) }
+      throw new HoldfastError('token_stale', `token_stale: the token does not hold lock ${lock} (${endedBy})`, {
+        details,
+      })
+    }
+  }
+
+  /** Not sent again once it may have been done: a second time it would hit the next holder (H57). */
+  async break(lock: string, asked: Pick<BreakOptions, 'token' | 'reason'> & Terms): Promise<Broken> {
+    const { token, reason } = asked
+    checkLockName(lock)
+    if (reason !== undefined) checkLabel('reason', reason)
+    const path = `/v1/locks/${encodeURIComponent(lock)}/break`
+    const call = {
+      method: 'POST',
+      path,
+      body: { token, reason },
+      check: answers.about(answers.isBroken, { lock }),
+    } as const
+    const { ended, holders } = (await this.#send(call, asked, { effect: 'once', about: { lock } })).result
+    return { ended, holders }
+  }
+
+  async endOf({ lock, token }: NamedGrant, terms: Terms): Promise<StoreEnding> {
+    const path = `/v1/locks/${encodeURIComponent(lock)}/check`
+    const call = { method: 'POST', path, body: { token }, check: answers.isChecked } as const
+    return (await this.#send(call, terms, { effect: 'none' })).result
+  }
+}

@@ -1,0 +1,75 @@
+// Locks that were granted together. Each is a lock like any other; the group is lost with the first of them, and releases
+// those that are left in one call.
+import type { NamedGrant } from '../calls/acquisition.ts'
+import type { HoldfastError } from '../shared/errors.ts'
+import type { LockGroup } from '../shared/several.ts'
+import { allowManyListeners } from '../shared/stop-signal.ts'
+import type { ClientContext } from './client-context.ts'
+import type { HeldLock } from './lock.ts'
+import type { EndOptions } from './open-resources.ts'
+
+export type HeldLocks = readonly [HeldLock, ...HeldLock[]]
+
+export class HeldGroup implements LockGroup {
+  readonly locks: HeldLocks
+  readonly #context: ClientContext
+  readonly #session: string | undefined
+  readonly #controller = new AbortController()
+
+  constructor(context: ClientContext, locks: HeldLocks, session?: string) {
+    this.locks = locks
+    this.#context = context
+    this.#session = session
+    allowManyListeners(this.#controller.signal)
+    for (const { signal } of locks) {
+      if (signal.aborted) this.#controller.abort(signal.reason)
+      else signal.addEventListener('abort', () => this.#controller.abort(signal.reason), { once: true })
+    }
+  }
+
+  get signal(): AbortSignal {
+    // After a suspension the clock may know of a loss before any timer has fired.
+    this.remainingMs()
+    return this.#controller.signal
+  }
+
+  /** Why one of the locks was lost; null if none was. */
+  get loss(): HoldfastError | null {
+    return this.locks.find((lock) => lock.loss !== null)?.loss ?? null
+  }
+
+  remainingMs(): number {
+    return Math.min(...this.#counting().map((lock) => lock.remainingMs()))
+  }
+
+  assertHeld(): void {
+    for (const lock of this.#counting()) lock.assertHeld()
+  }
+
+  async release({ signal, timeoutMs }: EndOptions = {}): Promise<void> {
+    const locks: NamedGrant[] = []
+    let answer: Promise<(grant: NamedGrant) => boolean> | null = null
+    // Each lock decides at once whether it has anything to send. The call leaves when all have.
+    const together = async (grant: NamedGrant): Promise<boolean> => {
+      locks.push(grant)
+      answer ??= Promise.resolve().then(() =>
+        this.#context.operations.endings.releaseAll({ locks, session: this.#session, signal, timeoutMs }),
+      )
+      return (await answer)(grant)
+    }
+    const ends = await Promise.allSettled(
+      this.locks.map((lock) => lock.release({ by: () => together({ lock: lock.name, token: lock.token }) })),
+    )
+    for (const end of ends) if (end.status === 'rejected') throw end.reason
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.release()
+  }
+
+  /** Those that were not released, unless all were. */
+  #counting(): readonly HeldLock[] {
+    const left = this.locks.filter((lock) => lock.remainingMs() > 0 || lock.loss !== null)
+    return left.length > 0 ? left : this.locks
+  }
+}

@@ -1,0 +1,50 @@
+// The options that bound a hold, and those for ending the hold of somebody else. Clusters know them from version 4 on.
+import type { limits } from '../../http/limits.ts'
+import type { Holder } from './errors.ts'
+import { mustBe } from './invalid.ts'
+import { ttlMaxMs, ttlMinMs } from './options.ts'
+import type { CallOptions } from './types.ts'
+
+export interface HoldingOptions {
+  /**
+   * The lock is lost this long after the grant, although its client lives and renews: for work that may hang. Its
+   * `signal` aborts before, and `onLost` applies. 1000 to 86,400,000. Default: no limit.
+   */
+  readonly maxHoldMs?: number | undefined
+  /**
+   * If the lock ends without a release, nobody gets it for this long, so that late writes can arrive at a resource that
+   * cannot check tokens. At most 3,600,000. Default: 0.
+   */
+  readonly lockDelayMs?: number | undefined
+}
+
+export interface BreakOptions extends CallOptions {
+  /** For the holder's error, and for those who watch. At most 256 characters. */
+  readonly reason?: string | undefined
+  /** Only the holder with this token. Default: all who hold the lock. */
+  readonly token?: number | undefined
+}
+
+export interface Broken {
+  /** How many had the lock; 0 if it was free. */
+  readonly ended: number
+  /** The first ten of them. */
+  readonly holders: readonly Holder[]
+}
+
+export const lockDelayMaxMs: typeof limits.lockDelayMaxMs = 3_600_000
+
+export function checkHolding({ maxHoldMs, lockDelayMs }: HoldingOptions): void {
+  if (maxHoldMs !== undefined && maxHoldMs !== 0) checkRange('maxHoldMs', maxHoldMs, ttlMinMs, ttlMaxMs)
+  if (lockDelayMs !== undefined) checkRange('lockDelayMs', lockDelayMs, 0, lockDelayMaxMs)
+}
+
+function checkRange(option: string, ms: number, min: number, max: number): void {
+  if (!Number.isInteger(ms) || ms < min || ms > max)
+    throw mustBe(option, `a whole number of milliseconds from ${min} to ${max}`, ms)
+}
+
+/** A TTL beyond the longest hold would only make the margin before the deadline too wide for it. */
+export function ttlWithin(ttlMs: number, { maxHoldMs = 0 }: HoldingOptions): number {
+  return maxHoldMs === 0 ? ttlMs : Math.min(ttlMs, maxHoldMs)
+}

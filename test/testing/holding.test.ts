@@ -1,0 +1,106 @@
+// Longest holds, lock delays and broken locks, from the client's side.
+import t from 'tap'
+import type { AcquireOptions, LockClient } from '../../src/client/index.ts'
+import { TestCluster } from '../../src/testing/index.ts'
+
+const cluster = await TestCluster.start({ time: 'virtual', nodes: 1 })
+t.teardown(() => cluster.stop())
+const ttlMs = 3_000
+
+const ways = {
+  'its own TTL': (client: LockClient, name: string, options: AcquireOptions) => client.acquire(name, options),
+  'a session of its own': (client: LockClient, name: string, options: AcquireOptions) =>
+    client.acquire(name, { waitMs: Infinity, ...options }),
+  'a session': async (client: LockClient, name: string, options: AcquireOptions) =>
+    (await client.session()).acquire(name, options),
+}
+
+t.test('H58 the holder is told before its longest hold is over, and the lock rests for its delay', async (t) => {
+  for (const [name, take] of Object.entries(ways)) {
+    for (const [ttlMs, maxHoldMs] of [
+      [3_000, 5_000],
+      [60_000, 1_000],
+    ] as const) {
+      await using client = cluster.client({ ttlMs })
+      const { signal } = await take(client, name, { maxHoldMs, lockDelayMs: 1_000 })
+      await cluster.advance(maxHoldMs - 200)
+      t.equal(signal.aborted, false, name)
+      await cluster.advance(190)
+      t.match(signal.reason, { code: 'lock_lost', details: { endedBy: 'max_hold' } }, name)
+      await cluster.advance(900)
+      t.match((await client.inspect(name)).holders, [{ mode: 'resting' }], name)
+      await cluster.advance(300)
+      t.same((await client.inspect(name)).holders, [], name)
+    }
+  }
+})
+
+t.test('a longest hold counts from the grant, and ends nobody who has released the lock', async (t) => {
+  await using client = cluster.client({ onLost: 'kill', onProcessEnd: () => t.fail('killed') })
+  const first = await client.acquire('late')
+  const waiting = ways['a session'](client, 'late', { maxHoldMs: 2_000 })
+  await cluster.advance(5_000)
+  await first.release()
+  const lock = await waiting
+  await cluster.advance(1_500)
+  t.doesNotThrow(() => lock.assertHeld())
+  await lock.release()
+  await cluster.advance(3_000)
+})
+
+t.test('the holder of a broken lock learns why at its next renewal', async (t) => {
+  for (const [name, take] of Object.entries(ways)) {
+    await using client = cluster.client({ ttlMs })
+    const { signal, token } = await take(client, name, {})
+    t.match(await client.break(name, { reason: 'it\nhangs' }), { ended: 1, holders: [{ token }] })
+    await cluster.advance(ttlMs / 3 + 100)
+    t.match(
+      signal.reason,
+      { message: 'somebody broke it: "it\\nhangs"', details: { endedBy: 'broken', reason: 'it\nhangs' } },
+      name,
+    )
+    await t.rejects(client.break(name, { token }), { code: 'token_stale' })
+  }
+})
+
+t.test('onLost ends the process of a lock that is broken or held for too long', async (t) => {
+  for (const [way, take] of Object.entries(ways)) {
+    for (const onLost of ['exit', 'kill'] as const) {
+      const ends: string[] = []
+      const client = (why: string) =>
+        cluster.client({ ttlMs, onLost, onProcessEnd: (how) => ends.push(`${why} ${how}`) })
+      await take(client('overdue'), `overdue ${way} ${onLost}`, { maxHoldMs: 1_500 })
+      await cluster.breakLock(await take(client('broken'), way, {}))
+      await cluster.advance(1_499)
+      t.same(ends, [`broken ${onLost}`, `overdue ${onLost}`], way)
+    }
+  }
+})
+
+t.test('H49 a session notices a broken lock although its wait makes up the number, and keeps the others', async (t) => {
+  await using client = cluster.client({ ttlMs })
+  const session = await client.session()
+  const [a, b, c] = [await session.acquire('a'), await session.acquire('b'), await client.acquire('c')]
+  const waiting = session.acquire('c')
+  await cluster.breakLock(a)
+  await cluster.advance(ttlMs / 3 + 100)
+  t.same(
+    [a, b, session].map(({ signal }) => signal.aborted),
+    [true, false, false],
+  )
+  await c.release()
+  await waiting
+})
+
+t.test('work that ends before it has heard of the break fails with the reason', async (t) => {
+  const work = cluster.client().withLock('short', ({ lock }) => cluster.breakLock(lock, 'wrong host'))
+  await t.rejects(work, { code: 'lock_lost', details: { endedBy: 'broken', reason: 'wrong host' } })
+})
+
+t.test('times and reasons out of range are refused before anything is sent', async (t) => {
+  const client = cluster.client()
+  for (const options of [{ maxHoldMs: 30 }, { maxHoldMs: NaN }, { lockDelayMs: -1 }, { lockDelayMs: 3_600_001 }])
+    await t.rejects(client.acquire('a', options), { code: 'invalid_option', message: Object.keys(options)[0] })
+  for (const options of [{ reason: 'x'.repeat(257) }, { token: 0 }])
+    await t.rejects(client.break('a', options), { code: 'invalid_option', message: Object.keys(options)[0] })
+})
