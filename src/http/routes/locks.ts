@@ -16,7 +16,7 @@ import { checkQueryEncoding } from '../names.ts'
 import { termsIn } from '../lock-terms.ts'
 import { InvalidRequest, NotReady, whyNotReady } from '../problem.ts'
 import { requestIdOf } from '../request-id.ts'
-import { shownHolders } from '../shown.ts'
+import { shownHolders, shownSeveralWaiter, shownWaiter } from '../shown.ts'
 import { Routes } from './routes.ts'
 import type { Asked } from './routes.ts'
 import { since } from '../../lockfsm/state/version.ts'
@@ -226,12 +226,9 @@ function addLockReads(routes: Routes): void {
       const name = asLockName(params.lock)
       return (state) => {
         const lock = viewLock(state, name)
-        const queue = lock.queue.map((wait) => ({
-          ...wait,
-          requestId: pass.shownRequestId(wait.requestId, wait.identity),
-          mode: wordFor(headers, wait.mode),
-        }))
-        return { body: { ...lock, queue, holders: shownHolders(lock.holders, headers) } }
+        const queue = lock.queue.map((wait) => shownWaiter(wait, headers, pass))
+        const waitingForSeveral = lock.waitingForSeveral?.map((wait) => shownSeveralWaiter(wait, headers, pass))
+        return { body: { ...lock, queue, waitingForSeveral, holders: shownHolders(lock.holders, headers) } }
       }
     },
   })

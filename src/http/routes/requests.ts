@@ -21,12 +21,12 @@ export function addRequestRoutes(app: App, backend: Backend): void {
     query: api.RequestReadQuery,
     answers: { 200: api.RequestView },
     problems: ['not_found'],
-    view: ({ params, query, headers }) => {
+    view: ({ params, query, headers }, pass) => {
       const asked = namedBy(params, query)
       return (state) => {
         const request = viewRequest(state, asked)
         if (request?.state === 'waiting')
-          return { body: { ...request, blockedBy: shownObstacles(request.blockedBy, headers) } }
+          return { body: { ...request, blockedBy: shownObstacles(request.blockedBy, headers, pass) } }
         if (request !== null) {
           const endedBy = 'endedBy' in request ? request.endedBy : null
           return { body: endedBy === null ? request : { ...request, endedBy: wordFor(headers, endedBy) } }
