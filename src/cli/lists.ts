@@ -12,6 +12,7 @@ import { readPages } from './pages.ts'
 import { holderText, modeText } from './sharing.ts'
 import { tableLines } from './table.ts'
 import type { Cell } from './table.ts'
+import { givesUpText, holderState, waiterCount, waitsForText } from './waiting.ts'
 
 interface ListFlags extends ConnectionFlags {
   readonly limit: number
@@ -34,7 +35,9 @@ export function addLs(program: Command): void {
 export function addShow(program: Command): void {
   const command = withExamples(program.command('show'), 'holdfast show nightly-report')
     .summary('shows who holds a lock and who waits for it')
-    .description('Shows who holds the lock and who waits for it (the first hundred). A lock that nobody holds is free.')
+    .description(
+      'Shows who holds the lock and whether they are alive, who waits for it (the first hundred), and for what. A lock that nobody holds is free.',
+    )
     .argument('<name>', 'name of the lock')
   withConnection(command).action(async (name: string, flags: ConnectionFlags) => {
     await using store = openStore(flags)
@@ -95,8 +98,8 @@ export function lockRow(summary: LockSummary): readonly Cell[] {
   const {
     lock,
     holders: [holder],
-    queueLength,
   } = summary
+  const queueLength = waiterCount(summary)
   if (holder === undefined) return [lock, null, null, null, null, queueLength]
   const { token, heldMs, expiresInMs } = holder
   return [lock, holderText(summary), token, durationText(heldMs), `in ${durationText(expiresInMs)}`, queueLength]
@@ -111,29 +114,39 @@ function sharerLines({ holders, holderCount = holders.length }: LockNow): readon
     holder.token,
     durationText(holder.heldMs),
     `in ${durationText(holder.expiresInMs)}`,
+    holderState(holder),
   ])
   const rest = holderCount > holders.length ? [`and ${holderCount - holders.length} more`] : []
-  return ['', ...tableLines(['HOLDER', 'MODE', 'TOKEN', 'HELD', 'EXPIRES'], rows, { cellMax }), ...rest]
+  return ['', ...tableLines(['HOLDER', 'MODE', 'TOKEN', 'HELD', 'EXPIRES', 'STATE'], rows, { cellMax }), ...rest]
 }
 
 /** The holders, then the queue. */
 export function lockLines(now: LockNow): readonly string[] {
-  const { holders, queueLength, queue } = now
-  const lines = [...tableLines(lockHeader, [lockRow(now)]), ...sharerLines(now)]
+  const { holders } = now
+  const state = holders[0] === undefined ? null : holderState(holders[0])
+  const lines = [...tableLines([...lockHeader, 'STATE'], [[...lockRow(now), state]]), ...sharerLines(now)]
   const metadata = holders[0]?.metadata ?? null
   if (holders.length === 0) lines.push('', 'free')
   if (metadata !== null) lines.push('', ...tableLines(['METADATA'], [[JSON.stringify(metadata)]]))
-  if (queue.length === 0) return lines
-  const rows = queue.map((waiter) => [
-    waiter.position,
+  return [...lines, ...waiterLines(now)]
+}
+
+/** Who wants the lock together with others has no place in its queue. */
+function waiterLines(now: LockNow): readonly string[] {
+  const waiters = [...now.queue, ...(now.waitingForSeveral ?? [])]
+  if (waiters.length === 0) return []
+  const rows = waiters.map((waiter) => [
+    'locks' in waiter ? null : waiter.position,
     waiter.owner ?? waiter.session ?? 'somebody',
-    modeText(waiter),
+    'locks' in waiter ? 'with others' : modeText(waiter),
     waiter.sequence,
     durationText(waiter.waitedMs),
+    givesUpText(waiter),
+    waitsForText(waiter),
   ])
-  lines.push('', ...tableLines(['PLACE', 'WAITER', 'MODE', 'SEQUENCE', 'WAITED'], rows, { cellMax }))
-  if (queueLength > queue.length) lines.push(`and ${queueLength - queue.length} more`)
-  return lines
+  const header = ['PLACE', 'WAITER', 'MODE', 'SEQUENCE', 'WAITED', 'GIVES UP', 'WAITS FOR']
+  const more = waiterCount(now) - waiters.length
+  return ['', ...tableLines(header, rows, { cellMax }), ...(more > 0 ? [`and ${more} more`] : [])]
 }
 
 async function sessions(flags: ListFlags): Promise<number> {

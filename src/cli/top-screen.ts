@@ -7,6 +7,7 @@ import type { LockSummary } from './connection.ts'
 import { cut, tableLines } from './table.ts'
 import type { Cell } from './table.ts'
 import { holderText } from './sharing.ts'
+import { holderState, waiterCount } from './waiting.ts'
 
 export interface Snapshot {
   readonly at: Date
@@ -43,7 +44,7 @@ export function screenOf(now: Snapshot, before: Snapshot | null, size: Size): re
   }
   // Locks and queues share the rest of the screen, less the titles: half each, or what the other does not need.
   const held = now.locks.filter(({ holders }) => holders.length > 0).sort(byAge)
-  const queues = now.locks.filter(({ queueLength }) => queueLength > 0).sort(byLength)
+  const queues = now.locks.filter((lock) => waiterCount(lock) > 0).sort(byLength)
   const roomRows = Math.max(2, size.rows - lines.length - 6)
   const queueRows = Math.min(queues.length, Math.max(Math.floor(roomRows / 2), roomRows - held.length))
   const heldRows = Math.min(held.length, roomRows - queueRows)
@@ -83,10 +84,10 @@ function commitIndex({ nodes }: Snapshot): number | null {
 }
 
 const heldHeader = ['LOCK', 'HOLDER', 'TOKEN', 'HELD', 'EXPIRES', 'IN LINE']
-const queueHeader = ['LOCK', 'IN LINE', 'HOLDER', 'TOKEN', 'HELD']
+const queueHeader = ['LOCK', 'IN LINE', 'HOLDER', 'TOKEN', 'HELD', 'STATE']
 
 function heldCells(summary: LockSummary): readonly Cell[] {
-  const { lock, queueLength } = summary
+  const [lock, queueLength] = [summary.lock, waiterCount(summary)]
   const [holder] = summary.holders
   if (holder === undefined) return [lock]
   const { token, heldMs, expiresInMs } = holder
@@ -94,10 +95,11 @@ function heldCells(summary: LockSummary): readonly Cell[] {
 }
 
 function queueCells(summary: LockSummary): readonly Cell[] {
-  const { lock, queueLength } = summary
+  const [lock, queueLength] = [summary.lock, waiterCount(summary)]
   const [holder] = summary.holders
-  if (holder === undefined) return [lock, queueLength, null, null, null]
-  return [lock, queueLength, holderText(summary), holder.token, durationText(holder.heldMs)]
+  const free = summary.severalCount === undefined ? null : 'free, wanted with other locks'
+  if (holder === undefined) return [lock, queueLength, null, null, null, free]
+  return [lock, queueLength, holderText(summary), holder.token, durationText(holder.heldMs), holderState(holder)]
 }
 
 function byAge(one: LockSummary, other: LockSummary): number {
@@ -105,11 +107,11 @@ function byAge(one: LockSummary, other: LockSummary): number {
 }
 
 function byLength(one: LockSummary, other: LockSummary): number {
-  return other.queueLength - one.queueLength
+  return waiterCount(other) - waiterCount(one)
 }
 
 function waiting(queues: readonly LockSummary[]): number {
-  return queues.reduce((sum, { queueLength }) => sum + queueLength, 0)
+  return queues.reduce((sum, lock) => sum + waiterCount(lock), 0)
 }
 
 /** Marks the first line of a table as its header. A table without rows is left out. */

@@ -6,19 +6,28 @@ import { isHoldfastError } from '../client/shared/errors.ts'
 import { failureOf, isOuter, waitsForItself } from './failures.ts'
 import type { Output } from './output.ts'
 import { printable } from './table.ts'
+import { holderState } from './waiting.ts'
 
 /** Most locks are free, and most answers take less than this. */
 const quietMs = 2000
 
 /** Dispose of it when the wait is over. */
-export function explainWait(client: LockClient, name: string, output: Output): Disposable {
+export function explainWait(
+  client: LockClient,
+  name: string,
+  output: Output,
+  others: readonly string[] = [],
+): Disposable {
   const over = new AbortController()
   const explain = async (): Promise<void> => {
-    const why = await reasonOfWait(client, name, over.signal)
+    const reasons = await Promise.all([name, ...others].map((each) => reasonOfWait(client, each, over.signal)))
+    const why = reasons.find((reason) => reason !== null) ?? null
     if (why !== null && !over.signal.aborted) output.remark(why)
   }
   const timer =
-    isatty(2) || process.env['HOLDFAST_LOCK'] === name ? setTimeout(() => void explain(), quietMs) : undefined
+    isatty(2) || [name, ...others].some((each) => process.env['HOLDFAST_LOCK'] === each)
+      ? setTimeout(() => void explain(), quietMs)
+      : undefined
   return {
     [Symbol.dispose]: () => {
       clearTimeout(timer)
@@ -29,10 +38,12 @@ export function explainWait(client: LockClient, name: string, output: Output): D
 
 async function reasonOfWait(client: LockClient, name: string, signal: AbortSignal): Promise<string | null> {
   try {
-    const holder = await client.leader(name, { signal, timeoutMs: quietMs })
-    if (holder === null) return null
+    const [holder] = (await client.inspect(name, { signal, timeoutMs: quietMs })).holders
+    if (holder === undefined) return null
     if (isOuter(name, holder.token)) return `${printable(name)}: ${waitsForItself}`
-    return `waiting: ${printable(name)} is held by ${printable(holder.owner ?? 'somebody')} (token ${holder.token})`
+    const state = holderState(holder)
+    if (holder.mode === 'resting') return `waiting: ${printable(name)} ${state}`
+    return `waiting: ${printable(name)} is held by ${printable(holder.owner ?? 'somebody')} (token ${holder.token})${state === null ? '' : `: ${state}`}`
   } catch (error) {
     if (!isHoldfastError(error)) throw error
     return `still trying: ${failureOf(error).message}`

@@ -76,9 +76,9 @@ old    worker  5      1h01m  in 9.0s  0
 young  worker  5      2.0s   in 9.0s  3
 
 QUEUES 2, 4 in line, longest first
-LOCK    IN LINE  HOLDER  TOKEN  HELD
-young   3        worker  5      2.0s
-orphan  1        -       -      -`,
+LOCK    IN LINE  HOLDER  TOKEN  HELD  STATE
+young   3        worker  5      2.0s  -
+orphan  1        -       -      -     -`,
   )
 })
 

@@ -1,0 +1,35 @@
+// Several locks, longest holds, broken locks and the reasons of a wait, on the command line.
+import t from 'tap'
+import { call } from '../support/processes/http-client.ts'
+import { ProcessCluster, until } from '../support/processes/process-cluster.ts'
+import { holdfast, isFree, start } from './command-line.ts'
+
+const { url } = (await ProcessCluster.start(t, 1)).node('n1')
+const here = { HOLDFAST_ENDPOINTS: url }
+
+t.test('a command waits for several locks, runs under all, and is ended when one is broken', async (t) => {
+  const taken = await holdfast(t, ['acquire', 'b', '--also', 'c', '--ttl', '10m', '--owner', 'script'], here)
+  const [b = '', c = ''] = taken.out.split('\n')
+  const command = ['sh', '-c', 'echo "got $HOLDFAST_TOKENS"; exec sleep 600']
+  const run = start(
+    t,
+    ['run', 'a', '--also', 'b', '--wait', '10m', '--ttl', '6s', '--owner', 'both', '--', ...command],
+    here,
+  )
+  await until('it waits', async () => (await call(`${url}/v1/locks/a`, { method: 'GET' })).body['severalCount'] === 1)
+  t.match((await holdfast(t, ['show', 'b'], here)).out, /script .* alive, renewed [^]*- +both +with others .* b\n/)
+  t.match(await holdfast(t, ['release', 'b', b, 'c'], here), { code: 112, err: /c must be followed by its token/ })
+  t.match(await holdfast(t, ['release', 'b', b, 'c', c], here), { code: 0 })
+  await run.says(`got ${Number(c) + 1} ${Number(c) + 2}`)
+  t.match(await holdfast(t, ['break', 'b', '--token', b], here), { code: 117, err: /Nothing was done/ })
+  t.match(await holdfast(t, ['break', 'b', '--reason', 'it hangs'], here), { code: 0, out: /^took b from both/ })
+  t.match(await run.ended, { code: 114, err: 'b was lost (somebody broke it: "it hangs")' })
+  t.ok(await isFree(url, 'a'))
+})
+
+t.test('a command is killed at its longest hold, and the lock rests for its delay', async (t) => {
+  const flags = ['--max-hold', '3s', '--lock-delay', '10m']
+  const ended = await holdfast(t, ['run', 'slow', ...flags, '--', 'sh', '-c', 'trap "" TERM; sleep 600'], here)
+  t.match(ended, { code: 114, err: 'slow was lost (--max-hold is over)' })
+  await until('it rests', async () => (await holdfast(t, ['show', 'slow'], here)).out.includes('rests for'))
+})

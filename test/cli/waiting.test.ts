@@ -1,0 +1,36 @@
+import t from 'tap'
+import { lockLines } from '../../src/cli/lists.ts'
+import { holderState } from '../../src/cli/waiting.ts'
+
+const holder = {
+  session: null,
+  owner: 'report',
+  mode: 'exclusive',
+  token: 7,
+  sequence: 7,
+  heldMs: 50_000,
+  expiresInMs: 10_000,
+  metadata: null,
+} as const
+
+t.test('a holder is alive, silent or bound to end; of an older cluster nothing is claimed', async (t) => {
+  t.equal(holderState({ ...holder, alive: true, silentMs: 2_000 }), 'alive, renewed 2.0s ago')
+  t.equal(holderState({ ...holder, alive: true, silentMs: 2_000, endsInMs: 40_000 }), 'alive, ends within 40s')
+  t.equal(holderState({ ...holder, alive: false, silentMs: 20_000 }), 'silent for 20s, expires in 10s')
+  t.equal(holderState(holder), null)
+})
+
+t.test('show says of each waiter what it waits for, and how long', async (t) => {
+  const waiter = { position: 1, sequence: 8, session: null, owner: 'deploy', waitedMs: 12_000, waitEndsInMs: 48_000 }
+  const queue = [{ ...waiter, waitsFor: 'holder', attended: false } as const]
+  const waitingForSeveral = [{ ...waiter, locks: ['x', 'y', 'z'], busy: ['x', 'z'] }]
+  t.same(
+    lockLines({ lock: 'x', holders: [holder], queueLength: 3, queue, severalCount: 1, waitingForSeveral }).slice(3),
+    [
+      'PLACE  WAITER  MODE         SEQUENCE  WAITED  GIVES UP                WAITS FOR',
+      '1      deploy  exclusive    8         12s     in 48s (not connected)  the holder',
+      '-      deploy  with others  8         12s     in 48s                  x, z',
+      'and 2 more',
+    ],
+  )
+})
