@@ -28,6 +28,10 @@ async function askForMore(t: Test, user: Build, endpoints: readonly string[]): P
   await using client = new LockClient({ endpoints })
   await t.rejects(client.acquire('read', { mode: 'shared' }), { code: 'invalid_request', message: /mode/ })
   await t.rejects(client.acquire('read', { limit: 3 }), { code: 'invalid_request', message: /limit/ })
+  await t.rejects(client.acquire('read', { maxHoldMs: 5_000 }), { code: 'invalid_request', message: /maxHoldMs/ })
+  await t.rejects(client.acquire('read', { lockDelayMs: 5_000 }), { code: 'invalid_request', message: /lockDelayMs/ })
+  await t.rejects(client.acquireAll(['read', 'more']), { code: 'invalid_request', message: /cluster version 4/ })
+  await t.rejects(client.break('read'), { code: 'not_found' })
   await (await client.acquire('read', { waitMs: 0 })).release()
 }
 
