@@ -18,6 +18,8 @@ const pages = [
   'README.md',
   'docs/http.md',
   'docs/sharing.md',
+  'docs/several.md',
+  'docs/holding.md',
   'docs/once.md',
   'docs/events.md',
   'docs/getting-started.md',
