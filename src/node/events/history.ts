@@ -10,6 +10,7 @@ import { clear, createSlot, eventIn, fill } from './slot.ts'
 import type { Moment, Slot } from './slot.ts'
 
 const eventsMax = 50_000
+const ownersMax = 1024
 const bytesMax = 16 * 1024 * 1024
 
 export interface Excerpt {
@@ -28,6 +29,7 @@ export class EventHistory {
   readonly #capacity: number
   /** A ring, with the oldest event at `#first`. */
   readonly #slots: Slot[] = []
+  readonly #owners = new Map<string, string>()
   #first = 0
   #count = 0
   #bytes = 0
@@ -58,6 +60,7 @@ export class EventHistory {
       while (this.#count === this.#capacity || this.#bytes > bytesMax) this.#forgetOldest()
       const slot = this.#at(this.#count++)
       fill(slot, facts, index, ++number, moment)
+      slot.owner = facts.owner === null ? null : this.#oneCopyOf(facts.owner)
       this.#bytes += slot.bytes
     }
   }
@@ -113,6 +116,15 @@ export class EventHistory {
   /** Counted from the oldest event. */
   #at(place: number): Slot {
     return (this.#slots[(this.#first + place) % this.#capacity] ??= createSlot())
+  }
+
+  /** Each command brings its own copy of a few names. Keeping them all would more than double the cost of an event. */
+  #oneCopyOf(owner: string): string {
+    const known = this.#owners.get(owner)
+    if (known !== undefined) return known
+    if (this.#owners.size === ownersMax) this.#owners.clear()
+    this.#owners.set(owner, owner)
+    return owner
   }
 
   #forgetOldest(): void {

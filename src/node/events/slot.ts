@@ -47,6 +47,7 @@ export function createSlot(): Slot {
   }
 }
 
+/** With all but the owner, which the history has a copy of. */
 export function fill(
   slot: Slot,
   facts: Readonly<EventFacts>,
@@ -64,7 +65,6 @@ export function fill(
   slot.queueLength = facts.queueLength
   slot.sequence = facts.sequence
   slot.session = facts.session
-  slot.owner = facts.owner
   slot.terms = facts.terms
   slot.ageMs = facts.ageMs
   slot.token = facts.token
