@@ -1,14 +1,13 @@
 // The present state as events, for a listener that has missed some. A million locks cannot be read out at one moment, so
-// entries may be applied between any two items. Each item is true when it is taken, and every request that lives from
-// the first to the last is among them. Together with the events of that time they give the exact state.
+// entries may be applied between any two items. Each item is true when it is taken, and every request that has no event
+// meanwhile is among them. Together with the events of that time they give the exact state.
 import type { LockName } from '../ids.ts'
 import { isNameBefore, orderedName } from './collections/byte-order.ts'
 import { sortedFrom } from './collections/sorted.ts'
+import { tokenOf } from './rules/answers.ts'
 import { factsOf } from './rules/events.ts'
 import { isRest } from './rules/rest.ts'
-import { grantOf, holdersIn } from './rules/sharing.ts'
 import type { EventFacts } from './state/event.ts'
-import { requestsOf } from './state/state.ts'
 import type { Lock, LockState } from './state/state.ts'
 
 /** One lock, or all whose names begin alike. */
@@ -41,11 +40,19 @@ function locksAfter(state: LockState, selection: Selection, last: Lock | null): 
   return locks
 }
 
+/** Nothing is copied: a lock can have very many requests, and very many listeners. */
 function* requestsFor(state: LockState, lock: Lock): Generator<EventFacts, void> {
-  for (const request of [...holdersIn(lock), ...lock.queue]) {
-    const { token, session, id } = request
-    if (token === null) {
-      if (requestsOf(state, session).get(id) === request) yield factsOf(state, 'waiting', request)
-    } else if (grantOf(lock, token) === request) yield factsOf(state, isRest(request) ? 'resting' : 'held', request)
+  // Those who come later have events of their own, and may never stop coming.
+  const { nextToken, nextSequence } = state
+  for (const grant of lock.holder === null ? (lock.sharers?.grants.values() ?? []) : [lock.holder]) {
+    if (tokenOf(grant) >= nextToken) break
+    yield factsOf(state, isRest(grant) ? 'resting' : 'held', grant)
+  }
+  for (let place = 0; ; place++) {
+    const wait = lock.queue.at(place)
+    if (wait === undefined || wait.sequence >= nextSequence) return
+    yield factsOf(state, 'waiting', wait)
+    // The queue may have moved up meanwhile.
+    while (place >= 0 && (lock.queue.at(place)?.sequence ?? Infinity) > wait.sequence) place--
   }
 }

@@ -84,11 +84,11 @@ export const eventMutants: readonly Mutant[] = [
     edits: [{ file: 'src/node/events/reader.ts', find: 'this.#state === null ? page :', put: 'true ? page :' }],
   },
   {
-    name: 'the state of a reset has a wait that has ended since',
+    name: 'the state of a reset skips waits when their queue moves up',
     breaks: 'B115',
     tests: ['node/events/feed'],
     unseen: 'no simulated state or history is that long',
-    edits: [{ file: 'src/lockfsm/present.ts', find: 'requestsOf(state, session).get(id) === request', put: 'true' }],
+    edits: [{ file: 'src/lockfsm/present.ts', find: 'place >= 0', put: 'false' }],
   },
   {
     name: 'a cursor is judged without a read round',
