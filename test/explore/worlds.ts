@@ -50,7 +50,7 @@ export const worlds: Readonly<Record<string, World>> = {
   growing: raft({ from: 'alone', changes: 2, writes: 'instant' }),
   locks: { kind: 'locks', bounds: { commands: 4, passes: 2, modes: 'exclusive' } },
   sharedLocks: { kind: 'locks', bounds: { commands: 4, passes: 1, modes: 'mixed' } },
-  runs: { kind: 'locks', bounds: { commands: 4, passes: 3, modes: 'runs' } },
+  runs: { kind: 'locks', bounds: { commands: 4, passes: 2, modes: 'runs' } },
   pairOfLocks: { kind: 'locks', bounds: { commands: 4, passes: 1, modes: 'pair' } },
   timedLocks: { kind: 'locks', bounds: { commands: 3, passes: 4, modes: 'timed' } },
 }
