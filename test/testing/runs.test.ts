@@ -63,6 +63,22 @@ t.test('work that returns after it was told to stop has not done its run, unless
   t.match([ran, await lastRun('halfway')], [{ ran: true }, { state: 'done', attempt: 3 }])
 })
 
+t.test('nor has work that says so itself, or that takes longer than its longest hold', async (t) => {
+  await t.rejects(
+    client.once('undone', once, ({ lock }) => lock.release({ outcome: 'failed' })),
+    /released it as failed/,
+  )
+  const hanging = client.once(
+    'undone',
+    once,
+    ({ signal }) => new Promise((end) => signal.addEventListener('abort', end)),
+    { maxHoldMs: 5_000 },
+  )
+  await t.rejects(cluster.until(hanging), { code: 'lock_lost' })
+  await cluster.advance(3_000)
+  t.match(await lastRun('undone'), { state: 'failed', attempt: 2 })
+})
+
 t.test('H50 a holder that was paused can still say "done", but not once another is at it', async (t) => {
   const slow = cluster.client({ ttlMs: 1_000 })
   const [alone, overtaken] = [await slow.acquire('late', { once }), await slow.acquire('later', { once })]

@@ -4,6 +4,7 @@ import type { HeldLock } from '../locks/lock.ts'
 import { checkWithLock } from '../locks/arguments.ts'
 import { takeLock } from '../locks/own-session.ts'
 import { workUnder } from '../locks/with-lock.ts'
+import { lockLost } from '../shared/endings.ts'
 import { isHoldfastError } from '../shared/errors.ts'
 import { mustBe } from '../shared/invalid.ts'
 import { checkOptions } from '../shared/options.ts'
@@ -42,5 +43,7 @@ export async function runOnce<Result>(
   }
   const held = lock.run ?? { name: run, attempt: 1 }
   const result = await workUnder(context, lock, { name, options, work: (given) => work({ run: held, ...given }) })
+  if (lock.outcome === 'failed')
+    throw lockLost({ what: `lock ${name}`, why: 'its work released it as failed', lock: name, token: lock.token })
   return { ran: true, result }
 }
