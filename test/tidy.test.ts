@@ -89,7 +89,10 @@ const reach: Readonly<Record<string, Reach>> = {
     types: ['src/words.ts', 'src/http/api.ts', 'src/http/several-api.ts', 'src/http/limits.ts', 'src/http/errors.ts'],
   },
   // `serve` and `dev` also load src/main.ts, with a dynamic import.
-  'src/cli': { values: ['src/release.ts', 'src/client', 'src/access'], types: ['src/http/api.ts', 'src/tls/issue.ts'] },
+  'src/cli': {
+    values: ['src/storage/backup-checksum.ts', 'src/release.ts', 'src/client', 'src/access'],
+    types: ['src/http/api.ts', 'src/tls/issue.ts'],
+  },
   'src/testing': {
     values: [
       'src/release.ts',
@@ -129,7 +132,7 @@ const rooms: Readonly<Record<string, readonly string[]>> = {
 }
 
 /** They assemble the process from its parts. */
-const compositionRoots = ['src/main.ts', 'src/exit-codes.ts']
+const compositionRoots = ['src/main.ts', 'src/verify-backup.ts', 'src/exit-codes.ts']
 
 t.test('every import is in the import table of ARCHITECTURE.md', async (t) => {
   const strays: string[] = []

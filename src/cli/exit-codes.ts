@@ -9,6 +9,7 @@ export type Ending =
   | 'unreachable'
   | 'outcome_unknown'
   | 'refused'
+  | 'bad_file'
   | 'bug'
   | 'cannot_run'
   | 'no_such_command'
@@ -27,6 +28,7 @@ export const exitCodes: Readonly<Record<Ending, { readonly code: number; readonl
     meaning:
       'the cluster refused: a key or right is missing, a limit is reached, a run was given up, or what was named does not exist',
   },
+  bad_file: { code: 118, meaning: 'a backup cannot be written or read, or is damaged' },
   bug: { code: 119, meaning: 'a bug in this program: please report it' },
   cannot_run: { code: 126, meaning: 'the command cannot be executed; the lock is not held' },
   no_such_command: { code: 127, meaning: 'the command was not found; the lock is not held' },

@@ -2,15 +2,14 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Command } from 'commander'
 import { processEnvironment } from '../client/environment.ts'
-import { isHoldfastError } from '../client/index.ts'
-import { openStore } from './connection.ts'
+import { administer } from './administration.ts'
 import type { ClusterNow } from './connection.ts'
 import { Failure } from './failures.ts'
 import { durationOrForever, withConnection, withExamples } from './flags.ts'
 import type { ConnectionFlags } from './flags.ts'
 import { askNodes } from './nodes.ts'
 import { Output } from './output.ts'
-import { printable, tableLines } from './table.ts'
+import { tableLines } from './table.ts'
 
 interface ChangeFlags extends ConnectionFlags {
   readonly force: boolean
@@ -101,18 +100,7 @@ interface Changed {
 async function change(flags: ChangeFlags, path: string, body: object): Promise<Changed> {
   // Otherwise chance would decide which of two clusters is changed.
   await bestView(flags)
-  await using store = openStore(flags)
-  const answer = await store.operations
-    .post(`/v1/cluster/members${path}`, { force: flags.force, ...body })
-    .catch((cause: unknown) => {
-      if (!isHoldfastError(cause) || (cause.code !== 'not_found' && cause.code !== 'outcome_unknown')) throw cause
-      const said = printable(cause.message.replace(`${cause.code}: `, ''))
-      throw new Failure(
-        cause.code === 'not_found' ? 'refused' : cause.code,
-        `${said}. \`holdfast members\` shows who the members are`,
-        { cause },
-      )
-    })
+  const answer = await administer(flags, `/v1/cluster/members${path}`, { force: flags.force, ...body })
   if (isChanged(answer)) return answer
   throw new Failure('outcome_unknown', 'the answer was not that of Holdfast. Check --endpoints')
 }

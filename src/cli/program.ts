@@ -4,6 +4,9 @@ import { Command } from 'commander'
 import { addKey } from './access/key.ts'
 import { addTls } from './access/tls.ts'
 import { addWhoami } from './access/whoami.ts'
+import { addReplace, addTransfer } from './administration.ts'
+import { addBackup, addVerifyBackup } from './backup.ts'
+import { addCloseSessions } from './close-sessions.ts'
 import { addCompletion } from './completion.ts'
 import { addDev } from './dev.ts'
 import { addElect } from './elect.ts'
@@ -39,6 +42,7 @@ export function createProgram(): Command {
   for (const add of [addRun, addElect, addProclaim, addAcquire, addRenew, addRelease, addBreak]) add(program)
   for (const add of [addLs, addShow, addSessions, addWatch, addStatus, addTop]) add(program)
   for (const add of [addJobs, addRuns, addForget]) add(program)
+  for (const add of [addCloseSessions, addTransfer, addReplace, addBackup, addVerifyBackup]) add(program)
   for (const add of [addMembers, addFinalizeUpgrade, addServe, addDev, addCompletion]) add(program)
   for (const add of [addWhoami, addKey, addTls]) add(program)
   return program

@@ -5,9 +5,9 @@ import { accessRemarks } from './access/remarks.ts'
 import { Failure } from './failures.ts'
 import { withConnection, withExamples } from './flags.ts'
 import type { ConnectionFlags } from './flags.ts'
-import { askNodes, leaderOf, nodeHeader, nodeRows, type NodeNow } from './nodes.ts'
+import { askNodes, bytesText, leaderOf, nodeHeader, nodeRows, type NodeNow } from './nodes.ts'
 import { Output } from './output.ts'
-import { tableLines } from './table.ts'
+import { printable, tableLines } from './table.ts'
 import { durationText } from './durations.ts'
 
 /** A living node answers at once. */
@@ -24,7 +24,8 @@ export function addStatus(program: Command): void {
     environment.close()
     const leader = leaderOf(nodes)
     const output = new Output(flags)
-    output.result({ leader, nodes }, () => tableLines(nodeHeader, nodeRows(nodes)))
+    output.result({ leader, nodes }, () => statusLines(nodes))
+    for (const remark of nodes.flatMap(shortageRemarks)) output.remark(remark)
     const upgrade = upgradeRemark(nodes)
     if (upgrade !== null) output.remark(upgrade)
     for (const remark of accessRemarks(nodes)) output.remark(remark)
@@ -39,6 +40,26 @@ export function addStatus(program: Command): void {
         : 'no node answers. Check --endpoints (or HOLDFAST_ENDPOINTS); `./cluster.sh up` starts a local cluster',
     )
   })
+}
+
+function statusLines(nodes: readonly NodeNow[]): readonly string[] {
+  const rows = nodeRows(nodes).map((row, place) => [...row, memoryText(nodes[place])])
+  return tableLines([...nodeHeader, 'MEMORY'], rows)
+}
+
+function memoryText(node: NodeNow | undefined): string | null {
+  if (node?.kind !== 'answered' || node.view.memory === undefined) return null
+  const { usedBytes, limitBytes } = node.view.memory
+  return limitBytes === null ? bytesText(usedBytes) : `${bytesText(usedBytes)} of ${bytesText(limitBytes)}`
+}
+
+function shortageRemarks(node: NodeNow): readonly string[] {
+  if (node.kind === 'silent') return []
+  const { self, leader, members } = node.view
+  const shortOf = members.find(({ id }) => id === self)?.shortOf ?? null
+  if (shortOf === null) return []
+  const where = self === leader ? 'at all nodes' : 'there'
+  return [printable(`${self} is short of ${shortOf}: acquires and new sessions are refused ${where}`)]
 }
 
 /** How far an upgrade has come, as the node sees it whose program is the newest; null if there is none. */

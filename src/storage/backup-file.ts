@@ -1,7 +1,6 @@
 // Reads a backup back and trusts nothing in it before it is verified. The whole file is checked against its hash first,
 // so a flipped bit or a missing end is found before anything is made of it. Then each block must hold what the file
 // says: so many records with that digest, and a chain of entries from the checkpoint to the end.
-import { createHash } from 'node:crypto'
 import { open } from 'node:fs/promises'
 import type { FileHandle } from 'node:fs/promises'
 import { unreachable } from '../assert.ts'
@@ -9,9 +8,9 @@ import { FormatError } from '../codec/packr.ts'
 import { hashRecord } from '../codec/record.ts'
 import { asClusterTime, asDigest, asIndex, asTerm } from '../ids.ts'
 import type { Entry } from '../raft/entry.ts'
+import { backupHashBytes, verifiedChecksum } from './backup-checksum.ts'
 import {
   BackupError,
-  backupHashBytes,
   backupTitle,
   backupTitleBytes,
   blockBytesMax,
@@ -24,8 +23,6 @@ import { chainStart, formatVersion, raisedFormatVersion } from './log-record.ts'
 import { DamagedError } from './log-store.ts'
 import { followEntry } from './read-log.ts'
 import type { Tip } from './read-log.ts'
-
-const readBytes = 256 * 1024
 
 /** Verifies the file against its hash, which it returns: 64 hexadecimal digits that identify the file. Throws BackupError. */
 export async function hashBackup(path: string): Promise<string> {
@@ -40,13 +37,9 @@ export async function hashBackup(path: string): Promise<string> {
       path,
       `it has version ${version} of the format, and this program reads ${formatVersion} and ${raisedFormatVersion}`,
     )
-  const hash = createHash('sha256')
-  const end = size - backupHashBytes
-  for (let at = 0; at < end; at += readBytes) hash.update(await readExactly(file, at, Math.min(readBytes, end - at)))
-  const found = hash.digest()
-  const expected = await readExactly(file, end, backupHashBytes)
-  if (!found.equals(expected)) throw new BackupError(path, 'its checksum is wrong: it was cut off or changed')
-  return found.toString('hex')
+  const found = await verifiedChecksum(file)
+  if (found === null) throw new BackupError(path, 'its checksum is wrong: it was cut off or changed')
+  return found
 }
 
 /** The content of a file that hashBackup has verified. Throws BackupError where it contradicts itself. */

@@ -35,7 +35,6 @@ export const backupTitleBytes = backupTitle.length + 1
 export const blockLengthBytes = 4
 /** Larger than any block that we write. */
 export const blockBytesMax = 16 * 1024 * 1024
-export const backupHashBytes = 32
 
 /**
  * Contains the founding of the cluster, because a log that begins at its first entry needs the first values of the

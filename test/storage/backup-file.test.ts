@@ -15,13 +15,14 @@ import {
   firstClusterVersion,
 } from '../../src/ids.ts'
 import { firstConfiguration } from '../../src/raft/configuration.ts'
-import { BackupError, BackupEncoder, backupHashBytes, backupTitle } from '../../src/storage/backup-format.ts'
+import { BackupError, BackupEncoder, backupTitle } from '../../src/storage/backup-format.ts'
 import { hashBackup, readBackup } from '../../src/storage/backup-file.ts'
 import type { BackupPart } from '../../src/storage/backup-format.ts'
 import { formatVersion } from '../../src/storage/log-record.ts'
 import type { Checkpoint, RecordBytes } from '../../src/storage/state-store.ts'
 import { comparable, someEntries, someFounding, someReplacement, someTip } from './builders.ts'
 import { temporaryFolder } from './temporary-folder.ts'
+import { backupHashBytes } from '../../src/storage/backup-checksum.ts'
 
 const path = join(temporaryFolder(t), 'some.backup')
 const records: readonly RecordBytes[] = [1, 2, 3].map((n) => ({ key: Buffer.of(n), value: Buffer.alloc(n * 10, n) }))

@@ -16,9 +16,13 @@ export class ByteStream implements ByteSource {
     this.#source = source
   }
 
-  /** Null unless the answer is a stream of events. */
+  /** Null unless the answer is a stream of events, or a file. */
   static of(answer: IncomingMessage): ByteStream | null {
-    if (answer.statusCode !== 200 || !/^text\/event-stream\b/i.test(answer.headers['content-type'] ?? '')) return null
+    if (
+      answer.statusCode !== 200 ||
+      !/^(?:text\/event|application\/octet)-stream\b/i.test(answer.headers['content-type'] ?? '')
+    )
+      return null
     const chunks: AsyncIterator<Uint8Array, undefined> = answer[Symbol.asyncIterator]()
     return new ByteStream({ read: async () => (await chunks.next()).value ?? null, close: () => void answer.destroy() })
   }

@@ -1,0 +1,56 @@
+// `transfer` and `replace`: another leader, and another disk for a member.
+import type { Command } from 'commander'
+import { isRecord } from '../client/calls/shapes.ts'
+import { isHoldfastError } from '../client/shared/errors.ts'
+import { openStore } from './connection.ts'
+import { Failure } from './failures.ts'
+import { withConnection, withExamples } from './flags.ts'
+import type { ConnectionFlags } from './flags.ts'
+import { Output } from './output.ts'
+import { printable } from './table.ts'
+
+export function addTransfer(program: Command): void {
+  const command = withExamples(
+    program.command('transfer'),
+    'holdfast transfer n2',
+    'holdfast transfer     # to any other',
+  )
+    .summary('lets another member lead')
+    .description('Hands leadership over to another member. No lock is lost, and calls wait for some milliseconds.')
+    .argument('[id]', 'the new leader')
+  withConnection(command).action(async (to: string | undefined, flags: ConnectionFlags) => {
+    const answer = await administer(flags, '/v1/cluster/transfer', { to })
+    new Output(flags).result(answer, () => [`${printable(String(answer['leader']))} leads`])
+  })
+}
+
+export function addReplace(program: Command): void {
+  const command = withExamples(program.command('replace'), 'holdfast replace n2 019b52c1f3a07d4e8c2b6f10a9e35d77')
+    .summary('lets a member take part with a new disk')
+    .description(
+      'Tells the cluster that the disk of a member is lost for good. Start the node with an empty folder first: it is refused, and its last line has this command.',
+    )
+    .argument('<id>', 'the member')
+    .argument('<incarnation>', 'id of its new disk, from that line')
+  withConnection(command).action(async (id: string, incarnation: string, flags: ConnectionFlags) => {
+    const answer = await administer(flags, `/v1/cluster/members/${encodeURIComponent(id)}/replace`, { incarnation })
+    new Output(flags).result(answer, () => [`${id} is a member with its new disk: start it again`])
+  })
+}
+
+/** Asks for a change of the cluster itself. The usual advice after a failure would be about locks. */
+export async function administer(
+  flags: ConnectionFlags,
+  path: string,
+  body: object,
+): Promise<Readonly<Record<string, unknown>>> {
+  await using store = openStore(flags)
+  const answer = await store.operations.post(path, body).catch((cause: unknown) => {
+    if (!isHoldfastError(cause) || (cause.code !== 'not_found' && cause.code !== 'outcome_unknown')) throw cause
+    const said = printable(cause.message.replaceAll(`${cause.code}: `, ''))
+    const ending = cause.code === 'not_found' ? 'refused' : cause.code
+    throw new Failure(ending, `${said}. \`holdfast members\` shows who the members are`, { cause })
+  })
+  if (isRecord(answer)) return answer
+  throw new Failure('outcome_unknown', 'the answer was not that of Holdfast. Check --endpoints')
+}

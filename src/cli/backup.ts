@@ -1,0 +1,116 @@
+// `backup` and `verify-backup`. A file gets its name only when all of it is on disk and its checksum is right, so a
+// backup that fails never takes the place of the one before.
+import { open, rename, rm, stat } from 'node:fs/promises'
+import type { FileHandle } from 'node:fs/promises'
+import { join } from 'node:path'
+import type { Command } from 'commander'
+import type { ByteStream } from '../client/calls/byte-stream.ts'
+import { verifiedChecksum } from '../storage/backup-checksum.ts'
+import { openStore } from './connection.ts'
+import { Failure } from './failures.ts'
+import { withConnection, withExamples } from './flags.ts'
+import type { ConnectionFlags } from './flags.ts'
+import { bytesText } from './nodes.ts'
+import { Output } from './output.ts'
+import { printable } from './table.ts'
+
+interface BackupFlags extends ConnectionFlags {
+  readonly stale: boolean
+}
+
+export function addBackup(program: Command): void {
+  const command = withExamples(
+    program.command('backup'),
+    'holdfast backup today.backup',
+    'holdfast backup /var/backups  # a new file in that folder',
+  )
+    .summary('saves everything that is committed to a file')
+    .description(
+      'Saves a backup, from which a new cluster can be founded. The nodes go on serving. --timeout is how long the node may send nothing.',
+    )
+    .argument('<file>', 'where to save it, or a folder')
+    .option('--stale', 'what the node has that answers, when there is no majority any more', false)
+  withConnection(command).action(async (target: string, flags: BackupFlags) => {
+    const saved = await save(target, flags).catch(explained)
+    new Output(flags).result(saved, () => [`${printable(saved.file)}: ${bytesText(saved.bytes)}`])
+  })
+}
+
+export function addVerifyBackup(program: Command): void {
+  withExamples(program.command('verify-backup'), 'holdfast verify-backup today.backup')
+    .summary('checks that a backup can be restored')
+    .description('Reads a backup as a restore would, and changes nothing. It needs no cluster.')
+    .argument('<file>', 'the backup')
+    .option('--json', 'prints results and errors as JSON', false)
+    .action((file: string, flags: { readonly json: boolean }) => verify(file, new Output(flags)).catch(explained))
+}
+
+async function save(target: string, flags: BackupFlags): Promise<{ file: string; bytes: number; sha256: string }> {
+  const file = await fileFor(target)
+  const unfinished = `${file}.${process.pid}.unfinished`
+  // It has the metadata and tokens of all locks.
+  await using handle = await open(unfinished, 'wx+', 0o600)
+  try {
+    await using store = openStore(flags)
+    const bytes = await copy(await store.operations.backup({ isStale: flags.stale }), handle, flags.timeout)
+    const sha256 = await verifiedChecksum(handle)
+    if (sha256 === null)
+      throw new Failure('unreachable', `the backup broke off after ${bytesText(bytes)}. Nothing was saved: try again`)
+    await handle.sync()
+    await rename(unfinished, file)
+    return { file, bytes, sha256 }
+  } finally {
+    await rm(unfinished, { force: true })
+  }
+}
+
+async function fileFor(target: string): Promise<string> {
+  const found = await stat(target).catch(() => null)
+  if (found?.isDirectory() === true)
+    return join(target, `holdfast-${new Date().toISOString().replaceAll(/[-:]|\.\d+/g, '')}.backup`)
+  // Renaming would put a file in the place of a device or a pipe.
+  if (target === '' || target === '-' || found?.isFile() === false)
+    throw new Failure('usage', `"${printable(target)}" is no file or folder, and a backup is only saved to one`)
+  return target
+}
+
+/** Until the stream ends, or is silent for too long. Returns how many bytes came. */
+async function copy(stream: ByteStream, file: FileHandle, silentMaxMs: number): Promise<number> {
+  for (let bytes = 0; ;) {
+    const silence = setTimeout(() => stream.close(), silentMaxMs)
+    const piece = await stream.read()
+    clearTimeout(silence)
+    if (piece === null) return bytes
+    await file.writeFile(piece)
+    bytes += piece.length
+  }
+}
+
+async function verify(file: string, output: Output): Promise<void> {
+  const server = await import('../verify-backup.ts').catch((error: unknown) => {
+    if (codeOf(error) === 'ERR_MODULE_NOT_FOUND') return null
+    throw error
+  })
+  if (server === null) return verifyChecksum(file, output)
+  const found = await server.verifyBackup(file)
+  output.result({ file, ...found }, () => [
+    `${printable(file)} can be restored: cluster ${found.clusterId} up to entry ${found.index}, tokens below ${found.nextToken}`,
+  ])
+}
+
+async function verifyChecksum(file: string, output: Output): Promise<void> {
+  await using handle = await open(file)
+  const sha256 = await verifiedChecksum(handle)
+  if (sha256 === null) throw new Failure('bad_file', `${printable(file)} is no backup, or was cut off or changed`)
+  output.result({ file, sha256 }, () => [`${printable(file)} is complete and unchanged`])
+  output.remark('only its checksum was verified. To read what is in it, install the package holdfast')
+}
+
+function explained(error: unknown): never {
+  const isOfFile = error instanceof Error && ('syscall' in error || codeOf(error) === 'backup_damaged')
+  throw isOfFile ? new Failure('bad_file', printable(error.message), { cause: error }) : error
+}
+
+function codeOf(error: unknown): unknown {
+  return error instanceof Error && 'code' in error ? error.code : null
+}

@@ -1,0 +1,128 @@
+// `close-sessions`: ends the sessions that a program has left behind, with all their locks. They are chosen first and
+// closed afterwards, so a program that opens a new session for each that is closed cannot keep the command running.
+import { InvalidArgumentError } from 'commander'
+import type { Command } from 'commander'
+import type { Operations } from '../client/calls/operations.ts'
+import { isHoldfastError } from '../client/shared/errors.ts'
+import { openStore } from './connection.ts'
+import type { SessionSummary } from './connection.ts'
+import { Failure, failureOf } from './failures.ts'
+import { withConnection, withExamples } from './flags.ts'
+import type { ConnectionFlags } from './flags.ts'
+import { Output } from './output.ts'
+import { readPages } from './pages.ts'
+import { tableLines } from './table.ts'
+
+interface CloseFlags extends ConnectionFlags {
+  readonly owner?: string
+  readonly prefix?: string
+  readonly holding?: string
+  readonly dryRun: boolean
+}
+
+/** Without the metadata, which may be gigabytes for all of them. */
+type Chosen = Pick<SessionSummary, 'session' | 'name' | 'requests'>
+
+/** Enough to fill the entries of the log, and few enough to leave room for everybody else. */
+const callsMax = 64
+
+export function addCloseSessions(program: Command): void {
+  const command = withExamples(
+    program.command('close-sessions'),
+    'holdfast close-sessions --prefix worker-7: --dry-run  # which it would close',
+    'holdfast close-sessions --owner billing',
+    'holdfast close-sessions s-42 s-43',
+  )
+    .summary('closes sessions, and releases their locks')
+    .description(
+      'Closes the sessions that meet all given conditions. Their locks pass on at once, and a program that still works under one learns it only with its next renewal: stop it first.',
+    )
+    .argument('[sessions...]', 'ids of sessions')
+    .option('--owner <name>', 'those with this name, or of this identity', notEmpty)
+    .option('--prefix <text>', 'those whose names begin with it', notEmpty)
+    .option('--holding <prefix>', 'those that hold or wait for a lock whose name begins with it', notEmpty)
+    .option('--dry-run', 'only lists them', false)
+  withConnection(command).action(closeSessions)
+}
+
+/** A variable that is not set must not choose every session. */
+function notEmpty(text: string): string {
+  if (text === '') throw new InvalidArgumentError('It must not be empty')
+  return text
+}
+
+async function closeSessions(ids: readonly string[], flags: CloseFlags): Promise<void> {
+  if (ids.length === 0 && (flags.owner ?? flags.prefix ?? flags.holding) === undefined)
+    throw new Failure('usage', 'say which sessions: by their ids, --owner, --prefix or --holding. Nothing was done')
+  const wrong = ids.find((id) => !/^s-\d+$/.test(id))
+  if (wrong !== undefined)
+    throw new Failure(
+      'usage',
+      `${JSON.stringify(wrong)} is not the id of a session: for a name use --owner. Nothing was done`,
+    )
+  await using store = openStore(flags)
+  const { operations } = store
+  const sessions = await choose(operations, new Set(ids), flags)
+  const output = new Output(flags)
+  if (flags.dryRun) {
+    const rows = sessions.map(({ session, name, requests }) => [session, name, requests])
+    return output.result({ closed: 0, sessions }, () => tableLines(['SESSION', 'NAME', 'REQUESTS'], rows))
+  }
+  let closed = 0
+  await forEach(sessions, async ({ session }) => {
+    await operations.closeSession({ session })
+    closed++
+  }).catch((cause: unknown) => {
+    const { ending, message } = failureOf(cause)
+    throw new Failure(ending, `closed ${closed} of ${sessions.length} sessions, then: ${message}`, { cause })
+  })
+  output.result({ closed, sessions }, () => [`closed ${closed} ${closed === 1 ? 'session' : 'sessions'}`])
+}
+
+async function choose(
+  operations: Operations,
+  ids: ReadonlySet<string>,
+  { owner, prefix, holding }: CloseFlags,
+): Promise<readonly Chosen[]> {
+  const isChosen = ({ session, name, identity }: SessionSummary): boolean =>
+    (ids.size === 0 || ids.has(session)) &&
+    (owner === undefined || name === owner || identity === owner) &&
+    (prefix === undefined || name?.startsWith(prefix) === true)
+  const { items } = await readPages<Chosen>(Infinity, async (page) => {
+    const { sessions, cursor } = await operations.sessions(page)
+    return {
+      items: sessions.filter(isChosen).map(({ session, name, requests }) => ({ session, name, requests })),
+      cursor,
+    }
+  })
+  if (holding === undefined) return items
+  const concerned = new Set<string>()
+  await forEach(items, async ({ session, requests }) => {
+    if (requests > 0 && (await hasLock(operations, session, holding))) concerned.add(session)
+  })
+  return items.filter(({ session }) => concerned.has(session))
+}
+
+async function hasLock(operations: Operations, session: string, prefix: string): Promise<boolean> {
+  try {
+    const { holds, waits } = await operations.session(session)
+    return [...holds, ...waits].some(({ lock }) => lock.startsWith(prefix))
+  } catch (error) {
+    if (isHoldfastError(error) && error.code === 'session_ended') return false
+    throw error
+  }
+}
+
+/** Several at a time. After a failure no more are begun, and those under way are awaited. */
+async function forEach(sessions: readonly Chosen[], call: (chosen: Chosen) => Promise<void>): Promise<void> {
+  const rest = sessions.values()
+  const failures: unknown[] = []
+  const work = async (): Promise<void> => {
+    for (const chosen of rest) {
+      if (failures.length > 0) return
+      await call(chosen).catch((error: unknown) => failures.push(error))
+    }
+  }
+  await Promise.all(Array.from({ length: callsMax }, work))
+  if (failures.length > 0) throw failures[0]
+}

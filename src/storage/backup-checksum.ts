@@ -1,0 +1,23 @@
+// The checksum at the end of a backup. It needs nothing else of the format, so the command line can tell a complete file
+// where only the client is installed.
+import { createHash } from 'node:crypto'
+import type { FileHandle } from 'node:fs/promises'
+
+export const backupHashBytes = 32
+
+/** The SHA-256 of everything before the checksum, in hexadecimal digits; null if the checksum is another. */
+export async function verifiedChecksum(file: FileHandle): Promise<string | null> {
+  const end = (await file.stat()).size - backupHashBytes
+  if (end <= 0) return null
+  const hash = createHash('sha256')
+  const buffer = Buffer.allocUnsafe(256 * 1024)
+  for (let at = 0; at < end;) {
+    const { bytesRead } = await file.read(buffer, 0, Math.min(buffer.length, end - at), at)
+    if (bytesRead === 0) return null
+    hash.update(buffer.subarray(0, bytesRead))
+    at += bytesRead
+  }
+  const { bytesRead } = await file.read(buffer, 0, backupHashBytes, end)
+  const found = hash.digest()
+  return found.equals(buffer.subarray(0, bytesRead)) ? found.toString('hex') : null
+}

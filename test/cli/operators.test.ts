@@ -1,0 +1,93 @@
+// The commands for operators, against a real cluster.
+import { once } from 'node:events'
+import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { createServer } from 'node:http'
+import { join } from 'node:path'
+import t from 'tap'
+import { call, lockUrl, tokenIn } from '../support/processes/http-client.ts'
+import { freePort, ProcessCluster, until } from '../support/processes/process-cluster.ts'
+import { holdfast, isFree, temporaryFolder } from './command-line.ts'
+
+const cluster = await ProcessCluster.start(t, 3)
+const { url } = cluster.node('n1')
+const here = { HOLDFAST_ENDPOINTS: cluster.nodes.map((node) => node.url).join(',') }
+
+async function open(name: string, lock?: string): Promise<string> {
+  const { session } = (await call(`${url}/v1/sessions`, { body: { name, ttlMs: 600_000 } })).body
+  if (lock !== undefined) tokenIn(await call(lockUrl(url, lock, 'acquire'), { body: { session } }))
+  return String(session)
+}
+
+t.test('transfer lets the named member lead, and refuses a stranger', async (t) => {
+  const [{ id } = { id: '' }] = await cluster.followers()
+  t.match(await holdfast(t, ['transfer', id], here), { code: 0, out: `${id} leads\n` })
+  t.match(await holdfast(t, ['transfer', 'n9'], here), { code: 112, err: /n9 is not a member/ })
+})
+
+t.test('close-sessions closes those that meet all conditions, and none without a condition', async (t) => {
+  const first = await open('web:1', 'jobs/a')
+  await Promise.all([open('web:2', 'other'), open('web:10'), open('db:1', 'jobs/b'), open('db:10')])
+  const close = (...args: string[]) => holdfast(t, ['close-sessions', ...args], here)
+  for (const args of [[], ['--prefix', ''], ['web:1']]) t.match(await close(...args), { code: 112 })
+  const { out } = await close('--prefix', 'web:', '--holding', 'jobs/', '--dry-run', '--json')
+  t.same(JSON.parse(out), { closed: 0, sessions: [{ session: first, name: 'web:1', requests: 1 }] })
+  t.match(await close('--prefix', 'web:'), { code: 0, out: 'closed 3 sessions\n' })
+  t.same([await isFree(url, 'jobs/a'), await isFree(url, 'jobs/b')], [true, false])
+  t.match(await close('--owner', 'db:1'), { code: 0, out: 'closed 1 session\n' })
+})
+
+t.test('backup saves a file that verify-backup accepts, until a bit of it changes', async (t) => {
+  const token = tokenIn(await call(lockUrl(url, 'saved', 'acquire'), { body: {} }))
+  const { file, sha256 } = JSON.parse((await holdfast(t, ['backup', temporaryFolder(t), '--json'], here)).out)
+  t.equal(statSync(file).mode & 0o777, 0o600)
+  t.match(JSON.parse((await holdfast(t, ['verify-backup', file, '--json'])).out), { sha256, nextToken: token + 1 })
+  writeFileSync(
+    file,
+    readFileSync(file).map((byte, place) => (place === 100 ? byte ^ 1 : byte)),
+  )
+  t.match(await holdfast(t, ['verify-backup', file]), { code: 118, err: /checksum is wrong/ })
+  t.match(await holdfast(t, ['backup', join(file, 'below')], here), { code: 118, err: /not a directory/ })
+})
+
+t.test('a backup that stalls leaves the one before as it is, and nothing else', async (t) => {
+  const port = await freePort()
+  const stalling = createServer((_, answer) =>
+    answer.writeHead(200, { 'content-type': 'application/octet-stream' }).write(Buffer.alloc(100)),
+  )
+  await once(stalling.listen(port, '127.0.0.1'), 'listening')
+  t.teardown(() => stalling.close())
+  const folder = temporaryFolder(t)
+  const file = join(folder, 'backup')
+  writeFileSync(file, 'the one before')
+  const ended = await holdfast(t, ['backup', file, '--timeout', '3s', '--endpoints', `http://127.0.0.1:${port}`])
+  t.match(ended, { code: 115, err: /broke off after 100 B/ })
+  t.same([readdirSync(folder), readFileSync(file, 'utf8')], [['backup'], 'the one before'])
+})
+
+t.test('status lists a node that is down once, whatever name it is asked by', async (t) => {
+  await cluster.node('n3').stop()
+  await cluster.leader()
+  const { out } = await holdfast(t, ['status'], {
+    HOLDFAST_ENDPOINTS: here.HOLDFAST_ENDPOINTS.replaceAll('127.0.0.1', 'localhost'),
+  })
+  t.same(
+    out.match(/^\S+ +down/gm)?.map((row) => row.slice(0, 2)),
+    ['n3'],
+  )
+})
+
+t.test('replace works as the refused node prints it, and status shows what that node is short of', async (t) => {
+  const node = cluster.node('n3')
+  await node.stop()
+  rmSync(node.folder, { recursive: true })
+  node.start({ 'never-found': 'true' })
+  await node.exited()
+  const args = /holdfast (replace n3 \w+)/.exec(node.log)?.[1]?.split(' ') ?? []
+  t.match(await holdfast(t, args, here), { code: 0, out: /start it again/ })
+  node.start({ 'never-found': 'true', 'disk-low-bytes': String(1024 ** 5), 'memory-bytes': String(8 * 2 ** 20) })
+  for (const each of cluster.nodes)
+    await until('its limit is known', async () =>
+      JSON.stringify(await each.view()).includes(`"limitBytes":${8 * 2 ** 20}`),
+    )
+  t.match(await holdfast(t, ['status'], here), { code: 0, out: /KiB of 8.0 MiB/, err: /n3 is short of disk/ })
+})
