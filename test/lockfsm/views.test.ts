@@ -196,7 +196,7 @@ t.test('counts tell how many there are of each', async (t) => {
     requests: 3,
     remembered: 0,
     endedTokens: 0,
-    bytes: 8704,
+    bytes: 10_752,
   })
   table.release(token, { lock: 'a' })
   table.at(1_000)

@@ -11,7 +11,7 @@ export const costs = {
   /** Besides that, for each further name in a request for several locks. */
   otherLock: 32,
   /** Besides that, while a request waits: its call, which any one node may have to keep open. */
-  call: 6144,
+  call: 8192,
   /** An ended request or session, whatever the length of its id. */
   remembered: 280,
   endedToken: 200,
