@@ -1,5 +1,6 @@
 // `backup` and `verify-backup`. A file gets its name only when all of it is on disk and its checksum is right, so a
 // backup that fails never takes the place of the one before.
+import { rmSync } from 'node:fs'
 import { open, rename, rm, stat } from 'node:fs/promises'
 import type { FileHandle } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -50,6 +51,7 @@ async function save(target: string, flags: BackupFlags): Promise<{ file: string;
   const unfinished = `${file}.${process.pid}.unfinished`
   // It has the metadata and tokens of all locks.
   await using handle = await open(unfinished, 'wx+', 0o600)
+  removeAtSignal(unfinished)
   try {
     await using store = openStore(flags)
     const bytes = await copy(await store.operations.backup({ isStale: flags.stale }), handle, flags.timeout)
@@ -61,6 +63,15 @@ async function save(target: string, flags: BackupFlags): Promise<{ file: string;
     return { file, bytes, sha256 }
   } finally {
     await rm(unfinished, { force: true })
+  }
+}
+
+function removeAtSignal(file: string): void {
+  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
+    process.once(signal, () => {
+      rmSync(file, { force: true })
+      process.kill(process.pid, signal)
+    })
   }
 }
 

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import t from 'tap'
 import { call, lockUrl, tokenIn } from '../support/processes/http-client.ts'
 import { freePort, ProcessCluster, until } from '../support/processes/process-cluster.ts'
-import { holdfast, isFree, temporaryFolder } from './command-line.ts'
+import { holdfast, isFree, start, temporaryFolder } from './command-line.ts'
 
 const cluster = await ProcessCluster.start(t, 3)
 const { url } = cluster.node('n1')
@@ -49,7 +49,7 @@ t.test('backup saves a file that verify-backup accepts, until a bit of it change
   t.match(await holdfast(t, ['backup', join(file, 'below')], here), { code: 118, err: /not a directory/ })
 })
 
-t.test('a backup that stalls leaves the one before as it is, and nothing else', async (t) => {
+t.test('a backup that stalls or is interrupted leaves the one before as it is, and nothing else', async (t) => {
   const port = await freePort()
   const stalling = createServer((_, answer) =>
     answer.writeHead(200, { 'content-type': 'application/octet-stream' }).write(Buffer.alloc(100)),
@@ -61,6 +61,10 @@ t.test('a backup that stalls leaves the one before as it is, and nothing else', 
   writeFileSync(file, 'the one before')
   const ended = await holdfast(t, ['backup', file, '--timeout', '3s', '--endpoints', `http://127.0.0.1:${port}`])
   t.match(ended, { code: 115, err: /broke off after 100 B/ })
+  const running = start(t, ['backup', file, '--endpoints', `http://127.0.0.1:${port}`])
+  await once(stalling, 'request')
+  running.signal('SIGINT')
+  t.match(await running.ended, { signal: 'SIGINT' })
   t.same([readdirSync(folder), readFileSync(file, 'utf8')], [['backup'], 'the one before'])
 })
 

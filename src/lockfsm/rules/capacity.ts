@@ -11,7 +11,10 @@ import type { Refused } from '../state/outcome.ts'
 import type { LockState } from '../state/state.ts'
 import { quotaExceeded } from './answers.ts'
 
-/** Enough for a request with the longest texts. A full table refuses small ones, too, or these would starve the others. */
+/**
+ * Enough for a session or a lock with the longest texts; a last request for several locks may go beyond the limit. A full
+ * table refuses small ones, too, or these would starve the others.
+ */
 const roomBytes = 16 * 1024
 /** Ended tokens only explain refusals, and are kept for an hour. They must not keep new work out for so long. */
 const endedTokensShare = 1 / 8

@@ -15,6 +15,8 @@ import type { Submitter } from './submission.ts'
 
 /** A transfer that is not taken holds up renewals for an election timeout, so it is not tried again at once. */
 const handOverEveryMs = 5000
+/** For so long a leader that is short takes the work of others out of its reserve, so that they notice no hand-over. */
+const graceMs = 1000
 
 export interface CapacitiesParts {
   readonly self: NodeId
@@ -28,6 +30,7 @@ export interface CapacitiesParts {
 export class Capacities {
   readonly #parts: CapacitiesParts
   #isAnnouncing = false
+  #refusingFrom = Infinity
   #handOverAt = -Infinity
 
   constructor(parts: CapacitiesParts) {
@@ -36,10 +39,14 @@ export class Capacities {
 
   turn(now: number): void {
     const { core, lock, space, host } = this.#parts
-    if (lock.version < since.capacity) return
-    this.#announce()
+    if (lock.version >= since.capacity) this.#announce()
     const { role } = core.raft
-    if (space.shortage === null || role.kind !== 'leader') return
+    if (space.shortage === null || role.kind !== 'leader') {
+      this.#refusingFrom = Infinity
+      this.#handOverAt = -Infinity
+      return
+    }
+    this.#refusingFrom = Math.min(this.#refusingFrom, now + graceMs)
     const to = this.#successor(role)
     if (to === null) return
     this.#handOverAt = now + handOverEveryMs
@@ -47,12 +54,10 @@ export class Capacities {
     core.step({ kind: 'transferLeadership', to, now })
   }
 
-  /** For lack of what this leader refuses the new work of all nodes. While it hands over, that waits for the next one. */
+  /** For lack of what this leader refuses the new work of all nodes. */
   get refusingFor(): Shortage | null {
-    const { shortage } = this.#parts.space
-    const { role } = this.#parts.core.raft
-    if (shortage === null || role.kind !== 'leader') return null
-    return role.transfer === null && this.#successor(role) === null ? shortage : null
+    const { core, space } = this.#parts
+    return core.raft.now >= this.#refusingFrom ? space.shortage : null
   }
 
   /** One at a time, so that the last one in the log is the newest. */

@@ -36,7 +36,8 @@ export function createMemory(tableBytes: number): Memory {
       // It may be garbage, which a node that refuses work would not collect by itself.
       if (freeHeapBytes() < collectBelowBytes && performance.now() - collectedAt >= collectEveryMs) {
         collectGarbage()
-        collectedAt = performance.now()
+        // Only a collection that has not helped is not repeated soon.
+        if (freeHeapBytes() < 1.5 * collectBelowBytes) collectedAt = performance.now()
       }
       // Only Linux counts as free what caches would give back.
       const ofMachine = process.platform === 'linux' ? freemem() : Infinity

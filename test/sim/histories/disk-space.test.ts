@@ -62,11 +62,24 @@ for (const { of, code, strike } of shortages) {
     c.disk.slow(1e6)
     work(script, a, 1)
     strike(a)
-    script.pass(2000)
+    script.pass(3000)
     t.equal(tryAt(script, c), code)
     t.equal(said(script, /handing over/), 0)
   })
 }
+
+t.test('a member that is short and comes to lead, again and again, refuses no call of the others', async (t) => {
+  const { script, b, c } = scene()
+  b.freeBytes = 0
+  script.pass(15_000)
+  const answers = new Set<string>()
+  for (let round = 0; round < 3; round++) {
+    script.replicaOf(c).transfer({ to: b.id, done: () => {} })
+    for (let calls = 0; calls < 30; calls++) answers.add(tryAt(script, c))
+  }
+  t.same([...answers], ['granted'])
+  t.equal(said(script, /handing over/), 3)
+})
 
 t.test('the member with the least memory sets the limit, and an idle table that is full gets room again', async (t) => {
   const { script, a, c } = scene()
