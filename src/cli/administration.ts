@@ -19,6 +19,7 @@ export function addTransfer(program: Command): void {
     .description('Hands leadership over to another member. No lock is lost, and calls wait for some milliseconds.')
     .argument('[id]', 'the new leader')
   withConnection(command).action(async (to: string | undefined, flags: ConnectionFlags) => {
+    await requireSuccessor(to, flags)
     const answer = await administer(flags, '/v1/cluster/transfer', { to })
     new Output(flags).result(answer, () => [`${printable(String(answer['leader']))} leads`])
   })
@@ -36,6 +37,17 @@ export function addReplace(program: Command): void {
     const answer = await administer(flags, `/v1/cluster/members/${encodeURIComponent(id)}/replace`, { incarnation })
     new Output(flags).result(answer, () => [`${id} is a member with its new disk: start it again`])
   })
+}
+
+/** The cluster itself would only say, after a while, that leadership has not changed. */
+async function requireSuccessor(to: string | undefined, flags: ConnectionFlags): Promise<void> {
+  await using store = openStore(flags)
+  const { self, leader, members } = await store.operations.cluster()
+  const wanted = members.filter(({ id }) => (to === undefined ? id !== leader : id === to))
+  const isStranger = to !== undefined && wanted.length === 0
+  if (isStranger || wanted.some(({ reachable, learner }) => reachable && learner !== true)) return
+  const who = to === undefined ? 'there is no other voter' : `${to} is no voter`
+  throw new Failure('refused', `${who} that ${printable(self)} reaches. Nothing was done`)
 }
 
 /** Asks for a change of the cluster itself. The usual advice after a failure would be about locks. */

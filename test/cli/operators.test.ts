@@ -68,9 +68,10 @@ t.test('a backup that stalls or is interrupted leaves the one before as it is, a
   t.same([readdirSync(folder), readFileSync(file, 'utf8')], [['backup'], 'the one before'])
 })
 
-t.test('status lists a node that is down once, whatever name it is asked by', async (t) => {
+t.test('status lists a node that is down once, whatever name it is asked by, and transfer refuses it', async (t) => {
   await cluster.node('n3').stop()
   await cluster.leader()
+  t.match(await holdfast(t, ['transfer', 'n3'], here), { code: 117, err: /n3 is no voter that n[12] reaches/ })
   const { out } = await holdfast(t, ['status'], {
     HOLDFAST_ENDPOINTS: here.HOLDFAST_ENDPOINTS.replaceAll('127.0.0.1', 'localhost'),
   })
