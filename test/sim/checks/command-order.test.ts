@@ -4,6 +4,7 @@ import { encodeCommand } from '../../../src/codec/command.ts'
 import { asNodeId, asProcessEpoch } from '../../../src/ids.ts'
 import type { NumberedCommand } from '../../../src/lockfsm/state/command.ts'
 import { CommandOrderChecks } from './command-order.ts'
+import { openSession } from '../../lockfsm/table.ts'
 
 function numbered(number: number): NumberedCommand {
   return { commandId: { node: asNodeId('n1'), epoch: asProcessEpoch(1), number }, command: { kind: 'nodeStarted' } }
@@ -42,4 +43,14 @@ t.test('H21 a copy of a later command that travelled alone may overtake', async 
   send(checks, 2, 2)
   apply(checks, 2, 1)
   t.pass('nobody objects')
+})
+
+t.test('H21 at a leader that is short of space only a command that takes room may be overtaken', async (t) => {
+  const checks = new CommandOrderChecks()
+  const opening = { ...numbered(1), command: openSession({ requestId: 'opening', submittedAt: 0 }) }
+  const frame = { kind: 'forward', batch: 1, commands: [opening, numbered(2), numbered(3)].map(encodeCommand) } as const
+  checks.sent(frame)
+  checks.readWhileShort(frame)
+  apply(checks, 3, 1)
+  t.throws(() => apply(checks, 2), /sent command 2/)
 })

@@ -1,11 +1,12 @@
 // Checks that the commands of a node reach the log in the order of their numbers (H20, H21). A command that first
 // arrives after a later one is passed over. That is no error, because its node learns of it; nor can it always be
 // avoided, because a late copy of the later command may reach a leader that refused the earlier one. But commands that
-// were only ever sent together stay in order: nothing is overloaded in these worlds, and a frame is taken as a whole.
+// were only ever sent together stay in order: a frame is taken as a whole, except by a leader that is short of space.
 import { assert } from '../../../src/assert.ts'
 import { decodeCommand } from '../../../src/codec/command.ts'
 import type { Forward } from '../../../src/codec/frame.ts'
 import type { NumberedCommand, CommandId } from '../../../src/lockfsm/state/command.ts'
+import { takesRoom } from '../../../src/node/commands/submission.ts'
 
 interface OfEpoch {
   /** The numbers that are in the log. */
@@ -13,6 +14,8 @@ interface OfEpoch {
   last: number
   /** Which batches carried a number. */
   readonly batches: Map<number, Set<number>>
+  /** Batch and number of the copies that may have been refused alone. */
+  readonly refusable: Set<string>
 }
 
 export class CommandOrderChecks {
@@ -32,6 +35,12 @@ export class CommandOrderChecks {
     }
   }
 
+  /** A member that is short of space reads the frame: it may refuse what takes room, and take the rest. */
+  readWhileShort({ batch, commands }: Forward): void {
+    for (const { commandId, command } of commands.map(decodeCommand))
+      if (takesRoom(command)) this.#ofEpoch(commandId).refusable.add(`${batch} ${commandId.number}`)
+  }
+
   applied(commands: readonly NumberedCommand[]): void {
     for (const { commandId, command } of commands) {
       const of = this.#ofEpoch(commandId)
@@ -42,7 +51,8 @@ export class CommandOrderChecks {
       for (let later = number + 1; later <= of.last; later++) {
         if (!applied.has(later)) continue
         const others = batches.get(later) ?? new Set()
-        const alwaysTogether = others.size > 0 && [...others].every((batch) => own.has(batch))
+        const alwaysTogether =
+          others.size > 0 && [...others].every((batch) => own.has(batch) && !of.refusable.has(`${batch} ${number}`))
         assert(
           !alwaysTogether,
           () => `21: ${commandId.node} sent command ${number} (${command.kind}) before ${later}, the log has it behind`,
@@ -55,7 +65,7 @@ export class CommandOrderChecks {
 
   #ofEpoch({ node, epoch }: CommandId): OfEpoch {
     const key = `${node}/${epoch}`
-    const known = this.#epochs.get(key) ?? { applied: new Set(), last: 0, batches: new Map() }
+    const known = this.#epochs.get(key) ?? { applied: new Set(), last: 0, batches: new Map(), refusable: new Set() }
     this.#epochs.set(key, known)
     return known
   }

@@ -278,7 +278,12 @@ export class World {
     const frame = this.#decoded(bytes)
     const [sender, receiver] = [this.machine(from), this.machine(to)]
     if (frame.kind === 'forward') this.lockChecks.numbers.sent(frame)
-    if (frame.kind !== 'raft') return () => receiver.heard(from)
+    if (frame.kind !== 'raft') {
+      return () => {
+        receiver.heard(from)
+        if (frame.kind === 'forward' && receiver.node?.space.shortage) this.lockChecks.numbers.readWhileShort(frame)
+      }
+    }
     this.raftChecks.sent(sender, to, frame)
     const { kind } = frame.message
     const toldBy = modeOf(sender, to)
