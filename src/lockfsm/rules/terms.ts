@@ -24,16 +24,13 @@ export function termsOf(command: Acquire): HeldTerms {
     others === null
   )
     return alone
-  const times = {
-    minHoldMs: durationMs(minHoldMs),
-    maxHoldMs: durationMs(maxHoldMs),
-    lockDelayMs: durationMs(lockDelayMs),
-  }
   const own = {
     mode,
     permits: 0,
     limit: 0,
-    ...times,
+    minHoldMs: durationMs(minHoldMs),
+    maxHoldMs: durationMs(maxHoldMs),
+    lockDelayMs: durationMs(lockDelayMs),
     once: mode === 'exclusive' ? onceOf(once) : null,
     others,
     fence: null,
