@@ -62,4 +62,32 @@ export const holdingMutants: readonly Mutant[] = [
     tests: ['lockfsm/refusals'],
     edits: [{ file: 'src/lockfsm/rules/requests.ts', find: 'session !== null && mayChange', put: 'session !== null' }],
   },
+  {
+    name: 'the client believes the renewals of a session beyond a longest hold',
+    breaks: 'H58',
+    tests: ['testing/holding'],
+    unseen: 'its clients do not use this part of ours',
+    edits: [{ file: 'src/client/locks/longest-hold.ts', find: 'granted.maxValidForMs === undefined', put: 'true' }],
+  },
+  {
+    name: 'the client closes the session at a longest hold, and so skips the lock delay',
+    breaks: 'a promised time',
+    tests: ['testing/holding'],
+    unseen: 'its clients do not use this part of ours',
+    edits: [{ file: 'src/client/locks/own-session.ts', find: "loss.details.endedBy === 'max_hold'", put: 'false' }],
+  },
+  {
+    name: 'the client only counts the locks of its session to find one that was broken',
+    breaks: 'H49',
+    tests: ['testing/holding'],
+    unseen: 'its clients do not use this part of ours',
+    edits: [{ file: 'src/client/locks/taken-locks.ts', find: 'said.lost > this.count || ', put: '' }],
+  },
+  {
+    name: 'the client repeats a break whose answer was lost',
+    breaks: 'H57',
+    tests: ['client/locks/lost-answers'],
+    unseen: 'its clients do not use this part of ours',
+    edits: [{ file: 'src/client/calls/ending-calls.ts', find: "effect: 'once'", put: "effect: 'repeatable'" }],
+  },
 ]

@@ -115,4 +115,13 @@ export const severalMutants: readonly Mutant[] = [
     unseen: 'its clients do not use HTTP',
     edits: [{ file: 'src/http/routes/several.ts', find: 'Math.min(', put: 'Math.max(' }],
   },
+  {
+    name: 'the client asks anew without giving back what is left of several locks',
+    breaks: 'H56',
+    tests: ['client/locks/lost-answers'],
+    unseen: 'its clients do not use this part of ours',
+    edits: [
+      { file: 'src/client/calls/acquisition.ts', find: 'if (this.#asked.others !== undefined)', put: 'if (false)' },
+    ],
+  },
 ]
