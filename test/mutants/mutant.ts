@@ -23,10 +23,10 @@ export interface Mutant {
   /** Test files below `test`, without their extension, to run first. */
   readonly tests?: readonly string[]
   /**
-   * Where the simulator looks for it: only with faults of disks, or in worlds with connections for many calls. Default:
-   * whole clusters with all faults.
+   * Where the simulator looks for it: only with faults of disks, where members change, or in worlds with connections
+   * for many calls. Default: whole clusters with all faults.
    */
-  readonly faults?: 'disk' | 'calls'
+  readonly faults?: 'disk' | 'members' | 'calls'
   /** Why the simulator cannot see it. If given, the simulator is not used. */
   readonly unseen?: string
 }

@@ -6,12 +6,13 @@ import { fileURLToPath } from 'node:url'
 import { playCalls } from '../sim/calls/play.ts'
 import { SharedServers } from '../sim/calls/servers.ts'
 import { runSeed } from '../sim/runner/run.ts'
+import { onlyNamed } from '../sim/scenario/scenario.ts'
 import { runChild } from './child.ts'
 
 export interface SeedRange {
   readonly from: number
   readonly to: number
-  readonly faults: 'all' | 'disk' | 'calls'
+  readonly faults: 'all' | 'disk' | 'members' | 'calls'
 }
 
 export type Hunt =
@@ -40,7 +41,7 @@ export async function hunt(root: string, { from, to, faults }: SeedRange, silenc
 }
 
 async function runAll([from, to, faults]: readonly (string | undefined)[]): Promise<void> {
-  const only = faults === 'disk' ? 'disk' : null
+  const only = onlyNamed(faults)
   const servers = new SharedServers()
   for (let seed = Number(from); seed <= Number(to); seed++) {
     console.log(`seed ${seed}`)

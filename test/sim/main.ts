@@ -1,6 +1,7 @@
 // `npm run sim -- --seeds N [--from S]` runs N seeds, on all cores or on `--jobs J`. `--seed S` runs one seed and
 // prints everything that happens in it. `--twice` plays each seed twice and compares the runs. With `--faults disk`
-// only disks and processes fail, `--calm` has three members and few clients, and `--quiet` prints only failures and
+// only disks and processes fail, with `--faults members` members change in every world,
+// `--calm` has three members and few clients, and `--quiet` prints only failures and
 // totals. `--shrink` reduces a failing seed to the events that the failure needs, and prints them as a `--plan` that
 // repeats it; a run of many seeds does so for the first few failures. `--calls` plays worlds in which clients and nodes
 // share connections that carry many calls; it can be combined with `--seeds`, `--seed`, `--twice` and `--quiet`. The exit
@@ -16,6 +17,7 @@ import type { RunOptions } from './runner/run.ts'
 import { shrink } from './runner/shrink.ts'
 import { Totals } from './runner/totals.ts'
 import { checkFlag, readFlags } from '../support/commands/flags.ts'
+import { onlyNamed } from './scenario/scenario.ts'
 
 const { values } = readFlags(import.meta.url, {
   options: {
@@ -32,9 +34,9 @@ const { values } = readFlags(import.meta.url, {
     calls: { type: 'boolean', default: false },
   },
 })
-checkFlag(values.faults === 'all' || values.faults === 'disk', '--faults must be all or disk')
+checkFlag(['all', 'disk', 'members'].includes(values.faults), '--faults must be all, disk or members')
 const manner: PlayOptions = {
-  only: values.calm ? 'calm' : values.faults === 'disk' ? 'disk' : null,
+  only: values.calm ? 'calm' : onlyNamed(values.faults),
   twice: values.twice,
 }
 

@@ -55,6 +55,19 @@ const arranged: readonly (readonly [seed: string, change: Partial<Scenario>])[] 
     'machines that go back in time',
     { members: 3, ...busy, faults: ['revert', 'crash', 'isolateLeader'], faultPauseMs: 1500 },
   ],
+  [
+    'members that come and go',
+    {
+      members: 5,
+      spares: 4,
+      ...busy,
+      clients: 3,
+      faultPauseMs: 3000,
+      stallChance: 0,
+      writeMs: [0.2, 1],
+      faults: ['changeMembers', 'crash', 'split'],
+    },
+  ],
   ['crashes at the founding', { foundingCrashes: 3, foundingTrouble: true, foundingWipes: 0, faultsMs: 8000 }],
 ]
 

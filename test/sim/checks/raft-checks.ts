@@ -1,7 +1,7 @@
 // What several members together must never do (C01-C17 of test/CATALOGUE.md). It is checked after every turn of every
 // node and whenever a frame is sent, against the disks as a power cut at that moment would leave them. The numbers are
-// those of the catalogue: 10 and 11 are in disk-promises.ts; 12, 13 and 15 are `checkState` (log-checks.ts); 16 comes
-// with membership changes; 18 is the trace hash of the run. Everything is counted here and nothing taken from the core,
+// those of the catalogue: 10 and 11 are in disk-promises.ts; 12, 13 and 15 are `checkState` (log-checks.ts); 16 is in
+// voter-disks.ts; 18 is the trace hash of the run. Everything is counted here and nothing taken from the core,
 // so that a mistake in the core cannot weaken a check.
 import { assert } from '../../../src/assert.ts'
 import { asIndex } from '../../../src/ids.ts'
@@ -101,10 +101,11 @@ export class RaftChecks {
     seen.log.check(raft.log)
     const ledBefore = seen.role === 'leader' && seen.term === raft.currentTerm
     if (ledBefore) checkAppendOnly(machine, raft, seen)
-    seen.lastIndex = raft.log.lastIndex
-    seen.lastTerm = lastTerm(raft.log)
+    if (ledBefore) this.#currentDisk.checkAppended(machine, raft, seen.lastIndex)
     this.#checkLeader(machine, raft, seen)
     this.#checkCommit(machine, raft, seen, ledBefore)
+    seen.lastIndex = raft.log.lastIndex
+    seen.lastTerm = lastTerm(raft.log)
     this.#checkApplied(machine, raft, seen)
     checkMemoryIsDisk(machine, raft)
   }
@@ -150,18 +151,24 @@ export class RaftChecks {
     const { commitIndex } = raft
     assert(commitIndex >= seen.commitIndex, () => `9: the commit index of ${machine.id} went back`)
     // What a new leader learned as a follower, in the same turn, was counted by others.
-    const counts = raft.role.kind === 'leader' && (ledBefore || commitIndex >= raft.role.termStart)
+    const counts = ledBefore || (raft.role.kind === 'leader' && commitIndex >= raft.role.termStart)
     if (counts && commitIndex > seen.commitIndex) {
       const term = termAt(raft.log, commitIndex)
       assert(
         term === raft.currentTerm,
         () => `8: ${machine.id} commits entry ${commitIndex} of an earlier term by counting`,
       )
-      const currentDisk = this.#currentDisk.for(machine, raft)
-      const holders = this.#machines.filter((holder) => this.#holds(holder, currentDisk.get(holder.id), raft))
+      // It may have changed the members in this turn, before the commit or after it.
+      const counted = [...new Set([raft.log.lastIndex, Math.max(commitIndex, seen.lastIndex)])].map((end) => {
+        const voters = this.#currentDisk.for(machine, raft, end)
+        return {
+          of: voters.size,
+          on: this.#machines.filter((holder) => this.#holds(holder, voters.get(holder.id), raft)).length,
+        }
+      })
       assert(
-        holders.length * 2 > this.#machines.length,
-        () => `6: entry ${commitIndex} is committed on ${holders.length} disks`,
+        counted.some(({ on, of }) => on * 2 > of),
+        () => `6: entry ${commitIndex} is committed on ${counted[0]?.on} disks`,
       )
       this.#checkLaterLeaders(machine, raft)
     }

@@ -100,13 +100,15 @@ export class TimeChecks {
 function checkContact(machine: Machine, raft: RaftState, ledSince: number): void {
   // The clock as of its last step: it may have jumped since, which the leader cannot have noticed yet.
   const { now } = raft
-  let heard = 1
+  // A change that it has appended in this turn counts from the next.
+  if (raft.log.changes.some(({ index }) => index > raft.durability.durableIndex)) return
+  let heard = raft.voters.includes(raft.self) ? 1 : 0
   for (const [member, heardAt] of machine.heardAt) {
-    if (member !== raft.self && raft.members.includes(member) && now - heardAt <= silentMsMax) heard++
+    if (member !== raft.self && raft.voters.includes(member) && now - heardAt <= silentMsMax) heard++
   }
   const isFresh = now - ledSince <= silentMsMax
   assert(
-    isFresh || heard * 2 > raft.members.length,
-    () => `B51: ${machine.id} leads, and has heard ${heard} of ${raft.members.length}`,
+    isFresh || heard * 2 > raft.voters.length,
+    () => `B51: ${machine.id} leads, and has heard ${heard} of ${raft.voters.length}`,
   )
 }

@@ -1,44 +1,76 @@
-// Tracks which disk of each member may vote, independently of the core: by the founding record, by the committed
-// replacements, and by those that a leader has in its log after them (H28).
+// Tracks who votes, and with which disk, independently of the core: by the founding record, by the committed changes,
+// and by those that a leader has in its log after them (H28, C16).
+import { assert } from '../../../src/assert.ts'
 import { asIndex } from '../../../src/ids.ts'
 import type { DiskId, Index, NodeId } from '../../../src/ids.ts'
-import type { Entry, MemberReplaced } from '../../../src/raft/entry.ts'
+import type { Configuration, Entry } from '../../../src/raft/entry.ts'
+import { termAt } from '../../../src/raft/log.ts'
 import type { RaftState } from '../../../src/raft/state.ts'
+import { membersAfter, namingIn, votersAfter } from '../../support/raft/log-image.ts'
 import type { Machine } from '../machines/machine.ts'
 
 export class VoterDisks {
-  readonly #replaced: { readonly index: Index; readonly note: MemberReplaced }[] = []
+  /** The committed entries that change members or disks. */
+  readonly #changes: Entry[] = []
   #lastIndex = 0
 
   /** The next entry of the committed log. */
-  committed({ index, note }: Entry): void {
-    this.#lastIndex = index
-    if (note?.kind === 'memberReplaced') this.#replaced.push({ index, note })
+  committed(entry: Entry): void {
+    this.#lastIndex = entry.index
+    if (isChange(entry)) this.#changes.push(entry)
   }
 
   /**
    * Whether the machine's disk is the one in force according to all committed entries, and knows it. A disk that is
    * named again has stored that it counted before; that earlier fact does not make it count now.
    */
-  isCommitted({ id, node, disk }: Machine): boolean {
-    const founder = node?.founding?.members.find((member) => member.id === id)?.diskId
-    const last = this.#replaced.findLast(({ note }) => note.member === id)
-    const { meta, start } = disk.durable()
-    if (meta === null || meta.diskId !== (last?.note.diskId ?? founder)) return false
-    return last === undefined || (meta.voterSince !== null && Math.max(meta.voterSince, start.index) >= last.index)
+  isCommitted(machine: Machine): boolean {
+    const named = membersAfter(this.#changes, foundersAt(machine)).find(({ id }) => id === machine.id)
+    const naming = namingIn({ entries: this.#changes }, machine.id)
+    const { meta, start } = machine.disk.durable()
+    if (meta === null || meta.diskId !== named?.diskId) return false
+    return naming === 0 || (meta.voterSince !== null && Math.max(meta.voterSince, start.index) >= naming)
   }
 
-  /** The disks in force by member, for a leader with this log. */
-  for(machine: Machine, raft: RaftState): ReadonlyMap<NodeId, DiskId> {
-    const founders = machine.node?.founding?.members ?? []
-    const currentDisk = new Map(founders.map(({ id, diskId }) => [id, diskId]))
-    for (const { note } of this.#replaced) currentDisk.set(note.member, note.diskId)
-    for (let index = asIndex(this.#lastIndex + 1); index <= raft.log.lastIndex; index = asIndex(index + 1)) {
-      const note = entryOf(machine, raft, index)?.note
-      if (note?.kind === 'memberReplaced') currentDisk.set(note.member, note.diskId)
-    }
-    return currentDisk
+  /** The disks in force by voter, for a leader whose log ended at `end`. */
+  for(machine: Machine, raft: RaftState, end: number): ReadonlyMap<NodeId, DiskId> {
+    const voters = votersAfter(this.#changesUpTo(machine, raft, end), foundersAt(machine))
+    return new Map(voters.map(({ id, diskId }) => [id, diskId]))
   }
+
+  /** 16: a leader changes one voter at a time, after it has committed the change before and an entry of its term. */
+  checkAppended(machine: Machine, raft: RaftState, after: Index): void {
+    for (let index = asIndex(after + 1); index <= raft.log.lastIndex; index = asIndex(index + 1)) {
+      const entry = entryOf(machine, raft, index)
+      if (entry === null || !isChange(entry)) continue
+      const what = `16: ${machine.id} changes members by entry ${index}`
+      assert(termAt(raft.log, raft.commitIndex) === entry.term, `${what} before a commit in its term`)
+      const previous = this.#changesUpTo(machine, raft, index - 1).at(-1)?.index ?? 0
+      assert(previous <= raft.commitIndex, `${what} before entry ${previous} is committed`)
+      const [from, to] = [this.for(machine, raft, index - 1), this.for(machine, raft, index)]
+      const differing = new Set([...from.keys(), ...to.keys()].filter((id) => from.get(id) !== to.get(id)))
+      assert(differing.size <= 1 && to.size > 0, `${what}, ${differing.size} voters at once`)
+    }
+  }
+
+  #changesUpTo(machine: Machine, raft: RaftState, end: number): readonly Entry[] {
+    // A deposed leader has other entries than those that were committed since.
+    const shared = Math.min(this.#lastIndex, raft.commitIndex, end)
+    const changes = this.#changes.filter(({ index }) => index <= shared)
+    for (let index = shared + 1; index <= end; index++) {
+      const entry = entryOf(machine, raft, asIndex(index))
+      if (entry !== null && isChange(entry)) changes.push(entry)
+    }
+    return changes
+  }
+}
+
+function isChange({ note }: Entry): boolean {
+  return note?.kind === 'memberReplaced' || note?.kind === 'membersChanged'
+}
+
+function foundersAt({ node }: Machine): Configuration {
+  return (node?.founding?.members ?? []).map((founder) => ({ address: null, isLearner: false, ...founder }))
 }
 
 /** An entry of a member's log, from memory or disk; null if the log no longer has it. */

@@ -42,7 +42,7 @@ export class DiskFaults {
   inject(kind: DiskFault, victim: Machine): void {
     const { dataLosses, operator, timeline, machines } = this.#world
     const random = this.#random
-    const mayHurt = dataLosses.mayLoseData(victim)
+    const mayHurt = dataLosses.mayLoseData(victim) && this.#world.memberChanges.isMember(victim)
     switch (kind) {
       case 'slowDisk':
         return this.#stall([victim])

@@ -83,6 +83,8 @@ export class Fault {
         return this.#disturbProcess(kind, victim, ambushes)
       case 'shortage':
         return runShort(this.#world, this.#random, this.#durationMs())
+      case 'changeMembers':
+        return this.#world.memberChanges.change(this.#leaderOr(victim), this.#random)
       case 'slowDisk':
       case 'slowDisks':
       case 'slowedDisk':

@@ -17,6 +17,7 @@ export class Faults {
   #active = true
   #lastLeader: Machine | null = null
   #deposed = 0
+  #changes = 0
 
   constructor(world: World) {
     this.#world = world
@@ -34,7 +35,29 @@ export class Faults {
       afterMs: random.exponential(faultPauseMs),
       what: `${count++} ${random.pick(faults)}`,
     })
+    if (faults.includes('changeMembers')) this.#changeMembers()
     if (faults.length > 0) start(schedule.follow({ name: 'fault', draw }, (fault) => this.#strike(fault)))
+  }
+
+  /** Beside the other faults, so that they strike in the middle of changes. */
+  #changeMembers(): void {
+    const random = this.#random.fork('changes')
+    const pauseMs = random.pick([300, 1000, 3000])
+    let count = 0
+    const draw = (): NextEvent => ({ afterMs: random.exponential(pauseMs), what: `m${count++} changeMembers` })
+    start(this.#world.schedule.follow({ name: 'change', draw }, (fault) => this.#strike(fault)))
+  }
+
+  /** A change takes milliseconds, so few faults would meet one by chance. */
+  writesChange(machine: Machine): void {
+    const { schedule, scenario, leader } = this.#world
+    if (!this.#active || machine !== leader) return
+    const name = `fault at change ${++this.#changes}`
+    const random = this.#random.fork(name)
+    if (!random.chance(0.3) || !schedule.happens(name)) return
+    const fault = new Fault(this.#world, random)
+    if (random.chance(0.5)) fault.hitLeader(machine)
+    else this.#world.timeline.after(0, () => fault.strike(random.pick(scenario.faults), this.#ambushes))
   }
 
   newLeader(machine: Machine): void {

@@ -78,5 +78,5 @@ function replaceDisk(world: World, machine: Machine): void {
 function isMember(world: World, machine: Machine): boolean {
   const record = world.leader?.node?.founding ?? null
   const own = record?.members.find(({ id }) => id === machine.id)
-  return record === null || own?.diskId === machine.disk.durable().meta?.diskId
+  return own === undefined || own.diskId === machine.disk.durable().meta?.diskId
 }

@@ -153,12 +153,14 @@ function live(world: World, isLeftHealed: boolean): Histories {
   }
   world.onNewLeader = (machine) => faults.newLeader(machine)
   world.onSnapshot = (machine) => faults.takesSnapshot(machine)
+  world.onChange = (machine) => faults.writesChange(machine)
   faults.start()
   world.healedAt = world.timeline.now + world.scenario.faultsMs
   world.run(world.healedAt)
   faults.stop()
   checkStability(world)
   if (isLeftHealed) return none
+  if (world.scenario.faults.includes('changeMembers')) world.memberChanges.addEverybody()
   const members = world.machines.filter(({ id }) => !world.wiped.has(id))
   // With too many wiped disks, the other members must wait for ever, and do no harm.
   if (members.length * 2 > world.machines.length) checkRecovery(world, members)
@@ -197,7 +199,7 @@ function checkStability({ scenario, raftChecks }: World): void {
 }
 
 /** A node may end by itself only if a fault gave it a reason. All nodes but strangers may be started again. */
-function judgeEnd({ failures, wiped, dataLosses }: World, machine: Machine): void {
+function judgeEnd({ failures, wiped, dataLosses, memberChanges }: World, machine: Machine): void {
   const failure = failures.get(machine.id)
   if (failure === undefined) return
   const loss = dataLosses.of(machine)
@@ -207,7 +209,7 @@ function judgeEnd({ failures, wiped, dataLosses }: World, machine: Machine): voi
     damaged: loss !== null && loss !== 'lost',
     old_run: loss === 'lostTail',
     diverged: false,
-    removed: false,
+    removed: memberChanges.hasRemovedDisk(machine),
   }
   assert(isExpected[failure.code], () => `${machine.id} ended: ${failure.code}, ${failure.message}`)
   if (failure.code !== 'stranger') failures.delete(machine.id)

@@ -2,6 +2,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { root } from '../../support/compiled.ts'
+import { onlyNamed } from './scenario.ts'
 import type { Only } from './scenario.ts'
 
 export interface CorpusSeed {
@@ -21,8 +22,8 @@ export function readCorpus(): readonly CorpusSeed[] {
 }
 
 function parseLine(line: string): CorpusSeed {
-  const [, worlds, seed, found] = /^(disk |calm )?(\d+) # (\S.*)$/.exec(line) ?? []
+  const [, worlds, seed, found] = /^(disk |calm |members )?(\d+) # (\S.*)$/.exec(line) ?? []
   if (seed === undefined || found === undefined) throw new Error(`corpus.txt: neither a comment nor a seed: ${line}`)
-  const only = worlds === 'disk ' ? 'disk' : worlds === 'calm ' ? 'calm' : null
+  const only = onlyNamed(worlds?.trim())
   return { seed: Number(seed), only, found }
 }

@@ -14,7 +14,7 @@ export interface Plan {
 
 /** The command that plays it and prints everything that happens. */
 export function commandOf(seed: number | string, { only, ...plan }: Plan): string {
-  const worlds = { disk: '--faults disk ', calm: '--calm ', any: '' }[only ?? 'any']
+  const worlds = { disk: '--faults disk ', members: '--faults members ', calm: '--calm ', any: '' }[only ?? 'any']
   const text = JSON.stringify(plan)
   const name = /\s/.test(String(seed)) ? `'${seed}'` : seed
   return `npm run sim -- ${worlds}--seed ${name}${text === '{}' ? '' : ` --plan '${text}'`}`

@@ -52,6 +52,7 @@ const kindsDrawnApart = [
   'away',
   'hitInstalls',
   'handOver',
+  'changeMembers',
 ] as const
 
 export const faultKinds = [...commonKinds, ...kindsDrawnApart] as const
@@ -95,6 +96,8 @@ export interface ClientStyle {
 
 export interface Scenario {
   readonly members: 3 | 5
+  /** Where members change: how many of them take no part in the founding, and wait to be added. */
+  readonly spares?: number
   readonly clients: number
   readonly locks: number
   readonly style: ClientStyle
@@ -129,15 +132,34 @@ export interface Scenario {
 
 /**
  * `disk`: only disks and processes fail. `calm`: three members and few clients, as in most real clusters, with the same
- * faults; such worlds run much faster, so `--plan` can make them last for hours.
+ * faults; such worlds run much faster, so `--plan` can make them last for hours. `members`: any faults, and members
+ * change among them.
  */
-export type Only = 'disk' | 'calm'
+export type Only = 'disk' | 'calm' | 'members'
+
+export function onlyNamed(name: string | undefined): Only | null {
+  return name === 'disk' || name === 'calm' || name === 'members' ? name : null
+}
 
 /** Draws the scenario of a seed: any world, or only one of the given kind. */
 export function drawScenario(random: Random, only: Only | null = null): Scenario {
   const drawn = drawAll(random)
+  const ofMembers = random.fork('member changes')
+  if (only === 'members' || (only === null && ofMembers.chance(0.35))) return withMemberChanges(drawn, ofMembers)
   if (only === null) return drawn
   return only === 'disk' ? withDisksOnly(drawn, random.fork('only disks')) : calmed(drawn, random.fork('calm'))
+}
+
+/** Without disks that stay empty for ever: here the operator makes every machine a member again in the end. */
+function withMemberChanges(drawn: Scenario, random: Random): Scenario {
+  const members = random.chance(0.7) ? 5 : 3
+  const faults = [...drawn.faults.filter((kind) => kind !== 'wipe'), 'changeMembers' as const]
+  return { ...drawn, members, spares: random.pick([0, 1, 2, 2, members - 1]), faults, foundingWipes: 0 }
+}
+
+/** How many machines found the cluster. */
+export function foundersIn({ members, spares = 0, faults }: Scenario): number {
+  return faults.includes('changeMembers') ? Math.max(1, members - spares) : members
 }
 
 function withDisksOnly(drawn: Scenario, ofDisks: Random): Scenario {
@@ -297,7 +319,7 @@ export function describe(scenario: Scenario, events: Events | null): string {
     scenario.foundingTrouble ? 'a bad network' : '',
   ].filter((trouble) => trouble !== '')
   return [
-    `${scenario.members} members, ${scenario.clients} clients of ${style.tasks} tasks, ${scenario.locks} locks`,
+    `${foundersIn(scenario)} members, ${scenario.clients} clients of ${style.tasks} tasks, ${scenario.locks} locks`,
     `${scenario.clocks} clocks`,
     `network ${(network.delayMinMs + network.delayMeanMs).toFixed(1)} ms${isTcp(network) ? '' : ' with loss'}${network.backoff ? ' and backoff' : ''}`,
     `disk ${writeMs.join('-')} ms`,

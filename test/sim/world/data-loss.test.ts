@@ -10,10 +10,13 @@ t.test('at most one disk of three and two of five may be hurt, including disks t
     [5, 2],
   ] as const) {
     const { machines, wiped } = scene({ members }).script.world
-    const dataLosses = new DataLosses(machines, wiped)
+    const dataLosses = new DataLosses(() => machines.map(({ id }) => id), wiped)
     for (const machine of machines) if (dataLosses.mayLoseData(machine)) dataLosses.add(machine, 'rottenLog')
     t.equal(dataLosses.left.length, most)
-    const others = new DataLosses(machines, new Set<NodeId>(machines.slice(0, most).map(({ id }) => id)))
+    const others = new DataLosses(
+      () => machines.map(({ id }) => id),
+      new Set<NodeId>(machines.slice(0, most).map(({ id }) => id)),
+    )
     t.notOk(machines.slice(most).some((machine) => others.mayLoseData(machine)))
   }
 })

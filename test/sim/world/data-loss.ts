@@ -17,19 +17,22 @@ interface Hurt {
 }
 
 export class DataLosses {
-  readonly #machines: readonly Machine[]
+  readonly #voters: () => readonly NodeId[]
   /** Machines whose disk is lost for good. */
   readonly #wiped: ReadonlySet<NodeId>
   readonly #hasVoterDisk: (machine: Machine) => boolean
   readonly #hurt = new Map<NodeId, Hurt>()
 
-  /** `hasVoterDisk`: whether a machine has the disk that counts, according to the committed entries. */
+  /**
+   * `voters`: those on which the cluster can count. `hasVoterDisk`: whether a machine has the disk that counts, according
+   * to the committed entries.
+   */
   constructor(
-    machines: readonly Machine[],
+    voters: () => readonly NodeId[],
     wiped: ReadonlySet<NodeId>,
     hasVoterDisk: (machine: Machine) => boolean = () => true,
   ) {
-    this.#machines = machines
+    this.#voters = voters
     this.#wiped = wiped
     this.#hasVoterDisk = hasVoterDisk
   }
@@ -38,11 +41,16 @@ export class DataLosses {
   mayLoseData(machine: Machine): boolean {
     this.#forgetHealed()
     const { size } = new Set([...this.#wiped, ...this.#hurt.keys(), machine.id])
-    return (machine.node?.replica ?? null) !== null && !this.#hurt.has(machine.id) && size * 2 < this.#machines.length
+    return (machine.node?.replica ?? null) !== null && !this.#hurt.has(machine.id) && size * 2 < this.#voters().length
   }
 
   add(machine: Machine, loss: DataLoss): void {
     this.#hurt.set(machine.id, { machine, loss, disk: machine.disk, starts: machine.starts })
+  }
+
+  /** The machine is no member any more, and its disk was thrown away. */
+  forget(machine: Machine): void {
+    this.#hurt.delete(machine.id)
   }
 
   of(machine: Machine): DataLoss | null {

@@ -70,9 +70,25 @@ export class Operator {
       case 'stranger':
         if (!wiped.has(machine.id)) start(this.#bringBack(machine))
         return
+      case 'removed':
+        // A supervisor may start it again, to no avail.
+        return this.#startLater(machine)
       case 'diverged':
         return
     }
+  }
+
+  /** A node with `--join` does not end as a stranger, but says that it waits. */
+  waitsWithNewDisk(machine: Machine): void {
+    if (this.#world.dataLosses.of(machine) !== null) start(this.#bringBack(machine))
+  }
+
+  /** Throws away all disks of a machine that was removed. */
+  clearOut(machine: Machine): void {
+    this.#takenOut.delete(machine)
+    this.#world.failures.delete(machine.id)
+    this.#world.dataLosses.forget(machine)
+    this.replaceDisk(machine)
   }
 
   /** Puts an empty disk in place of the present one. */
@@ -119,8 +135,11 @@ export class Operator {
     const diskId = machine.disk.durable().meta?.diskId ?? null
     assert(diskId !== null, () => `${machine.id} was refused with a disk without a name`)
     const { timeline, machines, failures, rareEvents } = this.#world
+    const { disk } = machine
     for (let isDone = false; !isDone;) {
       yield* sleep(timeline, 100 + this.#random.exponential(this.pauseMs / 4))
+      if (machine.disk !== disk && this.#world.dataLosses.of(machine) === null)
+        return void this.#bringing.delete(machine)
       const member = this.#random.pick(machines.filter((other) => other !== machine))
       isDone = (yield* this.#ask(member, machine, diskId)) === 'done'
     }

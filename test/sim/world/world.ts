@@ -30,10 +30,11 @@ import { DataLosses } from './data-loss.ts'
 import { Machine } from '../machines/machine.ts'
 import { addressOf, SimNetwork } from '../machines/network.ts'
 import { modeOf, MessageCounter } from '../coverage/message-cases.ts'
+import { MemberChanges } from './member-changes.ts'
 import { Operator } from './operator.ts'
 import { createRandom } from '../engine/random.ts'
 import type { Random } from '../engine/random.ts'
-import { isTcp } from '../scenario/scenario.ts'
+import { foundersIn, isTcp } from '../scenario/scenario.ts'
 import type { Scenario } from '../scenario/scenario.ts'
 import { Timeline } from '../engine/timeline.ts'
 import { Trace } from '../engine/trace.ts'
@@ -87,6 +88,7 @@ export class World {
   readonly wiped = new Set<NodeId>()
   readonly dataLosses: DataLosses
   readonly operator: Operator
+  readonly memberChanges: MemberChanges
   readonly rareEvents = new RareEventCounter()
   readonly messageCounts = new MessageCounter()
   /** Members whose lock table was changed on purpose, which must be detected. */
@@ -102,6 +104,8 @@ export class World {
   onNewLeader: (machine: Machine) => void = () => {}
   /** Called when a machine begins to receive a snapshot, and when it has adopted the lock table of the snapshot. */
   onSnapshot: (machine: Machine) => void = () => {}
+  /** Called when a machine begins to write a change of members. */
+  onChange: (machine: Machine) => void = () => {}
   /** Called for every entry when the first member has applied it. */
   onEntry: (entry: Entry) => void = () => {}
   onReport: (report: Report) => void = () => {}
@@ -122,7 +126,12 @@ export class World {
     })
     this.machines = this.#createMachines(course.restored ?? null)
     this.#machineById = new Map(this.machines.map((machine) => [machine.id, machine]))
-    this.dataLosses = new DataLosses(this.machines, this.wiped, (machine) => this.raftChecks.hasVoterDisk(machine))
+    this.memberChanges = new MemberChanges(this)
+    this.dataLosses = new DataLosses(
+      () => this.memberChanges.lastingVoters,
+      this.wiped,
+      (machine) => this.raftChecks.hasVoterDisk(machine),
+    )
     this.operator = new Operator(this)
     const frequency = drawCheckFrequency(this.random.fork('frequency'))
     this.lockChecks = new LockChecks({
@@ -216,6 +225,7 @@ export class World {
   #createMachines(restored: Course['restored']): readonly Machine[] {
     const { members, clocks, stallChance, stallMsMax, writeMs, network } = this.scenario
     const ids = Array.from({ length: members }, (_, number) => asNodeId(`n${number + 1}`))
+    const founders = ids.slice(0, foundersIn(this.scenario))
     const random = this.random.fork('programs')
     const faultsMs = restored === null ? this.scenario.faultsMs : 0
     const programs = new Programs({ timeline: this.timeline, random, faultsMs, isTcp: isTcp(network) })
@@ -225,9 +235,9 @@ export class World {
       return new Machine({
         setup: {
           self,
-          members: ids,
-          addresses: new Map(ids.map((id) => [id, addressOf(id)])),
-          join: [],
+          members: founders.includes(self) ? founders : [],
+          addresses: new Map((founders.includes(self) ? founders : [self]).map((id) => [id, addressOf(id)])),
+          join: founders.includes(self) ? [] : ids.map((id) => addressOf(id)),
           httpUrl: `http://${self}`,
           limits: defaultLimits,
           diskLowBytes: 1,
@@ -262,6 +272,7 @@ export class World {
     if (entry.index === 1 && founding !== null) this.lockChecks.begins(firstCounters(founding))
     this.lockChecks.committed(entry)
     this.#keepingChecks.applied(entry, this.lockChecks.state)
+    if (entry.note?.kind === 'membersChanged') this.memberChanges.committed(entry.note)
     this.onEntry(entry)
   }
 
@@ -270,6 +281,7 @@ export class World {
     this.raftChecks.written(machine, batch)
     this.#keepingChecks.written(machine, batch)
     this.rareEvents.written(batch)
+    if (batch.entries.some(({ note }) => note?.kind === 'membersChanged')) this.onChange(machine)
   }
 
   /** Returns a function to call when the frame is read. */
@@ -347,6 +359,7 @@ export class World {
   #report(machine: Machine, report: Report): void {
     const { message, details } = report
     this.onReport(report)
+    if (message.includes('is a member with another disk than this one')) this.operator.waitsWithNewDisk(machine)
     this.rareEvents.reported(report, machine.node?.replica?.unanswered ?? 0)
     if (message === 'installed a snapshot') this.lockChecks.answers.hasJumped = true
     if (/^(receiving|installed) a snapshot/.test(message)) this.onSnapshot(machine)

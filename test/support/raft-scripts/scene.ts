@@ -10,6 +10,8 @@ import type { Member, World, WorldEvent } from '../raft/world.ts'
 export interface Scene {
   setup: { id: NodeId; patience: number; term: number; votedFor: NodeId | null; entries: Entry[] }[]
   options: Partial<Record<Exclude<keyof RaftOptions, 'notifyCommit'>, number>>
+  /** How many of the members found the cluster; by default all. */
+  founders?: number
   world: World | null
   readonly traces: Set<string>
   /** Messages sent since the last `count` command, by kind. */
@@ -28,6 +30,7 @@ export function worldOf(scene: Scene): World {
       return { id, random: () => patience, stored: { term: asTerm(term), votedFor, entries } }
     }),
     options: scene.options as Partial<RaftOptions>,
+    founders: scene.founders,
     networkMs: 1,
     diskMs: 1,
     watch: scene.watch,

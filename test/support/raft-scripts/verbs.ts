@@ -1,6 +1,7 @@
 // The verbs of golden scripts. `cluster`, `stored` and `options` set up the world, before the first verb that needs it.
 //
 //   cluster 3                     members n1 n2 n3; with increasing election timeouts (500, 667, 833 ms)
+//   founders 2                    only n1 and n2 found it
 //   patience n2 0.1               its election timeouts: 0 is the shortest, 1 the longest
 //   stored n1 term 6 log 1x3 4    the contents of its disk; `2..8/2x10`: ten entries each of terms 2, 4, 6, 8
 //   options windowBytesMax 500
@@ -14,6 +15,7 @@
 //   deliver n1->n2 [count] [kind]; drop ...; repeat ...; newest n1->n2; queue
 //   cut n1-n2; heal all
 //   propose n1 x y x*20; read n1 7; transfer n1 [n2]; tick n1; wait 100
+//   change n1 add n3              asks n1 to add, promote or remove n3
 //   status [n1 ..]; times [n1 ..]; count [kind]
 //
 // `disk-verbs.ts` has the verbs for processes and disks.
@@ -22,6 +24,7 @@ import { asClusterTime, asIndex, asNodeId, asTerm } from '../../../src/ids.ts'
 import type { Entry } from '../../../src/raft/entry.ts'
 import { wakeAt } from '../../../src/raft/step.ts'
 import { startWriting } from '../raft/disk.ts'
+import { askForChange } from '../raft/member-changes.ts'
 import { cutLink, linkName, take } from '../raft/network.ts'
 import type { Flight, Link } from '../raft/network.ts'
 import { printMember, printMessage } from '../raft/print.ts'
@@ -41,6 +44,9 @@ export const verbs: Readonly<Record<string, Verb>> = {
       const stored = { term: 0, votedFor: null, entries: [] }
       return { ...stored, id: asNodeId(`n${position + 1}`), patience: position / Number(count) }
     })
+  },
+  founders(scene, [count]) {
+    scene.founders = Number(count)
   },
   patience(scene, [name, value]) {
     setupOf(scene, name).patience = Number(value)
@@ -151,6 +157,12 @@ export const verbs: Readonly<Record<string, Verb>> = {
   read(scene, [name, id]) {
     const world = worldOf(scene)
     give(world, one(world, name), { kind: 'read', id: Number(id) })
+    give(world, one(world, name), { kind: 'tick' })
+  },
+  change(scene, [name, kind, other]) {
+    const world = worldOf(scene)
+    assert(kind === 'add' || kind === 'promote' || kind === 'remove', `${kind} is a change`)
+    askForChange(world, one(world, name), kind, one(world, other))
     give(world, one(world, name), { kind: 'tick' })
   },
   transfer(scene, [name, to]) {

@@ -2,6 +2,7 @@
 // (DESIGN 6, "Coming back after a wipe").
 import type { DiskId, NodeId } from '../../../src/ids.ts'
 import { isFromVoter } from '../../../src/raft/members.ts'
+import { votersAfter } from './log-image.ts'
 import { give } from './world.ts'
 import type { Member, World } from './world.ts'
 
@@ -10,8 +11,20 @@ import type { Member, World } from './world.ts'
  * cannot lead is taken for lost, too.
  */
 export function mayLose(world: World, member: Member): boolean {
-  const lost = world.members.filter((each) => each === member || !isWhole(world, each) || each.disk.checkpoint === null)
-  return lost.length <= (world.members.length - 1) / 2
+  return world.members.every(({ state, log }) =>
+    [state.commitIndex, state.log.lastIndex].every((end) => {
+      const voters = votersAfter(log.entries.slice(0, end), world.history.founders).map(({ id }) => id)
+      return isBearable(world, voters, member)
+    }),
+  )
+}
+
+/** Whether these voters are a majority without the disks that are lost, and without that of `also`. */
+export function isBearable(world: World, voters: readonly NodeId[], also: Member | null): boolean {
+  const lost = world.members.filter(
+    (each) => voters.includes(each.id) && (each === also || !isWhole(world, each) || each.disk.checkpoint === null),
+  )
+  return lost.length <= (voters.length - 1) / 2
 }
 
 /**
@@ -19,7 +32,9 @@ export function mayLose(world: World, member: Member): boolean {
  * disk is not enough: a former disk that was named again is no voter before it has stored the entry that says so.
  */
 export function isWhole(world: World, { id, state, disk }: Member): boolean {
-  const isAccepted = world.members.every((each) => isFromVoter(each.state, id, state.voterProof))
+  const isAccepted = world.members.every(
+    (each) => !each.state.members.includes(id) || isFromVoter(each.state, id, state.voterProof),
+  )
   return isAccepted && state.hasState && !isGivenUp(world, id, disk.diskId)
 }
 

@@ -8,6 +8,7 @@ import { isVoter } from '../../../src/raft/members.ts'
 import { wakeAt } from '../../../src/raft/step.ts'
 import { isWhole, mayLose, replaceWiped } from './disk-losses.ts'
 import { startWriting } from './disk.ts'
+import { changeIfAllowed } from './member-changes.ts'
 import { cutLink, take } from './network.ts'
 import type { Flight } from './network.ts'
 import { run } from './run.ts'
@@ -29,6 +30,8 @@ import type { Member, World, WorldEvent } from './world.ts'
 
 export interface Schedule {
   readonly memberCount: number
+  /** How many of them found the cluster, if members change; otherwise all do. */
+  readonly founders?: number | undefined
   readonly seed: number
   readonly diskMs: number
   readonly actions: readonly Action[]
@@ -77,6 +80,7 @@ const weights = [
   [3, 'wipe'],
   [3, 'remount'],
   [4, 'replace'],
+  [16, 'change'],
 ] as const
 
 const action: fc.Arbitrary<Action> = fc.record({
@@ -88,6 +92,7 @@ const action: fc.Arbitrary<Action> = fc.record({
 
 export const schedules: fc.Arbitrary<Schedule> = fc.record({
   memberCount: fc.constantFrom(3, 5),
+  founders: fc.constantFrom(undefined, undefined, undefined, 1, 3, 4),
   seed: fc.nat(),
   diskMs: fc.constantFrom(1, 1, 7, 60),
   actions: fc.array(action, { minLength: 30, maxLength: 300, size: 'max' }),
@@ -114,11 +119,13 @@ export function playSchedule(schedule: Schedule, watch: (event: WorldEvent) => v
       return { id: asNodeId(`n${position + 1}`), random, stored: { term: asTerm(0), votedFor: null, entries: [] } }
     }),
     options,
+    founders: schedule.founders,
     networkMs: 1,
     diskMs: schedule.diskMs,
     watch,
   })
-  for (const [position, each] of schedule.actions.entries()) play(world, each, position)
+  for (const [position, each] of schedule.actions.entries())
+    if (each.kind !== 'change' || schedule.founders !== undefined) play(world, each, position)
   heal(world)
   return world
 }
@@ -244,6 +251,9 @@ function play(world: World, { kind, pick, other, amount }: Action, position: num
       return changeDiskIfAllowed(world, member, 'former')
     case 'replace':
       return replaceWiped(world, newestLeader(world) ?? peer, member)
+    case 'change':
+      for (const each of world.members) if (each.state.role.kind === 'leader') changeIfAllowed(world, each, member)
+      return
     default:
       return unreachable(kind)
   }
@@ -314,7 +324,9 @@ function heal(world: World): void {
   const isServed = run(
     world,
     world.now + healMs,
-    () => appliedEverywhere(world) > before && world.members.every((each) => isWhole(world, each)),
+    () =>
+      appliedEverywhere(world) > before &&
+      world.members.every((each) => isWhole(world, each) && each.state.voters.length === world.members.length),
   )
   assert(
     isServed,
@@ -337,6 +349,7 @@ function careFor(world: World): void {
   if (leader === null) return
   if (makeCheckpoint(world, leader)) trim(world, leader, 5)
   for (const member of world.members) {
+    if (!leader.state.voters.includes(member.id)) changeIfAllowed(world, leader, member)
     if (!isVoter(member.state)) replaceWiped(world, leader, member)
     if (!member.state.hasState && leader.transfers.length === 0) beginTransfer(world, leader, member.id, 5)
   }

@@ -1,0 +1,314 @@
+// Members that come, go and move, with whole nodes (H70 to H77), and what operators get wrong about it.
+import t from 'tap'
+import { assert } from '../../../src/assert.ts'
+import type { NodeId } from '../../../src/ids.ts'
+import type { MemberRequest, MemberResult } from '../../../src/node/operators/member-requests.ts'
+import type { Machine } from '../machines/machine.ts'
+import { addressOf } from '../machines/network.ts'
+import type { Scenario } from '../scenario/scenario.ts'
+import { answerOf, grantOf, Script } from '../world/script.ts'
+import { eager, said, takeIn, work } from './scene.ts'
+
+/** Five machines, some of which have founded a cluster. The others wait to be added. */
+class Site {
+  readonly script: Script
+
+  constructor(founders: number, change: Partial<Scenario> = {}) {
+    this.script = new Script({ members: 5, spares: 5 - founders, faults: ['changeMembers'], ...change }).found()
+  }
+
+  /** The leader, the other founders, and then the rest. */
+  get machines(): readonly [Machine, Machine, Machine, Machine, Machine] {
+    const [b, c, d, e] = this.script.followers
+    assert(b !== undefined && c !== undefined && d !== undefined && e !== undefined, 'all five run')
+    return [this.script.leader, b, c, d, e]
+  }
+
+  get voters(): readonly NodeId[] {
+    return this.script.world.memberChanges.voters
+  }
+
+  /** Makes the requests at the same moment. */
+  askAll(...asked: readonly (readonly [Machine, MemberRequest])[]): readonly MemberResult[] {
+    const results: MemberResult[] = []
+    for (const [at, request] of asked)
+      this.script.world.memberChanges.ask(at, request, (result) => results.push(result))
+    this.script.until(() => results.length === asked.length, 'the operators have their answers')
+    return results
+  }
+
+  ask(request: MemberRequest, at = this.script.leader): MemberResult | undefined {
+    return this.askAll([at, request])[0]
+  }
+
+  add(machine: Machine, isForced = false): void {
+    const result = this.ask(adding(machine, { isForced }))
+    assert(result?.kind === 'done', () => JSON.stringify(result))
+    this.script.until(() => this.voters.includes(machine.id), `${machine.id} votes`)
+  }
+
+  /** Why its process ends. */
+  endOf({ id }: Machine): string | undefined {
+    const { failures } = this.script.world
+    this.script.until(() => failures.has(id), `${id} ends`)
+    const code = failures.get(id)?.code
+    failures.delete(id)
+    return code
+  }
+
+  /** Starts it with an empty disk: with `--join`, or with other flags. */
+  startEmpty(machine: Machine, flags: Partial<Machine['flags']> = {}): void {
+    machine.wipe()
+    this.script.world.memberChanges.letJoin(machine)
+    machine.flags = { ...machine.flags, ...flags }
+    machine.start()
+  }
+}
+
+function adding({ id, address }: Machine, other: { address?: string; isForced?: boolean } = {}): MemberRequest {
+  return { kind: 'add', member: id, address, isForced: false, ...other }
+}
+
+const removing = ({ id }: Machine, isForced = false): MemberRequest => ({ kind: 'remove', member: id, isForced })
+const done = { kind: 'done', isChanged: true }
+
+t.test(
+  'from one member to five and back to another one, a lock stays held and its waiter keeps its place',
+  async (t) => {
+    const site = new Site(1, { compaction: eager })
+    const { script } = site
+    const [a, b, c, d, e] = site.machines
+    const held = script.hold(a, { ttlMs: 600_000 })
+    work(script, a)
+    for (const machine of [b, c, d, e]) site.add(machine)
+    t.equal(said(script, /installed a snapshot/), 4)
+    const waiting = script.acquire(e, { requestId: script.requestId() })
+    for (const machine of [a, b, c, d]) {
+      t.same(site.ask(removing(machine), machine), done, 'it is asked to remove itself')
+      t.equal(site.endOf(machine), 'removed')
+    }
+    t.same([site.voters, script.read(e)], [[e.id], held.token])
+    script.release(e, held)
+    script.pass(10)
+    const { token } = grantOf(waiting)
+    work(script, e)
+    e.crash(true)
+    e.start()
+    script.pass(1500)
+    t.equal(script.read(e), token, 'its checkpoint says that it is alone')
+  },
+)
+
+t.test('B95 the removal of the leader holds up no grant for longer than a few round trips', async (t) => {
+  const site = new Site(3)
+  const { script } = site
+  const [a, b] = site.machines
+  script.world.memberChanges.ask(b, removing(a))
+  let longestMs = 0
+  while (a.isUp) {
+    const { now } = script
+    work(script, b, 1)
+    longestMs = Math.max(longestMs, script.now - now)
+  }
+  t.ok(longestMs < 100, `${longestMs} ms of virtual time`)
+})
+
+t.test('H70 whoever adds a member beside a dead one is told to remove first; if forced, it works', async (t) => {
+  const site = new Site(3)
+  const [a, , c, d] = site.machines
+  c.crash(true)
+  site.script.pass(600)
+  t.same(site.ask(adding(d)), { kind: 'removeFirst', silent: [c.id] })
+  site.add(d, true)
+  t.ok(site.script.hold(a))
+})
+
+t.test(
+  'H71 a member answers a candidate of which it has never heard, at the address in its introduction',
+  async (t) => {
+    const site = new Site(3)
+    const { script } = site
+    const [a, b, c, d] = site.machines
+    b.crash(false)
+    site.add(d, true)
+    t.same(site.ask(removing(c)), done)
+    const { token } = script.hold(d)
+    for (const machine of [a, c]) machine.crash(true)
+    b.start()
+    script.until(() => b.node?.replica?.leader === d.id, 'the new member leads')
+    t.equal(script.read(b), token)
+  },
+)
+
+t.test('H75 the attempts of a removed node end with that entry, and its successor in name repeats none', async (t) => {
+  const site = new Site(3)
+  const { script } = site
+  const [a, , c] = site.machines
+  const epoch = () => script.world.lockChecks.state.epochs.get(c.id)?.epoch ?? 0
+  const held = script.hold(a)
+  script.acquire(c, { requestId: script.requestId() })
+  script.pass(50)
+  const before = epoch()
+  c.crash(true)
+  t.same(site.ask(removing(c)), done)
+  script.pass(2500)
+  script.release(a, held)
+  t.equal(script.holder(), null, 'nothing is granted to nobody')
+  site.startEmpty(c)
+  site.add(c)
+  t.ok(script.hold(c))
+  t.ok(epoch() > before + 2 ** 39)
+})
+
+t.test('H76 B91 a removed member that comes back with its disk is told so, and disturbs nobody', async (t) => {
+  const site = new Site(3, { compaction: eager })
+  const { script } = site
+  const [a, , c, d] = site.machines
+  site.add(d)
+  for (const machine of [c, d]) {
+    machine.crash(false)
+    t.same(site.ask(removing(machine)), done)
+    work(script, a)
+    machine.start()
+    t.equal(site.endOf(machine), 'removed')
+  }
+  t.equal(script.world.raftChecks.leaders.size, 1)
+})
+
+t.test('H76 a new member that reads of the removal of its namesake stays', async (t) => {
+  const site = new Site(3, { appendBytesMax: 50 })
+  const [a, , c] = site.machines
+  site.ask(removing(c))
+  site.endOf(c)
+  work(site.script, a, 3)
+  site.startEmpty(c)
+  site.add(c)
+  t.same([said(site.script, /installed a snapshot/), c.isUp], [0, true])
+})
+
+t.test('B96 a learner that lags, or comes and goes, is not promoted until it keeps up', async (t) => {
+  const site = new Site(3)
+  const { script } = site
+  const [a, , , d] = site.machines
+  site.ask(adding(d))
+  script.until(() => d.node?.replica?.readiness().ready === true, 'it has caught up')
+  d.disk.stall('log')
+  work(script, a, 1)
+  script.pass(5000)
+  t.equal(site.voters.length, 3, 'it answers, but stores nothing')
+  d.disk.resume()
+  for (let count = 0; count < 5; count++) {
+    script.pass(300)
+    script.isolate(d)
+    script.pass(800)
+    script.heal()
+  }
+  t.equal(site.voters.length, 3)
+  script.pass(1500)
+  t.equal(site.voters.length, 4)
+})
+
+t.test('H77 B92 a member that has moved is found, also by one that was away meanwhile', async (t) => {
+  const site = new Site(5)
+  const { script } = site
+  const [a, b, c] = site.machines
+  const move: MemberRequest = { kind: 'move', member: c.id, address: addressOf(c.id, 2), isForced: false }
+  t.match(site.ask(move), { kind: 'unfit', why: /nothing listens there/ })
+  for (const machine of [b, c]) machine.crash(false)
+  script.world.memberChanges.letJoin(c, move.address)
+  c.start()
+  t.same(site.ask(move), done)
+  script.pass(2500)
+  script.replicaOf(a).transfer({ to: c.id, done: () => {} })
+  script.until(() => script.world.leader === c, 'it leads')
+  b.start()
+  script.until(
+    () => b.node?.replica?.readiness().ready === true && script.isSettled,
+    'the one that was away follows it',
+  )
+  t.ok(script.hold(b))
+})
+
+t.test('when all addresses change at once, flags bring the members together again', async (t) => {
+  const site = new Site(2)
+  const [a, b, c] = site.machines
+  site.add(c)
+  const addresses = new Map([a, b, c].map(({ id }) => [id, addressOf(id, 2)]))
+  for (const machine of [a, b, c]) {
+    machine.crash(false)
+    machine.flags = { members: [], addresses, join: [...addresses.values()] }
+    machine.start()
+  }
+  site.script.pass(3000)
+  for (const [member, address] of addresses) t.same(site.ask({ kind: 'move', member, address, isForced: false }), done)
+})
+
+t.test('a member that came later and has lost its disk waits until it is replaced, as a founder does', async (t) => {
+  const site = new Site(2)
+  const [a, , c] = site.machines
+  site.add(c)
+  site.startEmpty(c)
+  t.match(site.ask(adding(c)), { kind: 'alreadyMember' })
+  site.script.pass(500)
+  t.equal(said(site.script, /is a member with another disk than this one/), 1)
+  takeIn(site.script, c, a)
+  t.ok(site.script.hold(c))
+})
+
+t.test('a node that is added twice, under a wrong name or at a wrong address changes nothing', async (t) => {
+  const site = new Site(3)
+  const [, b, , d, e] = site.machines
+  t.match(site.ask(adding(d, { address: addressOf(d.id, 9) })), { why: /no node answers at n4:9: nothing listens/ })
+  t.match(site.ask(adding(d, { address: e.address })), { why: /is n5, not n4/ })
+  t.same(site.ask(adding(d, { address: b.address })), { kind: 'addressTaken', by: b.id })
+  site.startEmpty(e, { members: site.machines.map(({ id }) => id), join: [] })
+  t.match(site.ask(adding(e)), { why: /waits to found a cluster of its own/ })
+  site.startEmpty(e, { join: [addressOf(b.id, 9)] })
+  t.match(site.ask(adding(e)), { why: /reaches no member/ })
+  e.crash(true)
+  t.match(site.ask(adding(e)), { why: /no answer within/ })
+  t.same(site.ask(removing(e)), { kind: 'unknownMember' })
+  site.add(d)
+  t.same(site.ask(adding(d)), { kind: 'done', isChanged: false })
+  t.same(site.ask(adding(d, { address: e.address })), { kind: 'alreadyMember' })
+  t.equal(site.script.entries.filter(({ note }) => note?.kind === 'membersChanged').length, 2)
+})
+
+t.test('B94 two operators at once are served in turn, each by the members that the other has left', async (t) => {
+  const site = new Site(3)
+  const [a, b, c, d, e] = site.machines
+  t.match(site.askAll([b, adding(d)], [c, adding(e)], [a, adding(e)]), [
+    { kind: 'done' },
+    { kind: 'done' },
+    { kind: 'done' },
+  ])
+  site.script.until(() => site.voters.length === 5, 'both vote')
+  t.same(
+    site.askAll([b, removing(e)], [c, removing(e)]).map(({ kind }) => kind),
+    ['done', 'done'],
+  )
+  d.crash(false)
+  t.match(site.askAll([a, removing(b)], [a, removing(c)]), [done, { kind: 'noMajority' }])
+})
+
+t.test(
+  'a removal that leaves no majority is refused; if forced, nothing is granted until the missing member is back',
+  async (t) => {
+    const site = new Site(3)
+    const { script } = site
+    const [a, b, c] = site.machines
+    c.crash(true)
+    t.same(
+      site.ask(removing(b)),
+      { kind: 'noMajority', silent: [c.id] },
+      'even in the moment after its power has failed',
+    )
+    t.same(site.ask(removing(b, true)), { kind: 'unknown' })
+    const told = script.acquire(a, { requestId: script.requestId(), waitMs: 0 })
+    script.pass(5000)
+    t.equal(answerOf(told), 'no_leader')
+    c.start()
+    script.pass(4000)
+    t.ok(script.hold(a))
+  },
+)

@@ -1,0 +1,149 @@
+// Operators who add, remove and move the members of a world, several at once and at any node. They keep to one rule:
+// the disks that have lost data stay a minority of the voters (data-loss.ts). A removed machine keeps its disk for a
+// while, and then waits with an empty one to be added again.
+import { assert } from '../../../src/assert.ts'
+import type { NodeId } from '../../../src/ids.ts'
+import type { MemberRequest, MemberResult } from '../../../src/node/operators/member-requests.ts'
+import type { MembersChanged } from '../../../src/raft/entry.ts'
+import type { Random } from '../engine/random.ts'
+import type { Machine } from '../machines/machine.ts'
+import { addressOf } from '../machines/network.ts'
+import { foundersIn } from '../scenario/scenario.ts'
+import type { World } from './world.ts'
+
+const rareEvents = {
+  add: 'members added',
+  promote: 'members promoted',
+  remove: 'members removed',
+  move: 'members moved',
+} as const
+
+export class MemberChanges {
+  readonly #world: World
+  readonly #random: Random
+  /** By the committed entries. */
+  #members: readonly { readonly id: NodeId; readonly isLearner: boolean }[]
+  /** Requests to remove a member that may still be carried out. */
+  readonly #removals = new Set<MemberRequest>()
+  readonly #removed = new Set<Machine>()
+  #lastPort = 1
+  /** Whether removed machines get empty disks, and moved ones their addresses. Histories do that themselves. */
+  #isAttended = false
+
+  constructor(world: World) {
+    this.#world = world
+    this.#random = world.random.fork('member changes')
+    this.#members = world.machines.slice(0, foundersIn(world.scenario)).map(({ id }) => ({ id, isLearner: false }))
+  }
+
+  get voters(): readonly NodeId[] {
+    return this.#members.filter(({ isLearner }) => !isLearner).map(({ id }) => id)
+  }
+
+  /** The voters that nobody is about to remove. */
+  get lastingVoters(): readonly NodeId[] {
+    return this.voters.filter((id) => ![...this.#removals].some(({ member }) => member === id))
+  }
+
+  isMember(machine: Machine): boolean {
+    return this.#members.some(({ id }) => id === machine.id)
+  }
+
+  /** Whether the machine was removed, and has not been cleared out since. */
+  hasRemovedDisk(machine: Machine): boolean {
+    return this.#removed.has(machine)
+  }
+
+  /** Asks some member to add a machine, or to move or remove `victim`. */
+  change(victim: Machine, random: Random): void {
+    const { machines, dataLosses } = this.#world
+    this.#isAttended = true
+    const asked = this.#world.machine(random.pick(this.#members).id)
+    const spares = machines.filter((machine) => !this.isMember(machine))
+    const [member, isForced] = [victim.id, random.chance(0.5)]
+    if (spares.length > 0 && random.chance(0.65)) return this.#add(asked, random.pick(spares), isForced)
+    if (random.chance(0.25))
+      return this.ask(asked, { kind: 'move', member, address: addressOf(member, ++this.#lastPort), isForced: true })
+    const hurt = dataLosses.left.length
+    if (hurt > 0 && hurt * 2 >= this.lastingVoters.filter((id) => id !== member).length) return
+    const request: MemberRequest = { kind: 'remove', member, isForced }
+    this.#removals.add(request)
+    this.ask(asked, request, ({ kind }) => {
+      if (kind !== 'unknown') this.#removals.delete(request)
+    })
+  }
+
+  ask({ id, process, node }: Machine, request: MemberRequest, done: (result: MemberResult) => void = () => {}): void {
+    const replica = node?.replica ?? null
+    if (replica === null) return done({ kind: 'notLeader' })
+    process?.arrive(() =>
+      replica.changeMembers(request, (result) => {
+        this.#world.note(`operator: ${request.kind} ${request.member} at ${id}: ${JSON.stringify(result)}`)
+        done(result)
+      }),
+    )
+  }
+
+  /** L3: once the faults are over, every machine can be made a voter. */
+  addEverybody(): void {
+    const world = this.#world
+    const { machines, timeline } = world
+    const until = timeline.now + 120_000
+    // For some seconds in a row, because requests from before may still be carried out.
+    for (
+      let wholeFor = 0;
+      wholeFor < 5;
+      wholeFor = this.voters.length === machines.length && world.leader !== null ? wholeFor + 1 : 0
+    ) {
+      assert(
+        timeline.now < until,
+        () => `L3: only ${this.voters.join(', ')} became voters, and ${world.leader?.id ?? 'nobody'} leads`,
+      )
+      for (const machine of machines)
+        if (!this.isMember(machine) && world.leader !== null) this.#add(world.leader, machine, false)
+      world.run(timeline.now + 1000)
+    }
+  }
+
+  committed({ change, member, configuration }: MembersChanged): void {
+    const { timeline, operator, machines } = this.#world
+    const machine = this.#world.machine(member)
+    const named = configuration.find(({ id }) => id === member)
+    this.#members = configuration
+    this.#world.rareEvents.count(rareEvents[change])
+    if (named !== undefined) operator.asked.add(named.diskId)
+    // As docs/members.md says: a single founder would found another cluster with an empty disk.
+    for (const each of machines) if (each.flags.members.length === 1) this.letJoin(each)
+    if (!this.#isAttended) return
+    const later = (act: () => void): void => timeline.after(this.#random.exponential(1500), act)
+    if (change === 'move') {
+      this.letJoin(machine, named?.address ?? machine.address)
+      later(() => this.#restartMoved(machine))
+    }
+    if (change !== 'remove') return
+    for (const request of this.#removals) if (request.member === member) this.#removals.delete(request)
+    this.#removed.add(machine)
+    this.letJoin(machine)
+    later(() => {
+      this.#removed.delete(machine)
+      operator.clearOut(machine)
+    })
+  }
+
+  /** From its next start on the machine has `--join`, and listens at `address`. */
+  letJoin(machine: Machine, address = machine.address): void {
+    const { machines } = this.#world
+    machine.flags = { members: [], addresses: new Map([[machine.id, address]]), join: [] }
+    const join = machines.map((each) => each.address)
+    for (const each of machines) if (each.flags.members.length === 0) each.flags = { ...each.flags, join }
+  }
+
+  /** Those that wait to be added may know no other address than its former one. */
+  #restartMoved(moved: Machine): void {
+    for (const machine of this.#world.machines) if (machine === moved || machine.node?.founding === null) machine.stop()
+  }
+
+  #add(asked: Machine, { id, address }: Machine, isForced: boolean): void {
+    this.ask(asked, { kind: 'add', member: id, address, isForced })
+  }
+}

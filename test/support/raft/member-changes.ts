@@ -1,0 +1,26 @@
+// The operator and the shell that change members in a world of Raft cores.
+import type { MemberChange } from '../../../src/raft/input.ts'
+import { currentDisk } from '../../../src/raft/members.ts'
+import { give } from './world.ts'
+import { isBearable } from './disk-losses.ts'
+import type { Member, World } from './world.ts'
+
+/** Asks `leader` for a change of `member`. One that is added comes with the disk that it has, empty or not. */
+export function askForChange(world: World, leader: Member, kind: MemberChange['kind'], { id, disk }: Member): void {
+  const diskId = currentDisk(leader.state, id) ?? disk.diskId
+  give(world, leader, {
+    kind: 'changeMembers',
+    change: { kind, member: id, diskId, address: id },
+    addresses: new Map(),
+  })
+}
+
+/** Takes `member` one step around: added, promoted, removed. Lost disks stay a minority. */
+export function changeIfAllowed(world: World, leader: Member, member: Member): void {
+  const { members, voters } = leader.state
+  if (leader.isStalled) return
+  if (!members.includes(member.id)) return askForChange(world, leader, 'add', member)
+  const votes = voters.includes(member.id)
+  const after = votes ? voters.filter((id) => id !== member.id) : [...voters, member.id]
+  if (isBearable(world, after, null)) askForChange(world, leader, votes ? 'remove' : 'promote', member)
+}
