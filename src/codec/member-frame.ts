@@ -47,7 +47,7 @@ export interface ChangeRefused {
   readonly kind: 'changeRefused'
   readonly id: number
   readonly reason: keyof typeof refusals
-  /** The voters that the leader does not hear. */
+  /** The voters that do not answer the leader, or lag behind. */
   readonly silent: readonly NodeId[]
 }
 

@@ -8,22 +8,25 @@ import type { Ending } from '../../src/exit-codes.ts'
 import type { Timeline } from './timeline.ts'
 
 /** Frequent checkpoints, and almost no log kept behind them, so that a member that was away needs a snapshot. */
-const flags = { 'checkpoint-entries': '50', 'log-tail-bytes': '2000', 'disk-low-bytes': '0' }
+const usualFlags = { 'checkpoint-entries': '50', 'log-tail-bytes': '2000', 'disk-low-bytes': '0' }
 
 export class Member implements AsyncDisposable {
   readonly id: string
   readonly node: ClusterNode
-  readonly #httpUrl: string
+  readonly #flags: Readonly<Record<string, string>>
   readonly #timeline: Timeline
   #mayEnd = true
   #isRunning = false
   #isOver = false
 
   /** `httpUrl` is the address that it gives to others. */
-  constructor(node: ClusterNode, { httpUrl, timeline }: { httpUrl: string; timeline: Timeline }) {
+  constructor(
+    node: ClusterNode,
+    { httpUrl, timeline, flags }: { httpUrl: string; timeline: Timeline; flags?: Readonly<Record<string, string>> },
+  ) {
     this.node = node
     this.id = node.id
-    this.#httpUrl = httpUrl
+    this.#flags = { ...usualFlags, 'http-url': httpUrl, ...flags }
     this.#timeline = timeline
   }
 
@@ -31,7 +34,7 @@ export class Member implements AsyncDisposable {
     if (this.#isOver) throw new Error(`the round is over for ${this.id}`)
     this.#mayEnd = false
     this.#isRunning = true
-    this.node.start({ ...flags, 'http-url': this.#httpUrl })
+    this.node.start(this.#flags)
     const up = this.#timeline.begin(this.id, 'up')
     void this.node.exited().then((code) => {
       this.#isRunning = false

@@ -33,7 +33,8 @@ export class NamespacedNetwork implements PeerNetwork {
 
   static async lay({ size, folder, program }: ClusterPlan): Promise<NamespacedNetwork> {
     const ids = Array.from({ length: size }, (_, position) => `n${position + 1}`)
-    ip(`link add ${bridge} type bridge`)
+    // Without an address of its own a bridge has that of one of its ports, and changes it when that one goes.
+    ip(`link add ${bridge} address 02:00:00:00:00:fe type bridge`)
     ip(`address add ${subnet}.254/24 dev ${bridge}`)
     ip(`link set ${bridge} up`)
     for (const id of ids) {
@@ -60,6 +61,11 @@ export class NamespacedNetwork implements PeerNetwork {
 
   trouble(troubles: readonly Trouble[]): Promise<() => Promise<void>> {
     return this.#troubles.add(troubles)
+  }
+
+  /** Pulls the cable of a host, or puts it back. Without it neither members nor clients get any answer. */
+  plug(id: string, isIn: boolean): void {
+    ip(`link set ${id} ${isIn ? `master ${bridge}` : 'nomaster'}`)
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

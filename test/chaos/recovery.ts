@@ -31,7 +31,14 @@ export async function takeLasting([first]: readonly ClusterNode[]): Promise<Last
 
 /** Rejects if something that must happen does not. Records a breach for everything that must not be. */
 export async function judgeRest(
-  { members, network: { nodes }, clientProcesses }: Scene,
+  {
+    members,
+    network: { nodes },
+    clientProcesses,
+  }: Pick<Scene, 'members'> & {
+    readonly network: Pick<Scene['network'], 'nodes'>
+    readonly clientProcesses: Pick<Scene['clientProcesses'], 'finish'>
+  },
   { timeline, lasting }: { readonly timeline: Timeline; readonly lasting: Lasting },
 ): Promise<void> {
   await Promise.all(nodes.map((node) => node.ready()))

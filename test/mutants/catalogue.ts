@@ -7,6 +7,7 @@ import { electionMutants } from './elections.ts'
 import { eventMutants } from './events.ts'
 import { holdingMutants } from './holding.ts'
 import { lockMutants } from './lockfsm.ts'
+import { memberMutants } from './members.ts'
 import type { Mutant } from './mutant.ts'
 import { nodeMutants } from './node.ts'
 import { replicationMutants } from './replication.ts'
@@ -20,6 +21,7 @@ export const mutants: readonly Mutant[] = [
   ...electionMutants,
   ...replicationMutants,
   ...diskMutants,
+  ...memberMutants,
   ...timeMutants,
   ...lockMutants,
   ...sharingMutants,

@@ -108,12 +108,12 @@ function problemOf(
     case 'removeFirst':
       return {
         code: 'majority_at_risk',
-        detail: `the leader does not hear ${silent}. If ${member} is to take the place of a member that is gone, remove that one first: it would go on counting, and the cluster would bear fewer failures than its size promises`,
+        detail: `the leader cannot count on ${silent} (down, cut off or behind). If ${member} is to take the place of a member that is gone, remove that one first: it would go on counting, and the cluster would bear fewer failures than its size promises`,
       }
     case 'noMajority':
       return {
         code: 'majority_at_risk',
-        detail: `without ${member} the voters are ${voters.join(', ')}, and the leader does not hear ${silent}. The rest is no majority: no lock would be granted or renewed and no member changed until more are back, and if they never are, only a backup helps. Remove members that are gone first`,
+        detail: `without ${member} the voters are ${voters.join(', ')}, and the leader cannot count on ${silent} (down, cut off or behind). The rest is no majority: no lock would be granted or renewed and no member changed until more are back, and if they never are, only a backup helps. Remove members that are gone first`,
       }
     case 'oldVersion':
       return {

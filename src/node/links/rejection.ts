@@ -22,7 +22,7 @@ export function explainRejection(reason: RejectReason, { ours, theirs, process, 
     case 'stranger':
       return `${node} has disk ${diskId}, but cluster ${ours.founding.clusterId} knows it with another disk`
     case 'replaced':
-      return `${node} has disk ${diskId}, but is already connected with the disk that counts`
+      return `${node} has disk ${diskId}, but is already connected with the disk that counts. The node with this one was removed or replaced: stop it`
     case 'other_members':
       if (founding.members === ours.founding.members) {
         return `${node} runs Holdfast ${program.release}, which does not know version ${version} of this cluster: start it with the program of the other members, ${ours.program.release}`

@@ -1,8 +1,9 @@
 // What the leader does about members: it promotes learners, and appends the changes that operators ask for. The core
 // refuses what is unsafe (raft/member-changes.ts). Here is what is safe but unwise: changes after which the voters that
-// answer are no majority, or a scarcer one than they need be.
+// answer are no majority, or a scarcer one than they need be. Only answers that come after the request count: a
+// host that has just lost power was heard a moment ago.
 import type { ChangeRefused, ChangeRequest } from '../../codec/member-frame.ts'
-import type { NodeId } from '../../ids.ts'
+import type { Index, NodeId } from '../../ids.ts'
 import type { RefuseChange } from '../../raft/effect.ts'
 import type { MemberChange } from '../../raft/input.ts'
 import { whyNotChange } from '../../raft/member-changes.ts'
@@ -13,6 +14,9 @@ import type { RaftDriver } from '../core/raft-driver.ts'
 import { Promotions } from './promotions.ts'
 import type { Roster } from './roster.ts'
 
+/** How long voters have to answer, once a heartbeat has asked them. */
+const answerMs = 400
+
 export interface ReconfigurationParts {
   readonly core: RaftDriver
   readonly roster: Pick<Roster, 'committed'>
@@ -21,31 +25,61 @@ export interface ReconfigurationParts {
   refuse(to: NodeId, refusal: ChangeRefused): void
 }
 
+interface Pending {
+  readonly from: NodeId
+  readonly request: ChangeRequest
+  /** The newest heartbeat round and the commit index when it came. Voters must get beyond the one, and up to the other. */
+  readonly round: number
+  readonly commitIndex: Index
+  readonly until: number
+}
+
 export class Reconfiguration {
   readonly #parts: ReconfigurationParts
   readonly #promotions = new Promotions()
-  readonly #requests: { readonly from: NodeId; readonly request: ChangeRequest }[] = []
+  #pending: readonly Pending[] = []
 
   constructor(parts: ReconfigurationParts) {
     this.#parts = parts
   }
 
-  /** The request is judged in the next turn, by what has arrived until then. */
   receive(from: NodeId, request: ChangeRequest): void {
-    this.#requests.push({ from, request })
+    const { role, commitIndex, now, options } = this.#parts.core.raft
+    const round = role.kind === 'leader' ? role.rounds.current : 0
+    this.#pending = [
+      ...this.#pending,
+      { from, request, round, commitIndex, until: now + 2 * options.heartbeatMs + answerMs },
+    ]
   }
 
   turn(now: number): void {
     const { raft } = this.#parts.core
-    for (let next = this.#requests.shift(); next !== undefined; next = this.#requests.shift()) {
-      const { id, change, isForced } = next.request
-      const silent = raft.voters.filter((voter) => !this.#isWell(voter, now))
-      const reason =
-        whyNotChange(raft, change) ?? (isForced ? null : whyUnwise(raft, change, silent)) ?? this.#append(change, now)
-      if (reason !== null) this.#parts.refuse(next.from, { kind: 'changeRefused', id, reason, silent })
-    }
-    const learner = this.#promotions.due(raft, now, (member) => this.#isWell(member, now))
+    if (this.#pending.length > 0) this.#pending = this.#pending.filter((pending) => !this.#decide(pending, now))
+    const learner = this.#promotions.due(
+      raft,
+      now,
+      (member) => this.#parts.isAvailable(member) && isHeard(raft, member, now),
+    )
     if (learner !== null) this.#append({ kind: 'promote', member: learner.id, diskId: learner.diskId }, now)
+  }
+
+  /** Appends the change or refuses it. Returns false if voters may still answer. */
+  #decide({ from, request, round, commitIndex, until }: Pending, now: number): boolean {
+    const { raft } = this.#parts.core
+    const { id, change, isForced } = request
+    const silent = raft.voters.filter((voter) => {
+      const progress = raft.role.kind === 'leader' ? raft.role.progress.get(voter) : undefined
+      if (progress === undefined) return false
+      return (
+        progress.roundAnswered <= round || progress.voterMatchIndex < commitIndex || !this.#parts.isAvailable(voter)
+      )
+    })
+    const unsafe = whyNotChange(raft, change)
+    const unwise = isForced ? null : whyUnwise(raft, change, silent)
+    if (unsafe === null && unwise !== null && now < until) return false
+    const reason = unsafe ?? unwise ?? this.#append(change, now)
+    if (reason !== null) this.#parts.refuse(from, { kind: 'changeRefused', id, reason, silent })
+    return true
   }
 
   #append(change: MemberChange, now: number): RefuseChange['reason'] | null {
@@ -54,11 +88,6 @@ export class Reconfiguration {
       roster.committed().flatMap(({ id, address }) => (address === null ? [] : [[id, address]])),
     )
     return core.changeMembers({ change, addresses }, now)
-  }
-
-  #isWell(member: NodeId, now: number): boolean {
-    const { raft } = this.#parts.core
-    return member === raft.self || (this.#parts.isAvailable(member) && isHeard(raft, member, now))
   }
 }
 

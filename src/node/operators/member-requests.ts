@@ -66,6 +66,8 @@ interface Call {
   readonly begunAt: number
   /** What a leader was asked and has not refused. */
   asked: ChangeRequest | null
+  /** What was last asked, refused or not. Another operator may have it done meanwhile. */
+  change: MemberChange | null
 }
 
 export class MemberRequests {
@@ -77,7 +79,7 @@ export class MemberRequests {
   }
 
   begin(request: MemberRequest, done: (result: MemberResult) => void): void {
-    const call: Call = { request, done, begunAt: this.#parts.host.now(), asked: null }
+    const call: Call = { request, done, begunAt: this.#parts.host.now(), asked: null, change: null }
     this.#calls.add(call)
     this.#attempt(call)
   }
@@ -123,6 +125,7 @@ export class MemberRequests {
     const members = roster.committed()
     const known = memberIn(members, member)
     if (lock.version < since.memberChanges) return this.#refuse(call, { kind: 'oldVersion' })
+    if (call.change?.kind === 'remove') return this.#ask(call, call.change)
     if (request.kind === 'remove') {
       if (known === null) return this.#refuse(call, { kind: 'unknownMember' })
       return this.#ask(call, { kind: 'remove', member, diskId: known.diskId })
@@ -152,6 +155,7 @@ export class MemberRequests {
     if (!this.#calls.has(call)) return
     if (isDone(change, committedConfiguration(this.#parts.raft)))
       return this.#settle(call, { kind: 'done', isChanged: false })
+    call.change = change
     // Random, so that the refusal of an earlier process's request is not taken for that of ours (B71).
     const id = Math.floor(this.#parts.host.random() * 2 ** 48)
     const asked: ChangeRequest = { kind: 'changeRequest', id, change, isForced: call.request.isForced }

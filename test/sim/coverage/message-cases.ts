@@ -62,6 +62,9 @@ export class MessageCounter {
     // Not a member yet, or no longer one.
     if (role === undefined) return
     const mode = saidByLeaders.has(kind) ? toldBy : modeOf(by, from)
+    // A leader does not track those who are no members, and one that was removed resigns as it hands over.
+    const isOutsider = by.node?.replica?.core.raft.members.includes(from) === false
+    if (mode === 'none' && isOutsider) return
     const situation = nameOf(role, kind, mode)
     const count = this.#counts[situation] ?? 0
     if (count === 0) {

@@ -266,7 +266,7 @@ t.test('a node that is added twice, under a wrong name or at a wrong address cha
   site.startEmpty(e, { join: [addressOf(b.id, 9)] })
   t.match(site.ask(adding(e)), { why: /reaches no member/ })
   e.crash(true)
-  t.match(site.ask(adding(e)), { why: /no answer within/ })
+  t.match(site.ask(adding(e)), { why: /no node answers/ })
   t.same(site.ask(removing(e)), { kind: 'unknownMember' })
   site.add(d)
   t.same(site.ask(adding(d)), { kind: 'done', isChanged: false })

@@ -163,7 +163,8 @@ export class Frontend {
     this.#connections.delete(connection)
     const isGrant = answer.kind === 'outcome' && answer.result.kind === 'granted'
     if (isGrant && connection.mark !== null) this.grantsBegun.add(connection.mark)
-    const said = connection.machine.isStopping ? { ...answer, atStop: true } : answer
+    const { isStopping, node } = connection.machine
+    const said = isStopping || node?.isLeaving === true ? { ...answer, atStop: true } : answer
     const slow = this.#random.chance(this.slowAnswers.chance) ? this.#random.between(0, this.slowAnswers.msMax) : 0
     this.#timeline.after(this.#delay() + slow, () => {
       if (connection.clientGone) return

@@ -1,0 +1,85 @@
+// Three hosts grow to five, the leader's is lost and replaced, and they shrink to three again, all under load. The history
+// of the clients is judged as in any round. Times are printed, not judged: they depend on the machine.
+import { setTimeout as pause } from 'node:timers/promises'
+import { until } from '../../support/processes/process-cluster.ts'
+import { instant } from '../clients/instant.ts'
+import { breachesIn } from '../judge.ts'
+import type { Member } from '../member.ts'
+import { NamespacedNetwork } from '../namespaced-network.ts'
+import { judgeRest, takeLasting } from '../recovery.ts'
+import { isAnswer } from '../report/figures.ts'
+import { endWithStarter } from '../sandbox.ts'
+import { Timeline } from '../timeline.ts'
+import { Hosts } from './hosts.ts'
+import { Load } from './load.ts'
+
+/** Each step is watched for at least this long, and for a while after it is done. */
+const stepMs = 3000
+const afterMs = 1000
+
+const folder = process.argv[2] ?? ''
+endWithStarter()
+const timeline = new Timeline()
+const network = await NamespacedNetwork.lay({ size: 6, folder, program: null })
+const hosts = await Hosts.start(network.nodes, { founders: 3, folder, timeline })
+const lasting = await takeLasting(hosts.nodes)
+const load = new Load(network.nodes.map(({ url }) => url))
+
+try {
+  await Promise.race([live(), timeline.broken])
+} catch (error) {
+  if (timeline.breaches.length === 0) timeline.breach(String(error))
+}
+const breaches = [...timeline.breaches, ...breachesIn(load.told)]
+for (const breach of breaches) console.log(`BREACH ${breach}`)
+console.log(`${load.told.filter(isAnswer).length} answers to contending clients were judged`)
+const failed = Math.min(1, breaches.length)
+console.log(`# { total: 1, pass: ${1 - failed}, fail: ${failed} }`)
+process.exit(failed)
+
+async function live(): Promise<void> {
+  console.log(row('', 'grants', 'longest gap', 'p99'))
+  await step('warming up', () => pause(2 * stepMs))
+  await step('three members')
+  await step('a fourth is added', () => hosts.add())
+  await step('a fifth is added', () => hosts.add())
+  await step('five members')
+  const lost = await hosts.leader()
+  await step("the leader's cable is pulled", async () => {
+    network.plug(lost.id, false)
+    hosts.giveUp(lost)
+    await hosts.leader()
+  })
+  await until(
+    'a replacement is refused while the lost one counts',
+    async () => (await hosts.askToAdd()).body['code'] === 'majority_at_risk',
+  )
+  await step('it is removed', () => hosts.remove(lost))
+  await step('another is added', () => hosts.add())
+  const leader = await hosts.leader()
+  await step('a follower is removed', () => retire(hosts.members.find((member) => member !== leader) ?? leader))
+  await step('the leader is removed', async () => retire(await hosts.leader()))
+  await step('the lost host turns up', () => {
+    network.plug(lost.id, true)
+    return lost.endsAs('removed')
+  })
+  const { members, nodes } = hosts
+  await judgeRest({ members, network: { nodes }, clientProcesses: load }, { timeline, lasting })
+}
+
+function retire(member: Member): Promise<unknown> {
+  return Promise.all([member.endsAs('removed'), hosts.remove(member)])
+}
+
+async function step(what: string, act: () => Promise<unknown> = async () => {}): Promise<void> {
+  const began = instant()
+  await Promise.all([act().then(() => pause(afterMs)), pause(stepMs)])
+  const ended = instant()
+  await until(`locks are granted after this: ${what}`, async () => load.paceSince(ended).grants > 0)
+  const { grants, gapMs, p99Ms } = load.paceSince(began)
+  console.log(row(what, String(grants), `${gapMs.toFixed(0)} ms`, `${p99Ms.toFixed(1)} ms`))
+}
+
+function row(what: string, ...figures: readonly string[]): string {
+  return what.padEnd(30) + figures.map((figure) => figure.padStart(13)).join('')
+}

@@ -1,0 +1,27 @@
+// `npm run test:members` takes a cluster in network namespaces through the years of its life in a minute (life.ts).
+// `--logs FOLDER` keeps the logs and the data of its nodes there.
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { readFlags } from '../../support/commands/flags.ts'
+import { whenInterrupted } from '../../support/commands/interrupted.ts'
+import { compiled } from '../../support/compiled.ts'
+import { runInSandbox, whyNoNamespaces } from '../sandbox.ts'
+
+const { values } = readFlags(import.meta.url, { options: { logs: { type: 'string' } } })
+const obstacle = whyNoNamespaces()
+if (obstacle === null) {
+  const stop = new AbortController()
+  whenInterrupted(() => stop.abort())
+  const folder = mkdtempSync(join(values.logs ?? tmpdir(), 'holdfast-members-'))
+  try {
+    process.exitCode = await runInSandbox([compiled('test/chaos/members/life.js'), folder], {
+      hasNamespaces: true,
+      signal: stop.signal,
+    })
+  } finally {
+    if (values.logs === undefined) rmSync(folder, { recursive: true, force: true })
+  }
+} else {
+  console.log(`not tested: there are no namespaces here (${obstacle})`)
+}

@@ -1,0 +1,76 @@
+// `holdfast members` and `--join` with real processes, and with what operators get wrong.
+import { rmSync } from 'node:fs'
+import t from 'tap'
+import { exitCodes } from '../../src/exit-codes.ts'
+import { holdfast } from '../cli/command-line.ts'
+import { call, lockUrl, tokenIn } from '../support/processes/http-client.ts'
+import { freePort, ProcessCluster, until } from '../support/processes/process-cluster.ts'
+import type { ClusterNode } from '../support/processes/process-cluster.ts'
+
+const cluster = await ProcessCluster.prepare(t, 3)
+const [n1, n2, n3] = [cluster.node('n1'), cluster.node('n2'), cluster.node('n3')]
+const addressOf = ({ place }: ClusterNode): string => `127.0.0.1:${place.peerPort}`
+const alone = (node: ClusterNode) => ({ members: `${node.id}=${addressOf(node)}` })
+const joining = (node: ClusterNode, at: ClusterNode) => ({ ...alone(node), join: addressOf(at) })
+const logs = (node: ClusterNode, line: RegExp) => until(`${node.id} logs ${line}`, async () => line.test(node.log))
+const members = (...words: string[]) => holdfast(t, ['members', ...words], { HOLDFAST_ENDPOINTS: n1.url })
+const add = (id: string, address: string) => call(`${n1.url}/v1/cluster/members`, { body: { id, address } })
+
+for (const node of [n1, n2]) node.start(alone(node))
+n3.start(joining(n3, n2))
+await Promise.all([n1.ready(), n2.ready(), logs(n3, /waiting to be added.*holdfast members add n3 127/)])
+const token = tokenIn(await call(lockUrl(n1.url, 'kept', 'acquire'), { body: { ttlMs: 600_000 } }))
+
+t.test('B90 nodes that were founded as two clusters are found out, and not merged', async (t) => {
+  const [listed, founder, joiner] = await Promise.all([
+    members('--endpoints', `${n1.url},${n2.url}`),
+    add('n2', addressOf(n2)),
+    add('n3', addressOf(n3)),
+  ])
+  t.match(listed.err, /belong to 2 clusters, each of which grants every lock: n1 to \w+; n2 to \w+/)
+  t.match(founder, { status: 409, body: { detail: /belongs to another cluster.*cannot be merged/ } })
+  t.match(joiner, { status: 409, body: { detail: /waits for another cluster/ } })
+  await Promise.all([n2.kill(), n3.kill()])
+  n2.start(joining(n2, n1))
+  await logs(n2, /this node stays in cluster \w+, whose data it has/)
+})
+
+t.test('an address that is none, or where no node answers, is refused with the reason', async (t) => {
+  for (const address of ['', 'n4', 'http://n4:7200', '0.0.0.0:7200', 'n4:70000', 'n4\u0000:1'])
+    t.match(await add('n4', address), { status: 400, body: { field: 'address' } }, JSON.stringify(address))
+  const [nobody, http] = await Promise.all([add('n3', addressOf(n3)), add('n2', `127.0.0.1:${n2.place.httpPort}`)])
+  t.match(nobody.body, { code: 'member_change_refused', detail: /nothing listens there/ })
+  t.match(http.body, { code: 'member_change_refused', detail: /port for clients/ })
+  t.match((await call(`${n1.url}/v1/cluster/members/n1/remove`, { body: {} })).body, {
+    detail: /last member that votes/,
+  })
+})
+
+t.test('one member becomes three; a wrong --join has left no trace', async (t) => {
+  await n2.kill()
+  rmSync(n2.folder, { recursive: true })
+  for (const node of [n2, n3]) node.start(joining(node, n1))
+  await Promise.all([n2, n3].map((node) => until(`${node.id} runs`, () => node.view())))
+  for (const added of await Promise.all([n2, n3].map((node) => members('add', node.id, addressOf(node)))))
+    t.match(added, { code: 0, out: /^n[23] votes/ })
+  t.same((await add('n3', addressOf(n3))).body, { member: 'n3', changed: false, voters: ['n1', 'n2', 'n3'] })
+  t.match(n1.log, /give it --join/)
+})
+
+t.test('a member moves with its data', async (t) => {
+  const address = `127.0.0.1:${await freePort()}`
+  await n3.stop()
+  n3.start({ ...joining(n3, n1), 'peer-address': address })
+  await until('n3 runs', () => n3.view())
+  t.match(await members('move', 'n3', address), { code: 0 })
+  await n3.ready()
+  t.match((await members()).out, new RegExp(`^n3 +(voter|leader) +yes +\\d+ +${address} `, 'm'))
+})
+
+t.test('the founder is removed and ends, also when it is started again; its lock stays held', async (t) => {
+  t.match(await members('remove', 'n1'), { code: 0, out: 'n1 is removed. Voters: n2, n3; none of them may fail' })
+  t.equal(await n1.exited(), exitCodes.removed.code)
+  n1.start(alone(n1))
+  t.equal(await n1.exited(), exitCodes.removed.code)
+  t.match((await call(lockUrl(n3.url, 'kept', 'check'), { body: { token } })).body, { valid: true })
+})

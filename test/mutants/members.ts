@@ -1,0 +1,95 @@
+// Mutants of how members are added, removed and moved.
+import type { Edit, Mutant } from './mutant.ts'
+
+const changes = 'src/raft/member-changes.ts'
+const tests = ['raft/member-changes', 'raft/scripts', 'sim/histories/members']
+
+function mutant(name: string, breaks: string, edit: Edit, more: Partial<Mutant> = {}): Mutant {
+  return { name, breaks, edits: [edit], tests, faults: 'members', ...more }
+}
+
+export const memberMutants: readonly Mutant[] = [
+  mutant(
+    'a learner counts towards a commit',
+    'B17, B75',
+    {
+      file: 'src/raft/quorum.ts',
+      find: 'for (const voter of voters)',
+      put: 'for (const voter of new Set([...voters, ...progress.keys()]))',
+    },
+    { number: 6 },
+  ),
+  mutant(
+    'members change before the leader has committed an entry of its term',
+    'B93',
+    { file: changes, find: '!hasCommittedInTerm(state, role)', put: 'false' },
+    { number: 16 },
+  ),
+  mutant('members change while another change is not committed', 'B94', {
+    file: changes,
+    find: 'if (isChanging(state))',
+    put: 'if (false)',
+  }),
+  mutant('a removed leader counts its own disk', 'B95', {
+    file: 'src/raft/quorum.ts',
+    find: 'for (const voter of voters)',
+    put: 'for (const voter of new Set([...voters, self]))',
+  }),
+  mutant('a removed candidate counts its own vote', 'B95, H73', {
+    file: 'src/raft/quorum.ts',
+    find: 'voters.filter((voter) => granted.has(voter)).length',
+    put: 'granted.size',
+  }),
+  mutant('a removed leader goes on leading', 'B95', {
+    file: 'src/raft/transfer.ts',
+    find: 'if (!isEligible(state))',
+    put: 'if (false)',
+  }),
+  mutant('a leader gives up as soon as it has appended its removal', 'B95, H73', {
+    file: 'src/raft/configuration.ts',
+    find: 'newest === undefined || !isChanging(state)',
+    put: 'true',
+  }),
+  mutant('a learner campaigns', 'B60', { file: 'src/raft/election.ts', find: ' && isEligible(state)', put: '' }),
+  mutant('a learner refuses its vote', 'H72', {
+    file: 'src/raft/election.ts',
+    find: 'isVoter(state) && voter !== null',
+    put: 'isVoter(state) && isEligible(state) && voter !== null',
+  }),
+  mutant('a learner is sent entries that are not committed', 'H74', {
+    file: 'src/raft/replication.ts',
+    find: 'state.voters.includes(member) ?',
+    put: 'true ?',
+  }),
+  mutant('a change of members outlives the truncation of its entry', 'B94', {
+    file: 'src/raft/following.ts',
+    find: 'replaced || log.changes',
+    put: 'log.changes',
+  }),
+  mutant('a member that the log does not name yet is ignored', 'H71', {
+    file: 'src/raft/step.ts',
+    find: 'from === state.self ||',
+    put: 'from === state.self || !state.members.includes(from) ||',
+  }),
+  mutant('a member that the log does not name yet is taken for removed', 'H71', {
+    file: 'src/node/membership/roster.ts',
+    find: 'raft.commitIndex < memberSince',
+    put: 'false',
+  }),
+  mutant('a removed node keeps its attempts', 'H75', {
+    file: 'src/node/core/table-entry.ts',
+    find: "note.change === 'remove'",
+    put: 'false',
+  }),
+  mutant('a new node takes the removal of its namesake for its own', 'H76', {
+    file: 'src/node/membership/membership.ts',
+    find: '(this.#memberSince ?? Infinity) < index',
+    put: 'index > 0',
+  }),
+  mutant(
+    'a learner is promoted however far behind it is',
+    'B96',
+    { file: 'src/node/membership/promotions.ts', find: 'progress.voterMatchIndex >= round.target', put: 'true' },
+    { unseen: 'it only slows commits down' },
+  ),
+]
