@@ -220,7 +220,9 @@ up() {
   say "$size $http_base $peer_base" >"$folder/cluster"
   for_all start_node
   for n in $nodes; do wait_ready "$n"; done
-  say "$size nodes serve; any of them takes any call (API: $(url "${nodes:0:1}")/docs):"
+  local serve="$size nodes serve; any of them takes any call"
+  ((size > 1)) || serve='1 node serves'
+  say "$serve (API: $(url "${nodes:0:1}")/docs):"
   for n in $nodes; do say "  n$n  $(url "$n")"; done
   say "In a browser, who holds what: $(url "${nodes:0:1}")/"
   say 'Take a lock:'

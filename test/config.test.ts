@@ -185,3 +185,15 @@ t.test('--never-found works alone, with a value and as a variable, and a typo do
   t.equal(readConfig([...one, '--never-found=false'], { HOLDFAST_NEVER_FOUND: '1' }).neverFound, false)
   t.throws(() => readConfig(one, { HOLDFAST_NEVER_FOUND: 'ture' }), /--never-found: "ture" is not one of true/)
 })
+
+t.test('a node that joins needs an address of its own, and takes those of members as people write them', async (t) => {
+  const read = (...args: string[]) => readConfig(['--id', 'n4', ...args], {})
+  const { join, peerListen } = read('--peer-address', 'd:4', '--join', 'a:1, n2=b:2,tcp://[::1]:3')
+  t.same([...join, peerListen].map(addressText), ['a:1', 'b:2', '[::1]:3', 'd:4'])
+  t.throws(() => read('--join', 'a:1'), /--peer-address .* is missing/)
+  t.throws(() => read('--join', 'a'), /--join: "a" is not host:port/)
+  t.throws(() => read('--join', 'http://a:7100'), /is an address for clients/)
+  t.throws(() => read('--join', 'a:1', '--peer-address', '0.0.0.0:4'), /Give that to --peer-listen/)
+  t.throws(() => read('--join', 'a:1', '--restore', 'file'), /only one of them/)
+  t.throws(() => read('--join', 'a:1', '--id', 'n 4'), /--id: "n 4" is not/)
+})

@@ -174,6 +174,14 @@ t.test('start shows that the others refuse a node whose folder is gone, and repl
   t.equal((await call(`${url(3)}/readyz`, { method: 'GET' })).status, 200)
 })
 
+t.test('remove takes a node out and add brings one in; both may be repeated', async (t) => {
+  t.match(await run('remove', '1'), { code: 0, out: 'n1 is removed' })
+  t.match(await run('remove', '1'), { code: 0, out: 'n1 is not a member' })
+  t.same([...(await status()).keys()], ['n2', 'n3'])
+  t.match(await run('add', '1'), { code: 0, out: 'n1 votes. Voters: n1, n2, n3' })
+  t.match(await run('add', '1'), { code: 0, out: 'n1 is a member already' })
+})
+
 t.test('backup does not overwrite a file, and restore needs a file and does not overwrite data', async (t) => {
   const file = join(elsewhere, 'of-today.backup')
   t.match(await run('backup', file), { code: 0, out: /\d+ bytes from/ })

@@ -15,6 +15,8 @@ import { smallest } from './worlds.ts'
 t.test('the core behaves the same whatever the members are called', async (t) => {
   let steps = 0
   const compared: Core = (state, input) => {
+    // Between equally good successors a removed leader does choose by name.
+    if (state.role.kind === 'leader' && !isEligible(state)) return step(state, input)
     const others = [mirrored, turnedBy(1), turnedBy(2)].map((naming) => {
       const other = renamedState(state, naming)
       return { naming, other, effects: step(other, renamed(input, naming)) }
@@ -22,7 +24,7 @@ t.test('the core behaves the same whatever the members are called', async (t) =>
     const effects = step(state, input)
     for (const { naming, other, effects: theirs } of others) {
       const ours = textOf([renamedState(state, naming), inOrder(renamed(effects, naming))])
-      if (textOf([other, inOrder(theirs)]) !== ours) t.fail(`${naming.join()}: ${textOf(input)} at ${textOf(state)}`)
+      if (textOf([renamed(other, unchanged), inOrder(theirs)]) !== ours) t.fail(`${naming.join()}: ${textOf(input)} at ${textOf(state)}`)
     }
     steps++
     return effects

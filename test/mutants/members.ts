@@ -81,7 +81,7 @@ export const memberMutants: readonly Mutant[] = [
     find: "note.change === 'remove'",
     put: 'false',
   }),
-  mutant('a new node takes the removal of its namesake for its own', 'H76', {
+  mutant('a new node takes entries from before it came for its removal', 'H76', {
     file: 'src/node/membership/membership.ts',
     find: '(this.#memberSince ?? Infinity) < index',
     put: 'index > 0',

@@ -34,6 +34,8 @@ export class Joining {
   readonly #contacts = new Set<string>()
   readonly #reported = new Set<string>()
   #clusterId: ClusterId | null
+  /** Of the answers so far. Members that lag behind it tell of the past. */
+  #newestIndex = 0
   #isDone = false
 
   constructor(parts: JoiningParts) {
@@ -71,7 +73,8 @@ export class Joining {
     if (record === null) return this.#report('warn', `--join: the node at ${from} belongs to no cluster yet`)
     this.#clusterId ??= record.clusterId
     if (record.clusterId !== this.#clusterId) return this.#reportOtherCluster(from, record.clusterId)
-    if (this.#isDone || configuration.length === 0) return
+    if (this.#isDone || configuration.length === 0 || index < this.#newestIndex) return
+    this.#newestIndex = index
     const own = memberIn(configuration, self)
     if (own?.diskId === diskId || clusterId !== null) {
       this.#isDone = true

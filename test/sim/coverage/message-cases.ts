@@ -63,8 +63,9 @@ export class MessageCounter {
     if (role === undefined) return
     const mode = saidByLeaders.has(kind) ? toldBy : modeOf(by, from)
     // A leader does not track those who are no members, and one that was removed resigns as it hands over.
-    const isOutsider = by.node?.replica?.core.raft.members.includes(from) === false
-    if (mode === 'none' && isOutsider) return
+    const members = by.node?.replica?.core.raft.configuration ?? []
+    const haveChanged = members.some(({ address }) => address !== null)
+    if (mode === 'none' && haveChanged && !members.some(({ id }) => id === from)) return
     const situation = nameOf(role, kind, mode)
     const count = this.#counts[situation] ?? 0
     if (count === 0) {

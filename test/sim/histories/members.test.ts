@@ -186,6 +186,19 @@ t.test('H76 a new member that reads of the removal of its namesake stays', async
   t.same([said(site.script, /installed a snapshot/), c.isUp], [0, true])
 })
 
+t.test('H76 a node that was removed before it had joined, and is added again, reads of that and stays', async (t) => {
+  const site = new Site(3, { appendBytesMax: 50 })
+  const [a, , , d] = site.machines
+  site.ask(adding(d))
+  d.crash(false)
+  work(site.script, a, 6)
+  site.ask(removing(d))
+  work(site.script, a, 6)
+  d.start()
+  site.add(d)
+  t.same([said(site.script, /installed a snapshot/), d.isUp], [0, true])
+})
+
 t.test('B96 a learner that lags, or comes and goes, is not promoted until it keeps up', async (t) => {
   const site = new Site(3)
   const { script } = site

@@ -125,8 +125,8 @@ export class MemberChanges {
     this.#removed.add(machine)
     this.letJoin(machine)
     later(() => {
-      this.#removed.delete(machine)
-      operator.clearOut(machine)
+      // One that was removed before it had joined can be added again as it is.
+      if (this.#removed.delete(machine) && !this.isMember(machine)) operator.clearOut(machine)
     })
   }
 
@@ -144,6 +144,8 @@ export class MemberChanges {
   }
 
   #add(asked: Machine, { id, address }: Machine, isForced: boolean): void {
+    // Its disk is about to be thrown away.
+    if (this.#removed.has(this.#world.machine(id))) return
     this.ask(asked, { kind: 'add', member: id, address, isForced })
   }
 }

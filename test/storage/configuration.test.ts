@@ -1,0 +1,34 @@
+import t from 'tap'
+import { asClusterTime, asDigest, asDiskId, asIndex, asNodeId, asTerm } from '../../src/ids.ts'
+import type { Configuration } from '../../src/raft/entry.ts'
+import { decodeNote, encodeNote } from '../../src/storage/note-record.ts'
+import { decodeCurrent, encodeCurrent } from '../../src/storage/state-record.ts'
+
+const diskId = asDiskId('a'.repeat(32))
+// Names that an object would put in another order, or has already.
+const configuration: Configuration = [
+  { id: asNodeId('10'), diskId, address: '[::1]:7200', isLearner: false },
+  { id: asNodeId('9'), diskId, address: 'b:1', isLearner: true },
+  { id: asNodeId('__proto__'), diskId, address: 'c:1', isLearner: false },
+  { id: asNodeId('constructor'), diskId, address: null, isLearner: false },
+]
+
+t.test('a change of members comes back from its note, and from no part of it', async (t) => {
+  const note = { kind: 'membersChanged', change: 'add', member: asNodeId('9'), configuration } as const
+  const bytes = encodeNote(note)
+  t.strictSame(decodeNote(Buffer.concat([bytes, Buffer.from('payload')]), 0), { note, end: bytes.length })
+  t.ok([...bytes.keys()].every((length) => decodeNote(bytes.subarray(0, length), 0) === null))
+  t.doesNotThrow(() => {
+    for (const [place, byte] of bytes.entries()) decodeNote(Buffer.from(bytes.with(place, ~byte)), 0)
+  })
+})
+
+t.test('members come back from a checkpoint with their addresses and votes, whatever they are called', async (t) => {
+  const place = { index: asIndex(5), term: asTerm(1), time: asClusterTime(0), chain: 'b'.repeat(32) }
+  const current = {
+    batches: 1,
+    generation: 0,
+    checkpoint: { ...place, digest: asDigest(0), records: 0, oldestBucket: 0, configuration },
+  }
+  t.strictSame(decodeCurrent('state', encodeCurrent(current)), current)
+})
