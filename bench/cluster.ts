@@ -99,6 +99,19 @@ export class BenchCluster {
     }
   }
 
+  /** Starts a further node, which waits to be added at `address`. It is not among `nodes`: the caller ends it. */
+  async startJoining(): Promise<Node & { readonly address: string }> {
+    const id = `n${this.nodes.length + 1}`
+    const [peerPort, port = 0] = await freePorts(2)
+    const address = `127.0.0.1:${peerPort}`
+    const usual = this.#arguments(id)
+    const members = usual[usual.indexOf('--members') + 1] ?? ''
+    const child = startProcess([...usual, '--join', members, '--peer-address', address, '--http', `127.0.0.1:${port}`])
+    const http = { host: '127.0.0.1', port }
+    while (child.exitCode === null && (await statusOf(http, '/healthz')) === null) await pause(20)
+    return { id, http, address, folder: join(this.#folder, id), process: child }
+  }
+
   /** Sends the signal and waits until the process has ended. */
   async end(node: Node, signal: 'SIGTERM' | 'SIGKILL'): Promise<void> {
     const gone = exited(node.process)

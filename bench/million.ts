@@ -1,6 +1,7 @@
 // `npm run bench -- million`: what a million held locks cost, and whether checkpoints and snapshots disturb clients.
 // Each part can be run alone with --only. `held` fills one cluster and measures memory, pauses, restarts and a snapshot
 // in it. `cost` compares a cluster with checkpoints and one without. `endless` is minutes of full load.
+import { measureAddedMember } from './added-member.ts'
 import { BenchCluster } from './cluster.ts'
 import { measureCheckpointCost } from './checkpoint-cost.ts'
 import { measureEndless } from './endless.ts'
@@ -58,6 +59,7 @@ async function measureHeld({ locks, sessions, loadSeconds }: MillionOptions, gat
   await measurePauses(cluster, loadSeconds, gathering, `with ${locks} held`)
   await measureRestarts(cluster, gathering)
   await measureReplacedDisk(cluster, gathering)
+  await measureAddedMember(cluster, gathering)
 }
 
 /** Powers of ten from 10^4 up to the requested number, and that number. */

@@ -1,11 +1,12 @@
 // The walk treats members as interchangeable, so the core must behave the same whatever they are called. This test
 // repeats every step of some walks with other names.
 import t from 'tap'
+import { isEligible } from '../../src/raft/configuration.ts'
 import type { Effect } from '../../src/raft/effect.ts'
 import type { RaftState } from '../../src/raft/state.ts'
 import { step } from '../../src/raft/step.ts'
 import { textOf } from './interned.ts'
-import { mirrored, renamed, turnedBy } from './names.ts'
+import { mirrored, renamed, turnedBy, unchanged } from './names.ts'
 import type { Naming } from './names.ts'
 import { RaftSpace } from './raft-space.ts'
 import { explore } from './search.ts'
@@ -24,7 +25,8 @@ t.test('the core behaves the same whatever the members are called', async (t) =>
     const effects = step(state, input)
     for (const { naming, other, effects: theirs } of others) {
       const ours = textOf([renamedState(state, naming), inOrder(renamed(effects, naming))])
-      if (textOf([renamed(other, unchanged), inOrder(theirs)]) !== ours) t.fail(`${naming.join()}: ${textOf(input)} at ${textOf(state)}`)
+      if (textOf([renamed(other, unchanged), inOrder(theirs)]) !== ours)
+        t.fail(`${naming.join()}: ${textOf(input)} at ${textOf(state)}`)
     }
     steps++
     return effects
