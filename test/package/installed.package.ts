@@ -60,6 +60,8 @@ t.test('the client alone is small, needs no compiler, and has the guards and hol
   t.equal(project.run('holdfast', '--version'), `${version}\n`)
   const load = `import('holdfast-client').then(({ LockClient }) => console.log(require('holdfast-client').LockClient === LockClient))`
   t.equal(project.run('node', '-e', load), 'true\n')
+  const asJestDoes = `typeof require('./node_modules/holdfast-client/build/cjs/client/index.js').LockClient`
+  t.equal(project.run('node', '-p', asJestDoes), 'function\n')
   const port = await freePort()
   await start(t, ['dev', '--port', String(port), '--data', temporaryFolder(t)]).says('Control-C')
   const cluster = `HOLDFAST_ENDPOINTS=http://127.0.0.1:${port}`
