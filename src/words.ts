@@ -80,6 +80,10 @@ export type RunOutcome = (typeof runOutcomes)[number]
 export const runStates = ['running', 'done', 'failed', 'given_up'] as const
 export type RunState = (typeof runStates)[number]
 
+/** What a list of locks can be narrowed to: those that somebody waits for, or those whose holder proclaims a value. */
+export const lockKinds = ['contended', 'elections'] as const
+export type LockKind = (typeof lockKinds)[number]
+
 /** What a node can be short of, so that it takes no new work. */
 export const shortageNumbers = { disk: 0, memory: 1 } as const
 export type Shortage = keyof typeof shortageNumbers

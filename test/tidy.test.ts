@@ -77,6 +77,7 @@ const reach: Readonly<Record<string, Reach>> = {
       'src/config.ts',
       'src/node',
       'src/lockfsm/views.ts',
+      'src/lockfsm/search-views.ts',
       'src/lockfsm/job-views.ts',
       'src/lockfsm/state/version.ts',
       'src/tls',
@@ -114,7 +115,10 @@ const reach: Readonly<Record<string, Reach>> = {
     types: ['src/raft', 'src/storage'],
   },
   'src/guard': { values: [] },
-  'src/console': { values: [], types: ['src/http/api.ts'] },
+  'src/console': {
+    values: [],
+    types: ['src/http/api.ts', 'src/http/access/access-api.ts', 'src/http/events/events-api.ts'],
+  },
 }
 
 /**

@@ -29,7 +29,7 @@ import {
 import { Fence, HolderCount, Holders, Obstacles, Position, QueueLength, Reason, share } from './holders-api.ts'
 import { SeveralCount, SeveralWaiters, WaitedMs, WaitEndsInMs, Waiter } from './holders-api.ts'
 import { limits } from './limits.ts'
-import { defaultMode, modes, waysToEnd } from '../words.ts'
+import { defaultMode, modes, lockKinds, waysToEnd } from '../words.ts'
 import { attemptFields, onceFields, Run, RunOutcome } from './jobs-api.ts'
 
 export * from './access/access-api.ts'
@@ -67,6 +67,21 @@ export const LocksQuery = Type.Object(
     prefix: Type.Optional(formatted('lock-name-prefix', { description: 'only locks whose names begin with it' })),
     ...page,
   },
+  closed,
+)
+export const LockSearchQuery = Type.Object(
+  {
+    ...LocksQuery.properties,
+    only: Type.Optional(
+      oneOf(lockKinds, {
+        description: `\`contended\`: somebody waits for it; \`elections\`: the metadata of its holder begins with the field \`value\`. A page looks through ${limits.searchedMax} locks, so it may be empty and still have a cursor`,
+      }),
+    ),
+  },
+  closed,
+)
+export const CloseSessionQuery = Type.Object(
+  { reason: Type.Optional(formatted('label', { maxLength: limits.labelMax, description: 'for the record of acts' })) },
   closed,
 )
 export const RequestQuery = Type.Object({ session: Type.Optional(SessionId) }, closed)
@@ -309,6 +324,7 @@ export const LocksView = Type.Object({
       holderCount: HolderCount,
       queueLength: QueueLength,
       severalCount: SeveralCount,
+      waitedMs: Type.Optional(count('the longest wait so far; absent if nobody waits')),
     }),
   ),
   cursor: Cursor,

@@ -1,7 +1,19 @@
 // The part of the HTTP contract (api.ts) that is about events.
 import { holderEvents, waiterEvents } from '../../words.ts'
-import { Holder } from '../api.ts'
-import { closed, count, EndedBy, formatted, Mode, oneOf, orNull, Permits, Sequence, SessionId } from '../fields.ts'
+import { Holder, ReadQuery } from '../api.ts'
+import {
+  AppliedIndex,
+  closed,
+  count,
+  EndedBy,
+  formatted,
+  Mode,
+  oneOf,
+  orNull,
+  Permits,
+  Sequence,
+  SessionId,
+} from '../fields.ts'
 import { Type } from '../schema.ts'
 
 export const EventsQuery = Type.Object(
@@ -17,7 +29,10 @@ export const EventsQuery = Type.Object(
   },
   closed,
 )
-export const LastEventsQuery = Type.Object({ limit: Type.Optional(formatted('page-limit')) }, closed)
+export const LastEventsQuery = Type.Object(
+  { limit: Type.Optional(formatted('page-limit')), ...ReadQuery.properties },
+  closed,
+)
 
 export const EventStream = Type.String({
   contentMediaType: 'text/event-stream',
@@ -47,4 +62,5 @@ const PastEvent = Type.Object({
 })
 export const LastEvents = Type.Object({
   events: Type.Array(PastEvent, { description: 'the newest first, as far as this node remembers' }),
+  appliedIndex: AppliedIndex,
 })

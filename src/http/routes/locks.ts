@@ -1,11 +1,16 @@
 // Routes for locks: acquire, renew, release, check a token, and read.
 import type { Static } from 'typebox'
 import { asLockName, asSessionId, asToken, type ClusterVersion } from '../../ids.ts'
+import type { Rights } from '../../access/rights.ts'
+import { searchLocks, stretchOfLocks } from '../../lockfsm/search-views.ts'
+import type { LockState } from '../../lockfsm/state/state.ts'
+import type { LockKind } from '../../words.ts'
 import type { Acquire } from '../../lockfsm/state/command.ts'
 import { checkToken, listLocks, viewLock } from '../../lockfsm/views.ts'
 import type { Unstamped } from '../../node/commands/submission.ts'
 import { lockInPath, prefixInQuery } from '../access/needs.ts'
 import { readablePage } from '../access/readable.ts'
+import type { PageAsked } from '../access/readable.ts'
 import * as api from '../api.ts'
 import { wordFor } from '../caller-words.ts'
 import { clusterVersion, type App, type Backend } from '../backend.ts'
@@ -237,7 +242,7 @@ function addLockReads(routes: Routes): void {
     needs: { right: 'read', on: prefixInQuery },
     metric: 'list_locks',
     summary: 'List the locks that are held or waited for, in byte order of their names',
-    query: api.LocksQuery,
+    query: api.LockSearchQuery,
     answers: { 200: api.LocksView },
     isLong: true,
     view: ({ query, url, headers }, { rights }) => {
@@ -245,13 +250,26 @@ function addLockReads(routes: Routes): void {
       const { prefix = '' } = query
       const page = { prefix, after: lockAfter(query.cursor), limit: Number(query.limit ?? limits.pageDefault) }
       return (state) => {
-        const { rows: locks, next } = readablePage(rights, page, {
-          rows: (part) => listLocks(state, part).locks,
-          nameOf: ({ lock }) => lock,
-        })
+        const { rows: locks, next } = pageOfLocks(state, rights, page, query.only)
         const shown = locks.map((lock) => ({ ...lock, holders: shownHolders(lock.holders, headers) }))
         return { body: { locks: shown, cursor: cursorOf('locks', next) } }
       }
     },
   })
+}
+
+function pageOfLocks(
+  state: LockState,
+  rights: Rights,
+  page: PageAsked,
+  only?: LockKind,
+): ReturnType<typeof searchLocks> {
+  if (only === undefined)
+    return readablePage(rights, page, { rows: (part) => listLocks(state, part).locks, nameOf: ({ lock }) => lock })
+  const searched = { ...page, limit: limits.searchedMax }
+  const stretch = readablePage(rights, searched, {
+    rows: (part) => stretchOfLocks(state, part),
+    nameOf: ({ name }) => name,
+  })
+  return searchLocks(state, stretch, { only, limit: page.limit })
 }

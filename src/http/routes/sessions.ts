@@ -7,6 +7,7 @@ import type { App, Backend } from '../backend.ts'
 import { cursorOf, sessionAfter } from '../cursor.ts'
 import { limits } from '../limits.ts'
 import { metadataText } from '../metadata.ts'
+import { checkQueryEncoding } from '../names.ts'
 import { noSession, sendRenewal } from '../outcomes.ts'
 import { requestIdOf } from '../request-id.ts'
 import { wordFor } from '../caller-words.ts'
@@ -73,8 +74,12 @@ function addSessionCommands(routes: Routes): void {
     metric: 'close_session',
     summary: 'Close a session: release all its locks and leave all its queues',
     params,
+    query: api.CloseSessionQuery,
     answers: { 204: api.Nothing },
-    command: ({ params }) => ({ kind: 'closeSession', session: asSessionId(params.session) }),
+    command: ({ params, url }) => {
+      checkQueryEncoding(url)
+      return { kind: 'closeSession', session: asSessionId(params.session) }
+    },
   })
 }
 

@@ -1,0 +1,49 @@
+// Lists of locks that are narrowed to one kind.
+import t from 'tap'
+import { limits } from '../../../src/http/limits.ts'
+import { acquire, get, isProblem, lockPath, openSession, post, tokenOf } from '../calling.ts'
+import { startOneMember } from '../one-member.ts'
+
+const member = await startOneMember()
+const { app } = member
+t.teardown(() => member[Symbol.asyncDispose]())
+
+/** The names on each page. */
+async function pages(query: string, after = ''): Promise<readonly (readonly string[])[]> {
+  const { locks, cursor } = JSON.parse((await get(app, `/v1/locks?${query}${after}`)).text)
+  const names = locks.map(({ lock }: { lock: string }) => lock)
+  return cursor === null ? [names] : [names, ...(await pages(query, `&cursor=${cursor}`))]
+}
+
+const ttlMs = 600_000
+const waiting = { session: await openSession(app, { ttlMs }), waitMs: ttlMs, pollMs: 0 }
+
+t.test('contended locks are those that somebody waits for, alone or with others', async (t) => {
+  for (const lock of ['a', 'b', 'c']) await acquire(app, lock, { ttlMs })
+  await acquire(app, 'a', waiting)
+  await post(app, '/v1/locks/acquire', { locks: ['c', 'd'], ...waiting })
+  t.same(await pages('only=contended&limit=2'), [['a', 'c'], ['d']])
+  t.same(await pages('only=contended&limit=3'), [['a', 'c', 'd']])
+  t.same(await pages('only=contended&prefix=c'), [['c']])
+  const { locks } = JSON.parse((await get(app, '/v1/locks')).text)
+  t.same(
+    locks.map((lock: object) => 'waitedMs' in lock),
+    [true, false, true, true],
+  )
+  isProblem(t, await get(app, '/v1/locks?only=mine'), 'invalid_request', { field: 'only' })
+})
+
+t.test('elections are locks whose holders proclaim a value', async (t) => {
+  await acquire(app, 'z/leads', { ttlMs, metadata: { value: null } })
+  await acquire(app, 'z/other', { ttlMs, metadata: { values: { value: 1 } } })
+  const token = tokenOf(await acquire(app, 'z/rests', { ttlMs, minHoldMs: 60_000, metadata: { value: 1 } }))
+  await post(app, lockPath('z/rests', 'release'), { token })
+  t.same(await pages('only=elections'), [['z/leads']])
+})
+
+t.test('a page looks through only so many locks, and the next goes on from there', async (t) => {
+  const takeGroup = (_: unknown, group: number): Promise<unknown> =>
+    post(app, '/v1/locks/acquire', { ttlMs, locks: Array.from({ length: 50 }, (_, n) => `m/${group}/${n}`) })
+  await Promise.all(Array.from({ length: limits.searchedMax / 50 }, takeGroup))
+  t.same(await pages('only=elections'), [[], ['z/leads']])
+})
