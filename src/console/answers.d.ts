@@ -1,6 +1,8 @@
 // The answers of the API that the console shows.
 import type { Static } from 'typebox'
+import type { CallerView } from '../http/access/access-api.ts'
 import type * as api from '../http/api.ts'
+import type { LastEvents } from '../http/events/events-api.ts'
 
 export type Cluster = Static<typeof api.ClusterView>
 export type Member = Cluster['members'][number]
@@ -11,3 +13,9 @@ export type Holder = Lock['holders'][number]
 export type Waiter = Lock['queue'][number]
 export type Sessions = Static<typeof api.SessionsView>
 export type Session = Static<typeof api.SessionView>
+export type Jobs = Static<typeof api.JobsView>
+export type Job = Static<typeof api.JobView>
+export type Run = Job['runs'][number]
+export type History = Static<typeof LastEvents>
+export type PastEvent = History['events'][number]
+export type Caller = Static<typeof CallerView>

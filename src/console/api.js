@@ -1,67 +1,68 @@
 // Calls of the API. The console asks only the node that has served it, by addresses relative to the page, and everything
 // that it asks for is open to all programs.
+import { storedKey } from './key.js'
 
 /** An answer was expected within this time. */
 const patienceMs = 10_000
 
-/** The cluster version whose words, such as the modes of a holder, this console knows. */
-const headers = { 'holdfast-api': '4' }
-
 /** Why a call has failed: with a `code` of the API, or `unreachable` if no node has answered. */
 export class Failure extends Error {
-  /**
-   * @param {string} code
-   * @param {string} detail
-   */
-  constructor(code, detail) {
+  /** @param {{ code: string, detail: string, reason?: string }} problem */
+  constructor({ code, detail, reason }) {
     super(detail)
     this.code = code
+    this.reason = reason
   }
+}
+
+/** They also name the cluster version whose words, such as the modes of a holder, this console knows. */
+export function headersFor(key = storedKey()) {
+  return { 'holdfast-api': '4', ...(key !== null && { authorization: `Bearer ${key}` }) }
 }
 
 /**
  * Throws a Failure.
  * @param {string} path
- * @param {{ method?: string, body?: object, signal?: AbortSignal }} [options]
+ * @param {{ method?: string, body?: object, key?: string, signal?: AbortSignal }} [options]
  * @returns {Promise<any>}
  */
-export async function call(path, { method = 'GET', body, signal } = {}) {
-  const signals = [AbortSignal.timeout(patienceMs), ...(signal === undefined ? [] : [signal])]
-  /** @type {RequestInit} */
-  const request = { method, signal: AbortSignal.any(signals), cache: 'no-store', headers: { ...headers } }
-  if (body !== undefined) {
-    request.headers = { ...headers, 'content-type': 'application/json' }
-    request.body = JSON.stringify(body)
-  }
-  const answer = await fetch(path, request).catch(() => null)
-  if (answer === null) throw new Failure('unreachable', 'there was no answer')
+export async function call(path, { method = 'GET', body, key, signal } = {}) {
+  const answer = await fetch(path, {
+    method,
+    cache: 'no-store',
+    headers: { ...headersFor(key), ...(body && { 'content-type': 'application/json' }) },
+    signal: AbortSignal.any([AbortSignal.timeout(patienceMs), ...(signal ? [signal] : [])]),
+    ...(body && { body: JSON.stringify(body) }),
+  }).catch(() => null)
+  if (answer === null) throw new Failure({ code: 'unreachable', detail: 'there was no answer' })
   if (answer.status === 204) return null
   const content = await answer.json().catch(() => null)
   if (answer.ok && content !== null) return content
-  // A proxy in front of the node answers in its own words.
-  if (typeof content?.code !== 'string')
-    throw new Failure('unreachable', `a proxy answered with status ${answer.status}`)
-  throw new Failure(content.code, content.detail)
+  if (typeof content?.code === 'string') throw new Failure(content)
+  throw new Failure({ code: 'unreachable', detail: `a proxy answered with status ${answer.status}` })
 }
 
 /**
  * Reads the lock table. Without a leader nobody can prove what is true now; then it is what this node knew last.
  * @param {string} path
+ * @param {Query} query
  * @param {AbortSignal} signal
  */
-export async function read(path, signal) {
+export async function read(path, query, signal) {
   try {
-    return await call(path, { signal })
+    return await call(withQuery(path, query), { signal })
   } catch (failure) {
     if (!(failure instanceof Failure) || failure.code !== 'no_leader') throw failure
-    return call(`${path}${path.includes('?') ? '&' : '?'}consistency=stale`, { signal })
+    return call(withQuery(path, { ...query, consistency: 'stale' }), { signal })
   }
 }
+
+/** @typedef {Record<string, string | number | null>} Query */
 
 /**
  * A path with parameters, each encoded. Those that are null or empty are left out.
  * @param {string} path
- * @param {Record<string, string | number | null>} query
+ * @param {Query} query
  */
 export function withQuery(path, query) {
   const given = Object.entries(query).filter(([, value]) => value !== null && value !== '')

@@ -1,93 +1,125 @@
-// The cluster at a glance: whether it is well, how much it holds, and its members.
+// The cluster at a glance: whether it is well, how much it holds, its members, and where somebody waits.
 import { html } from './preact.js'
-import { Facts, Table } from './parts.js'
-import { isWebAddress } from './trouble.js'
-import { counted, number } from './words.js'
+import { useLocks } from './lists.js'
+import { lockTable } from './locks-page.js'
+import { badge, bar, Card, empty, facts, loaded, table, Title } from './parts.js'
+import { isWebAddress, votersOf } from './trouble.js'
+import { counted, duration, number, size } from './words.js'
 
-/** @typedef {import('./answers.d.ts').Cluster} Cluster */
+/** @import { Cluster, Member } from './answers.d.ts' */
 
-/** @param {{ cluster: Cluster | null }} props */
-export function ClusterPage({ cluster }) {
-  document.title = 'Cluster · Holdfast'
-  if (cluster === null) return html`<h1>Cluster</h1>`
-  const { totals, leader, term, version, self } = cluster
-  return html`
-    <h1>${headline(cluster)}</h1>
-    <div class="totals">
-      <p><b>${number(totals.held)}</b> held</p>
-      <p><b>${number(totals.waiting)}</b> waiting</p>
-      <p><b>${number(totals.sessions)}</b> ${totals.sessions === 1 ? 'session' : 'sessions'}</p>
-    </div>
-    <${Remarks} cluster=${cluster} />
-    <section>
-      <h2>Members</h2>
-      <${Table}
-        label="Members"
-        columns=${[{ title: 'Member' }, { title: 'Role' }, { title: 'Log' }, { title: 'Holdfast', isMinor: true }, { title: 'Address', isMinor: true }]}
-        rows=${cluster.members.map((member) => row(member, cluster))}
-      />
-      ${
-        leader === null || leader === self
-          ? null
-          : html`<p class="quiet">How far the other members are is known to ${leader}, which leads.</p>`
-      }
-    </section>
-    <${Facts}
-      facts=${{
-        Term: number(term),
-        'Last entry': number(cluster.commitIndex),
-        'Cluster version': version,
-        'Cluster id': cluster.clusterId,
-      }}
-    />
-  `
+const contended = '#/locks?only=contended'
+const nobodyWaits = 'Nobody waits for a lock.'
+/** A busy cluster always has some entries on their way. */
+const entriesUnderWay = 20
+
+/** @param {{ cluster: import('./live.js').Live<Cluster> }} props */
+export function ClusterPage({ cluster: live }) {
+  const known = live.failure === null ? live.answer : null
+  return html`<${Title} text=${known === null ? 'Cluster' : headline(known)}>${known && reserve(known)}<//> ${loaded(
+      live,
+      (cluster) => html`
+        ${remarks(cluster).map((remark) => html`<p class="notice warn">${remark}</p>`)}
+        <${Totals} ...${cluster} />
+        <${Members} cluster=${cluster} />
+        <${Card} title="Waited for" note=${html`<a href=${contended}>Show all</a>`}>
+          ${cluster.totals.waiting === 0 ? empty(nobodyWaits) : html`<${Contended} />`}
+        <//>
+        ${facts({
+          Term: number(cluster.term),
+          'Last entry': number(cluster.commitIndex),
+          'Cluster version': cluster.version,
+          Keys: { open: 'not used', report: 'only reported', require: 'required' }[cluster.access.mode],
+          'Cluster id': cluster.clusterId,
+        })}
+      `,
+    )}`
 }
 
 /** @param {Cluster} cluster */
 function headline({ members, leader }) {
-  const there = members.filter(({ reachable }) => reachable).length
-  if (leader === null) return `${there} of ${counted(members.length, 'member')} can be reached`
-  if (there === members.length)
-    return members.length === 1 ? 'The only member is up' : `All ${members.length} members are up`
   const down = members.filter(({ reachable }) => !reachable).map(({ id }) => id)
-  return `${down.join(' and ')} cannot be reached`
+  if (leader === null) return `${members.length - down.length} of ${counted(members.length, 'member')} can be reached`
+  if (down.length > 0) return `${new Intl.ListFormat('en').format(down)} cannot be reached`
+  return members.length === 1 ? 'The only member is up' : `All ${members.length} members are up`
+}
+
+/** @param {Cluster} cluster */
+function reserve(cluster) {
+  if (cluster.leader === null) return null
+  const voters = votersOf(cluster)
+  const spare = voters.filter(({ reachable }) => reachable).length - Math.floor(voters.length / 2) - 1
+  return spare > 0 ? badge('good', `survives ${counted(spare, 'failure')}`) : badge('warn', 'the next failure stops it')
+}
+
+/** @param {Cluster} cluster */
+function Totals({ totals: { held, waiting, sessions }, memory: { usedBytes, limitBytes } }) {
+  return html`<div class="totals">
+    <a class="card" href="#/locks">Held <b>${number(held)}</b></a>
+    <a class="card" href=${contended}>Waiting <b>${number(waiting)}</b></a>
+    <a class="card" href="#/sessions">Sessions <b>${number(sessions)}</b></a>
+    <div class="card">
+      Memory${limitBytes && `, of ${size(limitBytes)}`}
+      <b>${size(usedBytes)}</b>${limitBytes && bar(usedBytes / limitBytes)}
+    </div>
+  </div>`
+}
+
+/** @param {{ cluster: Cluster }} props */
+function Members({ cluster }) {
+  const { members, leader, self } = cluster
+  const note = leader === null || leader === self ? null : `${leader} leads, and knows how far all are`
+  const address = (/** @type {Member} */ { id, httpUrl }) =>
+    isWebAddress(httpUrl) && id !== self ? html`<a href=${httpUrl}>${httpUrl}</a>` : httpUrl
+  return html`<${Card} title="Members" note=${note}>
+    ${table({ label: 'Members', rows: members, keyOf: ({ id }) => id }, [
+      { title: 'Member', cell: ({ id, reachable }) => html`<b class=${reachable ? 'dot good' : 'dot bad'}>${id}</b>` },
+      { title: 'Role', cell: roleOf },
+      { title: 'Log', cell: (member) => lagOf(member, cluster) },
+      { title: 'Version', kind: 'minor', cell: ({ program }) => program },
+      { title: 'Address', kind: 'minor', cell: address },
+    ])}
+  <//>`
+}
+
+/** @param {Member} member */
+function roleOf({ role, reachable, learner }) {
+  if (!reachable) return badge('bad', learner ? 'learner, not reachable' : 'not reachable')
+  if (learner) return badge('warn', 'learner')
+  return badge(role === 'leader' ? 'good' : 'plain', role === 'unknown' ? 'up' : role)
 }
 
 /**
- * @param {Cluster['members'][number]} member
+ * @param {Member} member
  * @param {Cluster} cluster
  */
-function row(member, cluster) {
-  const { id, role, reachable, program, httpUrl } = member
-  const isSelf = id === cluster.self
-  return [
-    html`<span class=${reachable ? 'dot' : 'dot bad'}></span><strong>${id}</strong>`,
-    reachable ? (role === 'unknown' ? 'up' : role) : 'not reachable',
-    distance(member, cluster),
-    program,
-    isWebAddress(httpUrl) && !isSelf ? html`<a href=${httpUrl}>${httpUrl}</a>` : httpUrl,
-  ]
+function lagOf({ id, matchIndex, reachable }, { self, leader, appliedIndex, commitIndex }) {
+  const index = id === leader ? commitIndex : id === self ? appliedIndex : matchIndex
+  if (index === null || leader === null) return html`<span class="quiet">not known here</span>`
+  const behind = Math.max(0, commitIndex - index)
+  return reachable && behind <= entriesUnderWay ? 'keeps up' : `${counted(behind, 'entry', 'entries')} behind`
 }
 
-/**
- * @param {Cluster['members'][number]} member
- * @param {Cluster} cluster
- */
-function distance({ id, matchIndex, reachable }, { self, appliedIndex, commitIndex }) {
-  const index = matchIndex ?? (id === self ? appliedIndex : null)
-  if (index === null || !reachable) return null
-  const behind = commitIndex - index
-  return behind <= 0 ? 'up to date' : `${counted(behind, 'entry', 'entries')} behind`
+function Contended() {
+  return loaded(useLocks({ only: 'contended' }, 5), ({ locks }) =>
+    locks.length === 0 ? empty(nobodyWaits) : lockTable(locks),
+  )
 }
 
-/** What an operator should know although everything works. @param {{ cluster: Cluster }} props */
-function Remarks({ cluster: { upgrade, digest } }) {
-  const remarks = []
+/** What an operator should know although there is a leader. @param {Cluster} cluster */
+function remarks({ members, memory, upgrade, digest }) {
+  const all = members.flatMap(({ id, shortOf }) =>
+    shortOf ? `${id} is short of ${shortOf}, and takes no new work.` : [],
+  )
+  if (memory.limitBytes !== null && memory.usedBytes > 0.9 * memory.limitBytes)
+    all.push('The memory for locks is nearly used up. At its limit, new locks and sessions are refused.')
   if (digest !== null && digest.differences > 0)
-    remarks.push(
+    all.push(
       `Members have differed at ${counted(digest.differences, 'checkpoint')}. Those that differ stop: see their logs.`,
     )
-  if (upgrade !== null && upgrade.waitingFor !== null)
-    remarks.push(`An upgrade to cluster version ${upgrade.to} is under way: ${upgrade.waitingFor}.`)
-  return remarks.map((remark) => html`<p class="remark">${remark}</p>`)
+  if (upgrade !== null) {
+    const final = `it becomes final ${upgrade.finalizedInMs === null ? 'soon' : `in ${duration(upgrade.finalizedInMs)}`}`
+    all.push(`An upgrade to cluster version ${upgrade.to} is under way: ${upgrade.waitingFor ?? final}.`)
+  }
+  return all
 }

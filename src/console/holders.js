@@ -1,28 +1,54 @@
-// Who holds a lock, in a few words.
+// Who holds a lock or waits for it, and how, in a few words.
 import { html } from './preact.js'
-import { Name } from './parts.js'
-import { counted } from './words.js'
+import { badge, Name } from './parts.js'
+import { counted, duration } from './words.js'
 
-/** @typedef {import('./answers.d.ts').Holder} Holder */
+/** @import { Holder, LockSummary } from './answers.d.ts' */
 
-/** @param {{ holder: Pick<Holder, 'owner' | 'session' | 'mode'> }} props */
-export function HolderName({ holder: { owner, session, mode } }) {
-  if (mode === 'resting') return html`<span class="quiet">nobody, it rests</span>`
-  const text = owner ?? session
-  return text === null ? html`<span class="quiet">without a name</span>` : html`<${Name} text=${text} />`
+/** @param {{ owner: string | null, identity?: string, session?: string | null }} request */
+export function who({ owner, identity, session }) {
+  const text = owner || identity || session
+  return text ? html`<${Name} text=${text} />` : html`<span class="quiet">a caller without a name</span>`
 }
 
-/** @param {{ lock: import('./answers.d.ts').LockSummary }} props */
-export function HolderNames({ lock: { holders, holderCount } }) {
+/** @param {LockSummary} lock */
+export function holderNames({ holders, holderCount = holders.length }) {
   const [first] = holders
-  if (first === undefined) return html`<span class="quiet">nobody</span>`
-  const others = (holderCount ?? holders.length) - 1
-  return html`<${HolderName}
-      holder=${first}
-    />${others > 0 ? html` <span class="quiet">and ${counted(others, 'other')}</span>` : null}`
+  if (first === undefined || first.mode === 'resting') return html`<span class="quiet">nobody</span>`
+  const others = holderCount > 1 ? html`<span class="quiet"> and ${counted(holderCount - 1, 'other')}</span>` : null
+  return html`${who(first)}${others} ${holders.some(({ alive }) => alive === false) ? badge('bad', 'silent') : null}`
+}
+
+/** @param {LockSummary} lock */
+export function heldFor({ holders: [first] }) {
+  return first === undefined || first.mode === 'resting' ? null : duration(first.heldMs)
 }
 
 /** @param {Pick<Holder, 'mode' | 'permits' | 'limit'>} share */
 export function modeText({ mode, permits, limit }) {
   return mode === 'permits' ? `${permits} of ${counted(limit ?? 0, 'permit')}` : mode
+}
+
+/** @param {Holder} holder */
+export function signOfLife({ alive, silentMs = 0 }) {
+  if (alive === undefined) return null
+  return alive ? badge('good', 'alive') : badge('bad', `silent for ${duration(silentMs)}`)
+}
+
+/** @param {Holder} holder */
+export function endText({ expiresInMs, endsInMs = Infinity }) {
+  if (endsInMs <= expiresInMs) return `in ${duration(endsInMs)} at the latest`
+  const latest = endsInMs === Infinity ? '' : `, in ${duration(endsInMs)} at the latest`
+  return `in ${duration(expiresInMs)} unless renewed${latest}`
+}
+
+/** How a hold has ended, to follow the name of its holder. */
+export const endings = {
+  released: 'gave it back',
+  expired: 'did not renew it in time',
+  session_closed: 'lost it when the session was closed',
+  unclaimed: 'did not fetch it in time',
+  broken: 'had it taken away',
+  max_hold: 'reached the longest hold',
+  unknown: 'no longer holds it',
 }

@@ -1,73 +1,85 @@
-// Keeps what is shown up to date: asks for it every few seconds while somebody can see the page, and at once after the
-// user has changed something.
+// Keeps what is shown up to date. A page shows only answers of the node, and an event only says that it is time to ask
+// again. So no order of events and answers can leave it wrong. Renewals and totals have no events, so it also asks every
+// two seconds, as long as somebody can see it.
 import { useEffect, useState } from './preact.js'
 import { read } from './api.js'
 
-const everyMs = 2000
-const changed = new EventTarget()
+/** @import { Failure, Query } from './api.js' */
 
-/** To be called after an act, so that its effect is seen at once. */
+const everyMs = 2000
+/** The rest after each call, however much happens. */
+const restMs = 200
+const changes = new EventTarget()
+
+/** Says that what is shown may have changed. */
 export function refresh() {
-  changed.dispatchEvent(new Event('change'))
+  changes.dispatchEvent(new Event('change'))
 }
 
 /**
- * The newest answer, and why the last call has failed, if it has. While a new path is asked for the first time, `answer`
- * is null, so that no page shows what belongs to another.
+ * The newest answer, and why the last call has failed, if it has.
  * @template Answer
- * @param {string} path
- * @returns {{ answer: Answer | null, failure: import('./api.js').Failure | null }}
+ * @typedef {{ answer: Answer | null, failure: Failure | null }} Live
  */
-export function useLive(path) {
-  const [seen, see] = useState({ path, answer: null, failure: null })
+
+/** @typedef {(path: string, query?: Query) => Promise<any>} Read */
+
+/**
+ * While something new is loaded for the first time, `answer` is null, so that no page shows what belongs to another.
+ * @param {(read: Read) => Promise<unknown>} load
+ * @param {readonly unknown[]} inputs what `load` depends on
+ * @returns {Live<any>}
+ */
+export function useLive(load, inputs, { hasEvents = true } = {}) {
+  const subject = JSON.stringify(inputs)
+  const [seen, see] = useState({ subject, answer: null, failure: null })
   useEffect(() => {
     const end = new AbortController()
-    void keepReading(path, end.signal, see)
+    /** @type {any} */
+    let answer = null
+    void repeat(end.signal, hasEvents, async (read) => {
+      let failure = null
+      try {
+        answer = await load(read)
+      } catch (/** @type {any} */ error) {
+        failure = error
+        if (!isOutage(error)) answer = null
+      }
+      if (!end.signal.aborted) see({ subject, answer, failure })
+    })
     return () => end.abort()
-  }, [path])
-  return seen.path === path ? seen : { answer: null, failure: null }
+  }, [subject])
+  return seen.subject === subject ? seen : { answer: null, failure: null }
+}
+
+/** Then the last answer is still the best there is. @param {Failure} failure */
+export function isOutage({ code }) {
+  return ['unreachable', 'no_leader', 'overloaded'].includes(code)
 }
 
 /**
- * @param {string} path
  * @param {AbortSignal} signal
- * @param {(next: any) => void} see
+ * @param {boolean} hasEvents
+ * @param {(read: Read) => Promise<void>} round
  */
-async function keepReading(path, signal, see) {
+async function repeat(signal, hasEvents, round) {
+  let wake = () => {}
+  if (hasEvents) changes.addEventListener('change', () => wake(), { signal })
+  document.addEventListener('visibilitychange', () => wake(), { signal })
   while (!signal.aborted) {
-    const asked = new AbortController()
-    // An answer that was under way during a change may be from before it.
-    const again = () => asked.abort()
-    changed.addEventListener('change', again, { once: true })
-    try {
-      const answer = await read(path, AbortSignal.any([signal, asked.signal]))
-      if (!signal.aborted && !asked.signal.aborted) see({ path, answer, failure: null })
-    } catch (failure) {
-      if (!signal.aborted && !asked.signal.aborted)
-        see((/** @type {any} */ was) => ({ path, answer: was.path === path ? was.answer : null, failure }))
-    }
-    if (!asked.signal.aborted) await pause(AbortSignal.any([signal, asked.signal]))
-    changed.removeEventListener('change', again)
+    // Made before the call, because its answer may be older than a change that we hear of meanwhile.
+    const woken = new Promise((resolve) => (wake = () => resolve(null)))
+    let calls = 0
+    if (!document.hidden)
+      await round((path, query = {}) => {
+        calls += 1
+        return read(path, query, signal)
+      })
+    await Promise.all([sleep(calls * restMs), Promise.race([woken, sleep(everyMs)])])
   }
 }
 
-/**
- * Until it is time to ask again. A page that nobody sees does not ask.
- * @param {AbortSignal} signal
- * @returns {Promise<void>}
- */
-function pause(signal) {
-  return new Promise((resolve) => {
-    const end = () => {
-      clearTimeout(timer)
-      document.removeEventListener('visibilitychange', whenSeen)
-      resolve()
-    }
-    const whenSeen = () => document.hidden || end()
-    const timer = setTimeout(() => {
-      if (document.hidden) document.addEventListener('visibilitychange', whenSeen)
-      else end()
-    }, everyMs)
-    signal.addEventListener('abort', end, { once: true })
-  })
+/** @param {number} ms */
+export function sleep(ms) {
+  return new Promise((resolve) => setTimeout(resolve, ms))
 }

@@ -1,96 +1,98 @@
-// One lock: who holds it, since when and until when, and who waits in which order.
-import { html } from './preact.js'
-import { HolderName, modeText } from './holders.js'
+// One lock: who holds it, since when and until when, and a way to take it from them.
+import { html, useState } from './preact.js'
+import { call } from './api.js'
+import { History } from './history.js'
+import { endText, modeText, signOfLife, who } from './holders.js'
+import { mayOperate } from './key.js'
 import { useLive } from './live.js'
-import { Facts, Metadata, Name, SessionLink, Table, Waiting } from './parts.js'
-import { counted, duration, number } from './words.js'
+import { Card, empty, facts, loaded, Metadata, Name, sessionLink, table, Title } from './parts.js'
+import { placeOf } from './places.js'
+import { Question } from './question.js'
+import { Queue, SeveralWaiters } from './queue.js'
+import { duration, number } from './words.js'
 
-/** @typedef {import('./answers.d.ts').Lock} Lock */
+/** @import { Caller, Holder, Lock } from './answers.d.ts' */
+/** @typedef {((holder: Holder) => void) | null} OnBreak null without the right */
 
-/** @param {{ query: URLSearchParams }} props */
-export function LockPage({ query }) {
+/** @param {{ query: URLSearchParams, caller: Caller }} props */
+export function LockPage({ query, caller }) {
   const name = query.get('name') ?? ''
-  document.title = `${name} · Holdfast`
-  /** @type {{ answer: Lock | null, failure: Error | null }} */
-  const { answer, failure } = useLive(`v1/locks/${encodeURIComponent(name)}`)
+  const path = `v1/locks/${encodeURIComponent(name)}`
+  /** @type {import('./live.js').Live<Lock>} */
+  const live = useLive((read) => read(path), [path])
+  // The question stays about this holder, even if the lock passes on while it is open.
+  const [chosen, choose] = useState(/** @type {Holder | null} */ (null))
   return html`
-    <p class="above"><a href="#/locks">Locks</a></p>
-    <h1><${Name} text=${name} /></h1>
-    ${
-      answer === null
-        ? html`<${Waiting} failure=${failure} />`
-        : html`<${Held} lock=${answer} /> <${Queue} lock=${answer} />`
-    }
+    <${Title} text=${name} below="Locks" />
+    ${loaded(
+      live,
+      (lock) => html`
+        <${Held} lock=${lock} onBreak=${mayOperate(caller, name) ? choose : null} />
+        <${Queue} ...${lock} />
+        <${SeveralWaiters} ...${lock} />
+        <${History} path=${path} />
+        ${chosen && html`<${Break} path=${path} lock=${lock} holder=${chosen} onClose=${() => choose(null)} />`}
+      `,
+    )}
   `
 }
 
-/** @param {{ lock: Lock }} props */
-function Held({ lock: { holders, holderCount = holders.length } }) {
-  const [first] = holders
-  if (first === undefined) return html`<p class="lead">Nobody holds it.</p>`
-  if (first.mode === 'resting')
-    return html`<p class="lead">
-      Nobody holds it. It rests for ${duration(first.expiresInMs)} more before anybody can.
-    </p>`
-  if (first.mode !== 'exclusive') return html`<${Sharers} holders=${holders} count=${holderCount} />`
-  return html`
-    <p class="lead">
-      Held by <strong><${HolderName} holder=${first} /></strong> for ${duration(first.heldMs)}.
+/** @param {{ lock: Lock, onBreak: OnBreak }} props */
+function Held({ lock, onBreak }) {
+  const [holder] = lock.holders
+  if (holder === undefined) return html`<${Card}>${empty('Nobody holds it.')}<//>`
+  if (holder.mode === 'shared' || holder.mode === 'permits') return html`<${Sharers} lock=${lock} onBreak=${onBreak} />`
+  if (holder.mode === 'resting')
+    return html`<${Card}
+      >${empty(`Nobody holds it. It rests for ${duration(holder.expiresInMs)} more before anybody can.`)}<//
+    >`
+  return html`<${Card}>
+    <div class="lead">
+      <p>Held by <b>${who(holder)}</b> for ${duration(holder.heldMs)}</p>
+      ${signOfLife(holder)}${onBreak && html`<button onClick=${() => onBreak(holder)}>Break this lock</button>`}
+    </div>
+    ${facts({
+      Ends: endText(holder),
+      'Last renewed': holder.silentMs === undefined ? null : `${duration(holder.silentMs)} ago`,
+      Identity: holder.identity ?? null,
+      Run:
+        holder.run === undefined
+          ? null
+          : html`<a href=${placeOf('job', { name: lock.lock })}><${Name} text=${holder.run} /></a>`,
+      Session: sessionLink(holder.session),
+      'Fencing token': holder.token,
+    })}
+    <${Metadata} metadata=${holder.metadata} />
+  <//>`
+}
+
+/** @param {{ lock: Lock, onBreak: OnBreak }} props */
+function Sharers({ lock: { holders, holderCount: count = holders.length }, onBreak }) {
+  const button = (/** @type {Holder} */ holder) => html`<button onClick=${() => onBreak?.(holder)}>Break</button>`
+  return html`<${Card} title="Shared by ${number(count)}">
+    ${table({ label: 'Holders', rows: holders, keyOf: ({ token }) => token, count }, [
+      { title: 'Holder', cell: (holder) => html`<b>${who(holder)}</b> ${signOfLife(holder)}` },
+      { title: 'Mode', kind: 'minor quiet', cell: modeText },
+      { title: 'Held for', cell: ({ heldMs }) => duration(heldMs) },
+      { title: 'Ends', kind: 'minor', cell: endText },
+      { title: 'Session', kind: 'minor', cell: ({ session }) => sessionLink(session) },
+      ...(onBreak === null ? [] : [{ title: 'Act', kind: 'number', cell: button }]),
+    ])}
+  <//>`
+}
+
+/** @param {{ path: string, lock: Lock, holder: Holder, onClose: () => void }} props */
+function Break({ path, lock, holder, onClose }) {
+  const [next] = lock.queue
+  const act = (/** @type {string} */ reason) =>
+    call(`${path}/break`, { method: 'POST', body: { token: holder.token, reason } })
+  return html`<${Question} label="Break this lock" act=${act} onClose=${onClose}>
+    <p><b>${who(holder)}</b> loses <${Name} text=${lock.lock} /> at once.</p>
+    ${holder.run && html`<p>Its attempt at the run counts as failed.</p>`}
+    ${next && html`<p><b>${who(next)}</b> is next in line.</p>`}
+    <p>
+      The holder learns of it, and of your reason, at its next renewal. Until then two may be at work, unless the
+      resource checks tokens.
     </p>
-    <${Facts}
-      facts=${{
-        Ends: `in ${duration(first.expiresInMs)}, unless it is renewed`,
-        Session: first.session === null ? null : html`<${SessionLink} session=${first.session} />`,
-        Token: number(first.token),
-      }}
-    />
-    <${Metadata} metadata=${first.metadata} />
-  `
-}
-
-/** @param {{ holders: Lock['holders'], count: number }} props */
-function Sharers({ holders, count }) {
-  return html`
-    <p class="lead">Shared by ${number(count)}.</p>
-    <section>
-      <h2>Holders</h2>
-      <${Table}
-        label="Holders"
-        columns=${[{ title: 'Holder' }, { title: 'Mode' }, { title: 'For' }, { title: 'Ends unless renewed', isMinor: true }, { title: 'Session', isMinor: true }]}
-        rows=${holders.map((holder) => [
-          html`<${HolderName} holder=${holder} />`,
-          modeText(holder),
-          duration(holder.heldMs),
-          `in ${duration(holder.expiresInMs)}`,
-          holder.session === null ? null : html`<${SessionLink} session=${holder.session} />`,
-        ])}
-      />
-      <${Rest} shown=${holders.length} count=${count} />
-    </section>
-  `
-}
-
-/** @param {{ lock: Lock }} props */
-function Queue({ lock: { queue, queueLength } }) {
-  if (queue.length === 0) return html`<p class="quiet">Nobody waits for it.</p>`
-  return html`<section>
-    <h2>${counted(queueLength, 'waits', 'wait')}, first come first served</h2>
-    <${Table}
-      label="Queue"
-      columns=${[{ title: 'Place', isNumber: true }, { title: 'Who' }, { title: 'Mode', isMinor: true }, { title: 'Waits for' }, { title: 'Session', isMinor: true }]}
-      rows=${queue.map((waiter) => [
-        number(waiter.position),
-        html`<${HolderName} holder=${waiter} />`,
-        modeText(waiter),
-        duration(waiter.waitedMs),
-        waiter.session === null ? null : html`<${SessionLink} session=${waiter.session} />`,
-      ])}
-    />
-    <${Rest} shown=${queue.length} count=${queueLength} />
-  </section>`
-}
-
-/** @param {{ shown: number, count: number }} props */
-function Rest({ shown, count }) {
-  return count > shown ? html`<p class="quiet">and ${number(count - shown)} more</p>` : null
+  <//>`
 }

@@ -1,79 +1,52 @@
-// The locks that are held or waited for, by name. Searching and paging are done by the node, so a million are no more
-// than a hundred.
-import { html, useEffect, useRef } from './preact.js'
-import { withQuery } from './api.js'
-import { HolderNames } from './holders.js'
-import { useLive } from './live.js'
-import { LockLink, Table, Waiting } from './parts.js'
-import { placeOf } from './places.js'
+// The locks that are held or waited for, by name.
+import { html } from './preact.js'
+import { heldFor, holderNames } from './holders.js'
+import { pageIn, Pager, Search, useLocks } from './lists.js'
+import { badge, Card, empty, loaded, lockLink, table, Title } from './parts.js'
+import { placeWith } from './places.js'
 import { duration, number } from './words.js'
+
+/** @import { LockSummary } from './answers.d.ts' */
 
 /** @param {{ query: URLSearchParams }} props */
 export function LocksPage({ query }) {
-  document.title = 'Locks · Holdfast'
-  const [prefix, cursor] = [query.get('prefix') ?? '', query.get('cursor')]
-  /** @type {{ answer: import('./answers.d.ts').Locks | null, failure: Error | null }} */
-  const { answer, failure } = useLive(withQuery('v1/locks', { prefix, cursor }))
+  const { prefix, cursor } = pageIn(query)
+  const only = query.get('only')
+  const live = useLocks({ prefix, cursor, only })
+  const none =
+    prefix || only
+      ? empty(`No ${prefix ? 'such ' : ''}lock is ${only ? '' : 'held or '}waited for.`)
+      : empty('No lock is held or waited for.', 'holdfast run hello -- sleep 60')
   return html`
-    <h1>Locks</h1>
-    <${Search} prefix=${prefix} />
-    ${answer === null ? html`<${Waiting} failure=${failure} />` : html`<${List} ...${answer} prefix=${prefix} isFirst=${cursor === null} />`}
+    <${Title} text="Locks">
+      <nav class="switch" aria-label="Which locks">
+        <a href=${placeWith({ only: null, cursor: null })} aria-current=${only ? null : 'true'}>All</a>
+        <a href=${placeWith({ only: 'contended', cursor: null })} aria-current=${only ? 'true' : null}>Waited for</a>
+      </nav>
+      <${Search} prefix=${prefix} />
+    <//>
+    <${Card}>${loaded(live, ({ locks }) => (locks.length === 0 ? none : lockTable(locks)))}<//>
+    <${Pager} cursor=${cursor} next=${live.answer?.cursor} />
   `
 }
 
-/** @param {{ prefix: string }} props */
-function Search({ prefix }) {
-  const field = useRef(/** @type {HTMLInputElement | null} */ (null))
-  // The address follows what is typed, and is a little late: only from elsewhere it changes the field.
-  useEffect(() => {
-    if (field.current !== null && field.current !== document.activeElement) field.current.value = prefix
-  }, [prefix])
-  useEffect(() => {
-    const focus = (/** @type {KeyboardEvent} */ event) => {
-      if (event.key !== '/' || event.target instanceof HTMLInputElement) return
-      event.preventDefault()
-      field.current?.select()
-    }
-    addEventListener('keydown', focus)
-    return () => removeEventListener('keydown', focus)
-  }, [])
-  // Typing does not fill the browser's history.
-  const search = (/** @type {{ currentTarget: HTMLInputElement }} */ { currentTarget }) =>
-    location.replace(placeOf('locks', { prefix: currentTarget.value }))
-  return html`<search>
-    <input
-      type="search"
-      aria-label="Name begins with"
-      placeholder="Name begins with"
-      autocomplete="off"
-      spellcheck=${false}
-      ref=${field}
-      onInput=${search}
-    />
-    <kbd aria-hidden="true">/</kbd>
-  </search>`
+/** @param {readonly LockSummary[]} locks */
+export function lockTable(locks) {
+  return table({ label: 'Locks', rows: locks, keyOf: ({ lock }) => lock }, [
+    { title: 'Lock', cell: ({ lock }) => lockLink(lock) },
+    { title: 'Held by', cell: holderNames },
+    { title: 'Mode', kind: 'minor quiet', cell: ({ holders }) => holders[0]?.mode ?? null },
+    { title: 'Held for', kind: 'minor number', cell: heldFor },
+    {
+      title: 'Longest wait',
+      kind: 'minor number',
+      cell: ({ waitedMs }) => (waitedMs === undefined ? null : duration(waitedMs)),
+    },
+    { title: 'Waiting', kind: 'number', cell: waiting },
+  ])
 }
 
-/** @param {import('./answers.d.ts').Locks & { prefix: string, isFirst: boolean }} props */
-function List({ locks, cursor, prefix, isFirst }) {
-  if (locks.length === 0)
-    return html`<p class="quiet">
-      ${prefix === '' ? 'No lock is held or waited for.' : 'No such lock is held or waited for.'}
-    </p>`
-  return html`
-    <${Table}
-      label="Locks"
-      columns=${[{ title: 'Lock' }, { title: 'Held by' }, { title: 'For', isMinor: true }, { title: 'Waiting', isNumber: true }]}
-      rows=${locks.map((lock) => [
-        html`<${LockLink} lock=${lock.lock} />`,
-        html`<${HolderNames} lock=${lock} />`,
-        lock.holders[0] === undefined ? null : duration(lock.holders[0].heldMs),
-        lock.queueLength === 0 ? null : number(lock.queueLength),
-      ])}
-    />
-    <nav class="pages" aria-label="More locks">
-      ${isFirst ? null : html`<a href=${placeOf('locks', { prefix })}>First</a>`}
-      ${cursor === null ? null : html`<a href=${placeOf('locks', { prefix, cursor })}>Next</a>`}
-    </nav>
-  `
+/** @param {LockSummary} lock */
+function waiting({ queueLength, severalCount = 0 }) {
+  return queueLength + severalCount === 0 ? null : badge('warn', number(queueLength + severalCount))
 }

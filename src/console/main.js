@@ -1,70 +1,81 @@
-// The console: the frame of every page, and which page belongs to which address.
-import { html, render, useEffect, useRef } from './preact.js'
+// The console: who is looking, and which page belongs to which address.
+import { html, render, useLayoutEffect, useState } from './preact.js'
 import { ClusterPage } from './cluster-page.js'
+import { ElectionsPage } from './elections-page.js'
+import { useEvents } from './events.js'
+import { Frame, Navigation, Status } from './frame.js'
+import { JobPage } from './job-page.js'
+import { JobsPage } from './jobs-page.js'
+import { storedKey, storeKey } from './key.js'
+import { useLive } from './live.js'
 import { LockPage } from './lock-page.js'
 import { LocksPage } from './locks-page.js'
+import { usePlace } from './places.js'
 import { SessionPage } from './session-page.js'
 import { SessionsPage } from './sessions-page.js'
-import { placeOf, usePlace } from './places.js'
-import { useLive } from './live.js'
+import { Account, SignIn } from './sign-in.js'
 import { Trouble } from './trouble.js'
 
-/** The page of each address, and the entry of the navigation that it belongs to. */
-const pages = {
-  '': { view: ClusterPage, entry: 'Cluster' },
-  locks: { view: LocksPage, entry: 'Locks' },
-  lock: { view: LockPage, entry: 'Locks' },
-  sessions: { view: SessionsPage, entry: 'Sessions' },
-  session: { view: SessionPage, entry: 'Sessions' },
-}
-const entries = { Cluster: '', Locks: 'locks', Sessions: 'sessions' }
+/** @import { Caller } from './answers.d.ts' */
+
+const byName = (/** @type {URLSearchParams} */ query) => ({ lock: query.get('name') })
+const byPrefix = (/** @type {URLSearchParams} */ query) => ({ prefix: query.get('prefix') })
+
+/** Each with the entry of the navigation that it belongs to, and the locks whose events concern it. */
+const home = { page: '', view: ClusterPage, entry: 'Cluster', locks: byPrefix }
+const pages = [
+  { page: 'locks', view: LocksPage, entry: 'Locks', locks: byPrefix },
+  { page: 'lock', view: LockPage, entry: 'Locks', locks: byName },
+  { page: 'elections', view: ElectionsPage, entry: 'Elections', locks: byPrefix },
+  { page: 'jobs', view: JobsPage, entry: 'Jobs', locks: byPrefix },
+  { page: 'job', view: JobPage, entry: 'Jobs', locks: byName },
+  { page: 'sessions', view: SessionsPage, entry: 'Sessions', locks: byPrefix },
+  { page: 'session', view: SessionPage, entry: 'Sessions', locks: byPrefix },
+]
 
 function Console() {
+  const [key, setKey] = useState(storedKey())
+  const [refusal, setRefusal] = useState(/** @type {Error | null} */ (null))
+  const [wantsSignIn, setWantsSignIn] = useState(false)
+  /** @type {import('./live.js').Live<Caller>} */
+  const { answer: caller, failure } = useLive((read) => read('v1/access'), [key], { hasEvents: false })
+  const changeKey = (/** @type {string | null} */ next) => {
+    storeKey(next)
+    setKey(next)
+    setWantsSignIn(false)
+    setRefusal(null)
+  }
+  // A key that was revoked or has expired is forgotten, and with it all that it has shown.
+  useLayoutEffect(() => {
+    if (failure?.code !== 'unauthenticated') return
+    changeKey(null)
+    setRefusal(failure)
+  }, [failure])
+  const needsKey = caller?.mode === 'require' && caller.identity === null
+  if (refusal !== null || needsKey || wantsSignIn)
+    return html`<${Frame}><${SignIn} refusal=${refusal} needsKey=${needsKey} onKey=${changeKey} /><//>`
+  if (caller === null) return html`<${Frame}><${Trouble} answer=${null} failure=${failure} /><//>`
+  const account = html`<${Account}
+    caller=${caller}
+    signIn=${() => setWantsSignIn(true)}
+    signOut=${() => changeKey(null)}
+  />`
+  return html`<${Pages} caller=${caller} account=${account} />`
+}
+
+/** @param {{ caller: Caller, account: unknown }} props */
+function Pages({ caller, account }) {
   const { page, query } = usePlace()
-  const { view, entry } = pages[/** @type {keyof typeof pages} */ (page)] ?? pages['']
-  const cluster = useLive('v1/cluster')
-  const main = useRef(/** @type {HTMLElement | null} */ (null))
-  const isFirst = useRef(true)
-  // Whoever uses a screen reader or the keyboard is at the start of the new page.
-  useEffect(() => {
-    if (isFirst.current !== true) main.current?.focus()
-    isFirst.current = false
-    scrollTo(0, 0)
-  }, [page])
-  return html`
-    <header>
-      <a class="skip" href=${location.hash} onClick=${(/** @type {Event} */ event) => skip(event, main.current)}
-        >Skip to content</a
-      >
-      <a class="brand" href="#/"><img src="console/icon.svg" alt="" width="22" height="22" />Holdfast</a>
-      <nav aria-label="Pages">
-        ${Object.entries(entries).map(
-          ([name, to]) => html`<a href=${placeOf(to)} aria-current=${name === entry ? 'page' : null}>${name}</a>`,
-        )}
-      </nav>
-      <${Node} ...${cluster} />
-    </header>
-    <main tabindex="-1" ref=${main}>
-      <${Trouble} ...${cluster} />
-      <${view} query=${query} cluster=${cluster.answer} />
-    </main>
-  `
-}
-
-/**
- * @param {Event} event
- * @param {HTMLElement | null} target
- */
-function skip(event, target) {
-  event.preventDefault()
-  target?.focus()
-}
-
-/** @param {{ answer: import('./answers.d.ts').Cluster | null, failure: Error | null }} props */
-function Node({ answer, failure }) {
-  if (answer === null) return null
-  const isWell = failure === null && answer.leader !== null
-  return html`<p class="node"><span class=${isWell ? 'dot' : 'dot bad'}></span>${answer.self}</p>`
+  const { view, entry, locks } = pages.find((known) => known.page === page) ?? home
+  const cluster = useLive((read) => read('v1/cluster'), [], { hasEvents: false })
+  const isLive = useEvents(locks(query))
+  const subject = `${page} ${query.get('name') ?? query.get('id')}`
+  const header = html`<${Navigation} current=${entry} />
+    <div class="aside"><${Status} ...${cluster} isLive=${isLive} />${account}</div>`
+  return html`<${Frame} header=${header} subject=${subject}>
+    <${Trouble} ...${cluster} />
+    <${view} key=${subject} query=${query} cluster=${cluster} caller=${caller} />
+  <//>`
 }
 
 render(html`<${Console} />`, document.body)

@@ -6,5 +6,4 @@ export function render(view: View, into: Element): void
 export function useState<Value>(first: Value): [Value, (next: Value | ((was: Value) => Value)) => void]
 export function useEffect(effect: () => void | (() => void), on?: readonly unknown[]): void
 export function useRef<Value>(first: Value | null): { current: Value | null }
-export function createContext<Value>(usual: Value): { readonly Provider: unknown; readonly value?: Value }
-export function useContext<Value>(context: { readonly value?: Value }): Value
+export function useLayoutEffect(effect: () => void | (() => void), on?: readonly unknown[]): void

@@ -1,77 +1,81 @@
 // One session: what it holds and waits for, and a way to end it.
-import { html } from './preact.js'
-import { call } from './api.js'
-import { EndButton } from './end.js'
+import { html, useState } from './preact.js'
+import { call, withQuery } from './api.js'
+import { mayOperate } from './key.js'
 import { useLive } from './live.js'
-import { Facts, LockLink, Metadata, Name, Table, Waiting } from './parts.js'
+import { Card, empty, facts, loaded, lockLink, Metadata, table, Title } from './parts.js'
+import { Question } from './question.js'
 import { counted, duration, number } from './words.js'
 
-/** @typedef {import('./answers.d.ts').Session} Session */
+/** @import { Caller, Session } from './answers.d.ts' */
 
-/** @param {{ query: URLSearchParams }} props */
-export function SessionPage({ query }) {
+const shownMax = 100
+/** @type {Record<string, string>} */
+const absences = {
+  session_ended: 'This session has ended, and with it all its locks.',
+  session_unknown: 'This cluster has had no such session.',
+}
+
+/** @param {{ query: URLSearchParams, caller: Caller }} props */
+export function SessionPage({ query, caller }) {
   const id = query.get('id') ?? ''
   const path = `v1/sessions/${encodeURIComponent(id)}`
-  /** @type {{ answer: Session | null, failure: import('./api.js').Failure | null }} */
-  const { answer, failure } = useLive(path)
-  document.title = `${answer?.name ?? id} · Holdfast`
-  const isOver = failure?.code === 'session_ended' || failure?.code === 'session_unknown'
+  /** @type {import('./live.js').Live<Session>} */
+  const live = useLive((read) => read(path), [path])
+  const absence = absences[live.failure?.code ?? '']
+  const show = (/** @type {Session} */ session) => html`
+    <${Card}>
+      <div class="lead">
+        <p>Ends in <b>${duration(session.expiresInMs)}</b> unless renewed</p>
+        ${mayOperate(caller) ? html`<${End} path=${path} session=${session} />` : null}
+      </div>
+      ${facts({ 'Time to live': duration(session.ttlMs), Identity: session.identity ?? null, Id: session.session })}
+      <${Metadata} metadata=${session.metadata} />
+    <//>
+    <${Holds} ...${session} />
+    <${Waits} ...${session} />
+  `
   return html`
-    <p class="above"><a href="#/sessions">Sessions</a></p>
-    <h1><${Name} text=${answer?.name ?? id} /></h1>
-    ${
-      isOver
-        ? html`<p class="lead">This session has ended, and with it all its locks.</p>`
-        : answer === null
-          ? html`<${Waiting} failure=${failure} />`
-          : html`<${Open} session=${answer} path=${path} />`
-    }
+    <${Title} text=${live.answer?.name || id} below="Sessions" />
+    ${absence === undefined ? loaded(live, show) : html`<${Card}>${empty(absence)}<//>`}
   `
 }
 
-/** @param {{ session: Session, path: string }} props */
-function Open({ session, path }) {
-  const { holds, waits } = session
-  return html`
-    <${Facts}
-      facts=${{
-        Ends: `in ${duration(session.expiresInMs)}, unless it is renewed`,
-        'Time to live': duration(session.ttlMs),
-        Id: session.session,
-      }}
-    />
-    <${Metadata} metadata=${session.metadata} />
-    <section>
-      <h2>Holds ${counted(holds.length, 'lock')}</h2>
-      ${
-        holds.length === 0
-          ? null
-          : html`<${Table}
-              label="Locks held"
-              columns=${[{ title: 'Lock' }, { title: 'Mode' }, { title: 'Token', isNumber: true }]}
-              rows=${holds.map(({ lock, mode, token }) => [html`<${LockLink} lock=${lock} />`, mode, number(token)])}
-            />`
-      }
-    </section>
-    <section>
-      <h2>Waits for ${counted(waits.length, 'lock')}</h2>
-      ${
-        waits.length === 0
-          ? null
-          : html`<${Table}
-              label="Locks waited for"
-              columns=${[{ title: 'Lock' }, { title: 'Place in the queue', isNumber: true }]}
-              rows=${waits.map(({ lock, position }) => [html`<${LockLink} lock=${lock} />`, number(position)])}
-            />`
-      }
-    </section>
-    <${EndButton} label="End this session" question="End this session?" act=${() => call(path, { method: 'DELETE' })}>
-      ${
-        holds.length === 0
-          ? 'It holds no lock.'
-          : `It loses ${counted(holds.length, 'lock')} at once, and the next in line gets each of them.`
-      }
-      ${' '}Its owner learns of it from the next renewal. Until then it may go on as if nothing had happened.
-    <//>
-  `
+/** @param {Session} session */
+function Holds({ holds }) {
+  if (holds.length === 0) return html`<${Card}>${empty('It holds no lock.')}<//>`
+  return html`<${Card} title="Holds ${counted(holds.length, 'lock')}">
+    ${table({ label: 'Locks held', rows: holds.slice(0, shownMax), keyOf: ({ token }) => token, count: holds.length }, [
+      { title: 'Lock', cell: ({ lock }) => lockLink(lock) },
+      { title: 'Mode', kind: 'quiet', cell: ({ mode }) => mode },
+      { title: 'Token', kind: 'number', cell: ({ token }) => token },
+    ])}
+  <//>`
+}
+
+/** @param {Session} session */
+function Waits({ waits }) {
+  if (waits.length === 0) return null
+  const rows = waits.slice(0, shownMax)
+  return html`<${Card} title="Waits for ${counted(waits.length, 'lock')}">
+    ${table(
+      { label: 'Locks waited for', rows, keyOf: ({ sequence, lock }) => `${sequence} ${lock}`, count: waits.length },
+      [
+        { title: 'Lock', cell: ({ lock }) => lockLink(lock) },
+        { title: 'Place in the queue', kind: 'number', cell: ({ position }) => number(position) },
+      ],
+    )}
+  <//>`
+}
+
+/** @param {{ path: string, session: Session }} props */
+function End({ path, session: { holds, waits } }) {
+  const [isAsked, setAsked] = useState(false)
+  const act = (/** @type {string} */ reason) => call(withQuery(path, { reason }), { method: 'DELETE' })
+  const question = html`<${Question} label="End this session" act=${act} onClose=${() => setAsked(false)}>
+    <p>It loses ${counted(holds.length, 'lock')} at once, and leaves ${counted(waits.length, 'queue')}.</p>
+    <p>Its owner learns of it at the next renewal. Until then two may be at work, unless the resource checks tokens.</p>
+    <p>Your reason goes into the record of acts.</p>
+  <//>`
+  return html`<button onClick=${() => setAsked(true)}>End this session</button>${isAsked ? question : null}`
 }

@@ -1,4 +1,4 @@
-// Durations and numbers as people read them.
+// Durations, times and numbers as people read them.
 
 const [second, minute, hour, day] = [1000, 60_000, 3_600_000, 86_400_000]
 
@@ -41,4 +41,23 @@ export function number(value) {
  */
 export function counted(value, one, many = `${one}s`) {
   return `${number(value)} ${value === 1 ? one : many}`
+}
+
+/** @param {number} bytes */
+export function size(bytes) {
+  if (bytes < 2 ** 20) return `${Math.ceil(bytes / 2 ** 10)} KiB`
+  return bytes < 2 ** 30 ? `${Math.round(bytes / 2 ** 20)} MiB` : `${(bytes / 2 ** 30).toFixed(1)} GiB`
+}
+
+const moments = new Intl.DateTimeFormat('en-GB', { dateStyle: 'medium', timeStyle: 'long' })
+
+/** In the user's time zone, and never as "ago": the clock of the browser may be wrong. @param {string} time RFC 3339 */
+export function moment(time) {
+  return moments.format(new Date(time))
+}
+
+/** The `detail` of a problem, to stand by itself. @param {string} detail */
+export function sentence(detail) {
+  const text = detail.replace(/^nothing was done: /, '')
+  return `${text.charAt(0).toUpperCase()}${text.slice(1)}.`
 }

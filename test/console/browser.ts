@@ -11,10 +11,28 @@ export function launch(): Promise<Browser> {
   return chromium.launch({ executablePath, chromiumSandbox: process.getuid?.() !== 0 })
 }
 
+interface Options extends BrowserContextOptions {
+  /** False: the timer for asking every two seconds never fires, so only events keep the page up to date. */
+  readonly polls?: boolean
+}
+
+const withoutPolling = `{
+  const set = setTimeout
+  globalThis.setTimeout = (run, ms) => (ms === 2000 ? 0 : set(run, ms))
+}`
+
 /** Opens a page. The test fails if the page runs into an error, or breaks its content security policy. */
-export async function open(t: Test, browser: Browser, url: string, options: BrowserContextOptions = {}): Promise<Page> {
+export async function open(
+  t: Test,
+  browser: Browser,
+  url: string,
+  { polls = true, ...options }: Options = {},
+): Promise<Page> {
   const context = await browser.newContext({ viewport: sizes.wide, ...options })
   t.teardown(() => context.close())
+  // The machine may be busy.
+  context.setDefaultTimeout(60_000)
+  if (!polls) await context.addInitScript(withoutPolling)
   const page = await context.newPage()
   page.on('pageerror', (error) => t.fail(`the page ran into an error: ${error.message}`))
   page.on('console', (message) => {
@@ -22,4 +40,24 @@ export async function open(t: Test, browser: Browser, url: string, options: Brow
   })
   await page.goto(url)
   return page
+}
+
+/** Goes to a place of the console, and waits until all of it is loaded. */
+export async function visit(page: Page, { place, heading }: { place: string; heading: string }): Promise<void> {
+  await page.goto(new URL(`#/${place}`, page.url()).href)
+  await page.getByRole('heading', { level: 1, name: heading, exact: true }).waitFor()
+  await page.locator('.loading').first().waitFor({ state: 'detached' })
+}
+
+/** The texts in a column of a table, counted from 1. */
+export async function column(page: Page, table: string, number: number): Promise<readonly string[]> {
+  const cells = page.getByRole('table', { name: table, exact: true }).locator(`td:nth-child(${number})`)
+  await cells.first().waitFor()
+  return (await cells.allTextContents()).map((text) => text.trim())
+}
+
+/** Answers the open question with a reason. */
+export async function confirm(page: Page, reason: string): Promise<void> {
+  await page.getByLabel('Reason').fill(reason)
+  await page.getByLabel('Reason').press('Enter')
 }

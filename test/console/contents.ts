@@ -1,7 +1,20 @@
-// What the clusters of these tests contain: sessions, locks and queues as a company might have them.
-import { call } from '../support/processes/http-client.ts'
+// What the clusters of these tests contain: sessions, locks, queues and runs as a company might have them.
+import { call, lockUrl } from '../support/processes/http-client.ts'
 
-const ttlMs = 86_400_000
+const ttlMs = 1_800_000
+
+/** Every kind of page, in a cluster that was filled. */
+export const pages = {
+  cluster: { place: '', heading: 'All 3 members are up' },
+  locks: { place: 'locks', heading: 'Locks' },
+  lock: { place: 'lock?name=import%2Forders', heading: 'import/orders' },
+  shared: { place: 'lock?name=cache%2Fprices', heading: 'cache/prices' },
+  elections: { place: 'elections', heading: 'Elections' },
+  jobs: { place: 'jobs', heading: 'Jobs' },
+  job: { place: 'job?name=jobs%2Fnightly-report', heading: 'jobs/nightly-report' },
+  sessions: { place: 'sessions', heading: 'Sessions' },
+  session: { place: 'session?id=s-1', heading: 'web-1' },
+}
 
 /** Opens a session, and returns its id. */
 export async function openSession(url: string, name: string, metadata?: object): Promise<string> {
@@ -9,41 +22,56 @@ export async function openSession(url: string, name: string, metadata?: object):
   return String(body['session'])
 }
 
-/** Takes a lock or gets in line for it. Both last as long as the session. */
-export async function take(url: string, lock: string, options: object): Promise<void> {
-  const body = { waitMs: ttlMs, pollMs: 0, ...options }
-  const { status } = await call(`${url}/v1/locks/${encodeURIComponent(lock)}/acquire`, { body })
-  if (status !== 200 && status !== 202) throw new Error(`${lock}: ${status}`)
+/** Does something to a lock, and returns the token in the answer. Throws if it is refused. */
+export async function post(url: string, lock: string, verb: string, body: object): Promise<unknown> {
+  const answer = await call(lockUrl(url, lock, verb), { body })
+  if (answer.status >= 300) throw new Error(`${verb} ${lock}: ${answer.text}`)
+  return answer.body['token']
 }
 
-/** Fills the cluster behind `url`. */
-export async function fill(url: string): Promise<void> {
-  const names = [
-    'billing-1',
-    'billing-2',
-    'scheduler-a',
-    'scheduler-b',
-    'importer-1',
-    'importer-2',
-    'web-1',
-    'web-2',
-    'web-3',
-  ]
+/** Takes a lock or, with a session, gets in line for it. Both outlast the test. */
+export function take(url: string, lock: string, options: object = {}): Promise<unknown> {
+  return post(url, lock, 'acquire', {
+    ...('session' in options ? { waitMs: ttlMs, pollMs: 0 } : { ttlMs }),
+    ...options,
+  })
+}
+
+/** Fills the cluster behind `url`. `pause` is called after each acquire, so that their times can differ. */
+export async function fill(url: string, pause: () => unknown = () => {}): Promise<void> {
   const sessions = new Map<string, string>()
-  for (const name of names)
+  for (const name of 'web-1 web-2 web-3 billing-1 billing-2 scheduler-a scheduler-b importer-1 importer-2'.split(' '))
     sessions.set(name, await openSession(url, name, { host: `${name}.example`, release: '4.18.2' }))
-  const by = async (owner: string, lock: string, options: object = {}): Promise<void> =>
-    take(url, lock, { session: sessions.get(owner), owner, ...options })
+  const by = async (owner: string, lock: string, options: object = {}): Promise<unknown> => {
+    const token = await take(url, lock, { session: sessions.get(owner), owner, ...options })
+    await pause()
+    return token
+  }
+  const run = async (owner: string, job: string, outcome: string, options: object): Promise<unknown> =>
+    post(url, job, 'release', { token: await by(owner, job, options), outcome })
+
   await by('billing-1', 'leader/billing', { metadata: { value: 'http://billing-1.example:8080' } })
   await by('billing-2', 'leader/billing')
-  await by('scheduler-a', 'jobs/nightly-report')
-  await by('scheduler-b', 'jobs/nightly-report')
+  await by('scheduler-a', 'leader/scheduler', { metadata: { value: { shards: 8 } } })
+  await by('web-3', 'import/orders')
+  await post(url, 'import/orders', 'break', { reason: 'its host is gone' })
   await by('importer-1', 'import/orders')
-  for (const owner of ['importer-2', 'web-1', 'web-3', 'scheduler-b']) await by(owner, 'import/orders')
+  await by('importer-2', 'import/orders')
+  await run('scheduler-a', 'jobs/nightly-report', 'done', { once: '2026-12-21' })
+  await run('scheduler-b', 'jobs/nightly-report', 'failed', { once: '2026-12-22', maxAttempts: 1 })
+  await run('scheduler-b', 'jobs/nightly-report', 'done', { once: '2026-12-23' })
+  await by('scheduler-a', 'jobs/nightly-report', { once: '2026-12-24' })
+  await run('scheduler-b', 'jobs/backup', 'done', { once: '2026-12-24' })
+  await run('billing-1', 'jobs/send-invoices', 'failed', { once: '2026-12' })
+  await by('web-1', 'import/orders')
   for (const owner of ['web-1', 'web-2', 'web-3']) await by(owner, 'cache/prices', { mode: 'shared' })
   await by('importer-2', 'cache/prices')
+  await by('billing-1', 'cache/prices', { mode: 'shared' })
   await by('web-1', 'api/partner-quota', { mode: 'permits', permits: 2, limit: 5 })
   await by('web-2', 'api/partner-quota', { mode: 'permits', permits: 1, limit: 5 })
   await by('importer-2', 'migrations/2026-12')
-  for (let shard = 0; shard < 8; shard++) await by(`web-${1 + (shard % 3)}`, `search/shard-${shard}`)
+  const both = { locks: ['cache/prices', 'migrations/2026-12'], waitMs: ttlMs, pollMs: 0 }
+  await call(`${url}/v1/locks/acquire`, { body: { session: sessions.get('billing-2'), owner: 'billing-2', ...both } })
+  await by('scheduler-b', 'import/orders')
+  for (let shard = 0; shard < 4; shard++) await by(`web-${1 + (shard % 3)}`, `search/shard-${shard}`)
 }

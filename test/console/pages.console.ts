@@ -2,8 +2,10 @@
 import t from 'tap'
 import { TestCluster } from '../../src/testing/index.ts'
 import { findings } from './accessibility.ts'
-import { launch, open, sizes } from './browser.ts'
-import { fill, openSession, take } from './contents.ts'
+import { column, launch, open, sizes, visit } from './browser.ts'
+import { fill, openSession, pages, post, take } from './contents.ts'
+
+t.setTimeout(600_000)
 
 const browser = await launch()
 t.teardown(() => browser.close())
@@ -11,22 +13,23 @@ const cluster = await TestCluster.start()
 t.teardown(() => cluster.stop())
 const [url = ''] = cluster.endpoints
 
-const pages = {
-  'All 3 members are up': '',
-  Locks: 'locks',
-  'import/orders': 'lock?name=import%2Forders',
-  'cache/prices': 'lock?name=cache%2Fprices',
-  'free/lock': 'lock?name=free%2Flock',
-  Sessions: 'sessions',
-  'web-1': 'session?id=s-7',
-  's-999': 'session?id=s-999',
-}
+const tooWide = `[...document.querySelectorAll('html, .card')].filter((box) => box.scrollWidth > box.clientWidth).map((box) => box.textContent)`
 
 t.test('an empty cluster has pages that say so', async (t) => {
-  const page = await open(t, browser, `${url}/#/locks`)
-  await page.getByText('No lock is held or waited for.').waitFor()
-  await page.getByRole('link', { name: 'Sessions' }).click()
-  await page.getByText('No session is open.').waitFor()
+  const page = await open(t, browser, url)
+  for (const [place, text] of Object.entries({
+    '': 'Nobody waits for a lock.',
+    locks: 'No lock is held or waited for.',
+    'lock?name=free': 'Nobody holds it.',
+    elections: 'No election has a leader.',
+    jobs: 'No job has run.',
+    'job?name=never': 'No run is known.',
+    sessions: 'No session is open.',
+    'session?id=s-999': 'This cluster has had no such session.',
+  })) {
+    await page.goto(`${url}/#/${place}`)
+    await t.resolves(page.getByText(text).waitFor(), text)
+  }
   t.same(await findings(page), [])
 })
 
@@ -37,75 +40,97 @@ t.test('every page is accessible and as wide as its window, light and dark, wide
     [sizes.narrow, 'dark'],
   ] as const) {
     const page = await open(t, browser, url, { viewport, colorScheme })
-    for (const [heading, place] of Object.entries(pages)) {
-      await page.goto(`${url}/#/${place}`)
-      await page.getByRole('heading', { level: 1, name: heading, exact: true }).waitFor()
-      await page.getByText('Loading').waitFor({ state: 'detached' })
-      t.same(await findings(page), [], `${heading}, ${colorScheme}`)
-      t.equal(await page.evaluate('document.documentElement.scrollWidth'), viewport.width, `${heading} fits`)
+    for (const [name, place] of Object.entries(pages)) {
+      await visit(page, place)
+      t.same(await findings(page), [], `${name}, ${colorScheme}`)
+      t.same(await page.evaluate(tooWide), [], `${name} fits`)
     }
+    await page.close()
   }
 })
 
-t.test('a lock shows who holds it and who waits, in their order', async (t) => {
-  const page = await open(t, browser, `${url}/#/lock?name=import%2Forders`)
-  await page.getByText(/^Held by importer-1 for/).waitFor()
-  const queue = page.getByRole('table', { name: 'Queue' }).locator('tbody tr td:nth-child(2)')
-  t.same(await queue.allTextContents(), ['importer-2', 'web-1', 'web-3', 'scheduler-b'])
-  await page.goto(`${url}/#/lock?name=api%2Fpartner-quota`)
-  await page.getByText('Shared by 2.').waitFor()
-  await page.getByText('2 of 5 permits').waitFor()
+t.test('a lock shows who holds it, who waits and why, and what happened last', async (t) => {
+  const page = await open(t, browser, url)
+  await visit(page, pages.lock)
+  t.match(await page.locator('.lead').textContent(), /^Held by importer-1 for .*alive/)
+  t.same(await column(page, 'Queue', 2), ['importer-2', 'web-1', 'scheduler-b'])
+  t.match(await page.getByRole('listitem').allTextContents(), [
+    /scheduler-b got in line/,
+    /web-1 got in line/,
+    /importer-2 got in line/,
+    /importer-1 got it/,
+    /web-3 had it taken away.*its host is gone/,
+  ])
+  await visit(page, pages.shared)
+  t.same(await column(page, 'Queue', 5), ['it is held', 'others came first'])
+  t.same(await column(page, 'Waiting for several locks', 1), ['billing-2'])
+  await visit(page, { place: 'lock?name=api/partner-quota', heading: 'api/partner-quota' })
+  t.same(await column(page, 'Holders', 2), ['2 of 5 permits', '1 of 5 permits'])
 })
 
-t.test('names, owners and metadata are text, whatever is in them', async (t) => {
-  const markup = `<img src=x onerror="document.title='run'">&lt;b>"'\`\${1}</script>`
-  const session = await openSession(url, markup, { [markup]: { __html: markup, constructor: null } })
-  await take(url, markup, { session, owner: markup, metadata: { [markup]: markup } })
-  const page = await open(t, browser, `${url}/#/locks`)
-  await page.getByRole('link', { name: markup, exact: true }).click()
-  await page.getByRole('heading', { level: 1, name: markup, exact: true }).waitFor()
-  await page.getByText(`Held by ${markup} for`).waitFor()
-  t.same(JSON.parse((await page.locator('pre').textContent()) ?? ''), { [markup]: markup })
-  await page.getByRole('link', { name: session }).click()
-  await page.getByRole('heading', { level: 1, name: markup, exact: true }).waitFor()
-  t.equal(await page.locator('main img').count(), 0)
+t.test('the lists show what is waited for, leaders with their values, and runs', async (t) => {
+  const page = await open(t, browser, url)
+  t.same(await column(page, 'Locks', 1), ['cache/prices', 'import/orders', 'leader/billing', 'migrations/2026-12'])
+  await visit(page, pages.elections)
+  t.same(await column(page, 'Elections', 2), ['billing-1', 'scheduler-a'])
+  t.same(await column(page, 'Elections', 3), ['http://billing-1.example:8080', '{"shards":8}'])
+  await visit(page, pages.jobs)
+  t.same(await column(page, 'Jobs', 3), ['done', 'running', 'failed'])
+  await visit(page, pages.job)
+  t.same(await column(page, 'Runs', 2), ['running', 'done', 'given up', 'done'])
+})
+
+t.test('names, owners, metadata, values, runs and reasons are text, whatever is in them', async (t) => {
+  const markup = `<img src=x onerror="document.title='run'">&lt;b>"'\`\${1}</script>?a=%2F+#/../${'w'.repeat(45)}`
+  const metadata = { value: markup, [markup]: { __html: markup } }
+  const session = await openSession(url, markup, metadata)
+  await take(url, markup, { session, owner: markup })
+  await post(url, markup, 'break', { reason: markup })
+  await take(url, markup, { session, owner: markup, metadata, once: markup })
+  await take(url, markup, { session, owner: markup })
+  const page = await open(t, browser, url, { viewport: sizes.narrow })
+  const check = async (what: string): Promise<void> => {
+    t.equal(await page.locator('main img').count(), 0, what)
+    t.same(await page.evaluate(tooWide), [], `${what} fits`)
+  }
+  for (const list of [pages.sessions, pages.jobs, pages.elections, pages.locks]) {
+    await visit(page, list)
+    await check(list.heading)
+    await page.getByRole('link', { name: markup, exact: true }).click()
+    await page.getByRole('heading', { level: 1, name: markup, exact: true }).waitFor()
+    await page.getByRole('cell', { name: markup, exact: true }).first().waitFor()
+    await check(`one of ${list.heading}`)
+  }
+  t.same(JSON.parse((await page.locator('pre').textContent()) ?? ''), metadata)
+  t.equal(await page.locator('q').textContent(), markup)
   t.equal(await page.title(), `${markup} · Holdfast`)
 })
 
-t.test('the node searches and pages: only what is shown is asked for', async (t) => {
-  const session = await openSession(url, 'many')
-  const names = Array.from({ length: 150 }, (_, i) => `many/${String(i).padStart(3, '0')}`)
-  await Promise.all(names.map((name) => take(url, name, { session })))
-  const page = await open(t, browser, `${url}/#/locks`)
-  const rows = page.getByRole('table', { name: 'Locks' }).locator('tbody tr')
-  await page.keyboard.press('/')
-  await page.keyboard.type('many/')
-  await page.getByRole('link', { name: 'many/099' }).waitFor()
-  t.equal(await rows.count(), 100)
-  await page.getByRole('link', { name: 'Next' }).click()
-  await page.getByRole('link', { name: 'many/100' }).waitFor()
-  t.equal(await rows.count(), 50)
-  await page.goBack()
-  await page.getByRole('link', { name: 'many/000' }).waitFor()
-  await page.getByRole('searchbox').fill('many/nothing')
-  await page.getByText('No such lock is held or waited for.').waitFor()
+t.test('an address that leads nowhere gets a page that says why', async (t) => {
+  const page = await open(t, browser, url)
+  for (const place of [
+    'lock',
+    'lock?name=.',
+    'lock?name=%00',
+    'job',
+    'session?id=%zz',
+    'locks?cursor=x',
+    'locks?only=x',
+  ]) {
+    await visit(page, { place: 'constructor', heading: pages.cluster.heading })
+    await page.goto(`${url}/#/${place}`)
+    await t.resolves(page.getByText(/^This cannot be shown\. \S/).waitFor(), place)
+  }
 })
 
-t.test('a session is ended by keyboard, after a question that names the consequence', async (t) => {
-  const session = await openSession(url, 'forgotten')
-  await take(url, 'stuck', { session })
-  const page = await open(t, browser, `${url}/#/session?id=${session}`)
-  await page.getByRole('button', { name: 'End this session' }).focus()
-  await page.keyboard.press('Enter')
-  const question = page.getByRole('dialog', { name: 'End this session?' })
-  await question.getByText(/It loses 1 lock at once/).waitFor()
-  t.same(await findings(page), [])
-  await page.keyboard.press('Escape')
-  await question.waitFor({ state: 'hidden' })
-  await page.getByRole('heading', { name: 'Holds 1 lock' }).waitFor()
-  await page.keyboard.press('Enter')
-  await question.getByRole('button', { name: 'End this session' }).press('Enter')
-  await page.getByText('This session has ended').waitFor()
-  await page.goto(`${url}/#/lock?name=stuck`)
-  await page.getByText('Nobody holds it.').waitFor()
+t.test('a browser whose clock is years off shows the same', async (t) => {
+  const page = await open(t, browser, url, { timezoneId: 'Asia/Kolkata' })
+  await visit(page, pages.job)
+  const started = await column(page, 'Runs', 5)
+  t.match(started[0], 'GMT+5:30')
+  await page.clock.setFixedTime('2001-01-01')
+  await page.reload()
+  t.same(await column(page, 'Runs', 5), started)
+  await visit(page, pages.lock)
+  t.match(await page.locator('main').innerText(), /for \d+ (s|min).*in \d+ min unless renewed/s)
 })

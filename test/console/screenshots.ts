@@ -1,37 +1,72 @@
-// Pictures of every page at two widths, light and dark: `npm run screenshots -- FOLDER`.
-import { mkdirSync } from 'node:fs'
+// Pictures of every page at two widths, light and dark, in build/screenshots. With `--docs` it also replaces those that
+// the documentation shows.
+import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { Page } from 'playwright-core'
 import { TestCluster } from '../../src/testing/index.ts'
-import { launch, sizes } from './browser.ts'
-import { fill } from './contents.ts'
+import { launch, sizes, visit } from './browser.ts'
+import { fill, pages } from './contents.ts'
+import { startKeyedNode } from './keyed-node.ts'
 
-const folder = process.argv[2] ?? 'build/screenshots'
-const pages = {
-  cluster: '',
-  locks: 'locks',
-  lock: 'lock?name=import%2Forders',
-  shared: 'lock?name=cache%2Fprices',
-  sessions: 'sessions',
-}
+const folder = 'build/screenshots'
+const schemes = ['light', 'dark'] as const
 
 mkdirSync(folder, { recursive: true })
 await using cluster = await TestCluster.start()
-const [url = ''] = cluster.endpoints
-await fill(url)
-const browser = await launch()
-try {
-  for (const [size, viewport] of Object.entries(sizes))
-    for (const colorScheme of ['light', 'dark'] as const) {
-      const page = await browser.newPage({ viewport, colorScheme, deviceScaleFactor: 2 })
-      for (const [name, place] of Object.entries(pages)) {
-        await page.goto(`${url}/#/${place}`)
-        await page.reload()
-        await page.locator('table').first().waitFor()
-        await page.screenshot({ path: join(folder, `${name}-${size}-${colorScheme}.png`) })
-      }
-      await page.close()
-    }
-} finally {
-  await browser.close()
+await using browser = await launch()
+await fill(leaderUrl(), () => sleep(700))
+const page = await browser.newPage()
+await page.goto(leaderUrl())
+if (process.argv.includes('--docs')) await shootForDocs()
+
+for (const [name, place] of Object.entries(pages)) {
+  await visit(page, place)
+  await shoot(name)
 }
+await visit(page, pages.lock)
+await page.getByRole('button', { name: 'Break this lock' }).click()
+await shoot('question')
+
+await visit(page, pages.cluster)
+for (const node of cluster.nodes) cluster.partition([node])
+await page.getByText('Only 1 of 3').waitFor()
+await shoot('trouble')
+
+const data = mkdtempSync(join(tmpdir(), 'holdfast-screenshots-'))
+const keyed = await startKeyedNode(data)
+await page.goto(keyed.url)
+await page.getByRole('heading', { name: 'Sign in' }).waitFor()
+await shoot('sign-in')
+await keyed.kill()
+rmSync(data, { recursive: true })
 process.stdout.write(`${folder}\n`)
+
+function leaderUrl(): string {
+  return cluster.endpoints.at(cluster.nodes.indexOf(cluster.leader ?? '')) ?? ''
+}
+
+async function shoot(name: string): Promise<void> {
+  for (const [size, viewport] of Object.entries(sizes)) {
+    await page.setViewportSize(viewport)
+    await shootLightAndDark(page, `${folder}/${name}-${size}`, { fullPage: name !== 'question' })
+  }
+}
+
+async function shootForDocs(): Promise<void> {
+  await using sharp = await browser.newPage({ viewport: { width: 900, height: 520 }, deviceScaleFactor: 2 })
+  await sharp.goto(leaderUrl())
+  for (const name of ['lock', 'cluster'] as const) {
+    await visit(sharp, pages[name])
+    await sharp.getByText('· live').waitFor()
+    await shootLightAndDark(sharp, `docs/pictures/${name}`, { fullPage: name === 'cluster' })
+  }
+}
+
+async function shootLightAndDark(shown: Page, path: string, { fullPage }: { fullPage: boolean }): Promise<void> {
+  for (const colorScheme of schemes) {
+    await shown.emulateMedia({ colorScheme })
+    await shown.screenshot({ path: `${path}-${colorScheme}.png`, fullPage })
+  }
+}

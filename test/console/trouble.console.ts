@@ -3,9 +3,13 @@ import { createServer, request } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import t from 'tap'
 import { TestCluster } from '../../src/testing/index.ts'
-import { launch, open } from './browser.ts'
-import { openSession, take } from './contents.ts'
+import { call } from '../support/processes/http-client.ts'
+import { ProcessCluster } from '../support/processes/process-cluster.ts'
+import { column, launch, open, visit } from './browser.ts'
+import { openSession, pages, take } from './contents.ts'
 import { findings } from './accessibility.ts'
+
+t.setTimeout(600_000)
 
 const browser = await launch()
 t.teardown(() => browser.close())
@@ -21,23 +25,71 @@ t.test('without a leader, and without its node, a page says what is wrong and sh
 
   await cluster.failover()
   await page.goto(`${url}/#/locks`)
-  await page.getByRole('link', { name: 'held' }).waitFor()
+  await page.getByRole('link', { name: 'held', exact: true }).waitFor()
 
   const partition = cluster.partition(['n1'])
   const headless = page.getByRole('heading', { name: 'There is no leader' })
   await headless.waitFor()
   await page.getByText('Only 1 of 3 members can be reached from n1').waitFor()
   t.same(await findings(page), [])
-  await page.getByRole('link', { name: 'held' }).click()
+  await page.getByRole('link', { name: 'held', exact: true }).click()
   await held.waitFor()
+  await page.getByText('somebody got it').waitFor()
   await partition.heal()
   await headless.waitFor({ state: 'detached' })
 
   await cluster.stop()
   await page.getByRole('heading', { name: 'n1 does not answer' }).waitFor()
   await held.waitFor()
-  t.equal(await page.getByRole('link', { name: 'n2' }).getAttribute('href'), cluster.endpoints[1])
+  t.equal(await page.getByRole('link', { name: 'n2' }).getAttribute('href'), `${cluster.endpoints[1]}/#/lock?name=held`)
   t.same(await findings(page), [])
+  for (const { place } of Object.values(pages).slice(1)) {
+    await visit(page, { place: '', heading: 'Cluster' })
+    await page.goto(`${url}/#/${place}`)
+    await t.resolves(page.getByText('This cannot be shown. There was no answer.').waitFor(), place)
+  }
+})
+
+t.test(
+  'the leader is killed: the page of a follower names it, and its own is live again when it is back',
+  async (t) => {
+    const cluster = await ProcessCluster.start(t, 3)
+    const leader = await cluster.leader()
+    const { url } = cluster.node(leader.id === 'n1' ? 'n2' : 'n1')
+    const ofFollower = await open(t, browser, url)
+    const ofLeader = await open(t, browser, `${leader.url}/#/locks`)
+    await ofFollower.getByText('survives 1 failure').waitFor()
+    await ofLeader.getByText('· live').waitFor()
+
+    await leader.kill()
+    await ofFollower.getByRole('heading', { name: `${leader.id} cannot be reached` }).waitFor()
+    await ofFollower.getByText('the next failure stops it').waitFor()
+    t.same(await findings(ofFollower), [])
+    await ofLeader.getByText('· out of date').waitFor()
+    await take(url, 'meanwhile')
+
+    leader.start()
+    await ofLeader.getByText('· live').waitFor()
+    t.same(await column(ofLeader, 'Locks', 1), ['meanwhile'])
+  },
+)
+
+t.test('a learner does not count for the majority, and lag and shortages are named', async (t) => {
+  const cluster = await TestCluster.start({ nodes: 1 })
+  t.teardown(() => cluster.stop())
+  const page = await open(t, browser, cluster.endpoints[0] ?? '')
+  // A real learner would vote before the page has asked.
+  const { body } = await call(`${cluster.endpoints[0]}/v1/cluster`, { method: 'GET' })
+  const [self] = body['members'] as object[]
+  const follower = { ...self, id: 'n2', role: 'follower', matchIndex: 5000, shortOf: 'disk' }
+  const learner = { ...self, id: 'n3', role: 'follower', matchIndex: 1000, learner: true }
+  await page.route('**/v1/cluster', (route) =>
+    route.fulfill({ json: { ...body, commitIndex: 5000, members: [self, follower, learner] } }),
+  )
+  await page.getByText('n2 is short of disk').waitFor()
+  t.same(await column(page, 'Members', 2), ['leader', 'follower', 'learner'])
+  t.same(await column(page, 'Members', 3), ['keeps up', 'keeps up', '4,000 entries behind'])
+  t.ok(await page.getByText('the next failure stops it').isVisible())
 })
 
 t.test('it works below a path of a proxy', async (t) => {
@@ -51,13 +103,17 @@ t.test('it works below a path of a proxy', async (t) => {
       got.pipe(answer)
     })
     passed.on('error', () => answer.destroy())
+    answer.on('close', () => passed.destroy())
     passed.end()
   })
   await new Promise<void>((resolve) => proxy.listen(0, '127.0.0.1', resolve))
   t.teardown(() => void proxy.close())
   const { port } = proxy.address() as AddressInfo
-  const page = await open(t, browser, `http://127.0.0.1:${port}/tools/locks/`)
+  const page = await open(t, browser, `http://127.0.0.1:${port}/tools/locks/`, { polls: false })
   await page.getByRole('heading', { name: 'The only member is up' }).waitFor()
   await page.getByRole('link', { name: 'Locks' }).click()
   await page.getByText('No lock is held or waited for.').waitFor()
+  await page.getByText('· live').waitFor()
+  await take(url, 'new')
+  t.same(await column(page, 'Locks', 1), ['new'])
 })

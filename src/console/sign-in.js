@@ -1,0 +1,46 @@
+// Asking for a key, and saying whose it is.
+import { html, useLayoutEffect, useRef, useState } from './preact.js'
+import { call } from './api.js'
+import { Name, Title } from './parts.js'
+import { sentence } from './words.js'
+
+/** @param {{ refusal: Error | null, needsKey: boolean, onKey: (key: string | null) => void }} props */
+export function SignIn({ refusal, needsKey, onKey }) {
+  const field = useRef(/** @type {HTMLInputElement | null} */ (null))
+  const [failure, fail] = useState(/** @type {Error | null} */ (null))
+  useLayoutEffect(() => field.current?.focus(), [])
+  const submit = (/** @type {Event} */ event) => {
+    event.preventDefault()
+    provenKey(field.current?.value ?? '')
+      .then(onKey)
+      .catch(fail)
+  }
+  const why = failure ?? refusal
+  return html`<form class="card sign-in" onSubmit=${submit}>
+    <${Title} text="Sign in" />
+    <p class="quiet">The key stays in this tab until you close it. <code>holdfast key add</code> makes one.</p>
+    <label>Access key or token<input type="password" required autocomplete="off" ref=${field} /></label>
+    ${isSecureContext ? null : html`<p class="notice warn">This page has no TLS: others in the network can read the key.</p>`}
+    <p role="alert" class="failure">${why && sentence(why.message)}</p>
+    <div class="choice">
+      ${needsKey ? null : html`<button type="button" onClick=${() => onKey(null)}>Cancel</button>`}
+      <button class="filled good">Sign in</button>
+    </div>
+  </form>`
+}
+
+/** Takes it as people copy it from a header or a file of settings. Throws if the node does not. @param {string} typed */
+async function provenKey(typed) {
+  const key = typed.replace(/^\s*(bearer\s|(export\s+)?HOLDFAST_KEY=)/i, '').replaceAll(/[\s"']/g, '')
+  if (!/^[!-~]+$/.test(key)) throw new Error('this is not a key: one begins with hf_, followed by digits and letters')
+  await call('v1/access', { key })
+  return key
+}
+
+/** @param {{ caller: import('./answers.d.ts').Caller, signIn: () => void, signOut: () => void }} props */
+export function Account({ caller: { mode, identity, rights }, signIn, signOut }) {
+  if (mode === 'open') return null
+  if (identity === null) return html`<button onClick=${signIn}>Sign in</button>`
+  return html`<span><${Name} text=${identity} />${rights.operate.length === 0 ? ' (read-only)' : ''}</span>
+    <button onClick=${signOut}>Sign out</button>`
+}

@@ -1,0 +1,145 @@
+// Keys, rights and acts in the console, at a node that requires keys.
+import type { Page } from 'playwright-core'
+import t from 'tap'
+import type { Test } from 'tap'
+import { until } from '../support/processes/process-cluster.ts'
+import { findings } from './accessibility.ts'
+import { column, confirm, launch, open, visit } from './browser.ts'
+import { keys, startKeyedNode, writeAccessFile } from './keyed-node.ts'
+import type { User } from './keyed-node.ts'
+
+t.setTimeout(600_000)
+
+const browser = await launch()
+t.teardown(() => browser.close())
+const folder = t.testdir()
+const node = await startKeyedNode(folder)
+t.teardown(() => node.kill())
+
+/** Holds the lock or waits for it, in a new session, whose id is returned. */
+async function take(lock: string, owner: string): Promise<string> {
+  const headers = { authorization: `Bearer ${keys.admin.key}`, 'content-type': 'application/json' }
+  const post = async (path: string, body: object): Promise<string> =>
+    (await fetch(`${node.url}/v1/${path}`, { method: 'POST', headers, body: JSON.stringify(body) })).text()
+  const { session } = JSON.parse(await post('sessions', { name: owner, ttlMs: 600_000 }))
+  await post(`locks/${encodeURIComponent(lock)}/acquire`, { session, owner, waitMs: 600_000, pollMs: 0 })
+  return session
+}
+
+async function enterKey(page: Page, key: string): Promise<void> {
+  await page.getByLabel('Access key').fill(key)
+  await page.keyboard.press('Enter')
+}
+
+async function openAs(t: Test, user: User, place: string): Promise<Page> {
+  const page = await open(t, browser, `${node.url}/#/${place}`)
+  await enterKey(page, keys[user].key)
+  await page.getByRole('button', { name: 'Sign out' }).waitFor()
+  return page
+}
+
+const session = await take('billing/a', 'worker')
+await take('billing2/a', 'neighbour')
+
+t.test('a key is taken as people copy it, and lives only in the session storage of its tab', async (t) => {
+  const page = await open(t, browser, `${node.url}/#/locks`)
+  const addresses: string[] = []
+  page.on('request', (request) => addresses.push(request.url()))
+  await enterKey(page, 'hf_…')
+  await page.getByText('This is not a key').waitFor()
+  t.same(await findings(page), [])
+  await enterKey(page, keys.reader.key.slice(0, -1))
+  await page.getByText('This is not a key: one begins').waitFor({ state: 'detached' })
+  t.equal(await page.evaluate('sessionStorage.length'), 0, 'what the node refuses is not kept')
+
+  await enterKey(page, ` HOLDFAST_KEY="${keys.reader.key}" `)
+  await page.getByText('reader (read-only)').waitFor()
+  await page.reload()
+  t.same(await column(page, 'Locks', 1), ['billing/a'])
+  await page.getByText('· live').waitFor()
+  t.same(await findings(page), [])
+  t.notMatch([page.url(), ...addresses].join(), 'hf_')
+  t.same(await page.context().storageState(), { cookies: [], origins: [] })
+  await page.getByRole('button', { name: 'Sign out' }).click()
+  await page.getByRole('heading', { name: 'Sign in' }).waitFor()
+  t.equal(await page.evaluate('sessionStorage.length'), 0)
+})
+
+t.test('there are buttons only where the key may operate', async (t) => {
+  const places = [
+    { place: 'lock?name=billing/a', heading: 'billing/a' },
+    { place: `session?id=${session}`, heading: 'worker' },
+    { place: 'lock?name=billing2/a', heading: 'billing2/a' },
+  ]
+  for (const [user, expected] of [
+    ['reader', [0, 0, 0]],
+    ['billing', [1, 0, 0]],
+    ['admin', [1, 1, 1]],
+  ] as const) {
+    const page = await openAs(t, user, '')
+    for (const [index, place] of places.entries()) {
+      await visit(page, place)
+      t.equal(await page.locator('main button').count(), expected[index], `${user} at ${place.heading}`)
+    }
+    t.equal(await page.getByText('may not read "billing2/a"').isVisible(), user === 'reader')
+  }
+})
+
+t.test('two operators break the same lock: the second is told, and the next in line keeps it', async (t) => {
+  await take('billing/stuck', 'hanging')
+  await take('billing/stuck', 'patient')
+  const first = await openAs(t, 'billing', 'lock?name=billing/stuck')
+  const second = await openAs(t, 'admin', 'lock?name=billing/stuck')
+  for (const page of [first, second]) await page.getByRole('button', { name: 'Break this lock' }).click()
+  t.match(
+    await first.getByRole('dialog').innerText(),
+    /hanging loses billing\/stuck at once.\s+patient is next in line/,
+  )
+  await confirm(first, 'it <b>hangs</b>')
+  await second.getByText('Held by patient').waitFor()
+  await confirm(second, 'me too')
+  await second.getByText('Nothing was done: the lock was broken already, for the reason it <b>hangs</b>').waitFor()
+  t.same(await findings(second), [])
+  await first.reload()
+  t.match(await first.locator('.lead').innerText(), 'Held by patient')
+})
+
+t.test('an act whose answer is lost is said to be unknown, and can be repeated', async (t) => {
+  await take('billing/lost', 'hanging')
+  const page = await openAs(t, 'billing', 'lock?name=billing/lost')
+  await page.route('**/break', (route) => route.abort(), { times: 1 })
+  await page.getByRole('button', { name: 'Break this lock' }).click()
+  await confirm(page, 'it hangs')
+  await page.getByText('It is not known whether this was done').waitFor()
+  await confirm(page, 'it hangs')
+  await t.resolves(page.getByText('Nobody holds it.').waitFor())
+})
+
+t.test('a session is ended by keyboard, only with a reason, and that is recorded', async (t) => {
+  const page = await openAs(t, 'admin', `session?id=${await take('forgotten', 'gone')}`)
+  await page.getByRole('button', { name: 'End this session' }).press('Enter')
+  const question = page.getByText('It loses 1 lock at once')
+  await question.waitFor()
+  await page.keyboard.type(' \n')
+  await page.keyboard.press('Escape')
+  await question.waitFor({ state: 'detached' })
+  await page.keyboard.press('Enter')
+  await question.waitFor()
+  await page.keyboard.type('host & disk are gone\n')
+  await page.getByText('This session has ended').waitFor()
+  const acts = await until('it is recorded', async () => node.log.match(/.*"closeSession".*/g))
+  t.equal(acts.length, 1)
+  t.match(JSON.parse(acts[0]), { identity: 'admin', object: { reason: 'host & disk are gone' }, outcome: 'ok' })
+})
+
+t.test('a key that is revoked under an open page is forgotten, with all that it has shown', async (t) => {
+  const page = await openAs(t, 'billing', 'lock?name=billing/a')
+  await page.getByRole('button', { name: 'Break this lock' }).click()
+  writeAccessFile(folder, 'billing')
+  await page.getByRole('heading', { name: 'Sign in' }).waitFor()
+  t.match(await page.getByRole('alert').innerText(), 'revoked')
+  t.notMatch(await page.content(), 'worker')
+  t.equal(await page.evaluate('sessionStorage.length'), 0)
+  await enterKey(page, keys.admin.key)
+  await t.resolves(page.getByText('Held by worker').waitFor(), 'another key goes on at the same place')
+})

@@ -1,0 +1,31 @@
+// A real node that requires keys, and the keys of three who use its console.
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { createKey } from '../../src/access/keys.ts'
+import { ClusterNode, freePort } from '../support/processes/process-cluster.ts'
+
+const rights = {
+  reader: { read: ['billing/'] },
+  billing: { read: ['*'], operate: ['billing/'] },
+  admin: { administer: true },
+}
+export type User = keyof typeof rights
+export const keys = { reader: createKey(), billing: createKey(), admin: createKey() }
+
+export function writeAccessFile(folder: string, revoked?: User): string {
+  const identities = Object.entries(keys).map(([name, { id, sha256 }]) => [
+    name,
+    { ...rights[name as User], keys: [{ id, sha256, revoked: name === revoked }] },
+  ])
+  const file = join(folder, 'access.json')
+  writeFileSync(file, JSON.stringify({ identities: Object.fromEntries(identities) }))
+  return file
+}
+
+export async function startKeyedNode(folder: string): Promise<ClusterNode> {
+  const place = { id: 'n1', httpPort: await freePort(), peerPort: await freePort() }
+  const node = new ClusterNode(place, `n1=127.0.0.1:${place.peerPort}`, folder)
+  node.start({ 'access-file': writeAccessFile(folder) })
+  await node.ready()
+  return node
+}
