@@ -23,3 +23,12 @@ export function blocksOf(page: string): readonly Block[] {
     text: match[2] ?? '',
   }))
 }
+
+/** The shell commands between a heading of the second level and the next. */
+export function commandsBelow(page: string, heading: string): string {
+  const sections = readFileSync(`${root}${page}`, 'utf8').split(/^## /m)
+  const section = sections.find((text) => text.startsWith(`${heading}\n`)) ?? ''
+  const blocks = [...section.matchAll(/^```sh\n(.*?)^```$/gms)].map(([, text]) => text)
+  if (blocks.length === 0) throw new Error(`${page} has no commands below "${heading}"`)
+  return blocks.join('')
+}

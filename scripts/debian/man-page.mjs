@@ -1,0 +1,77 @@
+// holdfast(1), made from the definitions of the commands and settings, so it says what `--help` says.
+import { exitCodes } from '../../build/src/cli/exit-codes.js'
+import { createProgram } from '../../build/src/cli/program.js'
+import { options } from '../../build/src/flags.js'
+import { exitCodes as nodeExitCodes } from '../../build/src/exit-codes.js'
+
+const files = {
+  '/etc/holdfast/node.conf': 'settings of holdfast.service',
+  '/etc/holdfast/NAME.conf': 'settings of holdfast@NAME.service',
+  '/var/lib/holdfast': 'the data, in a folder for each node',
+  '/usr/share/doc/holdfast': 'the manual',
+}
+
+export function manPage({ version, date }) {
+  const program = createProgram()
+  const lines = [
+    `.TH HOLDFAST 1 ${date.toISOString().slice(0, 10)} "Holdfast ${version}"`,
+    ...['.nh', '.ad l'],
+    ...['.SH NAME', 'holdfast \\- distributed locks, and the store that keeps them'],
+    ...['.SH SYNOPSIS', '.B holdfast', '.I command', '[options] [arguments]'],
+    ...['.SH DESCRIPTION', text(program.description())],
+    ...['.SH COMMANDS', ...commandsOf(program, 'holdfast')],
+    ...['.SH SETTINGS OF A NODE', 'holdfast serve reads these flags or, where a flag is absent, the variable.'],
+    ...options.map(({ flag, variable, meaning, byDefault }) =>
+      item(`--${flag}, ${variable}`, `${meaning} (default: ${byDefault})`),
+    ),
+    ...['.SH EXIT STATUS', 'That of the command which was run under a lock; otherwise 0, or:', ...codes(exitCodes)],
+    ...['.PP', 'A node ends with 0 after an orderly stop, or:', ...codes(nodeExitCodes)],
+    ...['.SH FILES', ...Object.entries(files).map(([path, meaning]) => item(path, meaning))],
+  ]
+  return `${lines.join('\n')}\n`
+}
+
+function commandsOf(parent, path) {
+  return parent.commands.flatMap((command) => {
+    const help = command.createHelp()
+    const name = `${path} ${command.name()}`
+    const { examples, remarks } = addedHelp(command)
+    return [
+      `.SS ${text(`${name} ${command.usage()}`)}`,
+      text(command.description() || command.summary()),
+      ...verbatim(examples),
+      ...help.visibleArguments(command).map((one) => item(one.name(), help.argumentDescription(one))),
+      ...command.options.map((one) => item(one.flags, help.optionDescription(one))),
+      ...verbatim(remarks),
+      ...commandsOf(command, name),
+    ]
+  })
+}
+
+/** What `--help` prints before and after the part that commander makes. */
+function addedHelp(command) {
+  let whole = ''
+  command.configureOutput({ writeOut: (part) => (whole += part) }).outputHelp()
+  const [examples, remarks] = whole.split(command.helpInformation())
+  return { examples, remarks }
+}
+
+function verbatim(block) {
+  return block.trim() === '' ? [] : ['.PP', '.nf', text(block.replace(/^\n+/, '').trimEnd()), '.fi']
+}
+
+function codes(table) {
+  return Object.values(table)
+    .sort((a, b) => a.code - b.code)
+    .map(({ code, meaning }) => item(String(code), meaning))
+}
+
+function item(term, meaning) {
+  return `.TP\n\\fB${text(term)}\\fR\n${text(meaning)}`
+}
+
+/** Keeps roff from taking text for its own commands, and from making dashes and quotes that no shell knows. */
+function text(plain) {
+  const escapes = { '\\': '\\e', '-': '\\-', "'": '\\(aq', '"': '\\(dq', '~': '\\(ti', '`': '' }
+  return plain.replaceAll(/[\\'"~`-]/g, (sign) => escapes[sign]).replaceAll(/^\./gm, '\\&.')
+}

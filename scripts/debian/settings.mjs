@@ -1,0 +1,18 @@
+// The file of settings: those that everybody needs are explained by hand, and all others follow from the table that the
+// node itself reads, so none is missing.
+import { readFileSync } from 'node:fs'
+import { options } from '../../build/src/flags.js'
+
+export function settingsFile() {
+  const head = readFileSync('deploy/debian/node.conf', 'utf8')
+  const others = options
+    .filter(({ variable }) => !head.includes(`${variable}=`))
+    .map(({ variable, meaning, byDefault }) => `${comment(meaning)}${comment(`default: ${byDefault}`)}#${variable}=\n`)
+  return [head, ...others].join('\n')
+}
+
+function comment(text) {
+  const variableOf = (quoted, word) => options.find(({ flag }) => word.replace(/^--/, '') === flag)?.variable ?? quoted
+  const sentence = text.replace(/^./, (first) => first.toUpperCase()).replaceAll(/`(.*?)`/g, variableOf)
+  return sentence.replaceAll(/(.{1,116})(?: |$)/g, '# $1\n')
+}

@@ -1,0 +1,96 @@
+// Makes the Debian package for this machine's architecture, from the build, deploy/debian and a Node.js, and prints its
+// path. It needs dpkg-deb, but neither root nor a network.
+import { execFileSync } from 'node:child_process'
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { dirname, join, resolve } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { gzipSync } from 'node:zlib'
+import { Command } from 'commander'
+import { bashScript, zshScript } from '../build/src/cli/completion.js'
+import { createProgram } from '../build/src/cli/program.js'
+import { ownRelease } from '../build/src/release.js'
+import { copyProgram } from './copy-program.mjs'
+import { manPage } from './debian/man-page.mjs'
+import { copyRuntime, findRuntime } from './debian/runtime.mjs'
+import { settingsFile } from './debian/settings.mjs'
+
+process.chdir(join(dirname(fileURLToPath(import.meta.url)), '..'))
+
+const command = new Command('npm run pack:debian --')
+  .option('--node <program>', 'the Node.js to carry', process.execPath)
+  .option('--revision <number>', 'raise it to pack the same Holdfast again, as with a newer Node.js', '1')
+  .option('--compression <kind>', 'xz, gzip or none', 'xz')
+  .option('--into <folder>', 'where to put the package', 'build')
+  .parse()
+
+const tree = mkdtempSync(join(tmpdir(), 'holdfast-debian-'))
+process.on('exit', () => rmSync(tree, { recursive: true, force: true }))
+try {
+  process.stdout.write(`${pack(command.opts())}\n`)
+} catch (error) {
+  command.error(`No package was made: ${error.message}`)
+}
+
+function pack({ node, revision, compression, into }) {
+  const runtime = findRuntime(node)
+  if (runtime.licence === null)
+    process.stderr.write(`There is no LICENSE beside ${dirname(node)}, so do not pass this package on to others.\n`)
+  const version = `${ownRelease}-${revision}`
+  const architecture = shell('dpkg --print-architecture').trim()
+  copyProgram(join(tree, 'usr/lib/holdfast'))
+  copyRuntime(runtime, join(tree, 'usr/lib/holdfast/node'))
+  addCommand()
+  addService()
+  addManual()
+  addControl({ Version: version, Architecture: architecture, 'Node-Version': runtime.version })
+  shell('chmod -R u=rwX,go=rX .')
+  const file = resolve(into, `holdfast_${version}_${architecture}.deb`)
+  mkdirSync(into, { recursive: true })
+  execFileSync('dpkg-deb', ['--root-owner-group', `-Z${compression}`, '--build', tree, file], { stdio: 'pipe' })
+  return file
+}
+
+function addCommand() {
+  write('usr/bin/holdfast', source('holdfast'), 0o755)
+  write('usr/share/bash-completion/completions/holdfast', bashScript(createProgram()))
+  write('usr/share/zsh/vendor-completions/_holdfast', zshScript(createProgram()))
+}
+
+function addService() {
+  const template = source('holdfast@.service')
+  write('usr/lib/systemd/system/holdfast@.service', template)
+  write('usr/lib/systemd/system/holdfast.service', template.replaceAll('%i', 'node'))
+  write('usr/lib/sysusers.d/holdfast.conf', source('sysusers.conf'))
+  write('etc/holdfast/node.conf', settingsFile())
+}
+
+function addManual() {
+  const folder = 'usr/share/doc/holdfast'
+  const others = 'Node.js and the libraries have licences of their own, which lie beside them in /usr/lib/holdfast.'
+  write('usr/share/man/man1/holdfast.1.gz', gzipSync(manPage({ version: ownRelease, date: new Date() }), { level: 9 }))
+  write(`${folder}/copyright`, `${readFileSync('LICENSE', 'utf8')}\n${others}\n`)
+  for (const path of ['README.md', 'CHANGELOG.md', 'docs']) cpSync(path, join(tree, folder, path), { recursive: true })
+}
+
+function addControl(fields) {
+  const all = { ...fields, 'Installed-Size': parseInt(shell('du -sk .')) }
+  const lines = Object.entries(all).map(([name, value]) => `${name}: ${value}\n`)
+  write('DEBIAN/control', source('control') + lines.join(''))
+  write('DEBIAN/conffiles', '/etc/holdfast/node.conf\n')
+  write('DEBIAN/md5sums', shell('find usr -type f -exec md5sum {} +'))
+  for (const script of ['postinst', 'prerm', 'postrm']) write(`DEBIAN/${script}`, source(script), 0o755)
+}
+
+function source(name) {
+  return readFileSync(join('deploy/debian', name), 'utf8')
+}
+
+function write(path, content, mode = 0o644) {
+  mkdirSync(dirname(join(tree, path)), { recursive: true })
+  writeFileSync(join(tree, path), content, { mode })
+}
+
+function shell(line) {
+  return execFileSync('sh', ['-c', line], { cwd: tree, encoding: 'utf8' })
+}

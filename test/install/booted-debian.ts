@@ -1,0 +1,34 @@
+// A copy of the clean Debian, booted: with a real systemd as its first process, and without a network beyond loopback.
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { basename } from 'node:path'
+import type { Test } from 'tap'
+import { endWithTest } from '../support/processes/end-with-test.ts'
+import { until } from '../support/processes/process-cluster.ts'
+import { childOf, cleanEnvironment, here, installed, shellThrough, temporaryFolder } from './shell.ts'
+import type { Shell } from './shell.ts'
+
+/** Returns a shell of its root user. It works in /mnt, where it sees the folder `shared`. */
+export async function bootDebian(t: Test, shared: string): Promise<Shell> {
+  const folder = temporaryFolder(t)
+  await here(`cp -a '${installed.debian}/.' '${folder}'`)
+  const flags = [
+    ...['--boot', '--quiet', '--console=passive', `--directory=${folder}`, `--machine=${basename(folder)}`],
+    ...['--private-network', `--bind-ro=${shared}:/mnt`],
+    // The machine of the test need not run systemd itself.
+    ...['--register=no', '--keep-unit', '--link-journal=no'],
+  ]
+  // With a /run of its own it leaves nothing in ours.
+  const boot = ['--mount', 'sh', '-ec', 'mount -t tmpfs tmpfs /run; exec systemd-nspawn "$@"', 'sh', ...flags]
+  const machine = spawn('unshare', boot, { stdio: ['ignore', 'ignore', 'inherit'] })
+  const ended = once(machine, 'exit')
+  endWithTest(machine, 'SIGTERM')
+  t.teardown(async () => {
+    machine.kill('SIGTERM')
+    await ended
+  })
+  const systemd = await childOf(machine.pid, /^systemd$/)
+  const shell = shellThrough('nsenter', '--all', `--target=${systemd}`, ...cleanEnvironment, 'env', '--chdir=/mnt')
+  await until('Debian has booted', () => shell('systemctl is-active multi-user.target'))
+  return shell
+}

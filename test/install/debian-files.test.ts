@@ -1,0 +1,38 @@
+// The files of the Debian package that must follow the program. The package itself is tested by `npm run test:debian`.
+import { readFileSync } from 'node:fs'
+import { parseEnv } from 'node:util'
+import t from 'tap'
+import { createProgram } from '../../src/cli/program.ts'
+import { readConfig } from '../../src/config.ts'
+import { exitCodes } from '../../src/exit-codes.ts'
+import { options } from '../../src/flags.ts'
+import { build, root } from '../support/compiled.ts'
+
+build()
+const { manPage } = await import(`${root}scripts/debian/man-page.mjs`)
+const { settingsFile } = await import(`${root}scripts/debian/settings.mjs`)
+
+t.test('the file of settings has each variable once, and as it stands makes a node on loopback', async (t) => {
+  const text: string = settingsFile()
+  t.same(text.match(/(?<=^#?)\w+(?==)/gm)?.sort(), options.map(({ variable }) => variable).sort())
+  const loopback = { host: '127.0.0.1' }
+  t.has(readConfig([], { ...parseEnv(text.replaceAll(/^#.*\n/gm, '')) }), { http: loopback, peerListen: loopback })
+})
+
+t.test('the man page has every command, and those below them', async (t) => {
+  const text: string = manPage({ version: '1', date: new Date(0) }).replaceAll('\\-', '-')
+  const names = [...createProgram().commands.map((command) => command.name()), 'tls cert']
+  t.same(
+    names.filter((name) => !text.includes(`.SS holdfast ${name} `)),
+    [],
+  )
+})
+
+t.test('systemd restarts a node only after the endings that may pass by themselves', async (t) => {
+  const unit = readFileSync(`${root}deploy/debian/holdfast@.service`, 'utf8')
+  const final = /^RestartPreventExitStatus=(.*)/m.exec(unit)?.[1]?.split(' ').map(Number) ?? []
+  t.same(
+    Object.entries(exitCodes).flatMap(([ending, { code }]) => (final.includes(code) ? [] : ending)),
+    ['bug', 'locked', 'address_in_use', 'cannot_start', 'write_failed', 'stop_cut_short'],
+  )
+})

@@ -1,0 +1,43 @@
+// The container image, built and run by Buildah, which needs no engine. Its base is the clean Debian with a Node.js.
+import t from 'tap'
+import { ownRelease } from '../../src/release.ts'
+import { commandsBelow } from '../docs/pages.ts'
+import { here, installed, shellThrough, temporaryFolder } from './shell.ts'
+
+t.setTimeout(600_000)
+
+const page = 'docs/install/container.md'
+const folder = temporaryFolder(t)
+const buildah = `BUILDAH_ISOLATION=chroot buildah --root '${folder}/images' --runroot '${folder}/run' --storage-driver vfs`
+
+t.test('the image is built from a clone', async (t) => {
+  await here(`${buildah} from --name base scratch
+    tree=$(${buildah} mount base)
+    cp -a '${installed.debian}/.' "$tree"
+    cp -a '${installed.node}'/{bin,lib} "$tree/usr/local"
+    mkdir -p "$tree/usr/local/etc"
+    # npm finds and trusts its registry as it does outside.
+    cp /etc/ssl/certs/ca-certificates.crt "$tree/etc/authorities.pem"
+    printf 'registry=%s\\ncafile=/etc/authorities.pem\\n' "$(npm config get registry)" >"$tree/usr/local/etc/npmrc"
+    ${buildah} config --env PATH=/usr/local/bin:/usr/bin base
+    ${buildah} commit --rm base localhost/base`)
+  const build = `${buildah} build --pull-never --build-arg NODE_IMAGE=localhost/base`
+  await here(commandsBelow(page, 'Build the image').replace('docker build', build))
+  const { OCIv1 } = JSON.parse(await here(`${buildah} inspect --type image holdfast`))
+  t.match(OCIv1.config, { User: '1000:1000', Entrypoint: ['holdfast'], Cmd: ['serve'] })
+  await here(`${buildah} from --pull-never --name node localhost/holdfast`)
+  t.equal(await here(`${buildah} run node holdfast --version`), ownRelease)
+})
+
+t.test('with the variables of its page it serves a lock and the console', async (t) => {
+  const commands = commandsBelow(page, 'A single node')
+  const variables = commands.match(/-e \S+/g)?.join(' ')
+  const [, command] = commands.split('docker exec holdfast ')
+  const isolated = shellThrough('unshare', '--net', '--pid', '--fork', '--kill-child', '--mount-proc')
+  const said = await isolated(`ip link set lo up
+    ${buildah} run ${variables} node holdfast serve &
+    curl -fs --noproxy '*' --retry 60 --retry-delay 1 --retry-all-errors -H 'accept: text/html' 127.0.0.1:7100/
+    ${buildah} run node ${command}`)
+  t.match(said, '<title>Holdfast')
+  t.match(said, 'I hold the lock')
+})

@@ -1,0 +1,115 @@
+// The life of the Debian package on a clean system, by the commands of its page. Each test goes on where the last ended.
+import t from 'tap'
+import { options } from '../../src/flags.ts'
+import { ownRelease } from '../../src/release.ts'
+import { commandsBelow } from '../docs/pages.ts'
+import { released } from '../released/builds.ts'
+import { until } from '../support/processes/process-cluster.ts'
+import { bootDebian } from './booted-debian.ts'
+import { here, installed, temporaryFolder } from './shell.ts'
+
+t.setTimeout(600_000)
+
+const packages = temporaryFolder(t)
+await here(`node scripts/pack-debian.mjs --node '${installed.node}/bin/node' --compression none --into '${packages}'`)
+const debian = await bootDebian(t, packages)
+const follow = (heading: string): Promise<string> => debian(commandsBelow('docs/install/debian.md', heading))
+const property = (unit: string, name: string): Promise<string> => debian(`systemctl show -P ${name} ${unit}`)
+
+/** All files, users and groups, but for the books that the system keeps of any installation. */
+async function inventory(): Promise<readonly string[]> {
+  const books = /^\/(tmp|var\/(tmp|cache|log\/(apt|journal)|lib\/(apt|systemd)))\/|-(old)?$/
+  const lines = await debian('find / -xdev; cat /etc/passwd /etc/group')
+  return lines.split('\n').filter((line) => !books.test(line))
+}
+const before = new Set(await inventory())
+
+t.test('it is installed without a Node.js, and starts nothing', async (t) => {
+  t.match(await follow('Install'), 'To run a node, read /etc/holdfast/node.conf')
+  t.equal(await debian('holdfast --version'), ownRelease)
+  await t.rejects(debian('command -v node'))
+  t.equal(await property('holdfast', 'ActiveState'), 'inactive')
+  t.equal(await debian('dpkg --verify holdfast; systemd-analyze verify holdfast.service 2>&1'), '')
+})
+
+t.test('the man page and the settings explain every variable, and bash completes commands', async (t) => {
+  const manual = await debian('man holdfast')
+  for (const text of [manual, await debian('cat /etc/holdfast/node.conf')])
+    t.same(
+      options.filter(({ variable }) => !text.includes(variable)),
+      [],
+    )
+  t.match(manual, 'holdfast run --ttl 10s --wait 5m deploy -- make deploy')
+  t.equal(await debian('MANWIDTH=120 man --warnings holdfast 2>&1 >/dev/null'), '')
+  const completed = await debian(`set +e; . /usr/share/bash-completion/bash_completion; __load_completion holdfast
+    COMP_WORDS=(holdfast stat) COMP_CWORD=1; _holdfast; echo "$COMPREPLY"`)
+  t.equal(completed, 'status')
+})
+
+t.test('a single node serves locks and the console from its sandbox', async (t) => {
+  t.match(await follow('A single node'), 'I hold the lock')
+  t.match(await debian(`curl -fsH 'accept: text/html' 127.0.0.1:7101/`), '<title>Holdfast')
+  const pid = await property('holdfast', 'MainPID')
+  t.equal(await debian(`stat -c %U /proc/${pid}`), 'holdfast')
+  t.match(await debian(`cat /proc/${pid}/status`), /CapBnd:\s0+\n.*NoNewPrivs:\s1\nSeccomp:\s2/s)
+  await t.rejects(debian(`nsenter --mount --target ${pid} touch /var/lib/other`), /Read-only file system/)
+  await t.resolves(debian('systemd-analyze security --threshold=20 holdfast'), 'its exposure is at most 2 of 10')
+  t.notMatch(await property('multi-user.target', 'After'), 'holdfast', 'the boot does not wait for a majority')
+})
+
+t.test('a node that is killed comes back; one with a wrong setting stays down, and says why', async (t) => {
+  await debian('systemctl kill --kill-whom=main --signal=KILL holdfast')
+  await until('it is restarted', async () => (await property('holdfast', 'NRestarts')) === '1')
+  await until('it is ready', () => debian('systemctl is-active holdfast'))
+  await debian(
+    String.raw`printf 'HOLDFAST_ID = "n9"\r\nHOLDFAST_MEMBERS=n1=127.0.0.1:7209\r\n' >/etc/holdfast/wrong.conf`,
+  )
+  await t.rejects(debian('systemctl start holdfast@wrong'))
+  t.equal(await property('holdfast@wrong', 'ActiveState'), 'failed')
+  t.match(await debian('journalctl --sync; journalctl -t holdfast'), 'n9 is not one of --members')
+})
+
+t.test('three nodes run on one machine', async (t) => {
+  const said = await follow('Three nodes on one machine')
+  t.equal(said.match(/follower/g)?.length, 2)
+  t.match(said, 'I hold the lock')
+})
+
+t.test('removal leaves nothing but the data, with which a new installation goes on', async (t) => {
+  await debian('holdfast acquire kept --ttl 1h --owner before-removal')
+  await follow('Remove')
+  t.same(
+    (await inventory()).filter((line) => !before.has(line) && !line.startsWith('/var/lib/holdfast')),
+    [],
+  )
+  t.equal(await debian(`find /var/lib/holdfast -nouser; systemctl list-units --no-legend 'holdfast*'`), '')
+  await follow('Install')
+  await follow('Three nodes on one machine')
+  t.match(await debian('holdfast show kept'), 'before-removal')
+  await follow('Remove')
+})
+
+t.test('an upgrade from 0.1.0 keeps settings and locks', async (t) => {
+  // That release had no package, and did not tell systemd when it was ready.
+  await here(`cd '${packages}'; dpkg-deb --raw-extract holdfast_*.deb former
+    rm -r former/usr/lib/holdfast/{build,node_modules,src} former/DEBIAN/md5sums
+    cp -r '${released.folder}'/{build,node_modules,package.json} former/usr/lib/holdfast
+    sed -i 's/^Version: .*/Version: 0.1.0-1/' former/DEBIAN/control
+    sed -i 's/^Type=notify/Type=exec/' former/usr/lib/systemd/system/*
+    dpkg-deb -Znone --build former former.deb`)
+  await debian(`rm -r /var/lib/holdfast; apt-get install -y ./former.deb; echo '# mine' >>/etc/holdfast/node.conf`)
+  await until('the former nodes serve', () => follow('Three nodes on one machine'))
+  const { token } = JSON.parse(await debian('holdfast acquire kept --ttl 1h --json'))
+
+  t.match(await follow('Upgrade'), 'goes on with its former version until you restart it')
+  const { members } = JSON.parse(await debian('curl -fs 127.0.0.1:7101/v1/cluster'))
+  t.match(members, [{ program: ownRelease }, { program: ownRelease }, { program: ownRelease }])
+  t.match(JSON.parse(await debian('holdfast show kept --json')), { holders: [{ token }] })
+  t.equal(await debian('tail -n 1 /etc/holdfast/node.conf'), '# mine')
+})
+
+t.test('no package is made with what is not a supported Node.js', async (t) => {
+  await here(`cd '${packages}'; printf '#!/bin/sh\\necho v18.20.4' >old; chmod +x old`)
+  await t.rejects(here(`node scripts/pack-debian.mjs --node '${packages}/old'`), /v18.20.4 gets no security updates/)
+  await t.rejects(here(`node scripts/pack-debian.mjs --node '${packages}'`), /is not a Node.js that runs here/)
+})

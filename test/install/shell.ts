@@ -1,0 +1,49 @@
+// Commands as somebody who installs Holdfast types them, and the places that these tests work in.
+import { execFile } from 'node:child_process'
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import type { Test } from 'tap'
+import { root } from '../support/compiled.ts'
+import { until } from '../support/processes/process-cluster.ts'
+
+/** What scripts/test-debian.mjs and scripts/test-deploy.mjs have installed. */
+export const installed = {
+  debian: join(root, 'node_modules/.cache/holdfast-debian'),
+  node: join(root, 'node_modules/.cache/holdfast-node/24'),
+  tools: join(root, 'node_modules/.cache/holdfast-deploy'),
+}
+
+/** Runs commands and returns what they print. Rejects at the first that fails. */
+export type Shell = (commands: string) => Promise<string>
+
+/** `through`: a command that runs the shell somewhere else. */
+export function shellThrough(...through: readonly string[]): Shell {
+  return (commands) =>
+    new Promise((resolve, reject) => {
+      // Without the loader of the test runner.
+      const words = ['-u', 'NODE_OPTIONS', ...through, 'bash', '--norc', '-eo', 'pipefail', '-c', commands]
+      execFile('env', words, { cwd: root, maxBuffer: 2 ** 26 }, (error, stdout, stderr) => {
+        if (error === null) resolve(stdout.trim())
+        else reject(new Error(`${commands}\nended with ${error.code}:\n${stdout}${stderr}`))
+      }).stdin?.end()
+    })
+}
+
+export const here = shellThrough()
+
+export function temporaryFolder(t: Test): string {
+  const folder = mkdtempSync(join(tmpdir(), 'holdfast-install-'))
+  t.teardown(() => rmSync(folder, { recursive: true, force: true }))
+  return folder
+}
+
+/** The id of a child of a process, as soon as there is one with such a name. */
+export function childOf(pid: number | undefined, name: RegExp): Promise<number> {
+  return until(`${name.source} runs`, async () => {
+    const children = readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').trim().split(' ').map(Number)
+    return children.find((child) => name.test(readFileSync(`/proc/${child}/comm`, 'utf8').trim())) ?? null
+  })
+}
+
+export const cleanEnvironment = ['env', '-i', 'PATH=/usr/local/bin:/usr/sbin:/usr/bin', 'LANG=C.UTF-8']
