@@ -1,0 +1,12 @@
+# Draining machines never takes the majority away.
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: holdfast
+  labels:
+    app.kubernetes.io/name: holdfast
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: holdfast

@@ -1,0 +1,113 @@
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: holdfast
+  labels:
+    app.kubernetes.io/name: holdfast
+spec:
+  # Scaling alone neither adds a member nor removes one.
+  replicas: 3
+  serviceName: nodes
+  # No node is ready alone, so none may wait for another to start. Updates still go one by one.
+  podManagementPolicy: Parallel
+  # Time for the new address of a node to get around, before the next one is updated.
+  minReadySeconds: 30
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: holdfast
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/name: holdfast
+    spec:
+      automountServiceAccountToken: false
+      # They would be variables that begin with HOLDFAST_.
+      enableServiceLinks: false
+      securityContext:
+        runAsNonRoot: true
+        fsGroup: 1000
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: { type: RuntimeDefault }
+      # Two nodes on one machine would fail together, and they are the majority.
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels:
+                  app.kubernetes.io/name: holdfast
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              app.kubernetes.io/name: holdfast
+      containers:
+        - name: holdfast
+          image: holdfast
+          env:
+            - name: NAMESPACE
+              valueFrom: { fieldRef: { fieldPath: metadata.namespace } }
+            - name: DOMAIN
+              value: nodes.$(NAMESPACE).svc
+            - name: HOLDFAST_ID
+              valueFrom: { fieldRef: { fieldPath: metadata.name } }
+            # The founders. This stays as it is when members are added.
+            - name: HOLDFAST_MEMBERS
+              value: holdfast-0=holdfast-0.$(DOMAIN):7200,holdfast-1=holdfast-1.$(DOMAIN):7200,holdfast-2=holdfast-2.$(DOMAIN):7200
+            - { name: HOLDFAST_PEER_ADDRESS, value: '$(HOLDFAST_ID).$(DOMAIN):7200' }
+            - { name: HOLDFAST_HTTP_URL, value: 'https://$(HOLDFAST_ID).$(DOMAIN):7100' }
+            - { name: HOLDFAST_HTTP_CERT, value: /etc/holdfast/web/tls.crt }
+            - { name: HOLDFAST_HTTP_KEY, value: /etc/holdfast/web/tls.key }
+            - { name: HOLDFAST_PEER_CERT, value: /etc/holdfast/members/tls.crt }
+            - { name: HOLDFAST_PEER_KEY, value: /etc/holdfast/members/tls.key }
+            - { name: HOLDFAST_PEER_CA, value: /etc/holdfast/members/ca.crt }
+            - { name: HOLDFAST_ACCESS_FILE, value: /etc/holdfast/access/access.json }
+            # For commands that are run with `kubectl exec`.
+            - { name: HOLDFAST_ENDPOINTS, value: $(HOLDFAST_HTTP_URL) }
+            - { name: HOLDFAST_CA_FILE, value: /etc/holdfast/web/ca.crt }
+          ports:
+            - { name: https, containerPort: 7100 }
+            - { name: members, containerPort: 7200 }
+          # A node checks its files before it listens, which may take minutes on a slow disk.
+          startupProbe:
+            httpGet: { scheme: HTTPS, port: https, path: /healthz }
+            periodSeconds: 2
+            failureThreshold: 300
+          # Never /readyz: restarting nodes does not bring a majority back.
+          livenessProbe:
+            httpGet: { scheme: HTTPS, port: https, path: /healthz }
+            timeoutSeconds: 5
+            failureThreshold: 6
+          readinessProbe:
+            httpGet: { scheme: HTTPS, port: https, path: /readyz }
+            periodSeconds: 2
+            timeoutSeconds: 2
+          # No limit on the processor: a leader that is throttled misses its heartbeats.
+          resources:
+            requests: { cpu: 500m, memory: 1Gi }
+            limits: { memory: 1Gi }
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: { drop: [ALL] }
+          # The last line of a node says why it has ended.
+          terminationMessagePolicy: FallbackToLogsOnError
+          # Whole folders: a file that is mounted with subPath does not follow its secret.
+          volumeMounts:
+            - { name: data, mountPath: /var/lib/holdfast }
+            - { name: web, mountPath: /etc/holdfast/web, readOnly: true }
+            - { name: members, mountPath: /etc/holdfast/members, readOnly: true }
+            - { name: access, mountPath: /etc/holdfast/access, readOnly: true }
+      volumes:
+        - { name: web, secret: { secretName: holdfast-web } }
+        - { name: members, secret: { secretName: holdfast-members } }
+        - { name: access, secret: { secretName: holdfast-access } }
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources:
+          requests: { storage: 4Gi }

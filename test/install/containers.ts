@@ -1,0 +1,116 @@
+// Stands in for a container engine. A container is the program as the image has it, with the user and the variables of
+// the Dockerfile, as the first process of namespaces of its own, in which it can write only to its volumes. All are in a
+// network that leads nowhere else, so they use their real ports and names.
+import type { ChildProcess } from 'node:child_process'
+import { once } from 'node:events'
+import { appendFileSync, readFileSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import type { Test } from 'tap'
+import { root } from '../support/compiled.ts'
+import { spawnForTest } from '../support/processes/end-with-test.ts'
+import { until } from '../support/processes/process-cluster.ts'
+import { childOf, cleanEnvironment, here, installed, shellThrough, temporaryFolder } from './shell.ts'
+import type { Shell } from './shell.ts'
+
+const dockerfile = readFileSync(join(root, 'Dockerfile'), 'utf8')
+const instructions = (name: string): string[] => dockerfile.match(new RegExp(`(?<=^${name} ).*`, 'gm')) ?? []
+const [user, group] = instructions('USER').join().split(':')
+const entrypoint = [...instructions('ENTRYPOINT'), ...instructions('CMD')].flatMap((list) => JSON.parse(list))
+
+export interface ContainerSetup {
+  /** Its name in the network. */
+  readonly host: string
+  readonly variables: Readonly<Record<string, string>>
+  /** `source` is relative to the folder of the network, and is made if it is missing. */
+  readonly mounts: readonly { readonly source: string; readonly target: string; readonly readOnly?: boolean }[]
+}
+
+export interface Container {
+  readonly shell: Shell
+  /** Returns the exit code. */
+  stop(signal: 'SIGTERM' | 'SIGKILL'): Promise<unknown>
+}
+
+export class ContainerNetwork {
+  readonly folder: string
+  /** Beside the containers: works in `folder`, and has `holdfast` and the tools of Kubernetes and Compose. */
+  readonly shell: Shell
+  readonly #t: Test
+  readonly #enter: readonly string[]
+  readonly #hosts: string[] = []
+
+  private constructor(t: Test, folder: string, pid: number | undefined) {
+    const path = [`${folder}/bin`, `${installed.tools}/bin`, dirname(process.execPath), '/usr/sbin', '/usr/bin']
+    const environment = ['env', '-i', `--chdir=${folder}`, `HOME=${folder}`, `PATH=${path.join(':')}`]
+    this.folder = folder
+    this.#t = t
+    this.#enter = ['nsenter', '--net', '--mount', `--target=${pid}`, ...environment]
+    this.shell = shellThrough(...this.#enter)
+  }
+
+  static async create(t: Test): Promise<ContainerNetwork> {
+    const folder = temporaryFolder(t)
+    writeFileSync(join(folder, 'hosts'), '127.0.0.1 localhost\n')
+    await here(`node scripts/copy-program.mjs '${folder}/program'; cp -r deploy compose.yaml '${folder}'
+      mkdir '${folder}/bin'; ln -s ../program/build/src/cli/main.js '${folder}/bin/holdfast'`)
+    const setup = `mount -t tmpfs tmpfs /run; mount --bind '${folder}/hosts' /etc/hosts; ip link set lo up
+      ip link add switch up type bridge; ip address add 192.0.2.254/24 dev switch; exec sleep infinity`
+    const keeper = spawnForTest('unshare', ['--net', '--mount', 'sh', '-ec', setup], { stdio: ['ignore', 2, 2] })
+    t.teardown(() => void keeper.kill('SIGKILL'))
+    await until('the network is there', async () => readFileSync(`/proc/${keeper.pid}/comm`, 'utf8') === 'sleep\n')
+    return new ContainerNetwork(t, folder, keeper.pid)
+  }
+
+  /** Runs a server beside the containers, until the test ends. */
+  serve(command: readonly string[], errors: 'ignore' | 'inherit' = 'ignore'): ChildProcess {
+    const child = spawnForTest('env', [...this.#enter, ...command], { stdio: ['ignore', 'ignore', errors] })
+    const ended = once(child, 'exit')
+    this.#t.teardown(async () => {
+      child.kill('SIGKILL')
+      await ended
+    })
+    return child
+  }
+
+  async start(setup: ContainerSetup): Promise<Container> {
+    if (!this.#hosts.includes(setup.host)) await this.#connect(setup.host)
+    for (const { source } of setup.mounts) await this.shell(`install -d -o ${user} -g ${group} '${source}'`)
+    const inside = commandToEnter(setup)
+    const child = this.serve([...inside, ...entrypoint], 'inherit')
+    const ended = once(child, 'exit')
+    return {
+      shell: shellThrough(...this.#enter, ...inside),
+      stop: async (signal) => {
+        const bubblewrap = await childOf(child.pid, /^bwrap$/)
+        process.kill(await childOf(bubblewrap, /./), signal)
+        return (await ended)[0]
+      },
+    }
+  }
+
+  async #connect(host: string): Promise<void> {
+    const number = this.#hosts.push(host)
+    appendFileSync(join(this.folder, 'hosts'), `192.0.2.${number} ${host}\n`)
+    await this.shell(`ip netns add ${host}
+      ip link add port${number} up master switch type veth peer name eth0 netns ${host}
+      ip -n ${host} address add 192.0.2.${number}/24 dev eth0
+      ip -n ${host} link set eth0 up; ip -n ${host} link set lo up`)
+  }
+}
+
+function commandToEnter({ host, variables, mounts }: ContainerSetup): readonly string[] {
+  const system = ['/usr', '/lib', '/lib64', '/etc/hosts'].flatMap((path) => ['--ro-bind-try', path, path])
+  // Folders that bubblewrap makes on the way would be closed to the user.
+  const above = ['/etc', '/opt', ...mounts.map(({ target }) => dirname(target))].flatMap((path) => ['--dir', path])
+  return [
+    // Bubblewrap gives up the right to kill a process of another user. With a namespace around both, the kernel does it.
+    ...['unshare', '--pid', '--mount-proc', '--kill-child'],
+    ...['nsenter', `--net=/run/netns/${host}`, 'bwrap', '--unshare-pid', '--as-pid-1'],
+    ...[...above, ...system, '--proc', '/proc', '--dev', '/dev', '--ro-bind', 'program', '/opt/holdfast'],
+    ...['--tmpfs', '/usr/local/bin', '--ro-bind', process.execPath, '/usr/local/bin/node'],
+    ...['--symlink', '/opt/holdfast/build/src/cli/main.js', '/usr/local/bin/holdfast'],
+    ...mounts.flatMap(({ source, target, readOnly }) => [readOnly ? '--ro-bind' : '--bind', source, target]),
+    ...['--remount-ro', '/', 'setpriv', `--reuid=${user}`, `--regid=${group}`, '--clear-groups'],
+    ...[...cleanEnvironment, ...instructions('ENV'), ...Object.entries(variables).map((pair) => pair.join('='))],
+  ]
+}
