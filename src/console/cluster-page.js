@@ -93,10 +93,13 @@ function roleOf({ role, reachable, learner }) {
  * @param {Member} member
  * @param {Cluster} cluster
  */
-function lagOf({ id, matchIndex, reachable }, { self, leader, appliedIndex, commitIndex }) {
-  const index = id === leader ? commitIndex : id === self ? appliedIndex : matchIndex
+function lagOf(
+  { id, matchIndex, reachable },
+  { self, leader, appliedIndex, commitIndex, leaderCommitIndex = commitIndex },
+) {
+  const index = id === leader ? leaderCommitIndex : id === self ? appliedIndex : matchIndex
   if (index === null || leader === null) return html`<span class="quiet">not known here</span>`
-  const behind = Math.max(0, commitIndex - index)
+  const behind = Math.max(0, leaderCommitIndex - index)
   return reachable && behind <= entriesUnderWay ? 'keeps up' : `${counted(behind, 'entry', 'entries')} behind`
 }
 

@@ -42,6 +42,9 @@ export const ClusterView = Type.Object({
     }),
   ),
   commitIndex: count('last log entry that this node knows to be committed'),
+  leaderCommitIndex: Type.Optional(
+    count('only at a follower: what its leader has said is committed, even if it lacks it'),
+  ),
   appliedIndex: count('last log entry that this node has applied'),
   clusterTimeMs: count('cluster time of that entry'),
   version: count('version of the rules that all members follow; it rises after the last member was upgraded'),

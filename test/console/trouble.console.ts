@@ -92,6 +92,18 @@ t.test('a learner does not count for the majority, and lag and shortages are nam
   t.ok(await page.getByText('the next failure stops it').isVisible())
 })
 
+t.test('a follower that has applied all that it has does not pass for keeping up', async (t) => {
+  const cluster = await TestCluster.start()
+  t.teardown(() => cluster.stop())
+  const url = cluster.endpoints[cluster.leader === 'n1' ? 1 : 0] ?? ''
+  const { body } = await call(`${url}/v1/cluster`, { method: 'GET' })
+  t.type(body['leaderCommitIndex'], 'number')
+  const page = await open(t, browser, url)
+  const json = { ...body, appliedIndex: 100, commitIndex: 100, leaderCommitIndex: 900 }
+  await page.route('**/v1/cluster', (route) => route.fulfill({ json }))
+  await t.resolves(page.getByText('800 entries behind').waitFor())
+})
+
 t.test('it works below a path of a proxy', async (t) => {
   const cluster = await TestCluster.start({ nodes: 1 })
   t.teardown(() => cluster.stop())

@@ -124,6 +124,7 @@ function clusterView(backend: Backend) {
     term: replica?.core.raft.currentTerm ?? 0,
     members: node.members.map((member) => memberView(backend, member, leader)),
     commitIndex: replica?.core.raft.commitIndex ?? 0,
+    ...(replica?.core.raft.role.kind === 'follower' && { leaderCommitIndex: replica.core.raft.role.leaderCommit }),
     appliedIndex: appliedIndex(backend),
     clusterTimeMs: clusterTime(backend),
     version,
