@@ -8,6 +8,7 @@ usage() {
   cat <<'TEXT'
 usage: ./cluster.sh VERB
   up [1|3|5] installs and builds if needed, starts the nodes that are down, waits until all serve
+             with --secure a new cluster has TLS on both ports, and wants keys
   down       shuts all nodes down
   status     a table of all nodes
   start N    starts node N and waits until it answers; for a majority it waits only a few seconds
@@ -69,7 +70,49 @@ members() {
   (IFS=,; say "${list[*]}")
 }
 
-url() { say "http://127.0.0.1:$((http_base + $1))"; }
+url() { say "$scheme://127.0.0.1:$((http_base + $1))"; }
+
+# ---- TLS and keys
+
+holdfast() { node "$root/build/src/cli/main.js" "$@"; }
+
+# A cluster is secure if it has the file `env`, which is for its user's shell. This script is its administrator.
+read_security() {
+  scheme=http
+  if [[ ! -f $folder/env ]]; then
+    # The shell may still have the variables of a secure cluster that was wiped.
+    [[ ${HOLDFAST_CA_FILE:-} != "$folder/tls/ca.pem" ]] || unset HOLDFAST_{KEY,CA,ACCESS}_FILE
+    return 0
+  fi
+  scheme=https
+  unset HOLDFAST_KEY
+  export HOLDFAST_KEY_FILE=$folder/admin.key HOLDFAST_CA_FILE=$folder/tls/ca.pem NODE_EXTRA_CA_CERTS=$folder/tls/ca.pem
+}
+read_security
+
+make_secure() {
+  local n urls= said
+  [[ -f $folder/tls/ca.pem ]] || holdfast tls ca --dir "$folder/tls" >/dev/null
+  said=$(
+    umask 077
+    holdfast key add admin --administer --file "$folder/access.json" 2>&1 >"$folder/admin.key" &&
+      holdfast key add demo --hold demo/ --file "$folder/access.json" 2>&1 >"$folder/demo.key"
+  ) || fail "$said"
+  for n in $nodes; do urls+=${urls:+,}$(scheme=https url "$n"); done
+  printf 'export %s=%q\n' HOLDFAST_ENDPOINTS "$urls" HOLDFAST_CA_FILE "$folder/tls/ca.pem" \
+    HOLDFAST_KEY_FILE "$folder/demo.key" HOLDFAST_ACCESS_FILE "$folder/access.json" >"$folder/env"
+  read_security
+}
+
+# Gives node N, which is started next, its certificate.
+use_certificate() {
+  local own=$folder/tls/n$1
+  [[ -f $own.pem ]] || holdfast tls cert "n$1" --dir "$folder/tls" >/dev/null
+  export HOLDFAST_{HTTP,PEER}_CERT="$own.pem" HOLDFAST_{HTTP,PEER}_KEY="$own.key" HOLDFAST_PEER_CA="$folder/tls/ca.pem"
+  export HOLDFAST_ACCESS_FILE=$folder/access.json HOLDFAST_AUDIT_FILE=$folder/audit.log
+}
+
+# ---- looking at nodes
 
 # The command line of a process, arguments separated by spaces; empty if it has ended or is a zombie.
 command_of() {
@@ -87,8 +130,16 @@ pid_of() {
 
 is_running() { pid_of "$1" >/dev/null; }
 
-# Prints the status code of GET http://127.0.0.1:PORT/PATH, or nothing if there is no answer.
+# Prints the status code of GET PATH at PORT, or nothing if there is no answer. TLS takes a process, so it is only tried
+# once somebody listens.
 ask() {
+  local code answer=
+  code=$(ask_plainly "$@")
+  [[ $scheme == http || -z $code ]] || answer=$(answer_of "$@")
+  if [[ -n $answer ]]; then say "${answer%% *}"; else say "$code"; fi
+}
+
+ask_plainly() {
   (
     exec 3<>"/dev/tcp/127.0.0.1/$1" || exit 1
     printf 'GET %s HTTP/1.0\r\n\r\n' "$2" >&3
@@ -98,6 +149,7 @@ ask() {
 
 # Prints the whole answer, with its head.
 answer_of() {
+  [[ $scheme == http ]] || { node "$root/scripts/cluster-ask.mjs" "https://127.0.0.1:$1$2"; return; }
   (
     exec 3<>"/dev/tcp/127.0.0.1/$1" || exit 1
     printf 'GET %s HTTP/1.0\r\n\r\n' "$2" >&3
@@ -127,6 +179,7 @@ start_node() {
   fi
   [[ -z $(ask "$port" /healthz) ]] || fail "port $port is in use by another program (set HOLDFAST_HTTP_BASE to use other ports)"
   mkdir -p "$folder/n$n"
+  [[ $scheme == http ]] || use_certificate "$n"
   local among=(--members "$(members)")
   # A founder, too: with an empty disk it must not found the cluster a second time.
   if [[ -f $folder/members ]] || ! is_member "$n"; then
@@ -212,11 +265,14 @@ up() {
   local wanted=${1:-$((size > 0 ? size : 3))} n
   [[ $wanted == [135] || ($wanted == "$size" && $size != 0) ]] || fail 'a local cluster begins with 1, 3 or 5 nodes'
   ((size == 0 || size == wanted)) || fail "there is a cluster of $size nodes in $folder; ./cluster.sh wipe deletes it"
+  [[ -z $wants_secure || $size == 0 || $scheme == https ]] ||
+    fail "the cluster in $folder has no TLS and no keys; ./cluster.sh wipe deletes it"
   build
   mkdir -p "$folder"
   folder=$(spelled "$folder")
   size=$wanted
   read_nodes
+  [[ -z $wants_secure || $scheme == https ]] || make_secure
   say "$size $http_base $peer_base" >"$folder/cluster"
   for_all start_node
   for n in $nodes; do wait_ready "$n"; done
@@ -225,6 +281,11 @@ up() {
   say "$serve (API: $(url "${nodes:0:1}")/docs):"
   for n in $nodes; do say "  n$n  $(url "$n")"; done
   say "In a browser, who holds what: $(url "${nodes:0:1}")/"
+  if [[ $scheme == https ]]; then
+    say "In $folder, demo.key may hold demo/, admin.key may do everything, and audit.log says who did what. Take a lock:"
+    say "  source $(printf %q "$folder/env") && npx holdfast run demo/hello -- echo hello"
+    return
+  fi
   say 'Take a lock:'
   say "  curl -H 'content-type: application/json' -d '{\"ttlMs\": 30000}' $(url "${nodes:0:1}")/v1/locks/hello/acquire"
   # With other ports than the usual ones, the command line must be told where the cluster is.
@@ -350,6 +411,7 @@ wipe() {
   done
   for n in $nodes; do rm -rf "$folder/n$n" "$folder/n$n".{log,pid,lock}; done
   rm -f "$folder/cluster" "$folder/members" "$folder/restart.lock"
+  [[ $scheme == http ]] || rm -rf "$folder"/{env,tls,access.json,admin.key,demo.key,audit.log}
   rmdir "$folder" 2>/dev/null || true
   say "no cluster in $folder any more"
 }
@@ -358,7 +420,7 @@ wipe() {
 change_members() {
   local n urls=
   for n in $nodes; do urls+=$(url "$n"),; done
-  node "$root/build/src/cli/main.js" members "$@" --endpoints "$urls"
+  holdfast members "$@" --endpoints "$urls"
 }
 
 # Whether the cluster itself counts node N among its members. If no node answers, it may.
@@ -455,7 +517,13 @@ node_number() {
   say "${BASH_REMATCH[1]}"
 }
 
+wants_secure=
+for word; do
+  shift
+  if [[ $word == --secure ]]; then wants_secure=yes; else set -- "$@" "$word"; fi
+done
 verb=${1:-}
+[[ -z $wants_secure || $verb == up || $verb == restore ]] || fail '--secure is for a new cluster: up, or restore'
 case $verb in
   up) up "${2:-}" ;;
   down) down ;;

@@ -3,6 +3,7 @@
 //
 //   node scripts/cluster-backup.mjs FILE URL ..
 import { open, rename, rm } from 'node:fs/promises'
+import { headers } from './cluster-key.mjs'
 
 const [file, ...urls] = process.argv.slice(2)
 const unfinished = `${file}.unfinished`
@@ -20,7 +21,7 @@ console.error('no node could provide a backup')
 process.exit(1)
 
 async function save(url) {
-  const answer = await fetch(`${url}/v1/backup`)
+  const answer = await fetch(`${url}/v1/backup`, { headers })
   if (!answer.ok) throw new Error((await answer.json()).detail)
   const handle = await open(unfinished, 'w')
   let bytes = 0

@@ -2,12 +2,14 @@
 // one confirms.
 //
 //   node scripts/cluster-replace.mjs MEMBER INCARNATION URL ..
+import { headers } from './cluster-key.mjs'
+
 const [member, incarnation, ...urls] = process.argv.slice(2)
 for (const url of urls) {
   try {
     const answer = await fetch(`${url}/v1/cluster/members/${member}/replace`, {
       method: 'POST',
-      headers: { 'content-type': 'application/json' },
+      headers: { ...headers, 'content-type': 'application/json' },
       body: JSON.stringify({ incarnation }),
     })
     if (answer.ok) {

@@ -1,0 +1,36 @@
+// Runs the README's commands for a secure cluster, which cannot share the plain one of commands.test.ts.
+import t from 'tap'
+import { spawnSync } from 'node:child_process'
+import { existsSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { program, temporaryFolder } from '../cli/command-line.ts'
+import { whenTestIsGone } from '../support/processes/end-with-test.ts'
+import { freePortRange } from '../support/processes/process-cluster.ts'
+import { root } from './pages.ts'
+
+t.setTimeout(600_000)
+
+t.test('./cluster.sh up --secure serves three commands of the README, and refuses the fourth', async (t) => {
+  const folder = join(temporaryFolder(t), 'a cluster')
+  const ports = {
+    HOLDFAST_HTTP_BASE: String(await freePortRange(3)),
+    HOLDFAST_PEER_BASE: String(await freePortRange(3)),
+  }
+  const where = { cwd: root, env: { ...process.env, ...ports, HOLDFAST_FOLDER: folder, NODE_OPTIONS: '' } }
+  const run = (line: string) => spawnSync('bash', ['-c', line], { ...where, encoding: 'utf8' })
+  const wipe = whenTestIsGone('./cluster.sh wipe', where)
+  const lines = /^\$ \.\/cluster.sh up --secure[^`]*/m.exec(readFileSync(join(root, 'README.md'), 'utf8'))?.[0] ?? ''
+  const script = lines
+    .replaceAll(/^\$ (.*)$/gm, '$1\necho "ended with $?"')
+    .replace('.holdfast', '"$HOLDFAST_FOLDER"')
+    .replaceAll('npx holdfast', `node '${program}'`)
+  const { stdout, stderr } = run(script)
+  t.same(stdout.match(/(?<=ended with )\d+/g), ['0', '0', '0', '0', '117'], stderr)
+  t.match(stdout, /may hold demo\/\n.*only one of us/s)
+  t.match(stderr, /refused: (.*)/.exec(lines)?.[1] ?? 'what the README says')
+  t.match(run('cat "$HOLDFAST_FOLDER/audit.log"').stdout, /"identity":"demo".*"payroll".*"forbidden"/)
+  t.match(run('./cluster.sh status').stdout, /n\d +leader/)
+  run('./cluster.sh wipe')
+  wipe.kill('SIGKILL')
+  t.notOk(existsSync(folder))
+})
