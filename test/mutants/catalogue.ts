@@ -5,6 +5,7 @@ import { commandMutants } from './commands.ts'
 import { diskMutants } from './disks.ts'
 import { electionMutants } from './elections.ts'
 import { eventMutants } from './events.ts'
+import { ownerMutants } from './owners.ts'
 import { holdingMutants } from './holding.ts'
 import { lockMutants } from './lockfsm.ts'
 import { memberMutants } from './members.ts'
@@ -26,6 +27,7 @@ export const mutants: readonly Mutant[] = [
   ...lockMutants,
   ...sharingMutants,
   ...holdingMutants,
+  ...ownerMutants,
   ...runMutants,
   ...severalMutants,
   ...commandMutants,

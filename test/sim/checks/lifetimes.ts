@@ -15,6 +15,7 @@ import type { Share } from '../../linearizability/lock-model.ts'
 import { isRest } from '../../../src/lockfsm/rules/rest.ts'
 import { isFurtherPart } from '../../../src/lockfsm/rules/several.ts'
 import { checkAllOrNone, isPartOf, lockByLock } from './several.ts'
+import { isRightful } from './owners.ts'
 
 /** When something ended, in virtual time and in cluster time, and whether a client had asked for it. */
 export interface End {
@@ -77,7 +78,11 @@ export class LifetimeChecks {
   #lastToken = 0
 
   applied(whole: AppliedEntry): void {
-    const entry = { ...whole, outcomes: whole.outcomes.flatMap(lockByLock) }
+    const entry = {
+      ...whole,
+      commands: whole.commands.filter(isRightful),
+      outcomes: whole.outcomes.flatMap(lockByLock),
+    }
     this.#endedNow = []
     this.#sessionsEndedNow = []
     this.#passTime(entry)

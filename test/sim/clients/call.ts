@@ -8,6 +8,7 @@ import type { Random } from '../engine/random.ts'
 import { wait } from '../engine/task.ts'
 import type { Task } from '../engine/task.ts'
 import type { Timeline } from '../engine/timeline.ts'
+import type { Actor } from '../../../src/lockfsm/state/command.ts'
 
 /** What all clients of a world know between them. */
 export interface SharedFacts {
@@ -44,6 +45,7 @@ export class Caller {
   readonly #nodes: readonly NodeId[]
   readonly #shared: SharedFacts
   readonly #home: Home
+  readonly #actor: Actor | undefined
 
   constructor(parts: {
     timeline: Timeline
@@ -52,6 +54,7 @@ export class Caller {
     nodes: readonly NodeId[]
     shared: SharedFacts
     home: Home
+    actor: Actor | undefined
   }) {
     this.#timeline = parts.timeline
     this.#random = parts.random
@@ -59,6 +62,7 @@ export class Caller {
     this.#nodes = parts.nodes
     this.#shared = parts.shared
     this.#home = parts.home
+    this.#actor = parts.actor
   }
 
   /** The node for the next call: the usual one, or any. */
@@ -71,7 +75,7 @@ export class Caller {
     shared.operations++
     const after = shared.ackedIndex
     const reply = yield* wait<Reply>((settle) => {
-      const exchange = this.#frontend.send(node, { build, waitMs, reply: settle })
+      const exchange = this.#frontend.send(node, { build, by: this.#actor, waitMs, reply: settle })
       this.#timeline.after(patienceMs, () => {
         exchange.hangUp()
         settle({ kind: 'broken' })

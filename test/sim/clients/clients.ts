@@ -14,9 +14,14 @@ import type { ClientStyle } from '../scenario/scenario.ts'
 import { start } from '../engine/task.ts'
 import type { Task } from '../engine/task.ts'
 import type { Timeline } from '../engine/timeline.ts'
+import type { Actor } from '../../../src/lockfsm/state/command.ts'
+import { intrude } from './intruder.ts'
+import type { IntruderParts } from './intruder.ts'
 
-export interface ClientParts {
+export interface ClientParts extends Pick<IntruderParts, 'spy'> {
   readonly name: string
+  /** Undefined for a client without an identity. */
+  readonly actor: Actor | undefined
   readonly timeline: Timeline
   readonly schedule: EventSchedule
   readonly random: Random
@@ -83,6 +88,7 @@ export class Client {
 
   *#go(job: string): Task<boolean> {
     if (this.#parts.shared.closing) return false
+    intrude({ ...this.#parts, random: this.#parts.random.fork(`intruder beside ${job}`) })
     this.#busyTasks++
     const parts = this.#partsOf(job)
     const wantsSeveral = parts.locks.length > 1 && parts.random.fork('several').chance(0.1)

@@ -16,7 +16,7 @@ export const whyNotSimulated: Readonly<Record<Command['kind'], string | null>> =
   renewGrant: null,
   cancelRequest: null,
   withdraw: null,
-  endWaits: 'simulated clients have no keys that could be revoked',
+  endWaits: null,
   downgrade: null,
   proclaim: null,
   breakLock: null,

@@ -2,7 +2,7 @@
 // travels back. Either side may be gone by then, and a node notices only later that a client has hung up.
 import { asClusterTime, firstClusterVersion } from '../../../src/ids.ts'
 import type { ClusterTime, ClusterVersion, NodeId } from '../../../src/ids.ts'
-import type { Command } from '../../../src/lockfsm/state/command.ts'
+import type { Actor, Command } from '../../../src/lockfsm/state/command.ts'
 import type { CommandResult } from '../../../src/node/commands/submission.ts'
 import { since as firstWith } from '../../../src/lockfsm/state/version.ts'
 import type { Replica } from '../../../src/node/replica.ts'
@@ -64,10 +64,17 @@ export class Frontend {
   /** Sends a command. `build` receives the cluster time that the node has applied when it takes the request in. */
   send(
     node: NodeId,
-    request: { build(submittedAt: ClusterTime): Command; waitMs: number; reply(reply: Reply): void },
+    request: {
+      build(submittedAt: ClusterTime): Command
+      by?: Actor | undefined
+      waitMs: number
+      reply(reply: Reply): void
+    },
   ): Exchange {
     return this.#exchange(node, request.reply, (replica, connection) => {
-      const command = request.build(replica?.clusterTime ?? asClusterTime(0))
+      const built = request.build(replica?.clusterTime ?? asClusterTime(0))
+      const by = replica !== null && replica.lock.version >= firstWith.owners ? request.by : undefined
+      const command = by === undefined ? built : { by, ...built }
       connection.mark = markOf(command)
       this.asked(node, command)
       if (replica === null || replica.lock.version < versionFor(command))
@@ -187,6 +194,7 @@ export function markOf(command: Command): string | null {
 
 /** The first version of the cluster that knows all of the command. Until a node has heard of it, its API refuses. */
 function versionFor(command: Command): ClusterVersion {
+  if (command.by !== undefined) return firstWith.owners
   if (command.kind === 'downgrade') return firstWith.modes
   if (command.kind === 'breakLock') return firstWith.holdingRules
   if (command.kind === 'releaseAll') return firstWith.several

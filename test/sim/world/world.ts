@@ -192,8 +192,11 @@ export class World {
   createClient(name: string): Client {
     const random = this.random.fork(name)
     const clockRate = this.scenario.clocks === 'good' ? random.between(0.999, 1.001) : null
+    const hasIdentity = this.random.fork('identities').chance(0.4) && random.fork('identity').chance(0.8)
     return new Client({
       name,
+      actor: hasIdentity ? { identity: name, mayOperate: false, limit: null } : undefined,
+      spy: () => this.leader?.node?.replica?.lock ?? null,
       timeline: this.timeline,
       schedule: this.schedule,
       random,

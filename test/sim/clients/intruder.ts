@@ -1,0 +1,74 @@
+// Somebody who knows every token, request id and session, and tries them at any node, also at one that is behind or has
+// just loaded a snapshot. What has an owner must not notice. Answers are checked here; the checks of lifetimes count none
+// of these commands as a reason for an end. Now and then it also revokes a key.
+import { assert } from '../../../src/assert.ts'
+import type { ClusterTime, NodeId } from '../../../src/ids.ts'
+import type { Action, Actor } from '../../../src/lockfsm/state/command.ts'
+import type { LockState, Request } from '../../../src/lockfsm/state/state.ts'
+import { defaultTerms } from '../../../src/lockfsm/state/terms.ts'
+import type { FinalResult } from '../../../src/node/commands/submission.ts'
+import { intruders } from '../checks/owners.ts'
+import type { Random } from '../engine/random.ts'
+import type { Frontend } from '../machines/frontend.ts'
+
+export interface IntruderParts {
+  readonly random: Random
+  readonly frontend: Frontend
+  readonly nodes: readonly NodeId[]
+  /** The table of the leader; null without one. */
+  readonly spy: () => LockState | null
+}
+
+export function intrude({ random, frontend, nodes, spy }: IntruderParts): void {
+  const state = spy()
+  const victims = state === null ? [] : ownedForGood(state)
+  if (state === null || victims.length === 0) return
+  const action = random.pick(attacksOn(random.pick(victims), state.time))
+  // With a name, its cancellation of a request that has ended would be remembered.
+  const by: Actor = action.kind === 'cancelRequest' ? intruders.nameless : intruders.named
+  frontend.send(random.pick(nodes), {
+    build: () => ({ by, ...action }),
+    waitMs: 0,
+    reply: (reply) => {
+      if (reply.kind === 'outcome')
+        assert(!isSuccess(reply.result), () => `owners: an intruder's ${action.kind} has succeeded`)
+    },
+  })
+}
+
+/** Not a wait without a session: it may end and come again through a node that knows no owners yet. */
+function ownedForGood({ sessions, sessionless }: LockState): readonly Request[] {
+  const inSessions = [...sessions.values()].flatMap(({ identity, requests }) =>
+    identity === null ? [] : [...requests.values()],
+  )
+  const grants = [...sessionless.values()].filter(({ token, terms }) => token !== null && terms.identity !== null)
+  return [...inSessions, ...grants].sort((a, b) => a.sequence - b.sequence)
+}
+
+function attacksOn(victim: Request, submittedAt: ClusterTime): readonly Action[] {
+  const { id: requestId, token, askedTtlMs: ttlMs, terms } = victim
+  const [lock, session] = [victim.lock.name, victim.session?.id ?? null]
+  const call = { waitMs: 0, pollMs: 0, owner: null, metadata: null, submittedAt }
+  const attacks: Action[] = [
+    { kind: 'acquire', lock, session, requestId, ttlMs, ...call, ...defaultTerms },
+    { kind: 'cancelRequest', lock, session, requestId },
+    { kind: 'endWaits', identity: terms.identity ?? '' },
+  ]
+  if (session !== null)
+    attacks.push({ kind: 'closeSession', session }, { kind: 'renewSessions', renewals: [{ session, ttlMs: null }] })
+  if (token === null) return attacks
+  return [
+    ...attacks,
+    { kind: 'release', lock, token, session },
+    { kind: 'releaseAll', grants: [{ lock, token }], session },
+    { kind: 'renewGrant', lock, token, ttlMs: null },
+    { kind: 'downgrade', lock, token },
+  ]
+}
+
+function isSuccess(result: FinalResult): boolean {
+  if (result.kind === 'released') return result.repeated !== true
+  if (result.kind === 'releasedAll') return result.released.some(isSuccess)
+  if (result.kind === 'sessionsRenewed') return result.renewals.some((renewal) => !('refusal' in renewal))
+  return result.kind !== 'refused' && result.kind !== 'done' && result.kind !== 'requestCancelled'
+}
