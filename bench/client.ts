@@ -66,7 +66,7 @@ async function comparePairs(
   agent.destroy()
 }
 
-const turnSeconds = 0.25
+export const turnSeconds = 0.25
 
 /** What a load has done, and the CPU time of this process and of the nodes. */
 interface Done {
@@ -76,9 +76,9 @@ interface Done {
   nodeCpuMicros: number
 }
 
-const nothing: Readonly<Done> = { pairs: 0, seconds: 0, cpuMicros: 0, nodeCpuMicros: 0 }
+export const nothing: Readonly<Done> = { pairs: 0, seconds: 0, cpuMicros: 0, nodeCpuMicros: 0 }
 
-function add(sum: Done, more: Readonly<Done>): void {
+export function add(sum: Done, more: Readonly<Done>): void {
   sum.pairs += more.pairs
   sum.seconds += more.seconds
   sum.cpuMicros += more.cpuMicros
@@ -86,7 +86,7 @@ function add(sum: Done, more: Readonly<Done>): void {
 }
 
 /** Runs pairs for that long, and until the last one has ended. */
-async function run(
+export async function run(
   pair: Pair,
   { cluster, inFlight, forSeconds }: { cluster: BenchCluster; inFlight: number; forSeconds: number },
 ): Promise<Readonly<Done>> {

@@ -7,10 +7,12 @@
 // endless.
 // `npm run bench -- client`: what the client costs compared with a plain agent, and for idle locks; --only 16, 64,
 // idle.
+// `npm run bench -- access`: what TLS costs, and keys and rights.
 // `npm run bench -- sessions [--sessions N]`: sessions that are only kept alive, each by a program of its own.
 // `npm run bench -- listeners`: what a thousand listeners to events cost those who take locks.
 // `npm run bench -- peers`: the same locks in etcd, ZooKeeper and Redis, in turns; --only 'C = 64', 'one lock' or a
 // system's name.
+import { measureAccess } from './access.ts'
 import { measureBare } from './bare.ts'
 import { measureClient } from './client.ts'
 import { BenchCluster } from './cluster.ts'
@@ -51,6 +53,7 @@ const isWanted = (load: string) => load.includes(options.only)
 if (positionals[0] === 'failover') await runFailover(Number(options.trials))
 else if (positionals[0] === 'host-loss') await measureHostLoss(Number(options.trials), gathering)
 else if (positionals[0] === 'million') await runMillion()
+else if (positionals[0] === 'access') await runAccess()
 else if (positionals[0] === 'client') await runClient()
 else if (positionals[0] === 'sessions') await runSessions()
 else if (positionals[0] === 'listeners') await runListeners()
@@ -114,6 +117,10 @@ async function runMillion(): Promise<void> {
   const counts = { locks: Number(locks), sessions: Number(sessions), minutes: Number(minutes) }
   const loads = { rounds: Number(rounds), loadSeconds: Number(seconds) }
   await measureMillion({ ...counts, ...loads, isWanted }, gathering)
+}
+
+async function runAccess(): Promise<void> {
+  await measureAccess({ rounds: Number(options.rounds), loadSeconds: Number(options.seconds) }, gathering)
 }
 
 async function runClient(): Promise<void> {

@@ -1,0 +1,77 @@
+// What TLS costs, and what keys and rights cost on top of it: pairs through the client at three clusters of the same
+// build, in short turns. Rights cannot be required without TLS, so they are compared with the cluster that has it.
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { createKey } from '../src/access/keys.ts'
+import { LockClient } from '../src/client/index.ts'
+import { authority, certificate } from '../test/support/tls/test-certificates.ts'
+import { add, nothing, run, turnSeconds } from './client.ts'
+import { BenchCluster } from './cluster.ts'
+import type { Gathering } from './report.ts'
+
+const inFlight = 64
+
+export async function measureAccess(
+  { rounds, loadSeconds }: { rounds: number; loadSeconds: number },
+  gathering: Gathering,
+): Promise<void> {
+  const { tlsFlags, accessFile, caFile, key } = await writeFiles()
+  // New processes for each round, because two of the same program differ by more than keys cost.
+  for (let round = 0; round < rounds; round++) {
+    await using plain = await contender([], {})
+    await using tls = await contender(tlsFlags, { caFile })
+    await using keys = await contender([...tlsFlags, '--access-file', accessFile], { caFile, key })
+    for (let turn = 0; turn < loadSeconds / turnSeconds; turn++)
+      for (const each of [plain, tls, keys]) await each.takeTurn()
+    gathering.add(`access, C = ${inFlight}, CPU of nodes and caller per pair`, {
+      plain: [plain.micros(), 'us'],
+      'with TLS': [tls.micros(), 'us'],
+      'with TLS, keys and rights': [keys.micros(), 'us'],
+      'TLS against plain': [(100 * tls.micros()) / plain.micros(), '%'],
+      'keys and rights against TLS alone': [(100 * keys.micros()) / tls.micros(), '%'],
+    })
+  }
+}
+
+/** A warm cluster, and a client of its leader. */
+async function contender(flags: readonly string[], options: { caFile?: string; key?: string }) {
+  const cluster = await BenchCluster.start(3, { flags })
+  const headers = { authorization: `Bearer ${options.key}` }
+  const view = await (await fetch(`http://127.0.0.1:${cluster.nodes[0]?.http.port}/v1/cluster`, { headers })).json()
+  const leader = cluster.nodes.find(({ id }) => id === Object(view).leader)
+  const endpoint = `${options.caFile === undefined ? 'http' : 'https'}://127.0.0.1:${leader?.http.port}`
+  const client = new LockClient({ endpoints: [endpoint], followLeader: false, ...options })
+  const pair = async (lock: string): Promise<void> => (await client.acquire(lock)).release()
+  await run(pair, { cluster, inFlight, forSeconds: 5 })
+  const done = { ...nothing }
+  return {
+    takeTurn: async () => add(done, await run(pair, { cluster, inFlight, forSeconds: turnSeconds })),
+    micros: () => (done.cpuMicros + done.nodeCpuMicros) / done.pairs,
+    [Symbol.asyncDispose]: async () => {
+      await client.close()
+      await cluster[Symbol.asyncDispose]()
+    },
+  }
+}
+
+async function writeFiles() {
+  const folder = mkdtempSync(join(tmpdir(), 'holdfast-bench-'))
+  process.once('exit', () => rmSync(folder, { recursive: true, force: true }))
+  const write = (name: string, text: string): string => {
+    writeFileSync(join(folder, name), text)
+    return join(folder, name)
+  }
+  const ca = await authority()
+  const own = await certificate(ca, ['n1', 'n2', 'n3', '127.0.0.1'])
+  const [caFile, cert, privateKey] = [
+    write('ca', ca.certificate),
+    write('cert', own.certificate),
+    write('key', own.key),
+  ]
+  const ports = ['http', 'peer'].flatMap((port) => [`--${port}-cert`, cert, `--${port}-key`, privateKey])
+  const { key, ...hashed } = createKey()
+  const accessFile = write('access', JSON.stringify({ identities: { bench: { hold: ['bench/'], keys: [hashed] } } }))
+  // Only our probes come without TLS.
+  return { tlsFlags: [...ports, '--peer-ca', caFile, '--http-tls', 'accept'], accessFile, caFile, key }
+}
