@@ -1,10 +1,8 @@
 // The HTTP side of a node: a Fastify application with all routes. It does not listen by itself.
 import { LogController, fastify } from 'fastify'
 import type { FastifyBaseLogger } from 'fastify'
-import type { Access } from '../access/access.ts'
-import { Audit } from './access/audit.ts'
-import type { AuditSink } from './access/audit.ts'
 import { Gate } from './access/gate.ts'
+import type { GateSetup } from './access/gate.ts'
 import { demandNeeds } from './access/needs.ts'
 import { Problem } from './api.ts'
 import { addAccessRoute } from './routes/access.ts'
@@ -38,7 +36,7 @@ import { addSessionRoutes } from './routes/sessions.ts'
 import { addSeveralRoutes } from './routes/several.ts'
 import { addUpgradeRoute } from './routes/upgrade.ts'
 
-export interface ServerSetup {
+export interface ServerSetup extends GateSetup {
   readonly log: FastifyBaseLogger
   /** Adds metrics of the process. Only one server per process can have them. */
   readonly withProcessMetrics: boolean
@@ -48,10 +46,6 @@ export interface ServerSetup {
   readonly clientsMax?: number | null
   /** Default: that of the machine. */
   readonly wallClock?: () => number
-  /** Absent: everybody may do everything. */
-  readonly access?: Access | undefined
-  /** Absent: no record of acts is kept. */
-  readonly audit?: AuditSink
   /** Absent: clients come without TLS. */
   readonly tls?: TlsPort | undefined
   /** The ports of this node that speak TLS, for the metrics. */
@@ -69,9 +63,15 @@ export async function buildServer(node: ServedNode, setup: ServerSetup): Promise
   const { log, withProcessMetrics, allowedOrigins, clientsMax = null, tls, tlsPorts = [] } = setup
   const reads = { open: 0 }
   const connections = new Connections(clientsMax, log)
-  const audit = new Audit(node.setup.self, setup.audit ?? (() => {}))
-  const gate = new Gate(node, setup.access ?? null, audit)
-  const metrics = new Metrics({ node, audit, reads, connections, tlsPorts, withProcess: withProcessMetrics })
+  const gate = new Gate(node, setup)
+  const metrics = new Metrics({
+    node,
+    audit: gate.audit,
+    reads,
+    connections,
+    tlsPorts,
+    withProcess: withProcessMetrics,
+  })
   const backend: Backend = { node, log, metrics, gate, reads, wallClock: setup.wallClock ?? Date.now }
   const app = createApp(backend)
   app.addSchema(Problem)

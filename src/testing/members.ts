@@ -9,6 +9,7 @@ import { Member } from './member.ts'
 import { MemoryNetwork } from './memory-network.ts'
 import type { Time } from './time.ts'
 import { newestClusterVersion } from '../lockfsm/state/version.ts'
+import type { Keyring } from './keyring.ts'
 
 export interface MembersSetup {
   readonly nodes: number
@@ -16,6 +17,7 @@ export interface MembersSetup {
   readonly time: Time
   readonly chance: Chance
   readonly wallClock: () => number
+  readonly keyring?: Keyring | undefined
   isCut(a: NodeId, b: NodeId): boolean
 }
 
@@ -33,25 +35,30 @@ export interface Answered {
 export class Members {
   readonly network: MemoryNetwork
   readonly all: readonly Member[]
+  readonly keyring: Keyring | undefined
   readonly #time: Time
 
   private constructor(parts: {
     readonly network: MemoryNetwork
     readonly all: readonly Member[]
     readonly time: Time
+    readonly keyring: Keyring | undefined
   }) {
     this.network = parts.network
     this.all = parts.all
     this.#time = parts.time
+    this.keyring = parts.keyring
   }
 
   /** Founds a cluster. Resolves when every member is ready. */
   static async found(setup: MembersSetup): Promise<Members> {
-    const { nodes, raft, time, chance, wallClock } = setup
+    const { nodes, raft, time, chance, wallClock, keyring } = setup
     const network = new MemoryNetwork({ isCut: (a, b) => setup.isCut(a, b) })
     const ids = Array.from({ length: nodes }, (_, position) => asNodeId(`n${position + 1}`))
-    const created = ids.map((id) => Member.create({ id, members: ids, raft, time, chance, wallClock, network }))
-    const members = new Members({ network, all: await Promise.all(created), time })
+    const created = ids.map((id) =>
+      Member.create({ id, members: ids, keyring, raft, time, chance, wallClock, network }),
+    )
+    const members = new Members({ network, all: await Promise.all(created), time, keyring })
     for (const member of members.all) member.start()
     await members.ready()
     const isRaised = ({ node }: Member): boolean => node?.replica?.lock.version === newestClusterVersion
@@ -102,6 +109,7 @@ export class Members {
   /** Sends a request to the leader. Repeats it until a leader answers; virtual time passes meanwhile. */
   async ask({ method, url, payload }: Asked): Promise<Answered> {
     const options: InjectOptions = payload === undefined ? { method, url } : { method, url, payload }
+    if (this.keyring !== undefined) options.headers = { authorization: `Bearer ${this.keyring.ownKey}` }
     for (;;) {
       const leader = await this.#presentLeader()
       const app = await leader.open()

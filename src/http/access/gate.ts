@@ -8,10 +8,12 @@ import { since } from '../../lockfsm/state/version.ts'
 import { ownerless } from '../../lockfsm/views.ts'
 import type { App, ServedNode } from '../backend.ts'
 import { NotReady, Refusal, whyNotReady } from '../problem.ts'
-import type { AskedParts, Audit } from './audit.ts'
+import { Audit } from './audit.ts'
+import type { AskedParts, AuditSink } from './audit.ts'
 import { Pass } from './pass.ts'
 import type { JudgedRoute } from './pass.ts'
 import { Revocations } from './revocations.ts'
+import type { After } from './revocations.ts'
 
 /** The other end of a request, or of a connection for many calls. */
 export interface Caller {
@@ -26,6 +28,15 @@ declare module 'fastify' {
   }
 }
 
+export interface GateSetup {
+  /** Absent: everybody may do everything. */
+  readonly access?: Access | undefined
+  /** Absent: no record of acts is kept. */
+  readonly audit?: AuditSink
+  /** Default: the timers of the process. */
+  readonly after?: After
+}
+
 export class Gate {
   /** Null: everybody may do everything. */
   readonly access: Access | null
@@ -34,11 +45,11 @@ export class Gate {
   readonly revocations: Revocations | null
   readonly node: ServedNode
 
-  constructor(node: ServedNode, access: Access | null, audit: Audit) {
+  constructor(node: ServedNode, { access, audit = () => {}, after }: GateSetup) {
     this.node = node
-    this.access = access
-    this.audit = audit
-    this.revocations = access?.mode === 'require' ? new Revocations(node, access) : null
+    this.access = access ?? null
+    this.audit = new Audit(node.setup.self, audit)
+    this.revocations = access?.mode === 'require' ? new Revocations(node, access, after) : null
   }
 
   /** To be called before the routes are added. */

@@ -11,6 +11,11 @@ const comeBackMs = 400
 /** Tokens expire without a change of the file. A wait ends by itself soon, but a stream would go on for ever. */
 const streamsEveryMs = 1000
 
+/** Calls `fire` once, `delayMs` from now. */
+export type After = (delayMs: number, fire: () => void) => void
+
+const afterRealTime: After = (delayMs, fire) => void setTimeout(fire, delayMs).unref()
+
 type End = (problem: ProblemDetails) => void
 
 export class Revocations {
@@ -18,11 +23,13 @@ export class Revocations {
   readonly #waits = new Map<Pass, End>()
   readonly #streams = new Map<Pass, End>()
   readonly #stopListening: () => void
-  readonly #timer = setInterval(() => this.#judgeStreams(), streamsEveryMs).unref()
+  readonly #after: After
   #isClosed = false
 
-  constructor(node: ServedNode, access: Access) {
+  constructor(node: ServedNode, access: Access, after = afterRealTime) {
     this.#node = node
+    this.#after = after
+    this.#keepJudgingStreams()
     this.#stopListening = access.whenChanged((curtailed) => {
       for (const [pass, end] of this.#waits) this.#endIf(pass.objection(pass.standingNow()), pass, end)
       this.#judgeStreams()
@@ -47,7 +54,12 @@ export class Revocations {
   close(): void {
     this.#isClosed = true
     this.#stopListening()
-    clearInterval(this.#timer)
+  }
+
+  #keepJudgingStreams(): void {
+    if (this.#isClosed) return
+    this.#judgeStreams()
+    this.#after(streamsEveryMs, () => this.#keepJudgingStreams())
   }
 
   #judgeStreams(): void {
@@ -67,7 +79,7 @@ export class Revocations {
 
   /** A request of a session keeps its place without any call, and would be granted to nobody. */
   #endWaitsSoon(identity: string): void {
-    setTimeout(() => {
+    this.#after(comeBackMs, () => {
       const { replica } = this.#node
       if (this.#isClosed || replica === null || replica.lock.version < since.owners) return
       replica.call({
@@ -78,7 +90,7 @@ export class Revocations {
           return true
         },
       })
-    }, comeBackMs).unref()
+    })
   }
 }
 

@@ -1,0 +1,51 @@
+// The identities of a test cluster, each with one key. All nodes judge by the same access file, which is only in memory.
+import { checkAccessFile } from '../access/access-file.ts'
+import type { AccessFile, IdentityEntry } from '../access/access-file.ts'
+import { Access } from '../access/access.ts'
+import { createKey } from '../access/keys.ts'
+
+/** Rights and limit, as in the access file. */
+export type TestIdentity = Omit<IdentityEntry, 'keys' | 'subjects'>
+
+/** For what the kit itself asks of the nodes. */
+const kit = 'holdfast:testing'
+
+export class Keyring {
+  readonly access: Access
+  readonly #identities = new Map<string, { readonly key: string; entry: IdentityEntry }>()
+
+  /** Throws if the rights make no sense. */
+  constructor(identities: Readonly<Record<string, TestIdentity>>, now: () => number) {
+    for (const [name, rights] of Object.entries({ ...identities, [kit]: { administer: true } })) {
+      const { key, ...hashed } = createKey()
+      this.#identities.set(name, { key, entry: { ...rights, keys: [hashed] } })
+    }
+    this.access = new Access('require', this.#file(), { folder: '.', now, report: () => {} })
+  }
+
+  get ownKey(): string {
+    return this.keyOf(kit)
+  }
+
+  keyOf(identity: string): string {
+    return this.#known(identity).key
+  }
+
+  revoke(identity: string): void {
+    const known = this.#known(identity)
+    known.entry = { ...known.entry, keys: (known.entry.keys ?? []).map((key) => ({ ...key, revoked: true })) }
+    this.access.use(this.#file())
+  }
+
+  #known(identity: string) {
+    const known = this.#identities.get(identity)
+    if (known === undefined) throw new Error(`${identity} is none of this cluster's identities`)
+    return known
+  }
+
+  #file(): AccessFile {
+    return checkAccessFile({
+      identities: Object.fromEntries([...this.#identities].map(([name, { entry }]) => [name, entry])),
+    })
+  }
+}
