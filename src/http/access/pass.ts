@@ -14,6 +14,7 @@ import type { Act, AskedParts } from './audit.ts'
 import type { Caller, Gate } from './gate.ts'
 import type { Needs } from './needs.ts'
 import { mayOperate, objectionTo } from './verdict.ts'
+import type { RunView } from '../../lockfsm/state/outcome.ts'
 
 export interface JudgedRoute<Asked> {
   readonly id: string
@@ -61,6 +62,15 @@ export class Pass {
   shownRequestId(requestId: RequestId, owner: string | undefined): RequestId {
     const isShown = owner === undefined ? !this.#gate.isEnforced : owner === this.identity
     return isShown ? requestId : asRequestId('')
+  }
+
+  shownRun(run: RunView): RunView {
+    return run.requestId === undefined ? run : { ...run, requestId: this.shownRequestId(run.requestId, run.identity) }
+  }
+
+  /** A refusal may tell of somebody else's run. */
+  shownResult(result: FinalResult): FinalResult {
+    return result.kind === 'refused' && 'run' in result ? { ...result, run: this.shownRun(result.run) } : result
   }
 
   /** Writes into a new command for whom it acts. Throws NotReady. */

@@ -25,16 +25,19 @@ export function addJobRoutes(app: App, backend: Backend): void {
     query: api.LocksQuery,
     answers: { 200: api.JobsView },
     isLong: true,
-    view: ({ query, url, headers }, { rights }) => {
+    view: ({ query, url, headers }, pass) => {
       checkQueryEncoding(url)
       const { prefix = '' } = query
       const page = { prefix, after: lockAfter(query.cursor), limit: Number(query.limit ?? limits.pageDefault) }
       return (state) => {
-        const { rows: jobs, next } = readablePage(rights, page, {
+        const { rows: jobs, next } = readablePage(pass.rights, page, {
           rows: (part) => listJobs(state, part).jobs,
           nameOf: ({ job }) => job,
         })
-        const shown = jobs.map((job) => ({ ...job, last: job.last === null ? null : shownRun(job.last, headers) }))
+        const shown = jobs.map((job) => ({
+          ...job,
+          last: job.last === null ? null : shownRun(pass.shownRun(job.last), headers),
+        }))
         return { body: { jobs: shown, cursor: cursorOf('locks', next) } }
       }
     },
@@ -47,11 +50,11 @@ export function addJobRoutes(app: App, backend: Backend): void {
     params,
     query: api.ReadQuery,
     answers: { 200: api.JobView },
-    view: ({ params, headers }) => {
+    view: ({ params, headers }, pass) => {
       const name = asLockName(params.lock)
       return (state) => {
         const job = viewJob(state, name)
-        return { body: { ...job, runs: job.runs.map((run) => shownRun(run, headers)) } }
+        return { body: { ...job, runs: job.runs.map((run) => shownRun(pass.shownRun(run), headers)) } }
       }
     },
   })

@@ -209,3 +209,35 @@ t.test('a listener hears only of the locks that it may read, and only while it m
   )
   t.equal(node.replica?.events.listeners, 0)
 })
+
+t.test('a wait for several locks counts for all of them, so its grant never passes the limit', async (t) => {
+  const { as } = await startGuarded(t, { ...team, ann: { ...team.ann, limit: 4 } })
+  await as('bob').lock('acquire', 'team/a')
+  const wait = { session: await as('ann').openSession(), waitMs: 60_000, pollMs: 0 }
+  t.equal(
+    (await as('ann').call('POST', '/v1/locks/acquire', { locks: ['team/a', 'team/b', 'team/c'], ...wait })).status,
+    202,
+  )
+  isProblem(t, await as('ann').lock('acquire', 'team/d'), 'quota_exceeded')
+  isProblem(t, await as('bob').call('POST', '/v1/locks/acquire', { locks: ['team/e', 'other'] }), 'forbidden')
+})
+
+t.test('jobs are listed as locks are, and the request id of a run is shown to its owner alone', async (t) => {
+  const { as } = await startGuarded(t, team)
+  await as('root').lock('acquire', 'secret', { once: 'monday' })
+  await as('ann').lock('release', 'team/x', {
+    token: tokenOf(await as('ann').lock('acquire', 'team/x', { once: 'monday', requestId })),
+  })
+  for (const name of ['ann', 'bob'] as const) {
+    const answers = [
+      as(name).get('/v1/jobs'),
+      as(name).get('/v1/jobs/team%2Fx'),
+      as(name).lock('acquire', 'team/x', { once: 'monday' }),
+    ]
+    for (const { text } of await Promise.all(answers))
+      t.same(
+        ['monday', 'secret', requestId].map((word) => text.includes(word)),
+        [true, false, name === 'ann'],
+      )
+  }
+})
