@@ -31,7 +31,7 @@ function sampleOf(schema: Schema = {}, name = '', place = 0): unknown {
   if (type === 'object') return Object.fromEntries(required.map((each) => [each, sampleOf(properties[each], each)]))
   if (type === 'array') return Array.from({ length: minItems }, (_, at) => sampleOf(items, name, at))
   if (type === 'integer') return minimum
-  return schema.enum?.[0] ?? (/address/i.test(name) ? '127.0.0.1:7201' : String(place).repeat(32))
+  return schema.enum?.[0] ?? (/address/i.test(name) ? 'nobody.test:1' : String(place).repeat(32))
 }
 
 const cluster = await startGuarded(t, {
