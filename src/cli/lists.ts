@@ -9,7 +9,7 @@ import { count, withConnection, withExamples } from './flags.ts'
 import type { ConnectionFlags } from './flags.ts'
 import { Output } from './output.ts'
 import { readPages } from './pages.ts'
-import { holderText, modeText } from './sharing.ts'
+import { holderText, modeText, whoText } from './sharing.ts'
 import { tableLines } from './table.ts'
 import type { Cell } from './table.ts'
 import { givesUpText, holderState, waiterCount, waitsForText } from './waiting.ts'
@@ -109,7 +109,7 @@ export function lockRow(summary: LockSummary): readonly Cell[] {
 function sharerLines({ holders, holderCount = holders.length }: LockNow): readonly string[] {
   if (holders.every(({ fence, limit }) => fence === undefined && limit === undefined)) return []
   const rows = holders.map((holder) => [
-    holder.owner ?? holder.session ?? 'somebody',
+    whoText(holder),
     modeText(holder),
     holder.token,
     durationText(holder.heldMs),
@@ -137,7 +137,7 @@ function waiterLines(now: LockNow): readonly string[] {
   if (waiters.length === 0) return []
   const rows = waiters.map((waiter) => [
     'locks' in waiter ? null : waiter.position,
-    waiter.owner ?? waiter.session ?? 'somebody',
+    whoText(waiter),
     'locks' in waiter ? 'with others' : modeText(waiter),
     waiter.sequence,
     durationText(waiter.waitedMs),
@@ -163,8 +163,9 @@ async function sessions(flags: ListFlags): Promise<number> {
 
 const sessionHeader = ['SESSION', 'NAME', 'TTL', 'EXPIRES', 'REQUESTS']
 
-function sessionRow({ session, name, ttlMs, expiresInMs, requests }: SessionSummary): readonly Cell[] {
-  return [session, name, durationText(ttlMs), `in ${durationText(expiresInMs)}`, requests]
+function sessionRow({ session, name, identity, ttlMs, expiresInMs, requests }: SessionSummary): readonly Cell[] {
+  const who = identity === undefined ? name : whoText({ owner: name, session: null, identity })
+  return [session, who, durationText(ttlMs), `in ${durationText(expiresInMs)}`, requests]
 }
 
 async function session(id: string, flags: ConnectionFlags): Promise<number> {

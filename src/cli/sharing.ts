@@ -1,7 +1,7 @@
 // Locks that several hold: the flags that ask for them, and how they are shown.
 import { Option } from 'commander'
 import type { ShareOptions } from '../client/shared/types.ts'
-import type { LockSummary } from './connection.ts'
+import type { Holder, LockSummary } from './connection.ts'
 import { permitsMax } from '../client/shared/options.ts'
 import { count } from './flags.ts'
 
@@ -28,10 +28,16 @@ export function shareOf({ shared, limit, permits }: ShareFlags): ShareOptions {
   return { ...(shared === true ? { mode: 'shared' } : {}), limit, permits }
 }
 
+/** The identity comes first, because anybody can give itself any name. */
+export function whoText({ owner, session, identity }: Pick<Holder, 'owner' | 'session' | 'identity'>): string {
+  const name = owner ?? session
+  if (identity === undefined) return name ?? 'somebody'
+  return name === null ? identity : `${identity} (${name})`
+}
+
 /** The first holder, and how many there are besides. */
 export function holderText({ holders, holderCount = holders.length }: LockSummary): string {
-  const { owner = null, session = null } = holders[0] ?? {}
-  const first = owner ?? session ?? 'somebody'
+  const first = whoText(holders[0] ?? { owner: null, session: null })
   return holderCount > 1 ? `${first} and ${holderCount - 1} more` : first
 }
 

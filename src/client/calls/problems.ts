@@ -74,6 +74,7 @@ const details = {
   queueLength: isCount,
   limit: isText,
   max: isCount,
+  identity: isText,
   revision: isCount,
 } satisfies Readonly<Record<string, Check<unknown>>>
 
