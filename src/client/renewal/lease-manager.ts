@@ -98,6 +98,8 @@ interface ManagedLease {
   readonly lease: Lease
   /** The deadline, from the newest renewal that was answered. */
   valid: Period
+  /** Why its renewals were last said to be late, and for which deadline: this thread may notice the loss first. */
+  late?: { readonly valid: Period; readonly why: string | null }
 }
 
 /** The pause before the renewer is restarted doubles until it says something, in case it breaks as soon as it starts. */
@@ -223,7 +225,7 @@ export class RenewingLeaseManager implements LeaseManager {
     const remainingMs = this.#left(held, this.#parts.clock.now())
     if (remainingMs > 0) return remainingMs
     this.#link?.post({ kind: 'givenUp', id })
-    this.#lose(held, { kind: 'deadline', lastFailure: null })
+    this.#lose(held, { kind: 'deadline', lastFailure: held.late?.valid === held.valid ? held.late.why : null })
     return 0
   }
 
@@ -319,6 +321,7 @@ export class RenewingLeaseManager implements LeaseManager {
   #tellLate(id: number, why: string | null): void {
     const held = this.#held.get(id)
     if (held === undefined) return
+    held.late = { valid: held.valid, why }
     const { what, late } = held.lease
     const leftMs = Math.max(0, Math.round(this.#left(held, this.#parts.clock.now())))
     const [name, which] =
