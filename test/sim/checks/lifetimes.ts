@@ -267,7 +267,8 @@ export class LifetimeChecks {
     const key = keyOf(grant)
     const before = this.#byRequest.get(key)
     if (before === undefined) return
-    const askedAt = this.#submittedAt.get(key) ?? 0
+    // The further locks of a request were asked for with its first.
+    const askedAt = this.#submittedAt.get(key.replace(/\+\d+$/, '')) ?? 0
     const again = before.ended !== null && askedAt > before.ended.time
     assert(
       again,
