@@ -9,7 +9,10 @@ import type { LockState } from '../state/state.ts'
 import { grantedAttemptsOf } from '../state/granted-attempts.ts'
 import { lostPlace } from './several.ts'
 
-/** Null if this attempt is in no set. `validForMs` is measured from now, because this node has not seen the entry. */
+/**
+ * Null if this attempt is in no set, or its request has lost one of several locks. `validForMs` is measured from now,
+ * because this node has not seen the entry.
+ */
 export function outcomeAfterSnapshot(
   state: LockState,
   commandId: CommandId,

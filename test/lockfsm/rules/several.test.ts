@@ -150,6 +150,15 @@ t.test('H10 H13 locks of which nobody learned are all given back, and a repeat k
   t.same(holders(table), [null, null])
 })
 
+t.test('H56 a withdrawal gives back the other locks also when the first has ended', async (t) => {
+  const table = new Table()
+  const attempt = table.acquire(pair)
+  table.release(1, { lock: 'a' })
+  table.withdraw(attempt, 'pair')
+  table.at(2_000)
+  t.same(holders(table), [null, null])
+})
+
 t.test('each of its locks counts for the quotas', async (t) => {
   const table = new Table({ perSessionMax: 2, sessionlessMax: 2 })
   const three = { ...pair, others: ['b', 'c'] }

@@ -363,3 +363,11 @@ t.test('H13 an abandoned call that turns out to hold the lock after a snapshot i
   bench.say(granted)
   t.same(bench.withdrawn, [attempt])
 })
+
+t.test('H56 an attempt for several locks that a snapshot leaves without an answer is withdrawn', async (t) => {
+  const bench = new Bench()
+  bench.begin({ ...acquire, others: [asLockName('y')] })
+  bench.leave()
+  bench.learn({ kind: 'unknown' })
+  t.same(bench.withdrawn, [{ of: 'acquire', session, requestId, number: 1 }])
+})
