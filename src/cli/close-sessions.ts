@@ -17,6 +17,7 @@ interface CloseFlags extends ConnectionFlags {
   readonly owner?: string
   readonly prefix?: string
   readonly holding?: string
+  readonly reason?: string
   readonly dryRun: boolean
 }
 
@@ -41,6 +42,7 @@ export function addCloseSessions(program: Command): void {
     .option('--owner <name>', 'those with this name, or of this identity', notEmpty)
     .option('--prefix <text>', 'those whose names begin with it', notEmpty)
     .option('--holding <prefix>', 'those that hold or wait for a lock whose name begins with it', notEmpty)
+    .option('--reason <text>', 'for the record of acts')
     .option('--dry-run', 'only lists them', false)
   withConnection(command).action(closeSessions)
 }
@@ -70,7 +72,7 @@ async function closeSessions(ids: readonly string[], flags: CloseFlags): Promise
   }
   let closed = 0
   await forEach(sessions, async ({ session }) => {
-    await operations.closeSession({ session })
+    await operations.closeSession({ session, reason: flags.reason })
     closed++
   }).catch((cause: unknown) => {
     const { ending, message } = failureOf(cause)

@@ -33,7 +33,8 @@ t.test('close-sessions closes those that meet all conditions, and none without a
   t.same(JSON.parse(out), { closed: 0, sessions: [{ session: first, name: 'web:1', requests: 1 }] })
   t.match(await close('--prefix', 'web:'), { code: 0, out: 'closed 3 sessions\n' })
   t.same([await isFree(url, 'jobs/a'), await isFree(url, 'jobs/b')], [true, false])
-  t.match(await close('--owner', 'db:1'), { code: 0, out: 'closed 1 session\n' })
+  t.match(await close('--owner', 'db:1', '--reason', 'left & lost'), { code: 0, out: 'closed 1 session\n' })
+  t.ok(cluster.nodes.some(({ log }) => log.includes('left & lost')))
 })
 
 t.test('backup saves a file that verify-backup accepts, until a bit of it changes', async (t) => {
