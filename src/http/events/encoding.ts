@@ -1,5 +1,6 @@
 // Events as bytes. An event becomes JSON once, and a page becomes bytes once for each kind of connection, however many
 // listen. So every caller gets the same words (unlike caller-words.ts): no program from before them knows events.
+import { memoized } from '../../node/events/memo.ts'
 import type { Item, Page } from '../../node/events/page.ts'
 import { shownMetadata } from '../shown.ts'
 import { eventId } from './event-id.ts'
@@ -7,7 +8,7 @@ import { eventId } from './event-id.ts'
 /** Server-sent events, or a JSON array for a line of a connection for many calls. */
 export type Framing = 'eventStream' | 'array'
 
-const texts = new WeakMap<Item['event'], string>()
+const textOf = memoized((event: Item['event']) => JSON.stringify(shownEvent(event)))
 const pages: Readonly<Record<Framing, WeakMap<Page, Buffer>>> = { eventStream: new WeakMap(), array: new WeakMap() }
 
 export function encodePage(page: Page, framing: Framing, cluster: string): Buffer {
@@ -36,12 +37,4 @@ function serverSentEvent({ cursor, event }: Item, cluster: string): string {
 
 function objectWithId({ cursor, event }: Item, cluster: string): string {
   return `{"id":${cursor === null ? 'null' : `"${eventId(cluster, cursor)}"`},${textOf(event).slice(1)}`
-}
-
-function textOf(event: Item['event']): string {
-  const known = texts.get(event)
-  if (known !== undefined) return known
-  const text = JSON.stringify(shownEvent(event))
-  texts.set(event, text)
-  return text
 }

@@ -3,14 +3,15 @@
 import type { Index, LockName } from '../../ids.ts'
 import { isSelected } from '../../lockfsm/present.ts'
 import type { Selection } from '../../lockfsm/present.ts'
+import { eventOf } from '../../lockfsm/rules/events.ts'
 import type { EventFacts, LockEvent } from '../../lockfsm/state/event.ts'
+import { memoized } from './memo.ts'
 import { pageBytes } from './page.ts'
 import type { Cursor, Item, Page } from './page.ts'
-import { clear, createSlot, eventIn, fill } from './slot.ts'
+import { clear, createSlot, fill } from './slot.ts'
 import type { Moment, Slot } from './slot.ts'
 
 const eventsMax = 50_000
-const ownersMax = 1024
 const bytesMax = 16 * 1024 * 1024
 
 export interface Excerpt {
@@ -27,10 +28,13 @@ export interface PastEvent {
 
 export class EventHistory {
   readonly #capacity: number
-  /** A ring, with the oldest event at `#first`. */
+  /** A ring. */
   readonly #slots: Slot[] = []
-  readonly #owners = new Map<string, string>()
-  #first = 0
+  /** Each command brings its own copy of a few names. Keeping them all would more than double the cost of an event. */
+  readonly #oneCopyOf = memoized((owner: string) => owner)
+  /** By how many came before it. The same object for all who listen, so that it is encoded once. */
+  readonly #event = memoized((before: number) => eventOf(this.#at(before - this.#forgotten)))
+  #forgotten = 0
   #count = 0
   #bytes = 0
   /** All events after this are here. */
@@ -93,7 +97,7 @@ export class EventHistory {
       if (slot.index > until) break
       if (!isSelected(selection, slot.lock)) continue
       const cursor = cursorOf(slot)
-      page.push({ cursor, event: eventIn(slot) })
+      page.push({ cursor, event: this.#event(this.#forgotten + place) })
       bytes += slot.bytes
       if (bytes >= pageBytes) return { page, next: cursor }
     }
@@ -108,30 +112,21 @@ export class EventHistory {
       if (slot.lock !== lock) continue
       // Each clock may say too little: cluster time stands still while nothing is held, and a node may apply late.
       const agoMs = Math.max(present.time - slot.time, present.now - slot.now)
-      found.push({ cursor: cursorOf(slot), event: eventIn(slot), agoMs })
+      found.push({ cursor: cursorOf(slot), event: eventOf(slot), agoMs })
     }
     return found
   }
 
   /** Counted from the oldest event. */
   #at(place: number): Slot {
-    return (this.#slots[(this.#first + place) % this.#capacity] ??= createSlot())
-  }
-
-  /** Each command brings its own copy of a few names. Keeping them all would more than double the cost of an event. */
-  #oneCopyOf(owner: string): string {
-    const known = this.#owners.get(owner)
-    if (known !== undefined) return known
-    if (this.#owners.size === ownersMax) this.#owners.clear()
-    this.#owners.set(owner, owner)
-    return owner
+    return (this.#slots[(this.#forgotten + place) % this.#capacity] ??= createSlot())
   }
 
   #forgetOldest(): void {
     const oldest = this.#at(0)
     this.#start = cursorOf(oldest)
     this.#bytes -= oldest.bytes
-    this.#first = (this.#first + 1) % this.#capacity
+    this.#forgotten++
     this.#count--
     clear(oldest)
   }

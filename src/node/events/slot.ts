@@ -2,8 +2,7 @@
 // enough for the collector to move them among the old ones, and that costs more than all else about an event.
 import { asClusterTime, asLockName, asSequence } from '../../ids.ts'
 import type { ClusterTime } from '../../ids.ts'
-import { eventOf } from '../../lockfsm/rules/events.ts'
-import type { EventFacts, LockEvent } from '../../lockfsm/state/event.ts'
+import type { EventFacts } from '../../lockfsm/state/event.ts'
 import { alone } from '../../lockfsm/state/terms.ts'
 import { bytesOf } from './page.ts'
 
@@ -17,8 +16,6 @@ export interface Slot extends EventFacts, Moment {
   index: number
   number: number
   bytes: number
-  /** Null until somebody asks for it. */
-  event: LockEvent | null
 }
 
 const noLock = asLockName('')
@@ -30,7 +27,6 @@ export function createSlot(): Slot {
     bytes: 0,
     time: asClusterTime(0),
     now: 0,
-    event: null,
     type: 'left',
     lock: noLock,
     queueLength: 0,
@@ -74,17 +70,10 @@ export function fill(
   slot.reason = facts.reason
 }
 
-/** Lets go of whatever may be large. To be called before the slot is filled again. */
+/** Lets go of whatever may be large. */
 export function clear(slot: Slot): void {
-  slot.event = null
   slot.lock = noLock
   slot.owner = null
   slot.terms = alone
   slot.metadata = null
-}
-
-/** The same object for all who ask, so that it is encoded once. */
-export function eventIn(slot: Slot): LockEvent {
-  slot.event ??= eventOf(slot)
-  return slot.event
 }

@@ -22,6 +22,7 @@ t.test('a listener gets the present state of its locks, unless it does without, 
   const one = station.listen({ selection: { lock: lockNamed('b') } })
   const fromNow = station.listen({ withState: false })
   holdAll(station, ['d', 'b/2'])
+  t.equal(below.pages.flat().at(-1)?.event, fromNow.pages.flat().at(-1)?.event, 'one object, to be encoded once')
   t.same(below.heard(), ['reset', 'held b', 'waiting b', 'held b/1', 'synced', 'granted b/2'])
   t.same(one.heard(), ['reset', 'held b', 'waiting b', 'synced'])
   t.same(fromNow.heard(), ['reset', 'synced', 'granted d', 'granted b/2'])
