@@ -7,7 +7,7 @@ import type { ClusterNow } from './connection.ts'
 import { Failure } from './failures.ts'
 import { durationOrForever, withConnection, withExamples } from './flags.ts'
 import type { ConnectionFlags } from './flags.ts'
-import { askNodes } from './nodes.ts'
+import { askNodes, checkAdmitted } from './nodes.ts'
 import { Output } from './output.ts'
 import { tableLines } from './table.ts'
 
@@ -122,6 +122,7 @@ async function bestView({ endpoints, timeout }: ConnectionFlags): Promise<Cluste
   const environment = processEnvironment({ endpoints })
   const nodes = await askNodes(environment, { endpoints, timeoutMs: Math.min(answerMaxMs, timeout) })
   environment.close()
+  checkAdmitted(nodes)
   const views = nodes.flatMap((node) => (node.kind === 'answered' && node.view.clusterId !== null ? [node.view] : []))
   const clusters = [...new Set(views.map(({ clusterId }) => clusterId))]
   if (clusters.length > 1) {

@@ -5,7 +5,7 @@ import { accessRemarks } from './access/remarks.ts'
 import { Failure } from './failures.ts'
 import { withConnection, withExamples } from './flags.ts'
 import type { ConnectionFlags } from './flags.ts'
-import { askNodes, bytesText, leaderOf, nodeHeader, nodeRows, type NodeNow } from './nodes.ts'
+import { askNodes, checkAdmitted, bytesText, leaderOf, nodeHeader, nodeRows, type NodeNow } from './nodes.ts'
 import { Output } from './output.ts'
 import { printable, tableLines } from './table.ts'
 import { durationText } from './durations.ts'
@@ -30,8 +30,7 @@ export function addStatus(program: Command): void {
     if (upgrade !== null) output.remark(upgrade)
     for (const remark of accessRemarks(nodes)) output.remark(remark)
     if (leader !== null) return
-    if (nodes.some((node) => node.kind === 'silent' && node.why === 'refused'))
-      throw new Failure('refused', 'the nodes want a key that may read, in HOLDFAST_KEY or HOLDFAST_KEY_FILE')
+    checkAdmitted(nodes)
     const isAnswered = nodes.some(({ kind }) => kind === 'answered')
     throw new Failure(
       'unreachable',

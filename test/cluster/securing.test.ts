@@ -79,6 +79,7 @@ t.test('a plain cluster under load goes over to TLS and rights node by node, and
   const environment = { HOLDFAST_ENDPOINTS: endpoints.join(), HOLDFAST_KEY: key, HOLDFAST_CA_FILE: caFile }
   const { out } = await holdfast(t, ['run', 'jobs/env', '--', 'env'], environment)
   t.match(out, 'HOLDFAST_LOCK=jobs/env')
+  t.match(await holdfast(t, ['members', 'ls'], { ...environment, HOLDFAST_KEY: '' }), { code: 117, err: /want a key/ })
   const refused = t.rejects((await keyed.session()).acquire('jobs/new', { waitMs: 200_000 }), /was revoked/)
   await holdfast(t, ['key', 'revoke', 'jobs', '--file', accessFile])
   await refused
