@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createKey } from '../src/access/keys.ts'
 import { LockClient } from '../src/client/index.ts'
+import { until } from '../test/support/processes/process-cluster.ts'
 import { authority, certificate } from '../test/support/tls/test-certificates.ts'
 import { add, nothing, run, turnSeconds } from './client.ts'
 import { BenchCluster } from './cluster.ts'
@@ -38,9 +39,11 @@ export async function measureAccess(
 async function contender(flags: readonly string[], options: { caFile?: string; key?: string }) {
   const cluster = await BenchCluster.start(3, { flags })
   const headers = { authorization: `Bearer ${options.key}` }
-  const view = await (await fetch(`http://127.0.0.1:${cluster.nodes[0]?.http.port}/v1/cluster`, { headers })).json()
-  const leader = cluster.nodes.find(({ id }) => id === Object(view).leader)
-  const endpoint = `${options.caFile === undefined ? 'http' : 'https'}://127.0.0.1:${leader?.http.port}`
+  const leader = await until('a leader is known', async () => {
+    const view = await (await fetch(`http://127.0.0.1:${cluster.nodes[0]?.http.port}/v1/cluster`, { headers })).json()
+    return cluster.nodes.find(({ id }) => id === Object(view).leader) ?? null
+  })
+  const endpoint = `${options.caFile === undefined ? 'http' : 'https'}://127.0.0.1:${leader.http.port}`
   const client = new LockClient({ endpoints: [endpoint], followLeader: false, ...options })
   const pair = async (lock: string): Promise<void> => (await client.acquire(lock)).release()
   await run(pair, { cluster, inFlight, forSeconds: 5 })
