@@ -16,7 +16,7 @@ async function work(client: LockClient, name: string, tokens: number[]) {
   const held = [await client.acquire(`jobs/${name}`), await (await client.session()).acquire(`jobs/${name}-session`)]
   const end = new AbortController()
   const turns = (async () => {
-    while (!end.signal.aborted) await client.withLock('jobs/turns', async ({ token }) => pause(40, tokens.push(token)))
+    while (!end.signal.aborted) await client.withLock('jobs/turns', async ({ token }) => pause(100, tokens.push(token)))
   })()
   return {
     held,
