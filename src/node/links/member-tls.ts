@@ -44,7 +44,9 @@ export class MemberTls {
       const objection = node === null ? null : objectionTo(new X509Certificate(raw), node)
       return objection === null ? undefined : new Error(objection)
     }
-    return { socket: connectTls({ ...options, ca, cert, key, checkServerIdentity }), isSecure: true }
+    // The default would give way to NODE_TLS_REJECT_UNAUTHORIZED.
+    const socket = connectTls({ ...options, ca, cert, key, checkServerIdentity, rejectUnauthorized: true })
+    return { socket, isSecure: true }
   }
 
   /** A dialled link with TLS has closed before anything was heard over it. */

@@ -135,3 +135,14 @@ t.test('strangers who say nothing give way to others, and a closing wire does no
   t.notOk(next.closed)
   await Promise.all([second.wire.close(), once(next, 'close')])
 })
+
+t.test('certificates of members are checked even if the environment turns that off for the process', async (t) => {
+  t.testdir()
+  process.env['NODE_TLS_REJECT_UNAUTHORIZED'] = '0'
+  t.teardown(() => delete process.env['NODE_TLS_REJECT_UNAUTHORIZED'])
+  const [ours, other] = [await authority(), await authority('other')]
+  const ca = ours.certificate
+  const stranger = await open(t, 'n2', { own: await certificate(other, ['n2']), ca: ca + other.certificate })
+  const first = await open(t, 'n1', { own: await certificate(ours, ['n1']), ca }, stranger.wire.port)
+  t.match(await greet(first), { why: 'unreachable', detail: /not trusted here/ })
+})
