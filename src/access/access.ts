@@ -102,13 +102,13 @@ export class Access {
   }
 
   #ofToken(token: SignedToken): Standing {
-    const why = this.tokens.whyLapsed(token)
-    if (why !== null) return { kind: 'wrong', why }
-    const identity = this.#policy.ofSubject(token.issuer.name, token.subject)
+    const issuer = this.tokens.issuerOf(token)
+    if (typeof issuer === 'string') return { kind: 'wrong', why: issuer }
+    const identity = this.#policy.ofSubject(issuer.name, token.subject)
     if (identity !== null) return { kind: 'proven', identity }
     return {
       kind: 'wrong',
-      why: `no identity has the subject ${JSON.stringify(token.subject)} of the issuer ${token.issuer.name}`,
+      why: `no identity has the subject ${JSON.stringify(token.subject)} of the issuer ${issuer.name}`,
     }
   }
 }

@@ -1,10 +1,12 @@
 // The public keys of one issuer of tokens, from a file or from the issuer. They are fetched again from time to time, and
 // when a token names one that is not known. If that fails the old ones stay, so an issuer that is down costs no lock. (The
 // remote key set of jose would refuse everybody then.)
+import { createPublicKey, hash } from 'node:crypto'
+import type { KeyObject } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { createLocalJWKSet } from 'jose'
-import type { JSONWebKeySet, JWTVerifyGetKey } from 'jose'
+import type { JSONWebKeySet, JWK, JWTVerifyGetKey } from 'jose'
 import { isSafeUrl } from './access-file.ts'
 import type { IssuerEntry } from './access-file.ts'
 
@@ -21,18 +23,27 @@ export interface AccessParts {
   readonly report: (level: 'info' | 'warn', message: string) => void
 }
 
+interface KeySet {
+  readonly find: JWTVerifyGetKey
+  readonly text: string
+  readonly ids: ReadonlySet<unknown>
+  readonly fingerprints: ReadonlySet<string>
+}
+
 export class IssuerKeys {
   readonly name: string
   readonly entry: IssuerEntry
   readonly #parts: AccessParts
   /** Null if the keys come from the issuer. */
   readonly #file: string | null
-  #set: { readonly find: JWTVerifyGetKey; readonly text: string; readonly ids: ReadonlySet<unknown> } | null = null
+  #set: KeySet | null
   #lookedAt = -Infinity
   #looking: Promise<void> | null = null
   #complaint = ''
 
-  constructor(name: string, entry: IssuerEntry, parts: AccessParts) {
+  /** `former`: the same issuer under its entry until now, whose keys serve until the new ones are read. */
+  constructor(name: string, entry: IssuerEntry, parts: AccessParts, former?: IssuerKeys) {
+    this.#set = former === undefined ? null : former.#set
     this.name = name
     this.entry = entry
     this.#parts = parts
@@ -47,6 +58,11 @@ export class IssuerKeys {
   /** A token need not name its key. */
   has(keyId: string | undefined): boolean {
     return this.#set !== null && (keyId === undefined || this.#set.ids.has(keyId))
+  }
+
+  /** Whether this very key is among them. Its name does not tell: another key may take it. */
+  trusts(fingerprint: string): boolean {
+    return this.#set?.fingerprints.has(fingerprint) === true
   }
 
   /** Reads the keys again if it is time. Never rejects. */
@@ -67,7 +83,12 @@ export class IssuerKeys {
       const text = await this.#read()
       if (text !== this.#set?.text) {
         const set: JSONWebKeySet = JSON.parse(text.replace(/^\ufeff/, ''))
-        this.#set = { find: createLocalJWKSet(set), text, ids: new Set(set.keys.map(({ kid }) => kid)) }
+        this.#set = {
+          find: createLocalJWKSet(set),
+          text,
+          ids: new Set(set.keys.map(({ kid }) => kid)),
+          fingerprints: new Set(set.keys.flatMap(fingerprintsIn)),
+        }
       }
       this.#complaint = ''
     } catch (error) {
@@ -89,6 +110,19 @@ export class IssuerKeys {
     if (typeof found.jwks_uri !== 'string' || !isSafeUrl(found.jwks_uri))
       throw new Error('its discovery document names no https URL of keys')
     return download(found.jwks_uri)
+  }
+}
+
+export function fingerprintOf(key: KeyObject): string {
+  return hash('sha256', key.export({ type: 'spki', format: 'der' }))
+}
+
+/** None for a key of a kind that is not known here, which is no reason to refuse the others (RFC 7517, 5). */
+function fingerprintsIn(key: JWK): readonly string[] {
+  try {
+    return [fingerprintOf(createPublicKey({ key: { ...key }, format: 'jwk' }))]
+  } catch {
+    return []
   }
 }
 

@@ -1,10 +1,10 @@
 // Signed tokens (JWT) of the issuers that the access file names. A signature is checked once, and the token then remembered
 // by its hash. Checks run one at a time: they share their threads with the writes of the log, which forged tokens must not
 // hold up.
-import { hash } from 'node:crypto'
+import { hash, KeyObject } from 'node:crypto'
 import { decodeJwt, decodeProtectedHeader, errors, jwtVerify } from 'jose'
 import type { IssuerEntry } from './access-file.ts'
-import { IssuerKeys } from './issuer-keys.ts'
+import { fingerprintOf, IssuerKeys } from './issuer-keys.ts'
 import type { AccessParts } from './issuer-keys.ts'
 
 /** Only those with a public key. */
@@ -14,10 +14,14 @@ const toleranceS = 30
 const rememberedMax = 20_000
 const waitingMax = 1000
 
+/** Only facts of the token: it may be used on one connection under many access files. */
 export interface SignedToken {
   readonly kind: 'token'
-  readonly issuer: IssuerKeys
-  readonly keyId: string | undefined
+  /** Its `iss`. */
+  readonly issuer: string
+  readonly audiences: readonly string[]
+  /** Of the key that signed it. */
+  readonly fingerprint: string
   readonly subject: string
   /** Milliseconds since 1970. */
   readonly expiresAt: number
@@ -32,6 +36,7 @@ export interface Unproven {
 type Examined = SignedToken | Unproven
 
 const expired = 'the token has expired'
+const notMeantFor = ({ audience }: IssuerEntry): string => `the token is not meant for the audience ${audience}`
 
 export class Tokens {
   readonly #parts: AccessParts
@@ -46,12 +51,12 @@ export class Tokens {
     this.#parts = parts
   }
 
-  /** An issuer whose entry is as before keeps its keys. */
+  /** The keys of an issuer whose entry has changed are read anew. */
   trust(issuers: Readonly<Record<string, IssuerEntry>>): void {
     const next = Object.entries(issuers).map(([name, entry]) => {
       const known = this.#issuers.get(entry.issuer)
       const isSame = known?.name === name && known.entry.audience === entry.audience && known.entry.keys === entry.keys
-      return [entry.issuer, isSame ? known : new IssuerKeys(name, entry, this.#parts)] as const
+      return [entry.issuer, isSame ? known : new IssuerKeys(name, entry, this.#parts, known)] as const
     })
     this.#issuers = new Map(next)
   }
@@ -61,18 +66,20 @@ export class Tokens {
     await Promise.all([...this.#issuers.values()].map((issuer) => issuer.look({ isUrgent: false })))
   }
 
-  /** Why a token that was good is no longer; null if it still is. */
-  whyLapsed({ issuer, keyId, expiresAt }: SignedToken): string | null {
+  /** The issuer that vouches for a token that was good, or why none does any longer. */
+  issuerOf({ issuer: iss, audiences, fingerprint, expiresAt }: SignedToken): IssuerKeys | string {
     if (this.#parts.now() >= expiresAt) return expired
-    const isTrusted = this.#issuers.get(issuer.entry.issuer) === issuer && issuer.has(keyId)
-    return isTrusted ? null : 'the issuer of the token, or the key that signed it, is no longer trusted'
+    const issuer = this.#issuers.get(iss)
+    if (issuer?.trusts(fingerprint) !== true)
+      return 'the issuer of the token, or the key that signed it, is no longer trusted'
+    return audiences.includes(issuer.entry.audience) ? issuer : notMeantFor(issuer.entry)
   }
 
   /** Never rejects. */
   examine(token: string): Examined | Promise<Examined> {
     const digest = hash('sha256', token)
     const known = this.#remembered.get(digest)
-    if (known !== undefined && this.whyLapsed(known) === null) return known
+    if (known !== undefined && this.issuerOf(known) instanceof IssuerKeys) return known
     const claimed = claimedIn(token)
     if (claimed === null)
       return { kind: 'wrong', why: 'what was sent is neither an access key (hf_..) nor a signed token' }
@@ -85,7 +92,7 @@ export class Tokens {
   async #checkInTurn(token: string, { digest, issuer, keyId }: Signer & { digest: string }): Promise<Examined> {
     this.#waiting++
     if (!issuer.has(keyId)) await issuer.look({ isUrgent: true })
-    const check = this.#lastCheck.then(() => verify(token, { issuer, keyId }, this.#parts.now()))
+    const check = this.#lastCheck.then(() => verify(token, issuer, this.#parts.now()))
     this.#lastCheck = check
     const examined = await check
     this.#waiting--
@@ -96,7 +103,10 @@ export class Tokens {
   }
 }
 
-type Signer = Pick<SignedToken, 'issuer' | 'keyId'>
+interface Signer {
+  readonly issuer: IssuerKeys
+  readonly keyId: string | undefined
+}
 
 /** What a token says of its signer, unproven; null if it is no token. */
 function claimedIn(token: string): { issuer: string; keyId: string | undefined } | null {
@@ -107,11 +117,11 @@ function claimedIn(token: string): { issuer: string; keyId: string | undefined }
   }
 }
 
-async function verify(token: string, { issuer, keyId }: Signer, nowMs: number): Promise<Examined> {
+async function verify(token: string, issuer: IssuerKeys, nowMs: number): Promise<Examined> {
   const { find, entry, name } = issuer
   if (find === null) return { kind: 'unchecked', why: `this node could not read the keys of the issuer ${name}` }
   try {
-    const { payload } = await jwtVerify(token, find, {
+    const { payload, key } = await jwtVerify(token, find, {
       algorithms,
       issuer: entry.issuer,
       audience: entry.audience,
@@ -119,9 +129,17 @@ async function verify(token: string, { issuer, keyId }: Signer, nowMs: number): 
       clockTolerance: toleranceS,
       currentDate: new Date(nowMs),
     })
-    const { sub: subject, exp = 0 } = payload
+    const { sub: subject, aud = [], exp = 0 } = payload
     if (typeof subject !== 'string') return { kind: 'wrong', why: 'the token has no valid claim "sub"' }
-    return { kind: 'token', issuer, keyId, subject, expiresAt: (exp + toleranceS) * 1000 }
+    if (key instanceof Uint8Array) return { kind: 'wrong', why: 'the token is signed with a shared secret' }
+    return {
+      kind: 'token',
+      issuer: entry.issuer,
+      audiences: [aud].flat(),
+      fingerprint: fingerprintOf(KeyObject.from(key)),
+      subject,
+      expiresAt: (exp + toleranceS) * 1000,
+    }
   } catch (error) {
     return { kind: 'wrong', why: whyWrong(error, issuer) }
   }
@@ -131,6 +149,6 @@ function whyWrong(error: unknown, { name, entry }: IssuerKeys): string {
   if (error instanceof errors.JWTExpired) return expired
   if (!(error instanceof errors.JWTClaimValidationFailed))
     return `the token is not signed by a key of the issuer ${name}`
-  if (error.claim === 'aud') return `the token is not meant for the audience ${entry.audience}`
+  if (error.claim === 'aud') return notMeantFor(entry)
   return error.claim === 'nbf' ? 'the token is not valid yet' : `the token has no valid claim "${error.claim}"`
 }

@@ -19,12 +19,14 @@ const claims = {
 }
 const identities = { billing: { hold: ['*'], subjects: { k8s: [claims.sub] } } }
 
-async function signer(kid: string, alg = 'ES256') {
+async function signer(kid: string | undefined, alg = 'ES256') {
   const { publicKey, privateKey } = await generateKeyPair(alg)
   return {
     keySet: JSON.stringify({ keys: [{ kid, alg, ...(await exportJWK(publicKey)) }] }),
     sign: (other: object = {}) =>
-      new SignJWT({ ...claims, ...other } as JWTPayload).setProtectedHeader({ alg, kid }).sign(privateKey),
+      new SignJWT({ ...claims, ...other } as JWTPayload)
+        .setProtectedHeader({ alg, ...(kid && { kid }) })
+        .sign(privateKey),
   }
 }
 
@@ -100,4 +102,35 @@ t.test('keys are discovered, follow the issuer, and outlast its outage; unknown 
   clock.s += 1000
   await access.tokens.look()
   t.equal(await statusWith(two), 200)
+})
+
+for (const kid of ['same', undefined]) {
+  t.test(`a token ends with the key that signed it, also if the next has ${kid ? 'its' : 'no'} name`, async (t) => {
+    const { keySet, sign } = await signer(kid)
+    const keys = join(t.testdir({ keySet }), 'keySet')
+    const { using, clock, access } = await trusting(t, { issuer: claims.iss, keys })
+    const caller = using(await sign())
+    t.equal((await caller.get('/v1/locks/x')).status, 200)
+    writeFileSync(keys, (await signer(kid)).keySet)
+    clock.s += 1
+    await access.tokens.look()
+    t.equal((await caller.get('/v1/locks/x')).status, 401)
+  })
+}
+
+t.test('on a kept connection a token outlasts every change of its issuer under which it is valid', async (t) => {
+  const { keySet, sign } = await signer('one')
+  const folder = t.testdir({ keySet, moved: keySet })
+  const { app, access } = await trusting(t, { issuer: claims.iss, keys: join(folder, 'keySet') })
+  const lines = await LineClient.to(t, app, await sign({ aud: ['holdfast', 'locks'] }))
+  const statuses = []
+  for (const [id, audience] of ['holdfast', 'locks', 'vault'].entries()) {
+    access.use({
+      identities: { billing: { hold: ['*'], subjects: { renamed: [claims.sub] } } },
+      issuers: { renamed: { issuer: claims.iss, audience, keys: join(folder, 'moved') } },
+    })
+    lines.send(acquire(id, audience))
+    statuses.push((await lines.answer(id)).status)
+  }
+  t.same(statuses, [200, 200, 401])
 })
