@@ -71,6 +71,8 @@ export function whyNotReady({ node }: Pick<Backend, 'node'>): string {
   return readiness.ready ? 'no leader answered in time' : readiness.reason
 }
 
+export const justFounded = 'the cluster was just founded, and gets its version when all members have met'
+
 function whyNotFounded({ setup: { self, members, join, neverFound }, peers }: Backend['node']): string {
   if (join.length > 0) return 'this node is no member yet: add it with `holdfast members add`'
   if (neverFound === true)

@@ -7,7 +7,7 @@ import type { Access, Credential, Standing } from '../../access/access.ts'
 import { since } from '../../lockfsm/state/version.ts'
 import { ownerless } from '../../lockfsm/views.ts'
 import type { App, ServedNode } from '../backend.ts'
-import { NotReady, Refusal, whyNotReady } from '../problem.ts'
+import { justFounded, NotReady, Refusal, whyNotReady } from '../problem.ts'
 import { Audit } from './audit.ts'
 import type { AskedParts, AuditSink } from './audit.ts'
 import { Pass } from './pass.ts'
@@ -98,7 +98,12 @@ export class Gate {
   /** Whether commands can name their actors. Throws NotReady. */
   hasOwners(): boolean {
     const { replica } = this.node
-    return (replica !== null && replica.lock.version >= since.owners) || this.#surelyNot()
+    if (replica === null) return this.#surelyNot()
+    const { version } = replica.lock
+    if (version >= since.owners) return true
+    // Clients that have waited for the cluster come in this very moment, and their sessions would be anybody's for good.
+    if (this.isEnforced && this.node.programs.isFirstRaiseAhead(version)) throw new NotReady(justFounded)
+    return this.#surelyNot()
   }
 
   /** Throws NotReady. */

@@ -80,7 +80,7 @@ export class Pass {
     const actors = actorsOf(this.standing.identity)
     // A copy would cost more than all the rest of the gate.
     const signed: { kind: string; by?: Actor } = command
-    signed.by = !gate.isEnforced ? actors.unbound : this.#mayOperate() ? actors.operator : actors.holder
+    signed.by = !gate.isEnforced ? actors.unbound : this.#mayOperate(command) ? actors.operator : actors.holder
     return command
   }
 
@@ -111,16 +111,19 @@ export class Pass {
     const { by } = command
     if (by === undefined && !this.isAct) return
     const owners = result.kind === 'outcome' ? ownersIn(result.result) : this.#presumedOwners(command)
-    if (by !== undefined && owners.length > 0 && !this.#mayOperate())
+    if (by !== undefined && owners.length > 0 && !this.#mayOperate(command))
       this.recordRefusal({ code: 'not_owner', detail: `it belongs to ${owners.join(', ')}` })
     else if (result.kind === 'outcome' && this.#isOverLimit(result.result))
       this.recordRefusal({ code: 'quota_exceeded', detail: `its limit is ${this.standing.identity?.limit}` })
     if (this.isAct || (owners.length > 0 && by?.mayOperate === true)) this.recordAct(outcomeOf(result), owners)
   }
 
-  #mayOperate(): boolean {
+  #mayOperate(command: UnstampedCommand): boolean {
     const { needs } = this.#route
-    return needs !== 'nothing' && mayOperate(this.standing, needs, this.#asked)
+    if (needs === 'nothing') return false
+    // A lock in a session counts against its owner, who may have nothing to do with the caller's locks.
+    const isInSession = command.kind === 'acquire' && command.session !== null
+    return mayOperate(this.standing, isInSession ? onSessions : needs, this.#asked)
   }
 
   /** For a command whose outcome this node has not learnt. */
@@ -145,6 +148,8 @@ export class Pass {
     return { identity: this.identity, credential, address, act: this.#route.id, object: objectOf(this.#asked), ...end }
   }
 }
+
+const onSessions = { right: 'operate', on: 'allLocks' } as const
 
 type Actors = Readonly<Record<'holder' | 'operator' | 'unbound', Actor>>
 

@@ -19,7 +19,7 @@ import { limits } from '../limits.ts'
 import { metadataText } from '../metadata.ts'
 import { checkQueryEncoding } from '../names.ts'
 import { termsIn } from '../lock-terms.ts'
-import { InvalidRequest, NotReady, whyNotReady } from '../problem.ts'
+import { InvalidRequest, justFounded, NotReady, whyNotReady } from '../problem.ts'
 import { requestIdOf } from '../request-id.ts'
 import { shownHolders, shownSeveralWaiter, shownWaiter } from '../shown.ts'
 import { Routes } from './routes.ts'
@@ -194,8 +194,7 @@ export function checkVersion(what: string, needed: ClusterVersion, backend: Back
   if (version >= needed) return
   // A node that has just started has not applied the entry that raised the version.
   if (backend.node.replica?.readiness().ready !== true) throw new NotReady(whyNotReady(backend))
-  if (backend.node.programs.isFirstRaiseAhead(version))
-    throw new NotReady('the cluster was just founded, and gets its version when all members have met')
+  if (backend.node.programs.isFirstRaiseAhead(version)) throw new NotReady(justFounded)
   const [field = what] = what.split(' ')
   const advice = 'upgrade every node, then finalize the upgrade'
   throw new InvalidRequest(field, `${what} needs cluster version ${needed}, and this cluster has ${version}: ${advice}`)

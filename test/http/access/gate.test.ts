@@ -241,3 +241,18 @@ t.test('jobs are listed as locks are, and the request id of a run is shown to it
       )
   }
 })
+
+t.test('who operates only some locks puts none into the session of another, whose limit they would fill', async (t) => {
+  const { as, acts } = await startGuarded(t, { ...team, other: { hold: ['other/'] } })
+  const session = await as('other').openSession()
+  isProblem(t, await as('lead').lock('acquire', 'team/x', { session }), 'not_owner')
+  t.match(acts, [{ identity: 'lead', outcome: 'not_owner' }])
+  t.equal((await as('root').lock('acquire', 'team/x', { session })).status, 200)
+})
+
+t.test('a cluster that was just founded hands out nothing until it can name the owner', async (t) => {
+  const { as, node } = await startGuarded(t, team)
+  Object.assign(node.replica?.lock ?? {}, { version: 1 })
+  node.programs.due = () => null
+  isProblem(t, await as('ann').call('POST', '/v1/sessions'), 'no_leader', { detail: /just founded/ })
+})
