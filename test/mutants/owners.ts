@@ -15,7 +15,7 @@ export const ownerMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/lockfsm/rules/owners.ts',
-        find: 'ownerOfSession(state, state.sessions.get(command.session))',
+        find: 'ownerOfClosed(state, state.sessions.get(command.session), actor)',
         put: 'null',
       },
     ],

@@ -37,7 +37,7 @@ function ownerOfTouched(state: LockState, command: Command, actor: string | null
     case 'openSession':
       return ownerOfSession(state, state.openings.get(command.requestId))
     case 'closeSession':
-      return ownerOfSession(state, state.sessions.get(command.session))
+      return ownerOfClosed(state, state.sessions.get(command.session), actor)
     case 'acquire':
     case 'cancelRequest':
       return ownerOfNamed(state, command)
@@ -73,6 +73,18 @@ function ownerOfTouched(state: LockState, command: Command, actor: string | null
 
 function ownerOfSession({ time }: LockState, session: Session | undefined): string | null {
   return session === undefined || isSessionOver(session, time) ? null : session.identity
+}
+
+/** A session from before there were identities stays nobody's, but what is taken in it later has an owner. */
+function ownerOfClosed(state: LockState, session: Session | undefined, actor: string | null): string | null {
+  if (session?.identity !== null) return ownerOfSession(state, session)
+  let first: string | null = null
+  for (const request of session.requests.values()) {
+    const owner = ownerOfRequest(state, request)
+    // By name, because a replica that has loaded the requests may have them in another order.
+    if (owner !== null && owner !== actor && (first === null || owner < first)) first = owner
+  }
+  return first
 }
 
 function ownerOfRequest({ time }: LockState, request: Request | null): string | null {

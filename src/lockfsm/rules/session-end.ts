@@ -5,19 +5,20 @@ import { unschedule } from '../collections/deadlines.ts'
 import { removeSorted } from '../collections/sorted.ts'
 import { forgetSession } from '../memory/remembered.ts'
 import { noteEnd, noteForgotten } from '../state/changes.ts'
+import type { Actor } from '../state/command.ts'
 import type { Lock, Request, Session } from '../state/state.ts'
 import type { Step } from './answers.ts'
-import { endGrant, endWait, rememberSession } from './ending.ts'
+import { endGrant, endWait, isTakenBy, rememberSession } from './ending.ts'
 import { serveAll } from './queue.ts'
 import { liveSession } from './sessions.ts'
 import { awaitedBy } from './several.ts'
 
-export function closeSession(step: Step, id: SessionId): void {
+export function closeSession(step: Step, id: SessionId, by?: Actor): void {
   const session = liveSession(step.state, id)
   if (typeof session === 'string') return
   const touched = new Set<Lock>()
   for (const grant of endSession(step, session, touched)) {
-    endGrant(step.state, grant, 'session_closed')
+    endGrant(step.state, grant, 'session_closed', { isTaken: isTakenBy(by, grant) })
     touched.add(grant.lock)
   }
   serveAll(step, touched)

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { asLockName } from '../../../src/ids.ts'
+import { asLockName, asSessionId } from '../../../src/ids.ts'
 import { toRecords } from '../../../src/lockfsm/state/records.ts'
 import { ownerless, usedBy, viewLock } from '../../../src/lockfsm/views.ts'
 import { openSession, Table } from '../table.ts'
@@ -103,3 +103,37 @@ t.test('a grant has its owner also if the very command that names its token brin
   t.match(table.entry(1_000, [guess]).at(-1)?.result, { code: 'not_owner' })
   t.equal(table.holder(), token)
 })
+
+t.test('closing a session that nobody owns does not end what an identity has taken in it', async (t) => {
+  const table = new Table()
+  const session = table.open()
+  table.hold({ lock: 'old', session })
+  const { token } = table.as('ann').hold({ session })
+  for (const other of ['bob', null]) t.same(table.as(other).close(session), notOwner)
+  t.equal(table.holder(), token)
+  t.same(table.as('ann').close(session), { kind: 'done' })
+})
+
+for (const way of ['release', 'releaseAll', 'cancel', 'close'] as const) {
+  t.test(`${way} by another identity takes the lock away: its delay follows, and its session is told`, async (t) => {
+    for (const identity of ['ann', 'bob']) {
+      const table = new Table().as('ann')
+      const session = asSessionId(table.open())
+      const { lock, token } = table.hold({ session, requestId: 'holds', lockDelayMs: 5000 })
+      table.as(identity, { mayOperate: true })
+      const ways = {
+        release: () => table.release(token, { session }),
+        releaseAll: () => table.send({ kind: 'releaseAll', grants: [{ lock, token }], session }),
+        cancel: () => table.cancel('holds', { session }),
+        close: () => table.close(session),
+      }
+      ways[way]()
+      table.reload()
+      t.same(
+        viewLock(table.state, lock).holders.map(({ mode }) => mode),
+        identity === 'ann' ? [] : ['resting'],
+      )
+      if (way !== 'close') t.equal(table.state.sessions.get(session)?.lost, identity === 'ann' ? 0 : 1)
+    }
+  })
+}
