@@ -176,13 +176,18 @@ t.test('H76 B91 a removed member that comes back with its disk is told so, and d
 })
 
 t.test('H76 a new member that reads of the removal of its namesake stays', async (t) => {
-  const site = new Site(3, { appendBytesMax: 50 })
+  const site = new Site(3, { appendBytesMax: 50, compaction: { ...eager, tailBytes: 1_000_000 } })
   const [a, , c] = site.machines
   site.ask(removing(c))
   site.endOf(c)
-  work(site.script, a, 3)
+  const removedAt = site.script.world.raftChecks.lastCommitted
+  work(site.script, a, 40)
   site.startEmpty(c)
-  site.add(c)
+  site.ask(adding(c))
+  site.script.until(() => (c.disk.durable().state.checkpoint?.index ?? 0) >= removedAt, 'it has read so far')
+  c.crash(true)
+  c.start()
+  site.script.until(() => site.voters.includes(c.id), 'it votes')
   t.same([said(site.script, /installed a snapshot/), c.isUp], [0, true])
 })
 
