@@ -9,7 +9,7 @@ import { durationOrForever, withConnection, withExamples } from './flags.ts'
 import type { ConnectionFlags } from './flags.ts'
 import { askNodes, checkAdmitted } from './nodes.ts'
 import { Output } from './output.ts'
-import { tableLines } from './table.ts'
+import { printable, tableLines } from './table.ts'
 
 interface ChangeFlags extends ConnectionFlags {
   readonly force: boolean
@@ -124,6 +124,8 @@ async function bestView({ endpoints, timeout }: ConnectionFlags): Promise<Cluste
   environment.close()
   checkAdmitted(nodes)
   const views = nodes.flatMap((node) => (node.kind === 'answered' && node.view.clusterId !== null ? [node.view] : []))
+  const [obstacle] = nodes.flatMap((node) => (node.kind === 'silent' ? (node.detail ?? []) : []))
+  if (views.length === 0 && obstacle !== undefined) throw new Failure('refused', printable(obstacle))
   const clusters = [...new Set(views.map(({ clusterId }) => clusterId))]
   if (clusters.length > 1) {
     const parts = clusters.map(
