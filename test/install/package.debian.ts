@@ -108,6 +108,15 @@ t.test('an upgrade from 0.1.0 keeps settings and locks', async (t) => {
   t.equal(await debian('tail -n 1 /etc/holdfast/node.conf'), '# mine')
 })
 
+t.test('from its sandbox a node reads certificates and keys and records acts, and removal keeps those', async (t) => {
+  await debian(`systemctl stop 'holdfast@*'`)
+  t.match(await follow('TLS and keys'), /admin.*administer/s)
+  t.match(await debian('curl -sk https://127.0.0.1:7101/v1/locks'), 'unauthenticated')
+  await until('the refusal is recorded', () => debian('grep unauthenticated /var/log/holdfast/acts.log'))
+  await follow('Remove')
+  t.equal(await debian('stat -c %U:%G /etc/holdfast/n1.key /var/log/holdfast/acts.log | uniq'), 'root:root')
+})
+
 t.test('no package is made with what is not a supported Node.js', async (t) => {
   await here(`cd '${packages}'; printf '#!/bin/sh\\necho v18.20.4' >old; chmod +x old`)
   await t.rejects(here(`node scripts/pack-debian.mjs --node '${packages}/old'`), /v18.20.4 gets no security updates/)
