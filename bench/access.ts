@@ -18,6 +18,8 @@ export async function measureAccess(
   gathering: Gathering,
 ): Promise<void> {
   const { tlsFlags, accessFile, caFile, key } = await writeFiles()
+  // Nine nodes and their folders each wait for our exit.
+  process.setMaxListeners(20)
   // New processes for each round, because two of the same program differ by more than keys cost.
   for (let round = 0; round < rounds; round++) {
     await using plain = await contender([], {})
