@@ -10,6 +10,15 @@ const source = 'build/src'
 const copy = 'build/cjs'
 const entries = ['client/index', 'guard/index', 'testing/index']
 
+/** Options of esbuild. */
+export const asCommonJs = {
+  format: 'cjs',
+  platform: 'node',
+  target: 'node20',
+  define: { 'import.meta.url': 'fileUrl' },
+  banner: { js: `'use strict';const fileUrl = require('node:url').pathToFileURL(__filename).href;` },
+}
+
 export async function makeCommonJs() {
   const { build } = await import('esbuild')
   await writeWorkerText(join(source, 'client'))
@@ -23,11 +32,7 @@ export async function makeCommonJs() {
     ).map((file) => join(source, file)),
     outbase: source,
     outdir: copy,
-    format: 'cjs',
-    platform: 'node',
-    target: 'node20',
-    define: { 'import.meta.url': 'fileUrl' },
-    banner: { js: `'use strict';const fileUrl = require('node:url').pathToFileURL(__filename).href;` },
+    ...asCommonJs,
     logLevel: 'warning',
   })
   const types = reachableFrom(

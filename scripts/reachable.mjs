@@ -3,8 +3,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 
 const imports = /\b(?:from|import)\s*'(\.[^']+)'/g
-const required = /\brequire\("(\.[^"]+)"\)/g
-const started = /new URL\(['"]([^'"]+\.js)['"], (?:import\.meta\.url|fileUrl)\)/g
+const started = /new URL\('([^']+\.js)', import\.meta\.url\)/g
 
 /** Returns paths below `folder`. What is imported only when needed (`import()`) does not count. */
 export function reachableFrom(entries, folder) {
@@ -13,7 +12,7 @@ export function reachableFrom(entries, folder) {
     if (found.has(file)) return
     found.add(file)
     const text = readFileSync(join(folder, file), 'utf8')
-    for (const [, from] of [imports, required, started].flatMap((pattern) => [...text.matchAll(pattern)])) {
+    for (const [, from] of [...text.matchAll(imports), ...text.matchAll(started)]) {
       const target = join(dirname(file), file.endsWith('.d.ts') ? from.replace(/\.[jt]s$/, '.d.ts') : from)
       if (!target.startsWith('..') && existsSync(join(folder, target))) follow(target)
     }

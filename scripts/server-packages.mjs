@@ -6,6 +6,7 @@ import { createHash } from 'node:crypto'
 import { cpSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { basename, dirname, join, relative } from 'node:path'
+import { licencesOf } from './licences.mjs'
 
 const require = createRequire(import.meta.url)
 const names = ['fastify', 'find-my-way', '@fastify/swagger', '@fastify/swagger-ui', '@peculiar/x509', 'jose']
@@ -22,7 +23,7 @@ export async function bundleServerPackages() {
     const inputs = await Promise.all(names.map(bundle))
     // Next to the code that looks for it.
     cpSync(join(dirname(require.resolve('@fastify/swagger-ui')), 'static'), join(folder, 'static'), { recursive: true })
-    writeFileSync(join(folder, 'LICENSES.txt'), licences(new Set(inputs.flat().map(packageFolder))))
+    writeFileSync(join(folder, 'LICENSES.txt'), licencesOf(inputs.flat()))
     writeFileSync(mark, lock)
   }
   for (const room of ['http', 'tls', 'access']) useBundles(`build/src/${room}`)
@@ -79,18 +80,4 @@ function useBundles(compiled) {
 
 function fileOf(name) {
   return `${basename(name)}.cjs`
-}
-
-function packageFolder(input) {
-  const [, found] = /^(.*node_modules\/(?:@[^/]+\/)?[^/]+)\//.exec(input) ?? []
-  return found
-}
-
-/** Their licences ask to go with every copy. */
-function licences(folders) {
-  return [...folders]
-    .flatMap((place) => readdirSync(place).map((file) => join(place, file)))
-    .filter((file) => /^licen[cs]e/i.test(basename(file)))
-    .map((file) => `${dirname(file).replace(/^.*node_modules\//, '')}\n\n${readFileSync(file, 'utf8')}`)
-    .join('\n----\n\n')
 }

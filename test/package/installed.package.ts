@@ -6,6 +6,8 @@ import { freePort } from '../support/processes/process-cluster.ts'
 import { clientAlone, createProject, toolFolder, version, whole } from './projects.ts'
 import type { Project } from './projects.ts'
 
+const strict = ['--strict', '--target', 'es2022', '--types', 'node']
+
 t.test('npm installs it where engines are strict; ES modules and CommonJS get the same client', async (t) => {
   const project = createProject(t)
   project.run('npm', 'install', '--engine-strict', '--no-audit', whole)
@@ -39,7 +41,6 @@ t.test('TypeScript 5.0 compiles programs, whatever their modules and how it find
   const project = createProject(t)
   project.run('npm', 'install', '--no-audit', whole, 'typescript@5.0', '@types/node@20')
   project.add('app.ts')
-  const strict = ['--strict', '--target', 'es2022', '--types', 'node']
   for (const [type, module] of [
     ['commonjs', 'node16'],
     ['commonjs', 'commonjs'],
@@ -67,6 +68,17 @@ t.test('the client alone is small, needs no compiler, and has the guards and hol
   const cluster = `HOLDFAST_ENDPOINTS=http://127.0.0.1:${port}`
   t.equal(project.run('env', cluster, 'holdfast', 'run', 'report', '--', 'echo', 'mine'), 'mine\n')
   t.throws(() => project.run('holdfast', 'serve'), { message: /install the package holdfast/ })
+  t.throws(() => project.run('holdfast', 'tls', 'ca'), { message: /install the package holdfast/ })
+  t.match(project.run('cat', 'node_modules/holdfast-client/build/LICENSES.txt'), /^commander$[^]*^croner$/m)
+
+  project.run('npm', 'install', '--no-audit', 'typescript@5.0', '@types/node@20')
+  project.add('client-alone.ts')
+  for (const type of ['commonjs', 'module']) {
+    project.run('npm', 'pkg', 'set', `type=${type}`)
+    project.run('tsc', ...strict, '--module', 'node16', 'client-alone.ts')
+    const said = project.run('env', cluster, 'node', '--no-experimental-require-module', 'client-alone.js')
+    t.equal(said, 'LockClient GuardError renewed\n', type)
+  }
 })
 
 function worksAsEsModule(t: Test, project: Project): void {
