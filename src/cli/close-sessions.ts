@@ -36,7 +36,7 @@ export function addCloseSessions(program: Command): void {
   )
     .summary('closes sessions, and releases their locks')
     .description(
-      'Closes the sessions that meet all given conditions. Their locks pass on at once, and a program that still works under one learns it only with its next renewal: stop it first.',
+      'Closes the sessions that meet all given conditions. Their locks pass on after their lock delay, or at once without one, and a program that still works under one learns it only with its next renewal: stop it first.',
     )
     .argument('[sessions...]', 'ids of sessions')
     .option('--owner <name>', 'those with this name, or of this identity', notEmpty)
@@ -72,13 +72,23 @@ async function closeSessions(ids: readonly string[], flags: CloseFlags): Promise
   }
   let closed = 0
   await forEach(sessions, async ({ session }) => {
-    await operations.closeSession({ session, reason: flags.reason })
+    await revoke(operations, session, flags)
     closed++
   }).catch((cause: unknown) => {
     const { ending, message } = failureOf(cause)
     throw new Failure(ending, `closed ${closed} of ${sessions.length} sessions, then: ${message}`, { cause })
   })
   output.result({ closed, sessions }, () => [`closed ${closed} ${closed === 1 ? 'session' : 'sessions'}`])
+}
+
+async function revoke(operations: Operations, session: string, { reason }: CloseFlags): Promise<void> {
+  try {
+    await operations.closeSession({ session, reason, force: true })
+  } catch (error) {
+    // A node of 0.1.0 does not know `force`, and its cluster has no lock delays.
+    if (!isHoldfastError(error) || error.code !== 'invalid_request' || error.details.field !== 'force') throw error
+    await operations.closeSession({ session, reason })
+  }
 }
 
 async function choose(

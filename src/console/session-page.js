@@ -71,10 +71,11 @@ function Waits({ waits }) {
 /** @param {{ path: string, session: Session }} props */
 function End({ path, session: { holds, waits } }) {
   const [isAsked, setAsked] = useState(false)
-  const act = (/** @type {string} */ reason) => call(withQuery(path, { reason }), { method: 'DELETE' })
+  const act = (/** @type {string} */ reason) => call(withQuery(path, { reason, force: 'true' }), { method: 'DELETE' })
   const question = html`<${Question} label="End this session" act=${act} onClose=${() => setAsked(false)}>
     <p>It loses ${counted(holds.length, 'lock')} at once, and leaves ${counted(waits.length, 'queue')}.</p>
     <p>Its owner learns of it at the next renewal. Until then two may be at work, unless the resource checks tokens.</p>
+    <p>A lock that was taken with a lock delay rests for that time first.</p>
     <p>Your reason goes into the record of acts.</p>
   <//>`
   return html`<button onClick=${() => setAsked(true)}>End this session</button>${isAsked ? question : null}`

@@ -81,7 +81,14 @@ export const LockSearchQuery = Type.Object(
   closed,
 )
 export const CloseSessionQuery = Type.Object(
-  { reason: Type.Optional(formatted('label', { maxLength: limits.labelMax, description: 'for the record of acts' })) },
+  {
+    force: Type.Optional(
+      oneOf(['true', 'false'], {
+        description: "the session is somebody else's, who may still be at work: its locks rest for their `lockDelayMs`",
+      }),
+    ),
+    reason: Type.Optional(formatted('label', { maxLength: limits.labelMax, description: 'for the record of acts' })),
+  },
   closed,
 )
 export const RequestQuery = Type.Object({ session: Type.Optional(SessionId) }, closed)

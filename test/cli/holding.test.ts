@@ -33,3 +33,10 @@ t.test('a command is killed at its longest hold, and the lock rests for its dela
   t.match(ended, { code: 114, err: 'slow was lost (--max-hold is over)' })
   await until('it rests', async () => (await holdfast(t, ['show', 'slow'], here)).out.includes('rests for'))
 })
+
+t.test('a lock rests for its delay when an operator closes the session of its holder', async (t) => {
+  const { session } = (await call(`${url}/v1/sessions`, { body: { ttlMs: 600_000 } })).body
+  await call(`${url}/v1/locks/printer/acquire`, { body: { session, lockDelayMs: 600_000 } })
+  t.match(await holdfast(t, ['close-sessions', String(session)], here), { code: 0 })
+  t.match((await holdfast(t, ['show', 'printer'], here)).out, 'rests for')
+})

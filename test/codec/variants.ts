@@ -38,6 +38,7 @@ export const commands: Variants<Command> = {
   nodeLost: [{ node: member, epoch: asProcessEpoch(2 ** 40), number: 2 ** 32 }],
   openSession: [{ requestId, ttlMs: 1, name: null, metadata: null, submittedAt: time }],
   renewSessions: [{ renewals: [] }],
+  revokeSession: [{ session }],
   closeSession: [{ session }, { session, by: { identity: 'ann', mayOperate: true, limit: 5 } }],
   endWaits: [{ identity: 'ann' }],
   acquire: [

@@ -129,7 +129,11 @@ t.test('a session is ended by keyboard, only with a reason, and that is recorded
   await page.getByText('This session has ended').waitFor()
   const acts = await until('it is recorded', async () => node.log.match(/.*"closeSession".*/g))
   t.equal(acts.length, 1)
-  t.match(JSON.parse(acts[0]), { identity: 'admin', object: { reason: 'host & disk are gone' }, outcome: 'ok' })
+  t.match(JSON.parse(acts[0]), {
+    identity: 'admin',
+    object: { reason: 'host & disk are gone', force: 'true' },
+    outcome: 'ok',
+  })
 })
 
 t.test('a key that is revoked under an open page is forgotten, with all that it has shown', async (t) => {

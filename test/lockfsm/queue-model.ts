@@ -133,14 +133,14 @@ export class QueueModel extends SessionModel {
     if (request.session !== null && request.attempts.length === 0) request.emptySince = this.time
   }
 
-  protected end(grant: ModelRequest, how: string, mayRest = how !== 'unclaimed'): void {
+  protected end(grant: ModelRequest, how: string, { mayRest = how !== 'unclaimed', isTaken = false } = {}): void {
     this.drop(grant)
     if (how !== 'released') this.runs.end(grant, 'lost')
     const token = grant.token ?? NaN
     this.memories.push({ key: keyOf(grant.session, grant.id), at: this.time, how, token, lock: grant.lock })
     if (how === 'released') this.released.push({ lock: grant.lock, token, at: this.time })
     else this.ended.push({ lock: grant.lock, token, how })
-    const until = restsUntil(grant, how, this.time)
+    const until = restsUntil(grant, isTaken ? 'taken' : how, this.time)
     if (grant.session !== null && ['broken', 'max_hold'].includes(how)) grant.session.lost++
     if (mayRest && until > this.time) this.rest(grant, until)
   }

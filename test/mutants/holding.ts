@@ -45,6 +45,12 @@ export const holdingMutants: readonly Mutant[] = [
     ],
   },
   {
+    name: 'the locks of a revoked session pass on without their lock delay',
+    breaks: 'a promised time',
+    tests: ['lockfsm/rules/holding'],
+    edits: [{ file: 'src/lockfsm/rules/session-end.ts', find: "kind === 'revokeSession'", put: 'false' }],
+  },
+  {
     name: 'a lock delay also follows a release',
     breaks: 'L2',
     tests: ['lockfsm/rules/holding'],

@@ -1,14 +1,17 @@
 // Routes for sessions: open, renew one or many, read, close.
 import { asSessionId } from '../../ids.ts'
+import { since } from '../../lockfsm/state/version.ts'
 import { listSessions, viewSession } from '../../lockfsm/views.ts'
 import { readableOf, unreadableSession } from '../access/readable.ts'
 import * as api from '../api.ts'
+import { clusterVersion } from '../backend.ts'
 import type { App, Backend } from '../backend.ts'
 import { cursorOf, sessionAfter } from '../cursor.ts'
 import { limits } from '../limits.ts'
 import { metadataText } from '../metadata.ts'
 import { checkQueryEncoding } from '../names.ts'
 import { noSession, sendRenewal } from '../outcomes.ts'
+import { NotReady, whyNotReady } from '../problem.ts'
 import { requestIdOf } from '../request-id.ts'
 import { wordFor } from '../caller-words.ts'
 import { shownMetadata } from '../shown.ts'
@@ -19,6 +22,7 @@ const { SessionParams: params } = api
 export function addSessionRoutes(app: App, backend: Backend): void {
   const routes = new Routes('sessions', app, backend)
   addSessionCommands(routes)
+  addSessionClosing(routes, backend)
   addSessionReads(routes)
 }
 
@@ -68,6 +72,9 @@ function addSessionCommands(routes: Routes): void {
       renewals: body.sessions.map((session) => ({ session: asSessionId(session), ttlMs: null })),
     }),
   })
+}
+
+function addSessionClosing(routes: Routes, backend: Backend): void {
   routes.command('DELETE /v1/sessions/:session', {
     id: 'closeSession',
     needs: { right: 'hold', on: 'someLock', only: 'ends' },
@@ -76,11 +83,19 @@ function addSessionCommands(routes: Routes): void {
     params,
     query: api.CloseSessionQuery,
     answers: { 204: api.Nothing },
-    command: ({ params, url }) => {
+    command: ({ params, query, url }) => {
       checkQueryEncoding(url)
-      return { kind: 'closeSession', session: asSessionId(params.session) }
+      const kind = query.force === 'true' && hasLockDelays(backend) ? 'revokeSession' : 'closeSession'
+      return { kind, session: asSessionId(params.session) }
     },
   })
+}
+
+/** Before the version that brings them, a plain close does all that is asked. Throws NotReady if this node cannot tell. */
+function hasLockDelays(backend: Backend): boolean {
+  if (clusterVersion(backend) >= since.holdingRules) return true
+  if (backend.node.replica?.readiness().ready !== true) throw new NotReady(whyNotReady(backend))
+  return false
 }
 
 function addSessionReads(routes: Routes): void {

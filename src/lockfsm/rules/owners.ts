@@ -37,6 +37,7 @@ function ownerOfTouched(state: LockState, command: Command, actor: string | null
     case 'openSession':
       return ownerOfSession(state, state.openings.get(command.requestId))
     case 'closeSession':
+    case 'revokeSession':
       return ownerOfClosed(state, state.sessions.get(command.session), actor)
     case 'acquire':
     case 'cancelRequest':

@@ -1,11 +1,10 @@
 // What ends with a session, when it is closed or expires: its waits leave and its grants end in one step. It uses the
 // rules of locks, which `sessions.ts` does not know.
-import type { SessionId } from '../../ids.ts'
 import { unschedule } from '../collections/deadlines.ts'
 import { removeSorted } from '../collections/sorted.ts'
 import { forgetSession } from '../memory/remembered.ts'
 import { noteEnd, noteForgotten } from '../state/changes.ts'
-import type { Actor } from '../state/command.ts'
+import type { CloseSession, OnBehalf, RevokeSession } from '../state/command.ts'
 import type { Lock, Request, Session } from '../state/state.ts'
 import type { Step } from './answers.ts'
 import { endGrant, endWait, isTakenBy, rememberSession } from './ending.ts'
@@ -13,12 +12,12 @@ import { serveAll } from './queue.ts'
 import { liveSession } from './sessions.ts'
 import { awaitedBy } from './several.ts'
 
-export function closeSession(step: Step, id: SessionId, by?: Actor): void {
+export function closeSession(step: Step, { kind, session: id, by }: (CloseSession | RevokeSession) & OnBehalf): void {
   const session = liveSession(step.state, id)
   if (typeof session === 'string') return
   const touched = new Set<Lock>()
   for (const grant of endSession(step, session, touched)) {
-    endGrant(step.state, grant, 'session_closed', { isTaken: isTakenBy(by, grant) })
+    endGrant(step.state, grant, 'session_closed', { isTaken: kind === 'revokeSession' || isTakenBy(by, grant) })
     touched.add(grant.lock)
   }
   serveAll(step, touched)

@@ -1,4 +1,5 @@
 import t from 'tap'
+import { asClusterVersion } from '../../../src/ids.ts'
 import { acquire, ask, get, isProblem, lockPath, openSession, post, tokenOf } from '../calling.ts'
 import { startOneMember } from '../one-member.ts'
 
@@ -50,3 +51,24 @@ t.test('a lock can have a longest hold and a delay, which fit its minimum', asyn
   isProblem(t, await acquire(app, 'other', { lockDelayMs: 3_600_001 }), 'invalid_request', { field: 'lockDelayMs' })
   isProblem(t, await breakLock('other', { reason: 'x'.repeat(257) }), 'invalid_request', { field: 'reason' })
 })
+
+t.test(
+  'a session that is closed by force lets its locks rest, from the version on that knows the command',
+  async (t) => {
+    await using own = await startOneMember()
+    const restsAfter = async (lock: string, query: string, version = 4): Promise<boolean> => {
+      const session = await openSession(own.app)
+      tokenOf(await acquire(own.app, lock, { session, lockDelayMs: 600_000 }))
+      if (own.node.replica !== null) own.node.replica.lock.version = asClusterVersion(version)
+      t.match(await ask(own.app, { method: 'DELETE', url: `/v1/sessions/${session}${query}` }), { status: 204 })
+      return (await get(own.app, `/v1/locks/${lock}`)).text.includes('resting')
+    }
+    t.ok(await restsAfter('a', '?force=true'))
+    t.notOk(await restsAfter('b', '?force=false'))
+    t.notOk(await restsAfter('c', ''))
+    t.notOk(await restsAfter('d', '?force=true', 3))
+    isProblem(t, await ask(app, { method: 'DELETE', url: '/v1/sessions/s-1?force=yes' }), 'invalid_request', {
+      field: 'force',
+    })
+  },
+)

@@ -1,4 +1,5 @@
 import t from 'tap'
+import { asSessionId } from '../../../src/ids.ts'
 import { Table } from '../table.ts'
 
 const day = 86_400_000
@@ -20,18 +21,20 @@ t.test('a grant with a longest hold ends although its session lives, or its hold
 })
 
 t.test('a lock rests after a holder that did not release it, as long as that holder asked for', async (t) => {
-  for (const end of ['expire', 'release', 'close'] as const) {
+  for (const end of ['expire', 'release', 'close', 'revoke'] as const) {
+    const meanwhile = end === 'expire' || end === 'revoke' ? 'queued' : 'granted'
     const table = new Table()
-    const session = table.open(5_000)
+    const session = table.open(end === 'expire' ? 5_000 : 60_000)
     const { token } = table.hold({ session, lockDelayMs: 15_000 })
     const next = table.acquire({ waitMs: day, ttlMs: day })
     if (end === 'release') table.release(token)
     if (end === 'close') table.close(session)
+    if (end === 'revoke') table.entry(5_000, [table.numbered({ kind: 'revokeSession', session: asSessionId(session) })])
     table.at(5_000)
-    t.match(table.answer(next), { kind: end === 'expire' ? 'queued' : 'granted' }, end)
+    t.match(table.answer(next), { kind: meanwhile }, end)
     table.reload()
     table.at(19_999)
-    t.match(table.answer(next), { kind: end === 'expire' ? 'queued' : 'granted' })
+    t.match(table.answer(next), { kind: meanwhile })
     table.at(20_000)
     t.match(table.answer(next), { kind: 'granted' })
   }

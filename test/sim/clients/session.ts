@@ -69,9 +69,11 @@ export class ClientSession {
     if (session === null) return
     this.over(session)
     const { id, caller } = session
+    // TTLs are random, so this is one session in three.
+    const kind = session.ttlMs % 3 === 0 ? 'revokeSession' : 'closeSession'
     for (let attempt = 0; attempt < 3; attempt++) {
       const reply = yield* caller.call({
-        build: () => ({ kind: 'closeSession', session: id }),
+        build: () => ({ kind, session: id }),
         waitMs: 0,
         patienceMs: 8000,
       })

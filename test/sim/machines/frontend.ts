@@ -72,7 +72,7 @@ export class Frontend {
     },
   ): Exchange {
     return this.#exchange(node, request.reply, (replica, connection) => {
-      const built = request.build(replica?.clusterTime ?? asClusterTime(0))
+      const built = inVersion(request.build(replica?.clusterTime ?? asClusterTime(0)), replica?.lock.version)
       const by = replica !== null && replica.lock.version >= firstWith.owners ? request.by : undefined
       const command = by === undefined ? built : { by, ...built }
       connection.mark = markOf(command)
@@ -190,6 +190,13 @@ export class Frontend {
 export function markOf(command: Command): string | null {
   if (command.kind === 'acquire') return command.owner
   return command.kind === 'openSession' ? command.name : null
+}
+
+/** Until there are lock delays, the API closes a session that it is asked to revoke. */
+function inVersion(command: Command, version = firstClusterVersion): Command {
+  return command.kind === 'revokeSession' && version < firstWith.holdingRules
+    ? { ...command, kind: 'closeSession' }
+    : command
 }
 
 /** The first version of the cluster that knows all of the command. Until a node has heard of it, its API refuses. */
