@@ -1,6 +1,6 @@
-// What sessions cost that are only kept alive: each belongs to a program of its own, with a connection of its own for
-// many calls, and is renewed when a third of its TTL has passed. One machine has too few file descriptors for a hundred
-// thousand programs, so fewer are measured, and the cost is told per thousand as well.
+// What sessions cost that are only kept alive, each by a program of its own: a call by itself when a third of its TTL has
+// passed. One process has too few file descriptors for a hundred thousand connections, so several sessions take turns on
+// one. Their calls are so far apart that the node still reads and answers each of them alone.
 import { connect } from 'node:net'
 import type { Socket } from 'node:net'
 import { BenchCluster, cpuSecondsOf } from './cluster.ts'
@@ -9,91 +9,108 @@ import { seconds } from './pairs.ts'
 import type { Gathering } from './report.ts'
 
 const ttlMs = 10_000
+const connectionsMax = 10_000
+/** Programs do not all start at once. */
+const startingMax = 100
 const switching =
   'GET /v1/calls HTTP/1.1\r\nHost: bench\r\nConnection: Upgrade\r\nUpgrade: holdfast-calls\r\nHoldfast-Api: 2\r\n\r\n'
+
+interface Counts {
+  renewals: number
+  refused: number
+}
 
 export async function measureSessions(
   { sessions, rounds, loadSeconds }: { sessions: number; rounds: number; loadSeconds: number },
   gathering: Gathering,
 ): Promise<void> {
   await using cluster = await BenchCluster.start(3)
-  const counts = { renewals: 0, lost: 0 }
-  const programs: Program[] = []
-  // A few at a time, as programs do not all start at once.
-  for (let begun = 0; begun < sessions; begun += 100) {
-    const next = Array.from({ length: Math.min(100, sessions - begun) }, (_, number) => {
-      const node = cluster.nodes[number % cluster.nodes.length]
+  const counts: Counts = { renewals: 0, refused: 0 }
+  const each = Math.ceil(sessions / connectionsMax)
+  const connections = Math.ceil(sessions / each)
+  const keepers: Keeper[] = []
+  while (keepers.length < connections) {
+    const next = Array.from({ length: Math.min(startingMax, connections - keepers.length) }, (_, number) => {
+      const node = cluster.nodes[(keepers.length + number) % cluster.nodes.length]
       if (node === undefined) throw new Error('no node to talk to')
-      return Program.start(node, counts)
+      return Keeper.start(node, each, counts)
     })
-    programs.push(...(await Promise.all(next)))
+    keepers.push(...(await Promise.all(next)))
   }
-  // Everybody has renewed once, and the renewals are spread over time.
-  await seconds(ttlMs / 3000)
+  // A session that was not kept has ended by then.
+  await seconds(ttlMs / 1000)
   const leader = await cluster.leader()
   for (let round = 0; round < rounds; round++) {
-    const before = { ...counts, cpu: cluster.nodes.map(cpuOf) }
+    const before = { ...counts, cpu: cluster.nodes.map(cpuOf), at: performance.now() }
     await seconds(loadSeconds)
-    const cpu = cluster.nodes.map((node, number) => (cpuOf(node) - (before.cpu[number] ?? 0)) / loadSeconds)
-    const atLeader = cpu[cluster.nodes.indexOf(leader)] ?? NaN
-    gathering.add(`${sessions} sessions with a TTL of 10 s`, {
-      renewals: [(counts.renewals - before.renewals) / loadSeconds, '/s'],
-      'sessions lost': [counts.lost, ''],
-      'processors used by the leader': [atLeader, ''],
-      'processors used by the leader, per 100,000 sessions': [(atLeader * 100_000) / sessions, ''],
+    const passed = (performance.now() - before.at) / 1000
+    const cpu = cluster.nodes.map((node, number) => (cpuOf(node) - (before.cpu[number] ?? 0)) / passed)
+    gathering.add(`${each * connections} sessions with a TTL of 10 s`, {
+      renewals: [(counts.renewals - before.renewals) / passed, '/s'],
+      'renewals refused': [counts.refused, ''],
+      'processors used by the leader': [cpu[cluster.nodes.indexOf(leader)] ?? NaN, ''],
       'processors used by all nodes': [cpu.reduce((sum, one) => sum + one, 0), ''],
     })
   }
-  for (const program of programs) program.end()
+  for (const keeper of keepers) keeper.end()
 }
 
 function cpuOf({ process }: Node): number {
   return cpuSecondsOf(process.pid)
 }
 
-/** A program that does nothing but keep its session. */
-class Program {
+/** A connection that does nothing but keep its sessions. */
+class Keeper {
   readonly #socket: Socket
-  readonly #counts: { renewals: number; lost: number }
-  #timer: NodeJS.Timeout | null = null
+  readonly #sessions: string[] = []
+  #timer: NodeJS.Timeout | undefined
   #lastId = 0
 
-  private constructor(socket: Socket, counts: { renewals: number; lost: number }) {
+  private constructor(socket: Socket) {
     this.#socket = socket
-    this.#counts = counts
   }
 
-  static start({ http }: Node, counts: { renewals: number; lost: number }): Promise<Program> {
+  static start({ http }: Node, sessions: number, counts: Counts): Promise<Keeper> {
     const socket = connect({ ...http, noDelay: true })
-    const program = new Program(socket, counts)
+    const keeper = new Keeper(socket)
     return new Promise((resolve, reject) => {
+      const onLine = (line: string): void => {
+        if (line.includes('"leader"') && keeper.#lastId === 0) return keeper.#open(sessions)
+        if (!line.includes('"status"')) return
+        if (keeper.#sessions.length === sessions) {
+          counts[line.includes('"status":200') ? 'renewals' : 'refused']++
+          return
+        }
+        const session = /"session":"([^"]+)"/.exec(line)?.[1]
+        if (session === undefined) return reject(new Error(`no session was opened: ${line}`))
+        if (keeper.#sessions.push(session) < sessions) return
+        keeper.#keep()
+        resolve(keeper)
+      }
+      let rest = ''
       socket.once('error', reject)
       socket.on('data', (bytes: Buffer) => {
-        const text = bytes.toString('latin1')
-        const session = /"session":"([^"]+)"/.exec(text)?.[1]
-        if (text.includes('"leader"')) program.#call('/v1/sessions', `{"ttlMs":${ttlMs}}`)
-        else if (program.#timer !== null) program.#renewed(text.includes('"status":200'))
-        else if (session !== undefined) {
-          program.#keep(session)
-          resolve(program)
-        }
+        const lines = (rest + bytes.toString('latin1')).split('\n')
+        rest = lines.pop() ?? ''
+        for (const line of lines) onLine(line)
       })
       socket.write(switching)
     })
   }
 
   end(): void {
-    if (this.#timer !== null) clearInterval(this.#timer)
+    clearInterval(this.#timer)
     this.#socket.destroy()
   }
 
-  #keep(session: string): void {
-    this.#timer = setInterval(() => this.#call(`/v1/sessions/${session}/renew`, '{}'), ttlMs / 3)
+  #open(sessions: number): void {
+    for (let number = 0; number < sessions; number++) this.#call('/v1/sessions', `{"ttlMs":${ttlMs}}`)
   }
 
-  #renewed(isGood: boolean): void {
-    if (isGood) this.#counts.renewals++
-    else this.#counts.lost++
+  #keep(): void {
+    const sessions = this.#sessions
+    const renew = (): void => this.#call(`/v1/sessions/${sessions[this.#lastId % sessions.length]}/renew`, '{}')
+    this.#timer = setInterval(renew, ttlMs / 3 / sessions.length)
   }
 
   #call(path: string, body: string): void {
