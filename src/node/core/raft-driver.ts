@@ -25,6 +25,7 @@ import { step } from '../../raft/step.ts'
 import type { LogStore } from '../../storage/log-store.ts'
 import { CommitLatency } from './commit-latency.ts'
 import type { DiskWriter } from './disk-writer.ts'
+import { ThriftySender } from './thrifty-sender.ts'
 import type { Host } from '../host/host.ts'
 import { adviceToReplaceDisk } from '../host/host.ts'
 
@@ -50,6 +51,7 @@ export class RaftDriver {
   readonly raft: RaftState
   readonly disk: DiskWriter
   readonly commits = new CommitLatency()
+  readonly sender: ThriftySender
   readonly #host: Host
   readonly #store: LogStore
   readonly #events: RaftDriverEvents
@@ -69,6 +71,7 @@ export class RaftDriver {
     this.#host = parts.host
     this.#store = parts.store
     this.#events = parts.events
+    this.sender = new ThriftySender(parts.raft, ({ to, voter, message }) => parts.events.send(to, voter, message))
   }
 
   /** Puts an input into the inbox. It gets the time of the next turn. */
@@ -87,7 +90,7 @@ export class RaftDriver {
     this.#durableWrite = writeNumber
     const ready = this.#held.filter(({ after }) => after !== null && after <= writeNumber)
     this.#held = this.#held.filter(({ after }) => after === null || after > writeNumber)
-    for (const { to, voter, message } of ready) this.#events.send(to, voter, message)
+    for (const send of ready) this.sender.send(send)
     const { role, now } = this.raft
     // Completions must come in order, so not before one that is in the inbox.
     if (role.kind === 'follower' && this.#inbox.length === 0) return this.step({ kind: 'persisted', writeNumber, now })
@@ -151,12 +154,12 @@ export class RaftDriver {
       case 'send':
         // A write may have completed before the core learns of it in the next turn. A message that needs only such a
         // write can leave at once.
-        if (effect.after === null || effect.after <= this.#durableWrite)
-          this.#events.send(effect.to, effect.voter, effect.message)
+        if (effect.after === null || effect.after <= this.#durableWrite) this.sender.send(effect)
         else this.#held.push(effect)
         return
       case 'apply':
         this.commits.committed(effect.entries.at(-1)?.index ?? asIndex(0), this.#host.now())
+        this.sender.committed()
         return this.#events.apply(effect.entries)
       case 'readReady':
         return this.#events.readReady(effect.id, effect.index)
@@ -206,7 +209,7 @@ export class RaftDriver {
 
 /** Nearly all inputs are messages. Copying known fields costs a fifth of copying unknown ones. */
 function timed(input: WithoutNow<Input>, now: number): Input {
-  if (input.kind !== 'message') return { ...input, now }
+  if (input.kind !== 'message') return { now, ...input }
   const { kind, from, voter, message } = input
   return { kind, from, voter, message, now }
 }

@@ -1,0 +1,83 @@
+// What a busy cluster saves, and that nobody waits long for it.
+import t from 'tap'
+import { defaultCompaction } from '../../../src/node/checkpoints/compaction.ts'
+import type { Machine } from '../machines/machine.ts'
+import type { Script } from '../world/script.ts'
+import { scene, work } from './scene.ts'
+
+/** A leads and has a busy client. C is a little further away than B. */
+function busy() {
+  const network = { delayMinMs: 0.1, delayMeanMs: 0, loss: 0, duplicate: 0, reorder: 0, backoff: false }
+  const cluster = scene({ network, writeMs: [0.3, 0.3], compaction: defaultCompaction })
+  const { script, a, c } = cluster
+  script.world.network.slow(a.id, c.id, 0.2)
+  work(script, a, 50)
+  return cluster
+}
+
+/** How often each of these disks writes meanwhile. */
+function writesOf(script: Script, machines: readonly Machine[], during: () => void) {
+  const count = (machine: Machine) => script.replicaOf(machine).core.disk.writes
+  const before = machines.map(count)
+  during()
+  return machines.map((machine, place) => count(machine) - (before[place] ?? 0))
+}
+
+function workMs(script: Script, node: Machine) {
+  const before = script.now
+  work(script, node, 10)
+  return script.now - before
+}
+
+t.test('a member that commits do not need writes many entries at a time, and soon has all', async (t) => {
+  const { script, a, b, c } = busy()
+  const [ofB = 0, ofC = 0] = writesOf(script, [b, c], () => work(script, a, 50))
+  t.equal(ofB, 100)
+  t.ok(ofC < 40, `${ofC} writes`)
+  script.pass(6)
+  t.equal(script.replicaOf(c).core.raft.log.lastIndex, script.replicaOf(a).core.raft.log.lastIndex)
+})
+
+t.test('when the needed member falls silent, the other takes its place within milliseconds', async (t) => {
+  const { script, a, b } = busy()
+  const usualMs = workMs(script, a)
+  script.isolate(b)
+  const moreMs = workMs(script, a) - usualMs
+  t.ok(moreMs < 15, `twenty calls took ${moreMs} ms more`)
+})
+
+t.test('a member that has become the faster one is needed again', async (t) => {
+  const { script, a, b, c } = busy()
+  script.world.network.slow(a.id, b.id, 1.5)
+  work(script, a, 20)
+  const [ofB = 0, ofC = 0] = writesOf(script, [b, c], () => work(script, a, 50))
+  t.equal(ofC, 100)
+  t.ok(ofB < 40, `${ofB} writes`)
+})
+
+t.test('a member with clients of its own gets every entry at once', async (t) => {
+  const { script, a, c } = busy()
+  work(script, c, 1)
+  script.pass(1)
+  const [ofC = 0] = writesOf(script, [c], () => work(script, a, 20))
+  t.ok(ofC >= 39, `${ofC} writes`)
+})
+
+t.test('renewals that wait to leave together do not wake their node one by one', async (t) => {
+  const { script, b } = scene()
+  const { session } = script.openSession(b, 10_000)
+  const { trace } = script.world
+  const turn = trace.turn.bind(trace)
+  let turns = 0
+  trace.turn = (machine) => {
+    if (machine === b.id) turns++
+    turn(machine)
+  }
+  const calls = Array.from({ length: 200 }, () => {
+    script.pass(1)
+    return script.send(b, { kind: 'renewSessions', renewals: [{ session, ttlMs: null }] })
+  })
+  script.pass(60)
+  t.ok(calls.every(({ reply }) => reply?.kind === 'outcome'))
+  t.ok(turns < 50, `${turns} turns`)
+})
