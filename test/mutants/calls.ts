@@ -27,7 +27,7 @@ export const callsMutants: readonly Mutant[] = [
   {
     name: 'calls do not end with their connection',
     breaks: 'L3',
-    edits: [{ file: atClient, find: 'for (const id of [...this.#open.keys()]) {', put: 'for (const id of []) {' }],
+    edits: [{ file: atClient, find: 'for (const id of this.#open.keys()) {', put: 'for (const id of []) {' }],
     tests: ['sim/calls/seeds'],
     faults: 'calls',
   },
