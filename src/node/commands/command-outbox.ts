@@ -300,5 +300,7 @@ export class CommandOutbox implements Submitter {
 }
 
 function stamped(command: UnstampedCommand, submittedAt: ClusterTime): Command {
-  return command.kind === 'acquire' || command.kind === 'openSession' ? { submittedAt, ...command } : command
+  return command.kind === 'acquire' || command.kind === 'openSession'
+    ? Object.assign({}, command, { submittedAt })
+    : command
 }
