@@ -181,7 +181,11 @@ t.test(
     )
     t.equal(table.state.sessions.size, 1_500, 'commands do not end it before its turn')
     t.equal(viewSession(table.state, last), 'ended')
-    t.same(checkToken(table.state, { lock: lockNamed('x'), token }), { valid: false, holders: [] })
+    t.same(checkToken(table.state, { lock: lockNamed('x'), token }), {
+      valid: false,
+      endedBy: 'expired',
+      holders: [],
+    })
 
     // The next entry ends another thousand. Both sessions are among the last five hundred.
     const touched = table.entry(null, [table.numbered({ kind: 'release', lock: lockNamed('x'), token, session: null })])
