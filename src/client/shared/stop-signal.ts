@@ -17,27 +17,33 @@ export function allowManyListeners(signal: StopSignal): void {
 
 export class Stopper implements StopSignal {
   aborted = false
+  /** Most have no other listener. */
+  #first: (() => void) | null = null
   /** A set, because thousands of calls may share one stopper, and each removes its own listener. */
-  readonly #listeners = new Set<() => void>()
+  #later: Set<() => void> | null = null
 
   stop(): void {
     if (this.aborted) return
     this.aborted = true
-    const listeners = [...this.#listeners]
-    this.#listeners.clear()
-    for (const listener of listeners) listener()
+    const listeners = [this.#first, ...(this.#later ?? [])]
+    this.#first = null
+    this.#later = null
+    for (const listener of listeners) listener?.()
   }
 
   addEventListener(_event: 'abort', listener: () => void): void {
-    if (!this.aborted) this.#listeners.add(listener)
+    if (this.aborted || listener === this.#first) return
+    if (this.isHeard) (this.#later ??= new Set()).add(listener)
+    else this.#first = listener
   }
 
   removeEventListener(_event: 'abort', listener: () => void): void {
-    this.#listeners.delete(listener)
+    if (listener === this.#first) this.#first = null
+    else this.#later?.delete(listener)
   }
 
   get isHeard(): boolean {
-    return this.#listeners.size > 0
+    return this.#first !== null || (this.#later?.size ?? 0) > 0
   }
 }
 
