@@ -113,7 +113,7 @@ t.test('ls, show and sessions print locks, holders, waiters and sessions', async
 
 t.test('ls says which names look alike, as when the same file name comes from two systems', async (t) => {
   const names = ['caf\u00e9', 'cafe\u0301', 'report', 'report ', 'other'].map((name) => `alike/${name}`)
-  for (const name of names) tokenIn(await call(lockUrl(url, name, 'acquire'), { body: { ttlMs: 5000 } }))
+  for (const name of names) tokenIn(await call(lockUrl(url, name, 'acquire'), { body: { ttlMs: 60_000 } }))
   const { err } = await holdfast(t, ['ls', 'alike/'], here)
   t.same(err.trimEnd().split('\n').sort(), [
     'holdfast: these names look alike, but are different locks: "alike/cafe\\u{301}", "alike/caf\\u{e9}"',
