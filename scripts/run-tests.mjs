@@ -10,6 +10,8 @@ export function runTests(folder, ending) {
   const place = join('build/test', folder)
   const tests = readdirSync(join(root, place)).filter((name) => name.endsWith(`.${ending}.js`))
   const files = tests.map((name) => join(place, name))
-  const { status } = spawnSync('node_modules/.bin/tap', ['run', ...files], { cwd: root, stdio: 'inherit' })
+  const preload = new URL('test-preload.mjs', import.meta.url).href
+  const env = { ...process.env, NODE_OPTIONS: `${process.env.NODE_OPTIONS ?? ''} --import=${preload}`.trim() }
+  const { status } = spawnSync('node_modules/.bin/tap', ['run', ...files], { cwd: root, env, stdio: 'inherit' })
   process.exit(status ?? 1)
 }
