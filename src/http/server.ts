@@ -106,8 +106,9 @@ export async function buildServer(node: ServedNode, setup: ServerSetup): Promise
   addAccessRoute(app, backend)
   addHealthRoutes(app, backend)
   addBackupRoute(app, backend)
-  addConsoleRoutes(app)
   refuseOtherMethods(app, [...routes])
+  // Afterwards: for programs there is nothing at these paths, whatever the method.
+  addConsoleRoutes(app)
   acceptSwitches(app, backend, { table: calls, origins, clients: connections })
   if (tls !== undefined) speakTls(app, { log, clients: connections, port: tls })
   await app.ready()
