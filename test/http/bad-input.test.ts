@@ -19,7 +19,7 @@ const tooLate = 2 ** 53
 const bodies: readonly (readonly [what: string, field: string, body: unknown])[] = [
   ['an unknown field', 'ttl', { ttl: 30_000 }],
   ['an unknown field that is also a property of objects', '__proto__', '{"__proto__": {"ttlMs": 1}}'],
-  ['a field of a later version', 'once', { once: 'today' }],
+  ['a field of a later version', 'priority', { priority: 1 }],
   ['a mode of a later version', 'mode', { mode: 'loosely' }],
   ['permits without their limit', 'permits', { permits: 3 }],
   ['permits without any number', 'limit', { mode: 'permits' }],

@@ -164,6 +164,8 @@ t.test('a body is required exactly where one of its fields is', (t) => {
     '/v1/cluster/members',
     '/v1/cluster/members/{id}/move',
     '/v1/cluster/members/{id}/replace',
+    '/v1/locks/acquire',
+    '/v1/locks/release',
     '/v1/locks/{lock}/check',
     '/v1/locks/{lock}/downgrade',
     '/v1/locks/{lock}/proclaim',
@@ -222,7 +224,11 @@ t.test('all headers are documented, and everything but /metrics and backups is J
   const keyed = operations.filter(({ operation }) =>
     operation.parameters?.some((parameter) => parameter.name === 'Idempotency-Key' && parameter.in === 'header'),
   )
-  t.same(keyed.map(({ name }) => name).sort(), ['POST /v1/locks/{lock}/acquire', 'POST /v1/sessions'])
+  t.same(keyed.map(({ name }) => name).sort(), [
+    'POST /v1/locks/acquire',
+    'POST /v1/locks/{lock}/acquire',
+    'POST /v1/sessions',
+  ])
   const text = answers.filter(({ content }) => 'text/plain' in (content ?? {}))
   t.same(
     text.map(({ name }) => name),

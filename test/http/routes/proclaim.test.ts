@@ -1,11 +1,12 @@
 import t from 'tap'
 import { asClusterVersion } from '../../../src/ids.ts'
+import { createState, defaultLimits } from '../../../src/lockfsm/state/state.ts'
 import { acquire, get, isProblem, lockPath, post, tokenOf } from '../calling.ts'
-import { startOneMember } from '../one-member.ts'
+import { serveReplica, startOneMember } from '../one-member.ts'
 
 t.test('a holder replaces its metadata, and a call that is refused leaves it as it is', async (t) => {
   await using member = await startOneMember()
-  const { app, node } = member
+  const { app } = member
   const token = tokenOf(await acquire(app, 'x', { metadata: { old: true } }))
   const proclaim = (body: object) => post(app, lockPath('x', 'proclaim'), { token, metadata: {}, ...body })
   t.same((await proclaim({ metadata: { value: 'é' }, revision: 5 })).body, { lock: 'x', token, revision: 5 })
@@ -18,7 +19,11 @@ t.test('a holder replaces its metadata, and a call that is refused leaves it as 
     isProblem(t, await proclaim({ revision }), 'invalid_request', { field: 'revision' })
   isProblem(t, await proclaim({ metadata: { value: 'x'.repeat(100_000) } }), 'too_large')
   t.match((await get(app, '/v1/locks/x')).text, '"metadata":{"value":"é"}')
+})
 
-  if (node.replica !== null) node.replica.lock.version = asClusterVersion(3)
-  isProblem(t, await proclaim({}), 'invalid_request', { detail: /needs cluster version 4/ })
+t.test('a cluster of an earlier version says which one it takes', async (t) => {
+  const app = await serveReplica({ lock: { ...createState(defaultLimits), version: asClusterVersion(3) } })
+  t.teardown(() => app.close())
+  const answer = await post(app, lockPath('x', 'proclaim'), { token: 1, metadata: {} })
+  isProblem(t, answer, 'invalid_request', { detail: /needs cluster version 4/ })
 })
