@@ -22,8 +22,11 @@ const nothing = {
 function settled(): { checks: CompactionChecks; b: Machine; covered: Index; lastIndex: Index } {
   const { script, a, b } = scene({ compaction: eager })
   work(script, a)
-  script.until(() => script.isSettled, 'all have applied it')
-  script.pass(100)
+  do {
+    work(script, a, 1)
+    script.until(() => script.isSettled, 'all have applied it')
+    script.pass(100)
+  } while (b.disk.durable().state.checkpoint?.index === b.disk.durable().lastIndex)
   const { state, lastIndex } = b.disk.durable()
   assert(state.checkpoint !== null && state.checkpoint.index < lastIndex, 'the log starts at a checkpoint')
   const { raftChecks, lockChecks } = script.world
