@@ -71,7 +71,7 @@ t.test('every shipped bug, every check and every history has one row', async (t)
   )
   t.same(
     names.filter((name) => /^H\d+$/.test(name)),
-    Array.from({ length: 54 }, (_, position) => `H${position + 1}`),
+    Array.from({ length: 71 }, (_, position) => `H${position + 1}`),
   )
   t.equal(new Set(names).size, names.length, 'no row occurs twice')
 })

@@ -35,7 +35,7 @@ t.test('H39 at version 1 the table does with every entry what 0.1.0 did', async 
   t.same(digests, expected)
 })
 
-t.test('H63 the entries of that history have the same events in every release', async (t) => {
+t.test('H62 the entries of that history have the same events in every release', async (t) => {
   const state = createState(defaultLimits)
   const hash = createHash('sha1')
   for (const line of lines.filter((each) => !each.startsWith('digest'))) {

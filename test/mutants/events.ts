@@ -22,13 +22,13 @@ export const eventMutants: readonly Mutant[] = [
   },
   {
     name: 'a late copy brings back an earlier value',
-    breaks: 'H60',
+    breaks: 'H59',
     tests: ['lockfsm/rules/proclaiming'],
     edits: [{ file: 'src/lockfsm/rules/proclaiming.ts', find: ' && revision > current', put: '' }],
   },
   {
     name: 'the revision of a value is not stored',
-    breaks: 'H60',
+    breaks: 'H59',
     tests: ['lockfsm/rules/proclaiming'],
     edits: [{ file: 'src/lockfsm/state/records.ts', find: 'request.terms.revision', put: '0' }],
   },
@@ -41,13 +41,13 @@ export const eventMutants: readonly Mutant[] = [
   },
   {
     name: 'listeners go on over the events that a snapshot has replaced',
-    breaks: 'H61',
+    breaks: 'H60',
     tests: ['node/events/feed'],
     edits: [{ file: 'src/node/events/feed.ts', find: 'this.#parts.history.skipTo(index)', put: '' }],
   },
   {
     name: 'listeners go on over events that are forgotten',
-    breaks: 'H61',
+    breaks: 'H60',
     tests: ['node/events/feed'],
     unseen: 'no simulated state or history is that long',
     edits: [{ file: 'src/node/events/history.ts', find: 'this.#start = cursorOf(oldest)', put: '' }],
@@ -66,7 +66,7 @@ export const eventMutants: readonly Mutant[] = [
   },
   {
     name: 'events are numbered after they are selected',
-    breaks: 'H63',
+    breaks: 'H62',
     tests: ['node/events/feed'],
     edits: [
       {
@@ -78,7 +78,7 @@ export const eventMutants: readonly Mutant[] = [
   },
   {
     name: 'events in the middle of a reset have a cursor',
-    breaks: 'H61',
+    breaks: 'H60',
     tests: ['node/events/feed'],
     unseen: 'no simulated state or history is that long',
     edits: [{ file: 'src/node/events/reader.ts', find: 'this.#state === null ? page :', put: 'true ? page :' }],
@@ -92,14 +92,14 @@ export const eventMutants: readonly Mutant[] = [
   },
   {
     name: 'a cursor is judged without a read round',
-    breaks: 'H62',
+    breaks: 'H61',
     tests: ['http/routes/events'],
     unseen: 'the simulator has no HTTP',
     edits: [{ file: 'src/http/events/listen.ts', find: 'stale: false', put: 'stale: true' }],
   },
   {
     name: 'a node that is cut off keeps its listeners',
-    breaks: 'H64',
+    breaks: 'H63',
     tests: ['node/events/feed'],
     unseen: 'simulated listeners leave by themselves',
     edits: [{ file: 'src/node/events/feed.ts', find: 'now - this.#readyAt >= cutOffAfterMs', put: 'false' }],

@@ -35,7 +35,7 @@ export const memberMutants: readonly Mutant[] = [
     find: 'for (const voter of voters)',
     put: 'for (const voter of new Set([...voters, self]))',
   }),
-  mutant('a removed candidate counts its own vote', 'B95, H73', {
+  mutant('a removed candidate counts its own vote', 'B95, H67', {
     file: 'src/raft/quorum.ts',
     find: 'voters.filter((voter) => granted.has(voter)).length',
     put: 'granted.size',
@@ -45,18 +45,18 @@ export const memberMutants: readonly Mutant[] = [
     find: 'if (!isEligible(state))',
     put: 'if (false)',
   }),
-  mutant('a leader gives up as soon as it has appended its removal', 'B95, H73', {
+  mutant('a leader gives up as soon as it has appended its removal', 'B95, H67', {
     file: 'src/raft/configuration.ts',
     find: 'newest === undefined || !isChanging(state)',
     put: 'true',
   }),
   mutant('a learner campaigns', 'B60', { file: 'src/raft/election.ts', find: ' && isEligible(state)', put: '' }),
-  mutant('a learner refuses its vote', 'H72', {
+  mutant('a learner refuses its vote', 'H66', {
     file: 'src/raft/election.ts',
     find: 'isVoter(state) && voter !== null',
     put: 'isVoter(state) && isEligible(state) && voter !== null',
   }),
-  mutant('a learner is sent entries that are not committed', 'H74', {
+  mutant('a learner is sent entries that are not committed', 'H68', {
     file: 'src/raft/replication.ts',
     find: 'state.voters.includes(member) ?',
     put: 'true ?',
@@ -66,22 +66,22 @@ export const memberMutants: readonly Mutant[] = [
     find: 'replaced || log.changes',
     put: 'log.changes',
   }),
-  mutant('a member that the log does not name yet is ignored', 'H71', {
+  mutant('a member that the log does not name yet is ignored', 'H65', {
     file: 'src/raft/step.ts',
     find: 'from === state.self ||',
     put: 'from === state.self || !state.members.includes(from) ||',
   }),
-  mutant('a member that the log does not name yet is taken for removed', 'H71', {
+  mutant('a member that the log does not name yet is taken for removed', 'H65', {
     file: 'src/node/membership/roster.ts',
     find: 'raft.commitIndex < memberSince',
     put: 'false',
   }),
-  mutant('a removed node keeps its attempts', 'H75', {
+  mutant('a removed node keeps its attempts', 'H69', {
     file: 'src/node/core/table-entry.ts',
     find: "note.change === 'remove'",
     put: 'false',
   }),
-  mutant('a new node takes entries from before it came for its removal', 'H76', {
+  mutant('a new node takes entries from before it came for its removal', 'H70', {
     file: 'src/node/membership/membership.ts',
     find: '(this.#memberSince ?? Infinity) < index',
     put: 'index > 0',

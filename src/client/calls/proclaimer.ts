@@ -1,5 +1,5 @@
 // The changes of one holder's metadata, one after the other. Each has a higher revision than all before it, also than
-// those whose outcome is unknown, so none of these can undo it later (H60).
+// those whose outcome is unknown, so none of these can undo it later (H59).
 import { isHoldfastError } from '../shared/errors.ts'
 import { checkMetadata } from '../shared/options.ts'
 import type { CallOptions } from '../shared/types.ts'

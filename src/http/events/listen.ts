@@ -1,6 +1,6 @@
 // A call that listens to events, until its stream has begun. It begins as a linearizable read. So the state that it gets
 // is the present one, and this node has applied whatever another has told the listener: a cursor that is still ahead
-// then was given out by nobody (H62).
+// then was given out by nobody (H61).
 import { listenersMax } from '../../node/events/feed.ts'
 import type { EventFeed, Outlet } from '../../node/events/feed.ts'
 import type { Interest } from '../../node/events/reader.ts'

@@ -17,7 +17,7 @@ export const listenersMax = 10_000
 const checkEveryMs = 1000
 const progressAfterMs = 2000
 const tooSlowAfterMs = 10_000
-/** Longer than an election takes. After that, silence here no longer means that nothing happens (H64). */
+/** Longer than an election takes. After that, silence here no longer means that nothing happens (H63). */
 const cutOffAfterMs = 3000
 
 /** The way to one listener. */

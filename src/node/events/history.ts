@@ -69,7 +69,7 @@ export class EventHistory {
     }
   }
 
-  /** A snapshot has replaced the entries up to `index`, and it has no events (H61). */
+  /** A snapshot has replaced the entries up to `index`, and it has no events (H60). */
   skipTo(index: Index): void {
     while (this.#count > 0) this.#forgetOldest()
     this.#applied = index

@@ -82,7 +82,7 @@ t.test('listeners that share a connection get all of a long state when it is rea
   t.equal(count('held'), 3000)
 })
 
-t.test('H62 a cursor that lies or is of another cluster is refused', async (t) => {
+t.test('H61 a cursor that lies or is of another cluster is refused', async (t) => {
   const index = Number((await acquire(app, 'once')).headers['holdfast-index'])
   const refusals = [
     [/not the id/, ['7', `${cluster}.1`, `${cluster}.-1.0`, `${cluster}.0.0`, `${cluster}.${'9'.repeat(30)}.0`]],
@@ -98,7 +98,7 @@ t.test('H62 a cursor that lies or is of another cluster is refused', async (t) =
   }
 })
 
-t.test('H62 a node judges a cursor only when it has applied what is committed', async (t) => {
+t.test('H61 a node judges a cursor only when it has applied what is committed', async (t) => {
   const station = new Station()
   const behind = await serveReplica({
     events: station.feed,

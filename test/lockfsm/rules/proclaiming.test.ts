@@ -20,7 +20,7 @@ t.test('a holder changes its own metadata, which a repeat of its acquire does no
   t.same(shown(table), ['new', 'old'])
 })
 
-t.test('H60 a late copy does not bring back an earlier value, and a repeat is no second change', async (t) => {
+t.test('H59 a late copy does not bring back an earlier value, and a repeat is no second change', async (t) => {
   const table = new Table()
   const { token } = table.hold()
   proclaim(table, token, 'first', 1)

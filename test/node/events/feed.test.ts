@@ -29,7 +29,7 @@ t.test('a listener gets the present state of its locks, unless it does without, 
 })
 
 t.test(
-  'H63 events are numbered before they are selected, and a listener can go on in the middle of an entry',
+  'H62 events are numbered before they are selected, and a listener can go on in the middle of an entry',
   async (t) => {
     const station = new Station()
     const ear = station.listen({ selection: { prefix: 'b' } })
@@ -40,7 +40,7 @@ t.test(
 )
 
 t.test(
-  'H61 a snapshot has no events: whoever listens, or comes with a cursor from before it, gets a reset',
+  'H60 a snapshot has no events: whoever listens, or comes with a cursor from before it, gets a reset',
   async (t) => {
     const station = new Station()
     const ear = station.listen()
@@ -128,7 +128,7 @@ t.test(
   },
 )
 
-t.test('H64 a node that is cut off or stops sends its listeners away, but not for an election', async (t) => {
+t.test('H63 a node that is cut off or stops sends its listeners away, but not for an election', async (t) => {
   const station = new Station()
   const ear = station.listen()
   for (const isReady of [false, true, false]) {

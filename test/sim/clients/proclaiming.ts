@@ -1,5 +1,5 @@
 // A holder proclaims two values, each at any node, and then looks which one others see. A value is its own revision, so
-// the history can tell one that came too late (H60).
+// the history can tell one that came too late (H59).
 import type { Granted } from '../../../src/lockfsm/state/outcome.ts'
 import { viewLock } from '../../../src/lockfsm/views.ts'
 import type { Task } from '../engine/task.ts'

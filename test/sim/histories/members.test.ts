@@ -1,4 +1,4 @@
-// Members that come, go and move, with whole nodes (H70 to H77), and what operators get wrong about it.
+// Members that come, go and move, with whole nodes (H64 to H71), and what operators get wrong about it.
 import t from 'tap'
 import { assert } from '../../../src/assert.ts'
 import type { NodeId } from '../../../src/ids.ts'
@@ -113,7 +113,7 @@ t.test('B95 the removal of the leader holds up no grant for longer than a few ro
   t.ok(longestMs < 100, `${longestMs} ms of virtual time`)
 })
 
-t.test('H70 whoever adds a member beside a dead one is told to remove first; if forced, it works', async (t) => {
+t.test('H64 whoever adds a member beside a dead one is told to remove first; if forced, it works', async (t) => {
   const site = new Site(3)
   const [a, , c, d] = site.machines
   c.crash(true)
@@ -124,7 +124,7 @@ t.test('H70 whoever adds a member beside a dead one is told to remove first; if 
 })
 
 t.test(
-  'H71 a member answers a candidate of which it has never heard, at the address in its introduction',
+  'H65 a member answers a candidate of which it has never heard, at the address in its introduction',
   async (t) => {
     const site = new Site(3)
     const { script } = site
@@ -140,7 +140,7 @@ t.test(
   },
 )
 
-t.test('H75 the attempts of a removed node end with that entry, and its successor in name repeats none', async (t) => {
+t.test('H69 the attempts of a removed node end with that entry, and its successor in name repeats none', async (t) => {
   const site = new Site(3)
   const { script } = site
   const [a, , c] = site.machines
@@ -160,7 +160,7 @@ t.test('H75 the attempts of a removed node end with that entry, and its successo
   t.ok(epoch() > before + 2 ** 39)
 })
 
-t.test('H76 B91 a removed member that comes back with its disk is told so, and disturbs nobody', async (t) => {
+t.test('H70 B91 a removed member that comes back with its disk is told so, and disturbs nobody', async (t) => {
   const site = new Site(3, { compaction: eager })
   const { script } = site
   const [a, , c, d] = site.machines
@@ -175,7 +175,7 @@ t.test('H76 B91 a removed member that comes back with its disk is told so, and d
   t.equal(script.world.raftChecks.leaders.size, 1)
 })
 
-t.test('H76 a new member that reads of the removal of its namesake stays', async (t) => {
+t.test('H70 a new member that reads of the removal of its namesake stays', async (t) => {
   const site = new Site(3, { appendBytesMax: 50, compaction: { ...eager, tailBytes: 1_000_000 } })
   const [a, , c] = site.machines
   site.ask(removing(c))
@@ -191,7 +191,7 @@ t.test('H76 a new member that reads of the removal of its namesake stays', async
   t.same([said(site.script, /installed a snapshot/), c.isUp], [0, true])
 })
 
-t.test('H76 a node that was removed before it had joined, and is added again, reads of that and stays', async (t) => {
+t.test('H70 a node that was removed before it had joined, and is added again, reads of that and stays', async (t) => {
   const site = new Site(3, { appendBytesMax: 50 })
   const [a, , , d] = site.machines
   site.ask(adding(d))
@@ -226,7 +226,7 @@ t.test('B96 a learner that lags, or comes and goes, is not promoted until it kee
   t.equal(site.voters.length, 4)
 })
 
-t.test('H77 B92 a member that has moved is found, also by one that was away meanwhile', async (t) => {
+t.test('H71 B92 a member that has moved is found, also by one that was away meanwhile', async (t) => {
   const site = new Site(5)
   const { script } = site
   const [a, b, c] = site.machines
