@@ -52,7 +52,7 @@ export class Faults {
   writesChange(machine: Machine): void {
     const { schedule, scenario, leader } = this.#world
     if (!this.#active || machine !== leader) return
-    const name = `fault at change ${++this.#changes}`
+    const name = `amid change ${++this.#changes}`
     const random = this.#random.fork(name)
     if (!random.chance(0.3) || !schedule.happens(name)) return
     const fault = new Fault(this.#world, random)
