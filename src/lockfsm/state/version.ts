@@ -6,7 +6,8 @@
 //   1  the rules of Holdfast 0.1.0
 //   2  a lock can rest after its grant has ended (`minHoldMs`); a request without a session can be polled (`pollMs`)
 //   3  locks can be shared, and held by permits; releases are remembered in blocks (memory/releases.ts)
-//   4  what `since` names with this number
+//   4  several locks at once, runs of jobs, rules of holding, values that change, owners, a limit of memory, and members
+//      that change; a refused acquire no longer claims its session
 import { asClusterVersion } from '../../ids.ts'
 
 /** The newest version that this program can follow. */
