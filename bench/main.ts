@@ -3,8 +3,8 @@
 // JSON).
 // `npm run bench -- failover [--trials N]`: outages after SIGKILL and SIGSTOP of the leader.
 // `npm run bench -- host-loss [--trials N]`: outages after the cable of the leader's host is pulled.
-// `npm run bench -- million [--locks N] [--sessions N] [--minutes N]`: a million held locks; --only held, cost or
-// endless.
+// `npm run bench -- million [--locks N] [--sessions N] [--minutes N]`: a million held locks; --only held, member,
+// cost or endless.
 // `npm run bench -- client`: what the client costs compared with a plain agent, and for idle locks; --only 16, 64,
 // idle.
 // `npm run bench -- access`: what TLS costs, and keys and rights.

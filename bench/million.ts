@@ -1,6 +1,7 @@
 // `npm run bench -- million`: what a million held locks cost, and whether checkpoints and snapshots disturb clients.
 // Each part can be run alone with --only. `held` fills one cluster and measures memory, pauses, restarts and a snapshot
-// in it. `cost` compares a cluster with checkpoints and one without. `endless` is minutes of full load.
+// in it. `member` adds a member to such a cluster. `cost` compares a cluster with checkpoints and one without.
+// `endless` is minutes of full load.
 import { measureAddedMember } from './added-member.ts'
 import { BenchCluster } from './cluster.ts'
 import { measureCheckpointCost } from './checkpoint-cost.ts'
@@ -27,6 +28,7 @@ export interface MillionOptions {
 
 export async function measureMillion(options: MillionOptions, gathering: Gathering): Promise<void> {
   if (options.isWanted('held')) await measureHeld(options, gathering)
+  if (options.isWanted('member')) await measureMember(options, gathering)
   if (options.isWanted('cost')) await measureCheckpointCost(options, gathering)
   if (options.isWanted('endless')) await measureEndless(options.minutes, gathering)
 }
@@ -59,6 +61,11 @@ async function measureHeld({ locks, sessions, loadSeconds }: MillionOptions, gat
   await measurePauses(cluster, loadSeconds, gathering, `with ${locks} held`)
   await measureRestarts(cluster, gathering)
   await measureReplacedDisk(cluster, gathering)
+}
+
+async function measureMember({ locks, sessions }: MillionOptions, gathering: Gathering): Promise<void> {
+  await using cluster = await BenchCluster.start(3)
+  await holdLocks(cluster.nodes, await openSessions(cluster.nodes, sessions), { from: 0, to: locks })
   await measureAddedMember(cluster, gathering)
 }
 
