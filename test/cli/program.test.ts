@@ -11,7 +11,7 @@ import { freePort, until } from '../support/processes/process-cluster.ts'
 import { holdfast, start, temporaryFolder } from './command-line.ts'
 
 const verbs = createProgram().commands.map((command) => command.name())
-const toCluster = verbs.filter((verb) => !['serve', 'dev', 'key', 'tls', 'completion'].includes(verb))
+const toCluster = verbs.filter((verb) => !['serve', 'dev', 'key', 'tls', 'verify-backup', 'completion'].includes(verb))
 
 t.test('--help lists every command', async (t) => {
   const { code, out } = await holdfast(t, ['--help'])
@@ -61,10 +61,10 @@ t.test('the help of every command starts with an example', async (t) => {
 })
 
 t.test('every command that talks to the cluster has --endpoints, --timeout and --json', async (t) => {
-  const program = createProgram()
-  for (const verb of toCluster) {
-    const flags = program.commands.find((command) => command.name() === verb)?.options.map(({ long }) => long) ?? []
-    for (const flag of ['--endpoints', '--timeout', '--json']) t.ok(flags.includes(flag), `${verb} ${flag}`)
+  const named = createProgram().commands.filter((command) => toCluster.includes(command.name()))
+  for (const command of named.flatMap((one) => (one.commands.length > 0 ? one.commands : [one]))) {
+    const flags = command.options.map(({ long }) => long)
+    for (const flag of ['--endpoints', '--timeout', '--json']) t.ok(flags.includes(flag), `${command.name()} ${flag}`)
   }
 })
 
@@ -149,7 +149,7 @@ t.test('bash completes commands and flags, and nothing after a flag that needs a
     t.equal(stderr, '')
     return stdout.split('\n').filter((word) => word !== '')
   }
-  t.same(complete('re'), ['renew', 'release'])
+  t.same(complete('re'), ['renew', 'release', 'replace'])
   t.same(complete('run', '--tt'), ['--ttl'])
   t.same(complete('run', '--ttl', ''), [])
   t.ok(complete('ls', '--').includes('--json'))
