@@ -2,11 +2,12 @@
 import t from 'tap'
 import { buildSync } from 'esbuild'
 import { execFile } from 'node:child_process'
-import { cpSync, writeFileSync } from 'node:fs'
+import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
-import { compiled, root } from '../support/compiled.ts'
+import { root } from '../support/compiled.ts'
+import { copyClient } from './deployed.ts'
 import { TestCluster } from '../../src/testing/index.ts'
 
 /** Holds a lock while its event loop is blocked for longer than the TTL. */
@@ -23,8 +24,7 @@ client.acquire('bundled').then(async (lock) => {
 
 t.test('a program in one file renews its locks while its event loop is blocked', async (t) => {
   const folder = t.testdir()
-  for (const part of ['client', 'lookup.js', 'unique-id.js', 'lines.js'])
-    cpSync(compiled(`src/${part}`), join(folder, 'src', part), { recursive: true })
+  copyClient(join(folder, 'src'))
   writeFileSync(join(folder, 'package.json'), '{"type":"module"}')
   writeFileSync(join(folder, 'program.js'), program)
   const packing = await import(pathToFileURL(join(root, 'scripts/worker-text.mjs')).href)

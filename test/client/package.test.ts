@@ -1,17 +1,17 @@
-// What an import of `holdfast/client` loads: files of the client and modules of Node.js, nothing else.
+// What an import of `holdfast/client` loads: files of the client, modules of Node.js and croner, nothing else.
 import t from 'tap'
 import { spawnSync } from 'node:child_process'
 import { cpSync, existsSync, readFileSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { builtinModules } from 'node:module'
-import { basename, dirname, join, relative, resolve } from 'node:path'
+import { dirname, join, relative, resolve } from 'node:path'
 import { compiled, root } from '../support/compiled.ts'
+import { besideClient, copyClient } from './deployed.ts'
 
 const build = compiled('.')
 const entry = join(build, 'src/client/index.js')
-/** Files beside the folder of the client that it needs. */
-const shared = ['src/lookup.js', 'src/unique-id.js', 'src/lines.js'].map((file) => join(build, file))
+const shared = besideClient.map((file) => join(build, 'src', file))
 
-t.test('the client imports no package and no code of the server', async (t) => {
+t.test('the client imports no package but croner, and no code of the server', async (t) => {
   const files = new Set<string>()
   const strays: string[] = []
   const follow = (file: string): void => {
@@ -26,15 +26,14 @@ t.test('the client imports no package and no code of the server', async (t) => {
     }
   }
   follow(entry)
-  t.same(strays, [])
+  t.same(strays, ['src/client/jobs/timetable.js imports croner'])
   t.ok(files.has(join(build, 'src/client/calls/operations.js')))
   t.ok(files.has(join(build, 'src/client/renewal/renewal-worker.js')), 'also what the worker runs')
 })
 
 t.test('if the program of the renewal thread is missing, the constructor of the client says so', async (t) => {
   const bundled = t.testdir()
-  cpSync(join(build, 'src/client'), join(bundled, 'client'), { recursive: true })
-  for (const file of shared) cpSync(file, join(bundled, basename(file)))
+  copyClient(bundled)
   writeFileSync(join(bundled, 'package.json'), '{"type":"module"}')
   writeFileSync(join(bundled, 'client/renewal/worker-text.js'), 'export const workerText = null')
   const options = { endpoints: ['http://127.0.0.1:1'] }

@@ -2,13 +2,14 @@
 // test/cluster/lease-renewal.test.ts shows that the thread renews while the event loop is blocked.
 import t from 'tap'
 import { once } from 'node:events'
-import { cpSync, mkdtempSync, rmdirSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, rmdirSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { compiled } from '../../support/compiled.ts'
+import { copyClient } from '../deployed.ts'
 import { systemClock } from '../../../src/client/shared/clock.ts'
 import type { HoldfastError } from '../../../src/client/shared/errors.ts'
 import type * as RenewalThread from '../../../src/client/renewal/renewal-thread.ts'
@@ -145,8 +146,7 @@ t.test('if no thread can be started, the main thread renews, and a warning says 
 t.test('if the file of the thread is missing, the main thread renews instead of trying again and again', async (t) => {
   // This happens where packages are read from archives, and when a program is redeployed while it runs.
   const deployed = t.testdir()
-  for (const part of ['client', 'lookup.js', 'unique-id.js', 'lines.js'])
-    cpSync(compiled(`src/${part}`), join(deployed, part), { recursive: true })
+  copyClient(deployed)
   writeFileSync(join(deployed, 'package.json'), '{"type":"module"}')
   writeFileSync(join(deployed, 'client/renewal/worker-text.js'), 'export const workerText = null')
   const module: { workerLeaseManager: typeof workerLeaseManager } = await import(
