@@ -9,6 +9,7 @@ const register: Model<number, Register> = {
   initial: 0,
   step: (state, action) => (action.kind === 'write' ? [action.value] : action.value === state ? [state] : []),
   keyOf: String,
+  isRead: ({ kind }) => kind === 'read',
 }
 
 const write = (value: number, calledAt: number, returnedAt = Infinity): Operation<Register> => ({
@@ -63,6 +64,12 @@ t.test('a search that would take too long is given up as undecided', (t) => {
   const many = Array.from({ length: 24 }, (_, value) => write(value + 1, 0, 100))
   t.equal(linearize([...many, read(99, 101, 102)], register, 1000).kind, 'undecided')
   t.end()
+})
+
+t.test('neither overlapping reads nor unanswered writes are tried in all their combinations', async (t) => {
+  const reads = Array.from({ length: 24 }, () => read(0, 0, 100))
+  const writes = Array.from({ length: 24 }, (_, number) => write(number % 4, 0))
+  for (const many of [reads, writes]) t.equal(linearize([...many, read(99, 101, 102)], register, 100).kind, 'broken')
 })
 
 t.test('on small histories, the checker agrees with a search through every order', (t) => {

@@ -2,6 +2,9 @@
 // taking effect at one moment between its call and its return. It uses the search of Wing and Gong (1993) with the
 // cache of Lowe (2017), so a state that is reached again with the same operations done is explored only once. An
 // operation whose outcome is unknown has no return and stays open: it may take effect at any later moment, or never.
+//
+// Two rules keep the search small and lose no order. A read that fits is taken at once, and nothing is tried in its
+// place. And a state is not explored again after more open operations, because those can always be left out.
 
 export interface Operation<Action> {
   readonly action: Action
@@ -17,6 +20,8 @@ export interface Model<State, Action> {
   step(state: State, action: Action): readonly State[]
   /** Must be equal for equal states, and only for them. */
   keyOf(state: State): string
+  /** Whether the action only looks: if `step` returns the same state for it, no later order needs it. */
+  isRead?(action: Action): boolean
 }
 
 export type Verdict<Action> =
@@ -48,7 +53,7 @@ interface Place<State> {
   /** First the operations that must be explained and then, once all of them have been tried, the open ones. */
   calls: readonly Event[]
   tried: number
-  hasOpen: boolean
+  areLastCalls: boolean
   /** The time of the first return: an operation that was called later cannot be next. */
   readonly limit: number
   /** Results of the calls tried so far that are still to be explored. */
@@ -82,12 +87,14 @@ class Search<State, Action> {
   /** Calls and returns of answered operations. Open calls have their own list, or they would slow this one down. */
   readonly #answered: Event
   readonly #open: Event
-  /** The explored states, by a hash of the operations done. */
+  /** The explored states, by a hash of the answered operations done. */
   readonly #seen = new Map<number, Reached[]>()
   #states = 0
-  /** A bit for every operation that is done, 31 in each number, and the hash of these bits. */
+  /** A bit for every operation that is done, 31 in each number, and a hash of the answered ones. */
   readonly #done: Int32Array
   #doneHash = 0
+  /** A bit for every answered operation. */
+  readonly #answeredBits: Int32Array
   /** A number for every operation, equal for those with the same action. */
   readonly #alike: readonly number[]
   /** The calls that have taken effect, in that order. */
@@ -103,6 +110,9 @@ class Search<State, Action> {
     this.#answered = listOf(events.filter(({ isCall, returned }) => !isCall || returned !== null))
     this.#open = listOf(events.filter(({ isCall, returned }) => isCall && returned === null))
     this.#done = new Int32Array(Math.ceil(operations.length / 31))
+    this.#answeredBits = this.#done.slice()
+    for (const [number, { returnedAt }] of operations.entries())
+      if (returnedAt < Infinity) flip(this.#answeredBits, number)
     this.#alike = numberAlike(operations)
     this.#owed = operations.filter(({ returnedAt }) => returnedAt < Infinity).length
   }
@@ -140,8 +150,16 @@ class Search<State, Action> {
     const owed: Event[] = []
     let event = this.#answered.after
     for (; event !== null && event.isCall; event = event.after) owed.push(event)
+    const limit = event?.at ?? Infinity
+    const read = owed.find((call) => this.#isFittingRead(call, state))
+    if (read !== undefined) return { state, calls: [read], tried: 0, areLastCalls: true, limit, options: [] }
     owed.sort((a, b) => (a.returned?.at ?? 0) - (b.returned?.at ?? 0))
-    return { state, calls: owed, tried: 0, hasOpen: false, limit: event?.at ?? Infinity, options: [] }
+    return { state, calls: owed, tried: 0, areLastCalls: false, limit, options: [] }
+  }
+
+  #isFittingRead({ number }: Event, state: State): boolean {
+    const { action } = this.#operation(number)
+    return this.#model.isRead?.(action) === true && this.#model.step(state, action).includes(state)
   }
 
   #openUntil(limit: number): readonly Event[] {
@@ -158,10 +176,10 @@ class Search<State, Action> {
     while (place.options.length === 0) {
       const call = place.calls[place.tried++]
       if (call === undefined) {
-        if (place.hasOpen) return null
+        if (place.areLastCalls) return null
         place.calls = this.#openUntil(place.limit)
         place.tried = 0
-        place.hasOpen = true
+        place.areLastCalls = true
         continue
       }
       for (const state of this.#model.step(place.state, this.#operation(call.number).action))
@@ -173,12 +191,19 @@ class Search<State, Action> {
   #isNew(state: State): boolean {
     const key = this.#model.keyOf(state)
     const reached = this.#seen.get(this.#doneHash)
-    if (reached?.some((each) => each.key === key && isSameDone(each.done, this.#done)) === true) return false
+    if (reached?.some((each) => each.key === key && this.#addsOnlyOpenTo(each.done)) === true) return false
     const fresh = { key, done: this.#done.slice() }
     if (reached === undefined) this.#seen.set(this.#doneHash, [fresh])
     else reached.push(fresh)
     this.#states++
     return true
+  }
+
+  /** Whether the operations that are done now are those of `earlier`, and perhaps further open ones. */
+  #addsOnlyOpenTo(earlier: Int32Array): boolean {
+    return earlier.every(
+      (bits, place) => ((this.#done[place] ?? 0) & (bits | (this.#answeredBits[place] ?? 0))) === bits,
+    )
   }
 
   #broken(): Verdict<Action> {
@@ -193,20 +218,13 @@ class Search<State, Action> {
     return operation
   }
 
-  #mark(number: number, isDone: boolean): void {
-    const place = Math.floor(number / 31)
-    const bit = 1 << (number % 31)
-    const bits = this.#done[place] ?? 0
-    this.#done[place] = isDone ? bits | bit : bits & ~bit
-    this.#doneHash ^= scattered(number)
-  }
-
   #lift(call: Event): void {
-    this.#mark(call.number, true)
+    flip(this.#done, call.number)
     unlink(call)
     if (call.returned === null) return
     unlink(call.returned)
     this.#owed--
+    this.#doneHash ^= scattered(call.number)
   }
 
   /** Undoes `lift`, in reverse order. */
@@ -214,9 +232,10 @@ class Search<State, Action> {
     if (call.returned !== null) {
       relink(call.returned)
       this.#owed++
+      this.#doneHash ^= scattered(call.number)
     }
     relink(call)
-    this.#mark(call.number, false)
+    flip(this.#done, call.number)
   }
 }
 
@@ -228,9 +247,9 @@ function scattered(number: number): number {
   return bits ^ (bits >>> 16)
 }
 
-function isSameDone(a: Int32Array, b: Int32Array): boolean {
-  for (let place = 0; place < a.length; place++) if (a[place] !== b[place]) return false
-  return true
+function flip(bits: Int32Array, number: number): void {
+  const place = Math.floor(number / 31)
+  bits[place] = (bits[place] ?? 0) ^ (1 << (number % 31))
 }
 
 function numberAlike(operations: readonly Operation<unknown>[]): readonly number[] {

@@ -88,6 +88,8 @@ export const lockModel: Model<LockModelState, LockAction> = {
         return seen(state, action.said)
     }
   },
+  // Whatever takes effect makes a new state; refusals and reads return the one that they found.
+  isRead: () => true,
   keyOf: ({ holders, greatest }) =>
     [
       greatest,
@@ -169,7 +171,21 @@ function seen(state: LockModelState, token: number): readonly LockModelState[] {
 
 /** `operations` must all be on one lock. */
 export function linearizeLock(operations: readonly LockOperation[], statesMax?: number): Verdict<LockAction> {
-  return linearize(operations, lockModel, statesMax)
+  const granted = operations.flatMap(({ action }) => grantedBy(action) ?? [])
+  // Tokens only grow, so an order that passes over a granted one is lost, however late the search would notice it.
+  const step = (state: LockModelState, action: LockAction): readonly LockModelState[] =>
+    lockModel
+      .step(state, action)
+      .filter(
+        ({ greatest }) =>
+          greatest === state.greatest ||
+          !granted.some((token) => token > state.greatest && token <= greatest && token !== grantedBy(action)),
+      )
+  return linearize(operations, { ...lockModel, step }, statesMax)
+}
+
+function grantedBy(action: LockAction): number | null {
+  return action.kind === 'acquire' && typeof action.token === 'number' ? action.token : null
 }
 
 /** Describes a broken history: the end of the longest order that explains a part, and what does not fit. */
