@@ -145,7 +145,9 @@ export function onlyNamed(name: string | undefined): Only | null {
 export function drawScenario(random: Random, only: Only | null = null): Scenario {
   const drawn = drawAll(random)
   const ofMembers = random.fork('member changes')
-  if (only === 'members' || (only === null && ofMembers.chance(0.35))) return withMemberChanges(drawn, ofMembers)
+  // Not where there are few kinds of faults, so that such worlds remain.
+  const hasChanges = drawn.faults.length > 2 && ofMembers.chance(0.4)
+  if (only === 'members' || (only === null && hasChanges)) return withMemberChanges(drawn, ofMembers)
   if (only === null) return drawn
   return only === 'disk' ? withDisksOnly(drawn, random.fork('only disks')) : calmed(drawn, random.fork('calm'))
 }
