@@ -50,7 +50,11 @@ export function isChanging({ log, commitIndex }: RaftState): boolean {
  */
 export function isEligible(state: RaftState): boolean {
   if (state.voters.includes(state.self)) return true
+  return votersOf(outgoingConfiguration(state)).includes(state.self)
+}
+
+/** The members before the newest change, while that may still be taken back; otherwise none. */
+export function outgoingConfiguration(state: RaftState): Configuration {
   const newest = state.log.changes.at(-1)
-  if (newest === undefined || !isChanging(state)) return false
-  return votersOf(configurationAt(state, asIndex(newest.index - 1))).includes(state.self)
+  return newest === undefined || !isChanging(state) ? [] : configurationAt(state, asIndex(newest.index - 1))
 }

@@ -3,7 +3,7 @@
 // addresses until the members first change.
 import type { Introduction } from '../../codec/introduction.ts'
 import type { DiskId, Index, NodeId } from '../../ids.ts'
-import { committedConfiguration, isChanging, memberIn } from '../../raft/configuration.ts'
+import { committedConfiguration, isChanging, memberIn, outgoingConfiguration } from '../../raft/configuration.ts'
 import type { Configuration, Member } from '../../raft/entry.ts'
 import { diskAt } from '../../raft/members.ts'
 import type { RaftState } from '../../raft/state.ts'
@@ -86,7 +86,10 @@ export class Roster implements PeerRoster {
     const raft = this.#raft()
     if (raft === null || raft.configuration.every(({ address }) => address === null)) return null
     const own = memberIn(raft.configuration, raft.self)
-    return own?.diskId === raft.diskId ? own.address : (this.#setup.addresses.get(raft.self) ?? null)
+    const actual = this.#setup.addresses.get(raft.self) ?? null
+    // We may be needed to commit our own move, and nobody starts us at the new address before that.
+    const isYetToMove = memberIn(outgoingConfiguration(raft), raft.self)?.address === actual
+    return own?.diskId === raft.diskId && !isYetToMove ? own.address : actual
   }
 
   /** The other members, one whose removal may still be taken back, and a removed leader until it has handed over. */

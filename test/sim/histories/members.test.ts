@@ -247,6 +247,25 @@ t.test('H71 B92 a member that has moved is found, also by one that was away mean
   t.ok(script.hold(b))
 })
 
+t.test('a member whose move is not committed yet is still found where it is, also after a restart', async (t) => {
+  const site = new Site(1)
+  const { script } = site
+  const [a, b] = site.machines
+  site.add(b)
+  const address = addressOf(b.id, 2)
+  script.world.memberChanges.ask(a, { kind: 'move', member: b.id, address, isForced: true })
+  const hasMove = () => script.replicaOf(b).core.raft.configuration.some((member) => member.address === address)
+  script.until(hasMove, 'both have the entry')
+  script.isolate(a)
+  script.pass(100)
+  for (const machine of [a, b]) machine.crash(false)
+  script.heal()
+  a.flags = { ...a.flags, join: [a.address] }
+  for (const machine of [a, b]) machine.start()
+  script.until(() => script.isSettled, 'one of them leads')
+  t.ok(script.hold(b))
+})
+
 t.test('when all addresses change at once, flags bring the members together again', async (t) => {
   const site = new Site(2)
   const [a, b, c] = site.machines
