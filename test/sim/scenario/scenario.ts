@@ -198,10 +198,9 @@ function drawAll(random: Random): Scenario {
     style: drawStyle(random, isLong),
     faultsMs: isLong ? random.between(100_000, 200_000) : random.between(15_000, 40_000),
     faultPauseMs: isLong ? random.pick([5000, 20_000]) : random.pick([500, 1500, 4000]),
-    faults: withHandOvers(random.fork('hand-overs'), [
+    faults: withHandOvers(random, [
       ...drawFaults(random, clocks, isLong),
       ...withReverts(random.fork('reverts'), drawDiskFaults(random.fork('disk faults'))),
-      ...(random.fork('shortages').chance(0.15) ? (['shortage'] as const) : []),
     ]),
     faultMs: random.pick([500, 1000, 4000, 8000]),
     network: {
@@ -259,9 +258,14 @@ function withReverts(random: Random, faults: readonly FaultKind[]): readonly Fau
   return faults.length > 0 && random.chance(0.3) ? [...faults, 'revert'] : faults
 }
 
-/** Only where other faults depose leaders and stop members. */
+/** On request or for a shortage, and only where other faults depose leaders and stop members. */
 function withHandOvers(random: Random, faults: readonly FaultKind[]): readonly FaultKind[] {
-  return faults.length > 2 && random.chance(0.3) ? [...faults, 'handOver'] : faults
+  if (faults.length <= 2) return faults
+  return [
+    ...faults,
+    ...(random.fork('shortages').chance(0.15) ? (['shortage'] as const) : []),
+    ...(random.fork('hand-overs').chance(0.3) ? (['handOver'] as const) : []),
+  ]
 }
 
 /** Either few and long stalls, or many that are as short as a step of cluster time. */
