@@ -10,7 +10,9 @@ import { bundleServerPackages } from './server-packages.mjs'
 
 process.chdir(join(dirname(fileURLToPath(import.meta.url)), '..'))
 const compiler = 'node_modules/typescript/bin/tsc'
-if (existsSync(compiler)) {
+// Every `npx holdfast` in a clone runs this. Building would take seconds, and rewrite files that others are loading.
+const isOnlyRun = process.env.npm_command === 'exec' && existsSync('build/src/cli/main.js')
+if (existsSync(compiler) && !isOnlyRun) {
   const { status } = spawnSync(process.execPath, [compiler, '-p', 'tsconfig.package.json'], { stdio: ['ignore', 2, 2] })
   if (status !== 0) process.exit(status ?? 1)
   await bundleServerPackages()

@@ -1,7 +1,7 @@
 // Runs all commands and programs that the documentation tells its reader to type, in their order. The pages use the
 // cluster of `./cluster.sh` on its default ports; here it has ports and data of its own.
 import t from 'tap'
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { spawnForTest, whenTestIsGone } from '../support/processes/end-with-test.ts'
@@ -77,6 +77,13 @@ t.teardown(async () => {
   wipe.kill('SIGKILL')
   rmSync(folder, { recursive: true, force: true })
   rmSync(programs, { recursive: true, force: true })
+})
+
+t.test('npx holdfast in a clone that is built does not build it again', async (t) => {
+  const builtAt = () => statSync(join(root, 'build/src/client/renewal/worker-text.js')).mtimeMs
+  const before = builtAt()
+  t.match(await run('npx', ['holdfast', '--version']), { code: 0 })
+  t.equal(builtAt(), before)
 })
 
 for (const page of pages) {
