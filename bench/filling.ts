@@ -1,5 +1,6 @@
 // Fills a lock table over HTTP with sessions that last for a day and the locks that they hold. Uses many connections,
 // with one request at a time on each.
+import { Exchanges } from '../src/client/calls/exchanges.ts'
 import { Connection } from './connection.ts'
 import type { Node } from './cluster.ts'
 import { seconds } from './pairs.ts'
@@ -28,8 +29,28 @@ export function holdLocks(
   return inParallel(nodes, range, async (connection, index) => {
     const session = sessions[index % sessions.length]
     const body = `{"session":"${session}","requestId":"r-${serial(index)}"}`
-    await until2xx(connection, `/v1/locks/%2Fjobs%2Feu-west-1%2F${serial(index)}/acquire`, body)
+    await until2xx(connection, acquirePath(index), body)
   })
+}
+
+/** The same over one connection for many calls, where the filling itself is not measured. */
+export async function holdLocksQuickly({ http }: Node, sessions: readonly string[], count: number): Promise<void> {
+  const exchanges = new Exchanges()
+  const endpoint = `http://${http.host}:${http.port}`
+  let next = 0
+  const fill = async (): Promise<void> => {
+    for (let index = next++; index < count; index = next++) {
+      const body = { session: sessions[index % sessions.length], requestId: `r-${serial(index)}` }
+      const path = acquirePath(index)
+      const answer = await exchanges.exchange({ endpoint, method: 'POST', path, body, timeoutMs: 60_000 })
+      if (answer.status !== 200) throw new Error(`${path}: ${JSON.stringify(answer.body)}`)
+    }
+  }
+  await Promise.all(Array.from({ length: 1000 }, fill)).finally(() => exchanges.close())
+}
+
+function acquirePath(index: number): string {
+  return `/v1/locks/%2Fjobs%2Feu-west-1%2F${serial(index)}/acquire`
 }
 
 async function inParallel(

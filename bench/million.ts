@@ -6,7 +6,7 @@ import { measureAddedMember } from './added-member.ts'
 import { BenchCluster } from './cluster.ts'
 import { measureCheckpointCost } from './checkpoint-cost.ts'
 import { measureEndless } from './endless.ts'
-import { holdLocks, openSessions } from './filling.ts'
+import { holdLocks, holdLocksQuickly, openSessions } from './filling.ts'
 import { diskMiB, metric, probe, residentMemory } from './observed.ts'
 import { measurePairs, seconds } from './pairs.ts'
 import { addPauses, resetPauses } from './pauses.ts'
@@ -65,7 +65,7 @@ async function measureHeld({ locks, sessions, loadSeconds }: MillionOptions, gat
 
 async function measureMember({ locks, sessions }: MillionOptions, gathering: Gathering): Promise<void> {
   await using cluster = await BenchCluster.start(3)
-  await holdLocks(cluster.nodes, await openSessions(cluster.nodes, sessions), { from: 0, to: locks })
+  await holdLocksQuickly(await cluster.leader(), await openSessions(cluster.nodes, sessions), locks)
   await measureAddedMember(cluster, gathering)
 }
 
