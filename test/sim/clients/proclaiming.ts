@@ -18,6 +18,8 @@ export function* proclaimTwice(parts: ClientParts, caller: Caller, { lock, token
     })
     if (reply.kind !== 'outcome') continue
     const code = reply.result.kind === 'refused' ? reply.result.code : null
+    // A full table says nothing of the holder or its value.
+    if (code === 'quota_exceeded') continue
     const said = code === null ? 'done' : code === 'revision_stale' ? 'outdated' : 'stale'
     called.answered({ kind: 'proclaim', token, revision, said })
   }
