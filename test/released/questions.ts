@@ -48,5 +48,5 @@ export async function answers(url: string, questions: readonly Question[]): Prom
 
 /** Durations and positions in the log go on. */
 function withoutTime(key: string, value: unknown): unknown {
-  return /^(heldMs|waitedMs|expiresInMs|validForMs|appliedIndex)$/.test(key) ? undefined : value
+  return /^(heldMs|silentMs|waitedMs|waitEndsInMs|expiresInMs|validForMs|appliedIndex)$/.test(key) ? undefined : value
 }
