@@ -82,7 +82,8 @@ export class PeerHistories {
     else if (lastIndex > process.lastIndex) process.lastIndex = lastIndex
     // A link keeps its order, so this is no older answer. If a peer says where its log ends, only that is compared.
     if (message.kind === 'appendRejected' && !process.tells && message.rejectedIndex <= process.lastIndex)
-      process.hasDenied = true
+      // If it has acknowledged nothing to us in this term, it may only tell us that our own term is over.
+      process.hasDenied ||= this.#peers.get(node)?.ackTerm === term
     return !process.hasDenied
   }
 

@@ -168,3 +168,12 @@ t.test(
     t.equal(again.takeChanges()?.[0]?.ackIndex, 101)
   },
 )
+
+t.test('a member with 0.1.0 that has taken over denies nothing when it rejects a late append of ours', async (t) => {
+  const known = new PeerHistories([])
+  known.met(n2, disk, asProcessEpoch(1), false)
+  known.heard(n2, accepted(5, 100))
+  const place = { prevLogIndex: asIndex(100), prevLogTerm: asTerm(5), leaderCommit: asIndex(100) }
+  known.heard(n2, { kind: 'appendEntries', term: asTerm(6), round: 1, entries: [], ...place })
+  t.ok(known.heard(n2, denied(6, 100)))
+})
