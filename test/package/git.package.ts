@@ -15,6 +15,9 @@ const builders = [
   '@fastify/swagger-ui',
   'typebox',
   'find-my-way',
+  'jose',
+  '@peculiar/x509',
+  'reflect-metadata',
 ]
 
 t.test('npm installs it from git with its code, and a checkout without the compiler', async (t) => {
