@@ -3,9 +3,7 @@ import { checkAccessFile } from '../access/access-file.ts'
 import type { AccessFile, IdentityEntry } from '../access/access-file.ts'
 import { Access } from '../access/access.ts'
 import { createKey } from '../access/keys.ts'
-
-/** Rights and limit, as in the access file. */
-export type TestIdentity = Omit<IdentityEntry, 'keys' | 'subjects'>
+import type { TestIdentity } from './test-identity.ts'
 
 /** For what the kit itself asks of the nodes. */
 const kit = 'holdfast:testing'
