@@ -18,6 +18,7 @@ export interface MembersSetup {
   readonly chance: Chance
   readonly wallClock: () => number
   readonly keyring?: Keyring | undefined
+  readonly isRealTime?: boolean
   isCut(a: NodeId, b: NodeId): boolean
 }
 
@@ -60,6 +61,8 @@ export class Members {
     )
     const members = new Members({ network, all: await Promise.all(created), time, keyring })
     for (const member of members.all) member.start()
+    // Building a server blocks the process for a moment. Left to the first call, that would use up the TTL of its lock.
+    if (setup.isRealTime === true) await Promise.all(members.all.map((member) => member.open()))
     await members.ready()
     const isRaised = ({ node }: Member): boolean => node?.replica?.lock.version === newestClusterVersion
     await time.until(() => members.all.every(isRaised), 'the cluster has the newest version')
