@@ -3,6 +3,11 @@
 // its session. On Linux we find those in /proc (processes.ts), by their session and by a mark in the environment that
 // every process inherits. Elsewhere we only know the group. Nobody can find a process that has left the session and
 // cleared its environment.
+//
+// A process may start another and end before we have looked at it, and that one may do the same. But /proc lists by
+// rising ids, and a child is there before its parent is gone: as long as anything of the command lives, every listing
+// has a process of it. So nothing is left if all that are listed prove to be strangers, or were dead before. One that
+// ends before it was judged proves nothing, and we list again.
 import { Processes } from './processes.ts'
 import type { Process } from './processes.ts'
 
@@ -12,8 +17,11 @@ export const markVariable = 'HOLDFAST_RUN'
 /** Anything shorter might occur in the environment of an unrelated process. */
 const markPattern = /^[0-9a-f]{32}$/
 
-/** A process that is forked while we read /proc is missed. After this many scans in a row that found nothing, nothing is left. */
-const emptyScansMin = 5
+/** One is not enough, because the ids may start again from the bottom while it is made. */
+const conclusiveListingsMin = 2
+const listingsMax = 10
+/** A stranger may hang between two programs for ever. So many scans in a row that found nothing count as conclusive. */
+const emptyScansMax = 100
 /** Time between two scans. */
 export const scanEveryMs = 20
 
@@ -21,6 +29,12 @@ export interface Member {
   /** For `kill`: negative for a whole group. */
   readonly target: number
   readonly group: number
+}
+
+interface Scan {
+  readonly members: readonly Member[]
+  /** If it has found nothing, there is nothing. */
+  readonly isConclusive: boolean
 }
 
 export function isMark(text: string): boolean {
@@ -36,7 +50,7 @@ export class ProcessTree {
   /** The leader may have been reaped. Then only the processes that are left in its session reserve its id. */
   #isLeaderReaped = false
   /** The processes that the last scan found. */
-  #known: ReadonlySet<string> = new Set()
+  #known: ReadonlyMap<string, Process> = new Map()
   #emptyScans = 0
 
   /** `mark`: 32 hexadecimal digits, in `markVariable` in the environment of all its processes. */
@@ -46,9 +60,9 @@ export class ProcessTree {
     this.#processes = processes
   }
 
-  /** Whether nothing of the command runs any more: enough scans, `lookAgainMs` apart, found nothing. */
+  /** Whether the scans, `scanEveryMs` apart, have shown that nothing of the command runs any more. */
   get isGone(): boolean {
-    return this.#emptyScans >= emptyScansMin
+    return this.#emptyScans >= emptyScansMax
   }
 
   started(leader: number): void {
@@ -68,9 +82,10 @@ export class ProcessTree {
 
   /** The living processes of the command. */
   scan(): readonly Member[] {
-    const { members, isComplete } = this.#processes === null ? this.#scanGroup() : this.#scanProcesses(this.#processes)
+    const { members, isConclusive } =
+      this.#processes === null ? this.#scanGroup() : this.#scanProcesses(this.#processes)
     if (members.length > 0) this.#emptyScans = 0
-    else this.#emptyScans = isComplete ? emptyScansMin : this.#emptyScans + 1
+    else this.#emptyScans = isConclusive ? emptyScansMax : this.#emptyScans + 1
     return members
   }
 
@@ -87,33 +102,47 @@ export class ProcessTree {
     return true
   }
 
-  #scanProcesses(processes: Processes): { readonly members: readonly Member[]; readonly isComplete: boolean } {
-    const startedBefore = processes.startedSoFar()
-    const all = processes.list()
-    if (!this.#isSessionOurs(all)) this.#leader = null
-    let isComplete = true
-    const ours = all.filter((process) => {
-      if (process.session === this.#leader || this.#known.has(identityOf(process))) return true
-      if (process.isDead) return false
-      const environment = processes.environmentOf(process)
-      // It is empty for a moment during `exec`.
-      if (environment === '') isComplete = false
-      return environment?.includes(this.#mark) ?? false
-    })
-    this.#known = new Set(ours.map(identityOf))
+  #scanProcesses(processes: Processes): Scan {
+    if (!this.#isSessionOurs(processes)) this.#leader = null
+    const judged = new Set<number>()
+    const ours: Process[] = []
+    let conclusive = 0
+    for (let listing = 0; listing < listingsMax && conclusive < conclusiveListingsMin; listing++) {
+      conclusive++
+      for (const pid of processes.ids()) {
+        if (judged.has(pid)) continue
+        const process = processes.read(pid)
+        const isGone = process === null || process.isDead
+        const isOurs = process === null ? null : this.#isOurs(process, processes)
+        if (isGone || isOurs === null) conclusive = 0
+        if (isGone || isOurs !== null) judged.add(pid)
+        if (process !== null && isOurs === true) ours.push(process)
+      }
+      if (ours.some(({ isDead }) => !isDead)) break
+    }
+    this.#known = new Map(ours.map((process) => [identityOf(process), process]))
     return {
       members: ours.flatMap(({ isDead, pid, group }) => (isDead ? [] : [{ target: pid, group }])),
-      isComplete: isComplete && startedBefore !== null && startedBefore === processes.startedSoFar(),
+      isConclusive: conclusive >= conclusiveListingsMin,
     }
+  }
+
+  /** Null if that cannot be said at this moment. */
+  #isOurs(process: Process, processes: Processes): boolean | null {
+    if (process.session === this.#leader || this.#known.has(identityOf(process))) return true
+    return process.isDead ? null : (processes.environmentOf(process)?.includes(this.#mark) ?? null)
   }
 
   /**
    * The system gives the leader's id to another process only when its session is empty. So it is the same session as
    * long as each scan finds a process in it that the scan before had found.
    */
-  #isSessionOurs(all: readonly Process[]): boolean {
+  #isSessionOurs(processes: Processes): boolean {
     if (!this.#isLeaderReaped) return true
-    return all.some((process) => process.session === this.#leader && this.#known.has(identityOf(process)))
+    return [...this.#known.values()].some(({ pid }) => {
+      const process = processes.read(pid)
+      return process !== null && process.session === this.#leader && this.#known.has(identityOf(process))
+    })
   }
 
   #identityOf(pid: number): string | null {
@@ -121,11 +150,12 @@ export class ProcessTree {
     return found === null ? null : identityOf(found)
   }
 
-  #scanGroup(): { readonly members: readonly Member[]; readonly isComplete: boolean } {
+  #scanGroup(): Scan {
     const leader = this.#leader
-    if (leader !== null && send(-leader, 0)) return { members: [{ target: -leader, group: leader }], isComplete: true }
+    if (leader !== null && send(-leader, 0))
+      return { members: [{ target: -leader, group: leader }], isConclusive: true }
     if (this.#isLeaderReaped) this.#leader = null
-    return { members: [], isComplete: true }
+    return { members: [], isConclusive: true }
   }
 }
 

@@ -1,8 +1,8 @@
-// What Linux tells of all processes in /proc (see proc(5)). It is no snapshot: a process that starts while we read may
-// be missing. `startedSoFar` shows whether one did.
+// What Linux tells of all processes in /proc (see proc(5)). It is no snapshot: processes start and end while we read.
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 
-/** `PF_KTHREAD` of the flags in /proc/PID/stat. */
+/** `PF_EXITING` and `PF_KTHREAD` of the flags in /proc/PID/stat. */
+const exitingFlag = 0x00000004
 const kernelThreadFlag = 0x00200000
 
 export interface Process {
@@ -10,10 +10,12 @@ export interface Process {
   readonly group: number
   /** 0 in a container, as of `docker exec`, if the session was begun outside. */
   readonly session: number
-  /** A thread of the kernel, which never has an environment. */
-  readonly isOfKernel: boolean
+  /** A thread of the kernel, or a program that was started without any variable. */
+  readonly hasNoEnvironment: boolean
   /** In ticks since boot. Together with `pid` it names a process for ever. */
   readonly startedAt: string
+  /** It is ending, and may have lost its environment already. */
+  readonly isEnding: boolean
   /** It has ended, but nobody has waited for it yet. */
   readonly isDead: boolean
   /** Its first thread has ended. /proc shows it as dead, though others run. */
@@ -32,36 +34,27 @@ export class Processes {
     return existsSync('/proc/self/stat') ? new Processes('/proc') : null
   }
 
-  /** All processes but this one. */
-  list(): readonly Process[] {
-    return readdirSync(this.#folder).flatMap((name) => {
-      const pid = Number(name)
-      const found = Number.isInteger(pid) && pid !== process.pid ? this.read(pid) : null
-      return found === null ? [] : [found]
-    })
+  /** Of all processes but this one. The highest come first: they are mostly the newest, and the first to end. */
+  ids(): readonly number[] {
+    const ids = readdirSync(this.#folder).map(Number)
+    return ids.filter((pid) => Number.isInteger(pid) && pid !== process.pid).sort((a, b) => b - a)
   }
 
-  /** Null if the process is gone, or belongs to another user. */
-  environmentOf({ pid, isOfKernel, isWithoutMainThread }: Process): string | null {
-    if (isOfKernel) return null
+  /**
+   * Empty if it has none, or belongs to another user. Null if that cannot be said at this moment: the process is between
+   * two programs, or ends.
+   */
+  environmentOf({ pid, hasNoEnvironment, isWithoutMainThread }: Process): string | null {
+    if (hasNoEnvironment) return ''
     const folder = `${this.#folder}/${pid}`
     try {
-      if (!isWithoutMainThread) return readFileSync(`${folder}/environ`, 'latin1')
-      const threads = readdirSync(`${folder}/task`)
-      return threads.map((thread) => readFileSync(`${folder}/task/${thread}/environ`, 'latin1')).join('')
+      const thread = isWithoutMainThread ? readdirSync(`${folder}/task`).find((id) => id !== String(pid)) : undefined
+      return (
+        readFileSync(thread === undefined ? `${folder}/environ` : `${folder}/task/${thread}/environ`, 'latin1') || null
+      )
     } catch {
-      return null
-    }
-  }
-
-  /** How many processes and threads were started since boot; null if the system does not say. */
-  startedSoFar(): number | null {
-    try {
-      const [, count] = /^processes (\d+)$/m.exec(readFileSync(`${this.#folder}/stat`, 'latin1')) ?? []
-      // Some sandboxes always say 0.
-      return Number(count) || null
-    } catch {
-      return null
+      // The files of a process that ends belong to root.
+      return this.read(pid)?.isEnding === false ? '' : null
     }
   }
 
@@ -74,12 +67,16 @@ export class Processes {
       const field = (number: number): string => fields[number - 3] ?? ''
       const isZombie = field(3) === 'Z'
       const isWithoutMainThread = isZombie && Number(field(20)) > 1
+      const flags = Number(field(9))
+      // `exec` says where the code begins only after it has said where the environment begins and ends.
+      const isEmpty = Number(field(26)) > 0 && Number(field(50)) > 0 && field(50) === field(51)
       return {
         pid,
         group: Number(field(5)),
         session: Number(field(6)),
-        isOfKernel: (Number(field(9)) & kernelThreadFlag) !== 0,
+        hasNoEnvironment: (flags & kernelThreadFlag) !== 0 || isEmpty,
         startedAt: field(22),
+        isEnding: (flags & exitingFlag) !== 0 && !isWithoutMainThread,
         isDead: field(3) === 'X' || (isZombie && !isWithoutMainThread),
         isWithoutMainThread,
       }

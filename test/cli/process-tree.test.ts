@@ -9,6 +9,7 @@ import { ProcessTree } from '../../src/cli/process-tree.ts'
 
 const mark = 'a'.repeat(32)
 const leader = 100
+const exiting = 0x4
 
 interface Facts {
   readonly pid: number
@@ -18,33 +19,37 @@ interface Facts {
   readonly threads?: number
   /** Of the kernel's `PF_` flags. */
   readonly flags?: number
-  readonly environment?: string
+  /** Null between two programs. */
+  readonly environment?: string | null
 }
 
 /** A system whose processes the test starts and ends. */
 function system(t: Test) {
   const folder = mkdtempSync(join(tmpdir(), 'holdfast-test-'))
   t.teardown(() => rmSync(folder, { recursive: true, force: true }))
-  let started = 1000
-  const count = (): void => writeFileSync(join(folder, 'stat'), `cpu  1 2 3\nprocesses ${started}\nprocs_running 1\n`)
-  count()
   return {
     processes: new Processes(folder),
     start({ pid, session, startedAt = 5, state = 'S', threads = 1, flags = 0, environment = 'A=b\0' }: Facts): void {
       const home = join(folder, String(pid))
       mkdirSync(join(home, 'task', String(pid + 1)), { recursive: true })
-      const fields = ['1', session, session, 0, -1, flags, 0, 0, 0, 0, 0, 0, 0, 0, 20, 0, threads, 0, startedAt, 0]
+      const fields = [1, session, session, 0, -1, flags, 0, 0, 0, 0, 0, 0, 0, 0, 20, 0, threads, 0, startedAt, 0, 0, 0]
+      const [code, from, to] = environment === null ? [0, 0, 0] : [4096, 9000, 9000 + environment.length]
+      fields.push(code, ...Array<number>(23).fill(0), from, to, 0)
       writeFileSync(join(home, 'stat'), `${pid} (a) b (c) ${state} ${fields.join(' ')}\n`)
-      writeFileSync(join(home, 'environ'), state === 'Z' ? '' : environment)
-      writeFileSync(join(home, 'task', String(pid + 1), 'environ'), environment)
-      started++
-      count()
+      writeFileSync(join(home, 'environ'), state === 'Z' ? '' : (environment ?? ''))
+      writeFileSync(join(home, 'task', String(pid + 1), 'environ'), environment ?? '')
     },
+    /** As for a process of another user. */
+    hide: (pid: number): void => rmSync(join(folder, String(pid), 'environ')),
     end: (pid: number): void => rmSync(join(folder, String(pid)), { recursive: true }),
   }
 }
 
-const pidsOf = (tree: ProcessTree): readonly number[] => tree.scan().map(({ target }) => target)
+const pidsOf = (tree: ProcessTree): readonly number[] =>
+  tree
+    .scan()
+    .map(({ target }) => target)
+    .sort((a, b) => a - b)
 
 t.test('a process belongs to the command by its session, or by the mark in its environment', async (t) => {
   const { processes, start } = system(t)
@@ -68,7 +73,7 @@ t.test(
   'threads of the kernel are no processes that are still starting, though their environment is empty',
   async (t) => {
     const { processes, start } = system(t)
-    start({ pid: 2, session: 0, flags: 0x00208040, environment: '' })
+    start({ pid: 2, session: 0, flags: 0x00208040, environment: null })
     const tree = new ProcessTree(mark, processes)
     t.same(pidsOf(tree), [])
     t.ok(tree.isGone, 'one scan is enough')
@@ -125,28 +130,69 @@ t.test('the id of a command may belong to another process at the first look afte
   t.same(pidsOf(tree), [])
 })
 
-t.test('one look shows that nothing is left, unless a process was started meanwhile', async (t) => {
-  const { processes, start } = system(t)
+t.test('one scan shows that nothing is left, beside strangers of all kinds', async (t) => {
+  const { processes, start, hide } = system(t)
   start({ pid: 103, session: 103 })
-  const calm = new ProcessTree(mark, processes)
-  t.same(pidsOf(calm), [])
-  t.ok(calm.isGone)
-
-  let count = 1
-  processes.startedSoFar = () => count++
-  const busy = new ProcessTree(mark, processes)
-  for (let looks = 0; looks < 4; looks++) busy.scan()
-  t.notOk(busy.isGone)
-  busy.scan()
-  t.ok(busy.isGone)
+  start({ pid: 104, session: 104, environment: '' })
+  start({ pid: 105, session: 105, state: 'Z', flags: exiting })
+  start({ pid: 106, session: 106 })
+  hide(106)
+  const tree = new ProcessTree(mark, processes)
+  t.same(pidsOf(tree), [])
+  t.ok(tree.isGone)
 })
 
-t.test('an environment that is empty, as between two programs, proves nothing', async (t) => {
+/** What becomes of a process of a chain between the listing and the look at it. */
+const endings: Record<string, (world: ReturnType<typeof system>, pid: number) => void> = {
+  'is gone': ({ end }, pid) => end(pid),
+  'is dead': ({ start }, pid) => start({ pid, session: 102, state: 'Z', flags: exiting }),
+  'has lost its environment': ({ start }, pid) => start({ pid, session: 102, flags: exiting, environment: null }),
+  'has given its files to root': ({ start, hide }, pid) => {
+    start({ pid, session: 102, flags: exiting, environment: null })
+    hide(pid)
+  },
+}
+
+for (const [what, ending] of Object.entries(endings))
+  t.test(`a chain is not taken for ended when each of its processes ${what} before it is looked at`, async (t) => {
+    const world = system(t)
+    const { processes, start, end } = world
+    const list = processes.ids.bind(processes)
+    let last = 102
+    start({ pid: last, session: 102, environment: `HOLDFAST_RUN=${mark}\0` })
+    processes.ids = () => {
+      for (const pid of list()) if (pid < last - 1) end(pid)
+      const listed = list()
+      if (last === 200) return listed
+      start({ pid: last + 1, session: 102, environment: `HOLDFAST_RUN=${mark}\0` })
+      ending(world, last++)
+      return listed
+    }
+    const tree = new ProcessTree(mark, processes)
+    let found: readonly number[] = []
+    while (!tree.isGone && found.length === 0) found = pidsOf(tree)
+    t.same(found, [200])
+  })
+
+t.test('a process is found that got a low id while the list was made', async (t) => {
   const { processes, start } = system(t)
-  start({ pid: 102, session: 102, environment: '' })
+  const list = processes.ids.bind(processes)
+  processes.ids = () => {
+    const listed = list()
+    start({ pid: 3, session: 102, environment: `HOLDFAST_RUN=${mark}\0` })
+    return listed
+  }
+  t.same(pidsOf(new ProcessTree(mark, processes)), [3])
+})
+
+t.test('a process between two programs may be of the command, but is not waited for without end', async (t) => {
+  const { processes, start } = system(t)
+  start({ pid: 102, session: 102, environment: null })
   const tree = new ProcessTree(mark, processes)
-  tree.scan()
+  for (let scans = 1; scans < 100; scans++) tree.scan()
   t.notOk(tree.isGone)
+  tree.scan()
+  t.ok(tree.isGone)
   start({ pid: 102, session: 102, environment: `HOLDFAST_RUN=${mark}\0` })
   t.same(pidsOf(tree), [102])
 })
