@@ -9,7 +9,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { fileURLToPath, pathToFileURL } from 'node:url'
+import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 
 process.chdir(join(dirname(fileURLToPath(import.meta.url)), '..'))
@@ -18,12 +18,15 @@ const tap = 'node_modules/.bin/tap'
 /** The rest mostly runs in threads, and in processes that are killed before they can write their coverage. */
 const server = ['raft', 'lockfsm', 'storage', 'node', 'codec', 'http'].map((folder) => `build/src/${folder}/**`)
 
+const preload = new URL('test-preload.mjs', import.meta.url).href
+const preloading = { NODE_OPTIONS: `${process.env.NODE_OPTIONS ?? ''} --import=${preload}`.trim() }
+
 const args = process.argv.slice(2)
 const isSource = args.some((argument) => argument.endsWith('.ts'))
 await run(process.execPath, ['scripts/setup.mjs', '--tap', ...(isSource ? [] : ['--build'])])
 // Most tests with real processes mainly wait, so it is faster to run more of them than there are cores.
 if (isSource) await runSources()
-else if (args.length > 0) await run(tap, ['run', ...args])
+else if (args.length > 0) await run(tap, ['run', ...args], preloading)
 else await withCoverage((recording) => run(tap, ['run', '--jobs=4'], recording))
 
 async function runSources() {
@@ -43,9 +46,7 @@ async function withCoverage(runTests) {
   const folder = join(process.cwd(), 'node_modules', '.cache', 'holdfast-coverage')
   rmSync(folder, { recursive: true, force: true })
   mkdirSync(folder, { recursive: true })
-  const preload = pathToFileURL(join(process.cwd(), 'scripts', 'test-preload.mjs')).href
-  const options = `${process.env.NODE_OPTIONS ?? ''} --import=${preload}`.trim()
-  await runTests({ HOLDFAST_COVERAGE: folder, NODE_OPTIONS: options })
+  await runTests({ HOLDFAST_COVERAGE: folder, ...preloading })
   const report = ['report', '--temp-directory', folder, '--reporter', 'text', '--all', '--src', 'build/src']
   await run('node_modules/.bin/c8', [
     ...report,
