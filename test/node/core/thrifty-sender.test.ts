@@ -1,0 +1,120 @@
+import t from 'tap'
+import { asIndex, asNodeId } from '../../../src/ids.ts'
+import { ThriftySender } from '../../../src/node/core/thrifty-sender.ts'
+import type { Effect } from '../../../src/raft/effect.ts'
+import type { RaftOptions } from '../../../src/raft/options.ts'
+import {
+  accepted,
+  becomeLeader,
+  give,
+  persistAll,
+  propose,
+  receive,
+  startCore,
+  tickAfter,
+} from '../../support/raft/core.ts'
+
+/** A busy leader whose commits are made by n2. It has just sent entry 100 to all. */
+function busyLeader(options: Partial<RaftOptions> = {}) {
+  const core = startCore({ options: { notifyCommit: 'awaited', ...options } })
+  /** The indices in each append to n3. */
+  const appends: number[][] = []
+  const sender = new ThriftySender(core.state, ({ to, message }) => {
+    if (to !== 'n3' || message.kind !== 'appendEntries') return
+    const indices = message.entries.map(({ index }) => index)
+    if (indices.some((index, place) => index !== message.prevLogIndex + 1 + place)) throw new Error('a gap')
+    appends.push(indices)
+  })
+  const carryOut = (effects: readonly Effect[]): void => {
+    for (const effect of effects) {
+      if (effect.kind === 'send') sender.send(effect)
+      if (effect.kind === 'apply') sender.committed()
+    }
+  }
+  const pass = (ms: number): void => {
+    carryOut(tickAfter(core, ms))
+    sender.turn(core.now)
+  }
+  const acknowledge = (from: string): void =>
+    carryOut(receive(core, from, accepted({ term: 1, match: core.state.log.lastIndex })))
+  const add = (payload = 'x'): void => {
+    propose(core, payload)
+    pass(0)
+    carryOut(persistAll(core))
+  }
+  const commit = (count: number, payload = 'x'): void => {
+    for (let entries = 0; entries < count; entries++) {
+      add(payload)
+      acknowledge('n2')
+    }
+  }
+  carryOut(becomeLeader(core))
+  for (const peer of ['n2', 'n3']) acknowledge(peer)
+  while (core.state.log.lastIndex < 99) {
+    commit(1)
+    acknowledge('n3')
+  }
+  pass(core.state.options.heartbeatMs)
+  commit(1)
+  appends.length = 0
+  return { core, sender, appends, pass, add, commit, acknowledge }
+}
+
+t.test('a member that commits do not need gets its entries in one append, when they stop coming', async (t) => {
+  const { appends, pass, commit } = busyLeader()
+  for (let entries = 0; entries < 3; entries++) {
+    commit(1)
+    pass(3)
+  }
+  t.same(appends, [])
+  pass(1)
+  t.same(appends, [[101, 102, 103]])
+})
+
+t.test('every 50 ms it is sent an entry at once, and is needed again if it is the fastest', async (t) => {
+  const { appends, pass, add, commit, acknowledge } = busyLeader()
+  pass(49)
+  commit(2)
+  pass(1)
+  add()
+  t.same(appends.splice(0), [[101, 102], [103]])
+  acknowledge('n3')
+  add()
+  t.same(appends, [[104]])
+})
+
+t.test('when nothing is committed for 4 ms, it gets what was held back, though entries keep coming', async (t) => {
+  const { core, sender, appends, pass, add, commit } = busyLeader()
+  commit(1)
+  add()
+  t.equal(sender.dueAt, core.now + 4)
+  pass(3)
+  add()
+  t.same(appends, [])
+  pass(1)
+  t.same(appends, [[101, 102, 103]])
+})
+
+t.test('a member whose clients wait for commits gets every entry at once', async (t) => {
+  const { core, appends, commit } = busyLeader()
+  give(core, { kind: 'commitAwaited', by: asNodeId('n3'), index: asIndex(100) })
+  commit(2)
+  t.same(appends, [[101], [102]])
+})
+
+t.test('nothing is held back from a member that is to take over', async (t) => {
+  const { core, appends, pass } = busyLeader()
+  propose(core, 'x')
+  give(core, { kind: 'transferLeadership', to: asNodeId('n3') })
+  pass(0)
+  t.same(appends, [[101]])
+})
+
+t.test('an append stays within the limits of the core', async (t) => {
+  const large = busyLeader({ appendBytesMax: 2500 })
+  large.commit(3, 'x'.repeat(1000))
+  t.same(large.appends, [[101, 102], [103]])
+  const many = busyLeader({ inflightMessagesMax: 8 })
+  many.commit(5)
+  t.same(many.appends, [[101, 102, 103, 104], [105]])
+})
