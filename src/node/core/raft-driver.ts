@@ -1,6 +1,6 @@
 // The Raft core, together with its disk, the messages that wait for a write, and the entries that have to be read back.
 // Effects are carried out in order, and all those of one step before the next input.
-import { assert, unreachable } from '../../assert.ts'
+import { unreachable } from '../../assert.ts'
 import type { NotDoneCode } from '../../codec/frame.ts'
 import { asIndex, asWriteNumber } from '../../ids.ts'
 import type { Index, WriteNumber, NodeId } from '../../ids.ts'
@@ -23,6 +23,7 @@ import { commitsByOwnDisk } from '../../raft/commit.ts'
 import { isLateAcknowledgement } from '../../raft/replication.ts'
 import { step } from '../../raft/step.ts'
 import type { LogStore } from '../../storage/log-store.ts'
+import { Backlog } from './backlog.ts'
 import { CommitLatency } from './commit-latency.ts'
 import type { DiskWriter } from './disk-writer.ts'
 import { ThriftySender } from './thrifty-sender.ts'
@@ -43,6 +44,8 @@ export interface RaftDriverEvents {
   replacementRefused(refusal: RefuseReplacement): void
   /** Whether a turn has something to do as soon as the disk is idle. */
   isDiskAwaited(): boolean
+  /** Whether anybody at this node waits for what committed entries bring. */
+  isTableAwaited(): boolean
   /** Something arrived, so a turn is due. */
   wake(): void
 }
@@ -62,8 +65,8 @@ export class RaftDriver {
   #durableWrite = asWriteNumber(0)
   #refusal: Extract<NotDoneCode, 'no_leader' | 'overloaded'> | null = null
   #changeRefusal: RefuseChange['reason'] | null = null
-  /** Committed entries that this node, as a follower, applies at the end of `drain`; null outside of it. */
-  #postponed: Entry[] | null = null
+  readonly #backlog = new Backlog()
+  #isDraining = false
 
   constructor(parts: { raft: RaftState; host: Host; store: LogStore; disk: DiskWriter; events: RaftDriverEvents }) {
     this.raft = parts.raft
@@ -93,26 +96,27 @@ export class RaftDriver {
     for (const send of ready) this.sender.send(send)
     const { role, now } = this.raft
     // Completions must come in order, so not before one that is in the inbox.
-    if (role.kind === 'follower' && this.#inbox.length === 0) return this.step({ kind: 'persisted', writeNumber, now })
+    if (role.kind === 'follower' && this.#inbox.length === 0) {
+      this.step({ kind: 'persisted', writeNumber, now })
+      if (this.#backlog.isRipe(now)) this.#events.wake()
+      return
+    }
     this.#inbox.push({ kind: 'persisted', writeNumber })
     const canWait = role.kind === 'leader' && !commitsByOwnDisk(this.raft, role) && !this.#events.isDiskAwaited()
     if (!canWait) this.#events.wake()
   }
 
-  /**
-   * Steps through everything in the inbox. The leader waits for the disk of a follower, and nobody for its lock table:
-   * so a follower begins to write new entries before it applies old ones.
-   */
+  /** Steps through everything in the inbox. A follower begins to write new entries before it applies old ones. */
   drain(now: number): void {
     // Inputs that arrive meanwhile belong to the next turn, which reads the clock after them.
     const inputs = this.#inbox
     this.#inbox = []
-    this.#postponed = []
+    this.#isDraining = true
     for (const input of inputs) this.step(timed(input, now))
-    if (this.#postponed.length > 0) this.disk.start()
-    this.#applyPostponed()
-    assert(this.#postponed.length === 0, 'applying entries commits no others')
-    this.#postponed = null
+    this.#isDraining = false
+    if (this.#backlog.isEmpty) return
+    this.disk.start()
+    if (!this.disk.busy || !this.#backlog.canWait(now) || this.#events.isTableAwaited()) this.#applyBacklog()
   }
 
   step(input: Input): void {
@@ -135,19 +139,14 @@ export class RaftDriver {
     return this.#changeRefusal
   }
 
-  #applyPostponed(): void {
-    if (this.#postponed === null || this.#postponed.length === 0) return
-    const entries = this.#postponed
-    this.#postponed = []
-    this.#events.apply(entries)
+  #applyBacklog(): void {
+    if (!this.#backlog.isEmpty) this.#events.apply(this.#backlog.take())
   }
 
   #carryOut(effect: Effect): void {
-    if (effect.kind === 'apply' && this.#postponed !== null && this.raft.role.kind === 'follower') {
-      for (const entry of effect.entries) this.#postponed.push(entry)
-      return
-    }
-    if (effect.kind !== 'persist' && effect.kind !== 'send') this.#applyPostponed()
+    if (effect.kind === 'apply' && this.#isDraining && this.raft.role.kind === 'follower')
+      return this.#backlog.add(effect.entries, this.raft.now)
+    if (effect.kind !== 'persist' && effect.kind !== 'send') this.#applyBacklog()
     switch (effect.kind) {
       case 'persist':
         return this.disk.persist(effect)

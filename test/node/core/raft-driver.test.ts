@@ -4,6 +4,7 @@ import type { WriteNumber } from '../../../src/ids.ts'
 import { RaftDriver } from '../../../src/node/core/raft-driver.ts'
 import type { RaftDriverEvents } from '../../../src/node/core/raft-driver.ts'
 import { DiskWriter } from '../../../src/node/core/disk-writer.ts'
+import type { Entry } from '../../../src/raft/entry.ts'
 import type { AppendEntries, Message } from '../../../src/raft/message.ts'
 import { createRaft } from '../../../src/raft/start.ts'
 import { defaultRaftOptions } from '../../../src/raft/options.ts'
@@ -24,6 +25,7 @@ class Bench {
   readonly sent: string[] = []
   readonly applied: number[] = []
   wakes = 0
+  isTableAwaited = true
   whenSent = (): void => {}
   whenApplied = (): void => {}
   readonly #pending: (() => void)[] = []
@@ -54,6 +56,7 @@ class Bench {
         this.applied.push(...entries.map(({ index }) => index))
         this.whenApplied()
       },
+      isTableAwaited: () => this.isTableAwaited,
       wake: () => this.wakes++,
     }
     this.core = new RaftDriver({ raft, host, store, disk, events })
@@ -153,6 +156,68 @@ t.test('a follower begins to write new entries before it applies old ones', asyn
     entries: [next],
   })
   bench.core.drain(0)
+  t.same(bench.applied, [1])
+})
+
+/** A follower for whose lock table nobody waits. It has stored `first`. */
+function unawaited(first: Entry = entry) {
+  const bench = new Bench()
+  bench.isTableAwaited = false
+  bench.append({ round: 1, entries: [first] })
+  bench.turn()
+  bench.completeDisk()
+  /** The next entry comes, and commits the last. */
+  const next = (now: number): void => {
+    const last = bench.core.raft.log.lastIndex
+    const entries = [{ ...entry, index: asIndex(last + 1) }]
+    bench.append({ round: 1, prevLogIndex: last, prevLogTerm: asTerm(1), leaderCommit: last, entries })
+    bench.turn(now)
+  }
+  return { bench, next }
+}
+
+t.test(
+  'a follower that nobody waits for applies the entries of 20 ms together, after it has acknowledged',
+  async (t) => {
+    const { bench, next } = unawaited()
+    for (const now of [0, 19, 20]) {
+      next(now)
+      const { wakes } = bench
+      bench.completeDisk()
+      t.equal(bench.wakes - wakes, now < 20 ? 0 : 1)
+    }
+    t.same(bench.applied, [])
+    bench.turn(20)
+    t.same(bench.applied, [1, 2, 3])
+  },
+)
+
+t.test('it applies them sooner for a client, a note or many bytes, and does not wait for a slow disk', async (t) => {
+  const asked = unawaited()
+  asked.next(0)
+  asked.bench.isTableAwaited = true
+  asked.bench.turn()
+  t.same(asked.bench.applied, [1])
+
+  for (const first of [{ note: { kind: 'checkpoint' } }, { payload: new Uint8Array(64 * 1024) }] as const) {
+    const { bench, next } = unawaited({ ...entry, ...first })
+    next(0)
+    t.same(bench.applied, [1])
+  }
+
+  const slow = unawaited()
+  slow.next(0)
+  slow.bench.turn(99)
+  t.same(slow.bench.applied, [])
+  slow.bench.turn(100)
+  t.same(slow.bench.applied, [1])
+})
+
+t.test('it has applied them before it learns of another term', async (t) => {
+  const { bench, next } = unawaited()
+  next(0)
+  bench.append({ round: 1, term: asTerm(2) })
+  bench.turn()
   t.same(bench.applied, [1])
 })
 

@@ -14,5 +14,6 @@ export const silentEvents: RaftDriverEvents = {
   storeVoterSince: () => {},
   replacementRefused: () => {},
   isDiskAwaited: () => false,
+  isTableAwaited: () => true,
   wake: () => {},
 }
