@@ -20,8 +20,8 @@ export const commandMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/node/commands/command-outbox.ts',
-        find: '!command.batches.delete(batch))',
-        put: '!command.batches.has(batch) || command.batches.clear())',
+        find: 'command.batches.filter((other) => other !== batch)',
+        put: '[]',
       },
     ],
   },
@@ -32,7 +32,7 @@ export const commandMutants: readonly Mutant[] = [
       {
         file: 'src/node/commands/intake.ts',
         find: 'this.#waiting.push({ node,',
-        put: "this.#waiting[command.kind === 'renewSessions' ? 'unshift' : 'push']({ node,",
+        put: "this.#waiting[decodeCommand(bytes).command.kind === 'renewSessions' ? 'unshift' : 'push']({ node,",
       },
     ],
   },

@@ -2,6 +2,7 @@
 // Grants are not: no lock ends before the time that its holder was told. They run out, because renewals are refused.
 import type { Access } from '../../access/access.ts'
 import { since } from '../../lockfsm/state/version.ts'
+import { TransientMap } from '../../transient.ts'
 import type { ServedNode } from '../backend.ts'
 import type { ProblemDetails } from '../problem.ts'
 import type { Pass } from './pass.ts'
@@ -20,7 +21,7 @@ type End = (problem: ProblemDetails) => void
 
 export class Revocations {
   readonly #node: ServedNode
-  readonly #waits = new Map<Pass, End>()
+  readonly #waits = new TransientMap<Pass, End>()
   readonly #streams = new Map<Pass, End>()
   readonly #stopListening: () => void
   readonly #after: After
@@ -48,7 +49,8 @@ export class Revocations {
   }
 
   forget(pass: Pass): void {
-    if (!this.#waits.delete(pass)) this.#streams.delete(pass)
+    this.#waits.delete(pass)
+    this.#streams.delete(pass)
   }
 
   close(): void {

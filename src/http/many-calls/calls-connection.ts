@@ -276,13 +276,15 @@ export class CallsConnection implements LineConnection {
   }
 }
 
+const withoutSchema: AskedCall['writer'] = { textOf: (_status, answer) => JSON.stringify(answer) }
+
 function askedCall({ id, body }: Line, bytes: number, route: CarriedRoute | null): AskedCall {
   return {
     id,
     // Where all fields are optional, the body may be absent.
     body: body === undefined && route?.hasBody === true ? {} : body,
     bytes,
-    textOf: (status, answer) => (route === null ? JSON.stringify(answer) : route.textOf(status, answer)),
+    writer: route ?? withoutSchema,
   }
 }
 

@@ -30,7 +30,7 @@ export interface AskedCall {
   /** What the call counts for while it is worked on. */
   readonly bytes: number
   /** Makes JSON of an answer. */
-  textOf(status: number, body: unknown): string
+  readonly writer: { textOf(status: number, body: unknown): string }
 }
 
 export class LineReply implements Reply {
@@ -68,7 +68,7 @@ export class LineReply implements Reply {
   }
 
   send(status: number, body: unknown, index: number | null): void {
-    const text = status === 204 ? '' : `,"body":${this.call.textOf(status, body)}`
+    const text = status === 204 ? '' : `,"body":${this.call.writer.textOf(status, body)}`
     this.#write(status, text, index)
   }
 

@@ -152,8 +152,8 @@ export function acquireCommand(
   checkSessionFields(body, backend)
   if (terms.minHoldMs > 0) checkVersion('minHoldMs', since.minHold, backend)
   if (terms.mode !== 'exclusive') checkVersion(`mode ${terms.mode}`, since.modes, backend)
-  for (const field of ['maxHoldMs', 'lockDelayMs'] as const)
-    if (terms[field] > 0) checkVersion(field, since.holdingRules, backend)
+  if (terms.maxHoldMs > 0) checkVersion('maxHoldMs', since.holdingRules, backend)
+  if (terms.lockDelayMs > 0) checkVersion('lockDelayMs', since.holdingRules, backend)
   const once = onceIn(body, backend)
   if (once !== null) checkVersion('once', since.once, backend)
   return {
@@ -167,7 +167,13 @@ export function acquireCommand(
     owner: body.owner ?? null,
     metadata: metadataText(body.metadata),
     once,
-    ...terms,
+    mode: terms.mode,
+    permits: terms.permits,
+    limit: terms.limit,
+    minHoldMs: terms.minHoldMs,
+    maxHoldMs: terms.maxHoldMs,
+    lockDelayMs: terms.lockDelayMs,
+    others: terms.others,
   }
 }
 

@@ -15,6 +15,7 @@ import type { CarriedCall } from '../many-calls/call-table.ts'
 import type { ErrorCode } from '../errors.ts'
 import { HttpReply } from '../http-reply.ts'
 import { bodyMayBeAbsent, noBody } from '../json-body.ts'
+import { sendResult } from '../outcomes.ts'
 import { beginRead } from '../read.ts'
 import type { ReadSetup } from '../read.ts'
 import type { Reply } from '../reply.ts'
@@ -54,7 +55,9 @@ interface Counted {
 }
 
 interface CommandRoute<Params extends TSchema, Query extends TSchema, Body extends TSchema>
-  extends Route<Params, Query, Body>, Counted, Pick<ClientCallSetup, 'send'> {
+  extends Route<Params, Query, Body>, Counted {
+  /** Default: `sendResult`. */
+  readonly send?: ClientCallSetup['send']
   /** May throw InvalidRequest. */
   readonly command: (asked: Asked<Params, Query, Body>) => UnstampedCommand
 }
@@ -95,13 +98,13 @@ export class Routes {
     methodAndPath: MethodAndPath,
     route: CommandRoute<Params, Query, Body>,
   ): void {
-    const { command: commandOf, metric, send, problems = [] } = route
+    const { command: commandOf, metric, send = sendResult, problems = [] } = route
     const backend = this.#backend
     const meter = backend.metrics.meter(metric)
     this.#addCall(methodAndPath, { ...route, problems: [...problemsOfCommands, ...problems] }, (reply, asked, pass) => {
       const command = pass.sign(commandOf(asked))
       const waitMs = command.kind === 'acquire' ? command.pollMs : 0
-      beginCall(backend, reply, { command, pass, waitMs, meter, ...(send === undefined ? {} : { send }) })
+      beginCall(backend, reply, { command, pass, waitMs, meter, send })
     })
   }
 

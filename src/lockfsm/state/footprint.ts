@@ -2,7 +2,7 @@
 // has loaded them has the same as one that lived through the history.
 import { costs, textBytes } from '../memory/costs.ts'
 import type { LockState, Request, Session } from './state.ts'
-import { alone, heldTerms } from './terms.ts'
+import { alone, isOrdinary } from './terms.ts'
 import type { HeldTerms } from './terms.ts'
 import type { RunRecord } from './jobs.ts'
 
@@ -37,6 +37,6 @@ export function runBytes({ lock, name, requestId, owner, identity }: RunRecord):
 
 /** Requests that ask for nothing special share their terms, with or without an identity. */
 function termsBytes(terms: HeldTerms): number {
-  if (terms === alone || heldTerms(terms) === alone) return 0
+  if (terms === alone || isOrdinary(terms)) return 0
   return costs.terms + textBytes(terms.identity) + textBytes(terms.once?.run ?? null)
 }

@@ -59,32 +59,16 @@ export const defaultTerms: Terms = Object.freeze({
 /** The same of a request, which is nearly every one. */
 export const alone: HeldTerms = Object.freeze({ ...defaultTerms, fence: null, revision: 0, identity: null })
 
-/** `alone` itself if these terms are no others. */
-export function heldTerms(
-  {
-    mode,
-    permits,
-    limit,
-    minHoldMs,
-    maxHoldMs,
-    lockDelayMs,
-    once,
-    others,
-    fence,
-    revision,
-  }: Omit<HeldTerms, 'identity'>,
-  identity: string | null = null,
-): HeldTerms {
+/** Whether they are those of `alone`, whoever's they are. */
+export function isOrdinary(terms: Omit<HeldTerms, 'identity'>): boolean {
+  const { mode, minHoldMs, maxHoldMs, lockDelayMs, once, others, fence, revision } = terms
   const isTimed = minHoldMs > 0 || maxHoldMs > 0 || lockDelayMs > 0
-  if (
-    mode === 'exclusive' &&
-    !isTimed &&
-    once === null &&
-    others === null &&
-    fence === null &&
-    revision === 0 &&
-    identity === null
-  )
-    return alone
+  return mode === 'exclusive' && !isTimed && once === null && others === null && fence === null && revision === 0
+}
+
+/** `alone` itself if these terms are no others. */
+export function heldTerms(terms: Omit<HeldTerms, 'identity'>, identity: string | null = null): HeldTerms {
+  if (identity === null && isOrdinary(terms)) return alone
+  const { mode, permits, limit, minHoldMs, maxHoldMs, lockDelayMs, once, others, fence, revision } = terms
   return { mode, permits, limit, minHoldMs, maxHoldMs, lockDelayMs, once, others, fence, revision, identity }
 }

@@ -11,6 +11,7 @@ import type { Outcome, Result } from '../../lockfsm/state/outcome.ts'
 import { createsRequest, takesRoom } from './submission.ts'
 import type { CommandBatch } from './command-batch.ts'
 import type { Arrived } from './intake.ts'
+import { OwnCommand } from './own-command.ts'
 import type { Submission, Submitted, Submitter, UnstampedCommand } from './submission.ts'
 
 /**
@@ -19,28 +20,15 @@ import type { Submission, Submitted, Submitter, UnstampedCommand } from './submi
  */
 const windowBytes = 4 * 1024 * 1024
 
-const noBytes = new Uint8Array(0)
-
 interface OpenBatch extends CommandBatch {
   readonly commands: Uint8Array[]
   readonly arrived: Arrived[]
+  /** The `batches` of its commands that are in no other. */
+  readonly alone: readonly number[]
 }
 
 /** If this node leads, its intake takes `arrived`, and nothing is decoded. */
 export type OwnBatch = Readonly<OpenBatch>
-
-interface OwnCommand extends Submitted {
-  readonly submission: Submission
-  number: number | null
-  /** Empty until the command is numbered. */
-  bytes: Uint8Array
-  /** The batches with this command that were not refused. */
-  readonly batches: Set<number>
-  /** The batch that went over the current route; null if none did. */
-  onRoute: number | null
-  abandoned: boolean
-  isTakenBack: boolean
-}
 
 export interface CommandOutboxParts {
   readonly node: NodeId
@@ -78,25 +66,7 @@ export class CommandOutbox implements Submitter {
   }
 
   submit(submission: Submission): Submitted {
-    const command: OwnCommand = {
-      submission,
-      number: null,
-      bytes: noBytes,
-      batches: new Set(),
-      onRoute: null,
-      abandoned: false,
-      isTakenBack: false,
-      takeBack: () => {
-        if (command.number !== null) return false
-        if (!command.isTakenBack) this.#takenBack++
-        command.isTakenBack = true
-        if (this.#takenBack * 2 > this.#unsent.length) this.#dropTakenBack()
-        return true
-      },
-      abandon: () => {
-        command.abandoned = true
-      },
-    }
+    const command = new OwnCommand(submission, this.#onTakenBack)
     this.#unsent.push(command)
     return command
   }
@@ -112,14 +82,16 @@ export class CommandOutbox implements Submitter {
    * nothing. Commands that have to be sent again come before new ones.
    */
   nextBatch(ready: boolean): OwnBatch | null {
-    const batch: OpenBatch = { batch: this.#lastBatch + 1, commands: [], arrived: [] }
+    if (this.#position === this.#sent.length && this.#unsent.length === 0) return null
+    const number = this.#lastBatch + 1
+    const batch: OpenBatch = { batch: number, commands: [], arrived: [], alone: [number] }
     while (this.#position < this.#sent.length && this.#bytesOnRoute < windowBytes) {
       const command = this.#sent[this.#position++]
       if (command !== undefined && !command.abandoned && command.onRoute === null) this.#put(command, batch)
     }
     if (this.#position === this.#sent.length) this.#putUnsent(ready, batch)
     if (batch.commands.length === 0) return null
-    this.#lastBatch = batch.batch
+    this.#lastBatch = number
     return batch
   }
 
@@ -136,8 +108,9 @@ export class CommandOutbox implements Submitter {
     const hopeless = new Set<OwnCommand>()
     let [again, shouldWait] = [Infinity, false]
     for (const [position, command] of this.#sent.entries()) {
-      if (!refused.has(command.number ?? 0) || !command.batches.delete(batch)) continue
-      const isLast = command.batches.size === 0
+      if (!refused.has(command.number ?? 0) || !command.batches.includes(batch)) continue
+      command.batches = command.batches.filter((other) => other !== batch)
+      const isLast = command.batches.length === 0
       if (isLast) hopeless.add(command)
       // Otherwise a later copy is under way, and this refusal belongs to an earlier route.
       if (command.onRoute !== batch) continue
@@ -162,9 +135,7 @@ export class CommandOutbox implements Submitter {
       waiting.submission.settled({ kind: 'outcome', index, result })
       return
     }
-    const notApplied = this.#takeUpTo(to.number)
-    const command = notApplied.at(-1)?.number === to.number ? notApplied.pop() : undefined
-    for (const { submission } of notApplied) submission.settled({ kind: 'notDone', code: 'no_leader' })
+    const command = this.#takeApplied(to.number)
     if (command === undefined) return
     if (result.kind === 'queued') {
       this.#queued.set(to.number, command)
@@ -247,19 +218,17 @@ export class CommandOutbox implements Submitter {
     this.#position = this.#sent.length
   }
 
-  /**
-   * Called when more than half of the unsent commands were taken back: while nothing can be sent, nothing else removes
-   * them.
-   */
-  #dropTakenBack(): void {
+  /** While nothing can be sent, nothing else removes them. */
+  readonly #onTakenBack = (): void => {
+    if (++this.#takenBack * 2 <= this.#unsent.length) return
     this.#unsent = this.#unsent.filter(({ isTakenBack }) => !isTakenBack)
     this.#takenBack = 0
   }
 
-  #put(command: OwnCommand, { batch, commands, arrived }: OpenBatch): void {
+  #put(command: OwnCommand, { batch, commands, arrived, alone }: OpenBatch): void {
     const { number, bytes, submission } = command
     assert(number !== null, 'a command that is sent has a number')
-    command.batches.add(batch)
+    command.batches = command.batches.length === 0 ? alone : [...command.batches, batch]
     command.onRoute = batch
     this.#bytesOnRoute += bytes.length
     commands.push(bytes)
@@ -270,6 +239,19 @@ export class CommandOutbox implements Submitter {
     if (command.onRoute === null) return
     command.onRoute = null
     this.#bytesOnRoute -= command.bytes.length
+  }
+
+  /** Removes and returns the sent command with this number. Those before it will never be applied. */
+  #takeApplied(number: number): OwnCommand | undefined {
+    if ((this.#sent[0]?.number ?? Infinity) < number)
+      for (const { submission } of this.#takeUpTo(number - 1))
+        submission.settled({ kind: 'notDone', code: 'no_leader' })
+    const command = this.#sent[0]
+    if (command?.number !== number) return undefined
+    this.#sent.shift()
+    this.#position = Math.max(0, this.#position - 1)
+    this.#leaveRoute(command)
+    return command
   }
 
   /** Removes and returns the sent commands up to `number`. */
@@ -299,8 +281,9 @@ export class CommandOutbox implements Submitter {
   }
 }
 
+/** In place: a copy of an acquire takes longer than encoding it. */
 function stamped(command: UnstampedCommand, submittedAt: ClusterTime): Command {
   return command.kind === 'acquire' || command.kind === 'openSession'
-    ? Object.assign({}, command, { submittedAt })
+    ? Object.assign(command, { submittedAt })
     : command
 }

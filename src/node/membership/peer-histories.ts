@@ -93,7 +93,8 @@ export class PeerHistories {
     if (known === undefined) return
     const isNewer = term > known.ackTerm || (term === known.ackTerm && index > known.ackIndex)
     if (!isNewer) return
-    this.#peers.set(node, { ...known, ackTerm: term, ackIndex: index, ackEpoch: known.epoch })
+    const { diskId, epoch } = known
+    this.#peers.set(node, { node, diskId, epoch, ackTerm: term, ackIndex: index, ackEpoch: epoch })
     this.#hasChanges = true
   }
 
