@@ -40,10 +40,10 @@ type Shape<Of extends Fields> = {
 } & { [Name in keyof Of as undefined extends Checked<Of[Name]> ? Name : never]?: Checked<Of[Name]> }
 
 export function shapeOf<Of extends Fields>(fields: Of): Check<Shape<Of>> {
-  const checks = Object.entries(fields)
+  const checks = Object.entries(fields).map(([name, check]) => ({ name, check }))
   return (value): value is Shape<Of> => {
     if (!isRecord(value)) return false
-    for (const [name, check] of checks) if (!check(value[name])) return false
+    for (const { name, check } of checks) if (!check(value[name])) return false
     return true
   }
 }

@@ -18,7 +18,8 @@ export class OwnLocks {
   readonly #reported = new Set<string>()
 
   add({ name, token }: Named): void {
-    this.#tokens.set(name, [...(this.#tokens.get(name) ?? []), token])
+    const others = this.#tokens.get(name)
+    this.#tokens.set(name, others === undefined ? [token] : [...others, token])
   }
 
   remove({ name, token }: Named): void {
