@@ -3,7 +3,7 @@
 // everything that these packages need, and some of that refuses the oldest Node.js that we support: `overrides` in a
 // package.json count only in its own checkout.
 import { createHash } from 'node:crypto'
-import { cpSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { basename, dirname, join, relative } from 'node:path'
 import { licencesOf } from './licences.mjs'
@@ -17,9 +17,11 @@ const mark = join(folder, 'made-from')
 
 /** To be called in the folder of the repository after each compilation. Does nothing that has been done. */
 export async function bundleServerPackages() {
-  const lock = createHash('sha256').update(readFileSync('package-lock.json')).update(names.join()).digest('hex')
+  const recipe = readFileSync(new URL(import.meta.url))
+  const lock = createHash('sha256').update(readFileSync('package-lock.json')).update(recipe).digest('hex')
   if (!existsSync(mark) || readFileSync(mark, 'utf8') !== lock) {
     rmSync(folder, { recursive: true, force: true })
+    mkdirSync(folder, { recursive: true })
     const inputs = await Promise.all(names.map(bundle))
     // Next to the code that looks for it.
     cpSync(join(dirname(require.resolve('@fastify/swagger-ui')), 'static'), join(folder, 'static'), { recursive: true })
@@ -32,19 +34,26 @@ export async function bundleServerPackages() {
 /** Returns the files that it was made from. */
 async function bundle(name) {
   const { build } = await import('esbuild')
-  // By this line, which never runs, Node.js finds the names that a module can import.
   const first = before[name] ?? []
   for (const one of first) await import(one)
   const exported = Object.keys(await import(name)).filter((key) => /^[A-Za-z]\w*$/.test(key) && key !== 'default')
+  // Node.js reads a file that a module imports twice, first to find the names that it exports. For the code itself that
+  // took a fifth of the start of a node. It finds them in the last line, which never runs.
+  const code = `${basename(name)}.code.cjs`
+  const lines = [
+    `const all = require('./${code}')`,
+    'module.exports = all',
+    `0 && (module.exports = { ${exported.join()} })`,
+  ]
+  writeFileSync(join(folder, fileOf(name)), `${lines.join('\n')}\n`)
   const { metafile } = await build({
     entryPoints: [require.resolve(name)],
-    outfile: join(folder, fileOf(name)),
+    outfile: join(folder, code),
     inject: first.map((one) => require.resolve(one)),
     bundle: true,
     platform: 'node',
     target: 'node20',
     format: 'cjs',
-    footer: { js: `0 && (module.exports = { ${exported.join(', ')} })` },
     metafile: true,
     logLevel: 'error',
     plugins: [{ name: 'static files', setup: moveStaticFiles }],
