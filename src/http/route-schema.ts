@@ -1,8 +1,7 @@
 // How a route declares what it may answer: schemas by status, and the codes of its errors. So the schemas that validate
 // and serialise are those of the OpenAPI document.
 //
-// Problems are declared for the document but not given to Fastify. They all have the same shape, and Fastify would
-// compile a hundred serialisers for them, which takes a quarter of a second at every start.
+// Problems are declared for the document but not given to Fastify, because they all have the same shape.
 import type { FastifySchema } from 'fastify'
 import type { TSchema } from 'typebox'
 import type { Right } from '../access/rights.ts'

@@ -11,6 +11,7 @@ import { addClusterRoutes } from './routes/cluster.ts'
 import { addConsoleRoutes } from './routes/console.ts'
 import { stamp, stampAnswers } from './backend.ts'
 import type { App, Backend, ServedNode } from './backend.ts'
+import { compileSchemasWhenNeeded } from './compiled-schemas.ts'
 import { Connections } from './connections.ts'
 import { formats } from './formats.ts'
 import { answerInOrder } from './pipelining.ts'
@@ -91,6 +92,7 @@ export async function buildServer(node: ServedNode, setup: ServerSetup): Promise
     calls.add(route)
   })
   demandNeeds(app)
+  compileSchemasWhenNeeded(app)
   addOpenApiRoute(app)
   addSessionRoutes(app, backend)
   addLockRoutes(app, backend)

@@ -1,9 +1,11 @@
 // Which calls a connection for many calls carries: those that change or read the lock table, except long lists. Each is
 // the call of the HTTP API with the same method and path, and is checked by the same schemas.
-import type { FastifySchema, FastifySchemaValidationError, RouteOptions } from 'fastify'
+import type { FastifySchemaValidationError, RouteOptions } from 'fastify'
 import findMyWay from 'find-my-way'
 import type { Caller } from '../access/gate.ts'
 import type { App } from '../backend.ts'
+import { checkOf, serializerOf } from '../compiled-schemas.ts'
+import type { Check, Serializer } from '../compiled-schemas.ts'
 import { limits } from '../limits.ts'
 import type { Reply } from '../reply.ts'
 
@@ -26,7 +28,8 @@ declare module 'fastify' {
   }
 }
 
-type Part = 'params' | 'querystring' | 'body'
+const parts = ['params', 'querystring', 'body'] as const
+type Part = (typeof parts)[number]
 
 interface Violation {
   readonly part: Part
@@ -36,67 +39,41 @@ interface Violation {
 export class CarriedRoute {
   readonly begin: CarriedCall
   readonly bodyBytesMax: number
-  /** Null if the call takes no body. */
   readonly hasBody: boolean
-  readonly #app: App
-  readonly #schema: FastifySchema
-  readonly #where: { readonly method: string; readonly url: string }
-  readonly #validators = new Map<Part, Validator>()
-  readonly #serializers = new Map<number, (body: unknown) => string>()
+  readonly #checks: { readonly part: Part; readonly check: Check }[] = []
+  readonly #serializers = new Map<number, Serializer>()
 
   constructor(app: App, begin: CarriedCall, { method, url, schema = {}, bodyLimit }: RouteOptions) {
     this.begin = begin
     this.bodyBytesMax = bodyLimit ?? limits.bodyBytesMax
     this.hasBody = schema.body !== undefined
-    this.#app = app
-    this.#schema = schema
-    this.#where = { method: String(method), url }
+    const where = { method: String(method), url }
+    for (const part of parts) {
+      if (schema[part] === undefined) continue
+      this.#checks.push({ part, check: checkOf(app, { ...where, httpPart: part, schema: Object(schema[part]) }) })
+    }
+    for (const [httpStatus, answer] of Object.entries<object>(Object(schema.response)))
+      this.#serializers.set(Number(httpStatus), serializerOf(app, { ...where, httpStatus, schema: answer }))
   }
 
   /** What is wrong with the call; null if nothing is. */
   violationIn(asked: Readonly<Record<Part, unknown>>): Violation | null {
-    return this.#check('params', asked) ?? this.#check('querystring', asked) ?? this.#check('body', asked)
+    for (const { part, check } of this.#checks) {
+      const violations = check(asked[part])
+      if (violations === null) continue
+      const [violation] = violations
+      if (violation === undefined) throw new Error('a violated schema without a violation')
+      return { part, violation }
+    }
+    return null
   }
 
   /** The answer as JSON, with the fields that its schema names. */
   textOf(status: number, body: unknown): string {
-    const known = this.#serializers.get(status)
-    if (known !== undefined) return known(body)
-    const { response } = this.#schema
-    const schema = typeof response === 'object' && response !== null ? Object.entries(response) : []
-    const [, found] = schema.find(([name]) => name === String(status)) ?? []
-    const made = this.#app.serializerCompiler?.({ ...this.#where, schema: found, httpStatus: String(status) })
-    if (made === undefined) throw new Error(`${this.#where.url} has no answer with status ${status}`)
-    this.#serializers.set(status, made)
-    return made(body)
+    const serializer = this.#serializers.get(status)
+    if (serializer === undefined) throw new Error(`this call has no answer with status ${status}`)
+    return serializer(body)
   }
-
-  #check(part: Part, asked: Readonly<Record<Part, unknown>>): Violation | null {
-    const schema = this.#schema[part]
-    if (schema === undefined) return null
-    const validator = this.#validators.get(part) ?? this.#compile(part, schema)
-    if (validator(asked[part])) return null
-    const [violation] = validator.errors ?? []
-    if (violation === undefined) throw new Error('a violated schema without a violation')
-    return { part, violation }
-  }
-
-  #compile(part: Part, schema: unknown): Validator {
-    const validator = this.#app.validatorCompiler?.({ ...this.#where, schema, httpPart: part })
-    if (!isValidator(validator)) throw new Error('the schemas are not compiled by ajv')
-    this.#validators.set(part, validator)
-    return validator
-  }
-}
-
-/** As ajv makes it. */
-interface Validator {
-  (value: unknown): boolean
-  readonly errors?: readonly FastifySchemaValidationError[] | null
-}
-
-function isValidator(value: unknown): value is Validator {
-  return typeof value === 'function'
 }
 
 export interface FoundCall {
