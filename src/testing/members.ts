@@ -9,6 +9,7 @@ import { Member } from './member.ts'
 import { MemoryNetwork } from './memory-network.ts'
 import type { Time } from './time.ts'
 import { newestClusterVersion } from '../lockfsm/state/version.ts'
+import type { TestCertificate } from './test-identity.ts'
 import type { Keyring } from './keyring.ts'
 
 export interface MembersSetup {
@@ -18,6 +19,7 @@ export interface MembersSetup {
   readonly chance: Chance
   readonly wallClock: () => number
   readonly keyring?: Keyring | undefined
+  readonly tls?: TestCertificate | undefined
   readonly isRealTime?: boolean
   isCut(a: NodeId, b: NodeId): boolean
 }
@@ -53,11 +55,11 @@ export class Members {
 
   /** Founds a cluster. Resolves when every member is ready. */
   static async found(setup: MembersSetup): Promise<Members> {
-    const { nodes, raft, time, chance, wallClock, keyring } = setup
+    const { nodes, raft, time, chance, wallClock, keyring, tls } = setup
     const network = new MemoryNetwork({ isCut: (a, b) => setup.isCut(a, b) })
     const ids = Array.from({ length: nodes }, (_, position) => asNodeId(`n${position + 1}`))
     const created = ids.map((id) =>
-      Member.create({ id, members: ids, keyring, raft, time, chance, wallClock, network }),
+      Member.create({ id, members: ids, keyring, tls, raft, time, chance, wallClock, network }),
     )
     const members = new Members({ network, all: await Promise.all(created), time, keyring })
     for (const member of members.all) member.start()
