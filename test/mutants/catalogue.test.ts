@@ -1,7 +1,9 @@
 // Every mutant must still apply to the compiled code, and the list of others' mistakes must be complete. An edit that
 // no longer fits would be a mistake that nobody tests.
 import t from 'tap'
-import { existsSync, readFileSync } from 'node:fs'
+import { spawnSync } from 'node:child_process'
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { build, root } from '../support/compiled.ts'
 import { mutants } from './catalogue.ts'
@@ -24,6 +26,27 @@ t.test('every edit of a mutant matches the compiled code exactly once and change
     }
   }
   t.same(unfit, [])
+})
+
+t.test('no mutant is caught merely because it does not parse, or names what is not there', async (t) => {
+  const folder = mkdtempSync(join(tmpdir(), 'holdfast-test-'))
+  t.teardown(() => rmSync(folder, { recursive: true }))
+  const rules = {
+    env: { node: true, es2024: true },
+    categories: { correctness: 'off' },
+    rules: { 'no-undef': 'error' },
+  }
+  writeFileSync(join(folder, '.oxlintrc.json'), JSON.stringify(rules))
+  for (const { name, edits } of mutants) {
+    for (const [file, ofFile] of byFile(edits)) {
+      const text = edited(readFileSync(join(root, compiledPath(file)), 'utf8'), ofFile)
+      writeFileSync(join(folder, `${`${name} ${file}`.replaceAll(/\W/g, '-')}.mjs`), text)
+    }
+  }
+  const env = { ...process.env, NODE_OPTIONS: '' }
+  const linter = join(root, 'node_modules/.bin/oxlint')
+  const { status, stdout } = spawnSync(linter, ['--format', 'unix'], { cwd: folder, env, encoding: 'utf8' })
+  t.equal(status, 0, stdout)
 })
 
 t.test('an edit that matches twice or not at all is refused', async (t) => {

@@ -67,7 +67,13 @@ export const electionMutants: readonly Mutant[] = [
     number: 24,
     name: 'the index that a majority has reached is read from an unsorted list',
     breaks: 'B16',
-    edits: [{ file: 'src/raft/quorum.ts', find: 'let greatest = null;', put: 'return values[needed - 1] ?? 0;' }],
+    edits: [
+      {
+        file: 'src/raft/quorum.ts',
+        find: 'let greatest = null;',
+        put: 'let greatest = null; return values[needed - 1] ?? 0;',
+      },
+    ],
   },
   {
     name: 'a candidate counts its own vote before it is on disk',
