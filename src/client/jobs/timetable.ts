@@ -68,8 +68,9 @@ function ofCron(when: Exclude<When, Function>): Timetable {
   if (typeof cron !== 'string') throw mustBe('when', 'a cron expression, { cron, timeZone }, or a function', when)
   if (!isTimeZone(timeZone)) throw mustBe('when.timeZone', "the name of a time zone, such as 'Europe/Berlin'", timeZone)
   try {
-    // Without a function it only computes, and sets no timer.
-    const pattern = new Cron(cron.trim(), { timezone: timeZone })
+    // Without a function it only computes, and sets no timer. By its default rule, `30 2,14 * * *` would be left out in
+    // the night that has no 02:30, and run twice in the night that has two.
+    const pattern = new Cron(cron.trim(), { timezone: timeZone, fixedTimeRule: 'no-wildcard' })
     return (after) => pattern.nextRun(new Date(after))?.getTime() ?? null
   } catch (error) {
     const why = error instanceof Error ? error.message.replace(/^Cron\w+: /, '') : String(error)

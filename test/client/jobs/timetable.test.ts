@@ -28,6 +28,12 @@ t.test('a nightly job runs once in the night without its time, and once in the n
   t.same(planned(nightly, '2027-10-30T12:00Z', 2), ['2027-10-31T00:30:00Z', '2027-11-01T01:30:00Z'])
 })
 
+t.test('so does each time of a job that has several in a day', async (t) => {
+  const twiceDaily = berlin('30 2,14 * * *')
+  t.same(planned(twiceDaily, '2027-03-27T20:00Z', 2), ['2027-03-28T01:00:00Z', '2027-03-28T12:30:00Z'])
+  t.same(planned(twiceDaily, '2027-10-30T20:00Z', 2), ['2027-10-31T00:30:00Z', '2027-10-31T13:30:00Z'])
+})
+
 t.test('an hourly job runs every hour through both changes', async (t) => {
   for (const day of ['2027-03-28', '2027-10-31'])
     t.same(
