@@ -63,6 +63,14 @@ t.test('several hold a lock with --shared or --limit, and show says how', async 
   t.match(await holdfast(t, ['run', '--permits', '2', 'few', '--', 'true'], here), { code: 112, err: /limit/ })
 })
 
+t.test('a command under --shared gets the token with which all readers pass a guard', async (t) => {
+  const { fence } = JSON.parse((await holdfast(t, ['acquire', 'pages', '--shared', '--json'], here)).out)
+  const echo = ['sh', '-c', 'echo "${HOLDFAST_READING_TOKEN-none}"']
+  const reader = ['run', '--shared', 'pages', '--']
+  t.match(await holdfast(t, [...reader, ...echo], here), { code: 0, out: `${fence + 1}\n` })
+  t.match(await holdfast(t, [...reader, program, 'run', 'inner', '--', ...echo], here), { code: 0, out: 'none\n' })
+})
+
 t.test('an interrupted acquire leaves the queue', async (t) => {
   const token = tokenIn(await call(lockUrl(url, 'interrupted', 'acquire'), { body: { ttlMs: 60_000 } }))
   const waiting = start(t, ['acquire', 'interrupted', '--wait', '2m'], here)
