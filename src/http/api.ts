@@ -206,7 +206,7 @@ export const ReleaseBody = Type.Object(
 export const DowngradeBody = Type.Object({ token: Token }, closed)
 export const BreakBody = Type.Object(
   {
-    token: Type.Optional(Type.Integer({ ...Token, description: 'only the grant with this token; without it, all' })),
+    token: Type.Optional(Type.Integer({ ...Token, description: 'only this grant; without it, all, up to 10,000' })),
     reason: Type.Optional(
       formatted('label', { maxLength: limits.labelMax, description: 'for the holder, and for others' }),
     ),
@@ -311,7 +311,7 @@ export const Checked = Type.Object({
   valid: Type.Boolean(),
   endedBy: Type.Optional(EndedBy),
   reason: Type.Optional(Reason),
-  holders: Holders,
+  holders: { ...Holders, description: 'the first ones, and the one with this token' },
 })
 export const LockView = Type.Object({
   lock: Type.String(),

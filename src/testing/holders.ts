@@ -7,7 +7,10 @@ export async function readHolder(
   members: Members,
   { lock, token }: { readonly lock: string; readonly token: number | null },
 ): Promise<Holder> {
-  const { status, body } = await members.ask({ method: 'GET', url: `/v1/locks/${encodeURIComponent(lock)}` })
+  const url = `/v1/locks/${encodeURIComponent(lock)}`
+  const { status, body } = await members.ask(
+    token === null ? { method: 'GET', url } : { method: 'POST', url: `${url}/check`, payload: { token } },
+  )
   if (status !== 200) throw unexpected(status, body)
   const holder = holdersIn(body).find((held) => token === null || held.token === token)
   if (holder === undefined) throw new Error(`lock ${lock} is not held${token === null ? '' : ` under token ${token}`}`)

@@ -75,3 +75,14 @@ t.test('options that contradict each other are refused before anything is sent',
   ] as const)
     await t.rejects(client.acquire('a', options as object), { code: 'invalid_option', message })
 })
+
+t.test('a holder that no list shows can be adopted, and lose its lock', async (t) => {
+  await using cluster = await TestCluster.start({ time: 'virtual', nodes: 1 })
+  const client = cluster.client()
+  await Promise.all(Array.from({ length: 100 }, () => client.acquire('a', { mode: 'shared' })))
+  const last = await client.acquire('a', { mode: 'shared' })
+  const adopted = await cluster.client().adopt('a', last.token)
+  t.match(adopted, { mode: 'shared', fence: 1, sequence: last.sequence })
+  await cluster.loseLock(last)
+  t.equal((await client.inspect('a')).holderCount, 100)
+})
