@@ -19,7 +19,9 @@ export function addProclaim(program: Command): void {
     .argument('<value>', 'such as an address', plainText)
   withConnection(command).action(async (lock: string, token: number, value: string, flags: ConnectionFlags) => {
     await using store = openStore(flags)
-    await new Proclaimer((proclamation) => store.operations.proclaim(lock, token, proclamation)).proclaim({ value }, {})
+    await new Proclaimer(store.operations.proclaiming, (proclamation) =>
+      store.operations.proclaim(lock, token, proclamation),
+    ).proclaim({ value }, {})
     new Output(flags).result({ lock, token, value }, () => [])
   })
 }

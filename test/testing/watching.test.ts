@@ -122,3 +122,24 @@ t.test(
     t.throws(() => client.observe('x'), { code: 'closed' })
   },
 )
+
+t.test('a value that waits for the one before it keeps to its own time limit and signal', async (t) => {
+  await using cluster = await TestCluster.start({ time: 'virtual', nodes: 1 })
+  const client = cluster.client()
+  const lock = await client.acquire('x', { ttlMs: 60_000 })
+  const cut = cluster.partition([client])
+  const giveUp = new AbortController()
+  const ended: string[] = []
+  const note = ({ code }: { code: string }): void => void ended.push(code)
+  const first = lock.proclaim({ value: 1 }, { timeoutMs: 15_000 })
+  void lock.proclaim({ value: 2 }, { timeoutMs: 500 }).catch(note)
+  void lock.proclaim({ value: 3 }, { signal: giveUp.signal }).catch(note)
+  const last = lock.proclaim({ value: 4 }, { timeoutMs: 15_000 })
+  await cluster.advance(500)
+  giveUp.abort()
+  await cluster.advance(0)
+  t.same(ended, ['unreachable', 'aborted'])
+  await cut.heal()
+  await cluster.until(Promise.all([first, last]))
+  t.match(await client.leader('x'), { value: 4 })
+})

@@ -1,7 +1,11 @@
 // The changes of one holder's metadata, one after the other. Each has a higher revision than all before it, also than
 // those whose outcome is unknown, so none of these can undo it later (H59).
-import { isHoldfastError } from '../shared/errors.ts'
+import { elapsedMs } from '../shared/clock.ts'
+import type { Time } from '../shared/clock.ts'
+import { aborted } from '../shared/endings.ts'
+import { HoldfastError, isHoldfastError } from '../shared/errors.ts'
 import { checkMetadata } from '../shared/options.ts'
+import { listenTo } from '../shared/stop-signal.ts'
 import type { CallOptions } from '../shared/types.ts'
 
 export interface Proclamation extends CallOptions {
@@ -9,27 +13,59 @@ export interface Proclamation extends CallOptions {
   readonly revision: number
 }
 
+export interface ProclaimerParts {
+  readonly time: Time
+  /** Of a call that has none of its own. */
+  readonly timeoutMs: number
+}
+
 export class Proclaimer {
+  readonly #parts: ProclaimerParts
   readonly #send: (proclamation: Proclamation) => Promise<void>
   #revision = 0
   #last: Promise<unknown> = Promise.resolve()
 
-  constructor(send: (proclamation: Proclamation) => Promise<void>) {
+  constructor(parts: ProclaimerParts, send: (proclamation: Proclamation) => Promise<void>) {
+    this.#parts = parts
     this.#send = send
   }
 
-  async proclaim(given: Proclamation['metadata'], { signal, timeoutMs }: CallOptions): Promise<void> {
+  async proclaim(given: Proclamation['metadata'], options: CallOptions): Promise<void> {
     checkMetadata(given)
     // The caller may change its object while this waits for its turn.
     const metadata: Proclamation['metadata'] = JSON.parse(JSON.stringify(given))
-    const sendNext = (): Promise<void> => this.#send({ metadata, revision: ++this.#revision, signal, timeoutMs })
-    const done = this.#last.then(sendNext).catch((error: unknown) => {
-      if (!isHoldfastError(error) || error.code !== 'revision_stale') throw error
-      // Another process has used the token, such as the one from which the lock was adopted.
-      this.#revision = error.details.revision ?? this.#revision
-      return sendNext()
-    })
-    this.#last = done.catch(() => {})
+    const { signal, timeoutMs = this.#parts.timeoutMs } = options
+    const { clock } = this.#parts.time
+    const from = clock.now()
+    const sendNext = (): Promise<void> => {
+      const leftMs = Math.max(1, Math.ceil(timeoutMs - elapsedMs({ from, to: clock.now() })))
+      return this.#send({ metadata, revision: ++this.#revision, signal, timeoutMs: leftMs })
+    }
+    const done = this.#turn(timeoutMs, signal)
+      .then(sendNext)
+      .catch((error: unknown) => {
+        if (!isHoldfastError(error) || error.code !== 'revision_stale') throw error
+        // Another process has used the token, such as the one from which the lock was adopted.
+        this.#revision = error.details.revision ?? this.#revision
+        return sendNext()
+      })
+    this.#last = Promise.allSettled([this.#last, done]).then(() => {})
     return done
+  }
+
+  /** Resolves when all changes before this one have ended. */
+  async #turn(timeoutMs: number, signal: CallOptions['signal']): Promise<void> {
+    if (signal?.aborted === true) throw aborted(signal)
+    const tooLate = 'unreachable: nothing was done, an earlier value of the lock is still being sent'
+    let end = (): void => {}
+    await new Promise((resolve, reject) => {
+      const timer = this.#parts.time.setTimer(timeoutMs, () => reject(new HoldfastError('unreachable', tooLate)))
+      const leave = signal === undefined ? null : listenTo(signal, () => reject(aborted(signal)))
+      end = () => {
+        timer.cancel()
+        leave?.()
+      }
+      void this.#last.then(resolve)
+    }).finally(() => end())
   }
 }
