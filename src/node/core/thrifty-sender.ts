@@ -113,6 +113,9 @@ export class ThriftySender {
     const { first, voter, entries, leaderCommit } = recipient.held
     const { kind, term, prevLogIndex, prevLogTerm, round } = first
     recipient.held = null
+    const { role, currentTerm } = this.#raft
+    // Only a leader sends appends, and only to its members.
+    if (role.kind !== 'leader' || term !== currentTerm || !role.progress.has(to)) return
     this.#send({ to, voter, message: { kind, term, prevLogIndex, prevLogTerm, entries, leaderCommit, round } })
   }
 }

@@ -5,6 +5,7 @@ import type { Effect } from '../../../src/raft/effect.ts'
 import type { RaftOptions } from '../../../src/raft/options.ts'
 import {
   accepted,
+  append,
   becomeLeader,
   give,
   persistAll,
@@ -117,4 +118,12 @@ t.test('an append stays within the limits of the core', async (t) => {
   const many = busyLeader({ inflightMessagesMax: 8 })
   many.commit(5)
   t.same(many.appends, [[101, 102, 103, 104], [105]])
+})
+
+t.test('a leader that was deposed sends nothing that it has held back', async (t) => {
+  const { core, appends, pass, commit } = busyLeader()
+  commit(2)
+  receive(core, 'n2', append({ term: 2 }))
+  pass(4)
+  t.same(appends, [])
 })
