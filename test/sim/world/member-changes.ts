@@ -4,7 +4,9 @@
 import { assert } from '../../../src/assert.ts'
 import type { NodeId } from '../../../src/ids.ts'
 import type { MemberRequest, MemberResult } from '../../../src/node/operators/member-requests.ts'
+import { committedConfiguration } from '../../../src/raft/configuration.ts'
 import type { MembersChanged } from '../../../src/raft/entry.ts'
+import type { RaftState } from '../../../src/raft/state.ts'
 import type { Random } from '../engine/random.ts'
 import type { Machine } from '../machines/machine.ts'
 import { addressOf } from '../machines/network.ts'
@@ -103,6 +105,12 @@ export class MemberChanges {
         if (!this.isMember(machine) && world.leader !== null) this.#add(world.leader, machine, false)
       world.run(timeline.now + 1000)
     }
+  }
+
+  /** A new member can learn of its entry from one that has committed it, and still reads older ones from its disk. */
+  turned(raft: RaftState): void {
+    if (raft.appliedIndex === raft.commitIndex) return
+    for (const { diskId } of committedConfiguration(raft)) this.#world.operator.asked.add(diskId)
   }
 
   committed({ change, member, configuration }: MembersChanged): void {

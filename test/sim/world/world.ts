@@ -325,6 +325,7 @@ export class World {
     this.#timeChecks.turned(machine, replica.core.raft)
     this.#boundChecks.turned(machine, replica.core.raft)
     this.#checkMember(machine)
+    this.memberChanges.turned(replica.core.raft)
     const { role, currentTerm } = replica.core.raft
     if (role.kind === 'leader' && currentTerm > this.#termLed) {
       this.#termLed = currentTerm
