@@ -46,6 +46,8 @@ export class ProcessTree {
   readonly #processes: Processes | null
   /** Id of the command's process, group and session; null before the start, and once it may belong to others. */
   #leader: number | null = null
+  /** The same id, for ever. It is the command's group whenever a process of the command is found in it. */
+  #group: number | null = null
   #leaderIdentity: string | null = null
   /** The leader may have been reaped. Then only the processes that are left in its session reserve its id. */
   #isLeaderReaped = false
@@ -67,6 +69,7 @@ export class ProcessTree {
 
   started(leader: number): void {
     this.#leader = leader
+    this.#group = leader
     this.#leaderIdentity = this.#identityOf(leader)
   }
 
@@ -92,7 +95,14 @@ export class ProcessTree {
   /** Sends a signal once to every process that can be found. */
   signal(signal: NodeJS.Signals): void {
     const group = this.signalGroup(signal) ? this.#leader : null
-    for (const member of this.scan()) if (member.group !== group) send(member.target, signal)
+    const others = this.scan().filter((member) => member.group !== group)
+    this.signalFound(others, signal)
+  }
+
+  /** Signals what a scan has just found, and the command's group as a whole: a process may have handed on since. */
+  signalFound(members: readonly Member[], signal: NodeJS.Signals): void {
+    const targets = new Set(members.map(({ target, group }) => (group === this.#group ? -group : target)))
+    for (const target of targets) send(target, signal)
   }
 
   /** Signals the command's group, as a terminal does. False if the leader is gone: then the group may be another's. */

@@ -174,6 +174,25 @@ for (const [what, ending] of Object.entries(endings))
     t.same(found, [200])
   })
 
+t.test('what is left in the group of a command is signalled as a group, which no fork escapes', async (t) => {
+  const { processes, start, end } = system(t)
+  const sent = t.capture(process, 'kill', () => true)
+  const tree = new ProcessTree(mark, processes)
+  start({ pid: leader, session: leader })
+  tree.started(leader)
+  end(leader)
+  tree.leaderReaped()
+  const environment = `HOLDFAST_RUN=${mark}\0`
+  start({ pid: 101, session: leader, environment })
+  start({ pid: 102, session: leader, environment })
+  start({ pid: 103, session: 103, environment })
+  tree.signal('SIGKILL')
+  t.same(sent.args(), [
+    [103, 'SIGKILL'],
+    [-leader, 'SIGKILL'],
+  ])
+})
+
 t.test('a process is found that got a low id while the list was made', async (t) => {
   const { processes, start } = system(t)
   const list = processes.ids.bind(processes)
