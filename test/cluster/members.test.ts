@@ -21,6 +21,10 @@ n3.start(joining(n3, n2))
 await Promise.all([n1.ready(), n2.ready(), logs(n3, /waiting to be added.*holdfast members add n3 127/)])
 const token = tokenIn(await call(lockUrl(n1.url, 'kept', 'acquire'), { body: { ttlMs: 600_000 } }))
 
+t.test('status does not take a node that waits to be added for one in an upgrade', async (t) => {
+  t.match(await holdfast(t, ['status', '--endpoints', `${n1.url},${n3.url}`]), { code: 0, err: /^$/ })
+})
+
 t.test('B90 nodes that were founded as two clusters are found out, and not merged', async (t) => {
   const [listed, founder, joiner] = await Promise.all([
     members('--endpoints', `${n1.url},${n2.url}`),

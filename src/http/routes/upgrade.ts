@@ -76,7 +76,8 @@ export function upgradeView({ node }: Backend, current: ClusterVersion) {
   const { programs } = node
   const { self } = node.setup
   const to = programs.of(self)?.knows ?? firstClusterVersion
-  if (to <= current) return null
+  // Without a state a node does not know the version of its cluster.
+  if (to <= current || node.replica?.hasState !== true) return null
   const missing = programs.missing(current, [])
   return { to, finalizedInMs: programs.dueInMs(current), waitingFor: missing === null ? null : whyMissing(missing) }
 }
