@@ -7,7 +7,7 @@ import type { ClusterNow } from './connection.ts'
 import { Failure } from './failures.ts'
 import { durationOrForever, withConnection, withExamples } from './flags.ts'
 import type { ConnectionFlags } from './flags.ts'
-import { askNodes, checkAdmitted } from './nodes.ts'
+import { askNodes, checkAdmitted, checkOneCluster } from './nodes.ts'
 import { Output } from './output.ts'
 import { printable, tableLines } from './table.ts'
 
@@ -126,16 +126,7 @@ async function bestView({ endpoints, timeout }: ConnectionFlags): Promise<Cluste
   const views = nodes.flatMap((node) => (node.kind === 'answered' && node.view.clusterId !== null ? [node.view] : []))
   const [obstacle] = nodes.flatMap((node) => (node.kind === 'silent' ? (node.detail ?? []) : []))
   if (views.length === 0 && obstacle !== undefined) throw new Failure('refused', printable(obstacle))
-  const clusters = [...new Set(views.map(({ clusterId }) => clusterId))]
-  if (clusters.length > 1) {
-    const parts = clusters.map(
-      (id) => `${views.flatMap(({ clusterId, self }) => (clusterId === id ? [self] : [])).join(', ')} to ${id}`,
-    )
-    throw new Failure(
-      'refused',
-      `these nodes belong to ${clusters.length} clusters, each of which grants every lock: ${parts.join('; ')}. Keep one, and add the other nodes to it with empty data folders and --join`,
-    )
-  }
+  checkOneCluster(nodes)
   views.sort((a, b) => b.term - a.term || b.commitIndex - a.commitIndex)
   return views.find(({ self, leader }) => self === leader) ?? views[0] ?? null
 }

@@ -5,7 +5,16 @@ import { accessRemarks } from './access/remarks.ts'
 import { Failure } from './failures.ts'
 import { withConnection, withExamples } from './flags.ts'
 import type { ConnectionFlags } from './flags.ts'
-import { askNodes, checkAdmitted, bytesText, leaderOf, nodeHeader, nodeRows, type NodeNow } from './nodes.ts'
+import {
+  askNodes,
+  checkAdmitted,
+  checkOneCluster,
+  bytesText,
+  leaderOf,
+  nodeHeader,
+  nodeRows,
+  type NodeNow,
+} from './nodes.ts'
 import { Output } from './output.ts'
 import { printable, tableLines } from './table.ts'
 import { durationText } from './durations.ts'
@@ -16,7 +25,9 @@ const answerMaxMs = 2000
 export function addStatus(program: Command): void {
   const command = withExamples(program.command('status'), 'holdfast status', 'holdfast status --json')
     .summary('shows every node, and which one leads')
-    .description('Shows the cluster as every node sees it. The exit code is 0 when a leader has a majority.')
+    .description(
+      'Shows the cluster as every node sees it. The exit code is 0 when all belong to one cluster, whose leader has a majority.',
+    )
   withConnection(command).action(async (flags: ConnectionFlags) => {
     const environment = processEnvironment(flags)
     const timeoutMs = Math.min(answerMaxMs, flags.timeout)
@@ -29,6 +40,7 @@ export function addStatus(program: Command): void {
     const upgrade = upgradeRemark(nodes)
     if (upgrade !== null) output.remark(upgrade)
     for (const remark of accessRemarks(nodes)) output.remark(remark)
+    checkOneCluster(nodes)
     if (leader !== null) return
     checkAdmitted(nodes)
     const isAnswered = nodes.some(({ kind }) => kind === 'answered')

@@ -25,6 +25,14 @@ t.test('status does not take a node that waits to be added for one in an upgrade
   t.match(await holdfast(t, ['status', '--endpoints', `${n1.url},${n3.url}`]), { code: 0, err: /^$/ })
 })
 
+t.test('B90 status fails for nodes of two clusters, though each has a leader', async (t) => {
+  t.match(await holdfast(t, ['status', '--endpoints', `${n1.url},${n2.url}`]), {
+    code: 117,
+    out: /n1 +leader.*\nn2 +leader/,
+    err: /belong to 2 clusters/,
+  })
+})
+
 t.test('B90 nodes that were founded as two clusters are found out, and not merged', async (t) => {
   const [listed, founder, joiner] = await Promise.all([
     members('--endpoints', `${n1.url},${n2.url}`),
