@@ -91,17 +91,22 @@ read_security() {
 read_security
 
 make_secure() {
-  local n urls= said
+  local said
   [[ -f $folder/tls/ca.pem ]] || holdfast tls ca --dir "$folder/tls" >/dev/null
   said=$(
     umask 077
     holdfast key add admin --administer --file "$folder/access.json" 2>&1 >"$folder/admin.key" &&
       holdfast key add demo --hold demo/ --file "$folder/access.json" 2>&1 >"$folder/demo.key"
   ) || fail "$said"
+  write_env
+  read_security
+}
+
+write_env() {
+  local n urls=
   for n in $nodes; do urls+=${urls:+,}$(scheme=https url "$n"); done
   printf 'export %s=%q\n' HOLDFAST_ENDPOINTS "$urls" HOLDFAST_CA_FILE "$folder/tls/ca.pem" \
     HOLDFAST_KEY_FILE "$folder/demo.key" HOLDFAST_ACCESS_FILE "$folder/access.json" >"$folder/env"
-  read_security
 }
 
 # Gives node N, which is started next, its certificate.
@@ -441,6 +446,7 @@ add() {
     fail "n$n was not added"
   fi
   printf '%s\n' "$nodes" "$n" | sort >"$folder/members"
+  members_changed
   wait_ready "$n"
   say "n$n answers at $(url "$n")"
 }
@@ -450,8 +456,13 @@ remove() {
   is_member "$n" || { say "n$n is not a member"; return; }
   ! is_listed "$n" || change_members remove "n$n" || fail "n$n was not removed"
   grep -vx "$n" <<<"$nodes" >"$folder/members"
-  read_nodes
+  members_changed
   discard "$n"
+}
+
+members_changed() {
+  read_nodes
+  [[ $scheme == http ]] || write_env
 }
 
 discard() {

@@ -30,6 +30,11 @@ t.test('./cluster.sh up --secure serves three commands of the README, and refuse
   t.match(stderr, /refused: (.*)/.exec(lines)?.[1] ?? 'what the README says')
   t.match(run('cat "$HOLDFAST_FOLDER/audit.log"').stdout, /"identity":"demo".*"payroll".*"forbidden"/)
   t.match(run('./cluster.sh status').stdout, /n\d +leader/)
+  t.equal(
+    run('./cluster.sh remove 1 >/dev/null && . "$HOLDFAST_FOLDER/env" && echo "$HOLDFAST_ENDPOINTS"').stdout,
+    `${[2, 3].map((n) => `https://127.0.0.1:${Number(ports.HOLDFAST_HTTP_BASE) + n}`).join()}\n`,
+    'the variables follow the members',
+  )
   run('./cluster.sh wipe')
   wipe.kill('SIGKILL')
   t.notOk(existsSync(folder))
