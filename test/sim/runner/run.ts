@@ -209,7 +209,7 @@ function judgeEnd({ failures, wiped, dataLosses, memberChanges }: World, machine
     damaged: loss !== null && loss !== 'lost',
     old_run: loss === 'lostTail',
     diverged: false,
-    removed: memberChanges.hasRemovedDisk(machine),
+    removed: failure.code === 'removed' && memberChanges.mayEndAsRemoved(machine),
   }
   assert(isExpected[failure.code], () => `${machine.id} ended: ${failure.code}, ${failure.message}`)
   if (failure.code !== 'stranger') failures.delete(machine.id)

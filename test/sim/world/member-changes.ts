@@ -28,6 +28,8 @@ export class MemberChanges {
   /** Requests to remove a member that may still be carried out. */
   readonly #removals = new Set<MemberRequest>()
   readonly #removed = new Set<Machine>()
+  /** Added again at once, with the same disk. They may still hear of their removal. */
+  readonly #readmitted = new Set<Machine>()
   #lastPort = 1
   /** Whether removed machines get empty disks, and moved ones their addresses. Histories do that themselves. */
   #isAttended = false
@@ -54,6 +56,11 @@ export class MemberChanges {
   /** Whether the machine was removed, and has not been cleared out since. */
   hasRemovedDisk(machine: Machine): boolean {
     return this.#removed.has(machine)
+  }
+
+  /** Whether the machine has a reason to end as removed. Of a removal that was undone it hears only once. */
+  mayEndAsRemoved(machine: Machine): boolean {
+    return this.hasRemovedDisk(machine) || this.#readmitted.delete(machine)
   }
 
   /** Asks some member to add a machine, or to move or remove `victim`. */
@@ -134,7 +141,9 @@ export class MemberChanges {
     this.letJoin(machine)
     later(() => {
       // One that was removed before it had joined can be added again as it is.
-      if (this.#removed.delete(machine) && !this.isMember(machine)) operator.clearOut(machine)
+      if (!this.#removed.delete(machine)) return
+      if (this.isMember(machine)) this.#readmitted.add(machine)
+      else operator.clearOut(machine)
     })
   }
 
