@@ -31,6 +31,8 @@ export interface Description {
   /** The members as of the committed entry at `index`, with their addresses; none if it does not know them. */
   readonly index: Index
   readonly configuration: Configuration
+  /** How much it has for the lock table; null if it cannot say. */
+  readonly memoryBytes: number | null
 }
 
 /** Asks the leader for a change. The log shows when it is done. */
@@ -87,6 +89,7 @@ export const memberFrames: Kinds<MemberFrame | Inquiry | Description> = {
       joins: orNull(clusterId),
       index,
       configuration,
+      memoryBytes: orNull(count),
     },
   ],
   changeRequest: [32, { id: count, change, isForced: flag }],

@@ -157,6 +157,7 @@ export const frames: Variants<LinkFrame> = {
       joins: clusterId,
       index,
       configuration: [{ id: member, diskId, address: 'b:2', isLearner: true }],
+      memoryBytes: 1,
     },
   ],
   changeRequest: [

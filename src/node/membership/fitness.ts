@@ -8,13 +8,16 @@ export interface ExpectedNode {
   readonly diskId: DiskId | null
   readonly clusterId: ClusterId
   readonly version: ClusterVersion
+  /** How much memory a new member must have for the lock table. */
+  readonly neededBytes: number
 }
 
 const startAnew = 'start it with an empty data folder and --join'
 
 /** What is wrong with it, as the rest of a sentence that begins with the node; null if nothing is. */
-export function whyUnfit(found: Description, { member, diskId, clusterId, version }: ExpectedNode): string | null {
-  const { node, record, joins, knows } = found
+export function whyUnfit(found: Description, expected: ExpectedNode): string | null {
+  const { member, diskId, clusterId, version, neededBytes } = expected
+  const { node, record, joins, knows, memoryBytes } = found
   if (node !== member) return `is ${node}, not ${member}`
   if (record !== null && record.clusterId !== clusterId) {
     const founders = record.members.map(({ id }) => id).join(', ')
@@ -29,5 +32,11 @@ export function whyUnfit(found: Description, { member, diskId, clusterId, versio
   if (joins === null) return 'reaches no member at the addresses of its --join: its log says why'
   if (joins !== clusterId)
     return `waits for another cluster, ${joins}: give its --join the address of a member of this one`
+  if (memoryBytes !== null && memoryBytes < neededBytes)
+    return `has ${mebibytes(memoryBytes)} for locks and sessions, and the cluster holds ${mebibytes(neededBytes)}. With it, nothing new would be granted: give it more memory`
   return knows < version ? `runs a program that does not know version ${version} of this cluster: upgrade it` : null
+}
+
+function mebibytes(bytes: number): string {
+  return `${(bytes / 2 ** 20).toFixed(1)} MiB`
 }

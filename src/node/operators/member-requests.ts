@@ -5,6 +5,7 @@
 // another operator. Repeating a request has no further effect.
 import type { ChangeRefused, ChangeRequest } from '../../codec/member-frame.ts'
 import type { ClusterId, NodeId } from '../../ids.ts'
+import { usedBytes } from '../../lockfsm/state/footprint.ts'
 import type { LockState } from '../../lockfsm/state/state.ts'
 import { since } from '../../lockfsm/state/version.ts'
 import { committedConfiguration, memberIn } from '../../raft/configuration.ts'
@@ -145,7 +146,8 @@ export class MemberRequests {
       }
       if (found.kind === 'noAnswer')
         return this.#refuse(call, { kind: 'unfit', why: `no node answers at ${address}: ${found.why}` })
-      const why = whyUnfit(found, { member, diskId: known?.diskId ?? null, clusterId, version: lock.version })
+      const needs = { version: lock.version, neededBytes: usedBytes(lock) }
+      const why = whyUnfit(found, { member, diskId: known?.diskId ?? null, clusterId, ...needs })
       if (why === null) this.#ask(call, { kind, member, diskId: found.diskId, address })
       else this.#refuse(call, { kind: 'unfit', why: `the node at ${address} ${why}` })
     })

@@ -349,3 +349,13 @@ t.test(
     t.ok(script.hold(a))
   },
 )
+
+t.test('a node that is too small for what the cluster holds is not added', async (t) => {
+  const site = new Site(3)
+  const [a, , , d] = site.machines
+  work(site.script, a, 10)
+  d.memory = { ...d.memory, tableBytes: 1000 }
+  t.match(site.ask(adding(d)), { kind: 'unfit', why: /nothing new would be granted: give it more memory/ })
+  d.memory = { ...d.memory, tableBytes: 1e9 }
+  t.same(site.ask(adding(d)), done)
+})
