@@ -6,6 +6,7 @@ import { openStore } from './connection.ts'
 import { Failure } from './failures.ts'
 import { withConnection, withExamples } from './flags.ts'
 import type { ConnectionFlags } from './flags.ts'
+import { requireOneCluster } from './nodes.ts'
 import { Output } from './output.ts'
 import { printable } from './table.ts'
 
@@ -19,6 +20,7 @@ export function addTransfer(program: Command): void {
     .description('Hands leadership over to another member. No lock is lost, and calls wait for some milliseconds.')
     .argument('[id]', 'the new leader')
   withConnection(command).action(async (to: string | undefined, flags: ConnectionFlags) => {
+    await requireOneCluster(flags)
     await requireSuccessor(to, flags)
     const answer = await administer(flags, '/v1/cluster/transfer', { to })
     new Output(flags).result(answer, () => [`${printable(String(answer['leader']))} leads`])
@@ -34,6 +36,7 @@ export function addReplace(program: Command): void {
     .argument('<id>', 'the member')
     .argument('<incarnation>', 'id of its new disk, from that line')
   withConnection(command).action(async (id: string, incarnation: string, flags: ConnectionFlags) => {
+    await requireOneCluster(flags)
     const answer = await administer(flags, `/v1/cluster/members/${encodeURIComponent(id)}/replace`, { incarnation })
     new Output(flags).result(answer, () => [`${id} is a member with its new disk: start it again`])
   })

@@ -11,7 +11,7 @@ import { openStore } from './connection.ts'
 import { Failure } from './failures.ts'
 import { withConnection, withExamples } from './flags.ts'
 import type { ConnectionFlags } from './flags.ts'
-import { bytesText } from './nodes.ts'
+import { bytesText, requireOneCluster } from './nodes.ts'
 import { Output } from './output.ts'
 import { printable } from './table.ts'
 
@@ -53,6 +53,7 @@ async function save(target: string, flags: BackupFlags): Promise<{ file: string;
   await using handle = await open(unfinished, 'wx+', 0o600)
   removeAtSignal(unfinished)
   try {
+    await requireOneCluster(flags)
     await using store = openStore(flags)
     const bytes = await copy(await store.operations.backup({ isStale: flags.stale }), handle, flags.timeout)
     const sha256 = await verifiedChecksum(handle)

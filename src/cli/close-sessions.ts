@@ -9,6 +9,7 @@ import type { SessionSummary } from './connection.ts'
 import { Failure, failureOf } from './failures.ts'
 import { withConnection, withExamples } from './flags.ts'
 import type { ConnectionFlags } from './flags.ts'
+import { requireOneCluster } from './nodes.ts'
 import { Output } from './output.ts'
 import { readPages } from './pages.ts'
 import { tableLines } from './table.ts'
@@ -62,6 +63,7 @@ async function closeSessions(ids: readonly string[], flags: CloseFlags): Promise
       'usage',
       `${JSON.stringify(wrong)} is not the id of a session: for a name use --owner. Nothing was done`,
     )
+  await requireOneCluster(flags)
   await using store = openStore(flags)
   const { operations } = store
   const sessions = await choose(operations, new Set(ids), flags)

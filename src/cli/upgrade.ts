@@ -4,6 +4,7 @@ import type { Command } from 'commander'
 import { openStore } from './connection.ts'
 import { withConnection, withExamples } from './flags.ts'
 import type { ConnectionFlags } from './flags.ts'
+import { requireOneCluster } from './nodes.ts'
 import { Output } from './output.ts'
 import { isHoldfastError } from '../client/index.ts'
 import { Failure } from './failures.ts'
@@ -24,6 +25,7 @@ export function addFinalizeUpgrade(program: Command): void {
     )
     .option('--without <id...>', 'members that are gone for good, and cannot be upgraded')
   withConnection(command).action(async (flags: FinalizeFlags) => {
+    await requireOneCluster(flags)
     await using store = openStore(flags)
     const body = flags.without === undefined ? {} : { without: flags.without }
     const answer = await store.operations.post('/v1/cluster/finalize-upgrade', body).catch((error: unknown) => {

@@ -33,6 +33,20 @@ t.test('B90 status fails for nodes of two clusters, though each has a leader', a
   })
 })
 
+t.test('commands of operators do nothing at the endpoints of two clusters', async (t) => {
+  const commands = [
+    ['transfer'],
+    ['replace', 'n1', 'a'.repeat(32)],
+    ['backup', t.testdir()],
+    ['close-sessions', 's-1'],
+    ['finalize-upgrade'],
+  ]
+  for (const command of commands) {
+    const ended = await holdfast(t, [...command, '--endpoints', `${n1.url},${n2.url}`])
+    t.match(ended, { code: 117, out: /^$/, err: /belong to 2 clusters/ }, command.join())
+  }
+})
+
 t.test('B90 nodes that were founded as two clusters are found out, and not merged', async (t) => {
   const [listed, founder, joiner] = await Promise.all([
     members('--endpoints', `${n1.url},${n2.url}`),
