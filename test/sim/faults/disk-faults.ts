@@ -151,7 +151,7 @@ export class DiskFaults {
     operator.hold(victim)
     victim.crash(this.#random.chance(0.5))
     const { disk } = victim
-    const announced = disk.durable().meta?.epoch
+    const announced = disk.durable().meta
     const committed = Math.min(disk.durable().lastIndex, raftChecks.lastCommitted)
     if (disk.loseTail('log', this.#random.whole(1, 6)) > 0) {
       const durable = disk.durable()
@@ -159,11 +159,12 @@ export class DiskFaults {
       // A snapshot whose installation is finished at the next start makes up for older entries.
       const installed = durable.isInstalling ? (state.checkpoint?.index ?? 0) : 0
       const lastIndex = asIndex(Math.max(durable.lastIndex, installed))
-      // A stored run number is a promise, because nodes that know it refuse an earlier one. So are committed entries: a
-      // leader counts its own disk without acknowledging anything.
+      // A stored run number is a promise, because nodes that know it refuse an earlier one. So is having joined,
+      // and so are committed entries: a leader counts its own disk without acknowledging anything.
       const hasForgotten =
         raftChecks.promises.hasForgotten({ meta, hardState, lastIndex }) ||
-        meta?.epoch !== announced ||
+        meta?.epoch !== announced?.epoch ||
+        meta?.founded !== announced?.founded ||
         lastIndex < committed
       const isSelfEvident = state.checkpoint !== null && state.checkpoint.index > lastIndex
       const isWitnessed =
