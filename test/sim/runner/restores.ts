@@ -50,6 +50,8 @@ function restore(lost: World, earth: Earth, random: Random, name: string): void 
     const cutOff = random.chance(0.5) ? site.machines : site.machines.slice(-1)
     for (const { id } of cutOff) for (const other of site.machines) cut(site, id, other.id)
     site.timeline.at(random.between(1000, 15_000), () => {
+      // Other troubles of the founding may have healed the cuts. Nobody founds a cluster beside one that runs.
+      if (site.machines.some(({ disk }) => disk.durable().meta?.founded === true)) return site.network.healAll()
       earth.now = beganAt + site.timeline.now
       restore(lost, earth, random.fork('elsewhere'), `${name}, elsewhere`)
       // Whoever restores a cluster, uses it and loses it needs longer than a founding may take without a warning.

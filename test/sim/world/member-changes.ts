@@ -4,7 +4,7 @@
 import { assert } from '../../../src/assert.ts'
 import type { NodeId } from '../../../src/ids.ts'
 import type { MemberRequest, MemberResult } from '../../../src/node/operators/member-requests.ts'
-import { committedConfiguration } from '../../../src/raft/configuration.ts'
+import { committedConfiguration, memberIn } from '../../../src/raft/configuration.ts'
 import type { MembersChanged } from '../../../src/raft/entry.ts'
 import type { RaftState } from '../../../src/raft/state.ts'
 import type { Random } from '../engine/random.ts'
@@ -28,8 +28,8 @@ export class MemberChanges {
   /** Requests to remove a member that may still be carried out. */
   readonly #removals = new Set<MemberRequest>()
   readonly #removed = new Set<Machine>()
-  /** Added again at once, with the same disk. They may still hear of their removal. */
-  readonly #readmitted = new Set<Machine>()
+  /** Those that may hear of a removal that nobody has applied yet, or that was undone at once. */
+  readonly #dismissed = new Set<Machine>()
   #lastPort = 1
   /** Whether removed machines get empty disks, and moved ones their addresses. Histories do that themselves. */
   #isAttended = false
@@ -60,7 +60,7 @@ export class MemberChanges {
 
   /** Whether the machine has a reason to end as removed. Of a removal that was undone it hears only once. */
   mayEndAsRemoved(machine: Machine): boolean {
-    return this.hasRemovedDisk(machine) || this.#readmitted.delete(machine)
+    return this.hasRemovedDisk(machine) || this.#dismissed.delete(machine)
   }
 
   /** Asks some member to add a machine, or to move or remove `victim`. */
@@ -114,10 +114,13 @@ export class MemberChanges {
     }
   }
 
-  /** A new member can learn of its entry from one that has committed it, and still reads older ones from its disk. */
+  /** A node can learn of its entry from one that has committed it, and still reads older ones from its disk. */
   turned(raft: RaftState): void {
-    if (raft.appliedIndex === raft.commitIndex) return
-    for (const { diskId } of committedConfiguration(raft)) this.#world.operator.asked.add(diskId)
+    const { operator, raftChecks } = this.#world
+    if (raft.commitIndex <= raftChecks.lastCommitted) return
+    const members = committedConfiguration(raft)
+    for (const { diskId } of members) operator.asked.add(diskId)
+    for (const { id } of this.#members) if (memberIn(members, id) === null) this.#dismissed.add(this.#world.machine(id))
   }
 
   committed({ change, member, configuration }: MembersChanged): void {
@@ -142,8 +145,9 @@ export class MemberChanges {
     later(() => {
       // One that was removed before it had joined can be added again as it is.
       if (!this.#removed.delete(machine)) return
-      if (this.isMember(machine)) this.#readmitted.add(machine)
-      else operator.clearOut(machine)
+      if (this.isMember(machine)) return void this.#dismissed.add(machine)
+      this.#dismissed.delete(machine)
+      operator.clearOut(machine)
     })
   }
 
