@@ -247,6 +247,27 @@ t.test('H71 B92 a member that has moved is found, also by one that was away mean
   t.ok(script.hold(b))
 })
 
+t.test('H71 a new member is found by one that joined before it, and has no entry yet', async (t) => {
+  const site = new Site(5)
+  const { script } = site
+  const [a, b, c, d, e] = site.machines
+  // With the names of founders, so that they dial each other before any entry has given them an address to tell.
+  for (const machine of [d, e]) {
+    site.ask(removing(machine))
+    site.endOf(machine)
+    site.startEmpty(machine)
+  }
+  site.ask(adding(d))
+  script.until(() => (d.node?.replica ?? null) !== null, 'the first has joined')
+  script.isolate(d, [a, b, c])
+  site.add(e, true)
+  script.replicaOf(a).transfer({ to: e.id, done: () => {} })
+  script.until(() => script.world.leader === e, 'the second leads')
+  t.equal(d.disk.durable().lastIndex, 0)
+  script.heal()
+  script.until(() => site.voters.includes(d.id), 'the first votes', 10_000)
+})
+
 t.test('a member whose move is not committed yet is still found where it is, also after a restart', async (t) => {
   const site = new Site(1)
   const { script } = site
