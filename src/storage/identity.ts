@@ -73,7 +73,7 @@ export function checkStateAgainstLog(folder: string, log: StoredLog, state: Stor
   if (installing === null) return { kind: goesWithLog(folder, log, checkpoint) ? 'ok' : 'noState' }
   if (generation === installing.generation) {
     const isInstalled = checkpoint?.index === installing.index && checkpoint.chain === installing.chain
-    if (isInstalled) return { kind: 'finishInstall' }
+    if (isInstalled) return finishing(folder, log, installing.term)
     throw damagedState(
       folder,
       `generation ${generation} is not the snapshot at entry ${installing.index} that was being installed`,
@@ -86,6 +86,15 @@ export function checkStateAgainstLog(folder: string, log: StoredLog, state: Stor
     )
   }
   return { kind: 'discardInstall', hasState: goesWithLog(folder, log, checkpoint) }
+}
+
+/** The term of a snapshot is stored before the snapshot becomes the state, though perhaps after the install's mark. */
+function finishing(folder: string, { hardState: { currentTerm } }: StoredLog, term: Term): StateStart {
+  if (term <= currentTerm) return { kind: 'finishInstall' }
+  throw damaged(
+    folder,
+    `the state is a snapshot of term ${term}, but the log knows only of term ${currentTerm}: the log has lost writes`,
+  )
 }
 
 /** `chain` is that of the log's entry at the checkpoint. Throws DamagedError: nobody can say which of the two is wrong. */

@@ -91,6 +91,15 @@ t.test('H30 an install is finished if the state already has the new generation',
   }
 })
 
+t.test('if the state is a snapshot of a later term than the log knows of, the log has lost writes', async (t) => {
+  const log = someLog({ installing: { ...mark, term: asTerm(4) } })
+  t.throws(() => checkStateAgainstLog('n1', log, someState(3, 50, { chain: mark.chain })), {
+    name: 'DamagedError',
+    message: /a snapshot of term 4, but the log knows only of term 3/,
+  })
+  t.same(checkStateAgainstLog('n1', log, someState(2, 12)), { kind: 'discardInstall', hasState: true })
+})
+
 t.test('H30 an install is discarded if the state still has the old generation', async (t) => {
   const log = someLog({ installing: mark })
   t.same(checkStateAgainstLog('n1', log, someState(2, 12)), { kind: 'discardInstall', hasState: true })

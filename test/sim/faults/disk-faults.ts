@@ -156,6 +156,7 @@ export class DiskFaults {
     if (disk.loseTail('log', this.#random.whole(1, 6)) > 0) {
       const durable = disk.durable()
       const { hardState, meta, state } = durable
+      const hasLostItsTerm = (state.checkpoint?.term ?? 0) > hardState.currentTerm
       // A snapshot whose installation is finished at the next start makes up for older entries.
       const installed = durable.isInstalling ? (state.checkpoint?.index ?? 0) : 0
       const lastIndex = asIndex(Math.max(durable.lastIndex, installed))
@@ -165,8 +166,9 @@ export class DiskFaults {
         raftChecks.promises.hasForgotten({ meta, hardState, lastIndex }) ||
         meta?.epoch !== announced?.epoch ||
         meta?.founded !== announced?.founded ||
-        lastIndex < committed
-      const isSelfEvident = state.checkpoint !== null && state.checkpoint.index > lastIndex
+        lastIndex < committed ||
+        hasLostItsTerm
+      const isSelfEvident = hasLostItsTerm || (state.checkpoint?.index ?? 0) > lastIndex
       const isWitnessed =
         hardState.currentTerm < currentTerm ? heard > 0 : hardState.currentTerm === currentTerm && lastIndex < heard
       // Writes on which nobody relies may be lost.
