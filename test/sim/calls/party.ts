@@ -10,6 +10,8 @@ export class Party implements Time {
   #isOver = false
   /** What came due during a pause. */
   #held: (() => void)[] = []
+  /** When its last pause ended. */
+  resumedAt = 0
 
   constructor(name: string, time: Time) {
     this.name = name
@@ -31,6 +33,7 @@ export class Party implements Time {
 
   resume(): void {
     this.#isPaused = false
+    this.resumedAt = this.now()
     for (const run of this.#held.splice(0)) this.#run(run)
   }
 

@@ -141,10 +141,10 @@ export class Program {
     }
   }
 
-  /** Every call ends in its time. */
+  /** Every call ends in its time, or as soon as the pause is over that it has spent that time in. */
   check(): void {
     const { party, wires } = this.#parts
-    if (!party.isRunning) return
+    if (!party.isRunning || party.now() === party.resumedAt) return
     for (const [{ endpoint, method, path, timeoutMs }, since] of this.#open) {
       const passedMs = party.now() - since
       const call = `${party.name}: ${method} ${path}`

@@ -5,7 +5,7 @@ import { callsEventKinds, noCallsEvents } from './events.ts'
 import { playCalls } from './play.ts'
 import { SharedServers } from './servers.ts'
 
-const seeds = [41, 46, 47, 61, 62, 69, 70, 87, 88]
+const seeds = [41, 46, 47, 61, 62, 69, 70, 87, 88, 500141]
 
 t.setTimeout(600_000)
 

@@ -184,9 +184,11 @@ function judgeHistory({ history }: World): Histories {
 }
 
 /** L3, H34: if links are reset and nothing worse happens, the leader stays. */
-function checkStability({ scenario, raftChecks }: World): void {
+function checkStability({ scenario, raftChecks, machines }: World): void {
   const { faults, network, faultPauseMs, stallChance, clocks, foundingCrashes, foundingTrouble } = scenario
+  const wereUpgraded = machines.some(({ starts }) => starts > 1)
   const isCalm =
+    !wereUpgraded &&
     foundingCrashes === 0 &&
     !foundingTrouble &&
     clocks === 'good' &&
