@@ -36,6 +36,8 @@ export async function startPostgres(t: Test): Promise<PostgresServer> {
     isReady: () => answers(place),
   })
   await server.start()
+  // A pool's `end` resolves before its connections have closed, and one that is cut then throws where nobody listens.
+  t.teardown(() => untilUnused(place))
   return {
     process: server,
     url: `postgres://holdfast@127.0.0.1:${port}/postgres`,
@@ -60,6 +62,14 @@ export async function startPostgres(t: Test): Promise<PostgresServer> {
 export async function untilOneWaits(observer: pg.Client): Promise<void> {
   const waiting = "SELECT FROM pg_stat_activity WHERE wait_event_type = 'Lock'"
   while ((await observer.query(waiting)).rowCount === 0) await new Promise((resolve) => setTimeout(resolve, 10))
+}
+
+async function untilUnused(place: pg.ClientConfig): Promise<void> {
+  const observer = new pg.Client(place)
+  await observer.connect()
+  const others = "SELECT FROM pg_stat_activity WHERE backend_type = 'client backend' AND pid <> pg_backend_pid()"
+  while ((await observer.query(others)).rowCount !== 0) await new Promise((resolve) => setTimeout(resolve, 10))
+  await observer.end()
 }
 
 async function answers(place: pg.ClientConfig): Promise<boolean> {
