@@ -42,15 +42,16 @@ export function addMembers(program: Command): void {
     .description('removes a member, whether it runs or not')
     .option('--force', 'although the rest is no majority now: nothing is granted until it is', false)
     .action(async (id: string, flags: ChangeFlags) => {
-      const answer = await change(flags, `/${encodeURIComponent(id)}/remove`, {})
-      report(flags, answer, `${id} is removed`)
+      report(flags, await change(flags, `/${encodeURIComponent(id)}/remove`, {}), `${id} is removed`)
     })
   verb('move <id> <address>', 'move n3 10.0.1.3:7200')
     .description('tells the others the peer address at which a member was started with its data')
     .option('--force', 'although it does not answer there yet', false)
     .action(async (id: string, address: string, flags: ChangeFlags) => {
-      const answer = await change(flags, `/${encodeURIComponent(id)}/move`, { address: bare(address) })
-      report(flags, answer, `${id} is at ${bare(address)}`)
+      const { answer, silent } = await change(flags, `/${encodeURIComponent(id)}/move`, { address: bare(address) })
+      // Unless that was forced, it has answered at its new address.
+      const still = flags.force ? silent : silent.filter((other) => other !== id)
+      report(flags, { answer, silent: still }, `${id} is at ${bare(address)}`)
     })
 }
 
@@ -75,15 +76,17 @@ async function list(flags: ConnectionFlags): Promise<void> {
 
 async function add(id: string, address: string, flags: ChangeFlags & { readonly wait?: number }): Promise<void> {
   const { wait = 600_000 } = flags
-  const answer = await change(flags, '', { id, address: bare(address) })
-  if (answer.voters.includes(id)) return report(flags, answer, `${id} is a member already`)
-  if (wait === 0) return report(flags, answer, `${id} is a learner, and will vote as soon as it keeps up`)
+  const changed = await change(flags, '', { id, address: bare(address) })
+  const { answer } = changed
+  if (answer.voters.includes(id)) return report(flags, changed, `${id} is a member already`)
+  if (wait === 0) return report(flags, changed, `${id} is a learner, and will vote as soon as it keeps up`)
   new Output(flags).remark(`${id} is a learner: waiting until it keeps up`)
   for (const until = performance.now() + wait; performance.now() < until; await pause(pollMs)) {
     const view = await bestView(flags)
     if (view === null) continue
     const voters = view.members.filter(({ learner }) => learner !== true).map((member) => member.id)
-    if (voters.includes(id)) return report(flags, { ...answer, voters }, `${id} votes`)
+    if (voters.includes(id))
+      return report(flags, { answer: { ...answer, voters }, silent: silentIn(view) }, `${id} votes`)
     if (view.self === view.leader && !view.members.some((member) => member.id === id))
       throw new Failure('refused', `${id} was removed again meanwhile`)
   }
@@ -94,27 +97,40 @@ async function add(id: string, address: string, flags: ChangeFlags & { readonly 
 }
 
 interface Changed {
-  readonly voters: readonly string[]
+  readonly answer: { readonly voters: readonly string[] }
+  /** The members that the leader does not reach. */
+  readonly silent: readonly string[]
 }
 
 async function change(flags: ChangeFlags, path: string, body: object): Promise<Changed> {
   // Otherwise chance would decide which of two clusters is changed.
-  await bestView(flags)
+  const view = await bestView(flags)
   const answer = await administer(flags, `/v1/cluster/members${path}`, { force: flags.force, ...body })
-  if (isChanged(answer)) return answer
+  if (namesVoters(answer)) return { answer, silent: silentIn(view) }
   throw new Failure('outcome_unknown', 'the answer was not that of Holdfast. Check --endpoints')
 }
 
-function isChanged(answer: unknown): answer is Changed {
+function namesVoters(answer: unknown): answer is Changed['answer'] {
   return typeof answer === 'object' && answer !== null && 'voters' in answer && Array.isArray(answer.voters)
 }
 
-function report(flags: ConnectionFlags, answer: Changed, what: string): void {
+/** Only the leader has links to all. */
+function silentIn(view: ClusterNow | null): readonly string[] {
+  if (view === null || view.self !== view.leader) return []
+  return view.members.filter(({ reachable }) => !reachable).map(({ id }) => id)
+}
+
+function report(flags: ConnectionFlags, { answer, silent }: Changed, what: string): void {
   const { voters } = answer
-  const spare = Math.floor((voters.length - 1) / 2)
-  new Output(flags).result(answer, () => [
-    `${what}. Voters: ${voters.join(', ')}; ${spare === 0 ? 'none' : spare} of them may fail`,
-  ])
+  const down = voters.filter((id) => silent.includes(id))
+  new Output(flags).result(answer, () => [`${what}. Voters: ${voters.join(', ')}; ${marginOf(voters.length, down)}`])
+}
+
+function marginOf(voters: number, down: readonly string[]): string {
+  const spare = Math.floor((voters - 1) / 2) - down.length
+  if (down.length === 0) return `${spare === 0 ? 'none' : spare} of them may fail`
+  const rest = spare < 0 ? 'the rest is no majority' : `${spare === 0 ? 'no other' : `${spare} more`} may fail`
+  return `${down.join(', ')} ${down.length === 1 ? 'does' : 'do'} not answer, and ${rest}`
 }
 
 /** The view of the leader, or else of the node that is furthest; null if no member answers. Refuses two clusters. */
@@ -126,6 +142,11 @@ async function bestView({ endpoints, timeout }: ConnectionFlags): Promise<Cluste
   const views = nodes.flatMap((node) => (node.kind === 'answered' && node.view.clusterId !== null ? [node.view] : []))
   const [obstacle] = nodes.flatMap((node) => (node.kind === 'silent' ? (node.detail ?? []) : []))
   if (views.length === 0 && obstacle !== undefined) throw new Failure('refused', printable(obstacle))
+  const outsider = nodes.find((node) => node.kind === 'answered')
+  if (views.length === 0 && outsider !== undefined) {
+    const why = `${printable(outsider.view.self)} is in no cluster yet, and no member answers`
+    throw new Failure('unreachable', `${why}. Name a member in --endpoints (or HOLDFAST_ENDPOINTS)`)
+  }
   checkOneCluster(nodes)
   views.sort((a, b) => b.term - a.term || b.commitIndex - a.commitIndex)
   return views.find(({ self, leader }) => self === leader) ?? views[0] ?? null

@@ -25,6 +25,10 @@ t.test('status does not take a node that waits to be added for one in an upgrade
   t.match(await holdfast(t, ['status', '--endpoints', `${n1.url},${n3.url}`]), { code: 0, err: /^$/ })
 })
 
+t.test('a node that waits to be added says so when it is asked for the members', async (t) => {
+  t.match(await members('--endpoints', n3.url), { code: 115, err: /n3 is in no cluster yet/ })
+})
+
 t.test('B90 status fails for nodes of two clusters, though each has a leader', async (t) => {
   t.match(await holdfast(t, ['status', '--endpoints', `${n1.url},${n2.url}`]), {
     code: 117,
@@ -86,9 +90,11 @@ t.test('one member becomes three; a wrong --join has left no trace', async (t) =
 t.test('a member moves with its data', async (t) => {
   const address = `127.0.0.1:${await freePort()}`
   await n3.stop()
+  await until('n3 is missed', async () => /^n3 +voter +no /m.test((await members()).out))
+  t.match((await members('add', 'n2', addressOf(n2))).out, /n1, n2, n3; n3 does not answer, and no other may fail/)
   n3.start({ ...joining(n3, n1), 'peer-address': address })
   await until('n3 runs', () => n3.view())
-  t.match(await members('move', 'n3', address), { code: 0 })
+  t.match(await members('move', 'n3', address), { code: 0, out: '; 1 of them may fail' })
   await n3.ready()
   t.match((await members()).out, new RegExp(`^n3 +(voter|leader) +yes +\\d+ +${address} `, 'm'))
 })
