@@ -437,7 +437,11 @@ is_listed() {
 
 add() {
   local n=$1 status=0
-  ! is_member "$n" || { say "n$n is a member already"; return; }
+  if is_member "$n"; then
+    is_listed "$n" || fail "n$n was removed from the cluster. ./cluster.sh remove $n deletes its data; then it can be added"
+    say "n$n is a member already"
+    return
+  fi
   change_members ls >/dev/null
   with_node "$n" start_node
   change_members add "n$n" "127.0.0.1:$((peer_base + n))" || status=$?

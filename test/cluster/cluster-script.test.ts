@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
 import { LockClient } from '../../src/client/lock-client.ts'
+import { holdfast } from '../cli/command-line.ts'
 import { spawnForTest, whenTestIsGone } from '../support/processes/end-with-test.ts'
 import { root } from '../support/compiled.ts'
 import { call, lockUrl, tokenIn } from '../support/processes/http-client.ts'
@@ -180,6 +181,13 @@ t.test('remove takes a node out and add brings one in; both may be repeated', as
   t.same([...(await status()).keys()], ['n2', 'n3'])
   t.match(await run('add', '1'), { code: 0, out: 'n1 votes. Voters: n1, n2, n3' })
   t.match(await run('add', '1'), { code: 0, out: 'n1 is a member already' })
+})
+
+t.test('add does not call a node a member that was removed by other means', async (t) => {
+  t.equal((await holdfast(t, ['members', 'remove', 'n3', '--endpoints', url(2)])).code, 0)
+  t.match(await run('add', '3'), { code: 1, err: /n3 was removed from the cluster.*cluster\.sh remove 3/ })
+  t.equal((await run('remove', '3')).code, 0)
+  t.match(await run('add', '3'), { code: 0, out: 'n3 votes' })
 })
 
 t.test('backup does not overwrite a file, and restore needs a file and does not overwrite data', async (t) => {
