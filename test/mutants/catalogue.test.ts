@@ -8,6 +8,7 @@ import { join } from 'node:path'
 import { build, root } from '../support/compiled.ts'
 import { mutants } from './catalogue.ts'
 import { byFile, compiledPath, edited } from './mutant.ts'
+import { testsFor } from './unit-tests.ts'
 
 const readme = readFileSync(join(root, 'test/mutants/README.md'), 'utf8')
 
@@ -66,11 +67,11 @@ t.test('every listed mistake of others has a mutant, or the README says why not'
   t.ok(mutants.length - made.length >= 24, 'there are at least as many of our own')
 })
 
-t.test('every mutant has a unique name, and the tests that it names exist', async (t) => {
+t.test('every mutant has a unique name, and the tests that are run for it exist', async (t) => {
   t.equal(new Set(mutants.map(({ name }) => name)).size, mutants.length)
-  const named = mutants.flatMap(({ tests = [] }) => tests)
+  const tests = mutants.flatMap((mutant) => testsFor(root, mutant))
   t.same(
-    named.filter((test) => !existsSync(join(root, 'test', `${test}.test.ts`))),
+    tests.filter((test) => !existsSync(join(root, 'test', test.replace(/\.js$/, '.ts')))),
     [],
   )
 })

@@ -1,6 +1,6 @@
 // Finds out whether the tests notice a mutant. Runs, until one fails: the files that mirror the changed code, those
 // that the mutant names, the rest of the folder, and histories of whole clusters.
-import { readdirSync } from 'node:fs'
+import { existsSync, readdirSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { runChild } from './child.ts'
 import type { Mutant } from './mutant.ts'
@@ -20,12 +20,11 @@ export type Verdict =
 export function testsFor(root: string, { edits, tests = [] }: Mutant): readonly string[] {
   const found: string[] = []
   for (const { file } of edits) {
-    const folder = dirname(file).replace(/^src\/?/, '')
     const stem = basename(file, '.ts')
-    found.push(...testsIn(root, folder).filter((test) => basename(test).startsWith(stem)))
+    found.push(...testsIn(root, mirrorOf(root, file)).filter((test) => basename(test).startsWith(stem)))
   }
   found.push(...tests.map((test) => `${test}.test.js`))
-  const folders = edits.map(({ file }) => dirname(file).replace(/^src\/?/, ''))
+  const folders = edits.map(({ file }) => mirrorOf(root, file))
   for (const folder of [...folders, ...stories]) found.push(...testsIn(root, folder))
   return [...new Set(found)]
 }
@@ -43,6 +42,12 @@ export async function runTest(root: string, test: string, silenceMs: number): Pr
   if (hasFailed) return { kind: 'failed', title }
   const isFine = end.kind === 'ended' && end.status === '0'
   return isFine ? { kind: 'passed' } : { kind: 'failed', title: `${title}, which ended the process` }
+}
+
+/** The folder with the tests of a source file. Small folders are tested in the one above. */
+function mirrorOf(root: string, file: string): string {
+  const folder = dirname(file).replace(/^src\/?/, '')
+  return existsSync(join(root, 'build/test', folder)) ? folder : mirrorOf(root, dirname(file))
 }
 
 function testsIn(root: string, folder: string): readonly string[] {
