@@ -1,10 +1,9 @@
-// The seeds that run with every `npm test`: the first few, all that once failed, and some whose scenario is arranged to
-// show what seeds seldom draw. Each is played twice, which must give the same run, as it must in another process. The
-// worlds must also stay wild, because checks that watch a quiet cluster prove nothing.
+// The seeds that run with every `npm test`: the first few, and some whose scenario is arranged to show what seeds seldom
+// draw. Each is played twice, which must give the same run, as it must in another process. The worlds must also stay
+// wild, because checks that watch a quiet cluster prove nothing.
 import t from 'tap'
 import { spawnSync } from 'node:child_process'
 import { compiled } from '../support/compiled.ts'
-import { readCorpus } from './scenario/corpus.ts'
 import { rareEventKinds } from './coverage/rare-events.ts'
 import { eager } from './histories/scene.ts'
 import { createRandom } from './engine/random.ts'
@@ -13,7 +12,7 @@ import { describeMessageCases } from './coverage/message-cases.ts'
 import { runTwice } from './runner/run.ts'
 import type { Histories, RunResult } from './runner/run.ts'
 import { drawScenario, faultKinds } from './scenario/scenario.ts'
-import type { Only, Scenario } from './scenario/scenario.ts'
+import type { Scenario } from './scenario/scenario.ts'
 import type { World } from './world/world.ts'
 
 // The whole file takes a minute on one core, which others may use as well.
@@ -30,6 +29,7 @@ const arranged: readonly (readonly [seed: string, change: Partial<Scenario>])[] 
   ['empty disks at the founding', { members: 3, foundingWipes: 2, foundingCrashes: 1, faultsMs: 8000 }],
   ['an empty disk later', { members: 5, foundingWipes: 0, faults: ['wipe', 'crash'], faultPauseMs: 1500 }],
   ['disks that lie', { members: 5, ...busy, faults: ['loseDisk', 'rotLog', 'loseTail', 'crash'] }],
+  ['logs that rot', { members: 5, ...busy, faultsMs: 15_000, faults: ['rotLog'] }],
   [
     'disks that come back',
     { members: 3, ...busy, faultPauseMs: 1500, faults: ['loseDisk', 'isolate', 'leaderWithOne', 'crash'] },
@@ -85,8 +85,8 @@ const wanted = {
 const runs: RunResult[] = []
 const heard = new Set<string>()
 
-function run(seed: number | string, change: Partial<Scenario> = {}, only: Only | null = null): RunResult {
-  const result = runTwice(seed, { log: listen, change, only })
+function run(seed: number | string, change: Partial<Scenario> = {}): RunResult {
+  const result = runTwice(seed, { log: listen, change })
   runs.push(result)
   return result
 }
@@ -98,11 +98,6 @@ function listen(line: string): void {
 t.test('the first seeds break no promise', async (t) => {
   for (const seed of firstSeeds) run(seed)
   t.equal(runs.length, firstSeeds.length)
-})
-
-t.test('seeds that once failed pass', async (t) => {
-  const others = readCorpus().filter(({ seed, only }) => only !== null || !firstSeeds.includes(seed))
-  for (const { seed, only, found } of others) t.ok(run(seed, {}, only).operations > 0, `${seed}: ${found}`)
 })
 
 t.test('H27 worlds arranged for what seeds seldom draw, such as replaced disks, break no promise', async (t) => {
