@@ -90,7 +90,10 @@ t.test('one member becomes three; a wrong --join has left no trace', async (t) =
 t.test('a member moves with its data', async (t) => {
   const address = `127.0.0.1:${await freePort()}`
   await n3.stop()
-  await until('n3 is missed', async () => /^n3 +voter +no /m.test((await members()).out))
+  await until('the leader misses n3', async () => {
+    const { out, err } = await members()
+    return /^n3 +voter +no /m.test(out) && !err.includes('no leader answers')
+  })
   t.match((await members('add', 'n2', addressOf(n2))).out, /n1, n2, n3; n3 does not answer, and no other may fail/)
   n3.start({ ...joining(n3, n1), 'peer-address': address })
   await until('n3 runs', () => n3.view())
