@@ -10,6 +10,7 @@ import type { RaftState } from '../../../src/raft/state.ts'
 import type { Random } from '../engine/random.ts'
 import type { Machine } from '../machines/machine.ts'
 import { addressOf } from '../machines/network.ts'
+import type { SimProcess } from '../machines/process.ts'
 import { foundersIn } from '../scenario/scenario.ts'
 import type { World } from './world.ts'
 
@@ -30,6 +31,8 @@ export class MemberChanges {
   readonly #removed = new Set<Machine>()
   /** Those that may hear of a removal that nobody has applied yet, or that was undone at once. */
   readonly #dismissed = new Set<Machine>()
+  /** A process that stalls carries a request out however long ago it was asked. */
+  readonly #unanswered = new Set<{ readonly by: SimProcess }>()
   #lastPort = 1
   /** Whether removed machines get empty disks, and moved ones their addresses. Histories do that themselves. */
   #isAttended = false
@@ -84,9 +87,12 @@ export class MemberChanges {
 
   ask({ id, process, node }: Machine, request: MemberRequest, done: (result: MemberResult) => void = () => {}): void {
     const replica = node?.replica ?? null
-    if (replica === null) return done({ kind: 'notLeader' })
-    process?.arrive(() =>
+    if (replica === null || process === null) return done({ kind: 'notLeader' })
+    const call = { by: process }
+    this.#unanswered.add(call)
+    process.arrive(() =>
       replica.changeMembers(request, (result) => {
+        this.#unanswered.delete(call)
         this.#world.note(`operator: ${request.kind} ${request.member} at ${id}: ${JSON.stringify(result)}`)
         done(result)
       }),
@@ -98,12 +104,12 @@ export class MemberChanges {
     const world = this.#world
     const { machines, timeline } = world
     const until = timeline.now + 120_000
-    // For some seconds in a row, because requests from before may still be carried out.
-    for (
-      let wholeFor = 0;
-      wholeFor < 5;
-      wholeFor = this.voters.length === machines.length && world.leader !== null ? wholeFor + 1 : 0
-    ) {
+    const isWhole = (): boolean =>
+      this.voters.length === machines.length &&
+      world.leader !== null &&
+      ![...this.#unanswered].some(({ by }) => by.alive)
+    // For some seconds in a row, because requests whose outcome is unknown may still be carried out.
+    for (let wholeFor = 0; wholeFor < 5; wholeFor = isWhole() ? wholeFor + 1 : 0) {
       assert(
         timeline.now < until,
         () => `L3: only ${this.voters.join(', ')} became voters, and ${world.leader?.id ?? 'nobody'} leads`,
