@@ -166,13 +166,12 @@ export class DiskFaults {
         raftChecks.promises.hasForgotten({ meta, hardState, lastIndex }) ||
         meta?.epoch !== announced?.epoch ||
         meta?.founded !== announced?.founded ||
-        lastIndex < committed ||
-        hasLostItsTerm
+        lastIndex < committed
       const isSelfEvident = hasLostItsTerm || (state.checkpoint?.index ?? 0) > lastIndex
       const isWitnessed =
         hardState.currentTerm < currentTerm ? heard > 0 : hardState.currentTerm === currentTerm && lastIndex < heard
       // Writes on which nobody relies may be lost.
-      if (isWitnessed || hasForgotten) dataLosses.add(victim, 'lostTail')
+      if (isWitnessed || hasForgotten || isSelfEvident) dataLosses.add(victim, 'lostTail')
       if (isWitnessed) {
         raftChecks.promises.excuse(disk.durable())
         yield* this.#meetWitness(victim, leader, start)
