@@ -56,8 +56,12 @@ export class Faults {
     const random = this.#random.fork(name)
     if (!random.chance(0.3) || !schedule.happens(name)) return
     const fault = new Fault(this.#world, random)
-    if (random.chance(0.5)) fault.hitLeader(machine)
-    else this.#world.timeline.after(0, () => fault.strike(random.pick(scenario.faults), this.#ambushes))
+    if (random.chance(0.5)) return fault.hitLeader(machine)
+    this.#world.timeline.after(0, () => {
+      const kind = random.pick(scenario.faults)
+      this.#world.note(`fault: ${kind} ${name}`)
+      fault.strike(kind, this.#ambushes)
+    })
   }
 
   newLeader(machine: Machine): void {
@@ -89,7 +93,8 @@ export class Faults {
   /** Ends the faults, and undoes everything that can be undone. */
   stop(): void {
     this.#active = false
-    const { network, machines, wiped, failures } = this.#world
+    const { network, machines, wiped, failures, timeline } = this.#world
+    this.#world.healedAt = timeline.now
     network.healAll()
     network.faults = { ...network.faults, loss: 0, duplicate: 0, reorder: 0 }
     this.#world.operator.pauseMs = 0

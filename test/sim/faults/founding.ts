@@ -54,14 +54,14 @@ function crashAtAnyMoment({ scenario, machines, timeline, random: ofWorld }: Wor
   }
 }
 
-/** Cuts and resets links for 8 s, in which all members have met each other several times. */
+/** Cuts and resets links for 8 s, in which all members have met each other several times, or until all is healed. */
 function disturb(world: World): void {
   const { machines, network, timeline } = world
   const random = world.random.fork('bad founding')
   for (let count = 0; count < 30; count++) {
     timeline.at(random.between(0, 8000), () => {
       const [a, b] = [random.pick(machines), random.pick(machines)]
-      if (a === b) return
+      if (a === b || timeline.now >= world.healedAt) return
       if (random.chance(0.5)) return network.reset(a.id, b.id)
       network.cut(a.id, b.id)
       timeline.after(random.exponential(500), () => network.heal(a.id, b.id))
