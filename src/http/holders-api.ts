@@ -27,7 +27,9 @@ export const Holder = Type.Object({
   heldMs: count('time since the grant'),
   expiresInMs: count('for people; up to a second too long'),
   silentMs: Type.Optional(
-    count('in reads of locks and requests: time since its last renewal, unless `endsInMs` comes before it needs one'),
+    count(
+      'in reads of locks, tokens and requests: time since its last renewal, unless `endsInMs` comes before it needs one',
+    ),
   ),
   alive: Type.Optional(
     Type.Boolean({ description: 'with `silentMs`: it is at most half the TTL. The client renews after a third' }),

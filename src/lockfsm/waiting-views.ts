@@ -2,7 +2,7 @@
 // it, and who is ahead. None of this is in records or outcomes; it follows from them.
 import type { LockName, RequestId, Sequence, SessionId } from '../ids.ts'
 import type { Mode, WaitsFor } from '../words.ts'
-import { holdersMentioned, holdersOf, owned, placeInLine, shareOf } from './rules/answers.ts'
+import { holdersMentioned, holdersOf, holderView, owned, placeInLine, shareOf } from './rules/answers.ts'
 import { isRest } from './rules/rest.ts'
 import { awaitedBy, isFreeFor, namesOf, severalWaitsFor } from './rules/several.ts'
 import { grantOf, hasRoom } from './rules/sharing.ts'
@@ -59,6 +59,10 @@ export function holderDetails(state: LockState, lock: Lock, max = holdersMention
     const grant = grantOf(lock, holder.token)
     return grant === null ? holder : Object.assign(holder, prospectsOf(state, grant))
   })
+}
+
+export function grantDetails(state: LockState, grant: Request): HolderDetails {
+  return Object.assign(holderView(state, grant), prospectsOf(state, grant))
 }
 
 function prospectsOf({ time }: LockState, grant: Request): Prospects {

@@ -35,6 +35,18 @@ t.test('H58 the holder is told before its longest hold is over, and the lock res
   }
 })
 
+t.test('who adopts a lock is told of its longest hold, too', async (t) => {
+  await using client = cluster.client({ ttlMs })
+  await using taker = cluster.client({ ttlMs: 60_000 })
+  const { token } = await taker.acquire('adopted', { maxHoldMs: 8_000 })
+  await cluster.advance(1_000)
+  const { signal } = await client.adopt('adopted', token)
+  await cluster.advance(6_750)
+  t.equal(signal.aborted, false)
+  await cluster.advance(240)
+  t.match(signal.reason, { code: 'lock_lost', details: { endedBy: 'max_hold' } })
+})
+
 t.test('a longest hold counts from the grant, and ends nobody who has released the lock', async (t) => {
   await using client = cluster.client({ onLost: 'kill', onProcessEnd: () => t.fail('killed') })
   const first = await client.acquire('late')

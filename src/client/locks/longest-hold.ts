@@ -10,7 +10,7 @@ import type { ClientContext } from './client-context.ts'
 import type { LockLease } from './lock.ts'
 
 interface Bounded extends NamedGrant {
-  readonly granted: LockGrant
+  readonly granted: Pick<LockGrant, 'sentAt' | 'maxValidForMs'>
   /** At most the longest hold. It decides the margin. */
   readonly ttlMs: number
   readonly onLost: OnLost
