@@ -161,9 +161,10 @@ export class DiskFaults {
       const installed = durable.isInstalling ? (state.checkpoint?.index ?? 0) : 0
       const lastIndex = asIndex(Math.max(durable.lastIndex, installed))
       // A stored run number is a promise, because nodes that know it refuse an earlier one. So is having joined,
-      // and so are committed entries: a leader counts its own disk without acknowledging anything.
+      // and so are committed entries: a leader counts its own disk without acknowledging anything. A snapshot does not
+      // hide that loss, because a new process tells its peers where its log ended before it finished the installation.
       const hasForgotten =
-        raftChecks.promises.hasForgotten({ meta, hardState, lastIndex }) ||
+        raftChecks.promises.hasForgotten({ meta, hardState, lastIndex: durable.lastIndex }) ||
         meta?.epoch !== announced?.epoch ||
         meta?.founded !== announced?.founded ||
         lastIndex < committed
