@@ -1,5 +1,6 @@
 // One simulated link: two ends in two processes, two streams of frames between them, and kernel buffers for frames that
 // cannot leave yet. network.ts decides what the network between them does at any moment.
+import { decodeFrame } from '../../../src/codec/frame.ts'
 import { FrameReader, FrameWriter } from '../../../src/node/links/frame.ts'
 import type { NodeId } from '../../../src/ids.ts'
 import type { Link, LinkClosed, LinkHandlers } from '../../../src/node/links/wire.ts'
@@ -257,7 +258,7 @@ class End implements Link {
     const { faults, random, timeline } = this.#network
     if (this.#breaksOff) return this.#transmitPart(frame.bytes)
     if (random.chance(faults.loss)) return
-    const copies = random.chance(faults.duplicate) ? 2 : 1
+    const copies = random.chance(faults.duplicate) && mayArriveTwice(frame.bytes) ? 2 : 1
     for (let copy = 0; copy < copies; copy++) {
       const at = random.chance(faults.reorder)
         ? timeline.now + this.#network.delay(this.place.node, this.#toward) * 3
@@ -332,6 +333,11 @@ class End implements Link {
       if (!this.#isVoid) run()
     })
   }
+}
+
+/** H18 counts on a link to deliver commands at most once: a refusal of the copy would deny what the first had done. */
+function mayArriveTwice(frame: Uint8Array): boolean {
+  return decodeFrame(frame).kind !== 'forward'
 }
 
 /** Spares the length field: a frame that claims to be longer than it is looks like silence, which is another fault. */
