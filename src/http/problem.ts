@@ -74,7 +74,7 @@ export function whyNotReady({ node }: Pick<Backend, 'node'>): string {
 export const justFounded = 'the cluster was just founded, and gets its version when all members have met'
 
 function whyNotFounded({ setup: { self, members, join, neverFound }, peers }: Backend['node']): string {
-  if (join.length > 0) return 'this node is no member yet: add it with `holdfast members add`'
+  if (join.length > 0) return 'this disk belongs to no member yet: the log of this node says what to do'
   if (neverFound === true)
     return 'the data folder is empty, and --never-found forbids a new cluster: is its disk mounted?'
   const missing = members.filter((member) => member !== self && !peers.isConnected(member))

@@ -1,14 +1,14 @@
 // What a node does that was started with `--join`: it asks members who the members are, until a committed entry names
 // its own disk. Until then it stores nothing of the cluster, so a wrong address leaves no trace. A node that belongs to
-// a cluster already asks only to learn where the others are.
+// a cluster already asks only to learn where the others are, and for as long as it does not know that of all.
 import type { Description } from '../../codec/member-frame.ts'
 import type { ClusterId, DiskId, Index, NodeId } from '../../ids.ts'
 import { memberIn } from '../../raft/configuration.ts'
-import type { Configuration } from '../../raft/entry.ts'
 import type { FoundingRecord } from '../../storage/founding-store.ts'
 import type { Host, Report } from '../host/host.ts'
 import type { InquiryResult } from '../links/inquiry.ts'
 import type { Destination } from '../links/wire.ts'
+import type { Roster } from './roster.ts'
 
 const askAgainMs = { waiting: 200, member: 2000 }
 
@@ -20,12 +20,15 @@ export interface JoiningParts {
   readonly join: readonly string[]
   /** The cluster that this disk belongs to; null if it is new. */
   readonly clusterId: ClusterId | null
+  /** Whether this disk has ever been a voter's. */
+  readonly isVoter: boolean
   readonly host: Host
+  readonly roster: Pick<Roster, 'heardOf' | 'fillIn' | 'withoutAddress'>
   inquire(to: Destination, done: (result: InquiryResult) => void): void
   /** Whether a leader has found this node. */
   hasLeader(): boolean
   /** Called once. `since`: a committed entry as of which our disk is a member's; null if the answer names none. */
-  found(record: FoundingRecord, members: Configuration, since: Index | null): void
+  found(record: FoundingRecord, since: Index | null): void
 }
 
 export class Joining {
@@ -49,7 +52,14 @@ export class Joining {
   }
 
   start(): void {
-    for (const address of this.#parts.join) this.#contact(address)
+    const { join, isVoter, roster } = this.#parts
+    for (const address of join) this.#contact(address)
+    const unknown = isVoter ? roster.withoutAddress() : []
+    if (unknown.length === 0) return
+    this.#report(
+      'warn',
+      `the log has addresses only from the first change of members on, so this node finds ${unknown.join(', ')} only while a member in --join answers. Give it --members, too`,
+    )
   }
 
   #contact(address: string): void {
@@ -59,8 +69,9 @@ export class Joining {
   }
 
   #ask(address: string): void {
-    const { host, clusterId } = this.#parts
-    if (this.#isDone || this.#parts.hasLeader()) return
+    const { host, clusterId, roster } = this.#parts
+    const lacksAddresses = clusterId !== null && roster.withoutAddress().length > 0
+    if ((this.#isDone || this.#parts.hasLeader()) && !lacksAddresses) return
     this.#parts.inquire({ node: null, address }, (result) => {
       if (result.kind === 'description') this.#onDescription(address, result)
       else if (!this.#isDone) this.#report('warn', `--join: no member answers at ${address}: ${result.why}`)
@@ -69,23 +80,25 @@ export class Joining {
   }
 
   #onDescription(from: string, { record, configuration, index }: Description): void {
-    const { self, diskId, address, clusterId } = this.#parts
+    const { self, diskId, address, clusterId, roster } = this.#parts
     if (record === null) return this.#report('warn', `--join: the node at ${from} belongs to no cluster yet`)
     this.#clusterId ??= record.clusterId
     if (record.clusterId !== this.#clusterId) return this.#reportOtherCluster(from, record.clusterId)
-    if (this.#isDone || configuration.length === 0 || index < this.#newestIndex) return
+    if (this.#isDone) return roster.fillIn(configuration)
+    if (configuration.length === 0 || index < this.#newestIndex) return
     this.#newestIndex = index
     const own = memberIn(configuration, self)
     if (own?.diskId === diskId || clusterId !== null) {
       this.#isDone = true
-      return this.#parts.found(record, configuration, own?.diskId === diskId ? index : null)
+      roster.heardOf(configuration)
+      return this.#parts.found(record, own?.diskId === diskId ? index : null)
     }
     for (const member of configuration) if (member.id !== self && member.address !== null) this.#contact(member.address)
     const add = `holdfast members add ${self} ${address}`
     if (own === null) return this.#report('info', `waiting to be added to cluster ${record.clusterId}: ${add}`)
     this.#report(
       'warn',
-      `${self} is a member with another disk than this one, ${diskId}. If that is lost for good: holdfast members remove ${self}, then ${add}`,
+      `${self} is a member with another disk than this one, ${diskId}. If that is lost for good: holdfast replace ${self} ${diskId}`,
     )
   }
 

@@ -47,6 +47,24 @@ export class Roster implements PeerRoster {
     this.#hearsay = configuration
   }
 
+  /** Takes from a later description only the addresses that were missing: its node may lag behind. */
+  fillIn(configuration: Configuration): void {
+    this.#hearsay = this.#hearsay.map((member) => ({
+      ...member,
+      address: member.address ?? memberIn(configuration, member.id)?.address ?? null,
+    }))
+  }
+
+  /** The peer address with which this process was started. */
+  get givenAddress(): string | null {
+    return this.#setup.addresses.get(this.#setup.self) ?? null
+  }
+
+  /** The members that this node cannot dial. */
+  withoutAddress(): readonly NodeId[] {
+    return this.ids().filter((id) => this.addressesOf(id).length === 0)
+  }
+
   /** Of all members, ascending. */
   ids(): readonly NodeId[] {
     const raft = this.#raft()
@@ -86,7 +104,7 @@ export class Roster implements PeerRoster {
     const raft = this.#raft()
     if (raft === null || raft.configuration.every(({ address }) => address === null)) return null
     const own = memberIn(raft.configuration, raft.self)
-    const actual = this.#setup.addresses.get(raft.self) ?? null
+    const actual = this.givenAddress
     // We may be needed to commit our own move, and nobody starts us at the new address before that.
     const isYetToMove = memberIn(outgoingConfiguration(raft), raft.self)?.address === actual
     return own?.diskId === raft.diskId && !isYetToMove ? own.address : actual

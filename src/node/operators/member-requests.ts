@@ -140,12 +140,12 @@ export class MemberRequests {
     if (kind === 'move' && known !== null && isForced)
       return this.#ask(call, { kind, member, diskId: known.diskId, address })
     peers.inquire({ node: member, address }, (found) => {
-      if (kind === 'add' && known !== null) {
-        const isSame = found.kind === 'description' && found.diskId === known.diskId
-        return this.#settle(call, isSame ? { kind: 'done', isChanged: false } : { kind: 'alreadyMember' })
-      }
       if (found.kind === 'noAnswer')
         return this.#refuse(call, { kind: 'unfit', why: `no node answers at ${address}: ${found.why}` })
+      if (kind === 'add' && known !== null) {
+        const isSame = found.diskId === known.diskId
+        return this.#settle(call, isSame ? { kind: 'done', isChanged: false } : { kind: 'alreadyMember' })
+      }
       const needs = { version: lock.version, neededBytes: usedBytes(lock) }
       const why = whyUnfit(found, { member, diskId: known?.diskId ?? null, clusterId, ...needs })
       if (why === null) this.#ask(call, { kind, member, diskId: found.diskId, address })

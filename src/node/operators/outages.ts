@@ -1,8 +1,10 @@
-// Says in the log what no single event tells: that this node has lost the majority, that it has it again, and that its
-// disk is slow.
+// Says in the log what no single event tells: that this node has lost the majority, that it has it again, that the
+// others do not find it, and that its disk is slow.
 import type { NodeId } from '../../ids.ts'
 import type { RaftDriver } from '../core/raft-driver.ts'
 import type { Host } from '../host/host.ts'
+import type { Peers } from '../links/peers.ts'
+import type { Roster } from '../membership/roster.ts'
 
 /** An election with a split vote is no outage, and by then the links to silent members have been given up. */
 const electionTimeouts = 3
@@ -13,7 +15,8 @@ export interface OutagesParts {
   readonly host: Host
   readonly core: RaftDriver
   leader(): NodeId | null
-  isConnected(member: NodeId): boolean
+  readonly peers: Pick<Peers, 'isConnected' | 'isCalledBy'>
+  readonly roster: Pick<Roster, 'givenAddress'>
 }
 
 export class Outages {
@@ -34,17 +37,23 @@ export class Outages {
   }
 
   #withoutLeader(now: number): void {
-    const { self, voters, options } = this.#parts.core.raft
+    const { host, core, peers, roster } = this.#parts
+    const { self, voters, options } = core.raft
     this.#leaderlessSince ??= now
     if (this.#isReported || now - this.#leaderlessSince < electionTimeouts * options.electionTimeoutMaxMs) return
     this.#isReported = true
-    const unreachable = voters.filter((member) => member !== self && !this.#parts.isConnected(member))
-    const why = unreachable.length * 2 >= voters.length ? 'the majority is lost' : 'no leader has a majority'
-    this.#parts.host.report({
-      level: 'error',
-      message: `${why}: nothing is granted or renewed at this node`,
-      details: { voters: voters.join(), unreachable: unreachable.join() },
-    })
+    const others = voters.filter((member) => member !== self)
+    const unreachable = others.filter((member) => !peers.isConnected(member))
+    const notCalling = others.filter((member) => peers.isConnected(member) && !peers.isCalledBy(member))
+    const details = { voters: voters.join(), unreachable: unreachable.join() }
+    const report = (why: string, advice = ''): void =>
+      host.report({ level: 'error', message: `${why}: nothing is granted or renewed at this node${advice}`, details })
+    if (unreachable.length * 2 >= voters.length) return report('the majority is lost')
+    if (notCalling.length === 0) return report('no leader has a majority')
+    report(
+      `some voters answer, but do not reach this node (${notCalling.join(', ')})`,
+      `. If its peer address is new: holdfast members move ${self} ${roster.givenAddress ?? ''}`,
+    )
   }
 
   #withLeader(leader: NodeId, now: number): void {

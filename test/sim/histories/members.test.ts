@@ -308,7 +308,7 @@ t.test('a member that came later and has lost its disk waits until it is replace
   site.startEmpty(c)
   t.match(site.ask(adding(c)), { kind: 'alreadyMember' })
   site.script.pass(500)
-  t.equal(said(site.script, /is a member with another disk than this one/), 1)
+  t.equal(said(site.script, /is a member with another disk than this one.*holdfast replace n3 [0-9a-f]{32}/), 1)
   takeIn(site.script, c, a)
   t.ok(site.script.hold(c))
 })
@@ -329,6 +329,8 @@ t.test('a node that is added twice, under a wrong name or at a wrong address cha
   site.add(d)
   t.same(site.ask(adding(d)), { kind: 'done', isChanged: false })
   t.same(site.ask(adding(d, { address: e.address })), { kind: 'alreadyMember' })
+  d.crash(false)
+  t.match(site.ask(adding(d)), { why: /no node answers at n4:1/ })
   t.equal(site.script.entries.filter(({ note }) => note?.kind === 'membersChanged').length, 2)
 })
 

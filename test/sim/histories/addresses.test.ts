@@ -1,0 +1,45 @@
+// How founders find each other while the log has no addresses yet, and what they say when they do not.
+import t from 'tap'
+import type { Machine } from '../machines/machine.ts'
+import { addressOf } from '../machines/network.ts'
+import { said, scene } from './scene.ts'
+
+/** Starts it without `--members`. */
+function startJoining(machine: Machine, contacts: readonly Machine[]): void {
+  const addresses = new Map([[machine.id, machine.address]])
+  machine.flags = { members: [], addresses, join: contacts.map(({ address }) => address) }
+  machine.start()
+}
+
+t.test('founders that know each other only by --join find one that starts later', async (t) => {
+  const { script, a, b, c } = scene()
+  for (const machine of [a, b, c]) machine.crash(false)
+  for (const machine of [a, b]) startJoining(machine, [a, b, c])
+  script.pass(10_000)
+  startJoining(c, [a, b, c])
+  script.pass(10_000)
+  a.crash(false)
+  script.pass(5000)
+  t.ok(script.hold(c))
+})
+
+t.test('a founder without --members says whom it would not find by its log', async (t) => {
+  const { script, a, b, c } = scene()
+  c.crash(false)
+  startJoining(c, [a])
+  script.pass(5000)
+  const others = [a.id, b.id].sort().join(', ')
+  t.equal(said(script, new RegExp(`${c.id} .*finds ${others} only while a member in --join answers`)), 1)
+  t.equal(said(script, /Give it --members/), 1)
+})
+
+t.test('a node at an address that the others do not know says how to tell them', async (t) => {
+  const { script, c } = scene()
+  const address = addressOf(c.id, 2)
+  c.crash(false)
+  c.flags = { ...c.flags, addresses: new Map([...c.flags.addresses, [c.id, address]]) }
+  c.start()
+  script.pass(10_000)
+  t.equal(said(script, new RegExp(`${c.id} .* do not reach this node.*holdfast members move ${c.id} ${address}`)), 1)
+  t.equal(said(script, /majority/), 0)
+})
