@@ -436,7 +436,7 @@ is_listed() {
 }
 
 add() {
-  local n=$1 status=0
+  local n=$1 status=0 before=
   if is_member "$n"; then
     is_listed "$n" || fail "n$n was removed from the cluster. ./cluster.sh remove $n deletes its data; then it can be added"
     say "n$n is a member already"
@@ -444,12 +444,15 @@ add() {
   fi
   change_members ls >/dev/null
   with_node "$n" start_node
+  # Before the cluster knows it, so that an interruption leaves no member of which this script does not know.
+  [[ ! -f $folder/members ]] || before=$nodes
+  printf '%s\n' "$nodes" "$n" | sort >"$folder/members"
   change_members add "n$n" "127.0.0.1:$((peer_base + n))" || status=$?
   if ((status != 0)) && ! is_listed "$n"; then
+    if [[ -n $before ]]; then say "$before" >"$folder/members"; else rm "$folder/members"; fi
     discard "$n"
     fail "n$n was not added"
   fi
-  printf '%s\n' "$nodes" "$n" | sort >"$folder/members"
   members_changed
   wait_ready "$n"
   say "n$n answers at $(url "$n")"
@@ -462,6 +465,7 @@ remove() {
   grep -vx "$n" <<<"$nodes" >"$folder/members"
   members_changed
   discard "$n"
+  say "the data of n$n is deleted"
 }
 
 members_changed() {

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
 import { LockClient } from '../../src/client/lock-client.ts'
-import { holdfast } from '../cli/command-line.ts'
+import { holdfast, Running } from '../cli/command-line.ts'
 import { spawnForTest, whenTestIsGone } from '../support/processes/end-with-test.ts'
 import { root } from '../support/compiled.ts'
 import { call, lockUrl, tokenIn } from '../support/processes/http-client.ts'
@@ -186,8 +186,14 @@ t.test('remove takes a node out and add brings one in; both may be repeated', as
 t.test('add does not call a node a member that was removed by other means', async (t) => {
   t.equal((await holdfast(t, ['members', 'remove', 'n3', '--endpoints', url(2)])).code, 0)
   t.match(await run('add', '3'), { code: 1, err: /n3 was removed from the cluster.*cluster\.sh remove 3/ })
-  t.equal((await run('remove', '3')).code, 0)
-  t.match(await run('add', '3'), { code: 0, out: 'n3 votes' })
+  t.match(await run('remove', '3'), { code: 0, out: 'the data of n3 is deleted' })
+})
+
+t.test('add knows its node before it waits for it, so an interruption leaves no member behind', async (t) => {
+  const adding = new Running(spawnForTest('bash', [script, 'add', '3'], { cwd: elsewhere, env: environment }))
+  await until('n3 is a learner', async () => adding.err.includes('is a learner'))
+  t.equal(readFileSync(join(folder, 'members'), 'utf8'), '1\n2\n3\n')
+  t.match(await adding.ended, { code: 0, out: 'n3 votes' })
 })
 
 t.test('backup does not overwrite a file, and restore needs a file and does not overwrite data', async (t) => {
