@@ -1,14 +1,18 @@
 // `transfer` and `replace`: another leader, and another disk for a member.
+import { setTimeout as pause } from 'node:timers/promises'
 import type { Command } from 'commander'
+import { processEnvironment } from '../client/environment.ts'
 import { isRecord } from '../client/calls/shapes.ts'
 import { isHoldfastError } from '../client/shared/errors.ts'
 import { openStore } from './connection.ts'
 import { Failure } from './failures.ts'
 import { withConnection, withExamples } from './flags.ts'
 import type { ConnectionFlags } from './flags.ts'
-import { requireOneCluster } from './nodes.ts'
+import { askNodes, glanceMs, isLeaderless, requireOneCluster } from './nodes.ts'
 import { Output } from './output.ts'
 import { printable } from './table.ts'
+
+const pollMs = 200
 
 export function addTransfer(program: Command): void {
   const command = withExamples(
@@ -31,14 +35,14 @@ export function addReplace(program: Command): void {
   const command = withExamples(program.command('replace'), 'holdfast replace n2 019b52c1f3a07d4e8c2b6f10a9e35d77')
     .summary('lets a member take part with a new disk')
     .description(
-      'Tells the cluster that the disk of a member is lost for good. Start the node with an empty folder first: it is refused, and its last line has this command.',
+      'Tells the cluster that the disk of a member is lost for good. Start the node with an empty folder first: its log has this command.',
     )
     .argument('<id>', 'the member')
     .argument('<incarnation>', 'id of its new disk, from that line')
   withConnection(command).action(async (id: string, incarnation: string, flags: ConnectionFlags) => {
     await requireOneCluster(flags)
     const answer = await administer(flags, `/v1/cluster/members/${encodeURIComponent(id)}/replace`, { incarnation })
-    new Output(flags).result(answer, () => [`${id} is a member with its new disk: start it again`])
+    new Output(flags).result(answer, () => [`${id} is a member with its new disk: if it has ended, start it again`])
   })
 }
 
@@ -59,6 +63,7 @@ export async function administer(
   path: string,
   body: object,
 ): Promise<Readonly<Record<string, unknown>>> {
+  await requireLeader(flags)
   await using store = openStore(flags)
   const answer = await store.operations.post(path, body).catch((cause: unknown) => {
     if (!isHoldfastError(cause) || (cause.code !== 'not_found' && cause.code !== 'outcome_unknown')) throw cause
@@ -68,4 +73,22 @@ export async function administer(
   })
   if (isRecord(answer)) return answer
   throw new Failure('outcome_unknown', 'the answer was not that of Holdfast. Check --endpoints')
+}
+
+/**
+ * Without a leader the call would be repeated until its time is up, and the attempt that is cut off then would leave its
+ * outcome unknown.
+ */
+async function requireLeader({ endpoints, timeout }: ConnectionFlags): Promise<void> {
+  const environment = processEnvironment({ endpoints })
+  try {
+    for (const until = performance.now() + timeout; performance.now() < until; await pause(pollMs))
+      if (!isLeaderless(await askNodes(environment, { endpoints, timeoutMs: Math.min(glanceMs, timeout) }))) return
+  } finally {
+    environment.close()
+  }
+  throw new Failure(
+    'unreachable',
+    'no leader has a majority. Nothing was done. Start the voters that are down; if half of them are gone for good, only a backup helps',
+  )
 }

@@ -3,12 +3,13 @@
 import { rmSync } from 'node:fs'
 import { open, rename, rm, stat } from 'node:fs/promises'
 import type { FileHandle } from 'node:fs/promises'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import type { Command } from 'commander'
 import type { ByteStream } from '../client/calls/byte-stream.ts'
+import { isHoldfastError } from '../client/shared/errors.ts'
 import { verifiedChecksum } from '../storage/backup-checksum.ts'
 import { openStore } from './connection.ts'
-import { Failure } from './failures.ts'
+import { Failure, failureOf } from './failures.ts'
 import { withConnection, withExamples } from './flags.ts'
 import type { ConnectionFlags } from './flags.ts'
 import { bytesText, requireOneCluster } from './nodes.ts'
@@ -55,7 +56,8 @@ async function save(target: string, flags: BackupFlags): Promise<{ file: string;
   try {
     await requireOneCluster(flags)
     await using store = openStore(flags)
-    const bytes = await copy(await store.operations.backup({ isStale: flags.stale }), handle, flags.timeout)
+    const stream = await store.operations.backup({ isStale: flags.stale }).catch(withHintAtStale)
+    const bytes = await copy(stream, handle, flags.timeout)
     const sha256 = await verifiedChecksum(handle)
     if (sha256 === null)
       throw new Failure('unreachable', `the backup broke off after ${bytesText(bytes)}. Nothing was saved: try again`)
@@ -65,6 +67,12 @@ async function save(target: string, flags: BackupFlags): Promise<{ file: string;
   } finally {
     await rm(unfinished, { force: true })
   }
+}
+
+function withHintAtStale(cause: unknown): never {
+  if (!isHoldfastError(cause) || cause.code !== 'no_leader') throw cause
+  const { ending, message } = failureOf(cause)
+  throw new Failure(ending, `${message}. Without a majority, --stale saves what one node has`, { cause })
 }
 
 function removeAtSignal(file: string): void {
@@ -83,6 +91,8 @@ async function fileFor(target: string): Promise<string> {
   // Renaming would put a file in the place of a device or a pipe.
   if (target === '' || target === '-' || found?.isFile() === false)
     throw new Failure('usage', `"${printable(target)}" is no file or folder, and a backup is only saved to one`)
+  if ((await stat(dirname(target)).catch(codeOf)) === 'ENOENT')
+    throw new Failure('bad_file', `there is no folder ${printable(dirname(target))}`)
   return target
 }
 

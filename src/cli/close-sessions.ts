@@ -37,7 +37,7 @@ export function addCloseSessions(program: Command): void {
   )
     .summary('closes sessions, and releases their locks')
     .description(
-      'Closes the sessions that meet all given conditions. Their locks pass on after their lock delay, or at once without one, and a program that still works under one learns it only with its next renewal: stop it first.',
+      'Closes the sessions that meet all given conditions. Their locks pass on after their lock delay, or at once without one, and a program that still works under one learns it only with its next renewal: stop it first. Locks without a session stay until their TTL is over, or until `holdfast break`.',
     )
     .argument('[sessions...]', 'ids of sessions')
     .option('--owner <name>', 'those with this name, or of this identity', notEmpty)

@@ -7,7 +7,7 @@ import type { ClusterNow } from './connection.ts'
 import { Failure } from './failures.ts'
 import { durationOrForever, withConnection, withExamples } from './flags.ts'
 import type { ConnectionFlags } from './flags.ts'
-import { askNodes, checkAdmitted, checkOneCluster } from './nodes.ts'
+import { askNodes, bytesText, checkAdmitted, checkOneCluster } from './nodes.ts'
 import { Output } from './output.ts'
 import { printable, tableLines } from './table.ts'
 
@@ -32,7 +32,7 @@ export function addMembers(program: Command): void {
     )
   const verb = (usage: string, example: string): Command =>
     withConnection(withExamples(members.command(usage, { isDefault: usage === 'ls' }), `holdfast members ${example}`))
-  verb('ls', 'ls --json').description('shows the members as the leader sees them').action(list)
+  verb('ls', 'ls --json').description('shows the members as the leader sees them').allowExcessArguments().action(list)
   verb('add <id> <address>', 'add n4 10.0.0.4:7200')
     .description('adds a node that was started with --join, at its peer address, and waits until it votes')
     .option('--force', 'although a member does not answer', false)
@@ -41,9 +41,7 @@ export function addMembers(program: Command): void {
   verb('remove <id>', 'remove n2')
     .description('removes a member, whether it runs or not')
     .option('--force', 'although the rest is no majority now: nothing is granted until it is', false)
-    .action(async (id: string, flags: ChangeFlags) => {
-      report(flags, await change(flags, `/${encodeURIComponent(id)}/remove`, {}), `${id} is removed`)
-    })
+    .action(remove)
   verb('move <id> <address>', 'move n3 10.0.1.3:7200')
     .description('tells the others the peer address at which a member was started with its data')
     .option('--force', 'although it does not answer there yet', false)
@@ -55,11 +53,14 @@ export function addMembers(program: Command): void {
     })
 }
 
-async function list(flags: ConnectionFlags): Promise<void> {
+/** As the default, it is also given the verbs that do not exist. */
+async function list(flags: ConnectionFlags, { args: [verb] }: Command): Promise<void> {
+  if (verb !== undefined)
+    throw new Failure('usage', `members has no verb ${JSON.stringify(verb)}, only ls, add, remove and move`)
   const view = await bestView(flags)
   if (view === null) throw new Failure('unreachable', 'no member answers. Check --endpoints (or HOLDFAST_ENDPOINTS)')
   const { clusterId, leader, members, commitIndex, self } = view
-  const rows = members.map(({ id, learner, reachable, matchIndex, peerUrl, httpUrl, program }) => [
+  const rows = members.map(({ id, learner, reachable, matchIndex, peerUrl, httpUrl, program, memoryBytes = null }) => [
     id,
     id === leader ? 'leader' : learner === true ? 'learner' : 'voter',
     reachable ? 'yes' : 'no',
@@ -67,9 +68,10 @@ async function list(flags: ConnectionFlags): Promise<void> {
     bare(peerUrl),
     httpUrl,
     program ?? null,
+    memoryBytes === null ? null : bytesText(memoryBytes),
   ])
   const output = new Output(flags)
-  const header = ['MEMBER', 'ROLE', 'REACHED', 'BEHIND', 'PEER ADDRESS', 'CLIENT ADDRESS', 'PROGRAM']
+  const header = ['MEMBER', 'ROLE', 'REACHED', 'BEHIND', 'PEER ADDRESS', 'CLIENT ADDRESS', 'PROGRAM', 'MEMORY']
   output.result({ clusterId, leader, members }, () => tableLines(header, rows))
   if (self !== leader) output.remark(`no leader answers: this is what ${self} knows`)
 }
@@ -85,8 +87,10 @@ async function add(id: string, address: string, flags: ChangeFlags & { readonly 
     const view = await bestView(flags)
     if (view === null) continue
     const voters = view.members.filter(({ learner }) => learner !== true).map((member) => member.id)
-    if (voters.includes(id))
+    if (voters.includes(id)) {
+      remarkIfSmallest(id, view, flags)
       return report(flags, { answer: { ...answer, voters }, silent: silentIn(view) }, `${id} votes`)
+    }
     if (view.self === view.leader && !view.members.some((member) => member.id === id))
       throw new Failure('refused', `${id} was removed again meanwhile`)
   }
@@ -94,6 +98,23 @@ async function add(id: string, address: string, flags: ChangeFlags & { readonly 
     'outcome_unknown',
     `${id} is still a learner, and will vote as soon as it keeps up. \`holdfast members\` shows how far it is`,
   )
+}
+
+async function remove(id: string, flags: ChangeFlags): Promise<void> {
+  const changed = await change(flags, `/${encodeURIComponent(id)}/remove`, {}).catch((cause: unknown) => {
+    if (!flags.force || !(cause instanceof Failure) || cause.ending !== 'outcome_unknown') throw cause
+    const consequence = 'If the rest is no majority, nothing is granted or renewed until enough of them are back'
+    throw new Failure(cause.ending, `${cause.message}. ${consequence}`, { cause: cause.cause })
+  })
+  report(flags, changed, `${id} is removed`)
+}
+
+function remarkIfSmallest(id: string, { members }: ClusterNow, flags: ConnectionFlags): void {
+  const bytes = members.find((member) => member.id === id)?.memoryBytes ?? Infinity
+  if (members.every((other) => other.id === id || (other.memoryBytes ?? 0) > bytes))
+    new Output(flags).remark(
+      `${id} has only ${bytesText(bytes)} for locks and sessions: that is the limit of the cluster`,
+    )
 }
 
 interface Changed {

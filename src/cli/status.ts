@@ -1,6 +1,8 @@
 // `holdfast status`: a table of all nodes, and whether the cluster works.
 import type { Command } from 'commander'
+import { isRecord, isText } from '../client/calls/shapes.ts'
 import { processEnvironment } from '../client/environment.ts'
+import type { Environment } from '../client/renewal/environment.ts'
 import { accessRemarks } from './access/remarks.ts'
 import { Failure } from './failures.ts'
 import { withConnection, withExamples } from './flags.ts'
@@ -32,6 +34,7 @@ export function addStatus(program: Command): void {
     const environment = processEnvironment(flags)
     const timeoutMs = Math.min(answerMaxMs, flags.timeout)
     const nodes = await askNodes(environment, { endpoints: flags.endpoints, timeoutMs })
+    const outsiders = await Promise.all(nodes.map((node) => whyOutside(environment, node, timeoutMs)))
     environment.close()
     const leader = leaderOf(nodes)
     const output = new Output(flags)
@@ -43,14 +46,30 @@ export function addStatus(program: Command): void {
     checkOneCluster(nodes)
     if (leader !== null) return
     checkAdmitted(nodes)
-    const isAnswered = nodes.some(({ kind }) => kind === 'answered')
-    throw new Failure(
-      'unreachable',
-      isAnswered
-        ? 'no leader has a majority. Start the nodes that are down'
-        : 'no node answers. Check --endpoints (or HOLDFAST_ENDPOINTS); `./cluster.sh up` starts a local cluster',
-    )
+    for (const remark of outsiders.flat()) output.remark(remark)
+    throw new Failure('unreachable', whyNoLeader(nodes))
   })
+}
+
+function whyNoLeader(nodes: readonly NodeNow[]): string {
+  const answered = nodes.filter((node) => node.kind === 'answered')
+  if (answered.length === 0)
+    return 'no node answers. Check --endpoints (or HOLDFAST_ENDPOINTS); `./cluster.sh up` starts a local cluster'
+  const selves = answered.map(({ view }) => view.self)
+  const areAllUp =
+    answered.length === nodes.length &&
+    answered.every(({ view }) => view.members.every(({ id }) => selves.includes(id)))
+  return `no leader has a majority. ${areAllUp ? 'All nodes run: their logs say more' : 'Start the nodes that are down'}`
+}
+
+/** What a node that is in no cluster says about that. */
+async function whyOutside(environment: Environment, node: NodeNow, timeoutMs: number): Promise<readonly string[]> {
+  if (node.kind === 'silent' || node.view.clusterId !== null) return []
+  const answer = await environment
+    .exchange({ endpoint: node.url, method: 'GET', path: '/readyz', timeoutMs })
+    .catch(() => null)
+  const detail = isRecord(answer?.body) ? answer.body['detail'] : null
+  return isText(detail) ? [printable(`${node.view.self}: ${detail}`)] : []
 }
 
 function statusLines(nodes: readonly NodeNow[]): readonly string[] {
@@ -75,7 +94,12 @@ function shortageRemarks(node: NodeNow): readonly string[] {
 
 /** How far an upgrade has come, as the node sees it whose program is the newest; null if there is none. */
 function upgradeRemark(nodes: readonly NodeNow[]): string | null {
-  const upgrades = nodes.flatMap((node) => (node.kind === 'answered' && node.view.upgrade ? [node.view.upgrade] : []))
+  const views = nodes.flatMap((node) => (node.kind === 'answered' ? [node.view] : []))
+  // A node that was started again is at an earlier version until a leader has told it what is committed.
+  const reached = Math.max(...views.map(({ version = 1 }) => version))
+  const upgrades = views.flatMap(({ leader, upgrade }) =>
+    leader !== null && upgrade && upgrade.to > reached ? [upgrade] : [],
+  )
   const [newest] = upgrades.sort((a, b) => b.to - a.to)
   if (newest === undefined) return null
   const { to, waitingFor, finalizedInMs } = newest

@@ -48,6 +48,7 @@ t.test('backup saves a file that verify-backup accepts, until a bit of it change
   )
   t.match(await holdfast(t, ['verify-backup', file]), { code: 118, err: /checksum is wrong/ })
   t.match(await holdfast(t, ['backup', join(file, 'below')], here), { code: 118, err: /not a directory/ })
+  t.match(await holdfast(t, ['backup', '/nowhere/today'], here), { code: 118, err: /there is no folder \/nowhere\n/ })
 })
 
 t.test('a backup that stalls or is interrupted leaves the one before as it is, and nothing else', async (t) => {
@@ -67,6 +68,24 @@ t.test('a backup that stalls or is interrupted leaves the one before as it is, a
   running.signal('SIGINT')
   t.match(await running.ended, { signal: 'SIGINT' })
   t.same([readdirSync(folder), readFileSync(file, 'utf8')], [['backup'], 'the one before'])
+})
+
+t.test('a node that refuses for lack of connections is not taken for another program, or for a dead one', async (t) => {
+  const port = await freePort()
+  const full = createServer((_, answer) =>
+    answer
+      .writeHead(503, { 'content-type': 'application/problem+json' })
+      .end(JSON.stringify({ code: 'overloaded', detail: 'all connections are taken' })),
+  )
+  await once(full.listen(port, '127.0.0.1'), 'listening')
+  t.teardown(() => full.close())
+  const there = { HOLDFAST_ENDPOINTS: `http://127.0.0.1:${port}` }
+  t.match(await holdfast(t, ['status'], there), { code: 115, out: /overloaded/, err: /all connections are taken/ })
+  t.match(await holdfast(t, ['members'], there), { code: 115, err: /all connections are taken/ })
+})
+
+t.test('members names a verb that it does not have', async (t) => {
+  t.match(await holdfast(t, ['members', 'remvoe', 'n2'], here), { code: 112, err: /no verb "remvoe"/ })
 })
 
 t.test('status lists a node that is down once, whatever name it is asked by, and transfer refuses it', async (t) => {
@@ -96,4 +115,32 @@ t.test('replace works as the refused node prints it, and status shows what that 
       JSON.stringify(await each.view()).includes(`"limitBytes":${8 * 2 ** 20}`),
     )
   t.match(await holdfast(t, ['status'], here), { code: 0, out: /KiB of 8.0 MiB/, err: /n3 is short of disk/ })
+  t.match((await holdfast(t, ['members'], here)).out, /^n3 .* 8.0 MiB$/m)
+})
+
+t.test('a removal that leaves no majority says what follows, whether it is refused or forced', async (t) => {
+  await cluster.node('n3').stop()
+  await cluster.leader()
+  const remove = (...flags: string[]) => holdfast(t, ['members', 'remove', 'n2', ...flags], here)
+  t.match(await remove(), { code: 117, err: /no lock would be granted or renewed/ })
+  t.match(await remove('--force'), { code: 116, err: /nothing is granted or renewed until enough of them are back/ })
+})
+
+t.test('without a majority, commands say that, and that nothing was done', async (t) => {
+  await Promise.all(cluster.nodes.map((node) => node.kill()))
+  const alone = cluster.node('n1')
+  alone.start()
+  await until('it has loaded its data', async () => alone.log.split('member of cluster').length > 2)
+  const run = (...args: string[]) => holdfast(t, args, here)
+  const [status, backup, ...changes] = await Promise.all([
+    run('status'),
+    run('backup', temporaryFolder(t)),
+    run('members', 'remove', 'n2'),
+    run('members', 'remove', 'n2', '--force'),
+    run('replace', 'n2', 'a'.repeat(32)),
+  ])
+  t.match(status, { code: 115, err: /^holdfast: no leader has a majority. Start the nodes that are down\n$/ })
+  t.match(backup, { code: 115, err: /--stale/ })
+  for (const change of changes)
+    t.match(change, { code: 115, err: /no leader has a majority. Nothing was done.*backup/ })
 })

@@ -79,10 +79,13 @@ t.test('an address that is none, or where no node answers, is refused with the r
 t.test('one member becomes three; a wrong --join has left no trace', async (t) => {
   await n2.kill()
   rmSync(n2.folder, { recursive: true })
-  for (const node of [n2, n3]) node.start(joining(node, n1))
+  n2.start(joining(n2, n1))
+  n3.start({ ...joining(n3, n1), 'memory-bytes': String(64 * 2 ** 20) })
   await Promise.all([n2, n3].map((node) => until(`${node.id} runs`, () => node.view())))
-  for (const added of await Promise.all([n2, n3].map((node) => members('add', node.id, addressOf(node)))))
-    t.match(added, { code: 0, out: /^n[23] votes/ })
+  t.match(await Promise.all([n2, n3].map((node) => members('add', node.id, addressOf(node)))), [
+    { code: 0, out: /^n2 votes/ },
+    { code: 0, out: /^n3 votes/, err: /n3 has only 64.0 MiB for locks and sessions: that is the limit of the cluster/ },
+  ])
   t.same((await add('n3', addressOf(n3))).body, { member: 'n3', changed: false, voters: ['n1', 'n2', 'n3'] })
   t.match(n1.log, /give it --join/)
 })

@@ -1,4 +1,5 @@
 import t from 'tap'
+import { holdfast } from '../cli/command-line.ts'
 import { call, lockUrl, tokenIn } from '../support/processes/http-client.ts'
 import { ProcessCluster, until } from '../support/processes/process-cluster.ts'
 
@@ -13,6 +14,9 @@ t.test('with --never-found a node serves its own data, and with an empty folder 
   node.start({ 'never-found': 'true', data: `${node.folder}-not-mounted` })
   await until('it says why', async () => node.log.includes('is its disk mounted?'))
   t.match(await call(`${node.url}/readyz`, { method: 'GET' }), { status: 503, body: { detail: /--never-found/ } })
+  const { err } = await holdfast(t, ['status', '--endpoints', node.url])
+  t.match(err, /n1: the data folder is empty/)
+  t.notMatch(err, /Start the nodes/)
   await node.stop()
   t.equal(node.log.match(/member of cluster/g)?.length, 1)
 
