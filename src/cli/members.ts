@@ -111,7 +111,7 @@ async function remove(id: string, flags: ChangeFlags): Promise<void> {
 
 function remarkIfSmallest(id: string, { members }: ClusterNow, flags: ConnectionFlags): void {
   const bytes = members.find((member) => member.id === id)?.memoryBytes ?? Infinity
-  if (members.every((other) => other.id === id || (other.memoryBytes ?? 0) > bytes))
+  if (members.every((other) => other.id === id || (other.memoryBytes ?? Infinity) > bytes))
     new Output(flags).remark(
       `${id} has only ${bytesText(bytes)} for locks and sessions: that is the limit of the cluster`,
     )
