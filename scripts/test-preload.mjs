@@ -17,6 +17,18 @@ process.env.__TAPJS_PROCESSINFO_TESTING_NO_REGISTER__ = String(process.pid)
 module.register = () => {}
 syncBuiltinESMExports()
 
+// With PROPERTY_SEED the properties of a test draw the same values in every run, one seed after the other from there.
+const seed = process.env.PROPERTY_SEED
+if (seed !== undefined && isMainThread && process.argv[1]?.endsWith('.test.js')) {
+  const { default: fc } = await import('fast-check')
+  let next = Number(seed)
+  fc.configureGlobal({
+    get seed() {
+      return next++
+    },
+  })
+}
+
 const folder = process.env.HOLDFAST_COVERAGE
 // Recording makes a busy loop take half as long again. These tests play thousands of runs of code that shorter tests
 // cover.
