@@ -6,7 +6,8 @@
 // completion of the older write then does not make it durable (H29).
 //
 // A node sends no message of a term before that term and its vote are on disk: `send` names the write to wait for, so
-// no caller can forget it (B01).
+// no caller can forget it (B01). The same goes for a new start of the log that may make it a voter: the others count on
+// a disk that says so, and it must not have forgotten that after a crash (H28).
 import { assert } from '../assert.ts'
 import { asIndex, asWriteNumber } from '../ids.ts'
 import type { Index, WriteNumber, NodeId } from '../ids.ts'
@@ -18,8 +19,8 @@ import type { RaftState } from './state.ts'
 export interface Durability {
   lastWrite: WriteNumber
   doneWrite: WriteNumber
-  /** The newest write that carried the hard state. */
-  hardStateWrite: WriteNumber
+  /** The newest write that messages wait for. */
+  awaitedWrite: WriteNumber
   /** Up to here the log on disk equals the log in memory. */
   durableIndex: Index
   /** Last writers of the entries above `durableIndex`, ascending in both fields. */
@@ -38,7 +39,7 @@ export function createDurability(durableIndex: Index): Durability {
   return {
     lastWrite: asWriteNumber(0),
     doneWrite: asWriteNumber(0),
-    hardStateWrite: asWriteNumber(0),
+    awaitedWrite: asWriteNumber(0),
     durableIndex,
     unsynced: [],
     underWay: [],
@@ -48,7 +49,7 @@ export function createDurability(durableIndex: Index): Durability {
 /** Stores term and vote as they are now. */
 export function persistHardState(state: RaftState, effects: Effect[]): WriteNumber {
   const writeNumber = beginWrite(state)
-  state.durability.hardStateWrite = writeNumber
+  state.durability.awaitedWrite = writeNumber
   const hardState = { currentTerm: state.currentTerm, votedFor: state.votedFor }
   effects.push({ kind: 'persist', writeNumber, hardState, truncateFrom: null, entries: [], trimTo: null })
   return writeNumber
@@ -81,6 +82,8 @@ export function persistEntries(
 /** Stores that the log now starts after `trimTo`, an entry that is already durable. */
 export function persistTrim(state: RaftState, effects: Effect[], trimTo: Index): void {
   const writeNumber = beginWrite(state)
+  // The entry that names our disk may be among those that go, before we have stored that it made us a voter.
+  if (state.storingVoterSince !== null) state.durability.awaitedWrite = writeNumber
   effects.push({ kind: 'persist', writeNumber, hardState: null, truncateFrom: null, entries: [], trimTo })
 }
 
@@ -93,6 +96,7 @@ export function persistSnapshot(
   const { durability } = state
   const { snapshot, keepsTail, sameUpTo } = install
   const writeNumber = beginWrite(state)
+  durability.awaitedWrite = writeNumber
   durability.durableIndex = asIndex(Math.min(durability.durableIndex, sameUpTo))
   if (durability.durableIndex < snapshot.index) {
     // Every write under way was requested before this one, so when this one completes, all that is left of the log is durable.
@@ -123,16 +127,16 @@ export function writeUnderWayMs(state: RaftState): number {
   return oldest === undefined ? 0 : state.now - oldest.since
 }
 
-/** Sends `message` in the current term, but not before this term and our vote in it are on disk. */
+/** Sends `message` in the current term, but not before this term, our vote in it and our being a voter are on disk. */
 export function send(state: RaftState, effects: Effect[], to: NodeId, message: Message): void {
-  const { hardStateWrite, doneWrite } = state.durability
+  const { awaitedWrite, doneWrite } = state.durability
   // A lost disk took its votes with it, so only a member that knows it is a voter may speak as one (H28).
   effects.push({
     kind: 'send',
     to,
     voter: state.voterProof,
     message,
-    after: hardStateWrite > doneWrite ? hardStateWrite : null,
+    after: awaitedWrite > doneWrite ? awaitedWrite : null,
   })
 }
 

@@ -145,7 +145,7 @@ export function settled({ state, queue, outbox, ...rest }: Member): Member {
       durability: {
         lastWrite: since(durability.lastWrite),
         doneWrite: asWriteNumber(0),
-        hardStateWrite: since(durability.hardStateWrite),
+        awaitedWrite: since(durability.awaitedWrite),
         durableIndex: durability.durableIndex,
         unsynced: durability.unsynced.map(({ firstIndex, writeNumber }) => ({
           firstIndex,

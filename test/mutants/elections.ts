@@ -9,7 +9,7 @@ export const electionMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/raft/durability.ts',
-        find: 'after: hardStateWrite > doneWrite ? hardStateWrite : null,',
+        find: 'after: awaitedWrite > doneWrite ? awaitedWrite : null,',
         put: 'after: null,',
       },
     ],

@@ -87,6 +87,12 @@ export const memberMutants: readonly Mutant[] = [
     put: 'index > 0',
   }),
   mutant(
+    'a disk that is named again speaks as a voter before its snapshot is on disk',
+    'H28',
+    { file: 'src/raft/durability.ts', find: '    durability.awaitedWrite = writeNumber;', put: '' },
+    { unseen: 'it takes a crash in that very write, while the others need the vote' },
+  ),
+  mutant(
     'a learner is promoted however far behind it is',
     'B96',
     { file: 'src/node/membership/promotions.ts', find: 'progress.voterMatchIndex >= round.target', put: 'true' },

@@ -1,7 +1,7 @@
 // Which entries are durable when a write completes, and which messages must wait for it (DESIGN 3).
 import fc from 'fast-check'
 import t from 'tap'
-import { asIndex, asWriteNumber } from '../../src/ids.ts'
+import { asClusterTime, asDiskId, asIndex, asNodeId, asTerm, asWriteNumber } from '../../src/ids.ts'
 import { writeUnderWayMs } from '../../src/raft/durability.ts'
 import type { Persist } from '../../src/raft/effect.ts'
 import type { Entry } from '../../src/raft/entry.ts'
@@ -14,11 +14,13 @@ import {
   persistAll,
   propose,
   receive,
+  receiveSnapshot,
   requestVote,
   sent,
   startCore,
   tickAfter,
 } from '../support/raft/core.ts'
+import type { Core } from '../support/raft/core.ts'
 
 const persisted = (writeNumber: number) => ({ kind: 'persisted', writeNumber: asWriteNumber(writeNumber) }) as const
 
@@ -54,7 +56,7 @@ t.test(
     receive(core, 'n3', append({ term: 7, after: [1, 5], entries: entriesFrom(2, [6, 7]) })) // write 4 replaces 2/5
     give(core, persisted(3))
     t.equal(core.state.durability.durableIndex, 1)
-    t.match(core.state.durability, { hardStateWrite: 3, doneWrite: 3 })
+    t.match(core.state.durability, { awaitedWrite: 3, doneWrite: 3 })
     t.same(sent(receive(core, 'n3', append({ term: 7, round: 2, after: [1, 5] }))), [
       '-> n3 appendAccepted term 7 match 1 round 2',
     ])
@@ -162,3 +164,32 @@ t.test(
     t.equal(core.state.log.lastIndex, asIndex(0))
   },
 )
+
+/** A follower whose disk was replaced by entry 1 and named again by entry 2. It has stored both, and is no voter. */
+function namedAgain({ commit }: { commit: number }): Core {
+  const core = startCore()
+  becomeFollowerOf(core, 'n2', 2)
+  const entries = ['n1.2', 'n1.1'].map((disk, place): Entry => {
+    const note = { kind: 'memberReplaced' as const, member: asNodeId('n1'), diskId: asDiskId(disk) }
+    return { index: asIndex(place + 1), term: asTerm(2), time: asClusterTime(0), payload: new Uint8Array(0), note }
+  })
+  receive(core, 'n2', append({ term: 2, round: 2, entries, commit }))
+  persistAll(core)
+  return core
+}
+
+t.test('H28 a disk that is a voter by a snapshot says so only when the snapshot is on it', async (t) => {
+  const core = namedAgain({ commit: 1 })
+  receiveSnapshot(core, [2, 2])
+  t.match(receive(core, 'n2', append({ term: 2, round: 3, after: [2, 2] })), [
+    { voter: { since: 2 }, after: core.state.durability.lastWrite },
+  ])
+})
+
+t.test('H28 a disk that is a voter by a trim says so only when the trim is on it', async (t) => {
+  const core = namedAgain({ commit: 2 })
+  give(core, { kind: 'trimLog', upTo: asIndex(2) })
+  t.match(receive(core, 'n2', append({ term: 2, round: 3, after: [2, 2] })), [
+    { voter: { since: 2 }, after: core.state.durability.lastWrite },
+  ])
+})

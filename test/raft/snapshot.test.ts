@@ -276,7 +276,7 @@ t.test('§7 nothing of an install is acknowledged before its write completes', a
     'n2',
     append({ term: 3, round: 3, after: [9, 3], entries: entriesFrom(10, [3]), commit: 9 }),
   )
-  t.same(sent(answer), ['-> n2 appendAccepted term 3 match 3 round 3'])
+  t.same(sent(answer), ['-> n2 appendAccepted term 3 match 3 round 3 (after write 1)'])
   t.same(sent(persistAll(core)), ['-> n2 appendAccepted term 3 match 10 round 3'])
 })
 
