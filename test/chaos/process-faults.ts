@@ -124,6 +124,11 @@ async function admit(member: Member, { members, random }: Strike): Promise<void>
     return passing.includes(answer.status) ? null : answer
   })
   if (status !== 200) throw new Error(`${member.id} is not admitted: ${status} ${text}`)
+  // One that has not heard of the commit still refuses the disk, and may be the only one that the member reaches.
+  for (const other of members.filter((each) => each !== member))
+    await until(`${other.id} knows the new disk of ${member.id}`, async () =>
+      JSON.stringify(await other.node.view()).includes(diskId),
+    )
 }
 
 /** Writes until not a single byte fits. */
