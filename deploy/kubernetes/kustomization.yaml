@@ -10,4 +10,4 @@ images:
   # Where you have pushed the image.
   - name: holdfast
     newName: registry.example/holdfast
-    newTag: 0.2.0
+    newTag: 0.3.0

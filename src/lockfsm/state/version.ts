@@ -1,19 +1,21 @@
-// Which cluster versions this program knows. Replicas must apply an entry alike, whatever program each of them runs. So
-// whoever changes what `apply` does with a command, a number that it uses, or what a record contains, adds a version
-// here, and keeps the old rules for states that have not reached it (`state.version`). That holds for corrections, too,
-// and for the events of an entry.
+// The cluster versions that this release supports. All replicas must apply an entry identically, whichever release they
+// run. A change to what `apply` does with a command, to a constant that it uses, to the contents of a record or to the
+// events of an entry therefore needs a cluster version that has not been released yet. This includes bug fixes. Add an
+// entry to `since`, and keep the old behavior while `state.version` is lower.
 //
-//   1  the rules of Holdfast 0.1.0
-//   2  a lock can rest after its grant has ended (`minHoldMs`); a request without a session can be polled (`pollMs`)
-//   3  locks can be shared, and held by permits; releases are remembered in blocks (memory/releases.ts)
-//   4  several locks at once, runs of jobs, rules of holding, values that change, owners, a limit of memory, and members
-//      that change; a refused acquire no longer claims its session
+//   version  release  changes
+//   1        0.1.0    exclusive locks and sessions
+//   2        0.2.0    cooldown after a grant (`minHoldMs`); polling without a session (`pollMs`)
+//   3        0.2.0    read-write locks and semaphores; tombstones of released grants are stored in blocks
+//   4        0.2.0    multi-locks, jobs, maximum hold time, lock delay, proclaim, owners, the memory limit and membership
+//                     changes; a rejected acquire no longer claims its session
+//   5        0.3.0    no changes yet
 import { asClusterVersion } from '../../ids.ts'
 
-/** The newest version that this program can follow. */
-export const newestClusterVersion = asClusterVersion(4)
+/** The newest cluster version that this release supports. */
+export const newestClusterVersion = asClusterVersion(5)
 
-/** From this version on, what is named can be used. */
+/** The first cluster version that has each feature. */
 export const since = {
   minHold: asClusterVersion(2),
   pollWithoutSession: asClusterVersion(2),
