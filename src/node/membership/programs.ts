@@ -37,13 +37,16 @@ export class Programs {
   readonly #disks = new Map<NodeId, DiskId>()
   /** When a member was last found to run another program than before, or for the first time. */
   #changedAt: number
-  /** Nothing older than this program has ever written to these disks, as far as we know. */
+  /** Whether this process took part in the bootstrap, and so has seen every release that the cluster has run. */
   #isNewCluster = false
+  /** The newest version that every release seen so far supports. */
+  #lowestSeen: ClusterVersion
 
   constructor(setup: ProgramsSetup, parts: ProgramsParts) {
     this.#setup = setup
     this.#parts = parts
     this.#changedAt = parts.now()
+    this.#lowestSeen = setup.program.knows
     this.#known.set(setup.self, setup.program)
   }
 
@@ -66,7 +69,7 @@ export class Programs {
     if (before?.release === program.release && before.knows === program.knows) return
     this.#known.set(node, program)
     this.#changedAt = this.#parts.now()
-    if (program.knows < this.#setup.program.knows) this.#isNewCluster = false
+    if (program.knows < this.#lowestSeen) this.#lowestSeen = program.knows
   }
 
   /** The program of a member; null if it has not introduced itself since this process began. */
@@ -97,13 +100,14 @@ export class Programs {
   due(current: ClusterVersion): ClusterVersion | null {
     const version = this.common()
     if (version <= current || this.missing(current, []) !== null) return null
-    const waitedMs = this.#parts.now() - this.#changedAt
-    return this.#isNewCluster || waitedMs >= this.#setup.finalizeAfterMs ? version : null
+    if (this.#parts.now() - this.#changedAt >= this.#setup.finalizeAfterMs) return version
+    // A new cluster need not wait for a version that prevents no rollback.
+    return this.isFirstRaiseAhead(current) ? this.#lowestSeen : null
   }
 
   /** A new cluster serves for a moment with the first version, until its members have told each other their programs. */
   isFirstRaiseAhead(current: ClusterVersion): boolean {
-    return this.#isNewCluster && [...this.#known.values()].every(({ knows }) => knows > current)
+    return this.#isNewCluster && this.#lowestSeen > current
   }
 
   /** How long the way back stays open; null if nothing newer is known to all, or a member is missing. */
