@@ -52,8 +52,8 @@ export class Machine {
   readonly id: NodeId
   readonly clock: ClockFault
   readonly faults: ProcessFaults
-  /** The flags about members with which its next process starts. */
-  flags: Pick<NodeSetup, 'members' | 'addresses' | 'join'>
+  /** The flags of its next process. Scripts can also choose the release, which is otherwise drawn at random. */
+  flags: Pick<NodeSetup, 'members' | 'addresses' | 'join'> & Partial<Pick<NodeSetup, 'program' | 'finalizeAfterMs'>>
   disk: MemoryDisk
   process: SimProcess | null = null
   node: HoldfastNode | null = null
@@ -159,7 +159,7 @@ export class Machine {
     try {
       const log = this.disk.openLog()
       const { finalizeAfterMs } = programs
-      const setup = { ...this.#parts.setup, ...this.flags, program: programs.next(this, log.version), finalizeAfterMs }
+      const setup = { ...this.#parts.setup, program: programs.next(this, log.version), finalizeAfterMs, ...this.flags }
       let state = this.#openState()
       const opened = (): StateStore => crashingState(state, process, () => this.#stateStored())
       const parts: NodeParts = {

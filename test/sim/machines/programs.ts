@@ -1,21 +1,25 @@
-// Which program each process runs. In some worlds the members begin with 0.1.0's knowledge and are upgraded one by one,
-// some of them back and forth, while faults occur; the leader raises the cluster version somewhere in between.
-// Everybody has the newest program in the end.
+// Chooses the release that each process runs. In some worlds the members start with earlier releases and are upgraded
+// and rolled back one by one during the faults, until the leader finalizes the upgrade. In the end all run the newest.
+// An earlier release is simulated by the current code, limited to the cluster versions of that release.
 import type { Program } from '../../../src/codec/introduction.ts'
 import { firstProgram } from '../../../src/codec/introduction.ts'
 import type { ClusterVersion } from '../../../src/ids.ts'
-import { firstClusterVersion } from '../../../src/ids.ts'
+import { asClusterVersion } from '../../../src/ids.ts'
 import { newestClusterVersion } from '../../../src/lockfsm/state/version.ts'
 import type { Random } from '../engine/random.ts'
 import type { Timeline } from '../engine/timeline.ts'
 import type { Machine } from './machine.ts'
 
+export const previousProgram: Program = { release: '0.2.0', knows: asClusterVersion(4) }
 export const newestProgram: Program = { release: '2.0.0', knows: newestClusterVersion }
+
+/** Each world with mixed releases uses one of these sets besides the newest release. */
+const earlierSets = [[firstProgram], [previousProgram], [firstProgram, previousProgram]]
 
 export class Programs {
   readonly #timeline: Timeline
   readonly #random: Random
-  readonly #isMixed: boolean
+  readonly #earlier: readonly Program[]
   /** By then every process is upgraded. */
   readonly #until: number
   readonly finalizeAfterMs: number
@@ -27,19 +31,20 @@ export class Programs {
   constructor(parts: { timeline: Timeline; random: Random; faultsMs: number; isTcp: boolean }) {
     this.#timeline = parts.timeline
     this.#random = parts.random
-    this.#isMixed = parts.random.chance(0.4) && parts.isTcp
+    const isMixed = parts.random.chance(0.4) && parts.isTcp
     this.#until = parts.faultsMs * parts.random.between(0.2, 1)
     this.finalizeAfterMs = parts.random.pick([0, 1000, 5000])
+    this.#earlier = isMixed ? parts.random.pick(earlierSets) : []
   }
 
   /** The program for a process that starts now with a log of that version; an older one ends again before long. */
   next(machine: Machine, version: ClusterVersion): Program {
-    const isOlder = this.#isMixed && version === firstClusterVersion && this.#timeline.now < this.#until
-    if (!isOlder || this.#random.chance(0.4)) return newestProgram
+    const usable = this.#earlier.filter(({ knows }) => knows >= version)
+    if (usable.length === 0 || this.#timeline.now >= this.#until || this.#random.chance(0.4)) return newestProgram
     const { starts } = machine
     this.#timeline.at(this.#random.between(this.#timeline.now, this.#until), () => {
       if (machine.starts === starts) machine.stop()
     })
-    return firstProgram
+    return this.#random.pick(usable)
   }
 }
