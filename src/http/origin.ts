@@ -42,7 +42,8 @@ export function refuseForeignPages(app: App, origins: Origins): void {
 /** The address at which the request has arrived, as a page that was loaded from there names it. */
 function ownOrigins(socket: IncomingMessage['socket']): readonly string[] {
   const { localAddress, localPort } = socket
-  if (localAddress === undefined) return []
+  // A URL cannot name the zone of a link-local IPv6 address (`fe80::1%eth0`), so no page comes from there.
+  if (localAddress === undefined || localAddress.includes('%')) return []
   // On a socket for both families, IPv4 addresses are written as a part of IPv6.
   const address = localAddress.replace(/^::ffff:(?=\d+\.)/, '')
   const host = address.includes(':') ? `[${address}]` : address

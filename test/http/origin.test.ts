@@ -54,3 +54,12 @@ t.test('whoever sends no Origin is served, whatever its Host is, and so are read
   t.equal((await from(null, 'POST /v1/locks/x/acquire', 'up')).status, 200)
   t.equal((await from('http://evil.example', 'GET /v1/locks/x')).status, 200)
 })
+
+t.test('an Origin at a link-local IPv6 address, whose zone no URL can name, is foreign', async (t) => {
+  const { app, from } = await start(t)
+  app.server.on('connection', (socket) => Object.defineProperty(socket, 'localAddress', { value: 'fe80::1%eth0' }))
+  isProblem(t, await from('http://evil.example', 'POST /v1/locks/x/acquire'), 'foreign_origin')
+  const send = await connectTo(app)
+  const upgrade = 'connection: upgrade, close\r\nupgrade: holdfast-calls\r\norigin: http://evil.example'
+  isProblem(t, await send(`GET /v1/calls HTTP/1.1\r\n${upgrade}\r\n\r\n`), 'protocol_not_switched')
+})
