@@ -11,6 +11,8 @@ const besideTableBytes = 128 * mebibyte
 const tableBytesMin = 8 * mebibyte
 /** Beyond this share of its limit V8 does little else than collect, and soon gives up. */
 const usableHeapShare = 0.85
+/** The young generation of Node.js 20 and 22, which the other constants allow for. Later versions have up to 192 MiB. */
+const usualYoungBytes = 48 * mebibyte
 const collectBelowBytes = 40 * mebibyte
 const collectEveryMs = 30_000
 
@@ -25,10 +27,31 @@ export function tableBytesFor({ heapBytes, machineBytes }: { heapBytes: number; 
 
 /** The most that the lock table can have in this process. */
 export function tableBytesMax(): number {
-  return tableBytesFor({ heapBytes: getHeapStatistics().heap_size_limit, machineBytes: machineBytes() })
+  return tableBytesFor({ heapBytes: heapLimits().totalBytes, machineBytes: machineBytes() })
+}
+
+/**
+ * The limit of V8's old generation. A process runs out of memory when that is full, but V8 reports only the limit of
+ * the whole heap. By default the young generation is a small share of it, and is not subtracted here. With these flags
+ * it can be most of it. `flags` are the options of Node.js in one text, in which a later one overrides an earlier one.
+ */
+export function oldGenerationBytes(flags: string, sizes: { heapBytes: number; machineBytes: number }): number {
+  const valueOf = (name: string): number => {
+    const matches = flags.replaceAll('_', '-').matchAll(new RegExp(`--${name}[= ]"?([\\d.]+)`, 'g'))
+    return Number([...matches].at(-1)?.[1] ?? 0)
+  }
+  return (
+    Math.floor((valueOf('max-old-space-size-percentage') / 100) * sizes.machineBytes) ||
+    valueOf('max-old-space-size') * mebibyte ||
+    // The young generation is three times as large as a semi-space.
+    sizes.heapBytes - 3 * valueOf('max-semi-space-size') * mebibyte
+  )
 }
 
 export function createMemory(tableBytes: number): Memory {
+  const { oldBytes, totalBytes } = heapLimits()
+  const usableBytes = Math.min(oldBytes, Math.floor(totalBytes * usableHeapShare))
+  const freeHeapBytes = (): number => usableBytes - getHeapStatistics().used_heap_size
   let collectedAt = -Infinity
   return {
     tableBytes: () => tableBytes,
@@ -47,9 +70,12 @@ export function createMemory(tableBytes: number): Memory {
   }
 }
 
-function freeHeapBytes(): number {
-  const { heap_size_limit: limit, used_heap_size: used } = getHeapStatistics()
-  return Math.floor(limit * usableHeapShare) - used
+/** `totalBytes` leaves out what the young generation has beyond its usual size, because no lasting data fits there. */
+function heapLimits(): { readonly oldBytes: number; readonly totalBytes: number } {
+  const heapBytes = getHeapStatistics().heap_size_limit
+  const flags = [process.env['NODE_OPTIONS'] ?? '', ...process.execArgv].join(' ')
+  const oldBytes = oldGenerationBytes(flags, { heapBytes, machineBytes: machineBytes() })
+  return { oldBytes, totalBytes: Math.min(heapBytes, oldBytes + usualYoungBytes) }
 }
 
 /** Without a container's limit Node.js says 0, or a huge number. */

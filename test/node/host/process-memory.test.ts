@@ -1,7 +1,7 @@
 import t from 'tap'
 import { execFileSync } from 'node:child_process'
 import { pathToFileURL } from 'node:url'
-import { tableBytesFor } from '../../../src/node/host/process-memory.ts'
+import { oldGenerationBytes, tableBytesFor } from '../../../src/node/host/process-memory.ts'
 import { root } from '../../support/compiled.ts'
 
 const mebibyte = 2 ** 20
@@ -12,14 +12,36 @@ t.test('the lock table gets a third of what the heap has for it, and no more tha
   t.same([tableOf(524, 1024), tableOf(4144, 24_576), tableOf(4144, 512), tableOf(100, 1024)], [132, 1338, 59, 8])
 })
 
-t.test('a heap that is nearly full has little free, unless it is full of garbage', async (t) => {
+t.test('the limit of the old generation follows the flags as Node.js reads them', async (t) => {
+  const cases = {
+    '': 1000,
+    '--max-old-space-size=256': 256,
+    '--max_old_space_size="256" --enable-source-maps': 256,
+    '--max-old-space-size=256 --max-old-space-size=512': 512,
+    '--max-old-space-size=0': 1000,
+    '--max-old-space-size-percentage 12.5 --max-old-space-size=256': 500,
+    '--max-semi-space-size=64': 808,
+    '--max-semi-space-size=64 --max-old-space-size=256': 256,
+  }
+  const sizes = { heapBytes: 1000 * mebibyte, machineBytes: 4000 * mebibyte }
+  for (const [flags, size] of Object.entries(cases)) t.equal(oldGenerationBytes(flags, sizes) / mebibyte, size, flags)
+})
+
+t.test('memory is reported as low before the heap is exhausted, and not when it holds only garbage', async (t) => {
   const program = `
-    import { createMemory } from '${pathToFileURL(`${root}/build/src/node/host/process-memory.js`).href}'
+    import { createMemory, tableBytesMax } from '${pathToFileURL(`${root}/build/src/node/host/process-memory.js`).href}'
     const isLow = () => new Promise((resolve) => createMemory(1).freeBytes((_, bytes) => resolve(bytes < 32 * 2 ** 20)))
-    const kept = Array.from({ length: 85 }, () => new Array(2 ** 17).fill(0))
-    const whileKept = await isLow()
-    kept.length = 0
-    console.log(JSON.stringify([whileKept, await isLow()]))`
-  const flags = ['--max-old-space-size=120', '--max-semi-space-size=1', '--input-type=module']
-  t.equal(execFileSync(process.execPath, [...flags, '-e', program], { encoding: 'utf8', env: {} }), '[true,false]\n')
+    const kept = []
+    while (!(await isLow())) kept.push(new Array(2 ** 17).fill(0))
+    const keptMiB = kept.splice(0).length
+    console.log(JSON.stringify({ keptMiB, isLowAfterwards: await isLow(), tableMiB: tableBytesMax() / 2 ** 20 }))`
+  // Node.js 24 chooses the larger young generation by itself, but only on a large machine.
+  for (const young of [[], ['--max-semi-space-size=64']]) {
+    const flags = [...young, '--input-type=module', '-e', program]
+    const env = { NODE_OPTIONS: '--max-old-space-size=128' }
+    const result = JSON.parse(execFileSync(process.execPath, flags, { encoding: 'utf8', env }))
+    t.ok(result.keptMiB > 64, `${result.keptMiB} MiB were usable`)
+    t.equal(result.isLowAfterwards, false)
+    t.ok(result.tableMiB <= 16, `the lock table may have ${result.tableMiB} MiB`)
+  }
 })
