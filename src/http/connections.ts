@@ -37,8 +37,7 @@ export class Connections {
   }
 
   /** To be called before any route is added. */
-  watch(app: App): void {
-    app.server.on('connection', (socket: Duplex) => this.#accept(socket))
+  rejectSpareRequests(app: App): void {
     app.addHook('onRequest', (request, reply, done) => {
       if (!this.isSpare(request.raw.socket)) return done()
       reply.header('connection', 'close')
@@ -59,10 +58,9 @@ export class Connections {
     this.#encrypted.set(socket, raw)
   }
 
-  #accept(socket: Duplex): void {
-    // A connection that offered another protocol comes twice (many-calls/switch.ts).
-    if (this.#ordinary.has(socket) || this.#spare.has(socket) || this.#encrypted.has(socket)) return
-    if (this.max !== null && this.#ordinary.size >= this.max) return this.#acceptSpare(socket)
+  /** Counts a new connection until it closes. */
+  add(socket: Duplex): void {
+    if (this.max !== null && this.#ordinary.size >= this.max) return this.#addSpare(socket)
     this.#ordinary.add(socket)
     socket.once('close', () => {
       this.#ordinary.delete(socket)
@@ -70,7 +68,7 @@ export class Connections {
     })
   }
 
-  #acceptSpare(socket: Duplex): void {
+  #addSpare(socket: Duplex): void {
     if (!this.#isFull) {
       const clientsMax = this.max
       this.#log.warn({ clientsMax }, 'too many clients for the limit on open files: further ones are refused')

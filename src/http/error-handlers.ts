@@ -2,13 +2,13 @@
 // that are not HTTP, and our own bugs. All of them are problems with a code of errors.ts.
 import { randomUUID } from 'node:crypto'
 import { METHODS } from 'node:http'
-import type { Socket } from 'node:net'
+import type { Duplex } from 'node:stream'
 import type { FastifyError, FastifyReply, FastifyRequest, FastifySchemaValidationError } from 'fastify'
 import { appliedIndex, writeStandingHeaders } from './backend.ts'
 import type { App, Backend } from './backend.ts'
 import { errorRows } from './errors.ts'
 import { formatRule } from './formats.ts'
-import { answerUnderWay } from './pipelining.ts'
+import { pendingResponse } from './pipelining.ts'
 import { InvalidRequest, NotReady, problemBody, problemType, Refusal, sendProblem } from './problem.ts'
 import type { ProblemDetails } from './problem.ts'
 
@@ -136,21 +136,21 @@ export function internal(
 }
 
 /** For bytes that are not an HTTP request. There is no reply object, only the connection. */
-export function refuseConnection(backend: Backend, error: Error, socket: Socket): void {
+export function refuseConnection(backend: Backend, error: Error, socket: Duplex): void {
   const code = 'code' in error ? error.code : undefined
   // Do not write into the middle of another answer, or in its place.
   if (code !== 'ECONNRESET' && socket.writable && socket.writableLength === 0 && !owesAnswer(socket)) {
     socket.write(rawAnswer(backend, problemOfConnection(code)))
   }
-  socket.destroySoon()
+  socket.end(() => socket.destroy())
 }
 
 /**
  * Whether an earlier request, which has arrived completely, is not answered yet. Node.js looks at it in the same way
  * when nobody listens for `clientError`.
  */
-function owesAnswer(socket: Socket): boolean {
-  const answer = answerUnderWay(socket)
+function owesAnswer(socket: Duplex): boolean {
+  const answer = pendingResponse(socket)
   return answer !== null && answer.req.complete && !answer.writableEnded
 }
 

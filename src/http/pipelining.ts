@@ -1,35 +1,39 @@
-// A connection carries one answer at a time, in the order of the requests. A pipelined request waits here, unread,
-// until the answers before it have been sent. Otherwise a grant could be written into a buffer that nobody will ever
-// read, and would count as delivered (H14).
-import { ServerResponse } from 'node:http'
-import type { Socket } from 'node:net'
+// A connection carries one response at a time, in the order of the requests. A pipelined request waits here, unread,
+// until the responses before it have been sent. Otherwise a grant could be written into a buffer that is never read,
+// and would count as delivered (H14).
+import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Duplex } from 'node:stream'
-import type { FastifyReply, FastifyRequest, HookHandlerDoneFunction } from 'fastify'
+import type { App } from './backend.ts'
 
 /** More pipelined requests make no sense, and each takes memory for as long as the first one waits. */
 const waitingMax = 100
-const waiting = new WeakMap<Socket, number>()
 
-export function answerInOrder(
-  { raw: { socket } }: FastifyRequest,
-  { raw }: FastifyReply,
-  done: HookHandlerDoneFunction,
-): void {
-  if (raw.socket !== null) return done()
-  const count = (waiting.get(socket) ?? 0) + 1
-  waiting.set(socket, count)
-  if (count > waitingMax) {
-    socket.destroy()
-    return
-  }
-  raw.once('socket', () => {
-    waiting.set(socket, (waiting.get(socket) ?? 0) - 1)
-    done()
+/** For each connection, the responses that have not been sent completely, oldest first. */
+const unsent = new WeakMap<Duplex, ServerResponse[]>()
+
+/** To be called before any other hook is added. */
+export function respondInOrder(app: App): void {
+  // A hook would miss the requests that Fastify rejects before routing.
+  app.server.prependListener('request', track)
+  app.addHook('onRequest', ({ raw: { socket } }, { raw: response }, done) => {
+    const responses = unsent.get(socket) ?? []
+    const previous = responses[responses.indexOf(response) - 1]
+    if (previous === undefined) return done()
+    previous.once('close', () => {
+      if (socket.writable) done()
+    })
   })
 }
 
-/** The answer that comes next on the connection; null if none is owed. Node.js shows it nowhere but in this field. */
-export function answerUnderWay(socket: Duplex): ServerResponse | null {
-  const answer: unknown = Reflect.get(socket, '_httpMessage')
-  return answer instanceof ServerResponse ? answer : null
+/** The response that is sent next on the connection, or null if every request has been answered. */
+export function pendingResponse(socket: Duplex): ServerResponse | null {
+  return unsent.get(socket)?.[0] ?? null
+}
+
+function track({ socket }: IncomingMessage, response: ServerResponse): void {
+  const responses = unsent.get(socket) ?? []
+  unsent.set(socket, responses)
+  responses.push(response)
+  response.once('finish', () => responses.shift())
+  if (responses.length - 1 > waitingMax) socket.destroy()
 }

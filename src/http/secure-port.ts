@@ -1,7 +1,6 @@
 // TLS at the port for clients. The server of Node.js stays as it is: it gets the connections once they are decrypted, and
 // while a cluster changes over (`--http-tls accept`), those without TLS as well.
 import type { Socket } from 'node:net'
-import { TLSSocket } from 'node:tls'
 import type { TlsPort } from '../tls/tls-port.ts'
 import type { App, Backend } from './backend.ts'
 import type { Connections } from './connections.ts'
@@ -9,36 +8,23 @@ import type { Connections } from './connections.ts'
 interface SecurePortParts extends Pick<Backend, 'log'> {
   readonly clients: Connections
   readonly port: TlsPort
+  /** Passes a connection to the HTTP server. */
+  readonly serve: (socket: Socket) => void
 }
 
-/** To be called before the server listens. */
-export function speakTls(app: App, { log, clients, port }: SecurePortParts): void {
-  const { server } = app
-  // Its own listener is the first, because nobody else has seen the server before.
-  const [serveConnection] = server.listeners('connection') as ((socket: Socket) => void)[]
-  if (serveConnection === undefined) throw new Error('the server has no use for connections')
-  const sorted = new WeakSet<Socket>()
-  const serve = (socket: Socket): void => {
-    sorted.add(socket)
-    serveConnection.call(server, socket)
-  }
-  const sort = port.sort({
+/** Returns the function to call for each new connection. */
+export function terminateTls(app: App, { log, clients, port, serve }: SecurePortParts): (socket: Socket) => void {
+  app.addHook('preClose', (done) => {
+    port.close()
+    done()
+  })
+  return port.sort({
     secure: (socket, raw) => {
       clients.encrypted(socket, raw)
       serve(socket)
     },
     plain: port.setup.isRequired ? refusePlain : serve,
     failed: (remote, error) => log.debug({ remote, err: error }, 'a TLS handshake failed'),
-  })
-  server.off('connection', serveConnection)
-  // Connections also come back from an offer to switch protocols (switch.ts).
-  server.on('connection', (socket: Socket) => {
-    if (socket instanceof TLSSocket || sorted.has(socket)) serve(socket)
-    else sort(socket)
-  })
-  app.addHook('preClose', (done) => {
-    port.close()
-    done()
   })
 }
 

@@ -1,4 +1,5 @@
 // The HTTP side of a node: a Fastify application with all routes. It does not listen by itself.
+import type { Socket } from 'node:net'
 import { LogController, fastify } from 'fastify'
 import type { FastifyBaseLogger } from 'fastify'
 import { Gate } from './access/gate.ts'
@@ -14,7 +15,8 @@ import type { App, Backend, ServedNode } from './backend.ts'
 import { compileSchemasWhenNeeded } from './compiled-schemas.ts'
 import { Connections } from './connections.ts'
 import { formats } from './formats.ts'
-import { answerInOrder } from './pipelining.ts'
+import { HttpServer } from './http-server.ts'
+import { respondInOrder } from './pipelining.ts'
 import { Origins, refuseForeignPages } from './origin.ts'
 import { readJsonBodies } from './json-body.ts'
 import { limits } from './limits.ts'
@@ -31,7 +33,7 @@ import { addMemberRoutes } from './routes/members.ts'
 import { addProclaimRoute } from './routes/proclaim.ts'
 import { addRequestRoutes } from './routes/requests.ts'
 import { addCallsRoute } from './routes/calls.ts'
-import { speakTls } from './secure-port.ts'
+import { terminateTls } from './secure-port.ts'
 import type { TlsPort } from '../tls/tls-port.ts'
 import { addSessionRoutes } from './routes/sessions.ts'
 import { addSeveralRoutes } from './routes/several.ts'
@@ -53,13 +55,6 @@ export interface ServerSetup extends GateSetup {
   readonly tlsPorts?: readonly TlsPort[]
 }
 
-/** The longest time for sending a request. */
-const requestTimeoutMs = 60_000
-/** Longer than balancers keep an idle connection (ten minutes), so that none sends a call into one that is closing. */
-const idleMs = 620_000
-/** After this much silence the kernel begins to probe a connection, because a machine that is gone never closes it. */
-const keepAliveProbeMs = 15_000
-
 export async function buildServer(node: ServedNode, setup: ServerSetup): Promise<App> {
   const { log, withProcessMetrics, allowedOrigins, clientsMax = null, tls, tlsPorts = [] } = setup
   const reads = { open: 0 }
@@ -74,13 +69,14 @@ export async function buildServer(node: ServedNode, setup: ServerSetup): Promise
     withProcess: withProcessMetrics,
   })
   const backend: Backend = { node, log, metrics, gate, reads, wallClock: setup.wallClock ?? Date.now }
-  const app = createApp(backend)
+  const server = new HttpServer()
+  const app = createApp(backend, server)
   app.addSchema(Problem)
   readJsonBodies(app)
   addErrorHandlers(app, backend)
-  app.addHook('onRequest', answerInOrder)
+  respondInOrder(app)
   stampAnswers(app, backend)
-  connections.watch(app)
+  connections.rejectSpareRequests(app)
   const origins = new Origins([node.setup.httpUrl, ...allowedOrigins])
   refuseForeignPages(app, origins)
   gate.guard(app)
@@ -111,19 +107,22 @@ export async function buildServer(node: ServedNode, setup: ServerSetup): Promise
   refuseOtherMethods(app, [...routes])
   // Afterwards: for programs there is nothing at these paths, whatever the method.
   addConsoleRoutes(app)
-  acceptSwitches(app, backend, { table: calls, origins, clients: connections })
-  if (tls !== undefined) speakTls(app, { log, clients: connections, port: tls })
+  acceptSwitches(app, backend, { server, table: calls, origins, clients: connections })
+  const serve = (socket: Socket): void => server.serve(socket)
+  const accept = tls === undefined ? serve : terminateTls(app, { log, clients: connections, port: tls, serve })
+  server.accept = (socket) => {
+    connections.add(socket)
+    accept(socket)
+  }
   await app.ready()
   return app
 }
 
-function createApp(backend: Backend): App {
+function createApp(backend: Backend, server: HttpServer): App {
   const app = fastify({
     logger: false,
     logController: new LogController({ disableRequestLogging: true }),
-    http: { requireHostHeader: false, keepAlive: true, keepAliveInitialDelay: keepAliveProbeMs, noDelay: true },
-    requestTimeout: requestTimeoutMs,
-    keepAliveTimeout: idleMs,
+    serverFactory: (handler) => server.on('request', handler),
     bodyLimit: limits.bodyBytesMax,
     // While the server closes, the node itself answers that it is stopping.
     return503OnClosing: false,
@@ -153,7 +152,5 @@ function createApp(backend: Backend): App {
   app.server.once('listening', () => {
     app.server.on('error', (error) => backend.log.warn({ err: error }, 'a connection was not accepted'))
   })
-  // An unknown expectation may be ignored (RFC 9110, 10.1.1).
-  app.server.on('checkExpectation', (request, response) => app.server.emit('request', request, response))
   return app
 }

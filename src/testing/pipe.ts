@@ -35,13 +35,6 @@ export class PipeEnd extends Duplex {
     process.nextTick(done)
   }
 
-  /** Like the method of a socket, with which Node.js ends a finished connection. */
-  destroySoon(): void {
-    if (this.writable) this.end()
-    if (this.writableFinished) this.destroy()
-    else this.once('finish', () => this.destroy())
-  }
-
   /** The other end sees a reset, unless this end had finished in an orderly way. */
   override _destroy(error: Error | null, done: (error?: Error | null) => void): void {
     this.#stir()

@@ -55,7 +55,7 @@ export class TlsPort {
         // It has ended without a word.
         if (first === null) return void socket.destroy()
         socket.unshift(first)
-        socket.setTimeout(0, hangUp)
+        socket.setTimeout(0).off('timeout', hangUp)
         if (first[0] === handshakeByte) {
           server.emit('connection', socket)
           return

@@ -1,15 +1,19 @@
-// The way to a connection for many calls: a request for /v1/calls that asks to switch to this protocol. Node.js then
-// hands over the connection as it is.
+// Opens multiplexed connections: a request for /v1/calls asks to upgrade to this protocol, and Node.js hands over the
+// socket. Every other upgrade offer, such as `h2c` from Java's HttpClient or `curl --http2`, is ignored, as RFC 9110,
+// 7.8 allows.
 //
-// But once somebody listens for such requests, Node.js hands over every request that offers any other protocol, such as
-// HTTP/2 (`curl --http2`), although HTTP lets a server ignore the offer. We give these connections back without it.
+// Node.js hands over the socket for those other offers too, so we put the request back without the offer. That cannot
+// work for a request with a body on Node.js 26, which has begun to consume the body by then. `shouldUpgradeCallback`
+// makes it serve such a request itself. It is not used for all offers, because Node.js then drops any request that is
+// pipelined behind the offer in the same packet.
 import type { IncomingMessage } from 'node:http'
 import type { Duplex } from 'node:stream'
 import type { Caller } from '../access/gate.ts'
 import type { App, Backend } from '../backend.ts'
 import type { Connections } from '../connections.ts'
+import type { HttpServer } from '../http-server.ts'
 import type { Origins } from '../origin.ts'
-import { answerUnderWay } from '../pipelining.ts'
+import { pendingResponse } from '../pipelining.ts'
 import type { CallTable } from './call-table.ts'
 import { CallsConnection } from './calls-connection.ts'
 
@@ -17,32 +21,31 @@ import { CallsConnection } from './calls-connection.ts'
 export const callsProtocol = 'holdfast-calls'
 export const callsPath = '/v1/calls'
 
+interface SwitchParts {
+  readonly server: HttpServer
+  readonly table: CallTable
+  readonly origins: Origins
+  readonly clients: Connections
+}
+
 /** To be called before the server listens. */
-export function acceptSwitches(
-  app: App,
-  backend: Backend,
-  { table, origins, clients }: { table: CallTable; origins: Origins; clients: Connections },
-): void {
+export function acceptSwitches(app: App, backend: Backend, { server, table, origins, clients }: SwitchParts): void {
   const connections = new Set<CallsConnection>()
   let isClosing = false
-  app.server.on('upgrade', (request: IncomingMessage, socket: Duplex, first: Buffer) => {
-    // Node.js does not wait for the answers to earlier requests, and would mix them with what follows, or lose it.
-    if (answerUnderWay(socket) !== null) {
-      socket.destroy()
-      return
+  server.shouldUpgradeCallback = (request) => !hasBody(request)
+  server.on('upgrade', (request: IncomingMessage, socket: Duplex, first: Buffer) => {
+    // Node.js does not wait for the responses to earlier requests, and would mix them with what follows, or lose it.
+    if (pendingResponse(socket) !== null) return void socket.destroy()
+    const decline = (): void => {
+      socket.unshift(Buffer.concat([headWithoutOffer(request), first]))
+      server.serve(socket)
     }
-    if (!isForUs(request) || origins.isForeign(request) || clients.isSpare(socket)) {
-      giveBack(app, request, socket, first)
-      return
-    }
-    // Node.js has taken its own listener away.
-    socket.on('error', ignore)
+    if (!asksForCalls(request) || origins.isForeign(request) || clients.isSpare(socket)) return decline()
     backend.gate.identify(request, (caller) => {
-      if (!socket.destroyed) socket.off('error', ignore)
-      // The server would wait for it.
-      if (isClosing || socket.destroyed) socket.destroy()
+      // While a token was verified, the client may have hung up or the server may have begun to close.
+      if (isClosing || !socket.readable) socket.destroy()
       // A token is examined once for a connection, and one that is not accepted now may be in a moment.
-      else if (['wrong', 'unchecked'].includes(caller.credential.kind)) giveBack(app, request, socket, first)
+      else if (['wrong', 'unchecked'].includes(caller.credential.kind)) decline()
       else open(request, socket, { first, caller })
     })
   })
@@ -65,19 +68,17 @@ export function acceptSwitches(
   })
 }
 
-function ignore(): void {}
-
-function isForUs({ method, url, headers }: IncomingMessage): boolean {
-  return method === 'GET' && url === callsPath && headers.upgrade?.toLowerCase() === callsProtocol
+function asksForCalls(request: IncomingMessage): boolean {
+  const { method, url, headers } = request
+  return method === 'GET' && url === callsPath && headers.upgrade?.toLowerCase() === callsProtocol && !hasBody(request)
 }
 
-/** Lets the server read the request again, as if it had offered nothing. */
-function giveBack(
-  app: App,
-  { method, url, httpVersion, rawHeaders }: IncomingMessage,
-  socket: Duplex,
-  first: Buffer,
-): void {
+function hasBody({ headers }: IncomingMessage): boolean {
+  return headers['transfer-encoding'] !== undefined || Number(headers['content-length']) > 0
+}
+
+/** The request line and the headers, as if the client had offered no upgrade. */
+function headWithoutOffer({ method, url, httpVersion, rawHeaders }: IncomingMessage): Buffer {
   const lines = [`${method} ${url} HTTP/${httpVersion}`]
   for (let at = 0; at + 1 < rawHeaders.length; at += 2) {
     const [name = '', value = ''] = [rawHeaders[at], rawHeaders[at + 1]]
@@ -85,8 +86,7 @@ function giveBack(
     if (!isOffer) lines.push(`${name}: ${/^connection$/i.test(name) ? withoutOffer(value) : value}`)
   }
   // Node.js has read the headers as Latin-1.
-  socket.unshift(Buffer.concat([Buffer.from(`${lines.join('\r\n')}\r\n\r\n`, 'latin1'), first]))
-  app.server.emit('connection', socket)
+  return Buffer.from(`${lines.join('\r\n')}\r\n\r\n`, 'latin1')
 }
 
 /** The options of the connection that remain when it is not switched. */

@@ -15,7 +15,7 @@ export function addCallsRoute(app: App, backend: Backend): void {
     problems: ['protocol_not_switched'],
     answer: (reply) => {
       reply.header('upgrade', callsProtocol)
-      const detail = `send "Connection: Upgrade" and "Upgrade: ${callsProtocol}"; if you did, a proxy has removed them`
+      const detail = `send "Connection: Upgrade" and "Upgrade: ${callsProtocol}", and no body; if you did, a proxy has removed the headers`
       sendProblem(reply, { code: 'protocol_not_switched', detail })
     },
   })
