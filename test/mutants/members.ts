@@ -98,4 +98,14 @@ export const memberMutants: readonly Mutant[] = [
     { file: 'src/node/membership/promotions.ts', find: 'progress.voterMatchIndex >= round.target', put: 'true' },
     { unseen: 'it only slows commits down' },
   ),
+  mutant('a member announces its new address before the move is committed', 'H71', {
+    file: 'src/node/membership/roster.ts',
+    find: ' && !isYetToMove',
+    put: '',
+  }),
+  mutant('a peer whose handshake had no address is never asked again', 'H71', {
+    file: 'src/node/links/peers.ts',
+    find: 'lacksAddress: () => peer.accepted?.close()',
+    put: 'lacksAddress: () => {}',
+  }),
 ]

@@ -253,4 +253,81 @@ export const nodeMutants: readonly Mutant[] = [
     tests: ['sim/histories/replaced-disks'],
     faults: 'disk',
   },
+  {
+    name: 'renewals wake the node although the leader is unreachable',
+    breaks: 'DESIGN 7',
+    edits: [
+      {
+        file: 'src/node/commands/forwarding.ts',
+        find: 'if (this.#route() === null)\n            return Infinity;',
+        put: 'if (this.#parts.leader() === null) return Infinity;',
+      },
+    ],
+    tests: ['sim/histories/idle-cluster'],
+    unseen: 'it only wastes processor time',
+  },
+  {
+    name: 'a late handshake takes a peer back to an earlier bootstrap stage',
+    breaks: 'H32',
+    edits: [
+      {
+        file: 'src/node/membership/founding.ts',
+        find: 'before === null ? founding : further(before, founding)',
+        put: 'founding',
+      },
+    ],
+  },
+  {
+    name: 'a late update takes a peer back to an earlier bootstrap stage',
+    breaks: 'H32',
+    edits: [
+      {
+        file: 'src/node/membership/founding.ts',
+        find: 'heard.view = further(heard.view, update);',
+        put: 'heard.view = { ...heard.view, ...update };',
+      },
+    ],
+  },
+  {
+    name: 'bootstrap progress made during a handshake is never sent',
+    breaks: 'H32',
+    edits: [{ file: 'src/node/node.ts', find: 'this.peers.send(peer, membership.foundingUpdate());', put: '' }],
+    tests: ['sim/histories/founding'],
+  },
+  {
+    name: 'entries that are being trimmed count towards the retained log',
+    breaks: 'C32',
+    edits: [
+      {
+        file: 'src/node/checkpoints/compaction.ts',
+        find: 'this.#trim(this.#log.checkpointMade(index, this.#heldFrom()));',
+        put: 'this.#log.measured(this.logBytes); this.#trim(this.#log.checkpointMade(index, this.#heldFrom()));',
+      },
+      {
+        file: 'src/node/checkpoints/log-retention.ts',
+        find: 'applied(bytes) {',
+        put: 'measured(bytes) { this.#applied = this.#places[0].at + bytes; } applied(bytes) {',
+      },
+    ],
+    tests: ['sim/histories/snapshots'],
+  },
+  {
+    name: 'the log is kept for a snapshot to a disconnected member',
+    breaks: 'C32, H36',
+    edits: [
+      { file: 'src/node/checkpoints/snapshot-sender.ts', find: 'if (!this.#parts.isConnected(to))', put: 'if (false)' },
+    ],
+  },
+  {
+    name: 'a deposed leader sends the appends that it held back',
+    breaks: 'DESIGN 3',
+    edits: [
+      {
+        file: 'src/node/core/thrifty-sender.ts',
+        find: "role.kind !== 'leader' || term !== currentTerm || !role.progress.has(to)",
+        put: 'false',
+      },
+    ],
+    faults: 'members',
+  },
 ]

@@ -109,4 +109,11 @@ export const storageMutants: readonly Mutant[] = [
     ],
     tests: ['storage/state-against-log'],
   },
+  {
+    name: 'a snapshot install is finished although the log has lost its term',
+    breaks: 'H30',
+    edits: [{ file: 'src/storage/identity.ts', find: 'if (term <= currentTerm)', put: 'if (true)' }],
+    tests: ['storage/state-against-log'],
+    faults: 'disk',
+  },
 ]

@@ -263,13 +263,13 @@ t.test('a step is returned only once until it is reported as done', async (t) =>
   t.equal(founding.nextStep(), null)
 })
 
-t.test('an older update that arrives late does not undo a newer one', async (t) => {
-  const [a, b] = foundAll()
-  const late = foundingOf(n3, { record: a.record })
-  late.introduced(introductionOf(n1, a))
-  late.introduced(introductionOf(n1, foundingOf(n1)))
-  late.introduced(introductionOf(n2, b))
-  t.equal(late.nextStep()?.kind, 'storeFounded')
+t.test('an older handshake or update that arrives late does not undo a newer one', async (t) => {
+  const [a] = foundAll()
+  const founding = foundingOf(n3, { record: a.record })
+  founding.introduced(introductionOf(n1, a))
+  founding.introduced(introductionOf(n1, foundingOf(n1)))
+  founding.advanced(n1, { clusterId: null, founded: false })
+  t.equal(founding.nextStep()?.kind, 'storeFounded')
 })
 
 t.test('an update from a replaced disk is not taken for one of the new disk', async (t) => {

@@ -105,3 +105,16 @@ t.test('H32 members that restart one after the other during the founding still f
   }
   t.pass()
 })
+
+t.test('H32 a member that stores the record during its own handshakes tells the others afterwards', async (t) => {
+  const script = new Script()
+  const { machines, network } = script.world
+  // Each has sent its handshakes, and hears those of the others long before the responses to its own arrive.
+  for (const from of machines) for (const to of machines) network.slow(from.id, to.id, 100)
+  for (const machine of machines) machine.start()
+  script.pass(3000)
+  t.same(
+    machines.map(({ disk }) => disk.durable().meta?.founded),
+    [true, true, true],
+  )
+})

@@ -2,18 +2,25 @@
 import t from 'tap'
 import type { NodeId } from '../../../src/ids.ts'
 import { Script } from '../world/script.ts'
+import { scene } from './scene.ts'
 
 const seconds = 20
 
-t.test('idle nodes wake up for heartbeats and link keep-alives, and for little else', async (t) => {
-  const script = new Script().found()
-  const { trace, network } = script.world
+/** Counts the turns of each node from now on. */
+function countTurns({ world: { trace } }: Script): ReadonlyMap<NodeId, number> {
   const turns = new Map<NodeId, number>()
   const turn = trace.turn.bind(trace)
   trace.turn = (machine) => {
     turns.set(machine, (turns.get(machine) ?? 0) + 1)
     turn(machine)
   }
+  return turns
+}
+
+t.test('idle nodes wake up for heartbeats and link keep-alives, and for little else', async (t) => {
+  const script = new Script().found()
+  const { network } = script.world
+  const turns = countTurns(script)
   const sentBefore = network.sent
   script.pass(seconds * 1000)
   const heartbeats = 1000 / 75
@@ -24,4 +31,18 @@ t.test('idle nodes wake up for heartbeats and link keep-alives, and for little e
   }
   const messages = (network.sent - sentBefore) / seconds
   t.ok(messages <= 4 * heartbeats + 12 * ticksOfLinks + 1, `${messages} messages a second`)
+})
+
+t.test('a renewal that cannot be forwarded does not keep its node awake', async (t) => {
+  const { script, a, b } = scene()
+  const { session } = script.openSession(b, 60_000)
+  script.world.network.reset(a.id, b.id)
+  script.pass(2)
+  script.isolate(b)
+  script.renew(b, session)
+  const turns = countTurns(script)
+  script.pass(200)
+  t.equal(script.replicaOf(b).leader, a.id, 'the leader is still known')
+  t.equal(b.node?.peers.isConnected(a.id), false, 'but there is no link to it')
+  t.ok((turns.get(b.id) ?? 0) <= 10, `${turns.get(b.id)} turns`)
 })

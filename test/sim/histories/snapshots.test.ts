@@ -59,6 +59,42 @@ t.test(
   },
 )
 
+t.test('a member that makes a checkpoint while its disk still trims keeps no more log than the others', async (t) => {
+  const { script, a, b } = scene({ compaction: { ...eager, tailBytes: 300 } })
+  const acquire = () => script.acquire(a, { requestId: script.requestId(), waitMs: 0 })
+  /** Writes entries until B has one on disk that asks for a checkpoint, and has not applied it yet. */
+  const untilNextCheckpointEntry = (): void => {
+    const hasOne = (): boolean => {
+      const durable = b.disk.durable()
+      const isNew = durable.lastIndex > script.replicaOf(b).appliedIndex
+      return isNew && durable.entryAt(durable.lastIndex)?.note?.kind === 'checkpoint'
+    }
+    do acquire()
+    while (!script.world.run(script.now + 200, hasOne))
+  }
+  // These entries will be trimmed. They are large, so counting them twice would make a difference.
+  const lock = asLockName('long name'.repeat(50))
+  for (let count = 0; count < 12; count++) script.release(a, script.hold(a, { lock }))
+  untilNextCheckpointEntry()
+  b.disk.stall('state')
+  script.pass(200)
+  untilNextCheckpointEntry()
+  // B finishes the first checkpoint and begins a slow trim, during which it makes the second.
+  script.isolate(b)
+  const [checkpoints, firstIndex] = [b.checkpoints.length, b.disk.durable().firstIndex]
+  b.disk.slow(400)
+  b.disk.resume()
+  script.pass(20)
+  b.disk.slow(1)
+  script.heal()
+  script.until(() => b.checkpoints.length === checkpoints + 2, 'both checkpoints are made')
+  t.equal(b.disk.durable().firstIndex, firstIndex, 'the trim is still pending')
+  script.pass(400)
+  untilNextCheckpointEntry()
+  script.pass(200)
+  t.equal(b.disk.durable().firstIndex, a.disk.durable().firstIndex)
+})
+
 t.test('a member that was away gets a snapshot while the others go on, and serves afterwards', async (t) => {
   const { script, a, b } = scene({ compaction: eager })
   const grant = script.hold(b, { lock: asLockName('kept'), ttlMs: 600_000 })
