@@ -1,24 +1,22 @@
-// The seeds that run with every `npm test`: the first few, and some whose scenario is arranged to show what seeds seldom
-// draw. Each is played twice, which must give the same run, as it must in another process. The worlds must also stay
-// wild, because checks that watch a quiet cluster prove nothing.
+// The seeds after those of smoke.test.ts, and worlds that are arranged to show what seeds seldom draw. Each is played
+// twice, which must give the same run, as it must in another process. The worlds must also stay wild, because checks
+// that watch a quiet cluster prove nothing.
 import t from 'tap'
 import { spawnSync } from 'node:child_process'
 import { compiled } from '../support/compiled.ts'
 import { rareEventKinds } from './coverage/rare-events.ts'
 import { eager } from './histories/scene.ts'
-import { createRandom } from './engine/random.ts'
 import { missingCommands, whyNotSimulated } from './coverage/commands.ts'
 import { describeMessageCases } from './coverage/message-cases.ts'
 import { runTwice } from './runner/run.ts'
 import type { Histories, RunResult } from './runner/run.ts'
-import { drawScenario, faultKinds } from './scenario/scenario.ts'
 import type { Scenario } from './scenario/scenario.ts'
 import type { World } from './world/world.ts'
 
 // The whole file takes a minute on one core, which others may use as well.
 t.setTimeout(600_000)
 
-const firstSeeds = [1, 2, 3, 4, 5, 6, 7, 8]
+const seeds = [4, 5, 6, 7, 8]
 
 const far = { delayMinMs: 1, delayMeanMs: 30, loss: 0, duplicate: 0, reorder: 0, backoff: true }
 
@@ -85,29 +83,26 @@ const wanted = {
 const runs: RunResult[] = []
 const heard = new Set<string>()
 
-function run(seed: number | string, change: Partial<Scenario> = {}): RunResult {
-  const result = runTwice(seed, { log: listen, change })
-  runs.push(result)
-  return result
+function run(seed: number | string, change: Partial<Scenario> = {}): void {
+  runs.push(runTwice(seed, { log: listen, change }))
 }
 
 function listen(line: string): void {
   for (const [what, pattern] of Object.entries(wanted)) if (pattern.test(line)) heard.add(what)
 }
 
-t.test('the first seeds break no promise', async (t) => {
-  for (const seed of firstSeeds) run(seed)
-  t.equal(runs.length, firstSeeds.length)
+t.test('further seeds break no promise, and give the same run twice', async (t) => {
+  for (const seed of seeds) t.doesNotThrow(() => run(seed), `seed ${seed}`)
 })
 
 t.test('H27 worlds arranged for what seeds seldom draw, such as replaced disks, break no promise', async (t) => {
-  for (const [seed, change] of arranged) t.ok(run(seed, change).simulatedMs > 0, seed)
+  for (const [seed, change] of arranged) t.doesNotThrow(() => run(seed, change), seed)
 })
 
 t.test('C18 a seed gives the same run in another process', async (t) => {
   const main = compiled('test/sim/main.js')
-  const { stdout } = spawnSync(process.execPath, [main, '--seed', '3', '--quiet'], { encoding: 'utf8' })
-  const [before, other] = [3, 5].map((seed) => runs.find((result) => result.seed === seed))
+  const { stdout } = spawnSync(process.execPath, [main, '--seed', '5', '--quiet'], { encoding: 'utf8' })
+  const [before, other] = [5, 4].map((seed) => runs.find((result) => result.seed === seed))
   t.match(stdout, `trace ${before?.trace}`)
   t.not(before?.trace, other?.trace, 'and another seed is another run')
 })
@@ -172,24 +167,4 @@ t.test('the worlds are wild: nodes receive Raft messages in at least 50 differen
   const told = describeMessageCases(runs.map(({ messageCounts }) => messageCounts))
   t.comment(told)
   t.ok(Number.parseInt(told, 10) >= 50)
-})
-
-t.test('seeds draw every kind of fault and of world often enough', async (t) => {
-  const scenarios = Array.from({ length: 1000 }, (_, seed) => drawScenario(createRandom(seed).fork('scenario')))
-  const share = (is: (scenario: Scenario) => boolean) => scenarios.filter(is).length / scenarios.length
-  for (const kind of faultKinds) t.ok(share(({ faults }) => faults.includes(kind)) > 0.02, kind)
-  t.ok(share(({ faults }) => faults.length <= 2) > 0.2, 'one or two kinds of faults')
-  t.ok(share(({ foundingWipes }) => foundingWipes > 0) > 0.01, 'empty disks while the cluster is founded')
-  t.ok(share(({ restores }) => restores > 0) > 0.1, 'clusters that are founded from backups')
-  t.ok(share(({ foundingCrashes }) => foundingCrashes > 0) > 0.05, 'crashes while the cluster is founded')
-  t.ok(share(({ members }) => members === 5) > 0.2, 'five members')
-  t.ok(
-    share(({ compaction }) => compaction.entries <= 8 && compaction.tailBytes === 0) > 0.1,
-    'snapshots after a short absence',
-  )
-  t.ok(share(({ clocks }) => clocks === 'wild') > 0.1, 'wild clocks')
-  t.ok(share(({ network }) => network.loss > 0) > 0.05, 'lost frames')
-  t.ok(share(({ network }) => network.backoff) > 0.3, 'links that stay silent for a while after a cut')
-  t.ok(share(({ stallChance }) => stallChance > 0) > 0.1, 'stalls')
-  t.ok(share(({ faultsMs }) => faultsMs > 90_000) > 0.02, 'long enough to outlast remembered requests')
 })

@@ -1,0 +1,37 @@
+// A quick pass through the simulator: the first seeds, each played once. seeds.test.ts continues from there.
+import t from 'tap'
+import { createRandom } from './engine/random.ts'
+import { runSeed } from './runner/run.ts'
+import { drawScenario, faultKinds } from './scenario/scenario.ts'
+import type { Scenario } from './scenario/scenario.ts'
+
+t.setTimeout(120_000)
+
+t.test('the first seeds break no promise', async (t) => {
+  // A broken promise throws, with the command that replays it.
+  const runs = [1, 2, 3].map((seed) => runSeed(seed))
+  t.ok(
+    runs.some(({ grants, faults, leaderChanges }) => grants > 0 && faults > 0 && leaderChanges > 1),
+    'locks were granted in a world with faults and a failover',
+  )
+})
+
+t.test('seeds draw every kind of fault and of world often enough', async (t) => {
+  const scenarios = Array.from({ length: 1000 }, (_, seed) => drawScenario(createRandom(seed).fork('scenario')))
+  const share = (is: (scenario: Scenario) => boolean) => scenarios.filter(is).length / scenarios.length
+  for (const kind of faultKinds) t.ok(share(({ faults }) => faults.includes(kind)) > 0.02, kind)
+  t.ok(share(({ faults }) => faults.length <= 2) > 0.2, 'one or two kinds of faults')
+  t.ok(share(({ foundingWipes }) => foundingWipes > 0) > 0.01, 'empty disks while the cluster is founded')
+  t.ok(share(({ restores }) => restores > 0) > 0.1, 'clusters that are founded from backups')
+  t.ok(share(({ foundingCrashes }) => foundingCrashes > 0) > 0.05, 'crashes while the cluster is founded')
+  t.ok(share(({ members }) => members === 5) > 0.2, 'five members')
+  t.ok(
+    share(({ compaction }) => compaction.entries <= 8 && compaction.tailBytes === 0) > 0.1,
+    'snapshots after a short absence',
+  )
+  t.ok(share(({ clocks }) => clocks === 'wild') > 0.1, 'wild clocks')
+  t.ok(share(({ network }) => network.loss > 0) > 0.05, 'lost frames')
+  t.ok(share(({ network }) => network.backoff) > 0.3, 'links that stay silent for a while after a cut')
+  t.ok(share(({ stallChance }) => stallChance > 0) > 0.1, 'stalls')
+  t.ok(share(({ faultsMs }) => faultsMs > 90_000) > 0.02, 'long enough to outlast remembered requests')
+})
