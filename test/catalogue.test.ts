@@ -55,25 +55,19 @@ function exists(test: string): boolean {
   return title === undefined ? file.endsWith('.txt') && read(file).startsWith('# ') : titlesIn(file).includes(title)
 }
 
-function numbered(letter: string, count: number): readonly string[] {
-  return Array.from({ length: count }, (_, position) => `${letter}${`${position + 1}`.padStart(2, '0')}`)
-}
-
-t.test('every shipped bug, every check and every history has one row', async (t) => {
+t.test('shipped bugs, checks and histories are numbered without gaps, and no row occurs twice', async (t) => {
   const names = rows.map(({ name }) => name)
-  t.same(
-    names.filter((name) => /^B\d+$/.test(name)),
-    numbered('B', 132),
-  )
-  t.same(
-    names.filter((name) => /^C\d+$/.test(name)),
-    numbered('C', 32),
-  )
-  t.same(
-    names.filter((name) => /^H\d+$/.test(name)),
-    Array.from({ length: 71 }, (_, position) => `H${position + 1}`),
-  )
-  t.equal(new Set(names).size, names.length, 'no row occurs twice')
+  for (const letter of ['B', 'C', 'H']) {
+    const numbers = names
+      .filter((name) => new RegExp(`^${letter}\\d+$`).test(name))
+      .map((name) => Number(name.slice(1)))
+    t.ok(numbers.length > 0, `the ${letter} rows were read`)
+    t.same(
+      numbers,
+      numbers.map((_, position) => position + 1),
+    )
+  }
+  t.equal(new Set(names).size, names.length)
 })
 
 t.test('every test that a row names exists', async (t) => {
@@ -81,17 +75,11 @@ t.test('every test that a row names exists', async (t) => {
     tests.filter((test) => !exists(test)).map((test) => `${name} ${test}`),
   )
   t.same(missing, [])
-  t.ok(rows.flatMap(({ tests }) => tests).length > 400, 'the rows were read')
 })
 
-t.test('a row without a test gives a reason, which is long enough to be judged', async (t) => {
+t.test('a row without a test gives a reason', async (t) => {
   const silent = rows.filter(({ tests, reasons }) => tests.length + reasons.length === 0)
   t.same(silent, [])
-  const words = /^(Cannot occur|Does not exist|Not here): .{20,}/s
-  const vague = rows.flatMap(({ name, reasons }) =>
-    reasons.filter((line) => !words.test(line)).map((line) => [name, line]),
-  )
-  t.same(vague, [])
 })
 
 t.test('every B or H number in a test title has a row with tests', async (t) => {

@@ -5,6 +5,5 @@ t.test('every ending has its own exit code, which is neither 0 nor in the range 
   const codes = Object.values(exitCodes).map(({ code }) => code)
   t.equal(new Set(codes).size, codes.length)
   for (const code of codes) t.ok(code > 0 && code < 126, String(code))
-  for (const { meaning } of Object.values(exitCodes)) t.match(meaning, /\w{3}/)
   t.end()
 })

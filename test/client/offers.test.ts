@@ -58,12 +58,9 @@ t.test('without endpoints, a client takes them from HOLDFAST_ENDPOINTS', async (
   t.throws(() => new LockClient(), { code: 'invalid_option', message: /ftp:\/\/a is not/ })
 })
 
-t.test('a function that takes Locks can be tested with a simple object', async (t) => {
-  const nightly = (locks: Pick<Locks, 'tryWithLock'>) => locks.tryWithLock('nightly', () => 'done')
-  t.same(await nightly({ tryWithLock: async () => ({ ran: false }) }), { ran: false })
-  const { client } = await startWorld(t)
-  const real: Locks = client
-  t.same(await nightly(real), { ran: true, result: 'done' })
+t.test('a client can be used through the Locks interface', async (t) => {
+  const locks: Locks = (await startWorld(t)).client
+  t.same(await locks.tryWithLock('nightly', () => 'done'), { ran: true, result: 'done' })
 })
 
 t.test('errors say what was expected and what was given, and have a status for web frameworks', async (t) => {

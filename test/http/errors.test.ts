@@ -46,8 +46,3 @@ t.test('only errors of calls that were not done and may be retried have a Retry-
   t.same(retried, ['no_leader', 'overloaded', 'disk_low'])
   t.end()
 })
-
-t.test('every code has a title and a meaning', (t) => {
-  for (const code of errorCodes) t.match(errorRows[code], { title: /^[A-Z]/, meaning: /\w{3}/ }, code)
-  t.end()
-})

@@ -1,33 +1,35 @@
-import { existsSync } from 'node:fs'
-import { availableParallelism } from 'node:os'
-import { setTimeout as pause } from 'node:timers/promises'
 import t from 'tap'
-import type { Test } from 'tap'
-import { spawnForTest } from './end-with-test.ts'
-import { until } from './process-cluster.ts'
 import { CpuWait } from './cpu-wait.ts'
 
-function watched(t: Test, script: string): CpuWait {
-  const child = spawnForTest('sh', ['-c', script], { stdio: 'ignore' })
-  t.teardown(() => child.kill('SIGKILL'))
-  return new CpuWait(child.pid ?? 0)
+/** Returns a function that reports the state of a process as /proc does, and asks how long the process has waited. */
+function watch() {
+  let [now, schedstat, stat] = [0, '', '']
+  const wait = new CpuWait(7, { now: () => now, read: (path) => (path === '/proc/7/schedstat' ? schedstat : stat) })
+  return (at: number, state: 'R' | 'S', { ranMs, waitedMs }: { ranMs: number; waitedMs: number }): number => {
+    now = at
+    schedstat = `${ranMs * 1e6} ${waitedMs * 1e6} 12\n`
+    stat = `7 (a name) S) ${state} 1 7 7`
+    return wait.lastlyMs()
+  }
 }
 
-t.test('processes that compete for the CPU have waiting times, a sleeping process has none', async (t) => {
-  const sleeping = watched(t, 'exec sleep 1000')
-  const busy = Array.from({ length: availableParallelism() + 1 }, () => watched(t, 'while :; do :; done'))
-  // Only Linux reports waiting times.
-  if (!existsSync('/proc/self/schedstat')) {
-    t.equal(busy[0]?.lastlyMs(), 0)
-    return
-  }
-  await until('one of them waits', async () => busy.some((each) => each.lastlyMs() > 100))
-  await until('the sleeping process does not wait', async () => {
-    const before = sleeping.lastlyMs()
-    await pause(100)
-    return sleeping.lastlyMs() === before
-  })
-  t.pass()
+t.test('a finished wait counts for ten seconds, and sleeping does not count', async (t) => {
+  const waitedAt = watch()
+  t.equal(waitedAt(1000, 'S', { ranMs: 20, waitedMs: 300 }), 300)
+  t.equal(waitedAt(9000, 'S', { ranMs: 20, waitedMs: 300 }), 300)
+  t.equal(waitedAt(10_500, 'S', { ranMs: 20, waitedMs: 300 }), 0)
+})
+
+t.test('a wait that is not over counts from the moment at which it was first seen', async (t) => {
+  const waitedAt = watch()
+  t.equal(waitedAt(100, 'R', { ranMs: 20, waitedMs: 0 }), 0)
+  t.equal(waitedAt(300, 'R', { ranMs: 20, waitedMs: 0 }), 200)
+  t.equal(waitedAt(500, 'R', { ranMs: 20, waitedMs: 0 }), 400)
+  t.equal(
+    waitedAt(600, 'R', { ranMs: 30, waitedMs: 450 }),
+    450,
+    'once the process has run, the kernel reports the wait',
+  )
 })
 
 t.test('a process that has ended has no waiting time', (t) => {

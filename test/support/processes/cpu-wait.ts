@@ -14,15 +14,26 @@ interface Look {
   readonly wantsToRun: boolean
 }
 
+/** What a test of this file replaces. */
+interface System {
+  now(): number
+  read(path: string): string
+}
+
+const realSystem: System = { now: () => performance.now(), read: (path) => readFileSync(path, 'latin1') }
+
 export class CpuWait {
   readonly #pid: number
+  readonly #system: System
   /** Starts when the process starts, with no waits yet. */
-  #looks: readonly Look[] = [{ at: performance.now(), ranMs: 0, waitedMs: 0, wantsToRun: false }]
+  #looks: readonly Look[]
   /** Since when it has been waiting without interruption; null if it is not waiting. */
   #since: number | null = null
 
-  constructor(pid: number) {
+  constructor(pid: number, system = realSystem) {
     this.#pid = pid
+    this.#system = system
+    this.#looks = [{ at: system.now(), ranMs: 0, waitedMs: 0, wantsToRun: false }]
   }
 
   /**
@@ -30,7 +41,7 @@ export class CpuWait {
    * way.
    */
   lastlyMs(): number {
-    const look = lookAt(this.#pid)
+    const look = lookAt(this.#pid, this.#system)
     if (look === null) return 0
     const last = this.#looks.at(-1)
     const isKept = last?.wantsToRun === true && look.wantsToRun && look.ranMs === last.ranMs
@@ -43,14 +54,14 @@ export class CpuWait {
 
 /** How long this process has waited for a CPU since its start, in milliseconds. */
 export function cpuWaitMs(): number {
-  return lookAt(process.pid)?.waitedMs ?? 0
+  return lookAt(process.pid, realSystem)?.waitedMs ?? 0
 }
 
-function lookAt(pid: number): Look | null {
+function lookAt(pid: number, system: System): Look | null {
   try {
-    const at = performance.now()
-    const [ran = 0, waited = 0] = readFileSync(`/proc/${pid}/schedstat`, 'latin1').split(' ').map(Number)
-    const stat = readFileSync(`/proc/${pid}/stat`, 'latin1')
+    const at = system.now()
+    const [ran = 0, waited = 0] = system.read(`/proc/${pid}/schedstat`).split(' ').map(Number)
+    const stat = system.read(`/proc/${pid}/stat`)
     const wantsToRun = stat.slice(stat.lastIndexOf(')') + 2).startsWith('R')
     return { at, ranMs: ran / 1e6, waitedMs: waited / 1e6, wantsToRun }
   } catch {
