@@ -4,10 +4,12 @@ import { Worker } from 'node:worker_threads'
 import { compiled } from '../../support/compiled.ts'
 import { networkSettings, useNetworkSettings } from '../../../src/client/renewal/network-settings.ts'
 
-t.test('another thread can use the TLS versions and the order of addresses that this one has set', async (t) => {
+t.test('another thread can use the TLS versions, CAs and address order that this one has set', async (t) => {
   const before = tls.DEFAULT_MIN_VERSION
   t.teardown(() => (tls.DEFAULT_MIN_VERSION = before))
   tls.DEFAULT_MIN_VERSION = 'TLSv1.3'
+  // A single CA, because Node.js does not keep the order of several. Node.js 20 has no such setting.
+  Object(tls).setDefaultCACertificates?.(tls.rootCertificates.slice(0, 1))
   const settings = networkSettings({ isSecure: true })
   const program = `
     const { parentPort, workerData } = require('node:worker_threads')
