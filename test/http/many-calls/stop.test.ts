@@ -3,6 +3,7 @@ import t from 'tap'
 import { once } from 'node:events'
 import { connect } from 'node:net'
 import type { Socket } from 'node:net'
+import { eventually } from '../calling.ts'
 import { startOneMember } from '../one-member.ts'
 import { listen, open } from '../raw-connection.ts'
 import { LineClient, offer } from './line-client.ts'
@@ -28,12 +29,17 @@ t.test('a client that asks for a connection for many calls while the node stops 
   const accepted = once(app.server, 'connection')
   const socket = await open(await listen(app))
   t.teardown(() => socket.destroy())
-  await accepted
+  const [atServer] = await accepted
+  // Node.js itself closes a connection on which no request has begun.
+  socket.write(offer.slice(0, 10))
+  await eventually(() => atServer.bytesRead > 0 || null)
   const closed = app.close()
-  socket.on('error', () => {})
-  socket.write(offer)
+  await eventually(() => !app.server.listening || null)
+  socket.write(offer.slice(10))
+  socket.resume()
   await once(socket, 'close')
   await closed
+  t.equal(socket.bytesRead, 0, 'the connection was not upgraded')
 })
 
 t.test('a client that reads nothing for a minute while answers wait is cut off', async (t) => {
