@@ -6,7 +6,6 @@ import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { makeCommonJs } from './commonjs.mjs'
 import { hashOfLock, installedMark } from './installed.mjs'
-import { bundleServerPackages } from './server-packages.mjs'
 
 process.chdir(join(dirname(fileURLToPath(import.meta.url)), '..'))
 const compiler = 'node_modules/typescript/bin/tsc'
@@ -15,7 +14,6 @@ const isOnlyRun = process.env.npm_command === 'exec' && existsSync('build/src/cl
 if (existsSync(compiler) && !isOnlyRun) {
   const { status } = spawnSync(process.execPath, [compiler, '-p', 'tsconfig.package.json'], { stdio: ['ignore', 2, 2] })
   if (status !== 0) process.exit(status ?? 1)
-  await bundleServerPackages()
   await makeCommonJs()
   // So that ./cluster.sh up does not install everything again.
   if (process.env.npm_command === 'ci') writeFileSync(installedMark, hashOfLock())

@@ -8,7 +8,6 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { hashOfLock, installedMark } from './installed.mjs'
-import { bundleServerPackages } from './server-packages.mjs'
 
 process.chdir(join(dirname(fileURLToPath(import.meta.url)), '..'))
 
@@ -28,7 +27,6 @@ if (process.argv.includes('--build')) {
   run('node_modules/.bin/tsc', ['-p', '.'])
   // Afterwards, because tsc does not write a file again if it believes that it is there.
   for (const folder of ['src', 'test', 'bench']) removeStaleOutput(folder)
-  await bundleServerPackages()
   // npx makes the program executable only when it first sees this folder, not after every compilation.
   chmodSync(program, 0o755)
 }

@@ -26,8 +26,6 @@ export class Workshop {
       const from = join(repository, 'build', part)
       cpSync(from, join(this.root, 'build', part), { recursive: true, filter: isCode })
     }
-    // Without these no test can build an HTTP server, so none of those would count.
-    symlinkSync(join(repository, 'build/bundled'), join(this.root, 'build/bundled'))
   }
 
   apply(edits: readonly Edit[]): void {

@@ -6,19 +6,7 @@ import t from 'tap'
 import { root } from '../support/compiled.ts'
 import { createProject, version } from './projects.ts'
 
-const builders = [
-  'typescript',
-  'esbuild',
-  '@types/node',
-  'fastify',
-  '@fastify/swagger',
-  '@fastify/swagger-ui',
-  'typebox',
-  'find-my-way',
-  'jose',
-  '@peculiar/x509',
-  'reflect-metadata',
-]
+const builders = ['typescript', 'esbuild', '@types/node', 'typebox']
 
 t.test('npm installs it from git with its code, and a checkout without the compiler', async (t) => {
   const checkout = createProject(t)

@@ -11,7 +11,15 @@ const strict = ['--strict', '--target', 'es2022', '--types', 'node']
 t.test('npm installs it where engines are strict; ES modules and CommonJS get the same client', async (t) => {
   const project = createProject(t)
   project.run('npm', 'install', '--engine-strict', '--no-audit', whole)
-  worksAsEsModule(t, project)
+  runsCluster(t, project)
+  t.match(project.run('npm', 'ls', 'fastify', 'jose'), /fastify@\d[^]*jose@\d/)
+  const { components } = JSON.parse(project.run('npm', 'sbom', '--sbom-format', 'cyclonedx'))
+  const listed = components.map(({ name }: { name: string }) => name)
+  t.same(
+    ['fastify', 'ajv', 'jose', '@peculiar/x509', '@fastify/swagger-ui'].filter((name) => !listed.includes(name)),
+    [],
+    'the SBOM lists the packages that face the network',
+  )
   project.add('commonjs.cjs')
   t.equal(project.run('node', 'commonjs.cjs'), 'one client\n')
   t.equal(
@@ -27,7 +35,7 @@ for (const manager of ['yarn', 'pnpm'])
   t.test(`${manager} installs it`, async (t) => {
     const project = createProject(t, { programs: toolFolder(t, `${manager}@${manager === 'yarn' ? 1 : 10}`) })
     project.run(manager, 'add', whole)
-    worksAsEsModule(t, project)
+    runsCluster(t, project)
   })
 
 t.test('Jest loads the client and the testing kit without any configuration', async (t) => {
@@ -81,7 +89,8 @@ t.test('the client alone is small, needs no compiler, and has the guards and hol
   }
 })
 
-function worksAsEsModule(t: Test, project: Project): void {
+function runsCluster(t: Test, project: Project): void {
   project.add('cluster.mjs')
+  t.match(project.run('holdfast', 'tls', 'ca', '--dir', 'tls'), /ca\.pem/, 'the X.509 library finds its peer dependencies')
   t.equal(project.run('node', 'cluster.mjs'), 'three nodes, two locks\n')
 }

@@ -10,7 +10,8 @@ for (const major of [22, 24, 26])
       programs: join(root, 'node_modules/.cache/holdfast-node', String(major), 'bin'),
     })
     t.match(project.run('node', '--version'), `v${major}.`)
-    project.run('npm', 'install', '--no-audit', '--engine-strict', whole)
+    // Fastify is optional in the manifest, but must be there anyway (see CONTRIBUTING.md).
+    project.run('npm', 'install', '--no-audit', '--engine-strict', '--omit=optional', whole)
     for (const program of ['cluster.mjs', 'commonjs.cjs']) project.add(program)
     t.equal(project.run('node', 'cluster.mjs'), 'three nodes, two locks\n')
     t.equal(project.run('node', 'commonjs.cjs'), 'one client\n')
