@@ -6,7 +6,7 @@ WORKDIR /source
 COPY package.json package-lock.json .npmrc ./
 RUN npm ci --ignore-scripts
 COPY . .
-RUN node scripts/prepare.mjs && node scripts/copy-program.mjs /opt/holdfast
+RUN node scripts/prepare.mjs && node scripts/pack/copy-program.mjs /opt/holdfast
 
 FROM ${NODE_IMAGE}
 LABEL org.opencontainers.image.title="Holdfast" \

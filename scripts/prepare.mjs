@@ -4,7 +4,7 @@ import { spawnSync } from 'node:child_process'
 import { existsSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { makeCommonJs } from './commonjs.mjs'
+import { makeCommonJs } from './pack/commonjs.mjs'
 import { hashOfLock, installedMark } from './installed.mjs'
 
 process.chdir(join(dirname(fileURLToPath(import.meta.url)), '..'))

@@ -1,6 +1,5 @@
-// Prepares a clone for what comes next: installs packages if the lock file has changed. With --build it also compiles
-// what has changed; with --tap it lets tap generate its plugin bundle, without which no test runs. Several can run at
-// once: one works, the others wait for it.
+// Builds the checkout: installs packages if the lock file has changed, then compiles what has changed. Concurrent runs
+// wait for each other. With --no-compile it only installs.
 import { spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { chmodSync, existsSync, openSync, readdirSync, readFileSync, rmSync, writeFileSync, writeSync } from 'node:fs'
@@ -11,28 +10,21 @@ import { hashOfLock, installedMark } from './installed.mjs'
 
 process.chdir(join(dirname(fileURLToPath(import.meta.url)), '..'))
 
-const tapMark = 'node_modules/.holdfast-tap-built'
 const program = 'build/src/cli/main.js'
 
-const wanted = hashOfLock()
-
 await takeTurn()
-if (!isDone(installedMark)) {
+if (!existsSync(installedMark) || readFileSync(installedMark, 'utf8') !== hashOfLock()) {
   say('installing packages (only the first time; this can take minutes)')
   run('npm', ['ci', '--no-audit', '--no-fund', '--loglevel=error'])
-  writeFileSync(installedMark, wanted)
+  writeFileSync(installedMark, hashOfLock())
 }
-if (process.argv.includes('--build')) {
+if (!process.argv.includes('--no-compile')) {
   if (!existsSync(program)) say('compiling')
   run('node_modules/.bin/tsc', ['-p', '.'])
   // Afterwards, because tsc does not write a file again if it believes that it is there.
   for (const folder of ['src', 'test', 'bench']) removeStaleOutput(folder)
   // npx makes the program executable only when it first sees this folder, not after every compilation.
   chmodSync(program, 0o755)
-}
-if (process.argv.includes('--tap') && !isDone(tapMark)) {
-  run('node_modules/.bin/tap', ['build'])
-  writeFileSync(tapMark, wanted)
 }
 
 /** Waits until no other set-up of this clone runs, and keeps others out until this process ends. */
@@ -68,10 +60,6 @@ function isAlive(pid) {
   } catch (error) {
     return error.code === 'EPERM'
   }
-}
-
-function isDone(mark) {
-  return existsSync(mark) && readFileSync(mark, 'utf8') === wanted
 }
 
 /** npm and tsc print nothing without a terminal, and somebody may be waiting for the first node. */

@@ -1,5 +1,5 @@
 import { Buffer } from 'node:buffer'
-import fc from 'fast-check'
+import { fc } from './support/fast-check.ts'
 import t from 'tap'
 import { LineError, LineReader } from '../src/lines.ts'
 

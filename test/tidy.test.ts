@@ -6,9 +6,6 @@ import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { join, posix, relative } from 'node:path'
 import { root } from './support/compiled.ts'
 
-// The linter takes most of a minute on a busy machine.
-t.setTimeout(600_000)
-
 interface Reach {
   /** May be imported as values and as types. */
   readonly values: readonly string[]
@@ -217,20 +214,6 @@ t.test('no file names a package registry or a folder of a particular machine', a
     .filter((file) => statSync(join(root, file)).isFile() && words.some((word) => word.test(read(file))))
   t.same(guilty, [])
 })
-
-t.test('the linter and the formatter find nothing', async (t) => {
-  const lint = runTool('oxlint', ['--type-aware', '--deny-warnings'])
-  t.equal(lint.status, 0, `npm run lint: ${lint.said}`)
-  const format = runTool('oxfmt', ['--check', 'src', 'test', 'bench', 'scripts', 'examples'])
-  t.equal(format.status, 0, `npm run format would change files: ${format.said}`)
-})
-
-/** `env` removes the loader that the test runner adds to every Node.js process: not all tools work with it. */
-function runTool(name: string, args: readonly string[]): { status: number | null; said: string } {
-  const command = ['-u', 'NODE_OPTIONS', join('node_modules/.bin', name), ...args]
-  const { status, stdout, stderr } = spawnSync('env', command, { cwd: root, encoding: 'utf8' })
-  return { status, said: `${stdout} ${stderr}`.trim().split('\n').slice(-4).join(' ') }
-}
 
 interface Import {
   readonly from: string

@@ -26,7 +26,7 @@ t.test('a program that may not read the random device of the kernel gets ids as 
   const module = compiled('src/unique-id.js')
   const script = `import { uniqueId } from '${module}'; console.log(uniqueId(), uniqueId())`
   const flags = ['--experimental-permission', `--allow-fs-read=${compiled('.')}/*`, '--input-type=module', '-e', script]
-  const { stdout, stderr } = spawnSync('env', ['-u', 'NODE_OPTIONS', process.execPath, ...flags], { encoding: 'utf8' })
+  const { stdout, stderr } = spawnSync(process.execPath, flags, { encoding: 'utf8' })
   const [first = '', second = ''] = stdout.trim().split(' ')
   t.match(first, /^[0-9a-f-]{36}$/, stderr)
   t.not(first, second)

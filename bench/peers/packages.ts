@@ -4,7 +4,7 @@ import { existsSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import type { Contender } from './system.ts'
 
-const installer = fileURLToPath(new URL('../../../scripts/debian-packages.mjs', import.meta.url))
+const installer = fileURLToPath(new URL('../../../scripts/system-packages.mjs', import.meta.url))
 
 /** Returns those that can be measured, and prints why the others are left out. */
 export function installMissing(contenders: readonly Contender[]): readonly Contender[] {

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import fc from 'fast-check'
+import { fc } from '../support/fast-check.ts'
 import { AccessFileError, parseAccessFile } from '../../src/access/access-file.ts'
 import { KeptAccess } from '../../src/access/kept-access.ts'
 import { createKey } from '../../src/access/keys.ts'

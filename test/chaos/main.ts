@@ -1,4 +1,4 @@
-// `npm run chaos -- --minutes M` runs real processes under faults for M minutes and writes a report. `--seed S` injects
+// `npm test -- chaos --minutes M` runs real processes under faults for M minutes and writes a report. `--seed S` injects
 // the same faults again (their effects depend on the machine). `--mutant NAME` runs members with a deliberate mistake
 // from test/mutants, to see whether it is found. The exit code is 1 if a promise was broken, or if too little happened
 // to say anything.

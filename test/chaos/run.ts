@@ -72,5 +72,5 @@ function keepEvidence({ plan: { folder, seed }, told }: Played): void {
 function factsOf({ minutes, seed }: RunPlan): string {
   const [cpu] = cpus()
   const today = new Date().toISOString().slice(0, 10)
-  return `${today}, ${cpus().length} x ${cpu?.model}, Node.js ${process.version}; npm run chaos -- --minutes ${minutes} --seed ${seed}`
+  return `${today}, ${cpus().length} x ${cpu?.model}, Node.js ${process.version}; npm test -- chaos --minutes ${minutes} --seed ${seed}`
 }

@@ -53,10 +53,8 @@ export class Running {
 
 /** Starts `holdfast` with these arguments, and kills it when the test is over. */
 export function start(t: Test, args: readonly string[], env: Readonly<Record<string, string>> = {}): Running {
-  // Without the loader that the test runner adds to every Node.js process.
-  const { NODE_OPTIONS: _ours, ...environment } = process.env
   const child = spawnForTest(process.execPath, [program, ...args], {
-    env: { ...environment, ...env },
+    env: { ...process.env, ...env },
     stdio: ['ignore', 'pipe', 'pipe'],
   })
   t.teardown(() => child.kill('SIGKILL'))

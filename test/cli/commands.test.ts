@@ -12,7 +12,6 @@ import { ProcessCluster, until } from '../support/processes/process-cluster.ts'
 import { holdfast, isFree, program, start, waitersOf } from './command-line.ts'
 
 const run = promisify(execFile)
-const { NODE_OPTIONS: _ours, ...withoutLoader } = process.env
 const cluster = await ProcessCluster.start(t, 3)
 const { url } = cluster.node('n1')
 const here = { HOLDFAST_ENDPOINTS: cluster.nodes.map((node) => node.url).join(',') }
@@ -136,7 +135,7 @@ t.test('a program that reads the output gets all of it, with whole names', async
     tokens.set(name, tokenIn(await call(lockUrl(url, name, 'acquire'), { body: { ttlMs: 60_000 } })))
   for (const flags of [['--json'], []]) {
     const { stdout } = await run('sh', ['-c', `'${process.execPath}' '${program}' ls pipe/ ${flags.join(' ')} | cat`], {
-      env: { ...withoutLoader, ...here },
+      env: { ...process.env, ...here },
     })
     t.same(new Set(stdout.match(/pipe\/x+\/\d+/g)), new Set(names))
   }
@@ -218,8 +217,8 @@ t.test('top that is ended while it asks does not say that the cluster is silent'
 
 t.test('on a terminal, top uses the alternate screen and leaves it at the end', async (t) => {
   const command = `${process.execPath} ${program} top --every 100ms`
-  // Without the loader of the test runner, and without its wish for no colours.
-  const { NODE_OPTIONS: _loader, NO_COLOR: _plain, ...env } = process.env
+  // With colors, even if the environment of the test turns them off.
+  const { NO_COLOR: _plain, ...env } = process.env
   // `script` gives it a terminal, and passes on the keys.
   const pty = spawnForTest('script', ['-qec', command, '/dev/null'], { env: { ...env, ...here, TERM: 'xterm' } })
   let out = ''

@@ -14,9 +14,8 @@ t.test('dev runs one node and prints a command that takes the first lock', async
   const node = start(t, ['dev', '--port', String(port), '--data', temporaryFolder(t)])
   await node.says('Control-C')
   const [, command = ''] = /^ +(HOLDFAST_ENDPOINTS=.*)$/m.exec(node.out) ?? []
-  const { NODE_OPTIONS: _ours, ...env } = process.env
   const line = command.replace('npx holdfast', `"${process.execPath}" "${program}"`)
-  t.equal(execFileSync('sh', ['-c', line], { encoding: 'utf8', env }), 'the lock is mine\n')
+  t.equal(execFileSync('sh', ['-c', line], { encoding: 'utf8' }), 'the lock is mine\n')
   t.match(
     await holdfast(t, ['dev', '--port', String(port)]),
     { code: 112, err: /^holdfast: port \d+ is in use.*--port/ },
@@ -31,9 +30,8 @@ t.test('after a restart of dev its tokens go on growing, and git sees nothing of
   const folder = temporaryFolder(t)
   const tokens: number[] = []
   for (const lock of ['a', 'b']) {
-    const { NODE_OPTIONS: _ours, ...env } = process.env
     const words = [program, 'dev', '--port', String(port)]
-    const node = spawnForTest(process.execPath, words, { cwd: folder, env, stdio: ['ignore', 'pipe', 'inherit'] })
+    const node = spawnForTest(process.execPath, words, { cwd: folder, stdio: ['ignore', 'pipe', 'inherit'] })
     await new Promise((resolve) => node.stdout?.once('data', resolve))
     tokens.push(tokenIn(await call(lockUrl(`http://127.0.0.1:${port}`, lock, 'acquire'), { body: {} })))
     const ended = new Promise((resolve) => node.once('exit', resolve))
@@ -55,7 +53,7 @@ t.test('dev ends with an npm that is killed, though the shell between them lives
 
 /** `script` starts the program given by its arguments, and prints its process id. */
 async function endsWithParent(t: Test, script: string, more: Readonly<Record<string, string>>): Promise<void> {
-  const { NODE_OPTIONS: _ours, npm_command: _npm, ...env } = process.env
+  const { npm_command: _npm, ...env } = process.env
   const words = [process.execPath, program, 'dev', '--port', String(await freePort()), '--data', temporaryFolder(t)]
   const parent = spawnForTest('sh', ['-c', script, ...words], {
     env: { ...env, ...more },

@@ -1,5 +1,5 @@
 // When a command gets SIGTERM and SIGKILL, and the messages to the watchdog.
-import fc from 'fast-check'
+import { fc } from '../support/fast-check.ts'
 import t from 'tap'
 import { defaultGraceMs, dueNow, graceMaxMs } from '../../src/cli/due.ts'
 import { readMessage, writeMessage } from '../../src/cli/watchdog-messages.ts'

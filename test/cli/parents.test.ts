@@ -13,9 +13,8 @@ t.test('run ends together with the npx that started it', async (t) => {
   const npx = `
     process.title = 'npm exec holdfast run npx'
     require('node:child_process').spawn('sh', ['-c', process.argv[1]])`
-  const { NODE_OPTIONS: _loader, ...env } = process.env
   const parent = spawnForTest(process.execPath, ['-e', npx, shell, ' '.repeat(40)], {
-    env: { ...env, HOLDFAST_ENDPOINTS: url, npm_command: 'exec' },
+    env: { ...process.env, HOLDFAST_ENDPOINTS: url, npm_command: 'exec' },
   })
   const command = await pidIn(file)
   t.teardown(() => isAlive(command) && process.kill(command, 'SIGKILL'))

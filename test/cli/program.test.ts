@@ -183,10 +183,9 @@ t.test('serve runs a node, with the flags, signals and exit codes of a node', as
 })
 
 t.test('if the reader of its output goes away, holdfast ends without a message', async (t) => {
-  const { NODE_OPTIONS: _ours, ...env } = process.env
   const line = `"${process.execPath}" "$1" completion zsh | true; echo "\${PIPESTATUS[0]}"`
   const program = compiled('src/cli/main.js')
-  const { stdout, stderr } = spawnSync('bash', ['-c', line, '-', program], { encoding: 'utf8', env })
+  const { stdout, stderr } = spawnSync('bash', ['-c', line, '-', program], { encoding: 'utf8' })
   t.equal(stderr, '')
   t.ok(['0', '141'].includes(stdout.trim()), stdout)
 })

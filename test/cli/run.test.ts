@@ -159,10 +159,11 @@ t.test('run forwards signals to the command, which decides how to react', async 
 })
 
 function onTerminal(t: Test, args: readonly string[], environment = here) {
-  const { NODE_OPTIONS: _ours, ...env } = process.env
   const line = [process.execPath, program, ...args].map((word) => `'${word.replaceAll("'", "'\\''")}'`).join(' ')
   // `exec`, because a shell in between would be interrupted, too, and some shells then exit with a code of their own.
-  const terminal = spawnForTest('script', ['-qec', `exec ${line}`, '/dev/null'], { env: { ...env, ...environment } })
+  const terminal = spawnForTest('script', ['-qec', `exec ${line}`, '/dev/null'], {
+    env: { ...process.env, ...environment },
+  })
   t.teardown(() => terminal.kill('SIGKILL'))
   return { terminal, typist: new Running(terminal) }
 }

@@ -12,8 +12,7 @@ import { compiled } from '../support/compiled.ts'
 import { spawnForTest } from '../support/processes/end-with-test.ts'
 
 async function startWatchdog(t: Test, words: readonly Message[]): Promise<ChildProcess> {
-  const { NODE_OPTIONS: _loader, ...env } = process.env
-  const watchdog = spawnForTest(process.execPath, [compiled('src/cli/watchdog.js')], { env })
+  const watchdog = spawnForTest(process.execPath, [compiled('src/cli/watchdog.js')])
   t.teardown(() => watchdog.kill('SIGKILL'))
   await once(watchdog.stdout, 'data')
   for (const word of words) watchdog.stdin.write(writeMessage(word))

@@ -27,7 +27,7 @@ t.test('a program in one file renews its locks while its event loop is blocked',
   copyClient(join(folder, 'src'))
   writeFileSync(join(folder, 'package.json'), '{"type":"module"}')
   writeFileSync(join(folder, 'program.js'), program)
-  const packing = await import(pathToFileURL(join(root, 'scripts/worker-text.mjs')).href)
+  const packing = await import(pathToFileURL(join(root, 'scripts/pack/worker-text.mjs')).href)
   await packing.writeWorkerText(join(folder, 'src/client'))
   await using cluster = await TestCluster.start({ nodes: 1 })
   for (const [format, file] of [
@@ -37,8 +37,7 @@ t.test('a program in one file renews its locks while its event loop is blocked',
     const outfile = join(folder, file)
     const entryPoints = [join(folder, 'program.js')]
     buildSync({ entryPoints, outfile, bundle: true, format, platform: 'node', logLevel: 'error' })
-    const parts = ['-u', 'NODE_OPTIONS', process.execPath, outfile, cluster.endpoints[0] ?? '']
-    const { stdout, stderr } = await promisify(execFile)('env', parts)
+    const { stdout, stderr } = await promisify(execFile)(process.execPath, [outfile, cluster.endpoints[0] ?? ''])
     t.same([stdout.trim(), stderr], ['held', ''], format)
   }
 })

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import { fc } from '../support/fast-check.ts'
 import { Packr } from 'msgpackr'
 import { isDeepStrictEqual } from 'node:util'
 import t from 'tap'

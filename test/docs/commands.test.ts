@@ -33,8 +33,6 @@ const environment = {
   HOLDFAST_PEER_BASE: String(await freePortRange(3)),
   HOLDFAST_FOLDER: folder,
   HOLDFAST_ENDPOINTS: [1, 2, 3].map((number) => `http://127.0.0.1:${httpBase + number}`).join(','),
-  // Without the loader of the test runner.
-  NODE_OPTIONS: '',
 }
 /** Programs are written inside the package, so that they can import it by its name. */
 const programs = join(root, 'build', 'docs-programs')

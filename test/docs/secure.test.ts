@@ -16,7 +16,7 @@ t.test('./cluster.sh up --secure serves three commands of the README, and refuse
     HOLDFAST_HTTP_BASE: String(await freePortRange(3)),
     HOLDFAST_PEER_BASE: String(await freePortRange(3)),
   }
-  const where = { cwd: root, env: { ...process.env, ...ports, HOLDFAST_FOLDER: folder, NODE_OPTIONS: '' } }
+  const where = { cwd: root, env: { ...process.env, ...ports, HOLDFAST_FOLDER: folder } }
   const run = (line: string) => spawnSync('bash', ['-c', line], { ...where, encoding: 'utf8' })
   const wipe = whenTestIsGone('./cluster.sh wipe', where)
   const lines = /^\$ \.\/cluster.sh up --secure[^`]*/m.exec(readFileSync(join(root, 'README.md'), 'utf8'))?.[0] ?? ''

@@ -10,8 +10,7 @@ export interface Played {
 /** The example starts a cluster of its own. */
 export function play(name: string, environment: Readonly<Record<string, string>> = {}): Promise<Played> {
   const { HOLDFAST_ENDPOINTS: _, ...inherited } = process.env
-  // Without the loader of the test runner.
-  const env = { ...inherited, NODE_OPTIONS: '', ...environment }
+  const env = { ...inherited, ...environment }
   return new Promise((resolve) => {
     const child = spawnForTest(process.execPath, ['examples/run.js', name], { cwd: root, env })
     let said = ''

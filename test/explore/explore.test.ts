@@ -1,4 +1,4 @@
-// Short walks through every world (`npm run explore` makes them longer), and proof that a walk can fail: it finds every
+// Short walks through every world (`npm test -- explore` makes them longer), and proof that a walk can fail: it finds every
 // broken core and lock table, with a short script.
 import t from 'tap'
 import * as broken from './broken-cores.ts'

@@ -1,4 +1,4 @@
-// `npm run explore` walks every interleaving of small clusters of the real core, and every order of a few commands to
+// `npm test -- explore` walks every interleaving of small clusters of the real core, and every order of a few commands to
 // the real lock table. It walks the worlds of worlds.ts, as many at once as there are cores. `--only NAME` selects one
 // of them; `--terms 3`, `--crashes 2` and so on change its bounds. The exit code is 1 if a promise is broken, which
 // prints a shortest script that leads there, or if a walk is interrupted.

@@ -1,4 +1,4 @@
-// The small worlds that `npm run explore` walks. Each has different bounds, so that most of them can be explored
+// The small worlds that `npm test -- explore` walks. Each has different bounds, so that most of them can be explored
 // completely.
 import { assert } from '../../src/assert.ts'
 import type { LockBounds } from './lock-actions.ts'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import fc from 'fast-check'
+import { fc } from '../support/fast-check.ts'
 import { highestMark, replace, see } from '../../src/guard/fence-folder.ts'
 import type { WriteOutcome } from '../../src/guard/fence-folder.ts'
 import { ModelDisk, fencePath, guardedPath } from './model-folder.ts'

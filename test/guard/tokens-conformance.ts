@@ -1,6 +1,6 @@
 // The rules for every store of highest tokens. The test of a store calls this.
 import type { Test } from 'tap'
-import fc from 'fast-check'
+import { fc } from '../support/fast-check.ts'
 import type { HighestTokens } from '../../src/guard/index.ts'
 
 const largest = Number.MAX_SAFE_INTEGER

@@ -1,4 +1,4 @@
-// The programs of the servers, where Debian installs them. scripts/guards.mjs makes sure that they exist.
+// The programs of the servers, where Debian installs them. The `guards` suite makes sure that they exist.
 import { execFileSync } from 'node:child_process'
 import { existsSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'

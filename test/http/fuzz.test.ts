@@ -1,5 +1,5 @@
 // Random requests and random bytes, from careless to absurd. Every answer has to be a documented one.
-import fc from 'fast-check'
+import { fc } from '../support/fast-check.ts'
 import t from 'tap'
 import { errorRows } from '../../src/http/errors.ts'
 import { ask, get, openSession } from './calling.ts'

@@ -51,7 +51,7 @@ export class ContainerNetwork {
   static async create(t: Test): Promise<ContainerNetwork> {
     const folder = temporaryFolder(t)
     writeFileSync(join(folder, 'hosts'), '127.0.0.1 localhost\n')
-    await here(`node scripts/copy-program.mjs '${folder}/program'; cp -r deploy compose.yaml '${folder}'
+    await here(`node scripts/pack/copy-program.mjs '${folder}/program'; cp -r deploy compose.yaml '${folder}'
       mkdir '${folder}/bin'; ln -s ../program/build/src/cli/main.js '${folder}/bin/holdfast'`)
     const setup = `mount -t tmpfs tmpfs /run; mount --bind '${folder}/hosts' /etc/hosts; ip link set lo up
       ip link add switch up type bridge; ip address add 192.0.2.254/24 dev switch; exec sleep infinity`

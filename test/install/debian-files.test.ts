@@ -1,4 +1,4 @@
-// The files of the Debian package that must follow the program. The package itself is tested by `npm run test:debian`.
+// The files of the Debian package that must follow the program. The package itself is tested by `npm test -- debian`.
 import { readFileSync } from 'node:fs'
 import { parseEnv } from 'node:util'
 import t from 'tap'
@@ -9,8 +9,8 @@ import { options } from '../../src/flags.ts'
 import { build, root } from '../support/compiled.ts'
 
 build()
-const { manPage } = await import(`${root}scripts/debian/man-page.mjs`)
-const { settingsFile } = await import(`${root}scripts/debian/settings.mjs`)
+const { manPage } = await import(`${root}scripts/pack/debian/man-page.mjs`)
+const { settingsFile } = await import(`${root}scripts/pack/debian/settings.mjs`)
 
 t.test('the file of settings has each variable once, and as it stands makes a node on loopback', async (t) => {
   const text: string = settingsFile()

@@ -7,7 +7,7 @@ import type { Test } from 'tap'
 import { root } from '../support/compiled.ts'
 import { until } from '../support/processes/process-cluster.ts'
 
-/** What scripts/test-debian.mjs and scripts/test-deploy.mjs have installed. */
+/** What the `debian` and `deploy` suites have installed. */
 export const installed = {
   debian: join(root, 'node_modules/.cache/holdfast-debian'),
   node: join(root, 'node_modules/.cache/holdfast-node/24'),
@@ -21,8 +21,7 @@ export type Shell = (commands: string) => Promise<string>
 export function shellThrough(...through: readonly string[]): Shell {
   return (commands) =>
     new Promise((resolve, reject) => {
-      // Without the loader of the test runner.
-      const words = ['-u', 'NODE_OPTIONS', ...through, 'bash', '--norc', '-eo', 'pipefail', '-c', commands]
+      const words = [...through, 'bash', '--norc', '-eo', 'pipefail', '-c', commands]
       execFile('env', words, { cwd: root, maxBuffer: 2 ** 26 }, (error, stdout, stderr) => {
         if (error === null) resolve(stdout.trim())
         else reject(new Error(`${commands}\nended with ${error.code}:\n${stdout}${stderr}`))

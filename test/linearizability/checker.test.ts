@@ -1,5 +1,5 @@
 import t from 'tap'
-import fc from 'fast-check'
+import { fc } from '../support/fast-check.ts'
 import { linearize } from './checker.ts'
 import type { Model, Operation } from './checker.ts'
 

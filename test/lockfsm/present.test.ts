@@ -1,5 +1,5 @@
 import t from 'tap'
-import fc from 'fast-check'
+import { fc } from '../support/fast-check.ts'
 import { presentState } from '../../src/lockfsm/present.ts'
 import { eventOf } from '../../src/lockfsm/rules/events.ts'
 import { eventsOf, Mirror } from './mirror.ts'

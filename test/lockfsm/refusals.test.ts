@@ -1,5 +1,5 @@
 import t from 'tap'
-import fc from 'fast-check'
+import { fc } from '../support/fast-check.ts'
 import { asClusterTime } from '../../src/ids.ts'
 import { apply } from '../../src/lockfsm/apply.ts'
 import type { NumberedCommand } from '../../src/lockfsm/state/command.ts'

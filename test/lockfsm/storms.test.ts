@@ -3,7 +3,7 @@
 // strangers run out just before each entry that moves the time far, with all features and several identities in use.
 import { deepStrictEqual } from 'node:assert'
 import t from 'tap'
-import fc from 'fast-check'
+import { fc } from '../support/fast-check.ts'
 import { asClusterTime } from '../../src/ids.ts'
 import { apply } from '../../src/lockfsm/apply.ts'
 import type { TableEntry } from '../../src/lockfsm/apply.ts'

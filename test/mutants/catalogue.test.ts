@@ -44,9 +44,8 @@ t.test('no mutant is caught merely because it does not parse, or names what is n
       writeFileSync(join(folder, `${`${name} ${file}`.replaceAll(/\W/g, '-')}.mjs`), text)
     }
   }
-  const env = { ...process.env, NODE_OPTIONS: '' }
   const linter = join(root, 'node_modules/.bin/oxlint')
-  const { status, stdout } = spawnSync(linter, ['--format', 'unix'], { cwd: folder, env, encoding: 'utf8' })
+  const { status, stdout } = spawnSync(linter, ['--format', 'unix'], { cwd: folder, encoding: 'utf8' })
   t.equal(status, 0, stdout)
 })
 

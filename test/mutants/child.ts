@@ -45,8 +45,7 @@ export function runChild(args: readonly string[], { cwd, silenceMs, take }: Chil
   })
 }
 
-/** Without the loader of a test runner that started us, and without its time limit: only silence counts. */
+/** Without a time limit: a test only times out by printing nothing. */
 function childEnvironment(): NodeJS.ProcessEnv {
-  const { NODE_OPTIONS: _, TAP_CHILD_ID: __, TAP: ___, ...rest } = process.env
-  return { ...rest, TAP_TIMEOUT: '0' }
+  return { ...process.env, TAP_TIMEOUT: '0' }
 }

@@ -1,4 +1,4 @@
-// `npm run mutants` makes one mistake at a time in a copy of the compiled code and checks whether a test or the
+// `npm test -- mutants` makes one mistake at a time in a copy of the compiled code and checks whether a test or the
 // simulator notices. Options: `--only TEXT` selects mutants by a part of their name or by number, `--quick` the sample
 // of `npm test`. `--seeds N` limits the simulator (0: it is not used), `--seeds-only` leaves out the tests, `--jobs N`
 // tries that many mutants at once (default: one per processor), `--resume` reuses the results of earlier runs. What it

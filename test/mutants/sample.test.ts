@@ -1,5 +1,5 @@
 // Tries a few mutants with the tests alone, and checks how results are kept and printed. This shows that a trial can
-// succeed and fail, and that an interrupted run continues with its earlier results. `npm run mutants` tries all
+// succeed and fail, and that an interrupted run continues with its earlier results. `npm test -- mutants` tries all
 // mutants.
 import t from 'tap'
 import { appendFileSync } from 'node:fs'

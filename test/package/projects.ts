@@ -7,7 +7,7 @@ import type { Test } from 'tap'
 import { root } from '../support/compiled.ts'
 
 export const { version } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
-/** What scripts/test-package.mjs has packed. */
+/** What the `package` suite has packed. */
 export const whole = join(root, `build/packages/holdfast-${version}.tgz`)
 export const clientAlone = join(root, `build/packages/holdfast-client-${version}.tgz`)
 
@@ -47,9 +47,7 @@ function run(cwd: string, PATH: string, [program = '', ...words]: readonly strin
   // What is in npm's cache need not be asked for again. Packages from git pass this on to the install of their own.
   const env = { ...Object.fromEntries(own), PATH, npm_config_prefer_offline: 'true' }
   const limits = { timeout: runMs, killSignal: 'SIGKILL' } as const
-  // The test runner adds its loader to every Node.js process, and npm would hand it on.
-  const command = ['-u', 'NODE_OPTIONS', program, ...words]
-  const { status, stdout, stderr, error } = spawnSync('env', command, { cwd, env, encoding: 'utf8', ...limits })
+  const { status, stdout, stderr, error } = spawnSync(program, words, { cwd, env, encoding: 'utf8', ...limits })
   if (status === 0) return stdout
   throw new Error(`${basename(program)} ${words.join(' ')} ended with ${status}: ${stdout} ${stderr}`, { cause: error })
 }

@@ -1,5 +1,5 @@
 // What is committed, and what is handed out to be applied (§5.3, §5.4.2).
-import fc from 'fast-check'
+import { fc } from '../support/fast-check.ts'
 import t from 'tap'
 import { asIndex } from '../../src/ids.ts'
 import { commitsByOwnDisk } from '../../src/raft/commit.ts'

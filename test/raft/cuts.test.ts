@@ -1,7 +1,7 @@
 // L3 of the design: whichever links are cut, in either direction, if they leave a majority in which every pair can talk
 // both ways, one stable leader emerges and commits. Here the cuts are drawn at random; the scripts `cloudflare-2020`,
 // `full-omission` and `star` show single cases and the limit.
-import fc from 'fast-check'
+import { fc } from '../support/fast-check.ts'
 import t from 'tap'
 import { assert } from '../../src/assert.ts'
 import { asNodeId, asTerm } from '../../src/ids.ts'

@@ -1,5 +1,5 @@
 // Which entries are durable when a write completes, and which messages must wait for it (DESIGN 3).
-import fc from 'fast-check'
+import { fc } from '../support/fast-check.ts'
 import t from 'tap'
 import { asClusterTime, asDiskId, asIndex, asNodeId, asTerm, asWriteNumber } from '../../src/ids.ts'
 import { writeUnderWayMs } from '../../src/raft/durability.ts'

@@ -1,6 +1,6 @@
 // Pre-votes, campaigns and votes, from the side of the candidate and of the voter (§5.2, §5.4.1). A B in a title is a
 // bug that others shipped (see the catalogue); a name in brackets is the test of etcd's raft that covers the same case.
-import fc from 'fast-check'
+import { fc } from '../support/fast-check.ts'
 import t from 'tap'
 import { asNodeId } from '../../src/ids.ts'
 import {

@@ -1,6 +1,6 @@
 // What a leader believes about one member (§5.3). Its counters match what is really in flight, whatever arrives in
 // whatever order, and return to zero when everything is acknowledged.
-import fc from 'fast-check'
+import { fc } from '../support/fast-check.ts'
 import t from 'tap'
 import { asIndex } from '../../src/ids.ts'
 import { acknowledged, appendSent, createProgress, hasRoom, probeFrom } from '../../src/raft/progress.ts'

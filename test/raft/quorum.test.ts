@@ -1,5 +1,5 @@
 // Majority arithmetic: the only place where votes, acknowledgements, read rounds and contact are counted.
-import fc from 'fast-check'
+import { fc } from '../support/fast-check.ts'
 import t from 'tap'
 import { majority, reachedByMajority } from '../../src/raft/quorum.ts'
 

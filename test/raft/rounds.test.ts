@@ -1,5 +1,5 @@
 // Heartbeat rounds (thesis §6.2, §6.4): what an answer to a round proves is when that round began.
-import fc from 'fast-check'
+import { fc } from '../support/fast-check.ts'
 import t from 'tap'
 import { beginRound, createRounds, roundStartedAt } from '../../src/raft/rounds.ts'
 

@@ -2,7 +2,7 @@
 // what was not synced, grouped and hanging writes, stalls, clocks that jump, proposals, reads, transfers, trims,
 // snapshots and lost disks. Every check runs after every step. In the end all faults heal, and then a leader must
 // emerge and every member catch up. SCHEDULES=20000 plays more schedules than the few of a normal run.
-import fc from 'fast-check'
+import { fc } from '../support/fast-check.ts'
 import t from 'tap'
 import { playSchedule, schedules } from '../support/raft/schedule.ts'
 import type { Action } from '../support/raft/schedule.ts'

@@ -1,6 +1,6 @@
 // The entry point of the core: terms are checked before anything else (§5.1), senseless messages are dropped, and
 // contradictions stop the process.
-import fc from 'fast-check'
+import { fc } from '../support/fast-check.ts'
 import t from 'tap'
 import { AssertionFailure } from '../../src/assert.ts'
 import { asIndex, asNodeId, asTerm } from '../../src/ids.ts'

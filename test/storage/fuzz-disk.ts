@@ -1,4 +1,4 @@
-// `npm run fuzz:disk`: flips one bit in every byte of every file of small logs and states, and opens each in a process
+// `npm test -- fuzz-disk`: flips one bit in every byte of every file of small logs and states, and opens each in a process
 // of its own, because a damaged table can abort it. Prints the outcomes for each disk. If a disk opens with contents
 // that it never had, prints the damage that led to it, and exits with 1. `--every N` tries only each Nth byte.
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'

@@ -1,5 +1,5 @@
 // Logs and states on LevelDB whose files are damaged on purpose. A closed one opens with exactly its old contents or is
-// refused, whatever was done to its files. `npm run fuzz:disk` tries every byte of small ones.
+// refused, whatever was done to its files. `npm test -- fuzz-disk` tries every byte of small ones.
 import { readdirSync, rmSync, statSync, truncateSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util'
 import { crc32 } from 'node:zlib'
-import fc from 'fast-check'
+import { fc } from '../support/fast-check.ts'
 import t from 'tap'
 import { asClusterTime, asIndex, asNodeId, asTerm, firstClusterVersion } from '../../src/ids.ts'
 import type { EntryNote } from '../../src/raft/entry.ts'

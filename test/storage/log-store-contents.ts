@@ -1,5 +1,5 @@
 // Part of the conformance suite: what a store holds after writes, and after it is reopened.
-import fc from 'fast-check'
+import { fc } from '../support/fast-check.ts'
 import type { Test } from 'tap'
 import { asIndex, asProcessEpoch } from '../../src/ids.ts'
 import type { Entry } from '../../src/raft/entry.ts'

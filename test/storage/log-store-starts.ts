@@ -1,6 +1,6 @@
 // Part of the conformance suite: logs that are trimmed or replaced by a snapshot, and what is stored beside the
 // entries.
-import fc from 'fast-check'
+import { fc } from '../support/fast-check.ts'
 import { isDeepStrictEqual } from 'node:util'
 import type { Test } from 'tap'
 import { AssertionFailure } from '../../src/assert.ts'

@@ -50,9 +50,8 @@ export class Probe {
     const program = compiled('test/storage/damage-probe.js')
     // The messages of LevelDB when it aborts must not get into the output of the test.
     const stdio: StdioOptions = ['ignore', 'ignore', 'ignore', 'ipc']
-    // A write beyond the limit must fail, not end the process with SIGXFSZ. Node ignores that signal, unless something
-    // that NODE_OPTIONS loads before the program, such as a part of a test runner, listens to all signals.
-    const limit = `unset NODE_OPTIONS; trap '' XFSZ; ulimit -f ${this.#fileKilobytesMax}; exec "$@"`
+    // A write beyond the limit must fail, not end the process with SIGXFSZ.
+    const limit = `trap '' XFSZ; ulimit -f ${this.#fileKilobytesMax}; exec "$@"`
     this.#child =
       this.#fileKilobytesMax === null
         ? spawnForTest(process.execPath, [program], { stdio })

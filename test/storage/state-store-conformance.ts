@@ -1,6 +1,6 @@
 // What every implementation of StateStore must do. The test of an adapter passes a function that opens its store. After
 // a close, calling it again opens the same disk.
-import fc from 'fast-check'
+import { fc } from '../support/fast-check.ts'
 import { isDeepStrictEqual } from 'node:util'
 import type { Test } from 'tap'
 import { AssertionFailure } from '../../src/assert.ts'

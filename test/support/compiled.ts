@@ -18,7 +18,7 @@ export function compiled(file: string): string {
 /** Compiles what has changed, unless the test itself is compiled. */
 export function build(): void {
   if (isBuilt) return
-  const { status } = spawnSync(process.execPath, [join(root, 'scripts/setup.mjs'), '--build'], { stdio: 'inherit' })
+  const { status } = spawnSync(process.execPath, [join(root, 'scripts/setup.mjs')], { stdio: 'inherit' })
   if (status !== 0) throw new Error('the sources do not compile')
   isBuilt = true
 }

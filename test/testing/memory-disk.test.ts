@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import { fc } from '../support/fast-check.ts'
 import t from 'tap'
 import { asIndex } from '../../src/ids.ts'
 import type { LogStore } from '../../src/storage/log-store.ts'

@@ -22,8 +22,7 @@ for (const time of ['real', 'virtual'] as const) {
       await cluster.stop()
       console.log('stopped')
     `
-    const { NODE_OPTIONS: _, ...env } = process.env
-    const child = spawnSync(process.execPath, ['--input-type=module', '-e', script], { encoding: 'utf8', env })
+    const child = spawnSync(process.execPath, ['--input-type=module', '-e', script], { encoding: 'utf8' })
     t.equal(child.stderr, '')
     t.equal(child.status, 0)
     t.match(child.stdout, /waiting: closed/)

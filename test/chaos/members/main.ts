@@ -1,4 +1,4 @@
-// `npm run test:members` takes a cluster in network namespaces through the years of its life in a minute (life.ts).
+// `npm test -- members` takes a cluster in network namespaces through the years of its life in a minute (life.ts).
 // `--logs FOLDER` keeps the logs and the data of its nodes there.
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'

@@ -16,7 +16,7 @@ setTimeout(() => {
 `
 
 function run(t: Test, before: readonly string[]) {
-  const parts = ['-u', 'NODE_OPTIONS', ...before, process.execPath, '--input-type=module', '-e', program]
+  const parts = [...before, process.execPath, '--input-type=module', '-e', program]
   return spawnSync('env', parts, { encoding: 'utf8', cwd: t.testdir() })
 }
 

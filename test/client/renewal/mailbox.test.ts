@@ -1,5 +1,5 @@
 import t from 'tap'
-import fc from 'fast-check'
+import { fc } from '../../support/fast-check.ts'
 import { openMailbox } from '../../../src/client/renewal/mailbox.ts'
 
 t.test('messages arrive complete and in order, also those that wrap around the end of the buffer', (t) => {

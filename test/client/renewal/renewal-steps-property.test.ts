@@ -1,5 +1,5 @@
 // Invariants of the state machine that renews leases, under random events in random order.
-import fc from 'fast-check'
+import { fc } from '../../support/fast-check.ts'
 import t from 'tap'
 import { leftMs } from '../../../src/client/shared/clock.ts'
 import { lock, namesIn, Scene, session } from './renewal-scene.ts'

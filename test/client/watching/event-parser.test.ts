@@ -1,6 +1,6 @@
 import t from 'tap'
 import { deepStrictEqual } from 'node:assert'
-import fc from 'fast-check'
+import { fc } from '../../support/fast-check.ts'
 import { EventParser } from '../../../src/client/watching/event-parser.ts'
 import { encodePage } from '../../../src/http/events/encoding.ts'
 import { Table } from '../../lockfsm/table.ts'

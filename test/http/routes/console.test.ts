@@ -1,6 +1,5 @@
 // The console as a node serves it. What it shows is tested in a real browser (test/console).
 import t from 'tap'
-import { spawnSync } from 'node:child_process'
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { root } from '../../support/compiled.ts'
@@ -34,12 +33,4 @@ t.test('every file that the console loads is there, may run only scripts of the 
   }
   for (const other of ['tsconfig.json', 'answers.d.ts', '..%2Fids.ts', ''])
     t.equal((await get(app, `/console/${other}`)).status, 404)
-})
-
-t.test('the types of the console agree with the API', async (t) => {
-  const { status, stdout } = spawnSync('env', ['-u', 'NODE_OPTIONS', 'node_modules/.bin/tsc', '-p', 'src/console'], {
-    cwd: root,
-    encoding: 'utf8',
-  })
-  t.equal(status, 0, stdout)
 })

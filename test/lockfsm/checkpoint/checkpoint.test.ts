@@ -4,7 +4,7 @@
 // entry somewhere in it raises the cluster to the newest version.
 import { isDeepStrictEqual } from 'node:util'
 import t from 'tap'
-import fc from 'fast-check'
+import { fc } from '../../support/fast-check.ts'
 import { asClusterTime } from '../../../src/ids.ts'
 import { apply } from '../../../src/lockfsm/apply.ts'
 import type { TableEntry } from '../../../src/lockfsm/apply.ts'

@@ -1,7 +1,7 @@
 // Releases in blocks: members that made their checkpoints at different entries, or have loaded their state from one,
 // must have the same records, because they compare digests (S7).
 import t from 'tap'
-import fc from 'fast-check'
+import { fc } from '../../support/fast-check.ts'
 import { asClusterTime, asSessionId, asToken } from '../../../src/ids.ts'
 import { apply } from '../../../src/lockfsm/apply.ts'
 import type { TableEntry } from '../../../src/lockfsm/apply.ts'

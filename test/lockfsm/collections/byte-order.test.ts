@@ -1,5 +1,5 @@
 import t from 'tap'
-import fc from 'fast-check'
+import { fc } from '../../support/fast-check.ts'
 import { isNameBefore, orderedName } from '../../../src/lockfsm/collections/byte-order.ts'
 
 const isBefore = (a: string, b: string): boolean => isNameBefore(orderedName(a), orderedName(b))

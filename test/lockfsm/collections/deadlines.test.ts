@@ -1,5 +1,5 @@
 import t from 'tap'
-import fc from 'fast-check'
+import { fc } from '../../support/fast-check.ts'
 import { asClusterTime, asSequence } from '../../../src/ids.ts'
 import { createDeadlines, firstDue, schedule, unschedule } from '../../../src/lockfsm/collections/deadlines.ts'
 import type { Deadlines, Timed } from '../../../src/lockfsm/collections/deadlines.ts'

@@ -1,6 +1,6 @@
 import { deepStrictEqual } from 'node:assert'
 import t from 'tap'
-import fc from 'fast-check'
+import { fc } from '../../support/fast-check.ts'
 import { Fifo } from '../../../src/lockfsm/collections/fifo.ts'
 
 t.test('it answers like an array, whatever joins and leaves', async (t) => {

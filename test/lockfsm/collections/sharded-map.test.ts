@@ -1,5 +1,5 @@
 import t from 'tap'
-import fc from 'fast-check'
+import { fc } from '../../support/fast-check.ts'
 import { ShardedMap } from '../../../src/lockfsm/collections/sharded-map.ts'
 
 t.test('it holds the same as a Map, whatever is set and deleted', async (t) => {

@@ -1,5 +1,5 @@
 import t from 'tap'
-import fc from 'fast-check'
+import { fc } from '../../support/fast-check.ts'
 import { createSorted, insertSorted, removeSorted, sortedFrom } from '../../../src/lockfsm/collections/sorted.ts'
 import type { Sorted } from '../../../src/lockfsm/collections/sorted.ts'
 

@@ -1,5 +1,5 @@
 import t from 'tap'
-import fc from 'fast-check'
+import { fc } from '../../support/fast-check.ts'
 import { asRequestId } from '../../../src/ids.ts'
 import {
   bucketsKnowing,

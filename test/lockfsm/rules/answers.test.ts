@@ -1,5 +1,5 @@
 import t from 'tap'
-import fc from 'fast-check'
+import { fc } from '../../support/fast-check.ts'
 import { asClusterTime } from '../../../src/ids.ts'
 import { validForMs } from '../../../src/lockfsm/rules/answers.ts'
 import { Table } from '../table.ts'

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import { fc } from '../../support/fast-check.ts'
 import t from 'tap'
 import { asNodeId, asRequestId, asProcessEpoch } from '../../../src/ids.ts'
 import { diskReplaced, epochOf } from '../../../src/lockfsm/rules/epochs.ts'

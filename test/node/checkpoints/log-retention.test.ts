@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import { fc } from '../../support/fast-check.ts'
 import t from 'tap'
 import { asIndex } from '../../../src/ids.ts'
 import { LogRetention } from '../../../src/node/checkpoints/log-retention.ts'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import fc from 'fast-check'
+import { fc } from '../../support/fast-check.ts'
 import type { Page } from '../../../src/node/events/page.ts'
 import { eventsOf } from '../../lockfsm/mirror.ts'
 import { lockNamed } from '../../lockfsm/table.ts'

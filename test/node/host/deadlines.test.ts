@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import { fc } from '../../support/fast-check.ts'
 import t from 'tap'
 import { cancel, Deadlines } from '../../../src/node/host/deadlines.ts'
 import type { Deadline } from '../../../src/node/host/deadlines.ts'

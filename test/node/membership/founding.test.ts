@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import { fc } from '../../support/fast-check.ts'
 import t from 'tap'
 import type { RejectReason } from '../../../src/codec/frame.ts'
 import { firstProgram } from '../../../src/codec/introduction.ts'

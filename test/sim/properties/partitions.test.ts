@@ -2,7 +2,7 @@
 // whatever clients repeat at other nodes meanwhile: no two clients hold a lock at once, tokens grow, what was
 // acknowledged stays, and the healed cluster grants again. PARTITIONS=5000 plays more schedules than the few of a
 // normal run; PARTITIONS_SEED repeats those of a failure.
-import fc from 'fast-check'
+import { fc } from '../../support/fast-check.ts'
 import t from 'tap'
 import { play, ScheduleFailed } from './play.ts'
 import { describe, schedules } from './schedule.ts'

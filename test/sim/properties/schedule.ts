@@ -1,7 +1,7 @@
 // What fast-check draws for the property of partitions: a cluster, three clients and a list of steps. A schedule is
 // plain data, and every step makes sense wherever it stands: what it names is looked up when it is played, and if there
 // is nothing to do, nothing is done. So shrinking may remove any part of it.
-import fc from 'fast-check'
+import { fc } from '../../support/fast-check.ts'
 import { unreachable } from '../../../src/assert.ts'
 
 /** A machine by its position (modulo their number), or whichever leads at that moment. */

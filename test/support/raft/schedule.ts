@@ -1,7 +1,7 @@
 // Random schedules for a world of Raft cores: how they are drawn and played, and how the world heals afterwards. A
 // schedule is plain data, so fast-check can shrink it. Its numbers are taken modulo the number of choices, so that it
 // stays valid while it shrinks.
-import fc from 'fast-check'
+import { fc } from '../fast-check.ts'
 import { assert, unreachable } from '../../../src/assert.ts'
 import { asNodeId, asTerm } from '../../../src/ids.ts'
 import { isVoter } from '../../../src/raft/members.ts'

@@ -1,4 +1,4 @@
-// Prometheus itself reads docs/monitoring: `npm run test:monitoring`.
+// Prometheus itself reads docs/monitoring: `npm test -- monitoring`.
 import t from 'tap'
 import { spawnSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'

@@ -8,7 +8,7 @@ import { openSession, pages, post, take } from './contents.ts'
 
 t.setTimeout(600_000)
 
-/** `LOCKS=990000 npm run test:console` tries more. */
+/** `LOCKS=990000 npm test -- console` tries more. */
 const manyLocks = Number(process.env['LOCKS'] ?? 100_000)
 
 const browser = await launch()

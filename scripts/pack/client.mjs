@@ -6,7 +6,7 @@ import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { bundleClient } from './client-bundle.mjs'
 
-process.chdir(join(dirname(fileURLToPath(import.meta.url)), '..'))
+process.chdir(join(dirname(fileURLToPath(import.meta.url)), '../..'))
 
 const folder = 'build/client-package'
 

@@ -7,15 +7,15 @@ import { dirname, join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { gzipSync } from 'node:zlib'
 import { Command } from 'commander'
-import { bashScript, zshScript } from '../build/src/cli/completion.js'
-import { createProgram } from '../build/src/cli/program.js'
-import { ownRelease } from '../build/src/release.js'
+import { bashScript, zshScript } from '../../build/src/cli/completion.js'
+import { createProgram } from '../../build/src/cli/program.js'
+import { ownRelease } from '../../build/src/release.js'
 import { copyProgram } from './copy-program.mjs'
 import { manPage } from './debian/man-page.mjs'
 import { copyRuntime, findRuntime } from './debian/runtime.mjs'
 import { settingsFile } from './debian/settings.mjs'
 
-process.chdir(join(dirname(fileURLToPath(import.meta.url)), '..'))
+process.chdir(join(dirname(fileURLToPath(import.meta.url)), '../..'))
 
 const command = new Command('npm run pack:debian --')
   .option('--node <program>', 'the Node.js to carry', process.execPath)

@@ -1,11 +1,11 @@
-// The licences of bundled packages, which ask to go with every copy.
+// The license texts of bundled packages, which must accompany every copy.
 import { readdirSync, readFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 
 const packageFolder = /^.*node_modules\/(?:@[^/]+\/)?[^/]+(?=\/)/
 
 /** `inputs`: the files that a bundle was made from. */
-export function licencesOf(inputs) {
+export function licensesOf(inputs) {
   return [...new Set(inputs.flatMap((input) => input.match(packageFolder) ?? []))]
     .sort((a, b) => a.localeCompare(b, 'en'))
     .flatMap((place) => readdirSync(place).map((file) => join(place, file)))

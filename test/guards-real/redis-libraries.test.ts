@@ -1,4 +1,4 @@
-// The guard with each client for Redis: ioredis is in redis.guards.ts, and node-redis here, with what both may be given
+// The guard with each client for Redis: ioredis is in redis.test.ts, and node-redis here, with what both may be given
 // that is no connection.
 import t from 'tap'
 import type { Test } from 'tap'

@@ -1,11 +1,10 @@
 // The code and the types of `holdfast-client`, with the packages that it uses inside. Names are kept and lines are
 // short, so that stack traces read well.
-import { cpSync, mkdirSync, writeFileSync } from 'node:fs'
+import { mkdirSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { build } from 'esbuild'
-import { asCommonJs } from './commonjs.mjs'
-import { licencesOf } from './licences.mjs'
-import { reachableFrom } from './reachable.mjs'
+import { asCommonJs, copyDeclarations, renewalWorker } from './commonjs.mjs'
+import { licensesOf } from './licenses.mjs'
 import { writeWorkerText } from './worker-text.mjs'
 
 const source = 'build/src'
@@ -26,7 +25,7 @@ export async function bundleClient(folder) {
   const inputs = await bundleModules(join(folder, 'src'))
   await bundleCommonJs(join(folder, 'cjs'))
   copyTypes(folder)
-  write(join(folder, 'LICENSES.txt'), licencesOf(inputs))
+  write(join(folder, 'LICENSES.txt'), licensesOf(inputs))
 }
 
 /**
@@ -38,7 +37,7 @@ async function bundleModules(outdir) {
     ...Object.fromEntries(libraries.map((name) => [name, `${name}/index.js`])),
     cli: 'cli/main.js',
     watchdog: 'cli/watchdog.js',
-    'renewal-worker': 'client/renewal/renewal-worker.js',
+    'renewal-worker': renewalWorker,
   }
   const { metafile } = await build({
     ...bundling,
@@ -91,8 +90,7 @@ async function bundleCommonJs(outdir) {
 
 /** One set, as CommonJS: ES modules can import that, but not the other way round. */
 function copyTypes(folder) {
-  const entries = libraries.map((name) => `${name}/index.d.ts`)
-  for (const file of reachableFrom(entries, source)) cpSync(join(source, file), join(folder, 'cjs', file))
+  copyDeclarations(libraries, join(folder, 'cjs'))
   for (const name of libraries)
     write(join(folder, 'src', name, 'index.d.ts'), `export * from '../../cjs/${name}/index.js'\n`)
 }

@@ -1,4 +1,4 @@
-// The package, its client and a cluster on the later versions of Node.js, which scripts/test-package.mjs has installed.
+// The package, its client and a cluster on the later versions of Node.js, which the `package` suite has installed.
 import { join } from 'node:path'
 import t from 'tap'
 import { root } from '../support/compiled.ts'

@@ -11,7 +11,7 @@ import { here, installed, temporaryFolder } from './shell.ts'
 t.setTimeout(600_000)
 
 const packages = temporaryFolder(t)
-await here(`node scripts/pack-debian.mjs --node '${installed.node}/bin/node' --compression none --into '${packages}'`)
+await here(`node scripts/pack/debian.mjs --node '${installed.node}/bin/node' --compression none --into '${packages}'`)
 const debian = await bootDebian(t, packages)
 const follow = (heading: string): Promise<string> => debian(commandsBelow('docs/install/debian.md', heading))
 const property = (unit: string, name: string): Promise<string> => debian(`systemctl show -P ${name} ${unit}`)
@@ -119,6 +119,6 @@ t.test('from its sandbox a node reads certificates and keys and records acts, an
 
 t.test('no package is made with what is not a supported Node.js', async (t) => {
   await here(`cd '${packages}'; printf '#!/bin/sh\\necho v18.20.4' >old; chmod +x old`)
-  await t.rejects(here(`node scripts/pack-debian.mjs --node '${packages}/old'`), /v18.20.4 gets no security updates/)
-  await t.rejects(here(`node scripts/pack-debian.mjs --node '${packages}'`), /is not a Node.js that runs here/)
+  await t.rejects(here(`node scripts/pack/debian.mjs --node '${packages}/old'`), /v18.20.4 gets no security updates/)
+  await t.rejects(here(`node scripts/pack/debian.mjs --node '${packages}'`), /is not a Node.js that runs here/)
 })

@@ -1,6 +1,6 @@
 // Copies what a node and the command line need to run into a folder, for the container image and the Debian package:
 // the build, and the packages of the lock file as they are installed here. From a shell, in the repository, after a
-// build: `node scripts/copy-program.mjs FOLDER`.
+// build: `node scripts/pack/copy-program.mjs FOLDER`.
 import { chmodSync, cpSync, existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'

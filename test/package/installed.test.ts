@@ -91,6 +91,10 @@ t.test('the client alone is small, needs no compiler, and has the guards and hol
 
 function runsCluster(t: Test, project: Project): void {
   project.add('cluster.mjs')
-  t.match(project.run('holdfast', 'tls', 'ca', '--dir', 'tls'), /ca\.pem/, 'the X.509 library finds its peer dependencies')
+  t.match(
+    project.run('holdfast', 'tls', 'ca', '--dir', 'tls'),
+    /ca\.pem/,
+    'the X.509 library finds its peer dependencies',
+  )
   t.equal(project.run('node', 'cluster.mjs'), 'three nodes, two locks\n')
 }

@@ -1,0 +1,62 @@
+// Makes a second copy of what programs import, as CommonJS, for those who cannot load ES modules: Jest, and TypeScript
+// in CommonJS projects. Node.js itself never loads it (`module-sync` comes first in package.json), so a process does
+// not get two clients. The copy lies as deep as the original, and so finds the same files beside the sources.
+import { execFileSync } from 'node:child_process'
+import { cpSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
+import { join, relative } from 'node:path'
+import { writeWorkerText } from './worker-text.mjs'
+
+const source = 'build/src'
+const copy = 'build/cjs'
+const libraries = ['client', 'guard', 'testing']
+/** Started as a thread, so no import leads to it. */
+export const renewalWorker = 'client/renewal/renewal-worker.js'
+
+/** Options of esbuild. */
+export const asCommonJs = {
+  format: 'cjs',
+  platform: 'node',
+  target: 'node20',
+  define: { 'import.meta.url': 'fileUrl' },
+  banner: { js: `'use strict';const fileUrl = require('node:url').pathToFileURL(__filename).href;` },
+}
+
+export async function makeCommonJs() {
+  const { build } = await import('esbuild')
+  await writeWorkerText(join(source, 'client'))
+  rmSync(copy, { recursive: true, force: true })
+  mkdirSync(copy, { recursive: true })
+  writeFileSync(join(copy, 'package.json'), '{ "type": "commonjs" }\n')
+  const { metafile } = await build({
+    entryPoints: [...libraries.map((name) => `${name}/index.js`), renewalWorker].map((file) => join(source, file)),
+    bundle: true,
+    packages: 'external',
+    platform: 'node',
+    format: 'esm',
+    outdir: copy,
+    write: false,
+    metafile: true,
+  })
+  // One output file for each module, so that the libraries share their classes.
+  const entryPoints = Object.keys(metafile.inputs)
+  await build({ entryPoints, outbase: source, outdir: copy, ...asCommonJs, logLevel: 'warning' })
+  copyDeclarations(libraries, copy)
+}
+
+/**
+ * Copies the declaration files that these libraries need, as listed by the compiler.
+ * @param {string[]} names
+ * @param {string} directory
+ */
+export function copyDeclarations(names, directory) {
+  const entries = names.map((name) => join(source, name, 'index.d.ts'))
+  const flags = ['--listFilesOnly', '--ignoreConfig', '--module', 'nodenext']
+  const listed = execFileSync(process.execPath, ['node_modules/typescript/bin/tsc', ...flags, ...entries], {
+    encoding: 'utf8',
+  })
+  const files = listed
+    .trim()
+    .split('\n')
+    .map((file) => relative(source, file))
+  for (const file of files.filter((path) => !path.startsWith('..'))) cpSync(join(source, file), join(directory, file))
+}

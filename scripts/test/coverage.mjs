@@ -1,0 +1,35 @@
+// Collects the coverage of a test run (coverage-recorder.mjs) and prints it with c8.
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { run } from './runner.mjs'
+
+/** The other modules mostly run in threads and child processes, which are not recorded. */
+const reported = ['raft', 'lockfsm', 'storage', 'node', 'codec', 'http']
+
+/**
+ * @param {(directory: string) => Promise<number>} runTests Records into the directory, and returns an exit code.
+ * @returns {Promise<number>}
+ */
+export async function withCoverage(runTests) {
+  const directory = mkdtempSync(join(tmpdir(), 'holdfast-coverage-'))
+  try {
+    const testStatus = await runTests(directory)
+    const reportStatus = await run([
+      ...['node_modules/.bin/c8', 'report', '--temp-directory', directory, '--reporter', 'text'],
+      ...['--all', '--src', 'build/src', '--exclude', '**/*.d.ts'],
+      ...reported.flatMap((module) => ['--include', `build/src/${module}/**`]),
+      ...typeOnlyFiles().flatMap((file) => ['--exclude', file]),
+    ]).status
+    return testStatus || reportStatus
+  } finally {
+    rmSync(directory, { recursive: true, force: true })
+  }
+}
+
+/** Files without any code would be reported as never run. */
+function typeOnlyFiles() {
+  return readdirSync('build/src', { recursive: true })
+    .map((name) => join('build/src', name))
+    .filter((file) => file.endsWith('.js') && /^(\/\/.*\n)*export {};\n/.test(readFileSync(file, 'utf8')))
+}

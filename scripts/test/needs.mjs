@@ -1,0 +1,86 @@
+// The programs that suites need besides Node.js: how to detect each one, and how to install it.
+import { existsSync, readdirSync, renameSync } from 'node:fs'
+import { delimiter, join } from 'node:path'
+import {
+  cache,
+  canUseApt,
+  installCondaPackages,
+  installDebianPackages,
+  isInPath,
+  isRoot,
+  run,
+} from '../system-packages.mjs'
+
+/**
+ * @typedef {object} Need
+ * @property {() => string | null} obstacle Why this machine cannot provide it; null if it can.
+ * @property {() => Promise<void>} install Does nothing if it is installed.
+ */
+
+// Debian installs servers in directories that are not in a user's PATH.
+const postgres = '/usr/lib/postgresql'
+const postgresVersions = () => (existsSync(postgres) ? readdirSync(postgres) : [])
+process.env.PATH += `${delimiter}/usr/sbin`
+
+/**
+ * A Debian package, detected by one of its programs.
+ * @returns {Need}
+ */
+export function debian(name, program = name, isInstalled = () => isInPath(program)) {
+  return {
+    obstacle: () => (isInstalled() || canUseApt ? null : `${program} is missing (on Debian: apt-get install ${name})`),
+    install: async () => (isInstalled() ? undefined : installDebianPackages([name])),
+  }
+}
+
+export const postgresql = debian(
+  'postgresql',
+  'initdb',
+  () => isInPath('initdb') || postgresVersions().some((version) => isInPath(join(postgres, version, 'bin/initdb'))),
+)
+
+/**
+ * An environment of conda-forge packages in the cache, detected by one of its programs.
+ * @returns {Need & { path: string }}
+ */
+export function conda(directory, program, packages) {
+  const path = join(cache, directory, 'bin', program)
+  return {
+    path,
+    obstacle: () => (existsSync(path) || isInPath('micromamba') ? null : `micromamba is needed to install ${program}`),
+    install: async () => (existsSync(path) ? undefined : installCondaPackages(join(cache, directory), packages)),
+  }
+}
+
+/** The latest release of a major version. */
+export function nodejs(major) {
+  return conda(`holdfast-node/${major}`, 'node', [`nodejs=${major}`])
+}
+
+/** @returns {Need} The same need, for a suite that does less without it. */
+export function optional({ obstacle, install }) {
+  return { obstacle: () => null, install: async () => (obstacle() === null ? install() : undefined) }
+}
+
+/** @type {Need} */
+export const root = { obstacle: () => (isRoot ? null : 'it must run as root'), install: async () => {} }
+
+/** @type {Need} The earlier releases, compiled from the git history. */
+export const releases = {
+  obstacle: () => (existsSync('.git') && !existsSync('.git/shallow') ? null : 'it needs the full git history'),
+  install: () => run(process.execPath, 'build/test/released/builds.js'),
+}
+
+/** @type {Need} A minimal Debian system in the cache. */
+export const cleanDebian = {
+  obstacle: () => null,
+  async install() {
+    const directory = join(cache, 'holdfast-debian')
+    if (existsSync(directory)) return
+    const unfinished = `${directory}.${process.pid}`
+    const include = '--include=systemd,systemd-sysv,dbus,man-db,bash-completion,curl'
+    // A mount namespace, so that no mount outlives debootstrap.
+    await run('unshare', '--mount', 'debootstrap', '--variant=minbase', include, 'bookworm', unfinished)
+    renameSync(unfinished, directory)
+  },
+}

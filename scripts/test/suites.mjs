@@ -1,0 +1,209 @@
+// The table of test suites. `npm test` runs the quick tier, and CI also runs the long tier. Manual suites take too long
+// for CI, and run only when they are named. Suites start in the order of the table.
+import { mkdirSync, rmSync } from 'node:fs'
+import { run } from '../system-packages.mjs'
+import { cleanDebian, conda, debian, nodejs, optional, postgresql, releases, root } from './needs.mjs'
+
+/**
+ * @typedef {object} Suite
+ * @property {string} name
+ * @property {'quick' | 'long' | 'manual'} tier
+ * @property {string} about
+ * @property {string[]} [paths] Prefixes of test files below `test/`. The longest matching prefix claims a file.
+ * @property {string} [program] A program with its own flags, instead of test files. It passes if it exits with 0.
+ * @property {import('./needs.mjs').Need[]} [needs]
+ * @property {() => Promise<void>} [before] Runs before any test starts.
+ * @property {string} [node] Repeats the files of other suites on this Node.js.
+ * @property {false} [coverage] Not recorded, because that slows down busy loops by half.
+ */
+
+const newestNode = nodejs(26)
+const namespaces = [debian('nftables', 'nft'), debian('iproute2', 'ip')].map(optional)
+
+/** @type {Suite[]} */
+export const suites = [
+  {
+    name: 'smoke',
+    tier: 'quick',
+    about: 'a real three-node cluster with failover, partition properties, a few seeds, a small exploration',
+    paths: ['cluster/three-nodes', 'sim/properties/partitions', 'sim/smoke', 'explore/explore'],
+    coverage: false,
+  },
+  {
+    name: 'unit',
+    tier: 'quick',
+    about: 'every test file that no other suite claims',
+    paths: [
+      '',
+      'http/routes/locks',
+      'http/routes/sessions',
+      'http/access/every-route',
+      'http/bad-input',
+      'testing/example',
+    ],
+  },
+  {
+    name: 'system',
+    tier: 'long',
+    about: 'real processes: clusters, the CLI, the examples, and the commands in the docs',
+    paths: [
+      ...['docs/commands', 'docs/secure', 'cluster/', 'examples/'],
+      ...[
+        'access',
+        'commands',
+        'dev',
+        'holding',
+        'jobs',
+        'lost',
+        'newer-cluster',
+        'operators',
+        'parents',
+        'program',
+        'run',
+      ].map((file) => `cli/${file}`),
+    ],
+  },
+  {
+    name: 'sim',
+    tier: 'long',
+    about: 'the simulator with its scripted histories and checks, and self-tests of the explorer and the mutants',
+    paths: ['sim/', 'explore/', 'mutants/sample', 'chaos/', 'support/'],
+    coverage: false,
+  },
+  {
+    name: 'integration',
+    tier: 'long',
+    about: 'the HTTP API, the client and the testing kit against in-process clusters, and slow property tests',
+    paths: [
+      ...['http/', 'testing/', 'client/locks/', 'client/calls/long-wait', 'client/bundle', 'sim/histories/'],
+      ...['raft/schedules', 'storage/level-damage', 'lockfsm/checkpoint/load'],
+    ],
+  },
+  {
+    name: 'newest-node',
+    tier: 'long',
+    about: 'the HTTP, TLS, peer link and client tests on Node.js 26',
+    paths: ['http/', 'tls/', 'node/links/', 'node/host/', 'client/'],
+    node: newestNode.path,
+    needs: [newestNode],
+    coverage: false,
+  },
+  {
+    name: 'package',
+    tier: 'long',
+    about: 'the tarballs in fresh projects, with npm, Yarn and pnpm, and from a git URL',
+    paths: ['package/'],
+    before: pack,
+  },
+  {
+    name: 'engines',
+    tier: 'long',
+    about: 'the tarball on Node.js 22, 24 and 26',
+    paths: ['package/versions'],
+    needs: [nodejs(22), nodejs(24), newestNode],
+    before: pack,
+  },
+  {
+    name: 'released',
+    tier: 'long',
+    about: 'data, backups, clients and rolling upgrades of every earlier release',
+    paths: ['released/'],
+    needs: [releases],
+  },
+  {
+    name: 'guards',
+    tier: 'long',
+    about: 'the guards against PostgreSQL and Redis',
+    paths: ['guards-real/'],
+    needs: [postgresql, debian('redis-server')],
+  },
+  {
+    name: 'proxies',
+    tier: 'long',
+    about: 'nodes behind nginx and HAProxy',
+    paths: ['proxies/'],
+    needs: [debian('nginx'), debian('haproxy'), debian('openssl')],
+  },
+  {
+    name: 'monitoring',
+    tier: 'long',
+    about: 'the alerts and the dashboard, checked by promtool',
+    paths: ['monitoring/promtool'],
+    needs: [debian('prometheus', 'promtool')],
+  },
+  {
+    name: 'console',
+    tier: 'long',
+    about: 'the console in Chromium',
+    paths: ['console/'],
+    needs: [debian('chromium', process.env.CHROMIUM ?? '/usr/bin/chromium')],
+  },
+  {
+    name: 'deploy',
+    tier: 'long',
+    about: 'the Kubernetes manifests and the Compose file',
+    paths: ['install/kubernetes', 'install/compose'],
+    needs: [
+      root,
+      conda('holdfast-deploy', 'kube-apiserver', ['kubernetes-server', 'kubernetes-client', 'etcd', 'docker-compose']),
+      ...[debian('bubblewrap', 'bwrap'), debian('iproute2', 'ip'), debian('socat'), debian('curl')],
+    ],
+  },
+  {
+    name: 'chaos',
+    tier: 'long',
+    about: 'real processes that are killed, paused, partitioned and wiped, for two minutes',
+    program: 'test/chaos/main.js',
+    needs: namespaces,
+    coverage: false,
+  },
+  {
+    name: 'members',
+    tier: 'long',
+    about: 'hosts in network namespaces that are added, lost and removed under load',
+    program: 'test/chaos/members/main.js',
+    needs: namespaces,
+    coverage: false,
+  },
+  {
+    name: 'debian',
+    tier: 'manual',
+    about: 'the Debian package and the container image on a clean Debian',
+    paths: ['install/debian.', 'install/image'],
+    needs: [
+      root,
+      nodejs(24),
+      debian('debootstrap'),
+      debian('systemd-container', 'systemd-nspawn'),
+      debian('buildah'),
+      cleanDebian,
+    ],
+  },
+  {
+    name: 'explore',
+    tier: 'manual',
+    about: 'every interleaving of small clusters',
+    program: 'test/explore/main.js',
+  },
+  {
+    name: 'mutants',
+    tier: 'manual',
+    about: 'deliberate bugs, each of which a test must catch',
+    program: 'test/mutants/main.js',
+  },
+  {
+    name: 'fuzz-disk',
+    tier: 'manual',
+    about: 'a flipped bit at every byte of small logs and states',
+    program: 'test/storage/fuzz-disk.js',
+  },
+]
+
+/** Packing rewrites files in `build`, so it cannot run beside tests. */
+async function pack() {
+  const directory = 'build/packages'
+  rmSync(directory, { recursive: true, force: true })
+  mkdirSync(directory, { recursive: true })
+  await run('npm', 'pack', '--pack-destination', directory)
+  await run(process.execPath, 'scripts/pack/client.mjs', '--pack-destination', directory)
+}

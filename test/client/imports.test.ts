@@ -1,0 +1,48 @@
+// What an import of `holdfast/client` loads: files of the client, modules of Node.js and croner, nothing else.
+import t from 'tap'
+import { buildSync } from 'esbuild'
+import { readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { isBuiltin } from 'node:module'
+import { join } from 'node:path'
+import { compiled, root } from '../support/compiled.ts'
+import { besideClient, copyClient } from './deployed.ts'
+
+t.test('the client imports no package but croner, and no code of the server', async (t) => {
+  const { metafile } = buildSync({
+    entryPoints: ['client/index.js', 'client/renewal/renewal-worker.js'],
+    absWorkingDir: compiled('src'),
+    ...{ bundle: true, packages: 'external', platform: 'node', format: 'esm', outdir: '.' },
+    ...{ write: false, allowOverwrite: true, metafile: true },
+  })
+  const modules = Object.keys(metafile.inputs)
+  t.same(modules.filter((file) => !file.startsWith('client/')).sort(), besideClient.toSorted())
+  const external = Object.values(metafile.inputs).flatMap(({ imports }) => imports.filter((one) => one.external))
+  t.same(
+    external.map(({ path }) => path).filter((path) => !isBuiltin(path)),
+    ['croner'],
+  )
+})
+
+t.test('if the program of the renewal thread is missing, the constructor of the client says so', async (t) => {
+  const bundled = t.testdir()
+  copyClient(bundled)
+  writeFileSync(join(bundled, 'package.json'), '{"type":"module"}')
+  writeFileSync(join(bundled, 'client/renewal/worker-text.js'), 'export const workerText = null')
+  const options = { endpoints: ['http://127.0.0.1:1'] }
+  const { LockClient } = await import(join(bundled, 'client/index.js'))
+  await new LockClient(options).close()
+  rmSync(join(bundled, 'client/renewal/renewal-worker.js'))
+  t.throws(() => new LockClient(options), { message: /tell your bundler/ })
+})
+
+t.test('getting started names the files that this version packs', async (t) => {
+  const { version } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
+  const page = readFileSync(join(root, 'docs/getting-started.md'), 'utf8')
+  const named = [...page.matchAll(/holdfast-[\w.-]*\.tgz/g)].map(([name]) => name)
+  t.same(new Set(named), new Set([`holdfast-${version}.tgz`, `holdfast-client-${version}.tgz`]))
+})
+
+t.test('holdfast/client exports the client, its errors and the exit code of a lost lock', async (t) => {
+  const entry = await import('../../src/client/index.ts')
+  t.same(Object.keys(entry).toSorted(), ['HoldfastError', 'LockClient', 'isHoldfastError', 'lostExitCode'])
+})

@@ -1,0 +1,41 @@
+// What the packed tarball contains. git.test.ts covers packing a clone that was never built.
+import { execFileSync } from 'node:child_process'
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import t from 'tap'
+import { root } from '../support/compiled.ts'
+import { whole } from './projects.ts'
+
+t.test('the tarball includes all exports, commands and types', async (t) => {
+  const listing = execFileSync('tar', ['-tzf', whole], { encoding: 'utf8', maxBuffer: 2 ** 26 })
+  const packed = new Set(listing.split('\n').map((path) => path.replace(/^package\//, '')))
+  const { exports, main, types, bin, preferUnplugged, typesVersions } = JSON.parse(
+    readFileSync(join(root, 'package.json'), 'utf8'),
+  )
+  t.equal(preferUnplugged, true, 'Yarn unpacks it: a thread cannot be started from an archive')
+  const promised = [...filesOf(exports), ...filesOf(bin), main, types].map((file) => file.replace(/^\.\//, ''))
+  t.same(
+    promised.filter((file) => !packed.has(file)),
+    [],
+  )
+  t.ok(packed.has('build/src/main.js'), 'services start this file')
+  t.same([main, types], [exports['.'].default, exports['.'].types.default])
+  // For compilers that ignore `exports`, like TypeScript 5 with `module: commonjs`.
+  for (const name of ['client', 'guard', 'testing'])
+    t.same(typesVersions['*'][name], [exports[`./${name}`].types.default])
+})
+
+t.test('Fastify and the other bundled packages are declared as dependencies', async (t) => {
+  const { dependencies, optionalDependencies, bundleDependencies } = JSON.parse(
+    readFileSync(join(root, 'package.json'), 'utf8'),
+  )
+  // `npm install NAME` removes an optional package from `dependencies`.
+  t.has(dependencies, optionalDependencies)
+  t.same(Object.keys(optionalDependencies), bundleDependencies)
+})
+
+/** All files in a part of package.json, whatever their conditions. */
+function filesOf(part: unknown): readonly string[] {
+  if (typeof part === 'string') return [part]
+  return Object.values(part ?? {}).flatMap(filesOf)
+}
