@@ -72,9 +72,16 @@ members() {
 
 url() { say "$scheme://127.0.0.1:$((http_base + $1))"; }
 
-# ---- TLS and keys
+endpoints() {
+  local n list=()
+  for n in $nodes; do list+=("$(url "$n")"); done
+  (IFS=,; say "${list[*]}")
+}
 
-holdfast() { node "$root/build/src/cli/main.js" "$@"; }
+# Runs the CLI against this cluster.
+holdfast() { HOLDFAST_ENDPOINTS=$(endpoints) node "$root/build/src/cli/main.js" "$@"; }
+
+# ---- TLS and keys
 
 # A cluster is secure if it has the file `env`, which is for its user's shell. This script is its administrator.
 read_security() {
@@ -103,9 +110,7 @@ make_secure() {
 }
 
 write_env() {
-  local n urls=
-  for n in $nodes; do urls+=${urls:+,}$(scheme=https url "$n"); done
-  printf 'export %s=%q\n' HOLDFAST_ENDPOINTS "$urls" HOLDFAST_CA_FILE "$folder/tls/ca.pem" \
+  printf 'export %s=%q\n' HOLDFAST_ENDPOINTS "$(scheme=https endpoints)" HOLDFAST_CA_FILE "$folder/tls/ca.pem" \
     HOLDFAST_KEY_FILE "$folder/demo.key" HOLDFAST_ACCESS_FILE "$folder/access.json" >"$folder/env"
 }
 
@@ -135,13 +140,15 @@ pid_of() {
 
 is_running() { pid_of "$1" >/dev/null; }
 
-# Prints the status code of GET PATH at PORT, or nothing if there is no answer. TLS takes a process, so it is only tried
-# once somebody listens.
+# Prints the status code of GET PATH at PORT, or nothing if there is no response. Bash cannot speak TLS, and starting
+# Node.js is slow, so a secure port is first probed without TLS.
 ask() {
-  local code answer=
+  local code
   code=$(ask_plainly "$@")
-  [[ $scheme == http || -z $code ]] || answer=$(answer_of "$@")
-  if [[ -n $answer ]]; then say "${answer%% *}"; else say "$code"; fi
+  [[ $scheme == https && -n $code ]] || { say "$code"; return; }
+  node -e 'fetch(process.argv[1], { signal: AbortSignal.timeout(2000) })
+    .then(({ status }) => status, () => process.argv[2]).then((code) => process.stdout.write(`${code}\n`, () => process.exit()))' \
+    "https://127.0.0.1:$1$2" "$code"
 }
 
 ask_plainly() {
@@ -149,16 +156,6 @@ ask_plainly() {
     exec 3<>"/dev/tcp/127.0.0.1/$1" || exit 1
     printf 'GET %s HTTP/1.0\r\n\r\n' "$2" >&3
     IFS=' ' read -r -t 2 _ code _ <&3 && say "$code"
-  ) 2>/dev/null || true
-}
-
-# Prints the whole answer, with its head.
-answer_of() {
-  [[ $scheme == http ]] || { node "$root/scripts/cluster-ask.mjs" "https://127.0.0.1:$1$2"; return; }
-  (
-    exec 3<>"/dev/tcp/127.0.0.1/$1" || exit 1
-    printf 'GET %s HTTP/1.0\r\n\r\n' "$2" >&3
-    while IFS= read -r -t 2 line <&3 || [[ -n $line ]]; do say "$line"; done
   ) 2>/dev/null || true
 }
 
@@ -263,7 +260,7 @@ build() {
   command -v node >/dev/null || fail 'Node.js 20.20 or later is needed'
   node -e 'const [major, minor] = process.versions.node.split("."); process.exit(major * 100 + +minor < 2020 ? 1 : 0)' ||
     fail "Node.js 20.20 or later is needed, this is $(node --version)"
-  node "$root/scripts/setup.mjs" --build
+  node "$root/scripts/setup.mjs"
 }
 
 up() {
@@ -320,7 +317,7 @@ restart() {
   local n leader old=()
   any_running || { up; return; }
   # The nodes have loaded the program that they run, and go on with it until it is their turn.
-  node "$root/scripts/setup.mjs" --build || fail 'the program could not be built, so no node was restarted'
+  node "$root/scripts/setup.mjs" || fail 'the program could not be built, so no node was restarted'
   leader=$(leader_number)
   for n in $nodes; do
     if is_running "$n"; then
@@ -359,12 +356,7 @@ See ./cluster.sh status. If that does not matter: ./cluster.sh down, then ./clus
 
 # Prints the number of the node that leads; nothing if there is none.
 leader_number() {
-  local n answer
-  for n in $nodes; do
-    answer=$(answer_of "$((http_base + n))" /v1/cluster)
-    [[ $answer =~ \"leader\":\"n([1-9])\" ]] && { say "${BASH_REMATCH[1]}"; return; }
-  done
-  return 0
+  [[ ! $(holdfast status --json 2>/dev/null) =~ ^\{[[:space:]]*\"leader\":\ ?\"n([1-9])\" ]] || say "${BASH_REMATCH[1]}"
 }
 
 # Runs the remaining arguments unless a restart or a change is under way: two at once could stop a majority.
@@ -377,16 +369,9 @@ alone() {
   ) 9>"$folder/restart.lock"
 }
 
+# Succeeds also if the cluster has no quorum: the table is the result.
 status() {
-  local n rows=()
-  if ((size == 0)); then
-    say "no cluster in $folder; ./cluster.sh up starts one"
-    return
-  fi
-  for n in $nodes; do
-    rows+=("n$n=$(url "$n")=$(is_running "$n" && echo alive || echo down)")
-  done
-  node "$root/scripts/cluster-status.mjs" "${rows[@]}"
+  if ((size > 0)); then holdfast status || true; else say "no cluster in $folder; ./cluster.sh up starts one"; fi
 }
 
 # For people; programs get the lines as they are.
@@ -421,17 +406,10 @@ wipe() {
   say "no cluster in $folder any more"
 }
 
-# Runs `holdfast members` with the remaining arguments.
-change_members() {
-  local n urls=
-  for n in $nodes; do urls+=$(url "$n"),; done
-  holdfast members "$@" --endpoints "$urls"
-}
-
 # Whether the cluster itself counts node N among its members. If no node answers, it may.
 is_listed() {
   local list
-  list=$(change_members ls 2>/dev/null) || return 0
+  list=$(holdfast members ls 2>/dev/null) || return 0
   [[ $list == *$'\n'"n$1 "* ]]
 }
 
@@ -442,12 +420,12 @@ add() {
     say "n$n is a member already"
     return
   fi
-  change_members ls >/dev/null
+  holdfast members ls >/dev/null
   with_node "$n" start_node
   # Before the cluster knows it, so that an interruption leaves no member of which this script does not know.
   [[ ! -f $folder/members ]] || before=$nodes
   printf '%s\n' "$nodes" "$n" | sort >"$folder/members"
-  change_members add "n$n" "127.0.0.1:$((peer_base + n))" || status=$?
+  holdfast members add "n$n" "127.0.0.1:$((peer_base + n))" || status=$?
   if ((status != 0)) && ! is_listed "$n"; then
     if [[ -n $before ]]; then say "$before" >"$folder/members"; else rm "$folder/members"; fi
     discard "$n"
@@ -461,7 +439,7 @@ add() {
 remove() {
   local n=$1
   is_member "$n" || { say "n$n is not a member"; return; }
-  ! is_listed "$n" || change_members remove "n$n" || fail "n$n was not removed"
+  ! is_listed "$n" || holdfast members remove "n$n" || fail "n$n was not removed"
   grep -vx "$n" <<<"$nodes" >"$folder/members"
   members_changed
   discard "$n"
@@ -481,7 +459,7 @@ discard() {
 # A refused node with an empty folder prints the id of its new disk. The other nodes are told that id, then the node
 # starts again.
 replace() {
-  local n=$1 other urls=() line deadline=$((SECONDS + 60))
+  local n=$1 line deadline=$((SECONDS + 60))
   (with_node "$n" start_node) >/dev/null 2>&1 || true
   while is_running "$n"; do
     [[ $(ask "$((http_base + n))" /readyz) != 200 ]] || { say "n$n is a member and serves; there is nothing to replace"; return; }
@@ -499,20 +477,18 @@ replace() {
     say "$line" >&2
     fail "n$n was refused for another reason than an empty folder, so it cannot be replaced"
   }
-  for other in $nodes; do ((other == n)) || urls+=("$(url "$other")"); done
-  node "$root/scripts/cluster-replace.mjs" "n$n" "${BASH_REMATCH[1]}" "${urls[@]}"
+  holdfast replace "n$n" "${BASH_REMATCH[1]}" >/dev/null || fail "the disk of n$n was not replaced; it is safe to retry"
   with_node "$n" start_node
   wait_ready "$n"
   say "n$n answers at $(url "$n")"
 }
 
 backup() {
-  local file=${1:-} n urls=()
+  local file=${1:-}
   [[ -n $file ]] || fail 'into which file? ./cluster.sh backup FILE'
   [[ ! -e $file ]] || fail "$file exists"
   need_cluster
-  for n in $nodes; do urls+=("$(url "$n")"); done
-  node "$root/scripts/cluster-backup.mjs" "$file" "${urls[@]}"
+  holdfast backup -- "$file" || exit 1
 }
 
 # Nodes that already have data would refuse the file or ignore it.

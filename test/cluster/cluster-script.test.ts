@@ -1,5 +1,5 @@
 // `cluster.sh` as a user runs it: from another folder, with ports and data of its own.
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -46,7 +46,7 @@ function pids(): readonly (string | null)[] {
   return files.map((file) => (existsSync(file) ? readFileSync(file, 'utf8') : null))
 }
 
-/** The table of `status`, by node. */
+/** The table of `status`, by node. It cannot name nodes if all are down, so the port identifies them. */
 async function status(): Promise<ReadonlyMap<string, Readonly<Record<string, string>>>> {
   const { code, out } = await run('status')
   if (code !== 0) throw new Error(`status ended with ${code}`)
@@ -54,9 +54,10 @@ async function status(): Promise<ReadonlyMap<string, Readonly<Record<string, str
     .trim()
     .split('\n')
     .map((line) => line.split(/ {2,}/))
-  return new Map(
-    rows.map((row) => [row[0] ?? '', Object.fromEntries(header.map((name, column) => [name, row[column] ?? '']))]),
+  const records = rows.map((row) =>
+    Object.fromEntries(header.map((name, column) => [name.toLowerCase(), row[column] ?? ''])),
   )
+  return new Map(records.map((record) => [`n${Number(new URL(record['address'] ?? '').port) - httpBase}`, record]))
 }
 
 // Its nodes are meant to outlive whoever starts them.
@@ -198,7 +199,8 @@ t.test('add knows its node before it waits for it, so an interruption leaves no 
 
 t.test('backup does not overwrite a file, and restore needs a file and does not overwrite data', async (t) => {
   const file = join(elsewhere, 'of-today.backup')
-  t.match(await run('backup', file), { code: 0, out: /\d+ bytes from/ })
+  t.match(await run('backup', file), { code: 0, out: /of-today\.backup: \d/ })
+  t.equal(statSync(file).mode & 0o777, 0o600, 'only its owner can read it')
   t.equal(readFileSync(file).subarray(0, 16).toString(), 'Holdfast backup\n')
   t.match(await run('backup', file), { code: 1, err: /exists/ })
   t.match(await run('backup'), { code: 1, err: /into which file/ })
