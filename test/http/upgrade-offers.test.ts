@@ -3,7 +3,7 @@
 import { once } from 'node:events'
 import type { Socket } from 'node:net'
 import { connect } from 'node:tls'
-import fc from 'fast-check'
+import { fc } from '../support/fast-check.ts'
 import t from 'tap'
 import type { Test } from 'tap'
 import { authority, certificate, tlsPort, writeCredentials } from '../support/tls/test-certificates.ts'
