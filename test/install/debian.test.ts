@@ -3,7 +3,7 @@ import t from 'tap'
 import { options } from '../../src/flags.ts'
 import { ownRelease } from '../../src/release.ts'
 import { commandsBelow } from '../docs/pages.ts'
-import { released } from '../released/builds.ts'
+import { releases } from '../released/builds.ts'
 import { until } from '../support/processes/process-cluster.ts'
 import { bootDebian } from './booted-debian.ts'
 import { here, installed, temporaryFolder } from './shell.ts'
@@ -93,7 +93,8 @@ t.test('an upgrade from 0.1.0 keeps settings and locks', async (t) => {
   // That release had no package, and did not tell systemd when it was ready.
   await here(`cd '${packages}'; dpkg-deb --raw-extract holdfast_*.deb former
     rm -r former/usr/lib/holdfast/{build,node_modules,src} former/DEBIAN/md5sums
-    cp -r '${released.folder}'/{build,node_modules,package.json} former/usr/lib/holdfast
+    cp -r '${releases[0]?.directory}'/{build,package.json,package-lock.json} former/usr/lib/holdfast
+    (cd former/usr/lib/holdfast; npm ci --omit=dev --no-audit --no-fund --loglevel=error)
     sed -i 's/^Version: .*/Version: 0.1.0-1/' former/DEBIAN/control
     sed -i 's/^Type=notify/Type=exec/' former/usr/lib/systemd/system/*
     dpkg-deb -Znone --build former former.deb`)

@@ -1,93 +1,125 @@
-// The programs that are tried with each other: this build, and the first release, which is compiled once from the
-// history of this repository.
+// The builds under test: the current one, and every release. Importing this module compiles the releases from the git
+// history, unless they are cached.
 import { spawnSync } from 'node:child_process'
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync } from 'node:fs'
-import { dirname, join, resolve } from 'node:path'
+import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import type * as Client from '../../src/client/index.ts'
+import { newestClusterVersion } from '../../src/lockfsm/state/version.ts'
+import { spawnForTest } from '../support/processes/end-with-test.ts'
 
-const root = resolve(dirname(fileURLToPath(import.meta.url)), '../../..')
+const history = [
+  { version: '0.1.0', commit: '7b9e235775d518da55b79c45fddd72e7ea9e5eb4', clusterVersion: 1 },
+  { version: '0.2.0', commit: '6fd39095830e83d23c729d039d229e39225edf65', clusterVersion: 4 },
+]
 
-/** A compiled checkout, with the paths that its users know. */
+/** The packages that releases load at run time, whether they declare or bundle them. */
+const runtimePackages = [
+  ...['level', 'classic-level', 'msgpackr', 'commander', 'croner', 'prom-client', 'typebox'],
+  ...[
+    'fastify',
+    'find-my-way',
+    '@fastify/swagger',
+    '@fastify/swagger-ui',
+    'jose',
+    '@peculiar/x509',
+    'reflect-metadata',
+  ],
+]
+
+const root = fileURLToPath(new URL('../../..', import.meta.url))
+/** Child processes do not need the loader that the test runner adds. */
+const { NODE_OPTIONS: _loader, ...environment } = process.env
+
 export interface Build {
-  readonly name: string
-  readonly folder: string
-  /** The program of a node. */
-  readonly node: string
-  /** The program `holdfast`. */
-  readonly commandLine: string
-  /** What `import 'holdfast/client'` loads. */
-  readonly client: string
+  readonly version: string
+  /** The newest cluster version that it supports. */
+  readonly clusterVersion: number
+  /** A checkout, compiled into `build/src`. */
+  readonly directory: string
 }
 
-export const present = buildIn(root, 'this build')
-export const released = release({ version: '0.1.0', commit: '7b9e235775d518da55b79c45fddd72e7ea9e5eb4' })
+export const current: Build = {
+  version: readJson(root, 'package.json').version,
+  clusterVersion: newestClusterVersion,
+  directory: root,
+}
 
-function buildIn(folder: string, name: string): Build {
-  const { bin, exports } = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'))
-  return {
-    name,
-    folder,
-    node: join(folder, 'build/src/main.js'),
-    commandLine: join(folder, bin.holdfast),
-    client: join(folder, exports['./client'].default ?? exports['./client']),
+/** Oldest first. */
+export const releases: readonly Build[] = history.map(({ commit, ...release }) => {
+  const directory = join(root, 'node_modules/.cache/holdfast-releases', release.version)
+  if (!existsSync(directory)) compile(commit, directory)
+  return { ...release, directory }
+})
+
+export function isAtLeast(build: Build, version: string): boolean {
+  return build.version.localeCompare(version, 'en', { numeric: true }) >= 0
+}
+
+/** The path of a compiled file, such as `main.js`. */
+export function fileOf({ directory }: Build, path: string): string {
+  return join(directory, 'build/src', path)
+}
+
+/** The build's `holdfast/client`. Older releases lack some of what its type declares. */
+export function importClient(build: Build): Promise<typeof Client> {
+  return import(fileOf(build, 'client/index.js'))
+}
+
+export interface Exit {
+  readonly code: number | null
+  readonly out: string
+  readonly err: string
+}
+
+/** Starts a Node.js script. `output` grows while it runs. */
+export function startScript(args: readonly string[], variables: Readonly<Record<string, string>> = {}) {
+  const child = spawnForTest(process.execPath, args, {
+    env: { ...environment, ...variables },
+    stdio: ['ignore', 'pipe', 'pipe'],
+  })
+  const output = { out: '', err: '' }
+  child.stdout.on('data', (text: Buffer) => (output.out += text.toString()))
+  child.stderr.on('data', (text: Buffer) => (output.err += text.toString()))
+  const exit = new Promise<Exit>((resolve) => child.once('close', (code) => resolve({ code, ...output })))
+  return { child, output, exit }
+}
+
+export function readJson(directory: string, file: string) {
+  return JSON.parse(readFileSync(join(directory, file), 'utf8'))
+}
+
+/** Compiles into a temporary directory and renames it, so that an interrupted build is never taken from the cache. */
+function compile(commit: string, directory: string): void {
+  if (spawnSync('git', ['cat-file', '-e', commit], { cwd: root }).status !== 0)
+    throw new Error(`Release commit ${commit} is missing. Use a git clone; in a shallow one, run git fetch --unshallow`)
+  process.stderr.write(`compiling the release at ${commit.slice(0, 8)} (only the first time)\n`)
+  const temporary = `${directory}.${process.pid}`
+  try {
+    mkdirSync(temporary, { recursive: true })
+    const extract = `git archive ${commit} src package.json package-lock.json tsconfig.json | tar -x -C "$0"`
+    run('sh', ['-c', extract, temporary], root)
+    if (!canUseOurPackages(temporary))
+      run('npm', ['ci', '--ignore-scripts', '--no-audit', '--no-fund', '--loglevel=error'], temporary)
+    // A release may import types from packages that are no longer installed.
+    run(join(root, 'node_modules/.bin/tsc'), ['-p', '.', '--noCheck'], temporary)
+    renameSync(temporary, directory)
+  } finally {
+    rmSync(temporary, { recursive: true, force: true })
   }
 }
 
-/**
- * The folder gets its name when all of it is there, so an interrupted build is not taken for a whole one. It is gone
- * when packages are installed anew.
- */
-function release({ version, commit }: { readonly version: string; readonly commit: string }): Build {
-  const folder = join(root, 'node_modules/.cache/holdfast-released', version)
-  if (!existsSync(folder)) {
-    const unfinished = `${folder}.${process.pid}`
-    process.stderr.write(`compiling ${version} (only the first time)\n`)
-    try {
-      checkOut(commit, unfinished)
-      installPackages(unfinished)
-      run(join(root, 'node_modules/.bin/tsc'), ['-p', '.'], unfinished)
-      renameSync(unfinished, folder)
-    } finally {
-      rmSync(unfinished, { recursive: true, force: true })
-    }
-  }
-  return buildIn(folder, version)
+/** Node.js finds our packages from the cache directory. They will do if they differ only in their patch versions. */
+function canUseOurPackages(checkout: string): boolean {
+  const [theirs, ours] = [checkout, root].map((directory) => readJson(directory, 'package-lock.json').packages)
+  return runtimePackages.every((name) => {
+    const [needed, installed] = [theirs, ours].map((lock) => lock[`node_modules/${name}`]?.version.split('.', 2).join())
+    return needed === undefined || needed === installed
+  })
 }
 
-function checkOut(commit: string, folder: string): void {
-  const git = (...words: readonly string[]): string => spawnSync('git', words, { cwd: root, encoding: 'utf8' }).stdout
-  if (git('cat-file', '-t', commit).trim() !== 'commit') {
-    const isShallow = git('rev-parse', '--is-shallow-repository').trim() === 'true'
-    const advice = isShallow
-      ? 'This clone is shallow: run git fetch --unshallow'
-      : 'Run this in a clone of the repository'
-    throw new Error(`The release is compiled from commit ${commit}, which is not here. ${advice}`)
-  }
-  mkdirSync(folder, { recursive: true })
-  // Without its tests, which need packages of their own.
-  run(
-    'sh',
-    ['-c', `git archive ${commit} src package.json package-lock.json tsconfig.json | tar -x -C "$0"`, folder],
-    root,
-  )
-}
-
-/**
- * Node.js looks for packages in the folders above, too. So the release needs packages of its own only if those of this
- * build are others. What it needs only to be compiled is found there in any case.
- */
-function installPackages(folder: string): void {
-  const [theirs, ours] = [folder, root].map(
-    (place) => JSON.parse(readFileSync(join(place, 'package-lock.json'), 'utf8')).packages,
-  )
-  const isOurs = (path: string): boolean => theirs[path].integrity === ours[path]?.integrity
-  if (Object.keys(theirs).every((path) => path === '' || isOurs(path))) return
-  run('npm', ['ci', '--omit=dev', '--no-audit', '--no-fund', '--loglevel=error'], folder)
-}
-
-function run(command: string, words: readonly string[], folder: string): void {
-  // Without the loader that the test runner adds to every Node.js process. Output goes to stderr, as stdout is for tap.
-  const { NODE_OPTIONS: _ours, ...env } = process.env
-  const { status, error } = spawnSync(command, words, { cwd: folder, stdio: ['ignore', 2, 2], env })
-  if (status !== 0) throw new Error(`${command} ended with ${status}`, { cause: error })
+function run(command: string, args: readonly string[], cwd: string): void {
+  // Output goes to stderr, because stdout carries the test results.
+  const { status, error } = spawnSync(command, args, { cwd, stdio: ['ignore', 2, 2], env: environment })
+  if (status !== 0) throw new Error(`${command} exited with ${status}`, { cause: error })
 }

@@ -1,57 +1,86 @@
-// Clients that use a cluster while it changes, and what they recorded. The judge of test/chaos checks it.
+// Load on a cluster while it changes. The client of a release holds one lock of every kind throughout, while plain HTTP
+// clients compete for those locks and for others. The checker of test/chaos verifies the recorded history.
+import type { Test } from 'tap'
+import type { Lock, LockClient } from '../../src/client/index.ts'
 import { BareClient } from '../chaos/clients/bare-client.ts'
-import type { ClientRecord, Tell, Told } from '../chaos/clients/records.ts'
 import { instant } from '../chaos/clients/instant.ts'
+import type { Tell, Told } from '../chaos/clients/records.ts'
+import { breachesIn } from '../chaos/judge.ts'
 import { createRandom } from '../sim/engine/random.ts'
 import { until } from '../support/processes/process-cluster.ts'
+import { importClient, isAtLeast } from './builds.ts'
+import type { Build } from './builds.ts'
+import type { MixedCluster } from './mixed-cluster.ts'
 
-const clientCount = 12
-/** After so many more grants, a state of the cluster counts as tried. */
-const enoughGrants = 50
+/** Longer than a restart, and short enough that the locks are renewed several times during an upgrade. */
+const ttlMs = 8000
+const grantsPerStep = 10
 
-export class Load {
-  readonly told: Told[] = []
-  readonly #grantedAt: number[] = []
-  #working: Promise<unknown> = Promise.resolve()
-  #isOver = false
+type Acquire = (client: LockClient, name: string) => Promise<Lock | undefined>
 
-  /** `contested` are locks that others hold: the clients ask for them, too, and must not get them. */
-  begin(endpoints: readonly string[], { contested }: { readonly contested: readonly string[] }): void {
-    const random = createRandom(Math.random())
-    const locks = ['u', 'v', 'w', 'x', 'y', 'z', ...contested]
-    const clients = Array.from({ length: clientCount }, (_, number) => {
-      const name = `client-${number}`
-      const tellAll = this.teller(name)
-      const tell = (record: ClientRecord): void => {
-        if (record.kind === 'granted') this.#grantedAt.push(instant())
-        tellAll(record)
-      }
-      return new BareClient({ name, endpoints, locks, random: random.fork(name), tell })
+const holders: readonly (readonly [since: string, kind: string, acquire: Acquire])[] = [
+  ['0.1.0', 'exclusive', (client, name) => client.acquire(name)],
+  ['0.1.0', 'session', async (client, name) => (await client.session()).acquire(name)],
+  ['0.1.0', 'election', (client, name) => client.elect(name).elected()],
+  ['0.2.0', 'shared', (client, name) => client.acquire(name, { mode: 'shared' })],
+  ['0.2.0', 'semaphore', (client, name) => client.acquire(name, { limit: 3, permits: 2 })],
+  ['0.2.0', 'multi-lock', async (client, name) => (await client.acquireAll([name, `${name}-2`])).locks[0]],
+  ['0.2.0', 'job', (client, name) => client.acquire(name, { once: 'today' })],
+]
+
+/**
+ * Runs `change` under load, and asserts that no lock was lost and that the history is linearizable. `change` receives a
+ * function that waits for further grants.
+ */
+export async function underLoad(
+  t: Test,
+  { cluster, release }: { readonly cluster: MixedCluster; readonly release: Build },
+  change: (progress: () => Promise<void>) => Promise<void>,
+): Promise<void> {
+  const history: Told[] = []
+  const recorder = (client: string): Tell => {
+    return (record) => void history.push({ ...record, client, at: instant() })
+  }
+  const grants = (): number => history.filter(({ kind }) => kind === 'granted').length
+
+  const { LockClient } = await importClient(release)
+  await using client = new LockClient({ ...cluster.clientOptions, ttlMs })
+  const record = recorder('holder')
+  const held: Lock[] = []
+  for (const [, kind, acquire] of holders.filter(([since]) => isAtLeast(release, since))) {
+    const name = `load-${kind}`
+    record({ kind: 'asks', call: name, lock: name })
+    const lock = await acquire(client, name)
+    if (lock === undefined) throw new Error(`${name} was not granted`)
+    record({ kind: 'granted', call: name, token: lock.token, until: instant() + lock.remainingMs() })
+    held.push(lock)
+  }
+
+  const stop = new AbortController()
+  const random = createRandom(Math.random())
+  const free = ['x', 'y']
+  const workers = [free, free, held.map(({ name }) => name)].map((locks, number) => {
+    const name = `client-${number}`
+    const { endpoints, callOptions } = cluster
+    const setup = { name, endpoints, callOptions, locks, random: random.fork(name), tell: recorder(name) }
+    return new BareClient(setup).work(() => stop.signal.aborted)
+  })
+  try {
+    await change(async () => {
+      const wanted = grants() + grantsPerStep
+      await until('clients acquire more locks', async () => grants() >= wanted)
     })
-    this.#working = Promise.all(clients.map((client) => client.work(() => this.#isOver)))
+  } finally {
+    stop.abort()
+    await Promise.all(workers)
   }
 
-  /** For another client of this process, whose record is judged together with the others. */
-  teller(client: string): Tell {
-    return (record) => void this.told.push({ ...record, client, at: instant() })
+  for (const lock of held) {
+    record({ kind: 'counts', token: lock.token, until: instant() })
+    t.equal(lock.signal.reason, undefined, `${lock.name} was held throughout`)
+    const { body } = await cluster.member(0).post(`/v1/locks/${lock.name}/check`, { token: lock.token })
+    t.equal(body['valid'], true, 'the cluster agrees')
   }
-
-  get grants(): number {
-    return this.#grantedAt.length
-  }
-
-  /** The longest time in which nobody was granted a lock. */
-  get longestGapMs(): number {
-    return Math.max(...this.#grantedAt.map((at, position) => at - (this.#grantedAt[position - 1] ?? at)))
-  }
-
-  async goesOn(): Promise<void> {
-    const before = this.grants
-    await until('clients get more locks', async () => this.grants >= before + enoughGrants)
-  }
-
-  async stop(): Promise<void> {
-    this.#isOver = true
-    await this.#working
-  }
+  t.same(breachesIn(history), [], `the history of ${grants()} grants is linearizable`)
+  t.same((await client.close()).unconfirmed, [], 'the client has released its locks')
 }

@@ -1,90 +1,231 @@
-// A cluster of real processes in which every member can run another build, one after the other on the same data.
+// A cluster of real processes in which each member can switch to another build and keep its data directory. If the first
+// build supports it, the cluster requires TLS and access keys, with files that were written by that build's CLI.
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import type { Test } from 'tap'
 import { exitCodes } from '../../src/exit-codes.ts'
 import { call } from '../support/processes/http-client.ts'
-import { ClusterNode, ProcessCluster, until } from '../support/processes/process-cluster.ts'
+import type { HttpAnswer, HttpCall } from '../support/processes/http-client.ts'
+import { ClusterNode, freePort, ProcessCluster, until } from '../support/processes/process-cluster.ts'
+import type { Place } from '../support/processes/process-cluster.ts'
+import { fileOf, isAtLeast, startScript } from './builds.ts'
 import type { Build } from './builds.ts'
 
-export class MixedCluster {
-  readonly members: readonly Member[]
-  readonly endpoints: readonly string[]
-  readonly #cluster: ProcessCluster
+type Flags = Readonly<Record<string, string>>
 
-  private constructor(t: Test, cluster: ProcessCluster, plan: ClusterPlan) {
-    this.#cluster = cluster
-    this.members = cluster.nodes.map((node) => new Member(t, { ...plan, node, cluster }))
-    this.endpoints = cluster.nodes.map(({ url }) => url)
+export class MixedCluster {
+  members: readonly Member[] = []
+  readonly credentials: Credentials | null
+  readonly #t: Test
+  readonly #layout: ProcessCluster
+  readonly #flags: Flags
+
+  private constructor(t: Test, layout: ProcessCluster, credentials: Credentials | null, flags: Flags) {
+    this.credentials = credentials
+    this.#t = t
+    this.#layout = layout
+    this.#flags = { ...credentials?.flags, ...flags }
+    this.members = layout.nodes.map(({ place }) => this.#createMember(place))
   }
 
-  /** All members run this build, and are ready when this resolves. */
-  static async start(t: Test, build: Build, { size = 3, flags = {} } = {}): Promise<MixedCluster> {
-    const cluster = new MixedCluster(t, await ProcessCluster.prepare(t, size), { build, flags })
-    await Promise.all(cluster.members.map((member) => member.start(build)))
+  /** Creates a cluster that `build` can run, and starts no process. */
+  static async prepare(t: Test, build: Build, size: number, flags: Flags = {}): Promise<MixedCluster> {
+    const credentials = isAtLeast(build, '0.2.0') ? await credentialsFrom(build) : null
+    return new MixedCluster(t, await ProcessCluster.prepare(t, size), credentials, flags)
+  }
+
+  static async start(t: Test, build: Build, flags: Flags): Promise<MixedCluster> {
+    const cluster = await MixedCluster.prepare(t, build, 3, flags)
+    await cluster.restartAll(build)
+    await cluster.reachesVersion(build.clusterVersion)
     return cluster
   }
 
-  /** Kills all members at once, and starts them with another build on what is on their disks. */
-  async killAndOpen(build: Build): Promise<void> {
+  get directory(): string {
+    return this.#layout.folder
+  }
+
+  get endpoints(): readonly string[] {
+    return this.members.map(({ url }) => url)
+  }
+
+  /** What `LockClient` needs to connect. */
+  get clientOptions() {
+    const { endpoints, credentials } = this
+    return { endpoints, ...(credentials && { caFile: credentials.caFile, key: credentials.adminKey }) }
+  }
+
+  /** What `call` needs to connect. */
+  get callOptions(): HttpCall {
+    const { credentials } = this
+    return credentials ? { ca: credentials.ca, headers: { authorization: `Bearer ${credentials.adminKey}` } } : {}
+  }
+
+  member(position: number): Member {
+    const member = this.members[position]
+    if (member === undefined) throw new Error(`the cluster has no member at position ${position}`)
+    return member
+  }
+
+  /** Starts the CLI of a build, connected to this cluster. */
+  startCli(build: Build, args: readonly string[]) {
+    const { endpoints, caFile, key } = this.clientOptions
+    const started = startScript([fileOf(build, 'cli/main.js'), ...args], {
+      HOLDFAST_ENDPOINTS: endpoints.join(),
+      ...(caFile && key ? { HOLDFAST_CA_FILE: caFile, HOLDFAST_KEY: key } : {}),
+    })
+    this.#t.teardown(() => started.child.kill('SIGKILL'))
+    return started
+  }
+
+  /** Kills all members at once, and starts them with `build`. */
+  async restartAll(build: Build, flags: Flags = {}): Promise<void> {
     await Promise.all(this.members.map(({ node }) => node.kill()))
-    await Promise.all(this.members.map((member) => member.start(build)))
+    for (const member of this.members) member.start(build, flags)
+    await Promise.all(this.members.map((member) => member.ready()))
   }
 
-  async leader(): Promise<Member> {
-    const { id } = await this.#cluster.leader()
-    return this.members.find((member) => member.id === id) ?? Promise.reject(new Error(`no member ${id}`))
+  async reachesVersion(version: number): Promise<void> {
+    for (const member of this.members)
+      await until(`${member.id} is at cluster version ${version}`, async () => (await member.version()) === version)
   }
 
-  /** Makes this member the leader. */
-  async handOver({ id }: Member): Promise<void> {
-    await until(`${id} leads`, async () => {
-      const leader = await this.leader()
-      if (leader.id === id) return true
-      await call(`${leader.node.url}/v1/cluster/transfer`, { body: { to: id } })
+  async transferTo(member: Member): Promise<void> {
+    await until(`${member.id} is the leader`, async () => {
+      if ((await member.get('/v1/cluster')).body['leader'] === member.id) return true
+      await member.post('/v1/cluster/transfer', { to: member.id })
       return false
     })
   }
-}
 
-interface ClusterPlan {
-  readonly build: Build
-  /** Of all members, besides the usual ones. */
-  readonly flags: Readonly<Record<string, string>>
-}
+  /** Starts a node that waits to be added. */
+  async startJoiner(id: string, build: Build): Promise<Member> {
+    const place = { id, httpPort: await freePort(), peerPort: await freePort() }
+    const contacts = this.members.map(({ peerAddress }) => peerAddress).join()
+    const joiner = this.#createMember(place, { join: contacts, 'peer-address': `127.0.0.1:${place.peerPort}` })
+    joiner.start(build)
+    await until(`${id} is up`, async () => (await joiner.get('/healthz')).status === 200)
+    return joiner
+  }
 
-interface MemberPlan extends ClusterPlan {
-  readonly node: ClusterNode
-  readonly cluster: ProcessCluster
+  /** Adds n4 and removes n1, so that only the log and the checkpoints tell who the members are. */
+  async replaceFirstMember(build: Build): Promise<void> {
+    const [removed, added] = [this.member(0), await this.startJoiner('n4', build)]
+    const change = async (...args: readonly string[]): Promise<void> => {
+      const { code, err } = await this.startCli(build, ['members', ...args]).exit
+      if (code !== 0) throw new Error(`members ${args.join(' ')} exited with ${code}: ${err}`)
+    }
+    await change('add', added.id, added.peerAddress)
+    await change('remove', removed.id)
+    await removed.node.exited()
+    this.members = [...this.members.slice(1), added]
+    await Promise.all(this.members.map((member) => member.ready()))
+  }
+
+  #createMember(place: Place, flags: Flags = {}): Member {
+    const member = new Member(place, this.#layout, { ...this.#flags, ...flags }, this.callOptions)
+    this.#t.teardown(() => member.node.kill())
+    return member
+  }
 }
 
 export class Member {
   readonly id: string
-  /** The process of the build that it runs now. */
+  readonly url: string
+  readonly peerAddress: string
+  /** The latest process. */
   node: ClusterNode
-  build: Build
-  readonly #flags: ClusterPlan['flags']
-  readonly #nodeOf: (build: Build) => ClusterNode
+  readonly #layout: ProcessCluster
+  readonly #flags: Flags
+  readonly #callOptions: HttpCall
 
-  constructor(t: Test, { node: { id, place }, cluster, build, flags }: MemberPlan) {
-    this.id = id
+  constructor(place: Place, layout: ProcessCluster, flags: Flags, callOptions: HttpCall) {
+    this.id = place.id
+    this.url = `${callOptions.ca === undefined ? 'http' : 'https'}://127.0.0.1:${place.httpPort}`
+    this.peerAddress = `127.0.0.1:${place.peerPort}`
+    this.node = new ClusterNode(place, layout.members, layout.folder)
+    this.#layout = layout
     this.#flags = flags
-    this.#nodeOf = ({ node }) => new ClusterNode(place, cluster.members, cluster.folder, { program: node })
-    this.build = build
-    this.node = this.#nodeOf(build)
-    t.teardown(() => this.node.kill())
+    this.#callOptions = callOptions
   }
 
-  /** Stops the member in order, starts it with another build, and waits until it is ready. */
-  async changeTo(build: Build): Promise<void> {
+  start(build: Build, flags: Flags = {}): void {
+    const { members, folder } = this.#layout
+    this.node = new ClusterNode(this.node.place, members, folder, { program: fileOf(build, 'main.js') })
+    this.node.start({ ...this.#flags, ...flags })
+  }
+
+  async ready(): Promise<void> {
+    const exited = this.node.exited().then((code) => new Error(`${this.id} exited with ${code}:\n${this.node.log}`))
+    const ready = until(`${this.id} is ready`, async () => (await this.get('/readyz')).status === 200)
+    const outcome = await Promise.race([ready, exited])
+    if (outcome instanceof Error) throw outcome
+  }
+
+  async stop(): Promise<void> {
     const code = await this.node.stop()
-    // On a busy machine, a stop may exceed its time limit.
-    if (code !== 0 && code !== exitCodes.stop_cut_short.code) throw new Error(`${this.id} ended with ${code}`)
-    await this.start(build)
+    // On a busy machine, a graceful shutdown may exceed its time limit.
+    if (code !== 0 && code !== exitCodes.stop_cut_short.code)
+      throw new Error(`${this.id} exited with ${code}:\n${this.node.log}`)
   }
 
-  async start(build: Build): Promise<void> {
-    this.build = build
-    this.node = this.#nodeOf(build)
-    this.node.start(this.#flags)
-    await this.node.ready()
+  async switchTo(build: Build): Promise<void> {
+    await this.stop()
+    this.start(build)
+    await this.ready()
+  }
+
+  /** The cluster version. 0.1.0 reports none. */
+  async version(): Promise<unknown> {
+    return (await this.get('/v1/cluster')).body['version'] ?? 1
+  }
+
+  call(path: string, request: HttpCall): Promise<HttpAnswer> {
+    const headers = { ...this.#callOptions.headers, ...request.headers }
+    return call(`${this.url}${path}`, { ...this.#callOptions, ...request, headers })
+  }
+
+  get(path: string): Promise<HttpAnswer> {
+    return this.call(path, { method: 'GET' })
+  }
+
+  post(path: string, body: object = {}): Promise<HttpAnswer> {
+    return this.call(path, { body })
+  }
+}
+
+type Credentials = Awaited<ReturnType<typeof createCredentials>>
+
+const credentialsByBuild = new Map<Build, Credentials>()
+
+async function credentialsFrom(build: Build): Promise<Credentials> {
+  const credentials = credentialsByBuild.get(build) ?? (await createCredentials(build))
+  credentialsByBuild.set(build, credentials)
+  return credentials
+}
+
+async function createCredentials(build: Build) {
+  const directory = mkdtempSync(join(tmpdir(), 'holdfast-test-'))
+  process.once('exit', () => rmSync(directory, { recursive: true, force: true }))
+  const holdfast = async (...args: readonly string[]): Promise<string> => {
+    const { code, out, err } = await startScript([fileOf(build, 'cli/main.js'), ...args]).exit
+    if (code !== 0) throw new Error(`${args.join(' ')} exited with ${code}: ${err}`)
+    return out.trim()
+  }
+  const [caFile, accessFile] = [join(directory, 'ca.pem'), join(directory, 'access.json')]
+  const [cert, key] = [join(directory, 'n1.pem'), join(directory, 'n1.key')]
+  await holdfast('tls', 'ca', '--dir', directory)
+  await holdfast('tls', 'cert', 'n1', 'n2', 'n3', 'n4', 'n5', '--dir', directory)
+  return {
+    caFile,
+    ca: readFileSync(caFile, 'utf8'),
+    adminKey: await holdfast('key', 'add', 'admin', '--administer', '--file', accessFile),
+    /** May acquire any lock, but may not touch what the admin holds. */
+    tenantKey: await holdfast('key', 'add', 'tenant', '--hold', '*', '--file', accessFile),
+    flags: {
+      ...{ 'http-cert': cert, 'http-key': key, 'peer-cert': cert, 'peer-key': key },
+      ...{ 'peer-ca': caFile, 'access-file': accessFile },
+    },
   }
 }

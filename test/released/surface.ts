@@ -1,106 +1,154 @@
-// Every name by which programs, scripts and dashboards use a build: what the package exports, commands and flags,
-// routes with their fields, metrics, exit codes. Names are lines of text, such as `flag run --ttl`.
-import { spawnSync } from 'node:child_process'
+// The public surface of a build: every name that a program, a script or a dashboard can depend on, as lines of text such
+// as `route post /v1/sessions`. Only the entry points of the current build are assumed to stay at their paths.
+import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { pathToFileURL } from 'node:url'
+import { fileURLToPath } from 'node:url'
+import { fileOf, readJson, startScript } from './builds.ts'
 import type { Build } from './builds.ts'
-import { packageNames } from './package-names.ts'
+import type { MixedCluster } from './mixed-cluster.ts'
 
-/** `url` is a node of this build. */
-export async function surfaceOf(build: Build, url: string): Promise<ReadonlySet<string>> {
-  const [api, metrics] = await Promise.all(['openapi.json', 'metrics'].map((path) => fetch(`${url}/${path}`)))
-  if (api === undefined || metrics === undefined) throw new Error('two answers expected')
-  return new Set([
-    ...(await packageNames(build)),
-    ...commandNames(build),
-    ...nodeFlags(build),
-    ...routeNames((await api.json()) as Api),
-    ...metricNames(await metrics.text()),
-    ...(await exitCodeNames(build)),
-  ])
+/** The names that a build has without running a node. `nodeHelp` is the output of its node's `--help`. */
+export async function packageNames(build: Build, nodeHelp: string): Promise<readonly string[]> {
+  const lists = await Promise.all([exportNames(build), commandNames(build), exitCodeNames(build)])
+  return [...lists.flat(), ...variableNames(build, nodeHelp)]
 }
 
-function commandNames({ commandLine }: Build): readonly string[] {
-  const [, commands = ''] = helpOf(commandLine).split('Commands:')
-  return [...commands.matchAll(/^ {2}([a-z]+) /gm)].flatMap(([, command = '']) => [
-    `command ${command}`,
-    ...[...helpOf(commandLine, command).matchAll(/^ +(?:-\w, )?(--[a-z-]+)/gm)].map(
-      ([, flag]) => `flag ${command} ${flag}`,
-    ),
-  ])
+/** The names that nodes serve. Some metrics exist only at the leader, with TLS, or after a read or a queued acquire. */
+export async function servedNames(cluster: MixedCluster): Promise<readonly string[]> {
+  const leader = cluster.member(0)
+  await cluster.transferTo(leader)
+  const lock = `/v1/locks/${crypto.randomUUID()}`
+  for (const waitMs of [0, 50]) await leader.post(`${lock}/acquire`, { waitMs })
+  await leader.get(lock)
+  const [api, metrics] = [await leader.get('/openapi.json'), await leader.get('/metrics')]
+  return [...apiNames(api.body), ...metricNames(metrics.text)]
 }
 
-function nodeFlags({ node }: Build): readonly string[] {
-  const flags = [...helpOf(node).matchAll(/^ +(--[a-z-]+) +\((\w+)\)/gm)]
-  return flags.flatMap(([, flag, variable]) => [`flag of a node ${flag}`, `variable of a node ${variable}`])
+export function missingNames(released: readonly string[], now: readonly string[]): readonly string[] {
+  const present = new Set(now)
+  return [...new Set(released)].filter((name) => !present.has(name))
 }
 
-function helpOf(program: string, ...words: readonly string[]): string {
-  const { NODE_OPTIONS: _ours, ...env } = process.env
-  return spawnSync(process.execPath, [program, ...words, '--help'], { encoding: 'utf8', env }).stdout
+/** The compiled files of a build that end in `extension`, with their contents. */
+export function filesOf(build: Build, extension: string) {
+  return readdirSync(fileOf(build, ''), { recursive: true, encoding: 'utf8' })
+    .filter((name) => name.endsWith(extension))
+    .map((name) => ({ path: fileOf(build, name), text: readFileSync(fileOf(build, name), 'utf8') }))
 }
 
-async function exitCodeNames({ folder }: Build): Promise<readonly string[]> {
-  const { exitCodes } = await import(pathToFileURL(join(folder, 'build/src/exit-codes.js')).href)
-  return Object.entries<{ readonly code: number }>(exitCodes).map(([ending, { code }]) => `exit ${ending} ${code}`)
+type ExportTarget = string | { readonly import?: ExportTarget; readonly default: ExportTarget }
+
+/** The entry points of the package, each with the path of its file. */
+export function entryPoints({ directory }: Build): ReadonlyMap<string, string> {
+  const pathOf = (target: ExportTarget): string =>
+    typeof target === 'string' ? join(directory, target) : pathOf(target.import ?? target.default)
+  return new Map(
+    Object.entries<ExportTarget>(readJson(directory, 'package.json').exports).map(([name, to]) => [name, pathOf(to)]),
+  )
+}
+
+async function exportNames(build: Build): Promise<readonly string[]> {
+  const methodsOf = (prototype: object | null | undefined): readonly string[] =>
+    prototype && prototype !== Object.prototype
+      ? [...Object.getOwnPropertyNames(prototype), ...methodsOf(Object.getPrototypeOf(prototype))]
+      : []
+  const names: string[] = []
+  for (const [entry, path] of entryPoints(build)) {
+    names.push(`entry ${entry}`)
+    if (!path.endsWith('.js')) continue
+    for (const [name, value] of Object.entries<{ prototype?: object }>(await import(path)))
+      names.push(
+        `export ${entry} ${name}`,
+        ...methodsOf(value.prototype).map((key) => `method ${entry} ${name}.${key}`),
+      )
+  }
+  return names
+}
+
+async function commandNames(build: Build): Promise<readonly string[]> {
+  const script = fileURLToPath(new URL('list-commands.js', import.meta.url))
+  const { code, out, err } = await startScript([script, fileOf(build, 'cli/main.js')]).exit
+  if (code !== 0) throw new Error(`cannot list the commands of ${build.version}: ${err}`)
+  return out.split('\n')
+}
+
+/** The exit codes of the node and of the CLI, from every module that exports a table of them. */
+async function exitCodeNames(build: Build): Promise<readonly string[]> {
+  const names: string[] = []
+  for (const { path, text } of filesOf(build, '.js')) {
+    const [, table] = /^export const (\w*[eE]xitCodes) =/m.exec(text) ?? []
+    if (table === undefined) continue
+    for (const [name, { code }] of Object.entries<{ code: number }>((await import(path))[table]))
+      names.push(`exit ${name} ${code}`)
+  }
+  return names
+}
+
+/** The environment variables that the build reads or sets, found in its code and in the node's help. */
+function variableNames(build: Build, nodeHelp: string): readonly string[] {
+  const texts = [nodeHelp, ...filesOf(build, '.js').map(({ text }) => text)]
+  return texts.flatMap((text) => text.match(/\bHOLDFAST_[A-Z_]*[A-Z]\b/g) ?? []).map((name) => `variable ${name}`)
 }
 
 function metricNames(text: string): readonly string[] {
-  return [...text.matchAll(/^(holdfast_\w+)(?:\{(.*)\})? \S+$/gm)].flatMap(([, metric, labels = '']) => [
+  const declared = [...text.matchAll(/^# TYPE (holdfast_\w+) (\w+)/gm)].map(([, name, type]) => `${type} ${name}`)
+  const sampled = [...text.matchAll(/^(holdfast_\w+)(?:\{(.*)\})? \S+$/gm)].flatMap(([, metric, labels = '']) => [
     `metric ${metric}`,
     ...[...labels.matchAll(/(\w+)="/g)].map(([, label]) => `label ${metric} ${label}`),
   ])
+  return [...declared, ...sampled]
 }
 
-interface Schema {
+/** The parts of OpenAPI that carry names. One loose type stands for operations, parameters, messages and schemas. */
+interface ApiNode {
   readonly $ref?: string
-  readonly properties?: Readonly<Record<string, Schema>>
-  readonly enum?: readonly unknown[]
-  readonly items?: Schema
-  readonly anyOf?: readonly Schema[]
-  readonly oneOf?: readonly Schema[]
+  readonly paths?: Readonly<Record<string, Readonly<Record<string, ApiNode>>>>
+  readonly operationId?: string
+  readonly parameters?: readonly ApiNode[]
+  readonly in?: string
+  readonly name?: string
+  readonly requestBody?: ApiNode
+  readonly responses?: Readonly<Record<string, ApiNode>>
+  readonly headers?: object
+  readonly content?: Readonly<Record<string, ApiNode>>
+  readonly schema?: ApiNode
+  readonly properties?: Readonly<Record<string, ApiNode>>
+  readonly items?: ApiNode
+  readonly anyOf?: readonly ApiNode[]
+  readonly oneOf?: readonly ApiNode[]
+  readonly allOf?: readonly ApiNode[]
+  readonly enum?: readonly string[]
+  readonly const?: string
 }
 
-type Content = Readonly<Record<string, { readonly schema?: Schema }>>
-
-interface Operation {
-  readonly parameters?: readonly { readonly in: string; readonly name: string }[]
-  readonly requestBody?: { readonly content?: Content }
-  readonly responses: Readonly<Record<string, { readonly content?: Content }>>
-}
-
-interface Api {
-  readonly paths: Readonly<Record<string, Readonly<Record<string, Operation>>>>
-  readonly components?: { readonly schemas?: Readonly<Record<string, Schema>> }
-}
-
-function routeNames({ paths, components }: Api): readonly string[] {
-  const fieldsIn = (place: string, schema: Schema | undefined): readonly string[] => {
-    if (schema === undefined) return []
-    const { $ref, properties = {}, items, anyOf = [], oneOf = [] } = schema
-    if ($ref !== undefined) return fieldsIn(place, components?.schemas?.[$ref.split('/').at(-1) ?? ''])
+/** Routes, parameters, statuses, headers, fields and enum values of an OpenAPI document. References are followed. */
+function apiNames(document: ApiNode): readonly string[] {
+  const resolve = (node: ApiNode): ApiNode => {
+    const keys = node.$ref?.split('/').slice(1)
+    return keys ? resolve(keys.reduce((parent, key) => Reflect.get(parent, key), document)) : node
+  }
+  const namesIn = (path: string, reference: ApiNode | undefined, ancestors: readonly ApiNode[]): readonly string[] => {
+    const node = reference && resolve(reference)
+    if (node === undefined || ancestors.includes(node)) return []
+    const visit = (at: string, child: ApiNode | undefined) => namesIn(at, child, [...ancestors, node])
+    const named = (kind: string, at: string, child: ApiNode) => [`${kind} ${at}`, ...visit(at, child)]
+    const { parameters = [], responses = {}, content = {}, properties = {}, anyOf = [], oneOf = [], allOf = [] } = node
     return [
-      ...(schema.enum ?? []).map((word) => `word ${place} ${String(word)}`),
-      ...Object.entries(properties).flatMap(([name, field]) => [
-        `field ${place}.${name}`,
-        ...fieldsIn(`${place}.${name}`, field),
-      ]),
-      ...fieldsIn(`${place}[]`, items),
-      ...[...anyOf, ...oneOf].flatMap((choice) => fieldsIn(place, choice)),
+      ...(node.operationId === undefined ? [] : [`operation ${path} ${node.operationId}`]),
+      ...parameters.map(resolve).flatMap((each) => named('parameter', `${path} ${each.in} ${each.name}`, each)),
+      ...visit(`${path} body`, node.requestBody),
+      ...Object.entries(responses).flatMap(([status, response]) => named('response', `${path} ${status}`, response)),
+      ...Object.keys(node.headers ?? {}).map((header) => `header ${path} ${header.toLowerCase()}`),
+      ...Object.entries(properties).flatMap(([key, field]) => named('field', `${path}.${key}`, field)),
+      ...visit(`${path}[]`, node.items),
+      ...(node.const === undefined ? (node.enum ?? []) : [node.const]).map((value) => `value ${path} ${value}`),
+      ...[...Object.values(content), node.schema, ...anyOf, ...oneOf, ...allOf].flatMap((part) => visit(path, part)),
     ]
   }
-  const contentOf = (place: string, content: Content = {}): readonly string[] =>
-    Object.values(content).flatMap(({ schema }) => fieldsIn(place, schema))
-  const operations = Object.entries(paths).flatMap(([path, methods]) =>
-    Object.entries(methods).map(([method, operation]) => [`${method} ${path}`, operation] as const),
-  )
-  return operations.flatMap(([route, { parameters = [], requestBody, responses }]) => [
-    `route ${route}`,
-    ...parameters.map((parameter) => `parameter ${route} ${parameter.in} ${parameter.name}`),
-    ...contentOf(`${route} body`, requestBody?.content),
-    ...Object.entries(responses).flatMap(([status, { content }]) => [
-      `answer ${route} ${status}`,
-      ...contentOf(`${route} ${status}`, content),
+  return Object.entries(document.paths ?? {}).flatMap(([path, methods]) =>
+    Object.entries(methods).flatMap(([method, operation]) => [
+      `route ${method} ${path}`,
+      ...namesIn(`${method} ${path}`, operation, []),
     ]),
-  ])
+  )
 }

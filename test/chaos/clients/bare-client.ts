@@ -14,6 +14,11 @@ interface Answer extends HttpAnswer {
   readonly hasCopies: boolean
 }
 
+interface BareSetup extends ClientSetup {
+  /** Added to every call, for a cluster that requires TLS or a key. */
+  readonly callOptions?: HttpCall
+}
+
 const ttlMs = 4000
 /** After this time, a call without a certain answer is given up. */
 const patienceMs = 20_000
@@ -21,12 +26,12 @@ const patienceMs = 20_000
 const answerMs = 3000
 
 export class BareClient {
-  readonly #setup: ClientSetup
+  readonly #setup: BareSetup
   #requests = 0
   /** The last known holder of each lock, by token. */
   readonly #seen = new Map<string, number>()
 
-  constructor(setup: ClientSetup) {
+  constructor(setup: BareSetup) {
     this.#setup = setup
   }
 
@@ -123,12 +128,16 @@ export class BareClient {
 
   /** Repeats a call until its outcome is known; returns null if that takes too long. */
   async #insist(path: string, asked: HttpCall, waitMs = 0): Promise<Answer | null> {
-    const { endpoints, random } = this.#setup
+    const { endpoints, random, callOptions } = this.#setup
     let hasCopies = false
     for (const givenUpAt = instant() + patienceMs; instant() < givenUpAt; await pause(random.between(10, 100))) {
       const sentAt = instant()
       try {
-        const answer = await call(`${random.pick(endpoints)}${path}`, { ...asked, timeoutMs: waitMs + answerMs })
+        const answer = await call(`${random.pick(endpoints)}${path}`, {
+          ...callOptions,
+          ...asked,
+          timeoutMs: waitMs + answerMs,
+        })
         if (answer.status !== 503) return { ...answer, sentAt, hasCopies }
         hasCopies ||= answer.body['code'] === 'outcome_unknown'
       } catch (error) {

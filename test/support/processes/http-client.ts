@@ -1,10 +1,12 @@
 // A minimal client of real nodes: one HTTP request at a time, without retries or a connection pool. If a node dies
 // during a call, the call fails, as for every client.
-import { Agent, request } from 'node:http'
+import * as http from 'node:http'
+import * as https from 'node:https'
 
 export interface HttpAnswer {
   readonly status: number
   /** The body as it was sent, and parsed as JSON; an empty object if it is something else. */
+  readonly bytes: Buffer
   readonly text: string
   readonly body: Readonly<Record<string, unknown>>
   readonly headers: Readonly<Record<string, string | readonly string[] | undefined>>
@@ -13,35 +15,49 @@ export interface HttpAnswer {
 export interface HttpCall {
   readonly method?: 'GET' | 'POST' | 'DELETE'
   readonly body?: unknown
+  readonly headers?: Readonly<Record<string, string>>
+  /** The CA certificate to trust for an https URL, in PEM. */
+  readonly ca?: string
   /** Without an answer in this time, the connection is closed. */
   readonly timeoutMs?: number
   readonly signal?: AbortSignal
 }
 
 /** Connections are not reused: one to a killed process must not affect the next call. */
-const agent = new Agent({ keepAlive: false })
+const plain = { request: http.request, agent: new http.Agent({ keepAlive: false }) }
+const secure = { request: https.request, agent: new https.Agent({ keepAlive: false }) }
 
 /** Rejects if the connection fails or closes before the answer is complete. */
 export function call(
   url: string,
-  { method = 'POST', body, timeoutMs = 60_000, signal }: HttpCall = {},
+  { method = 'POST', body, headers: given, ca, timeoutMs = 60_000, signal }: HttpCall = {},
 ): Promise<HttpAnswer> {
   const sentText = body === undefined ? '' : JSON.stringify(body)
-  const headers =
+  const { request, agent } = url.startsWith('https:') ? secure : plain
+  const content =
     body === undefined ? {} : { 'content-type': 'application/json', 'content-length': Buffer.byteLength(sentText) }
   return new Promise((resolve, reject) => {
     const sent = request(
       url,
-      { method, headers, agent, timeout: timeoutMs, ...(signal === undefined ? {} : { signal }) },
+      {
+        method,
+        headers: { ...content, ...given },
+        ca,
+        agent,
+        timeout: timeoutMs,
+        ...(signal === undefined ? {} : { signal }),
+      },
       (answer) => {
         const chunks: Buffer[] = []
         answer.on('data', (chunk: Buffer) => chunks.push(chunk))
         answer.on('error', reject)
         answer.on('end', () => {
-          const text = Buffer.concat(chunks).toString()
+          const bytes = Buffer.concat(chunks)
+          const text = bytes.toString()
           const isJson = /json/.test(answer.headers['content-type'] ?? '')
           resolve({
             status: answer.statusCode ?? 0,
+            bytes,
             text,
             body: isJson ? JSON.parse(text) : {},
             headers: answer.headers,

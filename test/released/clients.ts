@@ -1,0 +1,214 @@
+// Checks that clients and scripts keep working whether they are upgraded before the cluster or after it.
+import { once } from 'node:events'
+import { join } from 'node:path'
+import type { Test } from 'tap'
+import type { LockClient } from '../../src/client/index.ts'
+import { tokenIn } from '../support/processes/http-client.ts'
+import { until } from '../support/processes/process-cluster.ts'
+import { current, importClient, isAtLeast } from './builds.ts'
+import type { Build } from './builds.ts'
+import type { MixedCluster } from './mixed-cluster.ts'
+
+/** The client and the CLI of one build, connected to nodes of another. */
+interface User {
+  readonly client: LockClient
+  readonly cluster: MixedCluster
+  readonly build: Build
+}
+
+/** Each case runs in both directions for every release that has the feature. */
+const cases: readonly (readonly [since: string, title: string, run: (t: Test, user: User) => Promise<void>])[] = [
+  ['0.1.0', 'locks, sessions and elections', useLocks],
+  ['0.1.0', 'CLI commands for locks', useLockCommands],
+  ['0.2.0', 'read-write locks, semaphores, multi-locks and jobs', usePrimitives],
+  ['0.2.0', 'events, proclaim and break', useEvents],
+  ['0.2.0', 'CLI commands for primitives and operators', useOperatorCommands],
+]
+
+export async function useCurrentClient(t: Test, cluster: MixedCluster, release: Build): Promise<void> {
+  const user = await connect(t, cluster, current)
+  await runCases(t, release, user)
+  if (!isAtLeast(release, '0.2.0')) await t.test('features that the nodes lack', (t) => useMissingFeatures(t, user))
+}
+
+export async function useReleasedClient(t: Test, cluster: MixedCluster, release: Build): Promise<void> {
+  const [older, newer] = [await connect(t, cluster, release), await connect(t, cluster, current)]
+  await runCases(t, release, older)
+  await t.test('locks that the current client uses too', (t) => shareLocks(t, older, newer))
+}
+
+async function runCases(t: Test, release: Build, user: User): Promise<void> {
+  for (const [since, title, run] of cases) if (isAtLeast(release, since)) await t.test(title, (t) => run(t, user))
+}
+
+async function useLocks(t: Test, { client, build }: User): Promise<void> {
+  const lock = await client.acquire('lock', { metadata: { job: 'nightly' } })
+  lock.assertHeld()
+  t.equal(await client.tryAcquire('lock'), null)
+  await t.rejects(client.acquire('lock', { waitMs: 100 }), { name: 'HoldfastError', code: 'wait_timeout' })
+  const next = client.acquire('lock')
+  await lock.release()
+  t.ok((await next).token > lock.token)
+  await (await next).release()
+
+  await using session = await client.session({ name: 'batch' })
+  const inSession = await session.acquire('in a session')
+  await client.withLock('scoped', ({ token }) => t.ok(token > inSession.token))
+  const election = client.elect('election', { value: { url: 'here' } })
+  const { token } = await election.elected()
+  t.has(await client.leader('election'), { token, owner: build.version, value: { url: 'here' } })
+  await election.resign()
+  t.equal(await client.leader('election'), null)
+}
+
+async function useLockCommands(t: Test, { cluster, build }: User): Promise<void> {
+  const holdfast = (...args: readonly string[]) => cluster.startCli(build, args).exit
+  const json = async (...args: readonly string[]) => JSON.parse((await holdfast(...args, '--json')).out)
+  const acquired = await holdfast('acquire', 'by script', '--ttl', '5m')
+  t.match(acquired, { code: 0, out: /^\d+\n$/ })
+  const token = acquired.out.trim()
+  t.has(await holdfast('acquire', 'by script', '--wait', '0'), { code: 113 })
+  t.has(await holdfast('renew', 'by script', token), { code: 0 })
+  t.has(await json('show', 'by script'), { holders: [{ token: Number(token) }] })
+  t.ok((await json('ls')).locks.some(({ lock }: { lock: string }) => lock === 'by script'))
+  t.has(await holdfast('release', 'by script', token), { code: 0 })
+  t.has(await holdfast('run', 'task', '--', 'sh', '-c', 'echo $HOLDFAST_LOCK; exit 7'), { code: 7, out: 'task\n' })
+  t.has(await holdfast('elect', 'election', '--', 'echo', 'leads'), { code: 0, out: 'leads\n' })
+  t.has(await holdfast('sessions'), { code: 0 })
+  t.match(await holdfast('status'), { code: 0, out: /n2[^]*n3/ })
+  t.equal((await json('top', '--once')).nodes.length, cluster.members.length)
+}
+
+async function usePrimitives(t: Test, { client, build }: User): Promise<void> {
+  await using writer = await client.acquire('read-write')
+  await writer.downgrade()
+  await using reader = await client.acquire('read-write', { mode: 'shared' })
+  t.has(await client.inspect('read-write'), {
+    holders: [writer, reader].map(({ token }) => ({ token, mode: 'shared' })),
+  })
+  t.equal(await client.tryAcquire('read-write'), null)
+
+  await using _two = await client.acquire('semaphore', { limit: 3, permits: 2 })
+  t.equal(await client.tryAcquire('semaphore', { limit: 3, permits: 2 }), null)
+  await using _third = await client.acquire('semaphore', { limit: 3 })
+
+  await client.withLocks(['multi-a', 'multi-b'], async () => t.equal(await client.tryAcquire('multi-b'), null))
+
+  t.same(await client.once('job', build.version, () => 'result'), { ran: true, result: 'result' })
+  t.has(await client.once('job', build.version, () => 'again'), { ran: false, run: { state: 'done' } })
+}
+
+async function useEvents(t: Test, { client }: User): Promise<void> {
+  const leaders = client.observe('observed')
+  t.equal((await leaders.next()).value, null)
+  const lock = await client.acquire('observed', { ttlMs: 3000 })
+  t.has((await leaders.next()).value, { token: lock.token })
+  await lock.proclaim({ value: 'moved' })
+  t.has((await leaders.next()).value, { value: 'moved' })
+  await Promise.all([once(lock.signal, 'abort'), client.break('observed', { reason: 'it hangs' })])
+  t.match(lock.signal.reason, { code: 'lock_lost', message: 'it hangs' })
+  t.equal((await leaders.next()).value, null)
+  await leaders.return()
+}
+
+async function useOperatorCommands(t: Test, { cluster, build }: User): Promise<void> {
+  const backup = join(cluster.directory, `${build.version}.backup`)
+  for (const [command, out] of [
+    [`run cli-job --once ${build.version} -- echo ran`, /^ran\n$/],
+    ['runs cli-job --json', build.version],
+    ['run cli-a --also cli-b -- echo both', /^both\n$/],
+    ['run cli-semaphore --limit 2 -- echo permit', /^permit\n$/],
+    ['whoami', 'admin'],
+    ['members', /n2[^]*n3/],
+    ['transfer n3', 'n3'],
+    [`backup ${backup}`, backup],
+  ] as const)
+    t.match(await cluster.startCli(build, command.split(' ')).exit, { code: 0, out }, command)
+  t.has(await cluster.startCli(current, ['verify-backup', backup]).exit, { code: 0 })
+}
+
+async function connect(t: Test, cluster: MixedCluster, build: Build): Promise<User> {
+  const { LockClient } = await importClient(build)
+  const client = new LockClient({ ...cluster.clientOptions, owner: build.version })
+  t.teardown(() => client.close())
+  return { client, cluster, build }
+}
+
+/** What the current client and CLI do at nodes of 0.1.0, which have only exclusive locks and no events. */
+async function useMissingFeatures(t: Test, { client, cluster }: User): Promise<void> {
+  for (const options of [{ mode: 'shared' }, { limit: 3 }, { maxHoldMs: 5000 }, { lockDelayMs: 5000 }] as const)
+    await t.rejects(client.acquire('new', options), { code: 'invalid_request', message: Object.keys(options)[0] })
+  await t.rejects(client.acquireAll(['new', 'more']), { code: 'invalid_request', message: /cluster version 4/ })
+  await t.rejects(client.break('new'), { code: 'not_found' })
+  await (await client.acquire('new', { waitMs: 0 })).release()
+  t.match(await cluster.startCli(current, ['watch', '--prefix', 'p']).exit, { err: /no events/ })
+
+  const watchers = ['watch', 'elect'].map((verb) => cluster.startCli(current, [verb, 'polled', '--every', '100ms']))
+  const print = (text: RegExp) =>
+    until(`both print ${text}`, async () => watchers.every((w) => text.test(w.output.out)))
+  const leaders = client.observe('polled')
+  t.equal((await leaders.next()).value, null)
+  await print(/free|no leader/)
+  const election = client.elect('polled', { value: 'here' })
+  const { token } = await election.elected()
+  t.same(
+    (await leaders.next()).value,
+    { token, owner: current.version, value: 'here' },
+    'observers fall back to polling',
+  )
+  await print(new RegExp(`token ${token}  here`))
+  await t.rejects(election.proclaim('there'), { code: 'not_found' })
+  await election.resign()
+  await print(/here\n.*(free|no leader)/)
+  for (const { child } of watchers) child.kill('SIGINT')
+  for (const { exit } of watchers) t.has(await exit, { code: 130, err: '' })
+}
+
+/** The client of a release and the current client use the same locks. */
+async function shareLocks(t: Test, { client: older, cluster, build }: User, { client: newer }: User): Promise<void> {
+  // 0.1.0 knows no other mode than `exclusive`.
+  const knowsModes = isAtLeast(build, '0.2.0')
+  const resting = { mode: knowsModes ? 'resting' : 'exclusive' }
+  const isHeld = (name: string, holder: object) =>
+    t.rejects(older.acquire(name, { waitMs: 0 }), { code: 'lock_held', details: { holders: [holder] } }, name)
+  for (const [name, options] of Object.entries({ permits: { limit: 2 }, run: { once: 'today' } }))
+    await isHeld(name, { token: (await newer.acquire(name, options)).token, ...(!knowsModes && { mode: 'exclusive' }) })
+  await newer.acquire('delayed', { lockDelayMs: 600_000 })
+  await newer.break('delayed')
+  await isHeld('delayed', resting)
+  const token = tokenIn(await cluster.member(0).post('/v1/locks/cooldown/acquire', { minHoldMs: 600_000 }))
+  await cluster.member(0).post('/v1/locks/cooldown/release', { token })
+  await isHeld('cooldown', resting)
+
+  const readers = await Promise.all([1, 2].map(() => newer.acquire('read', { mode: 'shared' })))
+  await t.rejects(older.acquire('read', { waitMs: 100 }), { code: 'wait_timeout' })
+  await Promise.all([older.acquire('read'), ...readers.map((reader) => reader.release())])
+
+  const bounded = await newer.acquire('bounded', { maxHoldMs: 1000 })
+  await older.acquire('bounded')
+  t.ok(bounded.signal.aborted, 'the older client is granted the lock after the maximum hold time')
+
+  const b = await older.acquire('b')
+  const group = newer.acquireAll(['a', 'b'])
+  await until('the multi-lock is queued', async () => (await newer.inspect('a')).severalCount === 1)
+  t.equal(await older.leader('a'), null)
+  await (await older.acquire('a', { waitMs: 0 })).release()
+  await b.release()
+  for (const { name, token } of (await group).locks) await isHeld(name, { token })
+
+  const session = await older.session({ ttlMs: 6000 })
+  const kept = await session.acquire('kept')
+  const broken = [await older.acquire('broken', { ttlMs: 6000 }), await session.acquire('broken in a session')]
+  await Promise.all(broken.flatMap(({ name, signal }) => [once(signal, 'abort'), newer.break(name)]))
+  for (const { signal } of broken) t.match(signal.reason, { code: 'lock_lost' })
+  t.doesNotThrow(() => kept.assertHeld(), 'the other lock of the session is still held')
+
+  const leadership = await newer.acquire('proclaimed')
+  await leadership.proclaim({ value: 'moved' })
+  t.has(await older.leader('proclaimed'), { value: 'moved' })
+  const successor = older.acquire('proclaimed')
+  for await (const leader of newer.observe('proclaimed')) {
+    if (leader !== null && leader.token !== leadership.token) return void t.equal(leader.token, (await successor).token)
+    await leadership.release()
+  }
+}

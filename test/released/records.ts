@@ -1,0 +1,149 @@
+// Stores one record of every kind that a build has, and checks later that queries about them get the same responses.
+import type { Test } from 'tap'
+import { tokenIn } from '../support/processes/http-client.ts'
+import type { HttpAnswer, HttpCall } from '../support/processes/http-client.ts'
+import { isAtLeast } from './builds.ts'
+import type { Build } from './builds.ts'
+import type { Member, MixedCluster } from './mixed-cluster.ts'
+
+const hourMs = 3_600_000
+const wait = { waitMs: hourMs, pollMs: 0 }
+
+/** Fields that change as time passes, and text for people. */
+const volatile = /^(heldMs|silentMs|waitedMs|\w+(In|Ago|For)Ms|appliedIndex|title|detail)$/
+
+/** The kinds of records, by the release that introduced them. Each of them lasts an hour. */
+const kinds: Readonly<Record<string, (records: Records) => Promise<void>>> = {
+  async '0.1.0'(records) {
+    const session = await records.openSession()
+    for (const [name, lease] of Object.entries({ session: { session }, ttl: { ttlMs: hourMs } })) {
+      await records.acquire(name, 200, { ...lease, owner: 'worker', metadata: { job: 'nightly' } })
+      await records.acquire(name, 202, { session, ...wait })
+    }
+  },
+
+  async '0.2.0'(records) {
+    const session = await records.openSession()
+    const acquire = (lock: string | readonly string[], status: number, options = {}) =>
+      records.acquire(lock, status, { session, ...options })
+    for (const owner of ['reader 1', 'reader 2']) await acquire('read-write', 200, { mode: 'shared', owner })
+    await acquire('read-write', 202, wait)
+    await acquire('semaphore', 200, { mode: 'permits', limit: 3, permits: 2 })
+    await acquire('semaphore', 202, { mode: 'permits', limit: 3, permits: 2, ...wait })
+    await acquire(['multi-a', 'multi-b'], 200)
+    await acquire(['multi-b', 'multi-c'], 202, wait)
+
+    await records.acquireAndEnd('job', { once: 'monday' }, 'release')
+    await records.acquireAndEnd('job', { once: 'tuesday' }, 'release', { outcome: 'failed' })
+    await acquire('job', 200, { once: 'wednesday' })
+    await records.query(records.path('job').replace('/locks/', '/jobs/'), 200)
+
+    await records.acquireAndEnd('cooldown', { minHoldMs: hourMs }, 'release')
+    await records.acquireAndEnd('delayed', { lockDelayMs: hourMs }, 'break', { reason: 'it hangs' })
+    const token = tokenIn(await acquire('leader', 200, { maxHoldMs: hourMs }))
+    await records.send(records.path('leader/proclaim'), 200, { body: { token, metadata: { value: 'moved' } } })
+
+    const { credentials } = records.cluster
+    if (credentials === null) return
+    const headers = { authorization: `Bearer ${credentials.tenantKey}` }
+    await records.query(records.path('leader/release'), 403, { body: { token }, headers })
+  },
+}
+
+/** The names of its locks begin with `prefix`. */
+export function storeRecords(cluster: MixedCluster, build: Build, prefix: string): Promise<Records> {
+  return new Records(cluster, build, prefix).fill(async (records) => {
+    for (const [since, store] of Object.entries(kinds)) if (isAtLeast(build, since)) await store(records)
+  })
+}
+
+/** Tombstones of released requests expire after about a minute of cluster time, so they must be checked soon. */
+export function storeTombstones(cluster: MixedCluster, build: Build, prefix: string): Promise<Records> {
+  return new Records(cluster, build, prefix).fill(async (records) => {
+    for (const lease of [{ session: await records.openSession() }, { ttlMs: hourMs }]) {
+      const token = tokenIn(await records.acquire('released', 200, lease))
+      await records.query(records.path('released/release'), 200, { body: { token } })
+    }
+  })
+}
+
+export class Records {
+  readonly cluster: MixedCluster
+  readonly #prefix: string
+  readonly #apiHeader: Readonly<Record<string, string>>
+  /** Reads, and retries of requests that have already taken effect. None of them changes anything. */
+  readonly #queries = new Map<string, readonly [path: string, request: HttpCall]>()
+  #expected: unknown
+
+  constructor(cluster: MixedCluster, build: Build, prefix: string) {
+    this.cluster = cluster
+    this.#prefix = prefix
+    this.#apiHeader = { 'holdfast-api': String(build.clusterVersion) }
+  }
+
+  async fill(store: (records: Records) => Promise<void>): Promise<this> {
+    await store(this)
+    this.#expected = await this.#responsesOf(this.cluster.member(0))
+    return this
+  }
+
+  /** Asserts that the responses are those from when the records were stored. They may have gained fields. */
+  async check(t: Test, member: Member): Promise<void> {
+    const found = withoutNewFields(await this.#responsesOf(member), this.#expected)
+    t.strictSame(found, this.#expected, `${member.id} has all records named ${this.#prefix}-*`)
+  }
+
+  path(lock: string): string {
+    return `/v1/locks/${this.#prefix}-${lock}`
+  }
+
+  async send(path: string, status: number, request: HttpCall): Promise<HttpAnswer> {
+    const response = await this.cluster.member(0).call(path, request)
+    if (response.status !== status) throw new Error(`${path}: expected status ${status}, got ${response.text}`)
+    return response
+  }
+
+  /** Sends a request now, and again in every check. */
+  query(path: string, status: number, given: HttpCall = { method: 'GET' }): Promise<HttpAnswer> {
+    const request = { ...given, headers: { ...this.#apiHeader, ...given.headers } }
+    this.#queries.set(JSON.stringify([path, request]), [path, request])
+    return this.send(path, status, request)
+  }
+
+  async openSession(): Promise<string> {
+    const body = { ttlMs: hourMs, name: 'batch', requestId: crypto.randomUUID() }
+    const session = String((await this.query('/v1/sessions', 201, { body })).body['session'])
+    await this.query(`/v1/sessions/${session}`, 200)
+    return session
+  }
+
+  async acquire(locks: string | readonly string[], status: number, options: object): Promise<HttpAnswer> {
+    for (const lock of [locks].flat()) await this.query(this.path(lock), 200)
+    const body = { requestId: crypto.randomUUID(), ...options }
+    if (typeof locks === 'string') return this.query(this.path(`${locks}/acquire`), status, { body })
+    const names = locks.map((lock) => `${this.#prefix}-${lock}`)
+    return this.query('/v1/locks/acquire', status, { body: { locks: names, ...body } })
+  }
+
+  async acquireAndEnd(lock: string, options: object, verb: 'release' | 'break', fields = {}): Promise<void> {
+    const token = tokenIn(await this.send(this.path(`${lock}/acquire`), 200, { body: options }))
+    await this.send(this.path(`${lock}/${verb}`), 200, { body: { token, ...fields } })
+    await this.query(this.path(lock), 200)
+  }
+
+  async #responsesOf(member: Member): Promise<unknown> {
+    const responses = []
+    for (const [path, request] of this.#queries.values()) {
+      const { status, text } = await member.call(path, request)
+      responses.push({ path, status, body: JSON.parse(text, (key, value) => (volatile.test(key) ? undefined : value)) })
+    }
+    return responses
+  }
+}
+
+function withoutNewFields(found: unknown, expected: unknown): unknown {
+  if (!(found instanceof Object && expected instanceof Object)) return found
+  const at = (key: string | number) => withoutNewFields(Reflect.get(found, key), Reflect.get(expected, key))
+  if (Array.isArray(found)) return found.map((_, position) => at(position))
+  return Object.fromEntries(Object.keys(expected).map((key) => [key, at(key)]))
+}

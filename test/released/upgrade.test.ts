@@ -1,0 +1,170 @@
+// The life of one cluster per release: it starts on the release, crashes into the current build, is rolled back, upgraded
+// again and finalized. Starting a node is the main cost, so all checks that need a cluster share this one, in order.
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import t from 'tap'
+import type { Test } from 'tap'
+import { exitCodes } from '../../src/exit-codes.ts'
+import { tokenIn } from '../support/processes/http-client.ts'
+import { until } from '../support/processes/process-cluster.ts'
+import { current, isAtLeast, releases } from './builds.ts'
+import type { Build } from './builds.ts'
+import { useCurrentClient, useReleasedClient } from './clients.ts'
+import { underLoad } from './load.ts'
+import { MixedCluster } from './mixed-cluster.ts'
+import type { Member } from './mixed-cluster.ts'
+import { storeRecords, storeTombstones } from './records.ts'
+import { missingNames, servedNames } from './surface.ts'
+
+/** With frequent checkpoints, the builds compare their digests and send each other snapshots. */
+const flags = { 'checkpoint-entries': '40', 'log-tail-bytes': '2000' }
+const finalize = '/v1/cluster/finalize-upgrade'
+
+for (const release of releases) {
+  t.test(`a cluster of ${release.version}`, async (t) => {
+    const cluster = await MixedCluster.start(t, release, flags)
+    if (isAtLeast(release, '0.2.0')) await cluster.replaceFirstMember(release)
+    const first = cluster.member(0)
+    await t.test('serves the current client and CLI', (t) => useCurrentClient(t, cluster, release))
+
+    const releasedNames = await servedNames(cluster)
+    const records = await storeRecords(cluster, release, 'released')
+    await checkpoint(first)
+    const tombstones = await storeTombstones(cluster, release, 'tombstones')
+    const releasedBackup = await backUp(cluster)
+
+    await t.test('opens with the current build after a crash, with its checkpoints, log and members', async (t) => {
+      await cluster.restartAll(current)
+      for (const set of [tombstones, records]) for (const member of cluster.members) await set.check(t, member)
+      const { members } = (await first.get('/v1/cluster')).body as { members: { id: string }[] }
+      t.equal(members.map(({ id }) => id).join(), cluster.members.map(({ id }) => id).join())
+    })
+    await t.test('keeps its routes, fields and metrics', async (t) => {
+      for (const name of ['field post /v1/locks/{lock}/acquire 200.token', 'label holdfast_peer_connected peer'])
+        t.ok(releasedNames.includes(name), name)
+      t.same(missingNames(releasedNames, await servedNames(cluster)), [])
+    })
+    const unfinalizedBackup = await backUp(cluster)
+
+    await t.test('is rolled back, upgraded and finalized node by node while locks are held', (t) =>
+      underLoad(t, { cluster, release }, async (progress) => {
+        await roll(cluster, release, progress)
+        await records.check(t, first)
+        await roll(cluster, current, progress, () => expectIncomplete(t, first, release))
+        await finalizeAndCrash(t, cluster, release)
+        await progress()
+      }),
+    )
+    await t.test('serves the client and CLI of the release', (t) => useReleasedClient(t, cluster, release))
+    await t.test('cannot be rolled back after finalization', (t) => expectNoRollback(t, cluster, release))
+
+    await t.test('still has its records, and grants a lock to a waiter that the release queued', async (t) => {
+      await records.check(t, first)
+      const holder = async () => ((await first.get(records.path('ttl'))).body['holders'] as [{ token: number }])[0]
+      await first.post(records.path('ttl/release'), { token: (await holder()).token })
+      t.ok((await holder()).token > unfinalizedBackup.token)
+    })
+    await Promise.all(cluster.members.map(({ node }) => node.kill()))
+
+    await t.test('is restored by the current build from its backup', (t) =>
+      expectRestore(t, releasedBackup, { release, build: current }),
+    )
+    await t.test('is restored by the release from a backup that the current build took before finalization', (t) =>
+      expectRestore(t, unfinalizedBackup, { release, build: release }),
+    )
+  })
+}
+
+/** Switches the members to `build` one by one. On the way, each of the two builds leads followers of the other. */
+async function roll(cluster: MixedCluster, build: Build, progress: () => Promise<void>, beforeLast = async () => {}) {
+  const [first, second, last] = [cluster.member(0), cluster.member(1), cluster.member(2)]
+  await first.switchTo(build)
+  await cluster.transferTo(first)
+  await progress()
+  await second.switchTo(build)
+  await cluster.transferTo(last)
+  await progress()
+  await beforeLast()
+  await last.switchTo(build)
+  await progress()
+}
+
+async function expectIncomplete(t: Test, member: Member, release: Build): Promise<void> {
+  const rejection = { status: 409, body: { code: 'upgrade_incomplete', detail: release.version } }
+  t.match(await member.post(finalize), rejection, 'finalization is rejected while a member runs the release')
+}
+
+/** Finalizes the upgrade, and checks that records from before and after it are read back from one checkpoint. */
+async function finalizeAndCrash(t: Test, cluster: MixedCluster, release: Build): Promise<void> {
+  const member = cluster.member(0)
+  t.equal(await member.version(), release.clusterVersion, 'the upgrade is not finalized yet')
+  const stored = [await storeTombstones(cluster, release, 'unfinalized')]
+  await until('the upgrade is finalized', async () => (await member.post(finalize)).status === 200)
+  await cluster.reachesVersion(current.clusterVersion)
+  stored.push(await storeTombstones(cluster, current, 'finalized'), await storeRecords(cluster, current, 'current'))
+  await checkpoint(member)
+  await member.node.kill()
+  member.start(current)
+  await member.ready()
+  for (const records of stored) await records.check(t, member)
+}
+
+async function expectNoRollback(t: Test, cluster: MixedCluster, release: Build): Promise<void> {
+  const member = cluster.member(0)
+  const restored = (await MixedCluster.prepare(t, release, 1)).member(0)
+  restored.start(release, { restore: (await backUp(cluster)).file })
+  t.equal(await restored.node.exited(), exitCodes.backup_damaged.code, 'the release rejects a backup')
+
+  if (isAtLeast(release, '0.2.0')) {
+    t.match(restored.node.log, `a cluster at version ${current.clusterVersion}`)
+    const { id, peerAddress } = await cluster.startJoiner('n5', release)
+    const rejection = { status: 409, body: { detail: `version ${current.clusterVersion}` } }
+    t.match(
+      await member.post('/v1/cluster/members', { id, address: peerAddress }),
+      rejection,
+      'the release cannot join',
+    )
+  }
+
+  await member.stop()
+  member.start(release)
+  t.equal(await member.node.exited(), exitCodes.newer_format.code, 'the release rejects the data directory')
+  t.match(member.node.log, /newer_format.*written by a later version/)
+  member.start(current)
+  await member.ready()
+}
+
+/** Writes entries until the member has a checkpoint of everything that it has applied so far. */
+async function checkpoint(member: Member): Promise<void> {
+  const view = async () => (await member.get('/v1/cluster')).body as { appliedIndex: number; digest: { index: number } }
+  const { appliedIndex } = await view()
+  await until('there is a new checkpoint', async () => {
+    await member.post('/v1/locks/filler/acquire', { ttlMs: 1000 })
+    return (await view()).digest.index >= appliedIndex
+  })
+}
+
+/** Takes a backup in which `session` holds `lock` with `token`. */
+async function backUp(cluster: MixedCluster) {
+  const member = cluster.member(0)
+  const session = String((await member.post('/v1/sessions', { ttlMs: 3_600_000 })).body['session'])
+  const lock = `/v1/locks/backup-${session}`
+  const token = tokenIn(await member.post(`${lock}/acquire`, { session }))
+  const file = join(cluster.directory, `${session}.backup`)
+  writeFileSync(file, (await member.get('/v1/backup')).bytes)
+  return { file, session, lock, token }
+}
+
+async function expectRestore(
+  t: Test,
+  { file, session, lock, token }: Awaited<ReturnType<typeof backUp>>,
+  { release, build }: { readonly release: Build; readonly build: Build },
+): Promise<void> {
+  const cluster = await MixedCluster.prepare(t, release, 1)
+  await cluster.restartAll(build, { restore: file })
+  await cluster.reachesVersion(build.clusterVersion)
+  const member = cluster.member(0)
+  t.has(await member.post(`/v1/sessions/${session}/renew`), { status: 410 })
+  t.has(await member.post(`${lock}/release`, { token }), { status: 412 })
+  t.ok(tokenIn(await member.post(`${lock}/acquire`)) > token, 'fencing tokens keep growing')
+}
