@@ -14,6 +14,9 @@ import type { Build } from './builds.ts'
 
 type Flags = Readonly<Record<string, string>>
 
+/** Every poll opens a connection, which takes CPU time away from a node that is starting. */
+const pollMs = 150
+
 export class MixedCluster {
   members: readonly Member[] = []
   readonly credentials: Credentials | null
@@ -92,11 +95,15 @@ export class MixedCluster {
   }
 
   async transferTo(member: Member): Promise<void> {
-    await until(`${member.id} is the leader`, async () => {
-      if ((await member.get('/v1/cluster')).body['leader'] === member.id) return true
-      await member.post('/v1/cluster/transfer', { to: member.id })
-      return false
-    })
+    await until(
+      `${member.id} is the leader`,
+      async () => {
+        if ((await member.get('/v1/cluster')).body['leader'] === member.id) return true
+        await member.post('/v1/cluster/transfer', { to: member.id })
+        return false
+      },
+      pollMs,
+    )
   }
 
   /** Starts a node that waits to be added. */
@@ -105,7 +112,7 @@ export class MixedCluster {
     const contacts = this.members.map(({ peerAddress }) => peerAddress).join()
     const joiner = this.#createMember(place, { join: contacts, 'peer-address': `127.0.0.1:${place.peerPort}` })
     joiner.start(build)
-    await until(`${id} is up`, async () => (await joiner.get('/healthz')).status === 200)
+    await until(`${id} is up`, async () => (await joiner.get('/healthz')).status === 200, pollMs)
     return joiner
   }
 
@@ -158,7 +165,7 @@ export class Member {
 
   async ready(): Promise<void> {
     const exited = this.node.exited().then((code) => new Error(`${this.id} exited with ${code}:\n${this.node.log}`))
-    const ready = until(`${this.id} is ready`, async () => (await this.get('/readyz')).status === 200)
+    const ready = until(`${this.id} is ready`, async () => (await this.get('/readyz')).status === 200, pollMs)
     const outcome = await Promise.race([ready, exited])
     if (outcome instanceof Error) throw outcome
   }

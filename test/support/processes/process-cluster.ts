@@ -189,7 +189,11 @@ export class ProcessCluster {
 }
 
 /** Calls `look` until it returns something other than null or false. Errors count as null. */
-export async function until<Value>(what: string, look: () => Promise<Value | null | false>): Promise<Value> {
+export async function until<Value>(
+  what: string,
+  look: () => Promise<Value | null | false>,
+  everyMs = 20,
+): Promise<Value> {
   const passedMs = (): number => performance.now() - cpuWaitMs()
   const givenUpAt = passedMs() + patienceMs
   let lastError: unknown = null
@@ -200,7 +204,7 @@ export async function until<Value>(what: string, look: () => Promise<Value | nul
     } catch (error) {
       lastError = error
     }
-    await new Promise((resolve) => setTimeout(resolve, 20))
+    await new Promise((resolve) => setTimeout(resolve, everyMs))
   }
   throw new Error(`timed out after ${patienceMs} ms, waiting until ${what}`, { cause: lastError })
 }
