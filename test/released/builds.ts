@@ -99,10 +99,11 @@ function compile(commit: string, directory: string): void {
     mkdirSync(temporary, { recursive: true })
     const extract = `git archive ${commit} src package.json package-lock.json tsconfig.json | tar -x -C "$0"`
     run('sh', ['-c', extract, temporary], root)
-    if (!canUseOurPackages(temporary))
-      run('npm', ['ci', '--ignore-scripts', '--no-audit', '--no-fund', '--loglevel=error'], temporary)
     // A release may import types from packages that are no longer installed.
     run(join(root, 'node_modules/.bin/tsc'), ['-p', '.', '--noCheck'], temporary)
+    // Only after compiling, because tsc cannot emit declarations that refer to a node_modules inside another.
+    if (!canUseOurPackages(temporary))
+      run('npm', ['ci', '--ignore-scripts', '--no-audit', '--no-fund', '--loglevel=error'], temporary)
     renameSync(temporary, directory)
   } finally {
     rmSync(temporary, { recursive: true, force: true })
