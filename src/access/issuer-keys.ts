@@ -5,7 +5,7 @@ import { createPublicKey, hash } from 'node:crypto'
 import type { KeyObject } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
-import { createLocalJWKSet } from 'jose'
+import type * as Jose from 'jose'
 import type { JSONWebKeySet, JWK, JWTVerifyGetKey } from 'jose'
 import { isSafeUrl } from './access-file.ts'
 import type { IssuerEntry } from './access-file.ts'
@@ -83,6 +83,7 @@ export class IssuerKeys {
       const text = await this.#read()
       if (text !== this.#set?.text) {
         const set: JSONWebKeySet = JSON.parse(text.replace(/^\ufeff/, ''))
+        const { createLocalJWKSet } = await loadJose()
         this.#set = {
           find: createLocalJWKSet(set),
           text,
@@ -111,6 +112,11 @@ export class IssuerKeys {
       throw new Error('its discovery document names no https URL of keys')
     return download(found.jwks_uri)
   }
+}
+
+/** Loaded on demand: most clusters have no token issuer, and Jest cannot require this ES module. */
+export function loadJose(): Promise<typeof Jose> {
+  return import('jose')
 }
 
 export function fingerprintOf(key: KeyObject): string {

@@ -2,9 +2,9 @@
 // by its hash. Checks run one at a time: they share their threads with the writes of the log, which forged tokens must not
 // hold up.
 import { hash, KeyObject } from 'node:crypto'
-import { decodeJwt, decodeProtectedHeader, errors, jwtVerify } from 'jose'
+import type * as Jose from 'jose'
 import type { IssuerEntry } from './access-file.ts'
-import { fingerprintOf, IssuerKeys } from './issuer-keys.ts'
+import { fingerprintOf, IssuerKeys, loadJose } from './issuer-keys.ts'
 import type { AccessParts } from './issuer-keys.ts'
 
 /** Only those with a public key. */
@@ -110,8 +110,11 @@ interface Signer {
 
 /** What a token says of its signer, unproven; null if it is no token. */
 function claimedIn(token: string): { issuer: string; keyId: string | undefined } | null {
+  const parts = token.split('.')
+  if (parts.length !== 3) return null
   try {
-    return { issuer: decodeJwt(token).iss ?? '', keyId: decodeProtectedHeader(token).kid }
+    const [{ kid }, { iss }] = parts.slice(0, 2).map((part) => JSON.parse(Buffer.from(part, 'base64url').toString()))
+    return { issuer: typeof iss === 'string' ? iss : '', keyId: typeof kid === 'string' ? kid : undefined }
   } catch {
     return null
   }
@@ -120,6 +123,7 @@ function claimedIn(token: string): { issuer: string; keyId: string | undefined }
 async function verify(token: string, issuer: IssuerKeys, nowMs: number): Promise<Examined> {
   const { find, entry, name } = issuer
   if (find === null) return { kind: 'unchecked', why: `this node could not read the keys of the issuer ${name}` }
+  const { jwtVerify, errors } = await loadJose()
   try {
     const { payload, key } = await jwtVerify(token, find, {
       algorithms,
@@ -141,11 +145,11 @@ async function verify(token: string, issuer: IssuerKeys, nowMs: number): Promise
       expiresAt: (exp + toleranceS) * 1000,
     }
   } catch (error) {
-    return { kind: 'wrong', why: whyWrong(error, issuer) }
+    return { kind: 'wrong', why: whyWrong(error, issuer, errors) }
   }
 }
 
-function whyWrong(error: unknown, { name, entry }: IssuerKeys): string {
+function whyWrong(error: unknown, { name, entry }: IssuerKeys, errors: typeof Jose.errors): string {
   if (error instanceof errors.JWTExpired) return expired
   if (!(error instanceof errors.JWTClaimValidationFailed))
     return `the token is not signed by a key of the issuer ${name}`

@@ -32,7 +32,10 @@ interface Setup {
 export function createProject(t: Test, { manifest = {}, programs = '' }: Setup = {}): Project {
   const folder = mkdtempSync(join(tmpdir(), 'holdfast-package-'))
   t.teardown(() => rmSync(folder, { recursive: true, force: true }))
-  writeFileSync(join(folder, 'package.json'), JSON.stringify({ name: 'project', private: true, ...manifest }))
+  writeFileSync(
+    join(folder, 'package.json'),
+    JSON.stringify({ name: 'project', version: '1.0.0', private: true, ...manifest }),
+  )
   const PATH = [join(folder, 'node_modules/.bin'), programs, process.env['PATH']].filter(Boolean).join(delimiter)
   return {
     folder,
