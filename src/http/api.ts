@@ -5,6 +5,8 @@ import type { Static } from 'typebox'
 import { errorCodes } from './errors.ts'
 import type { ErrorCode } from './errors.ts'
 import {
+  ActualEndedBy,
+  ActualMode,
   AppliedIndex,
   closed,
   count,
@@ -250,7 +252,7 @@ const sessionFacts = {
 }
 export const SessionView = Type.Object({
   ...sessionFacts,
-  holds: Type.Array(Type.Object({ lock: Type.String(), token: Token, mode: Mode })),
+  holds: Type.Array(Type.Object({ lock: Type.String(), token: Token, mode: Mode, actualMode: ActualMode })),
   waits: Type.Array(
     Type.Object({ lock: Type.String(), sequence: Sequence, position: Position, requestId: Type.String() }),
   ),
@@ -310,6 +312,7 @@ export const Released = Type.Object({
 export const Checked = Type.Object({
   valid: Type.Boolean(),
   endedBy: Type.Optional(EndedBy),
+  actualEndedBy: ActualEndedBy,
   reason: Type.Optional(Reason),
   holders: { ...Holders, description: 'the first ones, and the one with this token' },
 })
@@ -350,6 +353,7 @@ export const RequestView = Type.Object({
   endedBy: Type.Optional(
     Type.Unsafe<Static<typeof EndedBy> | null>({ type: ['string', 'null'], enum: [...waysToEnd, null] }),
   ),
+  actualEndedBy: ActualEndedBy,
   appliedIndex: AppliedIndex,
 })
 export const RequestCancelled = Type.Object({
@@ -382,6 +386,7 @@ export const Problem = Type.Object(
     session: Type.Optional(orNull(SessionId)),
     token: Type.Optional(Token),
     endedBy: Type.Optional(EndedBy),
+    actualEndedBy: ActualEndedBy,
     reason: Type.Optional(Reason),
     run: Type.Optional(Run),
     lock: Type.Optional(Type.String({ description: 'of several locks that were asked for: one that was not free' })),

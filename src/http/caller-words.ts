@@ -1,7 +1,6 @@
-// Words that a later version has brought into a closed set, such as a new mode of a holder. A program written before
-// does not expect them, so a caller gets them only if it says that it knows them; any other reads the nearest word that
-// it knows. It says so in the header `Holdfast-Api`, with the cluster version whose words it knows. Without the header
-// that is 1.
+// Masks enum values that a caller may not know. A caller states the cluster version whose values it knows in the header
+// `Holdfast-Api` (default 1), and receives the closest older value in place of a newer one. A second field beside each
+// masked field always has the real value.
 import type { IncomingHttpHeaders } from 'node:http'
 import type { EndedBy, HolderMode, Mode } from '../words.ts'
 
@@ -19,11 +18,25 @@ const laterWords: Readonly<
   max_hold: { since: 4, before: 'expired' },
 }
 
-/** `word` as the caller can read it. */
-export function wordFor(headers: IncomingHttpHeaders, word: Mode): Mode
-export function wordFor(headers: IncomingHttpHeaders, word: HolderMode): HolderMode
-export function wordFor(headers: IncomingHttpHeaders, word: EndedBy): EndedBy
-export function wordFor(headers: IncomingHttpHeaders, word: Word): Word {
-  const later = laterWords[word]
-  return later === undefined || Number(headers[callerHeader] ?? 1) >= later.since ? word : later.before
+/** The response fields for a mode. */
+export function modeFields<Value extends HolderMode>(
+  headers: IncomingHttpHeaders,
+  mode: Value,
+): { mode: Value | Mode; actualMode: Value } {
+  return { mode: mask(headers, mode), actualMode: mode }
+}
+
+/** The response fields for the way in which a grant ended. */
+export function endedByFields(
+  headers: IncomingHttpHeaders,
+  endedBy: EndedBy,
+): { endedBy: EndedBy; actualEndedBy: EndedBy } {
+  return { endedBy: mask(headers, endedBy), actualEndedBy: endedBy }
+}
+
+function mask<Value extends HolderMode>(headers: IncomingHttpHeaders, value: Value): Value | Mode
+function mask(headers: IncomingHttpHeaders, value: EndedBy): EndedBy
+function mask(headers: IncomingHttpHeaders, value: Word): Word {
+  const later = laterWords[value]
+  return later === undefined || Number(headers[callerHeader] ?? 1) >= later.since ? value : later.before
 }

@@ -4,7 +4,7 @@ import type { Static, TSchema } from 'typebox'
 import { formatRule } from './formats.ts'
 import type { FormatName } from './formats.ts'
 import { limits } from './limits.ts'
-import { modes, waysToEnd } from '../words.ts'
+import { holderModes, modes, waysToEnd } from '../words.ts'
 
 /** For texts and objects that may be null. We avoid a union, because it would be validated again for every answer written. */
 export function orNull<Schema extends TSchema & { type: string }>(schema: Schema) {
@@ -54,6 +54,15 @@ export const ValidForMs = count(
 export const Mode = oneOf(modes)
 export const Permits = Type.Integer({ minimum: 1, maximum: limits.permitsMax })
 export const EndedBy = oneOf(waysToEnd)
+
+/** A field that the header `Holdfast-Api` can mask has a second one beside it, with the real value. */
+const unmasked = (field: string) => ({
+  description: `the real value of \`${field}\`, whatever the header \`Holdfast-Api\` says; absent in events, which are never masked`,
+})
+export const ActualMode = Type.Optional(oneOf(modes, unmasked('mode')))
+export const ActualHolderMode = Type.Optional(oneOf(holderModes, unmasked('mode')))
+export const ActualEndedBy = Type.Optional(oneOf(waysToEnd, unmasked('endedBy')))
+
 export const Label = formatted('label', {
   maxLength: limits.labelMax,
   description: `shown to others; at most ${limits.labelMax} characters`,

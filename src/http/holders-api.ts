@@ -1,6 +1,19 @@
 // How the answers of the API show those who hold a lock, and those who wait for it and why.
 import { holderModes, reasonsToWait } from '../words.ts'
-import { count, Identity, Mode, oneOf, orNull, Permits, Sequence, SessionId, ShownMetadata, Token } from './fields.ts'
+import {
+  ActualHolderMode,
+  ActualMode,
+  count,
+  Identity,
+  Mode,
+  oneOf,
+  orNull,
+  Permits,
+  Sequence,
+  SessionId,
+  ShownMetadata,
+  Token,
+} from './fields.ts'
 import { Type } from './schema.ts'
 import { attemptFields } from './jobs-api.ts'
 
@@ -22,6 +35,7 @@ export const Holder = Type.Object({
   mode: oneOf(holderModes, {
     description: '`resting`: nobody holds it, but it is kept from others until a minimum hold or a lock delay is over',
   }),
+  actualMode: ActualHolderMode,
   token: Token,
   sequence: Sequence,
   heldMs: count('time since the grant'),
@@ -61,6 +75,7 @@ const waiter = {
   owner: orNull(Type.String()),
   identity: Identity,
   mode: Mode,
+  actualMode: ActualMode,
   waitedMs: WaitedMs,
   waitEndsInMs: WaitEndsInMs,
   attended: Type.Boolean({ description: 'a call waits for its answer right now' }),

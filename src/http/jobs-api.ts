@@ -1,6 +1,17 @@
 // The part of the HTTP contract (api.ts) that concerns jobs and their runs.
 import { runOutcomes, runStates } from '../words.ts'
-import { AppliedIndex, closed, count, EndedBy, formatted, Identity, oneOf, orNull, Token } from './fields.ts'
+import {
+  ActualEndedBy,
+  AppliedIndex,
+  closed,
+  count,
+  EndedBy,
+  formatted,
+  Identity,
+  oneOf,
+  orNull,
+  Token,
+} from './fields.ts'
 import { limits } from './limits.ts'
 import { Type } from './schema.ts'
 
@@ -47,6 +58,7 @@ export const Run = Type.Object(
     startedAt: moment('when it was granted'),
     endedAt: Type.Optional(moment('when its grant ended')),
     endedBy: Type.Optional(EndedBy),
+    actualEndedBy: ActualEndedBy,
     requestId: Type.Optional(Type.String({ description: 'of its acquire, once it has ended' })),
   },
   { description: 'a run of a job' },

@@ -5,7 +5,7 @@ import type { RunSettled, RunView } from '../lockfsm/state/outcome.ts'
 import type { Once } from '../lockfsm/state/terms.ts'
 import type { AcquireBody, Run } from './api.ts'
 import type { Backend } from './backend.ts'
-import { wordFor } from './caller-words.ts'
+import { endedByFields } from './caller-words.ts'
 import { limits } from './limits.ts'
 import { InvalidRequest } from './problem.ts'
 import type { ProblemDetails } from './problem.ts'
@@ -26,7 +26,7 @@ export function shownRun(run: RunView, headers: IncomingHttpHeaders): Static<typ
   const { startedAt, endedAt, endedBy, ...facts } = run
   const begun = { ...facts, startedAt: new Date(startedAt).toISOString() }
   if (endedAt === undefined || endedBy === undefined) return begun
-  return { ...begun, endedAt: new Date(endedAt).toISOString(), endedBy: wordFor(headers, endedBy) }
+  return { ...begun, endedAt: new Date(endedAt).toISOString(), ...endedByFields(headers, endedBy) }
 }
 
 export function settledRun({ code, requestId, run }: RunSettled, headers: IncomingHttpHeaders): ProblemDetails {

@@ -1,6 +1,17 @@
 // The schemas of the calls that take and release several locks at once.
 import { AcquireBody, Granted, ReleaseBody } from './api.ts'
-import { closed, EndedBy, LockName, orNull, Sequence, SessionId, Token, TtlMs, ValidForMs } from './fields.ts'
+import {
+  ActualEndedBy,
+  closed,
+  EndedBy,
+  LockName,
+  orNull,
+  Sequence,
+  SessionId,
+  Token,
+  TtlMs,
+  ValidForMs,
+} from './fields.ts'
 import { Reason } from './holders-api.ts'
 import { limits } from './limits.ts'
 import { Type } from './schema.ts'
@@ -56,7 +67,10 @@ export const AllReleased = Type.Object({
   released: Type.Array(
     Type.Object({ ...grant, repeated: Type.Optional(Type.Boolean({ description: 'it had been released before' })) }),
   ),
-  stale: Type.Array(Type.Object({ ...grant, endedBy: EndedBy, reason: Type.Optional(Reason) }), {
-    description: 'tokens that no longer held their locks: the work was not protected by these to its end',
-  }),
+  stale: Type.Array(
+    Type.Object({ ...grant, endedBy: EndedBy, actualEndedBy: ActualEndedBy, reason: Type.Optional(Reason) }),
+    {
+      description: 'tokens that no longer held their locks: the work was not protected by these to its end',
+    },
+  ),
 })

@@ -12,7 +12,7 @@ import { lockInPath, prefixInQuery } from '../access/needs.ts'
 import { readablePage } from '../access/readable.ts'
 import type { PageAsked } from '../access/readable.ts'
 import * as api from '../api.ts'
-import { wordFor } from '../caller-words.ts'
+import { endedByFields } from '../caller-words.ts'
 import { clusterVersion, type App, type Backend } from '../backend.ts'
 import { cursorOf, lockAfter } from '../cursor.ts'
 import { limits } from '../limits.ts'
@@ -219,7 +219,7 @@ function addLockReads(routes: Routes): void {
       const asked = { lock: asLockName(params.lock), token: asToken(body.token) }
       return (state) => {
         const { endedBy, holders, ...checked } = checkToken(state, asked)
-        const ended = endedBy === undefined ? {} : { endedBy: wordFor(headers, endedBy) }
+        const ended = endedBy === undefined ? {} : endedByFields(headers, endedBy)
         return { body: { ...checked, ...ended, holders: shownHolders(holders, headers) } }
       }
     },

@@ -4,7 +4,7 @@ import { viewRequest } from '../../lockfsm/views.ts'
 import { lockInPath } from '../access/needs.ts'
 import * as api from '../api.ts'
 import type { App, Backend } from '../backend.ts'
-import { wordFor } from '../caller-words.ts'
+import { endedByFields } from '../caller-words.ts'
 import { shownObstacles } from '../shown.ts'
 import { Routes } from './routes.ts'
 
@@ -29,7 +29,7 @@ export function addRequestRoutes(app: App, backend: Backend): void {
           return { body: { ...request, blockedBy: shownObstacles(request.blockedBy, headers, pass) } }
         if (request !== null) {
           const endedBy = 'endedBy' in request ? request.endedBy : null
-          return { body: endedBy === null ? request : { ...request, endedBy: wordFor(headers, endedBy) } }
+          return { body: endedBy === null ? request : { ...request, ...endedByFields(headers, endedBy) } }
         }
         const detail = 'nothing is known of this request: it never arrived, was refused, or ended too long ago'
         return { problem: { code: 'not_found', detail, requestId: asked.requestId } }

@@ -13,7 +13,7 @@ import { checkQueryEncoding } from '../names.ts'
 import { noSession, sendRenewal } from '../outcomes.ts'
 import { NotReady, whyNotReady } from '../problem.ts'
 import { requestIdOf } from '../request-id.ts'
-import { wordFor } from '../caller-words.ts'
+import { modeFields } from '../caller-words.ts'
 import { shownMetadata } from '../shown.ts'
 import { Routes } from './routes.ts'
 
@@ -119,7 +119,7 @@ function addSessionReads(routes: Routes): void {
           pass.recordRefusal(unreadableSession)
           return { problem: unreadableSession }
         }
-        const holds = readable.holds.map((grant) => ({ ...grant, mode: wordFor(headers, grant.mode) }))
+        const holds = readable.holds.map((grant) => ({ ...grant, ...modeFields(headers, grant.mode) }))
         return { body: { ...readable, holds, metadata: shownMetadata(session.metadata) } }
       }
     },

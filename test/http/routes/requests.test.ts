@@ -24,7 +24,13 @@ t.test('GET of a request shows whether it is waiting, granted or ended', async (
   t.match(granted.body, { state: 'granted', session, sequence })
   t.ok(tokenOf(granted) > holder)
   await release(app, 'life', { token: granted.body.token })
-  t.same((await get(app, url)).body, { state: 'ended', session, token: granted.body.token, endedBy: 'released' })
+  t.same((await get(app, url)).body, {
+    state: 'ended',
+    session,
+    token: granted.body.token,
+    endedBy: 'released',
+    actualEndedBy: 'released',
+  })
 })
 
 t.test('a request that never came, was refused, or is for another lock is not found', async (t) => {

@@ -31,7 +31,7 @@ t.test('several locks are taken when all are free, and the wait says what is in 
   const headers = { 'holdfast-api': '4' }
   t.strictSame((await ask(app, { method: 'POST', url: '/v1/locks/release', headers, body: { locks, session } })).body, {
     released: [{ lock: 'accounts/2', token: token + 2 }],
-    stale: [{ lock: 'first', token: token + 1, endedBy: 'broken', reason: 'stuck' }],
+    stale: [{ lock: 'first', token: token + 1, endedBy: 'broken', actualEndedBy: 'broken', reason: 'stuck' }],
   })
 })
 
