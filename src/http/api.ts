@@ -31,7 +31,7 @@ import {
 import { Fence, HolderCount, Holders, Obstacles, Position, QueueLength, Reason, share } from './holders-api.ts'
 import { SeveralCount, SeveralWaiters, WaitedMs, WaitEndsInMs, Waiter } from './holders-api.ts'
 import { limits } from './limits.ts'
-import { defaultMode, modes, lockKinds, waysToEnd } from '../words.ts'
+import { modes, lockKinds, waysToEnd } from '../words.ts'
 import { attemptFields, onceFields, Run, RunOutcome } from './jobs-api.ts'
 
 export * from './access/access-api.ts'
@@ -97,6 +97,8 @@ export const RequestQuery = Type.Object({ session: Type.Optional(SessionId) }, c
 export const RequestReadQuery = Type.Object({ session: Type.Optional(SessionId), consistency }, closed)
 
 // ---- bodies
+//
+// Generated clients send every `default`, so a field has one only if that value is valid beside all other fields.
 
 export const OpenSessionBody = Type.Object(
   {
@@ -123,19 +125,17 @@ export const AcquireBody = Type.Object(
     ttlMs: Type.Optional(
       Type.Integer({
         ...TtlMs,
-        default: limits.ttlDefaultMs,
-        description: 'only without `session`; counted from the grant',
+        description: `only without \`session\`; counted from the grant; ${limits.ttlDefaultMs} if absent`,
       }),
     ),
     mode: Type.Optional(
       oneOf(modes, {
-        default: defaultMode,
         description:
-          '`exclusive`: by one; `shared`: by all who want it so; `permits`: by those who hold at most `limit` permits between them; the last two from cluster version 3 on',
+          '`exclusive`: by one; `shared`: by all who want it so; `permits`: by those who hold at most `limit` permits between them; the last two from cluster version 3 on. If absent: `permits` with `limit`, otherwise `exclusive`',
       }),
     ),
     permits: Type.Optional(
-      Type.Integer({ ...Permits, default: 1, description: 'how many permits; only with `limit`' }),
+      Type.Integer({ ...Permits, description: 'how many permits, 1 if absent; only with `limit`' }),
     ),
     limit: Type.Optional(
       Type.Integer({
@@ -155,9 +155,7 @@ export const AcquireBody = Type.Object(
       Type.Integer({
         minimum: 0,
         maximum: limits.callMaxMs,
-        default: limits.pollDefaultMs,
-        description:
-          'how long this call may take; after it the request stays in the queue. Without `session` from cluster version 2 on, and by default as long as `waitMs`',
+        description: `how long this call may take; after it the request stays in the queue. If absent: ${limits.pollDefaultMs} with \`session\`, otherwise \`waitMs\`. Without \`session\` from cluster version 2 on`,
       }),
     ),
     minHoldMs: Type.Optional(
@@ -264,21 +262,24 @@ export const SessionsView = Type.Object({
   appliedIndex: AppliedIndex,
 })
 
-export const Granted = Type.Object({
-  lock: Type.String(),
-  token: Token,
-  session: orNull(SessionId),
-  requestId: Type.String(),
-  mode: Mode,
-  sequence: Sequence,
-  ttlMs: TtlMs,
-  validForMs: ValidForMs,
-  maxValidForMs: Type.Optional(
-    count('with `maxHoldMs`: how long it can be held from when the request was sent, however often it is renewed'),
-  ),
-  ...attemptFields,
-  ...share,
-})
+export const Granted = Type.Object(
+  {
+    lock: Type.String(),
+    token: Token,
+    session: orNull(SessionId),
+    requestId: Type.String(),
+    mode: Mode,
+    sequence: Sequence,
+    ttlMs: TtlMs,
+    validForMs: ValidForMs,
+    maxValidForMs: Type.Optional(
+      count('with `maxHoldMs`: how long it can be held from when the request was sent, however often it is renewed'),
+    ),
+    ...attemptFields,
+    ...share,
+  },
+  { title: 'Grant' },
+)
 export const StillWaiting = Type.Object(
   {
     lock: Type.String(),

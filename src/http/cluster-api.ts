@@ -19,27 +19,30 @@ export const ClusterView = Type.Object({
   leader: orNull(MemberId),
   term: count('current term of this node'),
   members: Type.Array(
-    Type.Object({
-      id: MemberId,
-      httpUrl: orNull(Type.String({ description: 'null until this node has met the member' })),
-      peerUrl: Type.String(),
-      learner: Type.Optional(
-        Type.Boolean({ description: 'it is still catching up, and has no vote; absent from nodes of 0.1.0' }),
-      ),
-      role: oneOf(['leader', 'follower', 'candidate', 'unknown'], { description: 'as far as this node knows' }),
-      incarnation: orNull(
-        Type.String({ description: 'id of the disk with which it is a member; null until the cluster is founded' }),
-      ),
-      reachable: Type.Boolean({ description: 'from this node' }),
-      program: orNull(
-        Type.String({ description: 'version of Holdfast that it runs; null until this node has heard it' }),
-      ),
-      memoryBytes: orNull(count('memory that it has for locks and sessions; null until it has said so')),
-      shortOf: orNull(Type.String({ description: '`disk` or `memory`, while it takes no new work for lack of it' })),
-      matchIndex: orNull(
-        Type.Integer({ minimum: 0, description: 'last log entry on its disk; only the leader knows' }),
-      ),
-    }),
+    Type.Object(
+      {
+        id: MemberId,
+        httpUrl: orNull(Type.String({ description: 'null until this node has met the member' })),
+        peerUrl: Type.String(),
+        learner: Type.Optional(
+          Type.Boolean({ description: 'it is still catching up, and has no vote; absent from nodes of 0.1.0' }),
+        ),
+        role: oneOf(['leader', 'follower', 'candidate', 'unknown'], { description: 'as far as this node knows' }),
+        incarnation: orNull(
+          Type.String({ description: 'id of the disk with which it is a member; null until the cluster is founded' }),
+        ),
+        reachable: Type.Boolean({ description: 'from this node' }),
+        program: orNull(
+          Type.String({ description: 'version of Holdfast that it runs; null until this node has heard it' }),
+        ),
+        memoryBytes: orNull(count('memory that it has for locks and sessions; null until it has said so')),
+        shortOf: orNull(Type.String({ description: '`disk` or `memory`, while it takes no new work for lack of it' })),
+        matchIndex: orNull(
+          Type.Integer({ minimum: 0, description: 'last log entry on its disk; only the leader knows' }),
+        ),
+      },
+      { title: 'Member' },
+    ),
   ),
   commitIndex: count('last log entry that this node knows to be committed'),
   leaderCommitIndex: Type.Optional(
@@ -128,11 +131,14 @@ export const MoveMemberBody = Type.Object(
   { address: PeerAddress, force: force('although it does not answer there yet') },
   closed,
 )
-export const MemberChanged = Type.Object({
-  member: MemberId,
-  changed: Type.Boolean({ description: 'false if it was so already' }),
-  voters: Type.Array(MemberId, { description: 'the members that vote now' }),
-})
+export const MemberChanged = Type.Object(
+  {
+    member: MemberId,
+    changed: Type.Boolean({ description: 'false if it was so already' }),
+    voters: Type.Array(MemberId, { description: 'the members that vote now' }),
+  },
+  { title: 'MembershipChange' },
+)
 export const Ready = Type.Object({
   ready: Type.Unsafe<true>({ type: 'boolean', enum: [true] }),
   refusing: Type.Optional(Type.String({ description: 'why all nodes refuse acquires and new sessions, if they do' })),

@@ -28,31 +28,35 @@ export const Fence = Type.Integer({
 })
 export const Reason = Type.String({ description: 'with `endedBy` `broken`: what was said by whoever ended it' })
 export const share = { fence: Type.Optional(Fence), ...waitingShare }
-export const Holder = Type.Object({
-  session: orNull(SessionId),
-  owner: orNull(Type.String()),
-  identity: Identity,
-  mode: oneOf(holderModes, {
-    description: '`resting`: nobody holds it, but it is kept from others until a minimum hold or a lock delay is over',
-  }),
-  actualMode: ActualHolderMode,
-  token: Token,
-  sequence: Sequence,
-  heldMs: count('time since the grant'),
-  expiresInMs: count('for people; up to a second too long'),
-  silentMs: Type.Optional(
-    count(
-      'in reads of locks, tokens and requests: time since its last renewal, unless `endsInMs` comes before it needs one',
+export const Holder = Type.Object(
+  {
+    session: orNull(SessionId),
+    owner: orNull(Type.String()),
+    identity: Identity,
+    mode: oneOf(holderModes, {
+      description:
+        '`resting`: nobody holds it, but it is kept from others until a minimum hold or a lock delay is over',
+    }),
+    actualMode: ActualHolderMode,
+    token: Token,
+    sequence: Sequence,
+    heldMs: count('time since the grant'),
+    expiresInMs: count('for people; up to a second too long'),
+    silentMs: Type.Optional(
+      count(
+        'in reads of locks, tokens and requests: time since its last renewal, unless `endsInMs` comes before it needs one',
+      ),
     ),
-  ),
-  alive: Type.Optional(
-    Type.Boolean({ description: 'with `silentMs`: it is at most half the TTL. The client renews after a third' }),
-  ),
-  endsInMs: Type.Optional(count('in the same reads: time until its `maxHoldMs` or the rest is over')),
-  metadata: ShownMetadata,
-  ...share,
-  ...attemptFields,
-})
+    alive: Type.Optional(
+      Type.Boolean({ description: 'with `silentMs`: it is at most half the TTL. The client renews after a third' }),
+    ),
+    endsInMs: Type.Optional(count('in the same reads: time until its `maxHoldMs` or the rest is over')),
+    metadata: ShownMetadata,
+    ...share,
+    ...attemptFields,
+  },
+  { title: 'Holder' },
+)
 export const Holders = Type.Array(Holder, { description: 'the first ones, in the order of their tokens' })
 export const HolderCount = Type.Optional(count('how many share the lock; absent if nobody does'))
 export const QueueLength = count('number of waiting requests')
@@ -82,22 +86,28 @@ const waiter = {
   waitsFor: WaitsFor,
   ...waitingShare,
 }
-export const Waiter = Type.Object(waiter)
+export const Waiter = Type.Object(waiter, { title: 'Waiter' })
 export const SeveralWaiters = Type.Array(
-  Type.Object({
-    ...waiter,
-    locks: Type.Array(Type.String(), { description: 'all that it wants' }),
-    busy: Type.Array(Type.String(), { description: 'those that it cannot have now' }),
-  }),
+  Type.Object(
+    {
+      ...waiter,
+      locks: Type.Array(Type.String(), { description: 'all that it wants' }),
+      busy: Type.Array(Type.String(), { description: 'those that it cannot have now' }),
+    },
+    { title: 'MultiLockWaiter' },
+  ),
   { description: 'the first 10 who want it together with other locks' },
 )
 export const Obstacles = Type.Array(
-  Type.Object({
-    lock: Type.String(),
-    waitsFor: WaitsFor,
-    holders: Holders,
-    ahead: Type.Array(Waiter, { description: 'the first 10' }),
-    aheadCount: count('how many in the queue came before it'),
-  }),
+  Type.Object(
+    {
+      lock: Type.String(),
+      waitsFor: WaitsFor,
+      holders: Holders,
+      ahead: Type.Array(Waiter, { description: 'the first 10' }),
+      aheadCount: count('how many in the queue came before it'),
+    },
+    { title: 'Blocker' },
+  ),
   { description: 'while it waits: why. Its lock, or the first 10 of its locks that it cannot have now' },
 )

@@ -27,8 +27,7 @@ export const onceFields = {
     Type.Integer({
       minimum: 1,
       maximum: limits.runAttemptsMax,
-      default: limits.runAttemptsDefault,
-      description: 'only with `once`: after so many attempts that failed or were lost, the run is given up',
+      description: `only with \`once\`: after so many attempts that failed or were lost, the run is given up; ${limits.runAttemptsDefault} if absent`,
     }),
   ),
 }
@@ -61,7 +60,7 @@ export const Run = Type.Object(
     actualEndedBy: ActualEndedBy,
     requestId: Type.Optional(Type.String({ description: 'of its acquire, once it has ended' })),
   },
-  { description: 'a run of a job' },
+  { title: 'Run', description: 'a run of a job' },
 )
 
 const jobFacts = {

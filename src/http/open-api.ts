@@ -2,27 +2,72 @@
 import swagger from '@fastify/swagger'
 import type { SwaggerTransformObject } from '@fastify/swagger'
 import swaggerUi from '@fastify/swagger-ui'
-import { NoQuery } from './api.ts'
+import { NoQuery, problemId } from './api.ts'
+import { bodyExamples, parameterExamples } from './open-api-examples.ts'
+import { capitalize, NamedSchemas } from './open-api-schemas.ts'
+import type { JsonSchema } from './open-api-schemas.ts'
 import { asDocumented } from './route-schema.ts'
 import type { App } from './backend.ts'
 
-/** A body is optional if all its fields are. */
-const withOptionalBodies: SwaggerTransformObject = (document) => {
+type Content = Record<string, { schema: JsonSchema; examples?: object }>
+
+/** The parts of an operation that are rewritten here. */
+interface Operation {
+  readonly operationId: string
+  readonly tags: readonly string[]
+  parameters?: { readonly name: string; readonly in: string; schema: JsonSchema; example?: string | undefined }[]
+  readonly requestBody?: { required: boolean; readonly content: Content }
+  readonly responses: Record<string, { readonly content?: Content; readonly headers?: Content }>
+}
+
+const apiVersionHeader = {
+  name: 'Holdfast-Api',
+  in: 'header',
+  description:
+    'The cluster version whose enum values the client knows; 1 if absent. `mode` and `endedBy` report a newer value as ' +
+    'the closest older one. `actualMode` and `actualEndedBy` always have the real value.',
+  schema: { type: 'integer', minimum: 1 },
+}
+
+const forGenerators: SwaggerTransformObject = (document) => {
   if (!('openapiObject' in document)) return document.swaggerObject
-  for (const path of Object.values(document.openapiObject.paths ?? {})) {
-    const body = path?.post?.requestBody
-    if (body === undefined || '$ref' in body) continue
-    const schema = body.content['application/json']?.schema
-    body.required = schema !== undefined && 'required' in schema
-  }
+  const { paths = {}, components = {} } = document.openapiObject
+  const schemas = new NamedSchemas()
+  schemas.add(components.schemas?.[problemId] as JsonSchema, problemId)
+  for (const methods of Object.values(paths as Record<string, Record<string, Operation>>))
+    for (const operation of Object.values(methods)) completeOperation(operation, schemas)
+  Object.assign(components, { schemas: schemas.byName })
   return document.openapiObject
+}
+
+function completeOperation(operation: Operation, schemas: NamedSchemas): void {
+  const { operationId, tags, requestBody, responses } = operation
+  const name = capitalize(operationId)
+  if (!tags.includes('cluster') && !tags.includes('operation'))
+    (operation.parameters ??= []).push({ ...apiVersionHeader })
+  for (const parameter of operation.parameters ?? []) {
+    parameter.schema = schemas.add(parameter.schema, name)
+    if (parameter.in === 'path') parameter.example = parameterExamples[parameter.name]
+  }
+  const json = requestBody?.content['application/json']
+  if (requestBody !== undefined && json !== undefined) {
+    // A body is optional if all its fields are.
+    requestBody.required = 'required' in json.schema
+    json.schema = schemas.add(json.schema, `${name}Request`)
+    json.examples = Object.fromEntries(
+      Object.entries(bodyExamples[operationId] ?? {}).map(([key, value]) => [key, { value }]),
+    )
+  }
+  for (const [status, { content = {}, headers = {} }] of Object.entries(responses))
+    for (const part of [...Object.values(content), ...Object.values(headers)])
+      part.schema = schemas.add(part.schema, `${name}${status === '202' ? 'Pending' : ''}Response`)
 }
 
 /** To be called before the routes are added. */
 export async function addOpenApi(app: App): Promise<void> {
   await app.register(swagger, {
     transform: ({ schema, url }) => ({ schema: asDocumented(schema), url }),
-    transformObject: withOptionalBodies,
+    transformObject: forGenerators,
     openapi: {
       openapi: '3.1.0',
       info: {

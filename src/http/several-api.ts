@@ -53,13 +53,16 @@ export const ReleaseAllBody = Type.Object(
 const grant = { lock: Type.String(), token: Token }
 const request = { session: orNull(SessionId), requestId: Type.String(), sequence: Sequence }
 
-export const AllGranted = Type.Object({
-  locks: Type.Array(Type.Object(grant), { description: 'in the order of the request' }),
-  ...request,
-  ttlMs: TtlMs,
-  validForMs: ValidForMs,
-  maxValidForMs: Granted.properties.maxValidForMs,
-})
+export const AllGranted = Type.Object(
+  {
+    locks: Type.Array(Type.Object(grant), { description: 'in the order of the request' }),
+    ...request,
+    ttlMs: TtlMs,
+    validForMs: ValidForMs,
+    maxValidForMs: Granted.properties.maxValidForMs,
+  },
+  { title: 'MultiLockGrant' },
+)
 export const StillWaitingForAll = Type.Object(request, {
   description: 'still waiting: repeat the call, without a session within 10 s',
 })

@@ -11,6 +11,7 @@ import { root } from './pages.ts'
 
 export interface OpenApiDocument {
   readonly paths: Readonly<Record<string, Readonly<Record<string, Route>>>>
+  readonly components: { readonly schemas: Readonly<Record<string, Schema>> }
 }
 
 interface Route {
@@ -53,12 +54,24 @@ const sections = [
   ['sessions', 'Sessions'],
   ['locks', 'Locks'],
   ['requests', 'Requests'],
+  ['jobs', 'Jobs'],
   ['cluster', 'Cluster'],
   ['operation', 'Operation'],
 ] as const
 
+/** The paths of the document, with every reference replaced by its schema. */
+function inlineSchemas({ paths, components }: OpenApiDocument): OpenApiDocument['paths'] {
+  const inline = (_key: string, value: { $ref?: string; anyOf?: readonly Schema[] } | null): unknown => {
+    const { $ref, anyOf, ...rest } = value ?? {}
+    if ($ref !== undefined)
+      return { ...JSON.parse(JSON.stringify(components.schemas[$ref.split('/').at(-1) ?? '']), inline), ...rest }
+    return anyOf?.[1]?.type === 'null' ? { ...anyOf[0], ...rest, type: ['object', 'null'] } : value
+  }
+  return JSON.parse(JSON.stringify(paths), inline)
+}
+
 export function writeReference(document: OpenApiDocument): string {
-  const routes = Object.entries(document.paths).flatMap(([path, methods]) =>
+  const routes = Object.entries(inlineSchemas(document)).flatMap(([path, methods]) =>
     Object.entries(methods).map(([method, route]) => ({ path, method: method.toUpperCase(), route })),
   )
   const chapters = sections.flatMap(([tag, title]) => {
@@ -84,7 +97,9 @@ if all its fields are optional. Every answer has these headers:
 function tellRoute({ path, method, route }: { path: string; method: string; route: Route }): string {
   const right = route['x-right'] === undefined ? 'Open to all.' : `Right: \`${route['x-right']}\`.`
   const parts = [`### ${method} ${path}`, `${sentence(route.summary ?? '')} ${right}`]
-  const query = (route.parameters ?? []).filter((parameter) => parameter.in !== 'path')
+  const query = (route.parameters ?? []).filter(
+    (parameter) => parameter.in !== 'path' && parameter.name !== 'Holdfast-Api',
+  )
   if (query.length > 0) parts.push(list(query.map(tellParameter)))
   const body = route.requestBody?.content['application/json']?.schema
   if (body?.properties !== undefined) parts.push(`Body:\n\n${list(tellFields(body))}`)

@@ -121,7 +121,7 @@ t.test('all path parameters are declared, all references resolve, and all answer
     ([, schema]) => schema,
   )
   t.ok(references.length > 50)
-  t.same([...new Set(references)], ['Problem'])
+  t.same(new Set(references), new Set(Object.keys(document.components.schemas)))
   t.end()
 })
 
@@ -145,6 +145,47 @@ t.test('code generators find a name for every call, a type for every header, and
   t.same(
     patterns.filter((pattern) => !/^"\^\[[\w.:-]+\](\{\d+(,\d+)?\})?\$"$/.test(pattern)),
     [],
+  )
+  t.end()
+})
+
+t.test('every object has a name, and every integer has 64 bits', (t) => {
+  t.notMatch(JSON.stringify(document.paths), '"properties"')
+  t.has(document.components.schemas, { Grant: { properties: { token: { format: 'int64' } } }, Holder: {}, Run: {} })
+  const formats = new Set()
+  JSON.stringify(document, (_key, value) => {
+    if ([value?.type].flat().includes('integer')) formats.add(value.format)
+    return value
+  })
+  t.same([...formats], ['int64'])
+  t.end()
+})
+
+t.test('every example is valid, also with all documented defaults filled in', async (t) => {
+  await using fresh = await startOneMember()
+  for (const { name, path, operation } of operations.filter(({ operation }) => operation.requestBody !== undefined)) {
+    const { schema, examples } = Object(operation.requestBody).content['application/json']
+    const { properties } = Object(document.components.schemas[schema.$ref.split('/').at(-1)])
+    const defaults = Object.keys(properties).map((field) => [field, properties[field].default])
+    t.not(Object.keys(examples).length, 0, `${name} has an example`)
+    for (const [title, { value }] of Object.entries<{ value: object }>(examples)) {
+      const url = path.replaceAll(
+        /\{(\w+)\}/g,
+        (_, parameter) => Object(operation.parameters?.find(({ name }) => name === parameter)).example,
+      )
+      // Waiting would only make the test slow.
+      const noWait = 'waitMs' in value ? { waitMs: 1 } : {}
+      const { body } = await post(fresh.app, url, { ...Object.fromEntries(defaults), ...value, ...noWait })
+      t.not(body['code'], 'invalid_request', `${name}, ${title}: ${String(body['detail'])}`)
+    }
+  }
+})
+
+t.test('the header Holdfast-Api is documented where values can be masked', (t) => {
+  const { parameters } = document.paths['/v1/locks/{lock}']?.['get'] ?? {}
+  t.match(
+    parameters?.find(({ name }) => name === 'Holdfast-Api'),
+    { in: 'header', description: /actualMode/ },
   )
   t.end()
 })

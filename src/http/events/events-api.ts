@@ -49,17 +49,20 @@ const Waiter = Type.Object({
   limit: Type.Optional(Permits),
   identity: Holder.properties.identity,
 })
-const PastEvent = Type.Object({
-  id: Type.String({ description: 'the same at every node' }),
-  agoMs: count('it happened at least this long ago'),
-  type: oneOf([...holderEvents, ...waiterEvents]),
-  lock: Type.String(),
-  queueLength: count('number of waiting requests after it'),
-  holder: Type.Optional(Holder),
-  waiter: Type.Optional(Waiter),
-  endedBy: Type.Optional(EndedBy),
-  reason: Type.Optional(Type.String({ description: 'what was said by whoever broke the lock' })),
-})
+const PastEvent = Type.Object(
+  {
+    id: Type.String({ description: 'the same at every node' }),
+    agoMs: count('it happened at least this long ago'),
+    type: oneOf([...holderEvents, ...waiterEvents]),
+    lock: Type.String(),
+    queueLength: count('number of waiting requests after it'),
+    holder: Type.Optional(Holder),
+    waiter: Type.Optional(Waiter),
+    endedBy: Type.Optional(EndedBy),
+    reason: Type.Optional(Type.String({ description: 'what was said by whoever broke the lock' })),
+  },
+  { title: 'LockEvent' },
+)
 export const LastEvents = Type.Object({
   events: Type.Array(PastEvent, { description: 'the newest first, as far as this node remembers' }),
   appliedIndex: AppliedIndex,

@@ -1,0 +1,42 @@
+// Example values for the OpenAPI document. "Try it out" at /docs sends them as they are; without them it would fill in
+// every field, including those that exclude each other.
+
+const token = 1
+const member = { address: '127.0.0.1:7204' }
+
+/** Request bodies by operation id, each under the name that the list of examples shows. */
+export const bodyExamples: Readonly<Record<string, Readonly<Record<string, object>>>> = {
+  acquireLock: {
+    exclusive: { ttlMs: 30_000, owner: 'worker-1' },
+    waiting: { ttlMs: 30_000, waitMs: 10_000, requestId: '0d7e3f52-8a41-4c6b-9f10-2b5c7e94a6d3' },
+    session: { session: 's-1' },
+    shared: { mode: 'shared' },
+    semaphore: { mode: 'permits', limit: 3 },
+    job: { once: '2027-01-31' },
+  },
+  acquireLocks: { default: { locks: ['accounts/1', 'accounts/2'], ttlMs: 30_000 } },
+  renewLock: { default: { token } },
+  releaseLock: { default: { token } },
+  releaseLocks: { default: { locks: [{ lock: 'accounts/1', token }] } },
+  downgradeLock: { default: { token } },
+  breakLock: { default: { token, reason: 'the holder hangs' } },
+  checkToken: { default: { token } },
+  proclaim: { default: { token, metadata: { value: 'http://10.0.0.7:8080' } } },
+  openSession: { default: { ttlMs: 30_000, name: 'worker-1' } },
+  renewSession: { default: {} },
+  renewSessions: { default: { sessions: ['s-1'] } },
+  transferLeadership: { default: { to: 'n1' } },
+  finalizeUpgrade: { default: {} },
+  addMember: { default: { id: 'n4', ...member } },
+  moveMember: { default: member },
+  removeMember: { default: {} },
+  replaceMember: { default: { incarnation: '019b52c1f3a07d4e8c2b6f10a9e35d77' } },
+}
+
+/** Path parameters by name. */
+export const parameterExamples: Readonly<Record<string, string>> = {
+  lock: 'report',
+  session: 's-1',
+  requestId: '0d7e3f52-8a41-4c6b-9f10-2b5c7e94a6d3',
+  id: 'n4',
+}
