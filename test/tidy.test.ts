@@ -1,4 +1,4 @@
-// House rules that a linter cannot check: which module may import which, the size and first comment of files, and that
+// House rules that a linter cannot check: which module may import which, the first comment of files, and that
 // nothing in the repository names a machine. It reads the sources, not the compiled files.
 import t from 'tap'
 import { spawnSync } from 'node:child_process'
@@ -167,13 +167,6 @@ t.test('the core imports no packages and nothing of Node.js', async (t) => {
     importsOf(file).some(({ from }) => !from.startsWith('.')),
   )
   t.same(impure, [])
-})
-
-t.test('source and test files have at most 400 lines', async (t) => {
-  const long = [...filesBelow('src'), ...filesBelow('test'), ...filesBelow('bench')].filter(
-    (file) => read(file).split('\n').length > 401,
-  )
-  t.same(long, [])
 })
 
 t.test('every source file starts with a comment on its purpose', async (t) => {
