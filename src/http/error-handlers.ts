@@ -9,7 +9,7 @@ import type { App, Backend } from './backend.ts'
 import { errorRows } from './errors.ts'
 import { formatRule } from './formats.ts'
 import { pendingResponse } from './pipelining.ts'
-import { InvalidRequest, NotReady, problemBody, problemType, Refusal, sendProblem } from './problem.ts'
+import { problemBody, problemOfOwnError, problemType, sendProblem, shortened } from './problem.ts'
 import type { ProblemDetails } from './problem.ts'
 
 /** Answers every request without a route. To be called before any route is added. */
@@ -71,9 +71,8 @@ export function sendError(backend: Backend, error: unknown, request: FastifyRequ
 
 /** The problem for an error of the framework, or for one thrown while a request was read; null if it is a bug. */
 export function problemOf(error: unknown): ProblemDetails | null {
-  if (error instanceof InvalidRequest) return { code: error.code, detail: error.message, field: shortened(error.field) }
-  if (error instanceof Refusal) return error.problem
-  if (error instanceof NotReady) return { code: error.code, detail: error.message }
+  const own = problemOfOwnError(error)
+  if (own !== null) return own
   if (!(error instanceof Error) || !isFastifyError(error)) return null
   const [violation] = error.validation ?? []
   if (violation !== undefined) return violated(violation, error.validationContext ?? 'body')
@@ -113,11 +112,6 @@ function ruleOf({ keyword, params, message = 'is not valid' }: FastifySchemaVali
   if (keyword === 'format') return formatRule(params['format'])
   const allowed: unknown = params['allowedValues']
   return keyword === 'enum' && Array.isArray(allowed) ? `must be one of ${allowed.join(', ')}` : message
-}
-
-/** Field names come from the client, and may be as long as a body. */
-function shortened(text: string): string {
-  return text.length > 100 ? `${text.slice(0, 100)}..` : text
 }
 
 /** Logs a bug, and says where its details are. */

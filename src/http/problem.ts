@@ -44,6 +44,18 @@ export class Refusal extends Error {
   }
 }
 
+/** The problem for one of the errors above; null for any other error. */
+export function problemOfOwnError(error: unknown): ProblemDetails | null {
+  if (error instanceof InvalidRequest) return { code: error.code, detail: error.message, field: shortened(error.field) }
+  if (error instanceof Refusal) return error.problem
+  return error instanceof NotReady ? { code: error.code, detail: error.message } : null
+}
+
+/** Field names come from the client, and may be as long as a body. */
+export function shortened(text: string): string {
+  return text.length > 100 ? `${text.slice(0, 100)}..` : text
+}
+
 export const problemType = 'application/problem+json; charset=utf-8'
 
 export function problemBody(details: ProblemDetails): ProblemBody {

@@ -33,6 +33,7 @@ import { addMemberRoutes } from './routes/members.ts'
 import { addProclaimRoute } from './routes/proclaim.ts'
 import { addRequestRoutes } from './routes/requests.ts'
 import { addCallsRoute } from './routes/calls.ts'
+import { ReadBarrier } from './read-barrier.ts'
 import { terminateTls } from './secure-port.ts'
 import type { TlsPort } from '../tls/tls-port.ts'
 import { addSessionRoutes } from './routes/sessions.ts'
@@ -59,7 +60,8 @@ export async function buildServer(node: ServedNode, setup: ServerSetup): Promise
   const { log, withProcessMetrics, allowedOrigins, clientsMax = null, tls, tlsPorts = [] } = setup
   const reads = { open: 0 }
   const connections = new Connections(clientsMax, log)
-  const gate = new Gate(node, setup)
+  const barrier = new ReadBarrier(node)
+  const gate = new Gate(node, barrier, setup)
   const metrics = new Metrics({
     node,
     audit: gate.audit,
@@ -68,7 +70,7 @@ export async function buildServer(node: ServedNode, setup: ServerSetup): Promise
     tlsPorts,
     withProcess: withProcessMetrics,
   })
-  const backend: Backend = { node, log, metrics, gate, reads, wallClock: setup.wallClock ?? Date.now }
+  const backend: Backend = { node, log, metrics, gate, barrier, reads, wallClock: setup.wallClock ?? Date.now }
   const server = new HttpServer()
   const app = createApp(backend, server)
   app.addSchema(Problem)

@@ -6,8 +6,10 @@ import { noCredential } from '../../access/access.ts'
 import type { Access, Credential, Standing } from '../../access/access.ts'
 import { since } from '../../lockfsm/state/version.ts'
 import { ownerless } from '../../lockfsm/views.ts'
+import { clusterVersion } from '../backend.ts'
 import type { App, ServedNode } from '../backend.ts'
-import { justFounded, NotReady, Refusal, whyNotReady } from '../problem.ts'
+import { justFounded, NotReady, Refusal } from '../problem.ts'
+import type { ReadBarrier } from '../read-barrier.ts'
 import { Audit } from './audit.ts'
 import type { AskedParts, AuditSink } from './audit.ts'
 import { Pass } from './pass.ts'
@@ -44,9 +46,11 @@ export class Gate {
   /** Null unless rights are required. */
   readonly revocations: Revocations | null
   readonly node: ServedNode
+  readonly #barrier: ReadBarrier
 
-  constructor(node: ServedNode, { access, audit = () => {}, after }: GateSetup) {
+  constructor(node: ServedNode, barrier: ReadBarrier, { access, audit = () => {}, after }: GateSetup) {
     this.node = node
+    this.#barrier = barrier
     this.access = access ?? null
     this.audit = new Audit(node.setup.self, audit)
     this.revocations = access?.mode === 'require' ? new Revocations(node, access, after) : null
@@ -97,24 +101,19 @@ export class Gate {
 
   /** Whether commands can name their actors. Throws NotReady. */
   hasOwners(): boolean {
-    const { replica } = this.node
-    if (replica === null) return this.#surelyNot()
-    const { version } = replica.lock
+    const version = clusterVersion(this)
     if (version >= since.owners) return true
     // Clients that have waited for the cluster come in this very moment, and their sessions would be anybody's for good.
     if (this.isEnforced && this.node.programs.isFirstRaiseAhead(version)) throw new NotReady(justFounded)
-    return this.#surelyNot()
+    this.#barrier.require()
+    return false
   }
 
   /** Throws NotReady. */
   readonly hasOwnerless = (): boolean => {
     const { replica } = this.node
-    return (replica !== null && ownerless(replica.lock) > 0) || this.#surelyNot()
-  }
-
-  /** A node that has just started must conclude nothing from what its table lacks. */
-  #surelyNot(): false {
-    if (this.node.replica?.readiness().ready !== true) throw new NotReady(whyNotReady(this))
+    if (replica !== null && ownerless(replica.lock) > 0) return true
+    this.#barrier.require()
     return false
   }
 }

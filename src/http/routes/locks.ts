@@ -13,13 +13,13 @@ import { readablePage } from '../access/readable.ts'
 import type { PageAsked } from '../access/readable.ts'
 import * as api from '../api.ts'
 import { endedByFields } from '../caller-words.ts'
-import { clusterVersion, type App, type Backend } from '../backend.ts'
+import { clusterVersion, hasVersion, type App, type Backend } from '../backend.ts'
 import { cursorOf, lockAfter } from '../cursor.ts'
 import { limits } from '../limits.ts'
 import { metadataText } from '../metadata.ts'
 import { checkQueryEncoding } from '../names.ts'
 import { termsIn } from '../lock-terms.ts'
-import { InvalidRequest, justFounded, NotReady, whyNotReady } from '../problem.ts'
+import { InvalidRequest, justFounded, NotReady } from '../problem.ts'
 import { requestIdOf } from '../request-id.ts'
 import { shownHolders, shownSeveralWaiter, shownWaiter } from '../shown.ts'
 import { Routes } from './routes.ts'
@@ -196,10 +196,8 @@ function checkSessionFields(
 
 /** Members that do not know a field would apply the command without it. */
 export function checkVersion(what: string, needed: ClusterVersion, backend: Backend): void {
+  if (hasVersion(backend, needed)) return
   const version = clusterVersion(backend)
-  if (version >= needed) return
-  // A node that has just started has not applied the entry that raised the version.
-  if (backend.node.replica?.readiness().ready !== true) throw new NotReady(whyNotReady(backend))
   if (backend.node.programs.isFirstRaiseAhead(version)) throw new NotReady(justFounded)
   const [field = what] = what.split(' ')
   const advice = 'upgrade every node, then finalize the upgrade'

@@ -5,6 +5,7 @@ import type { FastifyReply, FastifyRequest } from 'fastify'
 import type { Static, TSchema } from 'typebox'
 import type { UnstampedCommand } from '../../node/commands/submission.ts'
 import { anybodyAt } from '../access/gate.ts'
+import type { Caller } from '../access/gate.ts'
 import type { Needs } from '../access/needs.ts'
 import type { Pass } from '../access/pass.ts'
 import { NoQuery } from '../api.ts'
@@ -124,8 +125,8 @@ export class Routes {
     // On a connection for many calls a long answer would delay all that follow it.
     if (isLong === undefined) this.#addCall(methodAndPath, { ...route, problems: all }, begin)
     else
-      this.#add(methodAndPath, { ...route, problems: all }, (reply, asked, pass) =>
-        begin(new HttpReply(reply), asked, pass),
+      this.#add(methodAndPath, { ...route, problems: all }, (reply, asked, caller) =>
+        begin(new HttpReply(reply), asked, backend.gate.admit(caller, route, asked)),
       )
   }
 
@@ -139,7 +140,8 @@ export class Routes {
     methodAndPath: MethodAndPath,
     route: OtherRoute<Params, Query, Body>,
   ): void {
-    this.#add(methodAndPath, route, (reply, asked, pass) => {
+    this.#add(methodAndPath, route, (reply, asked, caller) => {
+      const pass = this.#backend.gate.admit(caller, route, asked)
       if (pass.isAct) recordWhenOver(reply, pass)
       return route.answer(reply, asked, pass)
     })
@@ -151,18 +153,19 @@ export class Routes {
     route: Route<Params, Query, Body>,
     begin: (reply: Reply, asked: Asked<Params, Query, Body>, pass: Pass) => void,
   ): void {
+    const backend = this.#backend
     // The schemas have validated it, there as here.
     const carried: CarriedCall = (reply, checked, caller) => {
       const asked = checked as Asked<Params, Query, Body>
-      begin(reply, asked, this.#backend.gate.admit(caller, route, asked))
+      backend.barrier.run(backend, reply, () => begin(reply, asked, backend.gate.admit(caller, route, asked)))
     }
-    this.#add(methodAndPath, route, (reply, asked, pass) => begin(new HttpReply(reply), asked, pass), carried)
+    this.#add(methodAndPath, route, (reply, asked, caller) => carried(new HttpReply(reply), asked, caller), carried)
   }
 
   #add<Params extends TSchema, Query extends TSchema, Body extends TSchema>(
     methodAndPath: MethodAndPath,
     route: Route<Params, Query, Body>,
-    answer: (reply: FastifyReply, asked: Asked<Params, Query, Body>, pass: Pass) => unknown,
+    answer: (reply: FastifyReply, asked: Asked<Params, Query, Body>, caller: Caller) => unknown,
     carried?: CarriedCall,
   ): void {
     const [method = '', url = ''] = methodAndPath.split(' ')
@@ -183,7 +186,7 @@ export class Routes {
       // The schemas above have validated it.
       handler: (request: FastifyRequest, reply) => {
         const asked = request as Asked<Params, Query, Body>
-        return answer(reply, asked, this.#backend.gate.admit(request.caller ?? anybodyAt(request.raw), route, asked))
+        return answer(reply, asked, request.caller ?? anybodyAt(request.raw))
       },
     })
   }

@@ -4,14 +4,13 @@ import { since } from '../../lockfsm/state/version.ts'
 import { listSessions, viewSession } from '../../lockfsm/views.ts'
 import { readableOf, unreadableSession } from '../access/readable.ts'
 import * as api from '../api.ts'
-import { clusterVersion } from '../backend.ts'
+import { hasVersion } from '../backend.ts'
 import type { App, Backend } from '../backend.ts'
 import { cursorOf, sessionAfter } from '../cursor.ts'
 import { limits } from '../limits.ts'
 import { metadataText } from '../metadata.ts'
 import { checkQueryEncoding } from '../names.ts'
 import { noSession, sendRenewal } from '../outcomes.ts'
-import { NotReady, whyNotReady } from '../problem.ts'
 import { requestIdOf } from '../request-id.ts'
 import { modeFields } from '../caller-words.ts'
 import { shownMetadata } from '../shown.ts'
@@ -85,17 +84,11 @@ function addSessionClosing(routes: Routes, backend: Backend): void {
     answers: { 204: api.Nothing },
     command: ({ params, query, url }) => {
       checkQueryEncoding(url)
-      const kind = query.force === 'true' && hasLockDelays(backend) ? 'revokeSession' : 'closeSession'
+      // Before lock delays existed, a plain close did all that `force` asks for.
+      const kind = query.force === 'true' && hasVersion(backend, since.holdingRules) ? 'revokeSession' : 'closeSession'
       return { kind, session: asSessionId(params.session) }
     },
   })
-}
-
-/** Before the version that brings them, a plain close does all that is asked. Throws NotReady if this node cannot tell. */
-function hasLockDelays(backend: Backend): boolean {
-  if (clusterVersion(backend) >= since.holdingRules) return true
-  if (backend.node.replica?.readiness().ready !== true) throw new NotReady(whyNotReady(backend))
-  return false
 }
 
 function addSessionReads(routes: Routes): void {

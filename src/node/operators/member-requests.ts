@@ -16,6 +16,7 @@ import type { ReadRequest } from '../calls/read-rounds.ts'
 import type { Host } from '../host/host.ts'
 import type { Peers } from '../links/peers.ts'
 import { whyUnfit } from '../membership/fitness.ts'
+import type { Programs } from '../membership/programs.ts'
 import type { Roster } from '../membership/roster.ts'
 
 /** For how long a refusal that may pass is not final, and the pause before the next attempt. */
@@ -56,6 +57,7 @@ export interface MemberRequestsParts {
   readonly lock: LockState
   readonly roster: Pick<Roster, 'committed'>
   readonly peers: Pick<Peers, 'inquire'>
+  readonly programs: Pick<Programs, 'isFirstRaiseAhead'>
   read(request: ReadRequest): void
   /** Returns false if there is no leader to ask. */
   askLeader(request: ChangeRequest): boolean
@@ -120,12 +122,13 @@ export class MemberRequests {
   }
 
   #examine(call: Call): void {
-    const { lock, roster, peers, clusterId } = this.#parts
+    const { lock, roster, peers, programs, clusterId } = this.#parts
     const { request } = call
     const { member } = request
     const members = roster.committed()
     const known = memberIn(members, member)
-    if (lock.version < since.memberChanges) return this.#refuse(call, { kind: 'oldVersion' })
+    if (lock.version < since.memberChanges)
+      return this.#refuse(call, { kind: programs.isFirstRaiseAhead(lock.version) ? 'takingOver' : 'oldVersion' })
     if (call.change?.kind === 'remove') return this.#ask(call, call.change)
     if (request.kind === 'remove') {
       if (known === null) return this.#refuse(call, { kind: 'unknownMember' })

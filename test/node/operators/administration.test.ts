@@ -9,6 +9,7 @@ import { CoreBench } from '../core/cores.ts'
 import { createState, defaultLimits } from '../../../src/lockfsm/state/state.ts'
 import { Programs } from '../../../src/node/membership/programs.ts'
 import type { FinalizeResult } from '../../../src/node/operators/finalizations.ts'
+import type { ReadRequest } from '../../../src/node/calls/read-rounds.ts'
 import { introduce } from '../membership/introduce.ts'
 
 const [self, n2, n3] = [asNodeId('n1'), asNodeId('n2'), asNodeId('n3')]
@@ -24,6 +25,7 @@ class Bench {
   readonly lock = createState(defaultLimits)
   readonly programs: Programs
   readonly cutOff = new Set<NodeId>()
+  read = (request: ReadRequest): void => request.ready()
 
   constructor(members: readonly NodeId[] = [self, n2, n3]) {
     this.cores = new CoreBench(members, {
@@ -44,6 +46,7 @@ class Bench {
       programs: this.programs,
       leader: () => this.leader,
       isConnected: () => true,
+      read: (request) => this.read(request),
       send: (to, { kind, ...frame }) => this.sent.push(`${to}: ${kind} ${JSON.stringify(frame)}`),
     })
     this.leader = members.length === 1 ? self : n2
@@ -191,4 +194,25 @@ t.test('the leader raises for a peer only what it finds possible itself', async 
   bench.administration.receive(n2, { ...request, version: asClusterVersion(2) })
   bench.cores.pass(100)
   t.same(core.raft.log.window.at(-1)?.note, { kind: 'versionRaised', version: 2 })
+})
+
+t.test('a node that lags behind a membership change decides after a read barrier', async (t) => {
+  const bench = new Bench()
+  const n4 = asNodeId('n4')
+  const barriers: ReadRequest[] = []
+  bench.read = (request) => void barriers.push(request)
+  const ask = () => {
+    bench.transfer(n4)
+    bench.replace(n4)
+    bench.administration.finalize({ without: [n4], done: ({ kind }) => bench.said.push(kind) })
+  }
+  ask()
+  for (const barrier of barriers.splice(0)) barrier.noLeader()
+  t.same(bench.said.splice(0), ['noLeader', 'noLeader', 'noLeader'], 'without a quorum the error is retryable')
+
+  ask()
+  Object.assign(bench.cores.core.raft, { members: [self, n2, n3, n4], voters: [self, n2, n3, n4] })
+  for (const barrier of barriers) barrier.ready()
+  t.same(bench.said, ['missing'])
+  t.same(bench.sent, ['n2: transferRequest {"to":"n4"}', 'n2: replaceRequest {"member":"n4","diskId":"new"}'])
 })

@@ -1,0 +1,123 @@
+// A node that is ready can still lag behind the log. It draws no conclusion from what its lock table lacks until a read
+// barrier has passed.
+import t from 'tap'
+import type { Test } from 'tap'
+import { Access } from '../../src/access/access.ts'
+import { createKey } from '../../src/access/keys.ts'
+import { createState, defaultLimits } from '../../src/lockfsm/state/state.ts'
+import type { LockState } from '../../src/lockfsm/state/state.ts'
+import { newestClusterVersion } from '../../src/lockfsm/state/version.ts'
+import type { UnstampedCommand } from '../../src/node/commands/submission.ts'
+import { ask, isProblem, post } from './calling.ts'
+import type { Asked } from './calling.ts'
+import { serveReplica, startOneMember } from './one-member.ts'
+
+const { key, ...hashed } = createKey()
+const identities = { ann: { hold: ['a'], keys: [hashed] } }
+
+/** A ready node at cluster version 1. `catchUp` is what a read barrier applies; null if there is no quorum. */
+async function serveLagging(t: Test, { isGuarded = false } = {}) {
+  const lock = createState(defaultLimits)
+  const commands: UnstampedCommand[] = []
+  const cluster = { catchUp: {} as Partial<LockState> | null, barriers: 0 }
+  const access = new Access('require', { identities, issuers: {} }, { folder: '.', now: Date.now, report: () => {} })
+  const app = await serveReplica(
+    {
+      lock,
+      read: (request) => {
+        cluster.barriers++
+        Object.assign(lock, cluster.catchUp)
+        setImmediate(() => (cluster.catchUp === null ? request.noLeader() : request.ready()))
+      },
+      call: (request) => {
+        commands.push(request.command)
+        request.answer({ kind: 'outcome', index: 1 as never, result: { kind: 'done' } })
+        return () => {}
+      },
+    },
+    undefined,
+    isGuarded ? { access } : {},
+  )
+  t.teardown(() => app.close())
+  return { app, lock, commands, cluster }
+}
+
+const gated: readonly Asked[] = [
+  ...[
+    { minHoldMs: 5 },
+    { pollMs: 1000 },
+    { mode: 'shared' },
+    { maxHoldMs: 5000 },
+    { lockDelayMs: 5 },
+    { once: 'r' },
+  ].map((body): Asked => ({ method: 'POST', url: '/v1/locks/a/acquire', body })),
+  { method: 'POST', url: '/v1/locks/a/release', body: { token: 1, outcome: 'failed' } },
+  { method: 'POST', url: '/v1/locks/a/downgrade', body: { token: 1 } },
+  { method: 'POST', url: '/v1/locks/a/break', body: {} },
+  { method: 'POST', url: '/v1/locks/a/proclaim', body: { token: 1, metadata: {} } },
+  { method: 'POST', url: '/v1/locks/acquire', body: { locks: ['a', 'b'] } },
+  { method: 'POST', url: '/v1/locks/release', body: { locks: [{ lock: 'a', token: 1 }] } },
+  { method: 'DELETE', url: '/v1/jobs/a' },
+]
+
+t.test('a version gate rejects a call only if the cluster is still older after a read barrier', async (t) => {
+  const { app, lock, commands, cluster } = await serveLagging(t)
+  const { version } = lock
+  for (const call of gated) {
+    lock.version = version
+    cluster.catchUp = null
+    isProblem(t, await ask(app, call), 'no_leader')
+    cluster.catchUp = {}
+    isProblem(t, await ask(app, call), 'invalid_request', {
+      detail: /needs cluster version \d, and this cluster has 1/,
+    })
+    cluster.catchUp = { version: newestClusterVersion }
+    await ask(app, call)
+    t.equal(commands.splice(0).length, 1, call.url)
+  }
+  cluster.barriers = 0
+  for (const call of gated) await ask(app, call)
+  t.equal(cluster.barriers, 0, 'a node that has the version needs no barrier')
+})
+
+t.test('a forced close at a lagging node keeps the lock delays', async (t) => {
+  const { app, commands, cluster } = await serveLagging(t)
+  const close = () => ask(app, { method: 'DELETE', url: '/v1/sessions/s-1?force=true' })
+  await close()
+  cluster.catchUp = { version: newestClusterVersion }
+  await close()
+  t.same(
+    commands.map(({ kind }) => kind),
+    ['closeSession', 'revokeSession'],
+  )
+})
+
+t.test('a command from a lagging node names its actor, so that the lock table checks the owner', async (t) => {
+  const { app, commands, cluster } = await serveLagging(t, { isGuarded: true })
+  const headers = { authorization: `Bearer ${key}` }
+  const release = () => ask(app, { method: 'POST', url: '/v1/locks/a/release', body: { token: 1 }, headers })
+  await release()
+  cluster.catchUp = { version: newestClusterVersion }
+  await release()
+  t.same(
+    commands.map(({ by }) => by?.identity),
+    [undefined, 'ann'],
+  )
+})
+
+t.test('an anonymous holder can renew at a node that has not applied its grant yet', async (t) => {
+  const { app, lock, commands, cluster } = await serveLagging(t, { isGuarded: true })
+  lock.version = newestClusterVersion
+  const renew = () => post(app, '/v1/locks/a/renew', { token: 1 })
+  isProblem(t, await renew(), 'unauthenticated')
+  cluster.catchUp = { held: 1 }
+  await renew()
+  t.match(commands, [{ kind: 'renewGrant' }])
+})
+
+t.test('a membership change is retryable until a new cluster has its first version', async (t) => {
+  await using member = await startOneMember()
+  Object.assign(member.node.replica?.lock ?? {}, { version: 1 })
+  member.node.programs.due = () => null
+  isProblem(t, await post(member.app, '/v1/cluster/members/n2/remove', {}), 'no_leader')
+})
