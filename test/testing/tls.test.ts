@@ -2,6 +2,7 @@ import { join } from 'node:path'
 import fastify from 'fastify'
 import t from 'tap'
 import { fastifyFencing, memoryTokens } from '../../src/guard/index.ts'
+import { processEnvironment } from '../../src/client/environment.ts'
 import { LockClient } from '../../src/client/index.ts'
 import { TestCluster } from '../../src/testing/index.ts'
 import { authority, certificate } from '../support/tls/test-certificates.ts'
@@ -40,7 +41,18 @@ t.test("a client of one's own needs the authority", async (t) => {
   const { endpoints } = cluster
   await using trusting = new LockClient({ endpoints, caFile })
   t.equal((await trusting.acquire('x')).token, 1)
-  await using doubting = new LockClient({ endpoints, timeoutMs: 500, onTrouble: () => {} })
+  // The first handshake takes as long as it needs, and uses up the time limit of the call when it fails.
+  const real = processEnvironment({ endpoints })
+  const timeoutMs = 60_000
+  let monotonicMs = 0
+  await using doubting = new LockClient(
+    { endpoints, timeoutMs, onTrouble: () => {} },
+    {
+      ...real,
+      clock: { now: () => ({ monotonicMs, sinceBootMs: null }) },
+      exchange: (request) => real.exchange({ ...request, timeoutMs }).finally(() => (monotonicMs += timeoutMs)),
+    },
+  )
   await t.rejects(doubting.tryAcquire('y'), { code: 'unreachable', message: /certificate/ })
 })
 

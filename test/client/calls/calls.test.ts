@@ -56,6 +56,22 @@ t.test('if all endpoints are down, a call fails as unreachable at its timeout, n
   }
 })
 
+t.test('an attempt that times out does not hide why the earlier attempts failed', async (t) => {
+  const cases = [
+    [
+      { fails: 'refused' },
+      { code: 'unreachable', message: /a:7101: refused, then silent$/, cause: { kind: 'refused' } },
+    ],
+    [{ fails: 'bad_answer' }, { code: 'bad_answer', message: /a:7101: bad_answer, then silent$/ }],
+    [problem(503, 'outcome_unknown'), { code: 'unreachable', message: /a:7101: outcome_unknown: why, then silent$/ }],
+    ['silence', { code: 'unreachable', message: /a:7101: silent$/, cause: { kind: 'silent' } }],
+  ] as const
+  for (const [first, expected] of cases) {
+    const { world, operations } = start((_, count) => (count === 0 ? first : 'silence'), { endpoints: [a] })
+    await t.rejects(world.run(operations.lock('x')), expected)
+  }
+})
+
 t.test('if one attempt may have taken effect, the outcome is unknown, even if later ones are refused', async (t) => {
   for (const bad of [{ fails: 'lost' }, { fails: 'bad_answer' }, 'silence', problem(503, 'outcome_unknown')] as const) {
     const { world, operations } = start((_, count) => (count === 0 ? bad : { fails: 'refused' }))
