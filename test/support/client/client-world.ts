@@ -1,8 +1,9 @@
 // A client and a real one-member node in one process, without sockets. What the client sends is injected into the HTTP
 // server; a test sees every exchange, and can delay it or let it fail. Nothing renews leases here: a test says when one
-// is lost. Time is real but nothing waits for it, because TTLs are long.
+// is lost. The clients have a clock of their own, so that short timeouts do not depend on the load of the machine.
 import type { Test } from 'tap'
-import { elapsedMs, systemClock } from '../../../src/client/shared/clock.ts'
+import { elapsedMs } from '../../../src/client/shared/clock.ts'
+import type { Clock } from '../../../src/client/shared/clock.ts'
 import { HoldfastError } from '../../../src/client/shared/errors.ts'
 import { ExchangeError, knownWords } from '../../../src/client/calls/exchange.ts'
 import type { ExchangeAnswer, ExchangeRequest } from '../../../src/client/calls/exchange.ts'
@@ -13,6 +14,7 @@ import type { ClientOptions } from '../../../src/client/shared/types.ts'
 import { ask, eventually, get } from '../../http/calling.ts'
 import { startOneMember } from '../../http/one-member.ts'
 import type { OneMember } from '../../http/one-member.ts'
+import { VirtualEnvironment } from './virtual-environment.ts'
 
 /** What a test does with an exchange. `go` passes the request to the node and returns its answer. */
 export type Meddling = (request: ExchangeRequest, go: () => Promise<ExchangeAnswer>) => Promise<ExchangeAnswer>
@@ -29,6 +31,7 @@ export interface WatchedLease extends Lease {
 export class ManualLeaseManager implements LeaseManager {
   readonly all: WatchedLease[] = []
   options: RenewalOptions | null = null
+  clock: Clock | null = null
   isClosed = false
 
   /** The leases that are kept right now. */
@@ -58,7 +61,8 @@ export class ManualLeaseManager implements LeaseManager {
       },
     }
     this.all.push(watched)
-    const leftMs = (): number => lease.validForMs - elapsedMs({ from: lease.sentAt, to: systemClock.now() })
+    const leftMs = (): number =>
+      lease.validForMs - elapsedMs({ from: lease.sentAt, to: this.clock?.now() ?? lease.sentAt })
     return {
       remainingMs: () => (isOver || watched.isForgotten ? 0 : leftMs()),
       valid: () => ({ from: lease.sentAt, ms: isOver ? 0 : lease.validForMs }),
@@ -104,20 +108,23 @@ export async function startWorld(t: Test, options: Partial<ClientOptions> = {}):
   let meddling: Meddling | null = null
   const clients: LockClient[] = []
 
+  const time = new ClientTime()
+
   const exchange = (request: ExchangeRequest): Promise<ExchangeAnswer> => {
     sent.push(`${request.method} ${request.path}`)
-    const go = () => inject(member, request)
-    return untilGivenUp(meddling === null ? go() : meddling(request, go), request)
+    const go = () => time.stopFor(request, inject(member, request))
+    return untilGivenUp(time, meddling === null ? go() : meddling(request, go), request)
   }
   const create = (given: Partial<ClientOptions>, ofClient: ManualLeaseManager): LockClient => {
     const setup = { endpoints: ['http://node.invalid:7101'], owner: 'tester', ...options, ...given }
-    const client = new LockClient(setup, environment(exchange, ofClient))
+    const client = new LockClient(setup, environment(time, exchange, ofClient))
     clients.push(client)
     return client
   }
   t.teardown(async () => {
     meddling = null
     await Promise.all(clients.map((client) => client.close()))
+    time.end()
     await member[Symbol.asyncDispose]()
   })
 
@@ -143,20 +150,46 @@ export async function startWorld(t: Test, options: Partial<ClientOptions> = {}):
   }
 }
 
-function environment(exchange: Environment['exchange'], leases: ManualLeaseManager): Environment {
+/**
+ * A millisecond passes in each turn of a real timer, but not while the node works on a request: a response always takes
+ * one millisecond. Time goes on while an acquire waits in a queue.
+ */
+class ClientTime extends VirtualEnvironment {
+  #requests = 0
+  readonly #ticker = setInterval(() => {
+    if (this.#requests === 0) this.tick()
+  }, 1)
+
+  constructor() {
+    super(() => 'silence')
+  }
+
+  stopFor({ body }: ExchangeRequest, response: Promise<ExchangeAnswer>): Promise<ExchangeAnswer> {
+    if (Object(body).waitMs > 1000) return response
+    this.#requests++
+    return response.finally(() => {
+      this.#requests--
+      setImmediate(() => this.tick())
+    })
+  }
+
+  end(): void {
+    clearInterval(this.#ticker)
+  }
+}
+
+function environment(time: ClientTime, exchange: Environment['exchange'], leases: ManualLeaseManager): Environment {
   let last = 0
   return {
-    clock: systemClock,
-    setTimer: (delayMs, fire) => {
-      const timer = setTimeout(fire, delayMs)
-      return { cancel: () => clearTimeout(timer) }
-    },
+    clock: time.clock,
+    setTimer: (delayMs, fire) => time.setTimer(delayMs, fire),
     random: Math.random,
     randomId: () => `${Math.floor(Math.random() * 1e15)}`.padStart(24, '0') + `${++last}`.padStart(8, '0'),
     exchange,
     wallClock: () => 0,
     createLeaseManager: (options) => {
       leases.options = options
+      leases.clock = time.clock
       return leases
     },
     close: () => {},
@@ -177,15 +210,19 @@ async function inject({ app }: OneMember, { method, path, body }: ExchangeReques
 }
 
 /** Rejects when the exchange is given up or takes too long, even if the answer is still to come. */
-function untilGivenUp(answer: Promise<ExchangeAnswer>, request: ExchangeRequest): Promise<ExchangeAnswer> {
+function untilGivenUp(
+  time: ClientTime,
+  answer: Promise<ExchangeAnswer>,
+  request: ExchangeRequest,
+): Promise<ExchangeAnswer> {
   const { signal, timeoutMs } = request
   return new Promise((resolve, reject) => {
     const onAbort = (): void => reject(new ExchangeError('aborted', 'given up', { mayBeDone: true }))
     if (signal?.aborted === true) onAbort()
-    const timer = setTimeout(() => reject(new ExchangeError('silent', 'no answer', { mayBeDone: true })), timeoutMs)
+    const timer = time.setTimer(timeoutMs, () => reject(new ExchangeError('silent', 'no answer', { mayBeDone: true })))
     signal?.addEventListener('abort', onAbort, { once: true })
     const done = (): void => {
-      clearTimeout(timer)
+      timer.cancel()
       signal?.removeEventListener('abort', onAbort)
     }
     answer.finally(done).then(resolve, reject)

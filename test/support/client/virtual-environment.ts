@@ -123,6 +123,13 @@ export class VirtualEnvironment implements Environment {
     this.nowMs = untilMs
   }
 
+  /** Fires the timers of the next millisecond. */
+  tick(): void {
+    const untilMs = this.nowMs + 1
+    while (this.#step(untilMs));
+    this.nowMs = untilMs
+  }
+
   #step(untilMs: number): boolean {
     let next: number | null = null
     let nextAtMs = Infinity
