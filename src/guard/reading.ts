@@ -15,7 +15,8 @@ export interface ReadingLock {
  * protect what several write at a time.
  */
 export function readingToken({ mode, token, fence }: ReadingLock): number {
-  if (mode === 'exclusive') return token
+  // A shared lock has no fence while its downgrade is unconfirmed.
+  if (mode === 'exclusive' || (mode === 'shared' && fence === null)) return token
   if (fence === null) throw invalidOption('mode', 'must be `shared` or `exclusive`', mode)
   return fence + 1
 }

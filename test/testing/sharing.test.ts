@@ -1,5 +1,6 @@
 // Locks held beside others, from the client's side.
 import t from 'tap'
+import { readingToken } from '../../src/guard/index.ts'
 import { TestCluster } from '../../src/testing/index.ts'
 
 t.test('readers share a lock; a writer waits for all of them', async (t) => {
@@ -60,6 +61,23 @@ t.test('a holder that lets others in keeps the lock', async (t) => {
   const permit = await client.acquire('b', { limit: 1 })
   t.equal(permit.fence, null)
   await t.rejects(permit.downgrade(), { code: 'not_exclusive' })
+  t.equal(permit.mode, 'permits')
+})
+
+t.test('a lock counts as shared from the moment its downgrade is sent', async (t) => {
+  await using cluster = await TestCluster.start({ time: 'virtual', nodes: 1 })
+  const client = cluster.client()
+  const lock = await client.acquire('a')
+  const partition = cluster.partition([client])
+  const downgrade = lock.downgrade({ timeoutMs: 1000 })
+  t.same([lock.mode, lock.fence], ['shared', null])
+  await t.rejects(cluster.until(downgrade), { code: 'outcome_unknown' })
+  t.same([lock.mode, lock.fence], ['shared', null], 'readers may hold the lock now')
+  t.equal(readingToken(lock), lock.token)
+  await partition.heal()
+  await cluster.until(lock.downgrade())
+  const reader = await cluster.client().acquire('a', { mode: 'shared' })
+  t.same([lock.mode, lock.fence], ['shared', reader.fence], 'a retry gets the fence')
 })
 
 t.test('options that contradict each other are refused before anything is sent', async (t) => {

@@ -165,7 +165,8 @@ export interface ClientLock extends Lock {
   readonly fence: number | null
   /**
    * Goes from `exclusive` to `shared` without letting go: others who want to share the lock get it, too. There is no way
-   * back. Rejects with `not_exclusive` if it has permits.
+   * back: `mode` is `shared` from this call on, even if it rejects. `fence` is null until a call succeeds, and calling
+   * again is safe. Rejects with `not_exclusive` if the lock has permits.
    */
   downgrade(options?: CallOptions): Promise<void>
   /** Null unless it was taken with `once`. */
