@@ -1,31 +1,8 @@
 import t from 'tap'
 import { HoldfastError } from '../../../src/client/shared/errors.ts'
-import { Operations } from '../../../src/client/calls/operations.ts'
-import { resolveOptions } from '../../../src/client/shared/options.ts'
-import type { ClientOptions } from '../../../src/client/shared/types.ts'
-import { problem, VirtualEnvironment } from '../../support/client/virtual-environment.ts'
-import type { Scripted, Sent } from '../../support/client/virtual-environment.ts'
-
-const [a, b, c] = ['http://a:7101', 'http://b:7101', 'http://c:7101']
-const endpoints = [a, b, c]
-const released = { status: 200, body: { lock: 'x', token: 5, released: true } }
-const letGo = { lock: 'x', token: 5 }
-
-const onTrouble = (): void => {}
-
-function start(answer: (request: Sent, count: number) => Scripted, options: Partial<ClientOptions> = {}) {
-  const world = new VirtualEnvironment(answer)
-  world.chances = [0]
-  const operations = new Operations({
-    environment: world,
-    options: resolveOptions({ endpoints, onTrouble, ...options }),
-  })
-  world.chances = [0.5]
-  return { world, operations }
-}
-
-const asked = ({ sent }: VirtualEnvironment) =>
-  sent.filter(({ path }) => path !== '/readyz').map(({ endpoint }) => endpoint)
+import { problem } from '../../support/client/virtual-environment.ts'
+import type { Scripted } from '../../support/client/virtual-environment.ts'
+import { a, asked, b, c, endpoints, letGo, released, start } from './scripted-endpoints.ts'
 
 t.test('a call moves on from an endpoint that refuses, disconnects, hangs or answers nonsense', async (t) => {
   for (const bad of [{ fails: 'refused' }, { fails: 'lost' }, { fails: 'bad_answer' }, 'silence'] as const) {
@@ -140,106 +117,6 @@ t.test('if every Retry-After ends after the timeout, the refusal is thrown at on
   const { world, operations } = start(() => ({ ...problem(503, 'disk_low'), retryAfterMs: 30_000 }))
   await t.rejects(world.run(operations.release(letGo)), { code: 'disk_low', details: { status: 503 } })
   t.ok(world.nowMs < 1000, `${world.nowMs}`)
-})
-
-t.test('an endpoint that now belongs to another cluster is not believed', async (t) => {
-  let other = b
-  const { world, operations } = start(({ endpoint }) => ({
-    ...released,
-    cluster: endpoint === other ? 'theirs' : 'ours',
-  }))
-  for (let n = 0; n < 4; n++) await world.run(operations.release(letGo))
-  t.same(asked(world), [a, b, c, a, c])
-  t.equal(operations.clusterId, 'ours')
-
-  other = a
-  const alone = start(() => ({ ...released, cluster: 'theirs' }), { endpoints: [a, b] })
-  await alone.world.run(alone.operations.release(letGo))
-  t.equal(alone.operations.clusterId, 'theirs')
-})
-
-t.test(
-  'a client follows when more than half of its endpoints belong to another cluster, and says so once',
-  async (t) => {
-    const moves: string[] = []
-    let restored: string[] = []
-    const world = new VirtualEnvironment(({ endpoint }) => ({
-      ...released,
-      cluster: restored.includes(endpoint) ? 'restored' : 'ours',
-    }))
-    const options = resolveOptions({ endpoints, onTrouble })
-    const operations = new Operations({ environment: world, options, moved: (cluster) => moves.push(cluster) })
-    const use = async (): Promise<void> => {
-      for (let n = 0; n < 6; n++) await world.run(operations.release(letGo))
-    }
-    await use()
-    restored = [a]
-    await use()
-    t.same(moves, [])
-    restored = [a, b]
-    world.nowMs += 60_000
-    await use()
-    t.same(moves, ['restored'])
-    restored = [a, b, c]
-    await use()
-    t.same(moves, ['restored'])
-  },
-)
-
-t.test('once an answer names the leader, later calls go there', async (t) => {
-  const { world, operations } = start(() => ({ ...released, leader: c }))
-  for (let n = 0; n < 3; n++) await world.run(operations.release(letGo))
-  t.same(asked(world), [a, c, c])
-})
-
-t.test('with followLeader: false the endpoints take turns', async (t) => {
-  const { world, operations } = start(() => ({ ...released, leader: c }), { followLeader: false })
-  for (let n = 0; n < 4; n++) await world.run(operations.release(letGo))
-  t.same(asked(world), [a, b, c, a])
-})
-
-t.test('a call follows at most two leader hints', async (t) => {
-  let other = 0
-  const { world, operations } = start(() => ({
-    ...problem(503, 'outcome_unknown'),
-    leader: `http://leader-${++other}:1`,
-  }))
-  await t.rejects(world.run(operations.release(letGo)), { code: 'outcome_unknown' })
-  const strangers = asked(world).filter((endpoint) => !endpoints.includes(endpoint))
-  t.same(strangers, ['http://leader-1:1', 'http://leader-2:1'])
-})
-
-t.test('a leader hint that failed is ignored for half a minute, and for a minute if it fails again', async (t) => {
-  const away = 'http://not-from-here:1'
-  const { world, operations } = start(({ endpoint }) =>
-    endpoint === away ? { fails: 'refused' } : { ...released, leader: away },
-  )
-  const calls = async (): Promise<number> => {
-    const before = world.sent.length
-    for (let n = 0; n < 5; n++) await world.run(operations.release(letGo))
-    return asked(world)
-      .slice(before)
-      .filter((endpoint) => endpoint === away).length
-  }
-  t.equal(await calls(), 1)
-  await world.pass(29_000)
-  t.equal(await calls(), 0)
-  await world.pass(2000)
-  t.equal(await calls(), 1)
-  await world.pass(31_000)
-  t.equal(await calls(), 0, 'a minute now')
-})
-
-t.test('a leader hint that is not a valid address, or drops TLS, is not followed', async (t) => {
-  for (const leader of ['n2', 'ftp://c:1', 'http://user:secret@c:1', 'http://c:1/path', 'javascript:alert(1)', '']) {
-    const { world, operations } = start(() => ({ ...released, leader }))
-    for (let n = 0; n < 3; n++) await world.run(operations.release(letGo))
-    t.same(asked(world), [a, b, c], leader)
-  }
-  const secure = ['https://a', 'https://b']
-  const { world, operations } = start(() => ({ ...released, leader: 'http://b' }), { endpoints: secure })
-  for (let n = 0; n < 2; n++) await world.run(operations.release(letGo))
-  t.same(asked(world), secure)
 })
 
 t.test('if an idle connection was closed, the call is repeated at once at the same endpoint', async (t) => {
