@@ -84,6 +84,26 @@ t.test('a node that refuses for lack of connections is not taken for another pro
   t.match(await holdfast(t, ['members'], there), { code: 115, err: /all connections are taken/ })
 })
 
+t.test('status and top find the quorum through a follower if the advertised URLs lead elsewhere', async (t) => {
+  const hidden = await ProcessCluster.prepare(t, 3)
+  const foreign = (await ProcessCluster.start(t, 1)).node('n1')
+  // As behind a port forward: nothing listens at two of the URLs, and the third belongs to another cluster.
+  for (const node of hidden.nodes)
+    node.start({ 'http-url': node.id === 'n3' ? foreign.url : `http://127.0.0.1:${await freePort()}` })
+  await Promise.all(hidden.nodes.map((node) => node.ready()))
+  for (const node of await hidden.followers()) {
+    const there = { HOLDFAST_ENDPOINTS: node.url }
+    const { code, out, err } = await holdfast(t, ['status'], there)
+    t.equal(code, 0, err)
+    t.equal(out.match(/^n\d +unreachable/gm)?.length, 2, out)
+    t.match(err, /n\d is connected to n\d, but http:\S+ does not lead to it from here/)
+    t.match((await holdfast(t, ['top', '--once'], there)).out, /leader n\d/)
+  }
+  const [survivor] = await hidden.followers()
+  await Promise.all([foreign, ...hidden.nodes].filter((node) => node !== survivor).map((node) => node.kill()))
+  t.match(await holdfast(t, ['status'], { HOLDFAST_ENDPOINTS: survivor?.url ?? '' }), { code: 115 })
+})
+
 t.test('members names a verb that it does not have', async (t) => {
   t.match(await holdfast(t, ['members', 'remvoe', 'n2'], here), { code: 112, err: /no verb "remvoe"/ })
 })
