@@ -13,7 +13,8 @@ LABEL org.opencontainers.image.title="Holdfast" \
       org.opencontainers.image.description="A replicated lock store" \
       org.opencontainers.image.licenses="MIT"
 COPY --from=build /opt/holdfast /opt/holdfast
-RUN ln -s /opt/holdfast/build/src/cli/main.js /usr/local/bin/holdfast \
+RUN apt-get update && apt-get install -y --no-install-recommends tini && rm -rf /var/lib/apt/lists/* \
+ && ln -s /opt/holdfast/build/src/cli/main.js /usr/local/bin/holdfast \
  && install -d -o 1000 -g 1000 -m 700 /var/lib/holdfast
 # By number, so that Kubernetes can tell that it is not root.
 USER 1000:1000
@@ -24,5 +25,6 @@ ENV HOLDFAST_PEER_LISTEN=0.0.0.0:7200
 ENV HOLDFAST_ENDPOINTS=http://127.0.0.1:7100
 VOLUME /var/lib/holdfast
 EXPOSE 7100 7200
-ENTRYPOINT ["holdfast"]
+# Node.js cannot reap the orphans that PID 1 inherits from a command under `holdfast run`.
+ENTRYPOINT ["tini", "--", "holdfast"]
 CMD ["serve"]

@@ -55,8 +55,10 @@ async function bundleModules(outdir) {
 
 /** Commands load the server with `import()`, and say what to install if it is not found. */
 function leaveOutServer(bundler) {
-  bundler.onResolve({ filter: /^\./ }, ({ kind }) =>
-    kind === 'dynamic-import' ? { path: './server-not-installed.js', external: true } : undefined,
+  bundler.onResolve({ filter: /^\./ }, ({ kind, path }) =>
+    kind === 'dynamic-import' && path !== './program.js'
+      ? { path: './server-not-installed.js', external: true }
+      : undefined,
   )
 }
 

@@ -52,6 +52,7 @@ export const suites = [
         'access',
         'commands',
         'dev',
+        'first-process',
         'holding',
         'jobs',
         'lost',
@@ -62,6 +63,7 @@ export const suites = [
         'run',
       ].map((file) => `cli/${file}`),
     ],
+    needs: [debian('tini'), debian('jq')],
   },
   {
     name: 'sim',
@@ -146,7 +148,7 @@ export const suites = [
     needs: [
       root,
       conda('holdfast-deploy', 'kube-apiserver', ['kubernetes-server', 'kubernetes-client', 'etcd', 'docker-compose']),
-      ...[debian('bubblewrap', 'bwrap'), debian('iproute2', 'ip'), debian('socat'), debian('curl')],
+      ...[debian('bubblewrap', 'bwrap'), debian('iproute2', 'ip'), debian('socat'), debian('curl'), debian('tini')],
     ],
   },
   {

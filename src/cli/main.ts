@@ -4,12 +4,13 @@
 import { CommanderError } from 'commander'
 import { exitCodes } from './exit-codes.ts'
 import { Failure, failureAsJson, failureOf } from './failures.ts'
+import { exitOnSignalsAsFirstProcess } from './first-process.ts'
 import { writeErr } from './output.ts'
 import { endWithNpx } from './parents.ts'
-import { createProgram } from './program.ts'
 import { isServe, serve } from './serve.ts'
 import { printable } from './table.ts'
 
+exitOnSignalsAsFirstProcess()
 endWithNpx()
 if (isServe(process.argv)) await serve().catch(end)
 else await main()
@@ -18,6 +19,8 @@ async function main(): Promise<never> {
   process.on('uncaughtException', endAsBug)
   process.on('unhandledRejection', endAsBug)
   try {
+    // Loaded only now, so that a signal that arrives meanwhile has a handler.
+    const { createProgram } = await import('./program.ts')
     await createProgram().parseAsync()
   } catch (error) {
     end(error)
@@ -45,14 +48,14 @@ function failureOfReading({ exitCode, message }: CommanderError): Failure {
   // Without any command, help was printed.
   if (message === '(outputHelp)') process.exit(exitCodes.usage.code)
   // An address may contain a password and an argument a key, which must not get into a log.
-  const said = message
-    .replace(/^error: /, '')
+  const [, mistake = '', suggestion = ''] = /^(?:error: )?(.*?)(?:\n\((Did you mean [^\n]*\?)\))?$/s.exec(message) ?? []
+  const said = mistake
     .replace(/\.$/, '')
     .replaceAll(/(hf_\w{12})_\w+/g, '$1_..')
     .replaceAll(/[^/\s'",]*@/g, '...@')
   return new Failure(
     'usage',
-    `${printable(said)}. Nothing was done. \`holdfast help\` lists the commands, --help after a command its flags`,
+    `${printable(`${said}. ${suggestion}`).trimEnd()} Nothing was done. \`holdfast help\` lists the commands, --help after a command its flags`,
   )
 }
 

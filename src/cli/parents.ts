@@ -1,11 +1,14 @@
 // npx passes no signals on: whoever ends `npx holdfast ..` would leave the lock and its command behind. So a program
 // that npx has started ends together with it.
 import { existsSync, readFileSync } from 'node:fs'
+import { isFirstProcess } from './first-process.ts'
+import { endingSignals } from './signals.ts'
 
 const lookEveryMs = 250
 
 /** Ends this process with SIGTERM when the program that started it is gone. */
 export function endWithParent(): void {
+  if (isFirstProcess) return
   const parents = parentsNow()
   const timer = setInterval(() => {
     if (parentsNow() === parents) return
@@ -13,7 +16,7 @@ export function endWithParent(): void {
     process.kill(process.pid, 'SIGTERM')
   }, lookEveryMs).unref()
   // Control-C reaches all of us. A second signal would cut an orderly end short.
-  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT'] as const) {
+  for (const signal of endingSignals) {
     process.on(signal, () => {
       clearInterval(timer)
       if (process.listenerCount(signal) > 1) return

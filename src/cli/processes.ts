@@ -7,6 +7,7 @@ const kernelThreadFlag = 0x00200000
 
 export interface Process {
   readonly pid: number
+  readonly parent: number
   readonly group: number
   /** 0 in a container, as of `docker exec`, if the session was begun outside. */
   readonly session: number
@@ -72,6 +73,7 @@ export class Processes {
       const isEmpty = Number(field(26)) > 0 && Number(field(50)) > 0 && field(50) === field(51)
       return {
         pid,
+        parent: Number(field(4)),
         group: Number(field(5)),
         session: Number(field(6)),
         hasNoEnvironment: (flags & kernelThreadFlag) !== 0 || isEmpty,

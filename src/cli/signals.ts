@@ -3,7 +3,7 @@
 // when its command does.
 import { constants } from 'node:os'
 
-const ending: readonly NodeJS.Signals[] = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT']
+export const endingSignals: readonly NodeJS.Signals[] = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT']
 const others: readonly NodeJS.Signals[] = ['SIGUSR1', 'SIGUSR2', 'SIGWINCH', 'SIGTSTP', 'SIGCONT']
 
 export type SignalReceiver = (signal: NodeJS.Signals) => void
@@ -15,7 +15,7 @@ export class SignalHandler implements Disposable {
   readonly #listener = (signal: NodeJS.Signals): void => this.#handle(signal)
 
   constructor() {
-    for (const signal of [...ending, ...others]) process.on(signal, this.#listener)
+    for (const signal of [...endingSignals, ...others]) process.on(signal, this.#listener)
   }
 
   /** Aborts at the first signal that means "end" and that no receiver got. */
@@ -40,13 +40,13 @@ export class SignalHandler implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    for (const signal of [...ending, ...others]) process.off(signal, this.#listener)
+    for (const signal of [...endingSignals, ...others]) process.off(signal, this.#listener)
   }
 
   #handle(signal: NodeJS.Signals): void {
     if (this.#receiver !== null) return this.#receiver(signal)
     if (signal === 'SIGTSTP') process.kill(process.pid, 'SIGSTOP')
-    if (ending.includes(signal)) this.end(signal)
+    if (endingSignals.includes(signal)) this.end(signal)
   }
 }
 

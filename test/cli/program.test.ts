@@ -113,6 +113,14 @@ t.test('a refusal shows control characters, and no password', async (t) => {
   t.notMatch(err, /secret/)
 })
 
+t.test('a mistyped command or flag gets a suggestion on the same line', async (t) => {
+  t.match((await holdfast(t, ['stauts'])).err, "unknown command 'stauts'. Did you mean status? Nothing was done.")
+  t.match(
+    (await holdfast(t, ['run', '--tll', '5s'])).err,
+    "unknown option '--tll'. Did you mean --ttl? Nothing was done.",
+  )
+})
+
 t.test('an empty HOLDFAST_ENDPOINTS counts as none', async (t) => {
   t.intercept(process, 'env', { value: { ...process.env, HOLDFAST_ENDPOINTS: '' } })
   const program = createProgram()

@@ -24,9 +24,9 @@ t.test('the image is built from a clone', async (t) => {
   const build = `${buildah} build --pull-never --build-arg NODE_IMAGE=localhost/base`
   await here(commandsBelow(page, 'Build the image').replace('docker build', build))
   const { OCIv1 } = JSON.parse(await here(`${buildah} inspect --type image holdfast`))
-  t.match(OCIv1.config, { User: '1000:1000', Entrypoint: ['holdfast'], Cmd: ['serve'] })
+  t.match(OCIv1.config, { User: '1000:1000', Entrypoint: ['tini', '--', 'holdfast'], Cmd: ['serve'] })
   await here(`${buildah} from --pull-never --name node localhost/holdfast`)
-  t.equal(await here(`${buildah} run node holdfast --version`), ownRelease)
+  t.equal(await here(`${buildah} run node tini -s -- holdfast --version`), ownRelease)
 })
 
 t.test('with the variables of its page it serves a lock and the console', async (t) => {

@@ -25,4 +25,3 @@ export function start(answer: (request: Sent, count: number) => Scripted, option
 
 export const asked = ({ sent }: VirtualEnvironment) =>
   sent.filter(({ path }) => path !== '/readyz').map(({ endpoint }) => endpoint)
-
