@@ -5,6 +5,7 @@ import type { Static } from 'typebox'
 import type { Problem } from './api.ts'
 import type { Backend } from './backend.ts'
 import { errorRows } from './errors.ts'
+import { isEventSource, sendDropped } from './events/event-source.ts'
 
 export type ProblemBody = Static<typeof Problem>
 
@@ -69,6 +70,7 @@ export function sendProblem(reply: FastifyReply, details: ProblemDetails, index:
   const { retryAfterS } = errorRows[details.code]
   reply.logIndex = index
   reply.problemCode = details.code
+  if (body.status === 503 && isEventSource(reply.request)) return sendDropped(reply, details)
   if (details.code === 'unauthenticated') reply.header('www-authenticate', 'Bearer realm="holdfast"')
   if (retryAfterS !== undefined) reply.header('retry-after', String(retryAfterS))
   if (details.allow !== undefined) reply.header('allow', details.allow.join(', '))

@@ -4,6 +4,7 @@ import { stamp } from '../backend.ts'
 import type { Backend } from '../backend.ts'
 import { cutOffIdleReader } from '../idle-reader.ts'
 import type { ReplyStream } from '../reply.ts'
+import { retryField } from './event-source.ts'
 
 /** Begins the response. */
 export function responseStream(backend: Backend, reply: FastifyReply): ReplyStream {
@@ -14,7 +15,7 @@ export function responseStream(backend: Backend, reply: FastifyReply): ReplyStre
   for (const [name, value] of Object.entries(reply.getHeaders())) if (value !== undefined) raw.setHeader(name, value)
   // Without the second header nginx would keep events back until its buffer is full.
   raw.writeHead(200, { 'content-type': 'text/event-stream', 'x-accel-buffering': 'no', connection: 'close' })
-  raw.write('retry: 1000\n\n')
+  raw.write(retryField)
   return {
     framing: 'eventStream',
     get isFull() {

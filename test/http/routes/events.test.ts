@@ -134,6 +134,21 @@ t.test('a node takes only so many listeners, and forgets those that hang up', as
   const crowd = Array.from({ length: listenersMax }, () => node.replica?.events.listen(interest, new Ear()))
   isProblem(t, await get(app, '/v1/events'), 'overloaded')
   t.match((await get(app, '/metrics')).text, `holdfast_listeners ${listenersMax}`)
+  const asEventSource = (url: string, headers = {}) =>
+    app.inject({ url, headers: { accept: 'text/event-stream', ...headers } })
+  const id = `${cluster}.1.0`
+  t.match(
+    await asEventSource('/v1/events?after=older', { 'last-event-id': id }),
+    {
+      statusCode: 200,
+      headers: { 'content-type': 'text/event-stream' },
+      body: `retry: 1000\n\nid: ${id}\nevent: dropped\ndata: {"type":"dropped","reason":"overloaded"`,
+    },
+    'an EventSource would give up at any other status',
+  )
+  t.match((await asEventSource(`/v1/events?after=${id}`)).body, `id: ${id}\n`)
+  t.equal((await asEventSource('/v1/events', { 'holdfast-api': '4' })).statusCode, 503, 'a client tries another node')
+  t.equal((await asEventSource('/v1/events?state=no')).statusCode, 400)
   for (const leave of crowd) leave?.()
 })
 
