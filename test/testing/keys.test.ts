@@ -1,4 +1,7 @@
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import t from 'tap'
+import type { Trouble } from '../../src/client/index.ts'
 import { TestCluster } from '../../src/testing/index.ts'
 
 const identities = { ann: { hold: ['a/'], limit: 5 }, bob: { hold: ['a/'] } }
@@ -31,4 +34,26 @@ t.test('the lock of a revoked key lasts as long as its holder was told, who then
   await cluster.until(bob.acquire('a/x', { waitMs: 15_000 }))
   t.ok(cluster.now() >= toldUntil)
   t.match(lock.signal.reason, { code: 'lock_lost', message: /unauthenticated/ })
+})
+
+t.test('a watch outlasts a rejected key if the key comes from a file, which may be renewed late', async (t) => {
+  const readers = { old: { read: ['*'] }, new: { read: ['*'] }, holder: { hold: ['*'] } }
+  await using cluster = await TestCluster.start({ identities: readers, nodes: 1 })
+  const keyFile = join(t.testdir({ key: cluster.keyOf('old') }), 'key')
+  const troubles: Trouble[] = []
+  const client = cluster.client({ keyFile, onTrouble: (trouble) => troubles.push(trouble) })
+  const [leaders, events] = [client.observe('db'), client.watch('db', { state: false })]
+  const withFixedKey = cluster.client({ key: cluster.keyOf('old') }).observe('db')
+  await Promise.all([leaders.next(), withFixedKey.next(), events.next(), events.next()])
+
+  cluster.revokeKey('old')
+  const next = Promise.all([leaders.next(), events.next()])
+  await t.rejects(withFixedKey.next(), { code: 'unauthenticated' })
+  await t.rejects(client.observe('db').next(), { code: 'unauthenticated' }, 'a watch that never began fails at once')
+  while (troubles.length < 2) await Promise.race([next, cluster.advance(20)])
+  const { token } = await cluster.client({ key: cluster.keyOf('holder') }).acquire('db')
+  writeFileSync(keyFile, cluster.keyOf('new'))
+
+  t.match(await next, [{ value: { token } }, { value: { type: 'granted' } }])
+  t.match(troubles, [{ kind: 'unreachable', message: /unauthenticated/ }, {}, { kind: 'recovered' }, {}])
 })

@@ -44,6 +44,10 @@ export function resolveCredentials(options: CredentialOptions, variables = proce
   }
 }
 
+export function hasKeyFile({ key }: Pick<CredentialSources, 'key'>): boolean {
+  return key !== null && key.file !== null
+}
+
 export class Credentials {
   readonly #endpoints: readonly string[]
   readonly #key: KeptText | null
@@ -55,7 +59,7 @@ export class Credentials {
     this.#endpoints = endpoints
     this.#key = key && new KeptText(key, keys)
     this.#authorities = authorities && new KeptText(authorities, certificates)
-    this.hasKeyFile = key !== null && key.file !== null
+    this.hasKeyFile = hasKeyFile({ key })
   }
 
   /** Null without one. `ageMaxMs`: how long ago its file may have been read. */

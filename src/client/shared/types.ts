@@ -46,7 +46,8 @@ export interface ClientOptions {
 /** Later versions may tell of more kinds. */
 export interface Trouble {
   /**
-   * - `unreachable`: for three seconds no node could be used. Calls go on trying until their timeout.
+   * - `unreachable`: for three seconds no node could be used. Calls go on trying until their timeout. Also
+   *   reported when a watch waits for a valid key in `keyFile`.
    * - `renewal_late`: two thirds of a TTL have passed since the last renewal of a lock or session. It is still held.
    * - `recovered`: the cluster answers again.
    * - `waits_for_itself`: a call has waited for most of a minute for a lock that this client holds itself. Locks are not

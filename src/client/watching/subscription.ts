@@ -22,7 +22,7 @@ const pollDefaultMs = 1000
 const pollsMax = 30
 
 export interface SubscriptionParts {
-  readonly environment: Pick<Platform, 'setTimer' | 'random'>
+  readonly environment: Pick<Platform, 'setTimer' | 'random' | 'hasKeyFile'>
   readonly operations: Pick<Operations, 'events' | 'lock'>
 }
 
@@ -33,6 +33,8 @@ export interface SubscriptionTerms extends Omit<WatchOptions, 'signal'> {
   readonly pollMs?: number
   /** Called once for each outage that outlasts the time limit of a call. */
   readonly onOutage?: (error: HoldfastError) => void
+  /** Called once when the key from a file is rejected, and with null when events arrive again. */
+  readonly onKeyRejected?: (error: HoldfastError | null) => void
 }
 
 /** Events that arrived together. */
@@ -46,6 +48,7 @@ export class Subscription implements AsyncIterable<Batch> {
   /** Attempts since something was last heard. */
   #failures = 0
   #isOutageTold = false
+  #isKeyRejected = false
   /** What the last poll found; null after a stream. */
   #polled: string | null = null
 
@@ -92,6 +95,12 @@ export class Subscription implements AsyncIterable<Batch> {
     }
     // During an upgrade only some nodes have events.
     if (this.#hasBegun && error.code === 'not_found') return
+    // A token in a file may be renewed after the old one has expired.
+    if (this.#hasBegun && error.code === 'unauthenticated' && this.#parts.environment.hasKeyFile === true) {
+      if (!this.#isKeyRejected) this.#terms.onKeyRejected?.(error)
+      this.#isKeyRejected = true
+      return
+    }
     if (error.details.status !== undefined && error.details.status < 500) throw error
     if (!this.#isOutageTold) this.#terms.onOutage?.(error)
     this.#isOutageTold = true
@@ -141,6 +150,8 @@ export class Subscription implements AsyncIterable<Batch> {
     this.#hasBegun = true
     this.#failures = 0
     this.#isOutageTold = false
+    if (this.#isKeyRejected) this.#terms.onKeyRejected?.(null)
+    this.#isKeyRejected = false
   }
 
   #pause(delayMs: number): Promise<void> {

@@ -10,6 +10,7 @@ import type { StopSignal } from '../shared/stop-signal.ts'
 import type { LeaderInfo } from '../shared/types.ts'
 import { firstHolders } from './first-holder.ts'
 import { Subscription } from './subscription.ts'
+import type { SubscriptionTerms } from './subscription.ts'
 import type { ObserveOptions, Watched, WatchEvent, WatchOptions } from '../shared/event-types.ts'
 
 /** Throws `invalid_option` or `closed`. */
@@ -22,7 +23,7 @@ export function watch(
   context.scope.throwIfOver()
   const { after, state } = options
   return whileWanted(context, options, async function* (signal) {
-    for await (const batch of new Subscription(context, { watched, after, state, signal })) yield* batch
+    for await (const batch of subscribe(context, { watched, after, state, signal })) yield* batch
   })
 }
 
@@ -37,11 +38,23 @@ export function observe(
   context.scope.throwIfOver()
   return whileWanted(context, options, async function* (signal) {
     let wasVacant = false
-    for await (const { holder } of firstHolders(new Subscription(context, { watched: name, signal }))) {
+    for await (const { holder } of firstHolders(subscribe(context, { watched: name, signal }))) {
       const leader = leaderOf(holder)
       if (leader !== null || !wasVacant) yield leader
       wasVacant = leader === null
     }
+  })
+}
+
+function subscribe(context: ClientContext, terms: SubscriptionTerms): Subscription {
+  return new Subscription(context, {
+    ...terms,
+    onKeyRejected: (error) =>
+      context.options.onTrouble(
+        error === null
+          ? { kind: 'recovered', message: 'the cluster accepts the key again' }
+          : { kind: 'unreachable', message: `a watch waits for a valid key in the key file: ${error.message}` },
+      ),
   })
 }
 
