@@ -26,9 +26,18 @@ export const grantEndings = {
   unclaimed: 3,
   broken: 6,
   max_hold: 7,
+  revoked: 8,
 } as const
 export type GrantEnding = keyof typeof grantEndings
 export type EndingWithoutRelease = Exclude<GrantEnding, 'released'>
+
+/** How a grant is taken from a session that continues. */
+export const takenEndings = {
+  released: grantEndings.released,
+  broken: grantEndings.broken,
+  revoked: grantEndings.revoked,
+} as const
+export type TakenEnding = keyof typeof takenEndings
 
 /** How a request ends that is never granted: a `DELETE` takes it out of the queue, or comes before it. */
 export const cancellations = { withdrawn: 4, cancelled_before_arrival: 5 } as const
@@ -43,6 +52,7 @@ export type Cancellation = keyof typeof cancellations
  * - `unclaimed`: the client did not fetch it in time.
  * - `broken`: somebody else ended it (`POST /v1/locks/{lock}/break`).
  * - `max_hold`: it was held for its `maxHoldMs`.
+ * - `revoked`: it was revoked (`POST /v1/locks/{lock}/revoke`), so it ends at its deadline and cannot be renewed.
  * - `unknown`: it ended too long ago for the store to remember.
  *
  * A later version may have other ways.
@@ -56,6 +66,7 @@ export const holderEvents = [
   'changed',
   'released',
   'expired',
+  'revoked',
   'broken',
   'resting',
   'rested',

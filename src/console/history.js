@@ -8,7 +8,7 @@ import { duration } from './words.js'
 /** @import { PastEvent } from './answers.d.ts' */
 
 /** @type {Partial<Record<PastEvent['type'], import('./parts.js').Tone>>} */
-const tones = { granted: 'good', queued: 'warn', expired: 'bad', broken: 'bad' }
+const tones = { granted: 'good', queued: 'warn', revoked: 'warn', expired: 'bad', broken: 'bad' }
 
 /** @param {{ path: string }} props */
 export function History({ path }) {
@@ -40,5 +40,6 @@ function story({ type, holder, waiter, endedBy = 'unknown', reason }) {
   if (type === 'granted') return [who(holder), ` got it, with token ${holder.token}`]
   if (type === 'changed') return [who(holder), ' changed its metadata or mode']
   const why = reason && html`: <q><${Name} text=${reason} /></q>`
+  if (type === 'revoked') return [who(holder), ` must release it within ${duration(holder.expiresInMs)}`, why]
   return [who(holder), ` ${endings[endedBy]}, after ${duration(holder.heldMs)}`, why]
 }

@@ -48,6 +48,7 @@ export const endings = {
   expired: 'did not renew it in time',
   session_closed: 'lost it when the session was closed',
   unclaimed: 'did not fetch it in time',
+  revoked: 'kept it until its deadline after a revocation',
   broken: 'had it taken away',
   max_hold: 'reached the longest hold',
   unknown: 'no longer holds it',

@@ -29,9 +29,9 @@ import {
   ValidForMs,
 } from './fields.ts'
 import { Fence, HolderCount, Holders, Obstacles, Position, QueueLength, Reason, share } from './holders-api.ts'
-import { SeveralCount, SeveralWaiters, WaitedMs, WaitEndsInMs, Waiter } from './holders-api.ts'
+import { revocation, SeveralCount, SeveralWaiters, WaitedMs, WaitEndsInMs, Waiter } from './holders-api.ts'
 import { limits } from './limits.ts'
-import { modes, lockKinds, waysToEnd } from '../words.ts'
+import { modes, lockKinds, takenEndings, waysToEnd, wordsOf } from '../words.ts'
 import { attemptFields, onceFields, Run, RunOutcome } from './jobs-api.ts'
 
 export * from './access/access-api.ts'
@@ -84,12 +84,24 @@ export const LockSearchQuery = Type.Object(
 )
 export const CloseSessionQuery = Type.Object(
   {
-    force: Type.Optional(
+    revoke: Type.Optional(
       oneOf(['true', 'false'], {
-        description: "the session is somebody else's, who may still be at work: its locks rest for their `lockDelayMs`",
+        description:
+          "the safe way to close another client's session: it is not renewed again, and keeps each lock until the client releases it or the session's deadline passes; from cluster version 5 on",
       }),
     ),
-    reason: Type.Optional(formatted('label', { maxLength: limits.labelMax, description: 'for the record of acts' })),
+    force: Type.Optional(
+      oneOf(['true', 'false'], {
+        description:
+          "closes another client's session at once, although that client may still be working: its locks pass on after their `lockDelayMs`; not with `revoke`",
+      }),
+    ),
+    reason: Type.Optional(
+      formatted('label', {
+        maxLength: limits.labelMax,
+        description: 'for the audit log and, with `revoke`, the holder',
+      }),
+    ),
   },
   closed,
 )
@@ -106,6 +118,12 @@ export const OpenSessionBody = Type.Object(
     name: Type.Optional(Label),
     metadata: Type.Optional(Metadata),
     requestId: Type.Optional(RequestId),
+    supportsRevoke: Type.Optional(
+      Type.Boolean({
+        description:
+          'the client does not count a renewal for the locks that its response lists in `taken`, nor for a lock whose deadline has already passed. Without this, revoking one lock revokes the whole session. No effect before cluster version 5',
+      }),
+    ),
   },
   closed,
 )
@@ -213,6 +231,7 @@ export const BreakBody = Type.Object(
   },
   closed,
 )
+export const RevokeBody = Type.Object(BreakBody.properties, closed)
 export const CheckBody = Type.Object({ token: Token }, closed)
 // ---- answers
 
@@ -225,19 +244,31 @@ export const SessionOpened = Type.Object({ session: SessionId, ttlMs: TtlMs, val
 const Requests = count('number of locks that it holds or waits for')
 const Lost = Type.Optional(
   count(
-    'how many of its locks were taken from it so far: broken, held for their `maxHoldMs`, or released by a call that did not name the session. Absent if none; when it grows, read the session',
+    'how many of its locks were taken from it so far: revoked, broken, held for their `maxHoldMs`, or released by a call that did not name the session. Absent if none; when it grows, read the session',
   ),
 )
-export const SessionRenewed = Type.Object({
-  session: SessionId,
-  ttlMs: TtlMs,
-  validForMs: ValidForMs,
-  requests: Requests,
-  lost: Lost,
-})
+const Taken = Type.Optional(
+  Type.Array(
+    Type.Object(
+      { token: Token, endedBy: oneOf(wordsOf(takenEndings)), reason: Type.Optional(Reason) },
+      { title: 'TakenGrant' },
+    ),
+    {
+      description:
+        'locks that were recently taken from it, to which `validForMs` does not apply. A `revoked` one is held until it is released or its previous deadline passes; the others have ended. Absent if none',
+    },
+  ),
+)
+const renewal = { validForMs: ValidForMs, requests: Requests, lost: Lost, taken: Taken }
+export const SessionRenewed = Type.Object({ session: SessionId, ttlMs: TtlMs, ...renewal })
 export const SessionsRenewed = Type.Object({
-  renewed: Type.Array(Type.Object({ session: SessionId, validForMs: ValidForMs, requests: Requests, lost: Lost })),
-  gone: Type.Array(SessionId, { description: 'ended or unknown' }),
+  renewed: Type.Array(Type.Object({ session: SessionId, ...renewal })),
+  gone: Type.Array(SessionId, { description: 'ended, revoked or unknown' }),
+  revoked: Type.Optional(
+    Type.Array(Type.Object({ session: SessionId, reason: Type.Optional(Reason) }), {
+      description: 'those of `gone` that were revoked, and keep their locks until their previous deadline',
+    }),
+  ),
   notOwned: Type.Optional(Type.Array(SessionId, { description: 'of another identity, and not renewed' })),
 })
 const sessionFacts = {
@@ -247,6 +278,7 @@ const sessionFacts = {
   ttlMs: TtlMs,
   expiresInMs: count('for people; up to a second too long'),
   metadata: ShownMetadata,
+  ...revocation,
 }
 export const SessionView = Type.Object({
   ...sessionFacts,
@@ -293,6 +325,16 @@ export const StillWaiting = Type.Object(
 )
 export const GrantRenewed = Type.Object({ lock: Type.String(), token: Token, ttlMs: TtlMs, validForMs: ValidForMs })
 export const Downgraded = Type.Object({ lock: Type.String(), token: Token, mode: Mode, fence: Fence })
+export const LockRevoked = Type.Object({
+  lock: Type.String(),
+  revoked: count('how many grants are revoked, by this call or an earlier one; one call revokes at most 10,000'),
+  endsInMs: count('time until the last of them ends, unless its holder releases it earlier'),
+  holders: Holders,
+  sessionCount: count('how many sessions are revoked as a whole, because they cannot give up a single lock'),
+  sessions: Type.Array(Type.Object({ session: SessionId, requests: Requests }), {
+    description: 'the first 10 of these sessions',
+  }),
+})
 export const LockBroken = Type.Object({
   lock: Type.String(),
   ended: count('how many had it; at most 10,000 are ended at a time'),
@@ -388,7 +430,7 @@ export const Problem = Type.Object(
     token: Type.Optional(Token),
     endedBy: Type.Optional(EndedBy),
     actualEndedBy: ActualEndedBy,
-    reason: Type.Optional(Reason),
+    ...revocation,
     run: Type.Optional(Run),
     lock: Type.Optional(Type.String({ description: 'of several locks that were asked for: one that was not free' })),
     holders: Type.Optional(Holders),

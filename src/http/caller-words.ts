@@ -8,14 +8,13 @@ export const callerHeader = 'holdfast-api'
 
 type Word = HolderMode | EndedBy
 
-const laterWords: Readonly<
-  Partial<Record<Word, { readonly since: number; readonly before: 'exclusive' | 'unknown' | 'expired' }>>
-> = {
+const laterWords: Readonly<Partial<Record<Word, { readonly since: number; readonly before: Word }>>> = {
   resting: { since: 2, before: 'exclusive' },
   shared: { since: 3, before: 'exclusive' },
   permits: { since: 3, before: 'exclusive' },
   broken: { since: 4, before: 'unknown' },
   max_hold: { since: 4, before: 'expired' },
+  revoked: { since: 5, before: 'broken' },
 }
 
 /** The response fields for a mode. */
@@ -36,7 +35,8 @@ export function endedByFields(
 
 function mask<Value extends HolderMode>(headers: IncomingHttpHeaders, value: Value): Value | Mode
 function mask(headers: IncomingHttpHeaders, value: EndedBy): EndedBy
+function mask(headers: IncomingHttpHeaders, value: Word): Word
 function mask(headers: IncomingHttpHeaders, value: Word): Word {
   const later = laterWords[value]
-  return later === undefined || Number(headers[callerHeader] ?? 1) >= later.since ? value : later.before
+  return later === undefined || Number(headers[callerHeader] ?? 1) >= later.since ? value : mask(headers, later.before)
 }

@@ -86,12 +86,12 @@ const rows = {
   session_ended: {
     status: 410,
     title: 'Session ended',
-    meaning: 'the session has ended and all its locks are released: open a new session',
+    meaning: 'the session has ended or was revoked: stop the work under its locks, and open a new session',
   },
   token_stale: {
     status: 412,
     title: 'Stale token',
-    meaning: 'the token does not hold the lock: stop the work that the lock protected',
+    meaning: 'the token does not hold the lock, or its grant was revoked: stop the work that the lock protected',
   },
   too_large: {
     status: 413,

@@ -26,7 +26,11 @@ export const Fence = Type.Integer({
   maximum: Number.MAX_SAFE_INTEGER,
   description: 'in mode `shared`: one number for all who share the lock at a time; read with the token after it',
 })
-export const Reason = Type.String({ description: 'with `endedBy` `broken`: what was said by whoever ended it' })
+export const Reason = Type.String({ description: 'the reason that was given for revoking or breaking it' })
+export const revocation = {
+  revoked: Type.Optional(Type.Boolean({ description: 'it was revoked and cannot be renewed; absent otherwise' })),
+  reason: Type.Optional(Reason),
+}
 export const share = { fence: Type.Optional(Fence), ...waitingShare }
 export const Holder = Type.Object(
   {
@@ -50,10 +54,11 @@ export const Holder = Type.Object(
     alive: Type.Optional(
       Type.Boolean({ description: 'with `silentMs`: it is at most half the TTL. The client renews after a third' }),
     ),
-    endsInMs: Type.Optional(count('in the same reads: time until its `maxHoldMs` or the rest is over')),
+    endsInMs: Type.Optional(count('in the same reads: time until it ends however often it is renewed')),
     metadata: ShownMetadata,
     ...share,
     ...attemptFields,
+    ...revocation,
   },
   { title: 'Holder' },
 )

@@ -19,6 +19,7 @@ export const bodyExamples: Readonly<Record<string, Readonly<Record<string, objec
   releaseLock: { default: { token } },
   releaseLocks: { default: { locks: [{ lock: 'accounts/1', token }] } },
   downgradeLock: { default: { token } },
+  revokeLock: { default: { token, reason: 'the holder hangs' } },
   breakLock: { default: { token, reason: 'the holder hangs' } },
   checkToken: { default: { token } },
   proclaim: { default: { token, metadata: { value: 'http://10.0.0.7:8080' } } },

@@ -2,10 +2,11 @@
 // it, and who is ahead. None of this is in records or outcomes; it follows from them.
 import type { LockName, RequestId, Sequence, SessionId } from '../ids.ts'
 import type { Mode, WaitsFor } from '../words.ts'
-import { holdersMentioned, holdersOf, holderView, owned, placeInLine, shareOf } from './rules/answers.ts'
+import { holdersMentioned, holdersOf, holderView, livesUntil, owned, placeInLine, shareOf } from './rules/answers.ts'
 import { isRest } from './rules/rest.ts'
 import { awaitedBy, isFreeFor, namesOf, severalWaitsFor } from './rules/several.ts'
 import { grantOf, hasRoom } from './rules/sharing.ts'
+import { revocationOf } from './state/due.ts'
 import type { HolderView, Owned, Share } from './state/outcome.ts'
 import type { Lock, LockState, Request } from './state/state.ts'
 
@@ -14,7 +15,7 @@ interface Prospects {
   readonly silentMs?: number
   /** Silent for at most half its TTL. Clients renew after a third. */
   readonly alive?: boolean
-  /** Until it ends however often it is renewed: by its longest hold, or because the rest is over. */
+  /** Until it ends however often it is renewed: by its maximum hold time, a revocation, or the end of a cooldown. */
   readonly endsInMs?: number
 }
 
@@ -66,6 +67,7 @@ export function grantDetails(state: LockState, grant: Request): HolderDetails {
 }
 
 function prospectsOf({ time }: LockState, grant: Request): Prospects {
+  if (revocationOf(grant) !== null) return { endsInMs: livesUntil(grant) - time }
   const { since, session, terms } = grant
   const { ttlMs, deadline } = session ?? grant
   if (ttlMs === null || deadline === null) return {}

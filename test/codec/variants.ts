@@ -36,7 +36,15 @@ const token = asToken(2 ** 40)
 export const commands: Variants<Command> = {
   nodeStarted: [{}],
   nodeLost: [{ node: member, epoch: asProcessEpoch(2 ** 40), number: 2 ** 32 }],
-  openSession: [{ requestId, ttlMs: 1, name: null, metadata: null, submittedAt: time }],
+  openSession: [false, true].map((supportsRevoke) => ({
+    requestId,
+    ttlMs: 1,
+    name: null,
+    metadata: null,
+    submittedAt: time,
+    supportsRevoke,
+  })),
+  revokeRenewals: [{ session, reason: 'stuck' }],
   renewSessions: [{ renewals: [] }],
   revokeSession: [{ session }],
   closeSession: [{ session }, { session, by: { identity: 'ann', mayOperate: true, limit: 5 } }],
@@ -67,6 +75,10 @@ export const commands: Variants<Command> = {
   proclaim: [
     { lock, token, metadata: null, revision: null },
     { lock, token, metadata: '{}', revision: 7 },
+  ],
+  revokeLock: [
+    { lock, token: null, reason: null, mayRevokeAnySession: false },
+    { lock, token, reason: 'stuck', mayRevokeAnySession: true },
   ],
   breakLock: [
     { lock, token: null, reason: null },
@@ -174,11 +186,13 @@ export const frames: Variants<LinkFrame> = {
 const attempt = { node: member, epoch: asProcessEpoch(1), number: 1 }
 const living = { sequence: asSequence(2 ** 33), requestId, metadata: null, reclaimAt: time }
 
+const unrevoked = { supportsRevoke: false, taken: null, revocation: null }
+
 /** Every way to end is here with its number. */
 export const records: Readonly<Record<string, StateRecord>> = {
   session: {
     ...{ kind: 'session', ...living, openedTtlMs: 1, ttlMs: 1, deadline: time, name: null },
-    ...{ attempts: [attempt, attempt], claimed: false, lost: 0, identity: null },
+    ...{ attempts: [attempt, attempt], claimed: false, lost: 0, identity: null, ...unrevoked },
   },
   wait: {
     ...{
@@ -236,12 +250,31 @@ export const records: Readonly<Record<string, StateRecord>> = {
   },
   sessionThatLost: {
     ...{ kind: 'session', ...living, openedTtlMs: 1000, ttlMs: 1000, deadline: time, name: null },
-    ...{ attempts: [], claimed: true, lost: 2, identity: null },
+    ...{ attempts: [], claimed: true, lost: 2, identity: null, ...unrevoked },
   },
   ownedSession: {
     ...{ kind: 'session', ...living, openedTtlMs: 1000, ttlMs: 1000, deadline: time, name: null },
-    ...{ attempts: [], claimed: true, lost: 0, identity: 'ann' },
+    ...{ attempts: [], claimed: true, lost: 0, identity: 'ann', ...unrevoked },
   },
+  revokedSession: {
+    ...{ kind: 'session', ...living, openedTtlMs: 1000, ttlMs: 1000, deadline: time, name: null },
+    ...{ attempts: [], claimed: true, lost: 1, identity: null, supportsRevoke: true, revocation: { reason: null } },
+    taken: [{ token, endedBy: 'revoked', reason: 'stuck', listedUntil: time }],
+  },
+  revokedGrant: {
+    ...{ kind: 'request', ...living, lock, session, owner: null, askedTtlMs: null, ttlMs: null, attempts: [] },
+    ...{
+      grantedAttempts: [],
+      token,
+      since: time,
+      deadline: time,
+      claimed: true,
+      ...alone,
+      revocation: { reason: 'stuck' },
+    },
+  },
+  revoked: { kind: 'rememberedRequest', bucket: 1, session: null, requestId, how: 'revoked', token },
+  'token revoked': { kind: 'endedToken', token, lock, endedBy: 'revoked', reason: 'stuck', endedAt: time, ordinal: 1 },
   broken: { kind: 'rememberedRequest', bucket: 1, session: null, requestId, how: 'broken', token },
   'token broken': { kind: 'endedToken', token, lock, endedBy: 'broken', reason: 'stuck', endedAt: time, ordinal: 1 },
   'token unclaimed': { kind: 'endedToken', token, lock, endedBy: 'unclaimed', reason: null, endedAt: time, ordinal: 1 },

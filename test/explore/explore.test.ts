@@ -40,6 +40,7 @@ t.test('the walk of the lock table uses every kind of command, unless there is a
   explore(new LockSpace({ commands: 3, passes: 0, modes: 'mixed' }, table), 1500)
   explore(new LockSpace({ commands: 2, passes: 0, modes: 'runs' }, table), 1500)
   explore(new LockSpace({ commands: 2, passes: 0, modes: 'pair' }, table), 1500)
+  explore(new LockSpace({ commands: 2, passes: 0, modes: 'revoked' }, table), 1500)
   t.same(missingCommands(applied, whyNotExplored), [])
 })
 

@@ -6,7 +6,7 @@ import { isRest } from '../../src/lockfsm/rules/rest.ts'
 import { holdersIn } from '../../src/lockfsm/rules/sharing.ts'
 import type { LockState, Request } from '../../src/lockfsm/state/state.ts'
 
-const endsWithDelay: ReadonlySet<string | undefined> = new Set(['expired', 'broken', 'max_hold'])
+const endsWithDelay: ReadonlySet<string | undefined> = new Set(['expired', 'revoked', 'broken', 'max_hold'])
 
 export function grantsOf(state: LockState): readonly Request[] {
   return [...state.locks.values()].flatMap(holdersIn)

@@ -53,6 +53,7 @@ export const worlds: Readonly<Record<string, World>> = {
   runs: { kind: 'locks', bounds: { commands: 4, passes: 2, modes: 'runs' } },
   pairOfLocks: { kind: 'locks', bounds: { commands: 4, passes: 1, modes: 'pair' } },
   timedLocks: { kind: 'locks', bounds: { commands: 3, passes: 4, modes: 'timed' } },
+  revokedLocks: { kind: 'locks', bounds: { commands: 4, passes: 2, modes: 'revoked' } },
 }
 
 function raft(bounds: Partial<RaftBounds>): World {
@@ -68,7 +69,7 @@ const words: Readonly<Record<string, readonly string[]>> = {
   writes: ['slow', 'instant'],
   turns: ['short', 'any'],
   from: ['nothing', 'elected', 'uncommitted', 'learner', 'alone'],
-  modes: ['exclusive', 'mixed', 'runs', 'pair', 'timed'],
+  modes: ['exclusive', 'mixed', 'runs', 'pair', 'timed', 'revoked'],
 }
 
 export const boundNames: readonly string[] = [...Object.keys(smallest), 'passes', 'modes']

@@ -71,6 +71,7 @@ t.test('the OpenAPI document has exactly the routes of the API', (t) => {
     'POST /v1/locks/{lock}/proclaim',
     'POST /v1/locks/{lock}/release',
     'POST /v1/locks/{lock}/renew',
+    'POST /v1/locks/{lock}/revoke',
     'POST /v1/sessions',
     'POST /v1/sessions/renew',
     'POST /v1/sessions/{session}/renew',

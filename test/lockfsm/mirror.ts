@@ -13,6 +13,7 @@ const steps: Readonly<Record<LockEvent['type'], readonly [from: readonly Phase[]
   left: [['waits'], 'absent'],
   granted: [['absent', 'waits'], 'holds'],
   changed: [['holds'], 'holds'],
+  revoked: [['holds'], 'holds'],
   released: [['holds'], 'absent'],
   expired: [['holds'], 'absent'],
   broken: [['holds'], 'absent'],
@@ -36,7 +37,10 @@ export class Mirror {
       if (!lock.name.startsWith(prefix)) continue
       for (const { sequence } of lock.queue) mirror.#requests.set(`${lock.name} ${sequence}`, 'waits')
       for (const { sequence, token, terms, metadata } of holdersIn(lock))
-        mirror.#requests.set(`${lock.name} ${sequence}`, holding({ token, fence: terms.fence, metadata }))
+        mirror.#requests.set(
+          `${lock.name} ${sequence}`,
+          holding({ token, fence: terms.fence, metadata, revoked: terms.revocation !== null }),
+        )
     }
     return mirror
   }
@@ -70,6 +74,11 @@ export class Mirror {
   }
 }
 
-function holding(grant: { token: number | null; fence?: number | null; metadata: string | null }): string {
-  return `holds with token ${grant.token}, fence ${grant.fence ?? null}, metadata ${grant.metadata}`
+function holding(grant: {
+  token: number | null
+  fence?: number | null
+  metadata: string | null
+  revoked?: boolean
+}): string {
+  return `holds with token ${grant.token}, fence ${grant.fence ?? null}, metadata ${grant.metadata}${grant.revoked === true ? ', revoked' : ''}`
 }

@@ -18,6 +18,9 @@ export interface ModelSession {
   emptySince: number
   isUsed: boolean
   lost: number
+  readonly supportsRevoke: boolean
+  taken: { said: { token: number | null; endedBy: string; reason?: string }; until: number }[]
+  revoked?: { readonly revoked: true; readonly reason?: string }
 }
 
 export interface ModelAttempt {
@@ -41,6 +44,8 @@ export interface ModelRequest {
   until: number
   /** End of the longest time that it may be held. */
   lastUntil: number
+  /** Set when it is revoked: the deadline that it had then. */
+  revokedUntil?: number
   /** When the grant began. */
   heldSince: number
   readonly terms: Terms
@@ -76,13 +81,22 @@ export function compareEnds(a: ModelRequest, b: ModelRequest): number {
 function endOf(grant: ModelRequest): readonly [number, number, number] {
   const { session, sequence, attempts, isUsed, emptySince, token } = grant
   const keptMs = session === null ? grant.keptMs : 30_000
-  const own = Math.min(attempts.length === 0 && !isUsed ? emptySince + keptMs : Infinity, grant.lastUntil)
+  const own = Math.min(attempts.length === 0 && !isUsed ? emptySince + keptMs : Infinity, lastOf(grant))
   if (session === null) return [Math.min(own, grant.until), sequence, 0]
   const isUnclaimed = session.attempts.length === 0 && !session.isUsed
   const sessionEnd = Math.min(session.deadline, isUnclaimed ? session.emptySince + 2_000 : Infinity)
   const sessionSequence = Number(session.id.slice(2))
   const isFirst = own < sessionEnd || (own === sessionEnd && sequence < sessionSequence)
   return isFirst ? [own, sequence, 0] : [sessionEnd, sessionSequence, token ?? 0]
+}
+
+/** No renewal keeps the grant beyond this. */
+export function lastOf({ lastUntil, revokedUntil = Infinity }: ModelRequest): number {
+  return Math.min(lastUntil, revokedUntil)
+}
+
+export function isRevoked({ revokedUntil, session }: ModelRequest): boolean {
+  return revokedUntil !== undefined || session?.revoked !== undefined
 }
 
 export function nameOf({ node, epoch, number }: CommandId): string {
@@ -99,7 +113,7 @@ export function keyOf(session: ModelSession | null, requestId: string): string {
 
 export function grantedTo(request: ModelRequest, at: number): Said {
   const { id, lock, session, sequence, token, ttlMs, until, lastUntil, mode, fence, terms } = request
-  const validForMs = valid(Math.min(session?.deadline ?? until, lastUntil) - at)
+  const validForMs = valid(Math.min(session?.deadline ?? until, lastOf(request)) - at)
   const last = lastUntil === Infinity ? {} : { maxValidForMs: valid(lastUntil - at) }
   return {
     kind: 'granted',

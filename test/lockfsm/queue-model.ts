@@ -1,6 +1,6 @@
 // The part of the model of the lock table (model.ts) that no command asks for: who gets a lock next, and what ends as
 // time passes.
-import { compareEnds, fits, grantedTo, keyOf, locksOf, restsUntil } from './model-records.ts'
+import { compareEnds, fits, grantedTo, isRevoked, keyOf, lastOf, locksOf, restsUntil } from './model-records.ts'
 import type { ModelAttempt, ModelRequest, ModelSession, Said } from './model-records.ts'
 import { RunModel } from './run-model.ts'
 import { SessionModel } from './session-model.ts'
@@ -27,10 +27,11 @@ export class QueueModel extends SessionModel {
     this.leave((_, until) => until <= this.time, this.betweenCallsMs)
     for (const grant of this.requests.filter(({ token }) => token !== null).sort((a, b) => compareEnds(a, b))) {
       const { session } = grant
+      const expired = isRevoked(grant) ? 'revoked' : 'expired'
+      const until = session === null ? grant.until : lastOf(grant)
       if (session !== null && this.isOver(session))
-        this.end(grant, session.deadline <= this.time ? 'expired' : 'unclaimed')
-      else if (grant.lastUntil <= this.time || (session === null && grant.until <= this.time))
-        this.end(grant, session !== null || grant.until === grant.lastUntil ? 'max_hold' : 'expired')
+        this.end(grant, session.deadline <= this.time ? expired : 'unclaimed')
+      else if (until <= this.time) this.end(grant, until === grant.lastUntil ? 'max_hold' : expired)
       else if (this.isUnclaimed(grant)) this.end(grant, 'unclaimed')
     }
     for (const session of this.sessions.filter((each) => this.isOver(each))) this.forget(session)
@@ -141,7 +142,9 @@ export class QueueModel extends SessionModel {
     if (how === 'released') this.released.push({ lock: grant.lock, token, at: this.time })
     else this.ended.push({ lock: grant.lock, token, how })
     const until = restsUntil(grant, isTaken ? 'taken' : how, this.time)
-    if (grant.session !== null && ['broken', 'max_hold'].includes(how)) grant.session.lost++
+    if (['broken', 'max_hold'].includes(how)) this.take(grant, how)
+    if (how === 'released' && grant.session !== null)
+      grant.session.taken = grant.session.taken.filter(({ said }) => said.token !== token || said.endedBy !== 'revoked')
     if (mayRest && until > this.time) this.rest(grant, until)
   }
 

@@ -27,7 +27,7 @@ export class SessionModel {
     return this.tiny.size === 0 ? null : { kind: 'refused', code: 'quota_exceeded', limit: 'memory', max: 1 }
   }
 
-  protected open(commandId: CommandId, { requestId, ttlMs, submittedAt }: OpenSession): Said {
+  protected open(commandId: CommandId, { requestId, ttlMs, submittedAt, supportsRevoke }: OpenSession): Said {
     if (this.time - submittedAt > 20_000) return { kind: 'refused', code: 'too_old' }
     const memory = this.memories.find(({ key }) => key === `opening ${requestId}`)
     if (memory !== undefined) return { kind: 'refused', code: 'session_ended', session: memory.how }
@@ -37,10 +37,11 @@ export class SessionModel {
       if (this.full !== null) return this.full
       const id = `s-${this.nextSequence++}`
       const deadline = this.time + ttlMs
-      const born = { deadline, attempts: [], emptySince: 0, isUsed: false, lost: 0 }
+      const born = { deadline, attempts: [], emptySince: 0, isUsed: false, lost: 0, supportsRevoke, taken: [] }
       session = { id, requestId, askedTtlMs: ttlMs, ttlMs, ...born }
       this.sessions.push(session)
     }
+    if (session.revoked !== undefined) return { kind: 'refused', code: 'session_ended' }
     if (session.askedTtlMs !== ttlMs) return { kind: 'refused', code: 'request_mismatch', field: 'ttlMs' }
     if (session.attempts.length < 8) session.attempts.push(nameOf(commandId))
     else session.isUsed = true
@@ -58,12 +59,36 @@ export class SessionModel {
   protected renew(id: string, ttlMs: number | null, all: readonly ModelRequest[]): Said {
     const session = this.session(id)
     if (typeof session === 'string') return { session: id, refusal: session }
+    if (session.revoked !== undefined) return { session: id, refusal: 'session_ended', ...session.revoked }
+    session.taken = session.taken.filter(({ until }) => until > this.time)
+    const taken = session.taken.length === 0 ? {} : { taken: session.taken.map(({ said }) => said) }
     session.ttlMs = ttlMs ?? session.ttlMs
     session.deadline = Math.max(session.deadline, this.time + session.ttlMs)
     session.isUsed = true
     const requests = all.filter((each) => each.session === session).length
     const lost = session.lost === 0 ? {} : { lost: session.lost }
-    return { session: id, ttlMs: session.ttlMs, validForMs: valid(session.deadline - this.time), requests, ...lost }
+    return {
+      session: id,
+      ttlMs: session.ttlMs,
+      validForMs: valid(session.deadline - this.time),
+      requests,
+      ...lost,
+      ...taken,
+    }
+  }
+
+  protected take(
+    { session, token, revokedUntil }: ModelRequest,
+    endedBy: string,
+    said: { reason?: string } = {},
+  ): void {
+    if (session === null) return
+    if (revokedUntil === undefined) session.lost++
+    if (this.version < 5 || endedBy === 'max_hold') return
+    session.taken = [
+      ...session.taken.filter((each) => each.said.token !== token),
+      { said: { token, endedBy, ...said }, until: session.deadline },
+    ]
   }
 
   protected isRemembered(at: number): boolean {

@@ -24,7 +24,7 @@ export const holdingMutants: readonly Mutant[] = [
     name: 'a session is not told that one of its locks was taken from it',
     breaks: 'H49',
     tests: ['lockfsm/rules/breaking'],
-    edits: [{ file: 'src/lockfsm/rules/ending.ts', find: 'changeSession(state, session).lost += 1', put: '' }],
+    edits: [{ file: 'src/lockfsm/rules/taken-grants.ts', find: '.lost += 1', put: '.lost += 0' }],
   },
   {
     name: 'nobody looks at the queue of a lock that was broken',

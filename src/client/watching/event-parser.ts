@@ -17,6 +17,7 @@ const shapes = new Map<unknown, (event: unknown) => boolean>(
   Object.entries({
     granted: holds,
     changed: holds,
+    revoked: holds,
     held: holds,
     resting: holds,
     released: ends,

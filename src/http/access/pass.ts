@@ -178,7 +178,8 @@ const nobody: readonly string[] = []
 
 function ownersIn(result: FinalResult): readonly string[] {
   if (result.ownedBy !== undefined) return [result.ownedBy]
-  if (result.kind === 'lockBroken') return [...new Set(result.holders.flatMap(({ identity }) => identity ?? []))]
+  if (result.kind === 'lockRevoked' || result.kind === 'lockBroken')
+    return [...new Set(result.holders.flatMap(({ identity }) => identity ?? []))]
   if (result.kind !== 'sessionsRenewed') return nobody
   return [...new Set(result.renewals.flatMap((renewal) => ('ownedBy' in renewal ? renewal.ownedBy : [])))]
 }

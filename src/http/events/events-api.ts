@@ -59,7 +59,7 @@ const PastEvent = Type.Object(
     holder: Type.Optional(Holder),
     waiter: Type.Optional(Waiter),
     endedBy: Type.Optional(EndedBy),
-    reason: Type.Optional(Type.String({ description: 'what was said by whoever broke the lock' })),
+    reason: Type.Optional(Type.String({ description: 'the reason that was given for revoking or breaking the lock' })),
   },
   { title: 'LockEvent' },
 )

@@ -33,6 +33,7 @@ export function addLockRoutes(app: App, backend: Backend): void {
   const routes = new Routes('locks', app, backend)
   addLockCommands(routes, backend)
   addDowngrade(routes, backend)
+  addRevoke(routes, backend)
   addBreak(routes, backend)
   addLockReads(routes)
 }
@@ -116,12 +117,35 @@ function addDowngrade(routes: Routes, backend: Backend): void {
   })
 }
 
+function addRevoke(routes: Routes, backend: Backend): void {
+  routes.command('POST /v1/locks/:lock/revoke', {
+    id: 'revokeLock',
+    needs: { right: 'operate', on: lockInPath },
+    metric: 'revoke',
+    summary: 'Take a lock away safely: it passes on when its holders release it, or at their current deadlines',
+    params,
+    body: api.RevokeBody,
+    answers: { 200: api.LockRevoked },
+    problems: ['token_stale'],
+    command: ({ params, body: { token, reason } }, { rights }) => {
+      checkVersion('revoke', since.revoke, backend)
+      return {
+        kind: 'revokeLock',
+        lock: asLockName(params.lock),
+        token: token === undefined ? null : asToken(token),
+        reason: reason ?? null,
+        mayRevokeAnySession: rights.onAll('operate'),
+      }
+    },
+  })
+}
+
 function addBreak(routes: Routes, backend: Backend): void {
   routes.command('POST /v1/locks/:lock/break', {
     id: 'breakLock',
     needs: { right: 'operate', on: lockInPath },
     metric: 'break',
-    summary: 'Take a lock away from its holders',
+    summary: 'Take a lock away at once, although its holders may still be working',
     params,
     body: api.BreakBody,
     answers: { 200: api.LockBroken },

@@ -60,7 +60,7 @@ interface CommandRoute<Params extends TSchema, Query extends TSchema, Body exten
   /** Default: `sendResult`. */
   readonly send?: ClientCallSetup['send']
   /** May throw InvalidRequest. */
-  readonly command: (asked: Asked<Params, Query, Body>) => UnstampedCommand
+  readonly command: (asked: Asked<Params, Query, Body>, pass: Pass) => UnstampedCommand
 }
 
 interface ReadRoute<Params extends TSchema, Query extends TSchema, Body extends TSchema>
@@ -103,7 +103,7 @@ export class Routes {
     const backend = this.#backend
     const meter = backend.metrics.meter(metric)
     this.#addCall(methodAndPath, { ...route, problems: [...problemsOfCommands, ...problems] }, (reply, asked, pass) => {
-      const command = pass.sign(commandOf(asked))
+      const command = pass.sign(commandOf(asked, pass))
       const waitMs = command.kind === 'acquire' ? command.pollMs : 0
       beginCall(backend, reply, { command, pass, waitMs, meter, send })
     })

@@ -11,21 +11,23 @@ import { limits } from '../limits.ts'
 import { metadataText } from '../metadata.ts'
 import { checkQueryEncoding } from '../names.ts'
 import { noSession, sendRenewal } from '../outcomes.ts'
+import { InvalidRequest } from '../problem.ts'
 import { requestIdOf } from '../request-id.ts'
 import { modeFields } from '../caller-words.ts'
 import { shownMetadata } from '../shown.ts'
+import { checkVersion } from './locks.ts'
 import { Routes } from './routes.ts'
 
 const { SessionParams: params } = api
 
 export function addSessionRoutes(app: App, backend: Backend): void {
   const routes = new Routes('sessions', app, backend)
-  addSessionCommands(routes)
+  addSessionCommands(routes, backend)
   addSessionClosing(routes, backend)
   addSessionReads(routes)
 }
 
-function addSessionCommands(routes: Routes): void {
+function addSessionCommands(routes: Routes, backend: Backend): void {
   routes.command('POST /v1/sessions', {
     id: 'openSession',
     needs: { right: 'hold', on: 'someLock' },
@@ -41,6 +43,7 @@ function addSessionCommands(routes: Routes): void {
       ttlMs: body.ttlMs ?? limits.ttlDefaultMs,
       name: body.name ?? null,
       metadata: metadataText(body.metadata),
+      supportsRevoke: body.supportsRevoke === true && hasVersion(backend, since.revoke),
     }),
   })
   routes.command('POST /v1/sessions/:session/renew', {
@@ -84,9 +87,15 @@ function addSessionClosing(routes: Routes, backend: Backend): void {
     answers: { 204: api.Nothing },
     command: ({ params, query, url }) => {
       checkQueryEncoding(url)
-      // Before lock delays existed, a plain close did all that `force` asks for.
-      const kind = query.force === 'true' && hasVersion(backend, since.holdingRules) ? 'revokeSession' : 'closeSession'
-      return { kind, session: asSessionId(params.session) }
+      const session = asSessionId(params.session)
+      if (query.revoke === 'true') {
+        if (query.force === 'true') throw new InvalidRequest('force', 'cannot be given with `revoke`')
+        checkVersion('revoke', since.revoke, backend)
+        return { kind: 'revokeRenewals', session, reason: query.reason ?? null }
+      }
+      // Before there are lock delays, a plain close does all that `force` asks for.
+      const isForced = query.force === 'true' && hasVersion(backend, since.holdingRules)
+      return { kind: isForced ? 'revokeSession' : 'closeSession', session }
     },
   })
 }

@@ -12,6 +12,8 @@ export const costs = {
   otherLock: 32,
   /** Besides that, while a request waits: its call, which any one node may have to keep open. */
   call: 8192,
+  /** Each entry in the list of grants that were taken from a session. */
+  takenGrant: 80,
   /** An ended request or session, whatever the length of its id. */
   remembered: 280,
   endedToken: 200,

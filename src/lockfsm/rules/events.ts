@@ -5,7 +5,8 @@ import type { GrantEnding, HolderEventType } from '../../words.ts'
 import type { EventFacts, LockEvent } from '../state/event.ts'
 import type { HolderView } from '../state/outcome.ts'
 import type { LockState, Request } from '../state/state.ts'
-import { livesUntil, owned, runOf, shareOf, tokenOf } from './answers.ts'
+import type { Revocation } from '../state/terms.ts'
+import { livesUntil, owned, revokedBy, runOf, shareOf, tokenOf } from './answers.ts'
 import { isRest } from './rest.ts'
 
 const endings: Readonly<Record<GrantEnding, HolderEventType>> = {
@@ -14,11 +15,16 @@ const endings: Readonly<Record<GrantEnding, HolderEventType>> = {
   expired: 'expired',
   unclaimed: 'expired',
   max_hold: 'expired',
+  revoked: 'expired',
   broken: 'broken',
 }
 
 export function announceHolder(state: LockState, type: 'granted' | 'changed' | 'resting', grant: Request): void {
   state.events.push(factsOf(state, type, grant))
+}
+
+export function announceRevocation(state: LockState, grant: Request, { reason }: Revocation): void {
+  state.events.push(factsOf(state, 'revoked', grant, null, reason))
 }
 
 export function announceEnd(state: LockState, grant: Request, endedBy: GrantEnding, reason: string | null): void {
@@ -83,6 +89,7 @@ export function eventOf(facts: Readonly<EventFacts>): LockEvent {
     ...shareOf(facts),
     ...runOf(facts),
     ...owned(terms.identity),
+    ...revokedBy(terms.revocation),
   }
   return { type, lock, queueLength, holder, endedBy, reason }
 }

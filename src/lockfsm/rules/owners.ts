@@ -38,6 +38,7 @@ function ownerOfTouched(state: LockState, command: Command, actor: string | null
       return ownerOfSession(state, state.openings.get(command.requestId))
     case 'closeSession':
     case 'revokeSession':
+    case 'revokeRenewals':
       return ownerOfClosed(state, state.sessions.get(command.session), actor)
     case 'acquire':
     case 'cancelRequest':
@@ -57,6 +58,7 @@ function ownerOfTouched(state: LockState, command: Command, actor: string | null
     // Each session is renewed or refused by itself (sessions.ts).
     case 'renewSessions':
     // These are made only for operators, or by the nodes themselves.
+    case 'revokeLock':
     case 'breakLock':
     case 'forgetRuns':
     case 'endWaits':

@@ -59,7 +59,7 @@ function restOf(state: LockState, { lock, terms }: Request, until: ClusterTime):
     metadata: null,
     askedTtlMs: ttlMs,
     terms: heldTerms(
-      { ...terms, minHoldMs: 0, maxHoldMs: 0, lockDelayMs: 0, once: null, others: null },
+      { ...terms, minHoldMs: 0, maxHoldMs: 0, lockDelayMs: 0, once: null, others: null, revocation: null },
       terms.identity,
     ),
     ttlMs,

@@ -35,6 +35,7 @@ export function termsOf(command: Acquire): HeldTerms {
     others,
     fence: null,
     revision: 0,
+    revocation: null,
   }
   if (mode !== 'permits') return heldTerms(own)
   const most = fromOneTo(limit, permitsMax)

@@ -16,7 +16,7 @@ export interface HolderEvent {
   readonly holder: HolderView
   /** Null unless the grant has ended. */
   readonly endedBy: GrantEnding | null
-  /** What was said by whoever broke the lock. */
+  /** The reason that was given for revoking or breaking the lock. */
   readonly reason: string | null
 }
 

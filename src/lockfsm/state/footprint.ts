@@ -13,14 +13,7 @@ export function usedBytes({ livingBytes, waiting, remembered, endedTokens, jobs 
 
 /** Added to `livingBytes` when it is made or loaded, and subtracted when it ends. */
 export function bytesOf(item: Session | Request): number {
-  if (item.kind === 'session')
-    return (
-      costs.session +
-      textBytes(item.requestId) +
-      textBytes(item.name) +
-      textBytes(item.identity) +
-      textBytes(item.metadata)
-    )
+  if (item.kind === 'session') return sessionBytes(item)
   const texts = textBytes(item.id) + textBytes(item.lock.name) + textBytes(item.owner) + textBytes(item.metadata)
   const bytes = costs.request + termsBytes(item.terms) + texts
   const { others } = item.terms
@@ -28,6 +21,12 @@ export function bytesOf(item: Session | Request): number {
   const names = others.reduce((sum, name) => sum + costs.otherLock + textBytes(name), 0)
   // A wait for several locks counts as the grants that it may become, each with one of the names.
   return item.token === null ? (1 + others.length) * bytes + 2 * names : bytes + names
+}
+
+function sessionBytes({ requestId, name, identity, metadata, taken, revocation }: Session): number {
+  const texts = textBytes(requestId) + textBytes(name) + textBytes(identity) + textBytes(metadata)
+  const takenBytes = taken?.reduce((sum, { reason }) => sum + costs.takenGrant + textBytes(reason), 0) ?? 0
+  return costs.session + texts + takenBytes + textBytes(revocation?.reason ?? null)
 }
 
 /** The same for a run of a job. */
@@ -38,5 +37,6 @@ export function runBytes({ lock, name, requestId, owner, identity }: RunRecord):
 /** Requests that ask for nothing special share their terms, with or without an identity. */
 function termsBytes(terms: HeldTerms): number {
   if (terms === alone || isOrdinary(terms)) return 0
-  return costs.terms + textBytes(terms.identity) + textBytes(terms.once?.run ?? null)
+  const { identity, once, revocation } = terms
+  return costs.terms + textBytes(identity) + textBytes(once?.run ?? null) + textBytes(revocation?.reason ?? null)
 }

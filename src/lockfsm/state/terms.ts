@@ -42,6 +42,13 @@ export interface HeldTerms extends Terms {
   readonly revision: number
   /** Whose request it is; null if it was made without an identity. */
   readonly identity: string | null
+  /** Null unless the grant itself was revoked (revoking.ts). */
+  readonly revocation: Revocation | null
+}
+
+export interface Revocation {
+  /** For the holder and for observers. */
+  readonly reason: string | null
 }
 
 /** Those of whoever asks for nothing special. */
@@ -57,18 +64,37 @@ export const defaultTerms: Terms = Object.freeze({
 })
 
 /** The same of a request, which is nearly every one. */
-export const alone: HeldTerms = Object.freeze({ ...defaultTerms, fence: null, revision: 0, identity: null })
+export const alone: HeldTerms = Object.freeze({
+  ...defaultTerms,
+  fence: null,
+  revision: 0,
+  identity: null,
+  revocation: null,
+})
 
 /** Whether they are those of `alone`, whoever's they are. */
 export function isOrdinary(terms: Omit<HeldTerms, 'identity'>): boolean {
-  const { mode, minHoldMs, maxHoldMs, lockDelayMs, once, others, fence, revision } = terms
-  const isTimed = minHoldMs > 0 || maxHoldMs > 0 || lockDelayMs > 0
+  const { mode, minHoldMs, maxHoldMs, lockDelayMs, once, others, fence, revision, revocation } = terms
+  const isTimed = minHoldMs > 0 || maxHoldMs > 0 || lockDelayMs > 0 || revocation !== null
   return mode === 'exclusive' && !isTimed && once === null && others === null && fence === null && revision === 0
 }
 
 /** `alone` itself if these terms are no others. */
 export function heldTerms(terms: Omit<HeldTerms, 'identity'>, identity: string | null = null): HeldTerms {
   if (identity === null && isOrdinary(terms)) return alone
-  const { mode, permits, limit, minHoldMs, maxHoldMs, lockDelayMs, once, others, fence, revision } = terms
-  return { mode, permits, limit, minHoldMs, maxHoldMs, lockDelayMs, once, others, fence, revision, identity }
+  const { mode, permits, limit, minHoldMs, maxHoldMs, lockDelayMs, once, others, fence, revision, revocation } = terms
+  return {
+    mode,
+    permits,
+    limit,
+    minHoldMs,
+    maxHoldMs,
+    lockDelayMs,
+    once,
+    others,
+    fence,
+    revision,
+    identity,
+    revocation,
+  }
 }

@@ -341,6 +341,7 @@ t.test('a grant that is given back while its session ends, ends only once', asyn
 
 const openCommand = {
   kind: 'openSession' as const,
+  supportsRevoke: false,
   ttlMs: 1_000,
   name: null,
   metadata: null,

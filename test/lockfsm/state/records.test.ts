@@ -96,7 +96,7 @@ t.test("a session's record does not contain its requests, and no record is longe
   const session = table.open(day)
   for (let index = 0; index < 100; index += 1) table.hold({ lock: `l${index}`, session })
   const [record] = [...toRecords(table.state)].filter(({ kind }) => kind === 'session')
-  t.ok(JSON.stringify(record).length < 300)
+  t.ok(JSON.stringify(record).length < 360)
 })
 
 t.test(

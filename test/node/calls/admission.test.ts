@@ -15,7 +15,14 @@ const acquire: UnstampedCommand = {
   requestId,
   ...wait,
 }
-const open: UnstampedCommand = { kind: 'openSession', requestId, ttlMs: 1000, name: null, metadata: null }
+const open: UnstampedCommand = {
+  kind: 'openSession',
+  supportsRevoke: false,
+  requestId,
+  ttlMs: 1000,
+  name: null,
+  metadata: null,
+}
 const release: UnstampedCommand = { kind: 'release', lock, token: asToken(1), session: null }
 const renew: UnstampedCommand = { kind: 'renewSessions', renewals: [{ session: asSessionId('s-1'), ttlMs: null }] }
 

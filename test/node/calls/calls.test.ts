@@ -197,7 +197,7 @@ t.test('H14 a grant is withdrawn if its answer could not be begun', async (t) =>
 
 t.test('H14 a new session is withdrawn if its answer could not be begun', async (t) => {
   const bench = new Bench()
-  bench.begin({ kind: 'openSession', ...opening })
+  bench.begin({ kind: 'openSession', supportsRevoke: false, ...opening })
   bench.leave()
   bench.clientIsThere = false
   bench.say({ kind: 'sessionOpened', session, ttlMs: 1000, validForMs: 900, repeated: false })

@@ -248,7 +248,7 @@ t.test('a node that is not ready holds back acquires and new sessions, and nothi
   const bench = new Bench()
   bench.submit(acquire)
   const opening = { requestId: asRequestId('o'), ttlMs: 1, name: null, metadata: null, submittedAt: asClusterTime(0) }
-  bench.submit({ kind: 'openSession', ...opening })
+  bench.submit({ kind: 'openSession', supportsRevoke: false, ...opening })
   const third = bench.submit(close)
   t.same(bench.send(false), [1])
   t.equal(third.number, 1)

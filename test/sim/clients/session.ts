@@ -93,7 +93,15 @@ export class ClientSession {
       const mark = `${name} opens ${this.#opened}.${attempt}`
       const sentAt = timeline.now
       const reply = yield* caller.call({
-        build: (submittedAt) => ({ kind: 'openSession', requestId, ttlMs, name: mark, metadata: null, submittedAt }),
+        build: (submittedAt) => ({
+          kind: 'openSession',
+          supportsRevoke: false,
+          requestId,
+          ttlMs,
+          name: mark,
+          metadata: null,
+          submittedAt,
+        }),
         waitMs: 0,
         patienceMs: random.pick(style.patienceMs),
       })

@@ -20,6 +20,8 @@ export const whyNotSimulated: Readonly<Record<Command['kind'], string | null>> =
   endWaits: null,
   downgrade: null,
   proclaim: null,
+  revokeLock: 'no simulated client sends it yet',
+  revokeRenewals: 'no simulated client sends it yet',
   breakLock: null,
   releaseFailed: null,
   forgetRuns: null,

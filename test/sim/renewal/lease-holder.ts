@@ -207,7 +207,15 @@ export class LeaseHolder {
       const sentAt = this.process.clock.now()
       const name = `${this.name} opens ${++this.#count}`
       const reply = yield* this.#call({
-        build: (submittedAt) => ({ kind: 'openSession', requestId, ttlMs, name, metadata: null, submittedAt }),
+        build: (submittedAt) => ({
+          kind: 'openSession',
+          supportsRevoke: false,
+          requestId,
+          ttlMs,
+          name,
+          metadata: null,
+          submittedAt,
+        }),
         waitMs: 0,
         timeoutMs: 3000,
       })

@@ -260,6 +260,7 @@ export class Script {
     const name = `opening ${++this.#count}`
     const reply = this.ask(node, (submittedAt) => ({
       kind: 'openSession',
+      supportsRevoke: false,
       requestId,
       ttlMs,
       name,

@@ -1,0 +1,63 @@
+// Tells a session about the grants that were taken from it. Its client renews only the session, so it would otherwise keep
+// working under such a lock. Every renewal reports how many were taken so far (H49). From cluster version 5 on it also
+// lists the recent ones, so that the client can act on the response alone, even while its event loop is blocked.
+//
+// A grant stays in the list until the deadline that the session had when the grant was taken. By then the client has
+// either received a renewal with the list, or has let its own deadline pass.
+import { changeSession } from '../state/changes.ts'
+import { bytesOf } from '../state/footprint.ts'
+import type { LockState, Request, Session, TakenGrant } from '../state/state.ts'
+import { since } from '../state/version.ts'
+import { tokenOf } from './answers.ts'
+
+/** The longest list. A revoked grant is never dropped to make room, because safety depends on its entry. */
+export const takenListedMax = 64
+
+export function tellSession(
+  state: LockState,
+  grant: Request,
+  endedBy: TakenGrant['endedBy'] | 'max_hold',
+  reason: string | null = null,
+): void {
+  const { session } = grant
+  if (session === null) return
+  // A revoked grant was counted when it was revoked.
+  if (grant.terms.revocation === null) changeSession(state, session).lost += 1
+  // The client has known of a maximum hold time since the grant.
+  if (state.version < since.revoke || endedBy === 'max_hold') return
+  const token = tokenOf(grant)
+  const others = (session.taken ?? []).filter((each) => each.token !== token)
+  const taken = [...others, { token, endedBy, reason, listedUntil: session.deadline }]
+  const dropped = taken.length > takenListedMax ? taken.find((each) => !isRevoked(each)) : null
+  keepTaken(state, session, taken, (each) => each !== dropped)
+}
+
+export function hasRoomForRevoked({ taken }: Session, count: number): boolean {
+  return (taken?.filter(isRevoked).length ?? 0) + count <= takenListedMax
+}
+
+/** The holder has released a revoked grant, so it needs no further notice. */
+export function forgetRevoked(state: LockState, { session, token }: Request): void {
+  if (session === null || session.taken === null) return
+  keepTaken(state, session, session.taken, (each) => each.token !== token || !isRevoked(each))
+}
+
+export function forgetOldTaken(state: LockState, session: Session): void {
+  if (session.taken !== null) keepTaken(state, session, session.taken, ({ listedUntil }) => listedUntil > state.time)
+}
+
+function keepTaken(
+  state: LockState,
+  session: Session,
+  taken: readonly TakenGrant[],
+  isKept: (grant: TakenGrant) => boolean,
+): void {
+  const kept = taken.filter(isKept)
+  state.livingBytes -= bytesOf(session)
+  changeSession(state, session).taken = kept.length === 0 ? null : kept
+  state.livingBytes += bytesOf(session)
+}
+
+function isRevoked({ endedBy }: TakenGrant): boolean {
+  return endedBy === 'revoked'
+}

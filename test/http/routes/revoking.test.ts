@@ -1,0 +1,95 @@
+import t from 'tap'
+import { asClusterVersion } from '../../../src/ids.ts'
+import { startGuarded } from '../access/guarded.ts'
+import { acquire, ask, get, isProblem, lockPath, openSession, post, tokenOf } from '../calling.ts'
+import { LineClient } from '../many-calls/line-client.ts'
+import { startOneMember } from '../one-member.ts'
+
+const member = await startOneMember()
+const { app } = member
+t.teardown(() => member[Symbol.asyncDispose]())
+
+const reason = 'it hangs'
+const revoke = (lock: string) => post(app, lockPath(lock, 'revoke'), { reason })
+
+t.test(
+  'a revoked grant still holds its lock, and every caller reads an error that it knows at the renewal',
+  async (t) => {
+    const token = tokenOf(await acquire(app, 'x', { owner: 'billing-7' }))
+    t.match(await revoke('x'), {
+      status: 200,
+      body: { lock: 'x', revoked: 1, endsInMs: Number, holders: [{ token, revoked: true, reason }], sessionCount: 0 },
+    })
+    for (const [version, endedBy] of Object.entries({ 1: 'unknown', 4: 'broken', 5: 'revoked' })) {
+      const headers = { 'holdfast-api': version }
+      const renewed = await ask(app, { method: 'POST', url: lockPath('x', 'renew'), headers, body: { token } })
+      isProblem(t, renewed, 'token_stale', { endedBy, actualEndedBy: 'revoked', reason })
+    }
+    t.match((await post(app, lockPath('x', 'check'), { token })).body, { valid: true, holders: [{ revoked: true }] })
+    t.match((await get(app, '/v1/locks/x/events')).body, { events: [{ type: 'revoked', reason }] })
+    t.match(await post(app, lockPath('x', 'release'), { token }), { status: 200 })
+    t.match((await revoke('x')).body, { revoked: 0, endsInMs: 0, holders: [] })
+  },
+)
+
+t.test('both kinds of session renewal report revoked grants and revoked sessions', async (t) => {
+  const supporting = String((await post(app, '/v1/sessions', { supportsRevoke: true })).body['session'])
+  const older = await openSession(app)
+  const token = tokenOf(await acquire(app, 'y', { session: supporting, mode: 'shared' }))
+  await acquire(app, 'y', { session: older, mode: 'shared' })
+  const lines = await LineClient.to(t, app)
+  lines.send({ id: 1, method: 'POST', path: lockPath('y', 'revoke'), body: { reason } })
+  t.match((await lines.answer(1)).body, { revoked: 2, sessionCount: 1, sessions: [{ session: older, requests: 1 }] })
+
+  const taken = [{ token, endedBy: 'revoked', reason }]
+  t.match((await post(app, `/v1/sessions/${supporting}/renew`, {})).body, { lost: 1, taken })
+  isProblem(t, await post(app, `/v1/sessions/${older}/renew`, {}), 'session_ended', { revoked: true, reason })
+  t.match((await post(app, '/v1/sessions/renew', { sessions: [supporting, older] })).body, {
+    renewed: [{ session: supporting, taken }],
+    gone: [older],
+    revoked: [{ session: older, reason }],
+  })
+})
+
+t.test('closing a session with `revoke` leaves it its locks', async (t) => {
+  const session = await openSession(app)
+  await acquire(app, 'z', { session })
+  const close = (query: string) => ask(app, { method: 'DELETE', url: `/v1/sessions/${session}?${query}` })
+  isProblem(t, await close('revoke=true&force=true'), 'invalid_request', { field: 'force' })
+  t.match(await close('revoke=true&reason=gone'), { status: 204 })
+  t.match((await get(app, `/v1/sessions/${session}`)).body, { revoked: true, reason: 'gone', holds: [{ lock: 'z' }] })
+  isProblem(t, await acquire(app, 'other', { session }), 'session_ended', { revoked: true })
+})
+
+t.test(
+  'before cluster version 5 nothing is revoked, and a session that is opened then counts as an older one',
+  async (t) => {
+    await using own = await startOneMember()
+    const setVersion = (version: number) =>
+      Object.assign(own.node.replica?.lock ?? {}, { version: asClusterVersion(version) })
+    tokenOf(await acquire(own.app, 'ready'))
+    own.node.programs.isFirstRaiseAhead = () => false
+    setVersion(4)
+    const session = String((await post(own.app, '/v1/sessions', { supportsRevoke: true })).body['session'])
+    tokenOf(await acquire(own.app, 'x', { session }))
+    isProblem(t, await post(own.app, lockPath('x', 'revoke'), {}), 'invalid_request', { field: 'revoke' })
+    const closed = await ask(own.app, { method: 'DELETE', url: `/v1/sessions/${session}?revoke=true` })
+    isProblem(t, closed, 'invalid_request', { field: 'revoke' })
+    setVersion(5)
+    t.match((await post(own.app, lockPath('x', 'revoke'), {})).body, { sessions: [{ session }] })
+  },
+)
+
+t.test('revoking a whole session needs the permission to operate on all locks, and is audited', async (t) => {
+  const { as, acts } = await startGuarded(t, { ann: { hold: ['*'] }, bob: { operate: ['a'] }, eve: { operate: ['*'] } })
+  const session = await as('ann').openSession()
+  for (const lock of ['a', 'b']) await as('ann').lock('acquire', lock, { session })
+  isProblem(t, await as('bob').call('POST', '/v1/locks/a/revoke', {}), 'forbidden', { session })
+  isProblem(t, await as('bob').call('DELETE', `/v1/sessions/${session}?revoke=true`), 'not_owner')
+  t.match(await as('eve').call('POST', '/v1/locks/a/revoke', { reason }), { status: 200 })
+  t.match(acts, [
+    { identity: 'bob', act: 'revokeLock', outcome: 'forbidden' },
+    { identity: 'bob', act: 'closeSession', outcome: 'not_owner' },
+    { identity: 'eve', act: 'revokeLock', object: { lock: 'a', reason }, owners: ['ann'], outcome: 'ok' },
+  ])
+})
