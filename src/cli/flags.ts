@@ -1,6 +1,8 @@
 // Flags that commands share, and how they are parsed. Mistakes are reported before anything is sent.
 import { InvalidArgumentError, Option } from 'commander'
 import type { Command } from 'commander'
+import { parseEndpointList } from '../client/shared/endpoint-list.ts'
+import { isHoldfastError } from '../client/shared/errors.ts'
 import { parseDuration } from './durations.ts'
 
 /** The endpoints of a local cluster (cluster.sh). */
@@ -87,23 +89,11 @@ export function count(range: { readonly min: number; readonly max?: number }): (
   }
 }
 
-/** Returns origins. `http://` may be omitted. */
 function parseEndpoints(text: string): readonly string[] {
-  const endpoints = text
-    .split(',')
-    .map((part) => part.trim())
-    .filter((part) => part !== '')
-    .map(parseEndpoint)
-  if (endpoints.length === 0) throw new InvalidArgumentError('It contains no address.')
-  return [...new Set(endpoints)]
-}
-
-function parseEndpoint(text: string): string {
-  const address = text.includes('://') ? text : `http://${text}`
-  const url = URL.canParse(address) ? new URL(address) : null
-  const isOrigin =
-    url !== null && !text.startsWith('-') && url.pathname === '/' && url.search === '' && url.username === ''
-  if (!isOrigin || !/^https?:$/.test(url.protocol))
-    throw new InvalidArgumentError(`"${text}" is not an address like http://127.0.0.1:7101.`)
-  return url.origin
+  try {
+    return parseEndpointList(text)
+  } catch (error) {
+    if (!isHoldfastError(error)) throw error
+    throw new InvalidArgumentError(error.message.replace(/^endpoints: (.)/, (_, first: string) => first.toUpperCase()))
+  }
 }

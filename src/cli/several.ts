@@ -27,7 +27,7 @@ export function asOneLock(group: LockGroup): UnderLock['lock'] {
     tokens: group.locks.map(({ token }) => token),
     signal: group.signal,
     remainingMs: () => group.remainingMs(),
-    release: (options) => group.release(options),
+    release: ({ timeoutMs } = {}) => group.release({ timeoutMs }),
   }
 }
 

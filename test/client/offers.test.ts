@@ -55,7 +55,7 @@ t.test('without endpoints, a client takes them from HOLDFAST_ENDPOINTS', async (
   await new LockClient().close()
   await new LockClient({ ttlMs: 5000 }).close()
   process.env['HOLDFAST_ENDPOINTS'] = 'ftp://a'
-  t.throws(() => new LockClient(), { code: 'invalid_option', message: /ftp:\/\/a is not/ })
+  t.throws(() => new LockClient(), { code: 'invalid_option', message: /"ftp:\/\/a" must start with http/ })
 })
 
 t.test('a client can be used through the Locks interface', async (t) => {
@@ -80,7 +80,7 @@ t.test('errors say what was expected and what was given, and have a status for w
     t.ok(error instanceof Error && error.message.startsWith(message), String(error))
   }
   t.throws(() => new LockClient({ endpoints: ['http://me:secret@a:1'] }), {
-    message: /^endpoints: http:\/\/\.\.@a:1 is not/,
+    message: /^endpoints: an address cannot have a user name or password; [\w ]+$/,
   })
   const { token } = await other().acquire('busy')
   await t.rejects(client.acquire('busy', { waitMs: 0 }), {

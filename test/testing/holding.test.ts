@@ -116,3 +116,33 @@ t.test('times and reasons out of range are refused before anything is sent', asy
   for (const options of [{ reason: 'x'.repeat(257) }, { token: 0 }])
     await t.rejects(client.break('a', options), { code: 'invalid_option', message: Object.keys(options)[0] })
 })
+
+t.test('a maximum hold time and a lock delay apply to elections, and as defaults of a client or session', async (t) => {
+  await using cluster = await TestCluster.start({ time: 'virtual', nodes: 1 })
+  const options = { maxHoldMs: 20_000, lockDelayMs: 15_000 }
+  const locks = await Promise.all([
+    cluster.client().elect('election', options).elected(),
+    cluster.client(options).acquire('client'),
+    cluster.client(options).acquire('long wait', { waitMs: Infinity }),
+    (await cluster.client().session(options)).acquire('session'),
+    (await cluster.client(options).session()).acquire('session of the client'),
+  ])
+  const unlimited = await cluster.client(options).acquire('unlimited', { maxHoldMs: 0 })
+  await cluster.advance(25_000)
+  unlimited.assertHeld()
+  for (const { name, signal } of locks) {
+    t.match(signal.reason, { code: 'lock_lost', details: { endedBy: 'max_hold' } }, name)
+    t.match(await cluster.client().inspect(name), { holders: [{ mode: 'resting' }] }, name)
+  }
+})
+
+t.test('a leader that resigns hands over without its lock delay, and its metadata outlasts a proclaim', async (t) => {
+  await using cluster = await TestCluster.start({ time: 'virtual', nodes: 1 })
+  const client = cluster.client()
+  const election = client.elect('a', { lockDelayMs: 15_000, metadata: { zone: 'west' }, value: 1 })
+  await election.elected()
+  await election.proclaim(2)
+  t.same((await client.inspect('a')).holders[0]?.metadata, { zone: 'west', value: 2 })
+  await election.resign()
+  t.ok(await client.tryAcquire('a'))
+})

@@ -1,14 +1,10 @@
 // One run of a job: this client does it, or stands by until another has.
 import type { ClientContext } from '../locks/client-context.ts'
 import type { HeldLock } from '../locks/lock.ts'
-import { checkWithLock } from '../locks/arguments.ts'
 import { takeLock } from '../locks/own-session.ts'
 import { workUnder } from '../locks/with-lock.ts'
 import { lockLost } from '../shared/endings.ts'
 import { isHoldfastError } from '../shared/errors.ts'
-import { mustBe } from '../shared/invalid.ts'
-import { checkOptions } from '../shared/options.ts'
-import { checkRunName } from '../shared/runs.ts'
 import type { OnceOptions, Ran, RunWork } from '../shared/job-types.ts'
 
 export interface AskedRun<Result> {
@@ -16,14 +12,6 @@ export interface AskedRun<Result> {
   readonly run: string
   readonly work: RunWork<Result>
   readonly options: OnceOptions
-}
-
-/** Throws `invalid_option`. */
-export function checkOnce({ name, run, work, options }: Omit<AskedRun<unknown>, 'work'> & { work: unknown }): void {
-  checkRunName(run)
-  if (typeof work !== 'function') throw mustBe('work', 'a function', work)
-  checkOptions(options)
-  checkWithLock(name, { ...options, once: run })
 }
 
 /** `waitSignal` ends only the wait, not the work. */

@@ -5,11 +5,9 @@
 import { isPermanent } from '../locks/campaign.ts'
 import type { ClientContext } from '../locks/client-context.ts'
 import { isHoldfastError } from '../shared/errors.ts'
-import { mustBe } from '../shared/invalid.ts'
-import { checkFunction } from '../shared/options.ts'
 import { pause } from '../shared/pause.ts'
 import { listenTo } from '../shared/stop-signal.ts'
-import { checkOnce, runOnce } from './once.ts'
+import { runOnce } from './once.ts'
 import { lastDue, runNameOf, timetableOf } from './timetable.ts'
 import type { Timetable } from './timetable.ts'
 import type { RunWork, Schedule, ScheduledWork, ScheduleOptions, When } from '../shared/job-types.ts'
@@ -36,7 +34,6 @@ export class RunningSchedule implements Schedule {
 
   /** Throws `invalid_option` or `closed`. */
   constructor(context: ClientContext, asked: Scheduled) {
-    checkSchedule(asked)
     context.scope.throwIfOver()
     this.name = asked.name
     this.#context = context
@@ -142,16 +139,6 @@ export class RunningSchedule implements Schedule {
   #now(): number {
     return Math.floor(this.#context.environment.wallClock())
   }
-}
-
-function checkSchedule({ name, work, options }: Scheduled): void {
-  checkOnce({ name, run: runNameOf(0), work, options })
-  const { catchUpMs = 0, retryMs = retryDefaultMs, onError } = options
-  if (typeof catchUpMs !== 'number' || !(catchUpMs >= 0))
-    throw mustBe('catchUpMs', 'a number of milliseconds, 0 or more', catchUpMs)
-  if (typeof retryMs !== 'number' || !(retryMs > 0))
-    throw mustBe('retryMs', 'a number of milliseconds above 0', retryMs)
-  checkFunction('onError', onError)
 }
 
 function warn(job: string, error: unknown): void {

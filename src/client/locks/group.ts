@@ -2,6 +2,7 @@
 // those that are left in one call.
 import type { NamedGrant } from '../calls/acquisition.ts'
 import type { HoldfastError } from '../shared/errors.ts'
+import { checkOptions } from '../shared/option-table.ts'
 import type { LockGroup } from '../shared/several.ts'
 import { allowManyListeners } from '../shared/stop-signal.ts'
 import type { ClientContext } from './client-context.ts'
@@ -46,7 +47,9 @@ export class HeldGroup implements LockGroup {
     for (const lock of this.#counting()) lock.assertHeld()
   }
 
-  async release({ signal, timeoutMs }: EndOptions = {}): Promise<void> {
+  async release(options: EndOptions = {}): Promise<void> {
+    checkOptions('group.release', options)
+    const { signal, timeoutMs } = options
     const locks: NamedGrant[] = []
     let answer: Promise<(grant: NamedGrant) => boolean> | null = null
     // Each lock decides at once whether it has anything to send. The call leaves when all have.

@@ -1,6 +1,6 @@
 // Leading as a function: it runs while this client leads, and again in every later term of office. If it fails, the
 // office goes to the next candidate, and this one joins the end of the line after a pause.
-import { isPermanent, pauseBeforeCampaign } from './campaign.ts'
+import { isPermanent, leaderMetadata, pauseBeforeCampaign } from './campaign.ts'
 import type { ClientContext } from './client-context.ts'
 import { isHoldfastError } from '../shared/errors.ts'
 import type { LeadOptions, ClientWork } from '../shared/types.ts'
@@ -14,8 +14,8 @@ export interface Leading {
 
 /** Resolves when the work has returned while it led, or when the caller or the client wants to stop. */
 export async function lead(context: ClientContext, { name, options, work }: Leading): Promise<void> {
-  const { value = null, signal, onError = warn, ...more } = options
-  const asked = { ...more, signal, waitMs: Infinity, metadata: { value } }
+  const { signal, onError = warn } = options
+  const asked = { ...options, waitMs: Infinity, metadata: leaderMetadata(options) }
   const isOver = (): boolean => context.scope.isOver || signal?.aborted === true
   for (let failures = 0; !isOver(); failures++) {
     let hasBegun = false

@@ -2,8 +2,8 @@
 // does with tokens, so each thread reads them again by itself. No message contains a key.
 import { readFileSync, statSync } from 'node:fs'
 import { resolve } from 'node:path'
+import { parseEndpoint } from './endpoint-list.ts'
 import { invalid } from './invalid.ts'
-import { resolveEndpoint } from './options.ts'
 import type { ClientOptions } from './types.ts'
 
 const rereadMs = 1000
@@ -38,7 +38,7 @@ export function resolveCredentials(options: CredentialOptions, variables = proce
   if (key !== null && keyFile !== null) throw invalid(key.name, `cannot be given together with ${keyFile.name}`)
   const caFile = given('caFile', options.caFile) ?? variable('HOLDFAST_CA_FILE')
   return {
-    endpoints: options.endpoints.map(resolveEndpoint),
+    endpoints: options.endpoints.map(parseEndpoint),
     key: key === null ? keyFile && sourceIn(keyFile, keys) : sourceOfKey(key),
     authorities: caFile && sourceIn(caFile, certificates),
   }

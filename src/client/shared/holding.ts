@@ -8,12 +8,13 @@ import type { CallOptions } from './types.ts'
 export interface HoldingOptions {
   /**
    * The lock is lost this long after the grant, although its client lives and renews: for work that may hang. Its
-   * `signal` aborts before, and `onLost` applies. 1000 to 86,400,000. Default: no limit.
+   * `signal` aborts before, and `onLost` applies. 1000 to 86,400,000, or 0 for no limit. Default: that of the session
+   * or client, or else no limit.
    */
   readonly maxHoldMs?: number | undefined
   /**
    * If the lock ends without a release, nobody gets it for this long, so that late writes can arrive at a resource that
-   * cannot check tokens. At most 3,600,000. Default: 0.
+   * cannot check tokens. At most 3,600,000. Default: that of the session or client, or else 0.
    */
   readonly lockDelayMs?: number | undefined
 }
@@ -42,6 +43,16 @@ export function checkHolding({ maxHoldMs, lockDelayMs }: HoldingOptions): void {
 function checkRange(option: string, ms: number, min: number, max: number): void {
   if (!Number.isInteger(ms) || ms < min || ms > max)
     throw mustBe(option, `a whole number of milliseconds from ${min} to ${max}`, ms)
+}
+
+/** Fills in the defaults of a client or session. */
+export function withHoldingDefaults<Options extends HoldingOptions>(
+  options: Options,
+  defaults: HoldingOptions,
+): Options {
+  if (defaults.maxHoldMs === undefined && defaults.lockDelayMs === undefined) return options
+  const { maxHoldMs = defaults.maxHoldMs, lockDelayMs = defaults.lockDelayMs } = options
+  return { ...options, maxHoldMs, lockDelayMs }
 }
 
 /** A TTL beyond the longest hold would only make the margin before the deadline too wide for it. */

@@ -4,7 +4,7 @@ import type { limits } from '../../http/limits.ts'
 import { invalid, mustBe } from './invalid.ts'
 import { checkLockName } from './options.ts'
 import type { RunOptions } from './runs.ts'
-import type { AcquireOptions, CallOptions, ClientLock, ShareOptions, WithLockOptions } from './types.ts'
+import type { CallOptions, ClientLock, ShareOptions, WithLockOptions } from './types.ts'
 
 export type AcquireAllOptions = Omit<WithLockOptions, keyof ShareOptions | keyof RunOptions>
 
@@ -32,7 +32,7 @@ export type GroupWork<Result> = (held: {
 const locksMax: typeof limits.locksPerRequestMax = 64
 
 /** The first name and the others. Throws `invalid_option`. */
-export function checkSeveral(names: readonly string[], options: AcquireOptions): readonly [string, readonly string[]] {
+export function checkSeveral(names: readonly string[]): readonly [string, readonly string[]] {
   if (!Array.isArray(names)) throw mustBe('locks', 'an array of names', names)
   if (names.length < 1 || names.length > locksMax)
     throw invalid('locks', `must be 1 to ${locksMax} names, not ${names.length}`)
@@ -40,10 +40,6 @@ export function checkSeveral(names: readonly string[], options: AcquireOptions):
   for (const [place, name] of [first, ...others].entries()) {
     checkLockName(name)
     if (names.indexOf(name) < place) throw invalid('locks', `${JSON.stringify(name)} is named twice`)
-  }
-  for (const option of ['mode', 'limit', 'permits', 'once', 'maxAttempts'] as const) {
-    if (options[option] !== undefined && (option !== 'mode' || options.mode !== 'exclusive'))
-      throw invalid(option, 'is only for a single lock; take the locks one by one, in the order of their names')
   }
   return [first, others]
 }

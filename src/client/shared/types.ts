@@ -20,7 +20,8 @@ import type { AcquireAllOptions, LockGroup } from './several.ts'
  */
 export type OnLost = 'abort' | 'exit' | 'kill'
 
-export interface ClientOptions {
+/** `maxHoldMs` and `lockDelayMs` are defaults for every lock and election of this client, except adopted locks. */
+export interface ClientOptions extends HoldingOptions {
   /** `http://host:port` of each node. One is enough to start with; name all of them, so that the client survives losing one. */
   readonly endpoints: readonly string[]
   /** An access key or a signed token, for a cluster that asks who calls. Default: HOLDFAST_KEY. */
@@ -92,6 +93,11 @@ export interface AcquireOptions extends CallOptions, HoldingOptions, ShareOption
   readonly metadata?: Readonly<Record<string, unknown>> | undefined
   /** Default: the client's. */
   readonly onLost?: OnLost | undefined
+  /**
+   * Keeps the lock for at least this long after the grant, even if it is released sooner, and even if this process ends.
+   * For jobs that must not run twice within a period.
+   */
+  readonly minHoldMs?: number | undefined
 }
 
 export interface TryAcquireOptions extends Omit<AcquireOptions, 'waitMs'> {
@@ -108,15 +114,9 @@ export interface TryAcquireOptions extends Omit<AcquireOptions, 'waitMs'> {
     | undefined
 }
 
-export interface WithLockOptions extends AcquireOptions {
-  /**
-   * Keeps the lock for at least this long after the grant, even if the work finishes or fails sooner, and even if this
-   * process ends. For jobs that must not run twice within a period.
-   */
-  readonly minHoldMs?: number | undefined
-}
+export interface WithLockOptions extends AcquireOptions {}
 
-export interface TryWithLockOptions extends TryAcquireOptions, Pick<WithLockOptions, 'minHoldMs'> {}
+export interface TryWithLockOptions extends TryAcquireOptions {}
 
 /** Any `Work` will do. */
 export type ClientWork<Result> = (held: {
@@ -184,16 +184,22 @@ export interface ClientLock extends Lock {
   proclaim(metadata: Readonly<Record<string, unknown>>, options?: CallOptions): Promise<void>
 }
 
-export interface SessionOptions extends CallOptions {
+/** `maxHoldMs` and `lockDelayMs` are defaults for the locks of this session. */
+export interface SessionOptions extends CallOptions, HoldingOptions {
   /** How long the session and all its locks outlive their last renewal. Default: the client's. */
   readonly ttlMs?: number | undefined
-  /** Shown to others; default: the client's `owner`. */
+  /** The default `owner` of its locks. Default: the client's. */
+  readonly owner?: string | undefined
+  /** Shown to others; default: `owner`. */
   readonly name?: string | undefined
   /** Shown to others; at most 4 KiB as JSON. */
   readonly metadata?: Readonly<Record<string, unknown>> | undefined
   /** Default: the client's. */
   readonly onLost?: OnLost | undefined
 }
+
+/** A lock in a session has the session's TTL and `onLost`. */
+export type InSession<Options> = Omit<Options, 'ttlMs' | 'onLost'>
 
 /** Keeps many locks alive with one renewal; they are all lost with the session. Disposing of it closes it. */
 export interface Session extends AsyncDisposable {
@@ -206,9 +212,9 @@ export interface Session extends AsyncDisposable {
   /** Throws `lock_lost` unless the session is certainly alive now. */
   assertHeld(): void
   /** Like `acquire` of the client. The lock lives until it is released or the session ends. */
-  acquire(name: string, options?: Omit<AcquireOptions, 'ttlMs' | 'onLost'>): Promise<ClientLock>
+  acquire(name: string, options?: InSession<AcquireOptions>): Promise<ClientLock>
   /** Like `tryAcquire` of the client: null if somebody else held the lock at every attempt. */
-  tryAcquire(name: string, options?: Omit<TryAcquireOptions, 'ttlMs' | 'onLost'>): Promise<ClientLock | null>
+  tryAcquire(name: string, options?: InSession<TryAcquireOptions>): Promise<ClientLock | null>
   /** Releases all its locks and leaves all queues. */
   close(options?: CallOptions): Promise<void>
 }
@@ -216,7 +222,7 @@ export interface Session extends AsyncDisposable {
 /** A session as the client gives it. `Session` has only what the first release had, because programs implement it, too. */
 export interface ClientSession extends Session {
   /** Like `acquireAll` of the client. */
-  acquireAll(names: readonly string[], options?: Omit<AcquireAllOptions, 'ttlMs' | 'onLost'>): Promise<LockGroup>
+  acquireAll(names: readonly string[], options?: InSession<AcquireAllOptions>): Promise<LockGroup>
 }
 
 export interface AdoptOptions extends CallOptions, Pick<AcquireOptions, 'ttlMs' | 'onLost'> {}
@@ -261,7 +267,10 @@ export interface LockInfo {
   readonly waitingForSeveral?: readonly SeveralWaiter[] | undefined
 }
 
-export interface LeadOptions extends Pick<AcquireOptions, 'ttlMs' | 'owner' | 'onLost'> {
+export interface LeadOptions extends Omit<
+  AcquireOptions,
+  'waitMs' | 'timeoutMs' | keyof ShareOptions | keyof RunOptions
+> {
   /** Returned to anybody who asks for the leader, such as an address. At most 4 KiB as JSON. */
   readonly value?: unknown
   /** Ends the candidacy: the work is asked to stop, and the office given up when it has ended. */
@@ -279,7 +288,7 @@ export interface LeaderInfo {
   readonly value: unknown
 }
 
-export interface ElectOptions {
+export interface ElectOptions extends HoldingOptions, Pick<AcquireOptions, 'metadata' | 'timeoutMs'> {
   /** Returned to anybody who asks for the leader, such as an address. At most 4 KiB as JSON. */
   readonly value?: unknown
   /** How long after its last renewal a crashed leader is replaced. Default: the client's. */

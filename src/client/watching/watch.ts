@@ -4,6 +4,7 @@ import { checkCall } from '../locks/arguments.ts'
 import type { ClientContext } from '../locks/client-context.ts'
 import type { Holder } from '../shared/errors.ts'
 import { mustBe } from '../shared/invalid.ts'
+import { checkOptions } from '../shared/option-table.ts'
 import { checkLockName } from '../shared/options.ts'
 import { listenTo, Stopper } from '../shared/stop-signal.ts'
 import type { StopSignal } from '../shared/stop-signal.ts'
@@ -19,7 +20,8 @@ export function watch(
   watched: Watched,
   options: WatchOptions,
 ): AsyncGenerator<WatchEvent, void> {
-  checkWatch(watched, options)
+  checkWatched(watched)
+  checkOptions('watch', options)
   context.scope.throwIfOver()
   const { after, state } = options
   return whileWanted(context, options, async function* (signal) {
@@ -33,8 +35,7 @@ export function observe(
   name: string,
   options: ObserveOptions,
 ): AsyncGenerator<LeaderInfo | null, void> {
-  checkLockName(name)
-  checkCall(options)
+  checkCall('observe', name, options)
   context.scope.throwIfOver()
   return whileWanted(context, options, async function* (signal) {
     let wasVacant = false
@@ -87,7 +88,7 @@ async function* whileWanted<Item>(
   }
 }
 
-function checkWatch(watched: unknown, options: WatchOptions): void {
+function checkWatched(watched: unknown): void {
   if (typeof watched !== 'object' || watched === null) checkLockName(watched)
   else {
     const prefix = 'prefix' in watched ? watched.prefix : undefined
@@ -95,8 +96,4 @@ function checkWatch(watched: unknown, options: WatchOptions): void {
     // These are no names, but names can begin so.
     if (!['', '.', '..'].includes(prefix)) checkLockName(prefix)
   }
-  checkCall(options)
-  const { after = null, state = true } = options
-  if (after !== null && typeof after !== 'string') throw mustBe('after', 'the id of an event', after)
-  if (typeof state !== 'boolean') throw mustBe('state', 'true or false', state)
 }

@@ -1,0 +1,88 @@
+// Parses the addresses of nodes: the client's `endpoints` option, and the lists in HOLDFAST_ENDPOINTS and `--endpoints`.
+// Every function returns origins as `new URL(..).origin` writes them, and throws an `invalid_option` that names the cause.
+import { invalid, mustBe } from './invalid.ts'
+
+const example = 'http://10.0.0.1:7100'
+
+/**
+ * Parses a list that is separated by commas, semicolons or white space. An entry without a scheme takes that of the other
+ * entries, or else `http://`, so a list that starts with `https://` never sends a key in clear text.
+ */
+export function parseEndpointList(text: string): readonly string[] {
+  // A password may contain a separator, so this is checked before any part of the list is quoted in a message.
+  checkNoPassword(text)
+  const entries = text.split(/[\s,;]+/).filter((entry) => entry !== '')
+  if (entries.length === 0) throw invalid('endpoints', `the list has no address; write one like ${example}`)
+  const schemes = new Set(entries.flatMap((entry) => /^https?:\/\//i.exec(entry)?.[0].toLowerCase() ?? []))
+  const [scheme = 'http://'] = schemes
+  for (const entry of entries) checkSpelling(entry)
+  const origins = entries.map((entry) => {
+    if (entry.includes('://')) return parseEndpoint(entry)
+    if (schemes.size > 1) throw malformed(entry, 'needs a scheme, because the list has both http:// and https://')
+    if (!hasPort(entry) && entries.some(hasPort)) throw malformed(entry, 'has no port; give every address its own port')
+    return originOrThrow(`${scheme}${entry}`, entry)
+  })
+  return [...new Set(origins)]
+}
+
+/** Parses the `endpoints` option, in which every entry needs its scheme. */
+export function parseEndpointArray(endpoints: unknown): readonly string[] {
+  if (!Array.isArray(endpoints) || endpoints.length === 0)
+    throw invalid('endpoints', `must be an array of at least one address, such as ['${example}']`)
+  return [...new Set(endpoints.map((endpoint: unknown) => parseEndpoint(endpoint)))]
+}
+
+export function parseEndpoint(endpoint: unknown): string {
+  if (typeof endpoint !== 'string') throw mustBe('endpoints', 'an array of strings', endpoint)
+  const entry = endpoint.trim()
+  checkNoPassword(entry)
+  if (/[\s,;]/.test(entry)) throw malformed(entry, 'contains a separator; put each address into an element of its own')
+  checkSpelling(entry)
+  if (!/^https?:\/\//i.test(entry)) throw malformed(entry, 'must start with http:// or https://')
+  return originOrThrow(entry, entry)
+}
+
+/** The origin of a URL; null if it is not HTTP, or has more than an origin. Never throws. */
+export function originOf(text: string): string | null {
+  if (!URL.canParse(text)) return null
+  const { protocol, username, password, pathname, search, hash, hostname, origin } = new URL(text)
+  if (protocol !== 'http:' && protocol !== 'https:') return null
+  return hostname === '' || `${username}${password}${search}${hash}` !== '' || pathname !== '/' ? null : origin
+}
+
+/** Mistakes that the URL parser would accept as a host name, or reject without a reason. */
+const misspellings: readonly (readonly [RegExp, string])[] = [
+  [/["'`\u2018-\u201f]/, 'contains a quotation mark; write the addresses without quotes or brackets'],
+  [/^[^/]*=/, 'has a name before the address; leave out "name=", and use the HTTP port of the node'],
+  [/^-/, 'starts with a dash; the address may be missing'],
+  [/^(?:\w+:\/\/)?(?::\d*|\d+)\/?$/, `has no host; write an address like ${example}`],
+  [/^https?(?!:\/\/|:\d)[:/]/i, 'has a malformed scheme; write http:// or https://'],
+  [/^(?:\w+:\/\/)?[\da-f]*(?::[\da-f]*){2,}$/i, 'has too many colons; write an IPv6 address like [::1]:7100'],
+]
+
+function checkSpelling(entry: string): void {
+  for (const [pattern, why] of misspellings) if (pattern.test(entry)) throw malformed(entry, why)
+}
+
+function checkNoPassword(text: string): void {
+  if (text.includes('@'))
+    throw invalid('endpoints', 'an address cannot have a user name or password; pass a key in HOLDFAST_KEY')
+}
+
+function originOrThrow(url: string, entry: string): string {
+  const origin = originOf(url)
+  if (origin !== null && /^(?:[\w.-]+|\[.*\])$/.test(new URL(origin).hostname)) return origin
+  if (/:\/\/[^/?#]+\/?[/?#]./.test(url))
+    throw malformed(entry, 'has a path or query; write only the scheme, host and port')
+  if (/:\/\/(?:[\w.-]+|\[.*\]):./.test(url))
+    throw malformed(entry, 'has an invalid port; it must be a number up to 65535')
+  throw malformed(entry, `has no valid host; write an address like ${example}`)
+}
+
+function hasPort(entry: string): boolean {
+  return /:\d+\/?$/.test(entry)
+}
+
+function malformed(entry: string, why: string): Error {
+  return invalid('endpoints', `${JSON.stringify(entry.length > 80 ? `${entry.slice(0, 80)}..` : entry)} ${why}`)
+}

@@ -1,0 +1,214 @@
+// The options of every public call, each with the check of its value. An option that a call lists takes effect. One that
+// only other calls list is ignored with a process warning, because programs pass one object to several calls. Any other
+// name is a typo and is rejected: `ttl` or `onlost` would give a lock that behaves differently from what its user expects.
+import type { ObserveOptions, WatchOptions } from './event-types.ts'
+import { checkHolding } from './holding.ts'
+import type { BreakOptions, HoldingOptions } from './holding.ts'
+import { invalid, mustBe } from './invalid.ts'
+import type { OnceOptions, ScheduleOptions } from './job-types.ts'
+import {
+  checkFunction,
+  checkLabel,
+  checkMetadata,
+  checkOnLost,
+  checkShare,
+  checkTimeout,
+  checkToken,
+  checkTtl,
+  checkWait,
+  ttlMaxMs,
+} from './options.ts'
+import { checkRun } from './runs.ts'
+import type { ReleaseOptions } from './runs.ts'
+import type { AcquireAllOptions } from './several.ts'
+import type {
+  AcquireOptions,
+  AdoptOptions,
+  CallOptions,
+  ClientOptions,
+  ElectOptions,
+  InSession,
+  LeadOptions,
+  SessionOptions,
+  TryAcquireOptions,
+} from './types.ts'
+
+/** Throws `invalid_option`. It is only called for an option that is not undefined. */
+type Check = (value: unknown, given: { readonly name: string; readonly options: TryAcquireOptions }) => void
+
+/** The compiler finds an option of the public type that is missing in the table. */
+type Checks<Options> = Readonly<Record<keyof Options, Check>>
+
+const checkedWhereUsed: Check = () => {}
+const callback: Check = (value, { name }) => checkFunction(name, value)
+const owner: Check = (value) => checkLabel('owner', value)
+const sharing: Check = (_, { options }) => checkShare(options)
+const running: Check = (_, { options }) => checkRun(options)
+const ofRun: Check = (_, { options }) => {
+  checkShare(options)
+  checkRun({ ...options, once: 'run' })
+}
+const singleLockOnly: Check = (value, { name }) => {
+  if (name !== 'mode' || value !== 'exclusive')
+    throw invalid(name, 'is only for a single lock; take the locks one by one, in the order of their names')
+}
+
+const signal = rule('an AbortSignal of Node.js itself', (value) => value instanceof AbortSignal)
+const call = { signal, timeoutMs: checkTimeout } satisfies Checks<CallOptions>
+const lease = { ttlMs: checkTtl, onLost: checkOnLost }
+const holding = {
+  maxHoldMs: (_, { options }) => checkHolding(options),
+  lockDelayMs: (_, { options }) => checkHolding(options),
+} satisfies Checks<HoldingOptions>
+const grant = { ...call, ...holding, owner, metadata: checkMetadata }
+const minHoldMs = rule(
+  `a number of milliseconds from 0 to ${ttlMaxMs}`,
+  (ms) => Number(ms) >= 0 && Number(ms) <= ttlMaxMs,
+)
+/** A long wait gets a session of its own, so every length is allowed. */
+const waitMs: Check = (value) => checkWait(value, { hasSession: true })
+const value: Check = (given) => checkMetadata({ value: given })
+
+const oneLock = {
+  ...grant,
+  minHoldMs,
+  mode: sharing,
+  limit: sharing,
+  permits: sharing,
+  once: running,
+  maxAttempts: running,
+}
+/** `lead` waits forever, so a time limit on top of the wait would mean nothing. */
+const { timeoutMs: _timeoutMs, ...withoutTimeout } = oneLock
+const multiLock = {
+  ...grant,
+  minHoldMs,
+  waitMs,
+  mode: singleLockOnly,
+  limit: singleLockOnly,
+  permits: singleLockOnly,
+  once: singleLockOnly,
+  maxAttempts: singleLockOnly,
+}
+const run = { ...grant, ...lease, minHoldMs, mode: ofRun, limit: ofRun, permits: ofRun, maxAttempts: ofRun }
+const acquire = { ...oneLock, ...lease, waitMs } satisfies Checks<AcquireOptions>
+const tryAcquire = { ...oneLock, ...lease, retry: checkRetry } satisfies Checks<TryAcquireOptions>
+const acquireAll = { ...multiLock, ...lease } satisfies Checks<AcquireAllOptions>
+
+const checkedCalls = {
+  LockClient: {
+    ...lease,
+    ...holding,
+    owner,
+    timeoutMs: checkTimeout,
+    onTrouble: callback,
+    endpoints: checkedWhereUsed,
+    key: checkedWhereUsed,
+    keyFile: checkedWhereUsed,
+    caFile: checkedWhereUsed,
+    followLeader: checkedWhereUsed,
+  } satisfies Checks<ClientOptions>,
+  acquire,
+  withLock: acquire,
+  tryAcquire,
+  tryWithLock: tryAcquire,
+  acquireAll,
+  withLocks: acquireAll,
+  once: { ...run, waitMs } satisfies Checks<OnceOptions>,
+  schedule: {
+    ...run,
+    catchUpMs: rule('a number of milliseconds, 0 or more', (ms) => typeof ms === 'number' && ms >= 0),
+    retryMs: rule('a number of milliseconds above 0', (ms) => typeof ms === 'number' && ms > 0),
+    onError: callback,
+  } satisfies Checks<ScheduleOptions>,
+  elect: { ...grant, ttlMs: checkTtl, value, onElected: callback, onLost: callback } satisfies Checks<ElectOptions>,
+  lead: { ...withoutTimeout, ...lease, value, onError: callback } satisfies Checks<LeadOptions>,
+  session: { ...grant, ...lease, name: (text) => checkLabel('name', text) } satisfies Checks<SessionOptions>,
+  adopt: { ...call, ...lease } satisfies Checks<AdoptOptions>,
+  break: { ...call, token: checkToken, reason: (text) => checkLabel('reason', text) } satisfies Checks<BreakOptions>,
+  inspect: call,
+  leader: call,
+  runs: call,
+  observe: { signal } satisfies Checks<ObserveOptions>,
+  watch: {
+    signal,
+    after: rule('the id of an event', (id) => id === null || typeof id === 'string'),
+    state: rule('true or false', (state) => typeof state === 'boolean'),
+  } satisfies Checks<WatchOptions>,
+  close: { timeoutMs: checkTimeout },
+  'session.acquire': { ...oneLock, waitMs } satisfies Checks<InSession<AcquireOptions>>,
+  'session.tryAcquire': { ...oneLock, retry: checkRetry } satisfies Checks<InSession<TryAcquireOptions>>,
+  'session.acquireAll': multiLock satisfies Checks<InSession<AcquireAllOptions>>,
+  'lock.proclaim': call,
+  'election.proclaim': call,
+}
+
+/** These calls give something up, which a wrong option must not prevent. Even an unknown name only causes a warning. */
+const ending = { signal: checkedWhereUsed, timeoutMs: checkedWhereUsed } satisfies Checks<CallOptions>
+const endingCalls = {
+  'lock.release': { ...ending, outcome: checkedWhereUsed } satisfies Checks<ReleaseOptions>,
+  'lock.downgrade': ending,
+  'group.release': ending,
+  'session.close': ending,
+  'election.resign': ending,
+}
+
+const table = { ...checkedCalls, ...endingCalls }
+
+export type CallName = keyof typeof table
+export type OptionName = { [Name in CallName]: keyof (typeof table)[Name] }[CallName]
+
+const optionNames: ReadonlySet<string> = new Set(Object.values(table).flatMap((checks) => Object.keys(checks)))
+const warned = new Set<string>()
+
+/** Throws `invalid_option` for a wrong value or an unknown name, and warns of options that this call ignores. */
+export function checkOptions(called: CallName, options: unknown): void {
+  const isEnding = Object.hasOwn(endingCalls, called)
+  if (typeof options !== 'object' || options === null) {
+    // A bare TTL, which other clients accept, would otherwise count as no options at all.
+    if (isEnding) return
+    throw mustBe('options', 'an object', options)
+  }
+  const checks: Readonly<Record<string, Check>> = table[called]
+  for (const [name, given] of Object.entries(options)) {
+    if (given === undefined || Object.hasOwn(checks, name)) continue
+    if (!optionNames.has(name) && !isEnding) throw unknownOption(called, name)
+    warnOnce(called, name)
+  }
+  for (const name in checks) {
+    const given: unknown = Reflect.get(options, name)
+    if (given !== undefined) checks[name]?.(given, { name, options })
+  }
+}
+
+function unknownOption(called: CallName, name: string): Error {
+  const candidates = [...Object.keys(table[called]), ...optionNames]
+  const meant = candidates.find((candidate) => candidate.toLowerCase().startsWith(name.toLowerCase()))
+  return invalid(name, `there is no such option${meant === undefined ? '' : `; did you mean ${meant}?`}`)
+}
+
+function warnOnce(called: CallName, name: string): void {
+  // Unknown names share one warning per call, so that the set stays small.
+  const key = optionNames.has(name) ? `${called} ${name}` : called
+  if (warned.has(key)) return
+  warned.add(key)
+  const others = Object.entries(table).flatMap(([other, checks]) => (Object.hasOwn(checks, name) ? [other] : []))
+  const advice = others.length === 0 ? 'There is no such option' : `It is an option of ${others.join(', ')}`
+  process.emitWarning(`${called}() ignores the option ${name}. ${advice}`, {
+    type: 'HoldfastWarning',
+    code: 'HOLDFAST_IGNORED_OPTION',
+  })
+}
+
+function rule(expected: string, isMet: (value: unknown) => boolean): Check {
+  return (given, { name }) => {
+    if (!isMet(given)) throw mustBe(name, expected, given)
+  }
+}
+
+function checkRetry(retry: unknown): void {
+  const { attempts, minMs = 0, maxMs = Infinity }: NonNullable<TryAcquireOptions['retry']> = Object(retry)
+  if (!(attempts >= 1)) throw mustBe('retry.attempts', 'a number, 1 or more', attempts)
+  if (!(minMs >= 0)) throw mustBe('retry.minMs', 'a number of milliseconds, 0 or more', minMs)
+  if (!(maxMs >= minMs)) throw mustBe('retry.maxMs', 'a number of milliseconds, minMs or more', maxMs)
+}

@@ -1,0 +1,204 @@
+// Every option is passed to every call. The test does not read the table: it compares what the client does with and
+// without the option, against scripted responses on virtual time.
+import t from 'tap'
+import { LockClient } from '../../../src/client/lock-client.ts'
+import type { RenewalOptions } from '../../../src/client/renewal/lease-manager.ts'
+import type { CallName, OptionName } from '../../../src/client/shared/option-table.ts'
+import { ManualLeaseManager } from '../../support/client/client-world.ts'
+import { granted, problem, VirtualEnvironment } from '../../support/client/virtual-environment.ts'
+import type { Scripted, Sent } from '../../support/client/virtual-environment.ts'
+
+const endpoints = ['http://a:7100']
+const warnings: string[] = []
+t.intercept(process, 'emitWarning', { value: (message: string) => void warnings.push(message) })
+
+/** What the current run has observed. */
+let trace: unknown[] = []
+const note = (what: string) => () => void trace.push(what)
+
+const samples: Record<OptionName, unknown> = {
+  endpoints: ['http://b:7100'],
+  // A real client rejects these three, which shows that it reads them. credentials.test.ts uses valid ones.
+  key: 'malformed',
+  keyFile: '/missing',
+  caFile: '/missing',
+  followLeader: false,
+  onTrouble: note('onTrouble'),
+  signal: AbortSignal.abort(),
+  timeoutMs: 900,
+  ttlMs: 7000,
+  onLost: 'kill',
+  owner: 'another owner',
+  name: 'another name',
+  metadata: { region: 'west' },
+  waitMs: 1234,
+  minHoldMs: 2000,
+  maxHoldMs: 50_000,
+  lockDelayMs: 3000,
+  mode: 'shared',
+  limit: 3,
+  permits: 2,
+  once: 'another run',
+  maxAttempts: 7,
+  outcome: 'failed',
+  retry: { attempts: 2 },
+  catchUpMs: 60_000,
+  retryMs: 500,
+  value: 'a value',
+  onElected: note('onElected'),
+  onError: note('onError'),
+  token: 5,
+  reason: 'a reason',
+  after: 'c.1.0',
+  state: false,
+}
+/** Options that are only valid or visible beside another one, which both runs get. */
+const companions: Partial<Record<string, object>> = {
+  permits: { limit: 3 },
+  maxAttempts: { once: 'a run' },
+  timeoutMs: { waitMs: 0 },
+}
+
+const work = (): void => {}
+const failing = (): never => {
+  throw new Error('the work failed')
+}
+/** Due just before the start, and twice after it. */
+const when = (after: Date) => [99_000, 101_000, 103_000].map((ms) => new Date(ms)).find((due) => due > after) ?? null
+async function elected(client: LockClient) {
+  const election = client.elect('x')
+  await election.elected()
+  return election
+}
+
+/** The options are typed as `{}`, as a shared object or JavaScript would pass them. */
+const calls: Record<CallName, (client: LockClient, options: {}) => unknown> = {
+  LockClient: (client, options) => new LockClient({ endpoints, ...options }).close().then(() => client.tryAcquire('x')),
+  acquire: (client, options) => client.acquire('x', options),
+  tryAcquire: (client, options) => client.tryAcquire('x', options),
+  withLock: (client, options) => client.withLock('x', work, options),
+  tryWithLock: (client, options) => client.tryWithLock('x', work, options),
+  acquireAll: (client, options) => client.acquireAll(['x', 'y'], options),
+  withLocks: (client, options) => client.withLocks(['x', 'y'], work, options),
+  once: (client, options) => client.once('x', 'a run', work, options),
+  schedule: (client, options) => client.schedule('x', when, failing, options),
+  elect: (client, options) => client.elect('x', options),
+  lead: (client, options) => {
+    let terms = 0
+    return client.lead('x', () => terms++ > 0 || failing(), options)
+  },
+  session: async (client, options) => (await client.session(options)).acquire('x'),
+  adopt: (client, options) => client.adopt('x', 1, options),
+  break: (client, options) => client.break('x', options),
+  inspect: (client, options) => client.inspect('x', options),
+  leader: (client, options) => client.leader('x', options),
+  runs: (client, options) => client.runs('x', options),
+  observe: (client, options) => client.observe('x', options).next(),
+  watch: (client, options) => client.watch('x', options).next(),
+  close: (client, options) => client.acquire('x').then(() => client.close(options)),
+  'session.acquire': async (client, options) => (await client.session()).acquire('x', options),
+  'session.tryAcquire': async (client, options) => (await client.session()).tryAcquire('x', options),
+  'session.acquireAll': async (client, options) => (await client.session()).acquireAll(['x', 'y'], options),
+  'session.close': async (client, options) => (await client.session()).close(options),
+  'lock.release': async (client, options) => (await client.acquire('x', { once: 'a run' })).release(options),
+  'lock.downgrade': async (client, options) => (await client.acquire('x')).downgrade(options),
+  'lock.proclaim': async (client, options) => (await client.acquire('x')).proclaim({}, options),
+  'group.release': async (client, options) => (await client.acquireAll(['x', 'y'])).release(options),
+  'election.proclaim': async (client, options) => (await elected(client)).proclaim(1, options),
+  'election.resign': async (client, options) => (await elected(client)).resign(options),
+}
+
+/** A request that only has to be sent gets a final error. */
+function respond(request: Sent, isBusy: boolean): Scripted {
+  const { path, method, fields } = request
+  const grant = { lock: 'x', token: 1, ttlMs: 30_000, validForMs: 29_900 }
+  if (path.endsWith('/acquire')) {
+    if (isBusy) return problem(423, 'lock_held')
+    const body = { ...Object(granted(request).body), ...(fields['once'] ? { run: fields['once'], attempt: 1 } : {}) }
+    const grants = ['x', 'y'].map((lock) => ({ lock, token: 1 }))
+    return { status: 200, body: 'locks' in fields ? { ...body, locks: grants } : body }
+  }
+  if (path === '/v1/sessions') return { status: 201, body: { session: 's', ...grant } }
+  if (method === 'DELETE') return { status: 204 }
+  if (path.endsWith('/renew')) return { status: 200, body: grant }
+  if (path.endsWith('/x/release')) return { status: 200, body: { ...grant, released: true } }
+  if (!path.endsWith('/check')) return problem(403, 'forbidden')
+  const holder = { token: 1, session: null, owner: null, mode: 'exclusive', sequence: 1, heldMs: 0, expiresInMs: 1 }
+  return { status: 200, body: { ...grant, valid: true, holders: [{ ...holder, metadata: null }] } }
+}
+
+class Environment extends VirtualEnvironment {
+  readonly leases = new ManualLeaseManager()
+  override nowMs = 100_000
+
+  override createLeaseManager(options?: RenewalOptions): ManualLeaseManager {
+    trace.push(options?.followLeader)
+    this.leases.clock = this.clock
+    return this.leases
+  }
+}
+
+/** Makes the call, lets its leases get late and lost, and returns everything that was observed. */
+async function observe(call: CallName, options: object, isBusy: boolean): Promise<string> {
+  trace = []
+  const environment = new Environment((request) => respond(request, isBusy))
+  const { leases, sent } = environment
+  const make = async () => {
+    const defaults = call === 'LockClient' ? options : {}
+    await calls[call](new LockClient({ endpoints, onTrouble: () => {}, ...defaults }, environment), options)
+  }
+  make().catch((error: unknown) => trace.push(Object(error).code))
+  await environment.pass(2000)
+  for (const lease of leases.held) {
+    lease.late?.({ kind: 'renewal_late', message: '' })
+    lease.lose()
+  }
+  await environment.pass(0)
+  const requests = sent.map(({ endpoint, path, fields, timeoutMs, atMs }) => [endpoint, path, fields, timeoutMs, atMs])
+  return JSON.stringify([trace, requests, leases.all.map(({ ttlMs, onLost }) => [ttlMs, onLost])])
+}
+
+async function verdictOf(call: CallName, name: string, sample: unknown): Promise<'effect' | 'rejected' | 'ignored'> {
+  const value = call === 'elect' && name === 'onLost' ? note('onLost') : sample
+  for (const isBusy of [false, true]) {
+    const given = await observe(call, { ...companions[name], [name]: value }, isBusy)
+    if (given.includes('invalid_option')) return 'rejected'
+    if (given !== (await observe(call, { ...companions[name] }, isBusy))) return 'effect'
+  }
+  return 'ignored'
+}
+
+const singleLock = ['mode', 'limit', 'permits', 'once', 'maxAttempts']
+const notForRuns = ['mode', 'limit', 'permits']
+const rejected: Partial<Record<CallName, readonly string[]>> = {
+  LockClient: ['key', 'keyFile', 'caFile'],
+  acquireAll: singleLock,
+  withLocks: singleLock,
+  'session.acquireAll': singleLock,
+  once: notForRuns,
+  schedule: notForRuns,
+}
+
+for (const call of Object.keys(calls) as CallName[]) {
+  t.test(`every option of ${call} takes effect, is rejected as a contradiction, or causes one warning`, async (t) => {
+    const verdicts = new Map<string, string>()
+    for (const [name, sample] of Object.entries(samples)) verdicts.set(name, await verdictOf(call, name, sample))
+    const having = (wanted: string) => [...verdicts].flatMap(([name, verdict]) => (verdict === wanted ? [name] : []))
+    const warnedOf = warnings.filter((text) => text.startsWith(`${call}() ignores`))
+    t.same(warnedOf.map((text) => /option (\w+)/.exec(text)?.[1] ?? '').sort(), having('ignored').sort())
+    t.same(having('rejected'), rejected[call] ?? [])
+  })
+}
+
+t.test('a warning names the calls that have the option', async (t) => {
+  t.ok(
+    warnings.includes(
+      'acquire() ignores the option retry. It is an option of tryAcquire, tryWithLock, session.tryAcquire',
+    ),
+  )
+})
+
+t.test('an unknown option does not prevent a release', async (t) => {
+  t.equal(await verdictOf('lock.release', 'timeout', 5), 'ignored')
+  t.equal(warnings.at(-1), 'lock.release() ignores the option timeout. There is no such option')
+})
