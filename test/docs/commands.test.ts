@@ -1,18 +1,22 @@
-// Runs all commands and programs that the documentation tells its reader to type, in their order. The pages use the
-// cluster of `./cluster.sh` on its default ports; here it has ports and data of its own.
+// Runs all commands and programs that the documentation tells its reader to type, in their order, and then once
+// more while another client holds their locks. The pages use the cluster of `./cluster.sh` on its default ports; here it
+// has ports and data of its own.
 import t from 'tap'
+import type { Test } from 'tap'
+import type { ChildProcess } from 'node:child_process'
 import { mkdirSync, mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { LockClient } from '../../src/client/index.ts'
 import { spawnForTest, whenTestIsGone } from '../support/processes/end-with-test.ts'
-import { freePortRange } from '../support/processes/process-cluster.ts'
+import { call, lockUrl, tokenIn } from '../support/processes/http-client.ts'
+import { freePortRange, until } from '../support/processes/process-cluster.ts'
 import { blocksOf, root } from './pages.ts'
 import type { Block } from './pages.ts'
 
 // There are many programs, and the machine may be busy.
 t.setTimeout(600_000)
 
-/** The first brings the cluster up and takes it down again. */
 const pages = [
   'docs/choosing.md',
   'README.md',
@@ -37,26 +41,33 @@ const environment = {
 /** Programs are written inside the package, so that they can import it by its name. */
 const programs = join(root, 'build', 'docs-programs')
 
-/** The test needs curl to fail on an HTTP error; a reader just sees the answer. */
-const strictCurl = 'curl() { command curl --fail-with-body "$@"; }'
+const url = `http://127.0.0.1:${httpBase + 1}`
+
+/** A reader's shell goes on after a failed command, and so does this one. The trap only reports it. */
+const reportFailures = `trap 'echo "command failed: $BASH_COMMAND" >&2' ERR`
+const failure = /command failed:|curl: \(|urn:holdfast:error:/
 
 interface Ended {
   readonly code: number | null
   readonly said: string
 }
 
-function run(program: string, args: readonly string[]): Promise<Ended> {
-  return new Promise((resolve) => {
-    const child = spawnForTest(program, args, { cwd: root, env: environment, stdio: ['ignore', 'pipe', 'pipe'] })
-    let said = ''
-    for (const stream of [child.stdout, child.stderr]) stream.on('data', (text: Buffer) => (said += text.toString()))
-    child.once('exit', (code) => resolve({ code, said }))
-  })
+type Running = Promise<Ended> & { readonly child: ChildProcess }
+
+function run(program: string, args: readonly string[]): Running {
+  const child = spawnForTest(program, args, { cwd: root, env: environment, stdio: ['ignore', 'pipe', 'pipe'] })
+  let said = ''
+  for (const stream of [child.stdout, child.stderr]) stream.on('data', (text: Buffer) => (said += text.toString()))
+  // Not `close`: the nodes that a block starts may keep its output open.
+  const ended = new Promise<Ended>((resolve) =>
+    child.once('exit', (code) => setImmediate(() => resolve({ code, said }))),
+  )
+  return Object.assign(ended, { child })
 }
 
-function runBlock({ page, line, language, text }: Block): Promise<Ended> {
+function runBlock({ page, line, language, text }: Block): Running {
   const here = text.replace(/127\.0\.0\.1:710(\d)/g, (_, number: string) => `127.0.0.1:${httpBase + Number(number)}`)
-  if (language === 'sh') return run('bash', ['-euo', 'pipefail', '-c', `${strictCurl}\n${here}`])
+  if (language === 'sh') return run('bash', ['-c', `${reportFailures}\n${here}`])
   const file = join(programs, `${page.replaceAll('/', '-')}-${line}.js`)
   writeFileSync(file, here)
   return run(process.execPath, [file])
@@ -84,11 +95,71 @@ t.test('npx holdfast in a clone that is built does not build it again', async (t
   t.equal(builtAt(), before)
 })
 
-for (const page of pages) {
-  t.test(`the commands and programs in ${page} work`, async (t) => {
-    for (const block of blocksOf(page)) {
-      const { code, said } = await runBlock(block)
-      t.equal(code, 0, `${page}:${block.line}\n${said}`)
-    }
-  })
+const blocks = pages.flatMap(blocksOf)
+const isLast = ({ text }: Block): boolean => text.includes('./cluster.sh down')
+/** Every lock that an example has taken. */
+const locks = new Set<string>()
+
+async function runAsWritten(t: Test, block: Block): Promise<void> {
+  const { code, said } = await runBlock(block)
+  t.ok(code === 0 && !failure.test(said), `${block.page}:${block.line} ended with ${code}\n${said}`)
 }
+
+t.test('the commands and programs work', async (t) => {
+  await using client = new LockClient({ endpoints: [url] })
+  const events = client.watch({ prefix: '' })
+  await events.next()
+  const collected = (async () => {
+    for await (const event of events) {
+      if (event.type !== 'granted') continue
+      if (event.lock === 'the end') return
+      locks.add(event.lock)
+    }
+  })()
+  for (const block of blocks) if (!isLast(block)) await runAsWritten(t, block)
+  await client.withLock('the end', () => collected)
+})
+
+t.test('the shutdown recipe exits with 0 after SIGTERM, and releases its lock', async (t) => {
+  const recipe = blocks.find(({ text }) => text.includes("process.once('SIGTERM'"))
+  if (recipe === undefined) throw new Error('no page has the recipe')
+  const endless = { ...recipe, text: recipe.text.replace(/setTimeout\(\d+/, 'setTimeout(600_000') }
+  await using client = new LockClient({ endpoints: [url] })
+  const working = runBlock(endless)
+  await until('the first works', () => client.leader('import'))
+  const waiting = runBlock(endless)
+  await until('the second waits', async () => (await client.inspect('import')).queueLength === 1)
+  for (const running of [waiting, working]) {
+    running.child.kill('SIGTERM')
+    t.same(await running, { code: 0, said: '' })
+  }
+  t.equal(await client.leader('import'), null)
+})
+
+t.test('no example renews, changes or releases a lock that another client holds', async (t) => {
+  await using client = new LockClient({ endpoints: [url] })
+  const tokens = new Map<string, number>()
+  for (const lock of locks) {
+    await call(`${url}/v1/jobs/${encodeURIComponent(lock)}`, { method: 'DELETE' })
+    // The second break ends a lock delay.
+    while ((await client.inspect(lock)).holders.length > 0) await client.break(lock)
+    tokens.set(lock, tokenIn(await call(lockUrl(url, lock, 'acquire'), { body: { ttlMs: 600_000 } })))
+  }
+  // Programs that use the client never handle a token. All others run at once, because each waits for seconds.
+  const byHand = blocks.filter((block) => !isLast(block) && !block.text.includes("from 'holdfast"))
+  // A run of a job would stand by for a day.
+  const finite = byHand.map((block) => ({
+    ...block,
+    text: block.text.replaceAll('run --once', 'run --wait 1s --once'),
+  }))
+  await Promise.all(finite.map(runBlock))
+  t.ok(tokens.has('report'))
+  for (const [lock, token] of tokens) {
+    const [holder] = (await client.inspect(lock)).holders
+    t.match(holder, { token, metadata: null, silentMs: holder?.heldMs }, lock)
+  }
+})
+
+t.test('the last command takes the cluster down', async (t) => {
+  for (const block of blocks.filter(isLast)) await runAsWritten(t, block)
+})
