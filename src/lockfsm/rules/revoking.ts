@@ -19,7 +19,7 @@ import { announceRevocation } from './events.ts'
 import { heldBy, stale } from './grants.ts'
 import { serveAll, settleLock, takeDismissal } from './queue.ts'
 import { isRest } from './rest.ts'
-import { waitsInOrder } from './session-end.ts'
+import { grantsInOrder, waitsInOrder } from './session-end.ts'
 import { liveSession } from './sessions.ts'
 import { awaitedBy } from './several.ts'
 import { hasRoomForRevoked, tellSession } from './taken-grants.ts'
@@ -43,7 +43,7 @@ export function revokeLock(step: Step, command: RevokeLock & OnBehalf): Result {
   const revocation = { reason }
   for (const session of sessions.keys()) stopRenewals(state, session, revocation)
   for (const grant of fresh) revokeGrant(state, grant, revocation)
-  dismissWaits(step, sessions.keys())
+  windDown(step, sessions.keys(), revocation)
   return resultOf(state, command, grants)
 }
 
@@ -51,7 +51,7 @@ export function revokeRenewals(step: Step, { session: id, reason }: RevokeRenewa
   const session = liveSession(step.state, id)
   if (typeof session === 'string' || session.revocation !== null) return done
   stopRenewals(step.state, session, { reason })
-  dismissWaits(step, [session])
+  windDown(step, [session], { reason })
   return done
 }
 
@@ -99,16 +99,22 @@ function stopRenewals(state: LockState, session: Session, revocation: Revocation
 }
 
 /**
- * The waits of revoked sessions leave their queues, so that other locks are not granted to a client that has to stop. An
- * entry ends only so many. The others end with their session, and a grant to one of them has the session's final deadline.
+ * The waits of revoked sessions leave their queues, so that other locks are not granted to a client that has to stop, and
+ * each of their grants gets its event. An entry handles only so many requests. The others are safe without it: they end
+ * with their session, whose deadline no longer moves.
  */
-function dismissWaits(step: Step, sessions: Iterable<Session>): void {
+function windDown(step: Step, sessions: Iterable<Session>, revocation: Revocation): void {
   const touched = new Set<Lock>()
   for (const session of sessions) {
     for (const wait of waitsInOrder(session.requests.values())) {
       if (!takeDismissal(step)) break
       endWait(step, wait, 'session_ended')
       for (const lock of awaitedBy(step.state, wait)) touched.add(lock)
+    }
+    for (const grant of grantsInOrder(session.requests.values())) {
+      if (grant.terms.revocation !== null || isRequestOver(grant, step.state.time)) continue
+      if (!takeDismissal(step)) break
+      revokeGrant(step.state, grant, revocation)
     }
   }
   serveAll(step, touched)

@@ -3,7 +3,7 @@
 // lists the recent ones, so that the client can act on the response alone, even while its event loop is blocked.
 //
 // A grant stays in the list until the deadline that the session had when the grant was taken. By then the client has
-// either received a renewal with the list, or has let its own deadline pass.
+// either received a renewal with the list, or has let its own deadline pass (H73).
 import { changeSession } from '../state/changes.ts'
 import { bytesOf } from '../state/footprint.ts'
 import type { LockState, Request, Session, TakenGrant } from '../state/state.ts'

@@ -125,6 +125,10 @@ t.test(
     table.at(10_000)
     t.match(table.revoke(), { endsInMs: 20_000, sessionCount: 1, sessions: [{ session, requests: 2 }] })
     t.match(table.answer(wait), { code: 'session_ended' })
+    t.same(
+      eventsOf(table.state).map(({ type, lock }) => `${type} ${lock}`),
+      ['revoked x', 'left z', 'revoked y'],
+    )
     table.reload()
     const revoked = { revoked: true, reason: 'stuck' }
     t.same(table.renewal(session), { session, refusal: 'session_ended', ...revoked })
