@@ -9,6 +9,7 @@ import { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
 import { TransientMap } from '../../transient.ts'
 import { LineError, LineReader } from '../../lines.ts'
+import type { HintedConnection } from '../../node/events/renewal-hints.ts'
 import type { Caller } from '../access/gate.ts'
 import { appliedIndex, leaderUrl } from '../backend.ts'
 import type { Backend } from '../backend.ts'
@@ -46,7 +47,7 @@ interface Line {
   readonly body: unknown
 }
 
-export class CallsConnection implements LineConnection {
+export class CallsConnection implements LineConnection, HintedConnection {
   readonly headers: IncomingHttpHeaders
   readonly #backend: Backend
   readonly #table: CallTable
@@ -98,6 +99,14 @@ export class CallsConnection implements LineConnection {
 
   get appliedIndex(): number {
     return appliedIndex(this.#backend)
+  }
+
+  get identity(): string | null {
+    return this.#backend.gate.standingOf(this.#caller).identity?.name ?? null
+  }
+
+  sendHint(json: string): void {
+    if (this.isOpen && !this.isFull) this.#socket.write(`{"renew":${json}}\n`)
   }
 
   answered(reply: LineReply, line: string): void {

@@ -8,8 +8,10 @@
 // pipelined behind the offer in the same packet.
 import type { IncomingMessage } from 'node:http'
 import type { Duplex } from 'node:stream'
+import { since } from '../../lockfsm/state/version.ts'
 import type { Caller } from '../access/gate.ts'
 import type { App, Backend } from '../backend.ts'
+import { callerHeader } from '../caller-words.ts'
 import type { Connections } from '../connections.ts'
 import type { HttpServer } from '../http-server.ts'
 import type { Origins } from '../origin.ts'
@@ -56,7 +58,13 @@ export function acceptSwitches(app: App, backend: Backend, { server, table, orig
   ): void {
     const connection = new CallsConnection(backend, table, { socket, headers, caller })
     connections.add(connection)
-    socket.once('close', () => connections.delete(connection))
+    // An older client may not expect a line that belongs to no call.
+    const hinted = Number(headers[callerHeader]) >= since.revoke ? backend.node.replica?.events.hints.connections : null
+    hinted?.add(connection)
+    socket.once('close', () => {
+      connections.delete(connection)
+      hinted?.delete(connection)
+    })
     socket.write(`HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: ${callsProtocol}\r\n\r\n`)
     connection.begin(first)
   }

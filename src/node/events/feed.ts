@@ -9,6 +9,7 @@ import { PacedWork } from './paced-work.ts'
 import type { Cursor, DropReason, Page } from './page.ts'
 import { EventReader } from './reader.ts'
 import type { Interest } from './reader.ts'
+import { RenewalHints } from './renewal-hints.ts'
 import type { Moment } from './slot.ts'
 import { Topics } from './topics.ts'
 import type { Topic } from './topics.ts'
@@ -56,6 +57,7 @@ interface Round {
 export class EventFeed {
   /** How many listeners were dropped because they did not read, for metrics. */
   tooSlow = 0
+  readonly hints: RenewalHints
   readonly #parts: FeedParts
   readonly #listeners = new Set<Listener>()
   readonly #topics = new Topics<Listener>()
@@ -68,6 +70,7 @@ export class EventFeed {
 
   constructor(parts: FeedParts) {
     this.#parts = parts
+    this.hints = new RenewalHints(parts.host)
     this.#work = new PacedWork(parts.host, () => this.#serveNext())
   }
 
@@ -106,6 +109,7 @@ export class EventFeed {
     // First, so that those who were idle go on before this entry.
     if (this.#listeners.size > 0) for (const event of lock.events) this.#topics.touch(event.lock, index, this.#wake)
     history.add(index, lock.events, this.#moment())
+    this.hints.take(lock.events)
   }
 
   /** To be called when a snapshot at `index` has replaced the lock table. Everybody gets a reset. */

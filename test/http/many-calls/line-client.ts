@@ -18,6 +18,7 @@ export interface LineAnswer {
   readonly cluster?: string | null
   readonly leader?: string | null
   readonly closed?: string
+  readonly renew?: object
 }
 
 export class LineClient {
@@ -41,11 +42,12 @@ export class LineClient {
   }
 
   /** Resolves when the protocol is switched. */
-  static async to(t: Test, app: App, key?: string): Promise<LineClient> {
+  static async to(t: Test, app: App, key?: string, version = 2): Promise<LineClient> {
     const socket = await open(await listen(app))
     t.teardown(() => socket.destroy())
     const client = new LineClient(socket)
-    socket.write(key === undefined ? offer : offer.replace('Host:', `Authorization: Bearer ${key}\r\nHost:`))
+    const authorization = key === undefined ? '' : `Authorization: Bearer ${key}\r\n`
+    socket.write(offer.replace('Holdfast-Api: 2', `${authorization}Holdfast-Api: ${version}`))
     await client.find(({ leader }) => leader !== undefined)
     return client
   }

@@ -93,3 +93,20 @@ t.test('revoking a whole session needs the permission to operate on all locks, a
     { identity: 'eve', act: 'revokeLock', object: { lock: 'a', reason }, owners: ['ann'], outcome: 'ok' },
   ])
 })
+
+t.test('a hint goes only to connections of the holder that know version 5', async (t) => {
+  const { app, as, keys } = await startGuarded(t, { ann: { operate: ['*'] }, bob: { operate: ['*'] } })
+  const [hinted, ...others] = [
+    await LineClient.to(t, app, keys.ann, 5),
+    await LineClient.to(t, app, keys.ann, 4),
+    await LineClient.to(t, app, keys.bob, 5),
+  ]
+  const token = tokenOf(await as('ann').lock('acquire', 'a', {}))
+  await as('bob').call('POST', '/v1/locks/a/revoke', {})
+  t.same(await hinted.find(({ renew }) => renew !== undefined), { renew: { tokens: [token], sessions: [] } })
+  for (const lines of others) {
+    lines.send({ id: 1, method: 'GET', path: '/v1/locks/a' })
+    await lines.answer(1)
+    t.notOk(lines.lines.some(({ renew }) => renew !== undefined))
+  }
+})

@@ -1,0 +1,71 @@
+// Tells clients on multiplexed connections that a lock was revoked or broken, so that its holder renews at once and
+// learns of it, instead of up to a third of its TTL later. A hint is best effort: safety never depends on it.
+//
+// A node does not know which connection belongs to a holder, so a hint goes to all connections of the holder's identity.
+// That is affordable because only operators cause hints, and because the pause between two rounds grows with the number
+// of connections.
+import type { EventFacts } from '../../lockfsm/state/event.ts'
+import type { Host } from '../host/host.ts'
+
+export interface HintedConnection {
+  /** Null for a caller without an identity. */
+  readonly identity: string | null
+  /** All connections of an identity get the same JSON text. */
+  sendHint(json: string): void
+}
+
+interface Hint {
+  readonly tokens: number[]
+  readonly sessions: Set<string>
+}
+
+/** In one hint. The holders of further grants find out at their regular renewals. */
+const namedMax = 1000
+const pauseMinMs = 50
+const connectionsPerMs = 10
+
+export class RenewalHints {
+  readonly connections = new Set<HintedConnection>()
+  /** By the identity of the holders. */
+  readonly #pending = new Map<string | null, Hint>()
+  readonly #host: Host
+  #isScheduled = false
+
+  constructor(host: Host) {
+    this.#host = host
+  }
+
+  /** Takes the events of one entry. The hints are sent later, outside the node's turn. */
+  take(events: readonly EventFacts[]): void {
+    if (this.connections.size === 0) return
+    for (const { type, token, session, terms } of events) {
+      if ((type !== 'revoked' && type !== 'broken') || token === null) continue
+      const hint: Hint = this.#pending.get(terms.identity) ?? { tokens: [], sessions: new Set() }
+      this.#pending.set(terms.identity, hint)
+      if (hint.tokens.length + hint.sessions.size >= namedMax) continue
+      if (session === null) hint.tokens.push(token)
+      else hint.sessions.add(session)
+      this.#sendAfter(0)
+    }
+  }
+
+  #sendAfter(delayMs: number): void {
+    if (this.#isScheduled) return
+    this.#isScheduled = true
+    this.#host.setTimer(delayMs, () => this.#send())
+  }
+
+  #send(): void {
+    this.#isScheduled = false
+    if (this.#pending.size === 0) return
+    const texts = new Map<string | null, string>()
+    for (const [identity, { tokens, sessions }] of this.#pending)
+      texts.set(identity, JSON.stringify({ tokens, sessions: [...sessions] }))
+    this.#pending.clear()
+    for (const connection of this.connections) {
+      const json = texts.get(connection.identity)
+      if (json !== undefined) connection.sendHint(json)
+    }
+    this.#sendAfter(Math.max(pauseMinMs, this.connections.size / connectionsPerMs))
+  }
+}
