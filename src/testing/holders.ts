@@ -31,9 +31,13 @@ export async function endHold(members: Members, { lock, token, session }: Holder
   if (![200, 204, 412].includes(status)) throw unexpected(status, body)
 }
 
-/** The same for this grant alone, with a reason. */
-export async function breakHold(members: Members, { lock, token }: Holder, reason: string | undefined): Promise<void> {
-  const url = `/v1/locks/${encodeURIComponent(lock)}/break`
+/** Revokes or breaks this grant alone, as an operator does. It may be repeated, too. */
+export async function takeAway(
+  members: Members,
+  { lock, token }: Holder,
+  { how, reason }: { readonly how: 'revoke' | 'break'; readonly reason: string | undefined },
+): Promise<void> {
+  const url = `/v1/locks/${encodeURIComponent(lock)}/${how}`
   const { status, body } = await members.ask({ method: 'POST', url, payload: { token, reason } })
   if (status !== 200 && status !== 412) throw unexpected(status, body)
 }

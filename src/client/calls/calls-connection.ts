@@ -9,10 +9,15 @@ import { elapsedMs } from '../shared/clock.ts'
 import type { Instant, Time, Timer } from '../shared/clock.ts'
 import { ExchangeError } from './exchange.ts'
 import type { ExchangeAnswer, ExchangeFailure, ExchangeRequest } from './exchange.ts'
-import { isRecord } from './shapes.ts'
+import { isCount, isRecord, isText, listOf, shapeOf } from './shapes.ts'
+import type { Checked } from './shapes.ts'
 
 /** No answer to a call that changes something is nearly as long. */
 const lineBytesMax = 1024 * 1024
+
+const isRenewalHint = shapeOf({ tokens: listOf(isCount), sessions: listOf(isText) })
+/** Names grants and sessions from which a lock was just taken, so that their holder can renew them and find out. */
+export type RenewalHint = Checked<typeof isRenewalHint>
 
 export interface ExchangeEnds {
   answer(answer: ExchangeAnswer): void
@@ -40,6 +45,7 @@ export interface ConnectionEvents {
   late(call: Asked): void
   /** The first line has arrived: whatever lies between lets lines through. */
   opened(): void
+  hint(hint: RenewalHint): void
   /** No more calls can be sent. */
   closed(): void
 }
@@ -182,8 +188,9 @@ export class CallsConnection {
     call.ends.answer({ status, body, cluster: this.#cluster, leader: this.#leader, retryAfterMs })
   }
 
-  #onNews({ cluster, leader, closed }: Readonly<Record<string, unknown>>): void {
+  #onNews({ cluster, leader, closed, renew }: Readonly<Record<string, unknown>>): void {
     if (typeof closed === 'string') this.#whyClosed = closed
+    if (isRenewalHint(renew)) this.#events.hint(renew)
     if (leader === undefined) return
     this.#cluster = typeof cluster === 'string' ? cluster : null
     this.#leader = typeof leader === 'string' ? leader : null

@@ -5,7 +5,7 @@ import type { ClientRequest, IncomingMessage } from 'node:http'
 import type { Duplex } from 'node:stream'
 import type { Address } from './addresses.ts'
 import { CallsConnection } from './calls-connection.ts'
-import type { ExchangeEnds } from './calls-connection.ts'
+import type { ExchangeEnds, RenewalHint } from './calls-connection.ts'
 import { wasEstablished } from './connections.ts'
 import { exchangeAlone, ExchangeError, knownWords, whyFailed } from './exchange.ts'
 import type { ExchangeRequest } from './exchange.ts'
@@ -24,6 +24,7 @@ const declinedMs = 10_000
 export class Carrier {
   readonly #address: Address
   readonly #time: Time
+  readonly #onHint: (hint: RenewalHint) => void
   /** Open or being opened. */
   #connection: CallsConnection | null = null
   /** With which it was opened. */
@@ -31,7 +32,8 @@ export class Carrier {
   /** When single calls were last found to be the only way; null if they are not. */
   #declinedAt: Instant | null = null
 
-  constructor(address: Address, time: Time) {
+  constructor(address: Address, time: Time, onHint: (hint: RenewalHint) => void) {
+    this.#onHint = onHint
     this.#address = address
     this.#time = time
   }
@@ -75,6 +77,7 @@ export class Carrier {
     let opening: ClientRequest | null = null
     const connection = new CallsConnection(this.#time, {
       late: ({ asked, ends }) => this.#alone(asked, ends),
+      hint: this.#onHint,
       opened: () => {
         tooLong.cancel()
         opening = null

@@ -1,8 +1,8 @@
-// The calls about the end of grants that go beyond releasing one: releasing several together, breaking a lock, and asking
+// The calls about the end of grants that go beyond releasing one: releasing several together, revoking or breaking a lock, and asking
 // what became of a token.
 import type { StoreEnding } from '../shared/endings.ts'
-import { HoldfastError } from '../shared/errors.ts'
-import type { BreakOptions, Broken } from '../shared/holding.ts'
+import { HoldfastError, isHoldfastError } from '../shared/errors.ts'
+import type { BreakOptions, Broken, Revoked, RevokeOptions } from '../shared/holding.ts'
 import { checkLabel, checkLockName } from '../shared/options.ts'
 import type { NamedGrant } from './acquisition.ts'
 import * as answers from './answers.ts'
@@ -49,6 +49,24 @@ export class EndingCalls {
     }
   }
 
+  /** Retried only with a token. Without one, a second attempt could hit the next holder (H57). */
+  async revoke(lock: string, asked: Pick<RevokeOptions, 'token' | 'reason'> & Terms): Promise<Revoked> {
+    const { token, reason } = asked
+    checkLockName(lock)
+    if (reason !== undefined) checkLabel('reason', reason)
+    const path = `/v1/locks/${encodeURIComponent(lock)}/revoke`
+    const call = {
+      method: 'POST',
+      path,
+      body: { token, reason },
+      check: answers.about(answers.isRevoked, { lock }),
+    } as const
+    const effect = token === undefined ? 'once' : 'repeatable'
+    const { result } = await this.#send(call, asked, { effect, about: { lock } }).catch(explainOlderNode)
+    const { revoked, endsInMs, holders, sessionCount, sessions } = result
+    return { revoked, endsInMs, holders, sessionCount, sessions }
+  }
+
   /** Not sent again once it may have been done: a second time it would hit the next holder (H57). */
   async break(lock: string, asked: Pick<BreakOptions, 'token' | 'reason'> & Terms): Promise<Broken> {
     const { token, reason } = asked
@@ -70,4 +88,13 @@ export class EndingCalls {
     const call = { method: 'POST', path, body: { token }, check: answers.isChecked } as const
     return (await this.#send(call, terms, { effect: 'none' })).result
   }
+}
+
+/** A node of an earlier release knows neither the route for revoking a lock nor the option for revoking a session. */
+export function explainOlderNode(cause: unknown): never {
+  if (!isHoldfastError(cause)) throw cause
+  const isUnknown = cause.code === 'not_found' || (cause.code === 'invalid_request' && cause.details.field === 'revoke')
+  if (!isUnknown) throw cause
+  const message = 'invalid_request: revoke needs cluster version 5: upgrade every node, then finalize the upgrade'
+  throw new HoldfastError('invalid_request', message, { details: { field: 'revoke' }, cause })
 }

@@ -2,6 +2,7 @@
 import { systemClock, systemTimers } from '../shared/clock.ts'
 import type { Time } from '../shared/clock.ts'
 import { Addresses } from './addresses.ts'
+import type { RenewalHint } from './calls-connection.ts'
 import { Carrier } from './carrier.ts'
 import type { ExchangeAnswer, ExchangeRequest } from './exchange.ts'
 import { Credentials } from '../shared/credentials.ts'
@@ -17,6 +18,8 @@ export function processParts(credentials?: CredentialSources): ExchangeParts {
 }
 
 export class Exchanges {
+  /** Called when a node suggests early renewals. */
+  onHint: (hint: RenewalHint) => void = () => {}
   readonly #parts: ExchangeParts
   readonly #carriers = new Map<string, Carrier>()
 
@@ -39,7 +42,7 @@ export class Exchanges {
   #carrierTo(endpoint: string): Carrier {
     const known = this.#carriers.get(endpoint)
     if (known !== undefined) return known
-    const carrier = new Carrier(this.#parts.addresses.of(endpoint), this.#parts)
+    const carrier = new Carrier(this.#parts.addresses.of(endpoint), this.#parts, (hint) => this.onHint(hint))
     this.#carriers.set(endpoint, carrier)
     return carrier
   }

@@ -4,7 +4,7 @@ import { elapsedMs } from '../shared/clock.ts'
 import type { Clock, Instant } from '../shared/clock.ts'
 import type { HoldfastError } from '../shared/errors.ts'
 
-export type NewerField = 'pollMs' | 'minHoldMs'
+export type NewerField = 'pollMs' | 'minHoldMs' | 'supportsRevoke'
 
 const offerAgainMs = 600_000
 

@@ -39,6 +39,11 @@ export class HeldGroup implements LockGroup {
     return this.locks.find((lock) => lock.loss !== null)?.loss ?? null
   }
 
+  /** Why one of the locks has to be handed over; null if none was revoked. */
+  get revocation(): HoldfastError | null {
+    return this.locks.find((lock) => lock.revocation !== null)?.revocation ?? null
+  }
+
   remainingMs(): number {
     return Math.min(...this.#counting().map((lock) => lock.remainingMs()))
   }

@@ -2,16 +2,18 @@
 // lost, or its holder gives it up. Every question is answered by the clock at that moment, not by whether a timer has
 // fired. So after a suspension the first question finds the truth, and the signal aborts then at the latest.
 import type { Period } from '../shared/clock.ts'
-import { lockLost } from '../shared/endings.ts'
+import { lockLost, revoked } from '../shared/endings.ts'
 import type { HoldfastError } from '../shared/errors.ts'
-import type { LeaseHandle } from '../renewal/lease-manager.ts'
+import type { Lease, LeaseHandle } from '../renewal/lease-manager.ts'
 import { allowManyListeners } from '../shared/stop-signal.ts'
+
+export type LeaseEvents = Required<Pick<Lease, 'lost' | 'revoked'>>
 
 export interface HeldLeaseParts {
   /** In words: `lock jobs/nightly`. */
   readonly what: string
   readonly facts: { readonly lock?: string; readonly token?: number; readonly session?: string }
-  hold(lost: (reason: HoldfastError) => void): LeaseHandle
+  hold(events: LeaseEvents): LeaseHandle
   /** Called once when it is lost, before the signal aborts. */
   onLost(reason: HoldfastError): void
 }
@@ -28,21 +30,26 @@ const notYetRenewed: LeaseHandle = {
   letRunOut: () => {},
 }
 
+const noLimits: readonly LeaseHandle[] = []
+
 export class HeldLease {
   readonly #parts: HeldLeaseParts
   /** Created when somebody first asks for the signal; most locks are released before that. */
   #controller: AbortController | null = null
   #state: State
   /**
-   * Why the signal aborted although it is still held: its client, session or campaign is closing, or its caller wants
-   * to stop.
+   * Why the signal aborted although it is still held: its client, session or campaign is closing, its caller wants
+   * to stop, or it was revoked.
    */
   #interruption: HoldfastError | null = null
+  #revocation: HoldfastError | null = null
+  /** Further leases that end it, whatever happens to the one that keeps it alive. */
+  #limits: readonly LeaseHandle[] = noLimits
 
   constructor(parts: HeldLeaseParts) {
     this.#parts = parts
     this.#state = { kind: 'held', handle: notYetRenewed }
-    this.#renewBy((lost) => parts.hold(lost))
+    this.#renewBy((events) => parts.hold(events))
   }
 
   get signal(): AbortSignal {
@@ -62,9 +69,18 @@ export class HeldLease {
     return this.#state.kind === 'lost' ? this.#state.reason : null
   }
 
+  /** Why the work under it has to stop although it was still held; null unless it was revoked. */
+  get revocation(): HoldfastError | null {
+    this.remainingMs()
+    return this.#revocation
+  }
+
   remainingMs(): number {
     if (this.#state.kind !== 'held') return 0
-    const remainingMs = this.#state.handle.remainingMs()
+    let remainingMs = this.#state.handle.remainingMs()
+    // That call reads the renewer's messages, which may add a limit or report the loss.
+    for (const limit of this.#limits) remainingMs = Math.min(remainingMs, limit.remainingMs())
+    if (this.#state.kind !== 'held') return 0
     if (remainingMs > 0) return remainingMs
     this.lose(lockLost({ ...this.#parts.facts, what: this.#parts.what, why: 'it was not renewed before its deadline' }))
     return 0
@@ -85,8 +101,10 @@ export class HeldLease {
       throw lockLost({ ...this.#parts.facts, what: this.#parts.what, why: 'it was released' })
   }
 
-  lose(reason: HoldfastError): void {
+  /** After a revocation, the holder keeps the reason that its signal already has. */
+  lose(cause: HoldfastError): void {
     if (this.#state.kind !== 'held') return
+    const reason = this.#revocation ?? cause
     this.#state = { kind: 'lost', reason }
     this.#parts.onLost(reason)
     this.#controller?.abort(reason)
@@ -99,12 +117,31 @@ export class HeldLease {
     this.#controller?.abort(this.#interruption)
   }
 
+  /**
+   * Tells the holder to stop. It stays held until it is given up, or until its deadline. `limit` watches that deadline if
+   * the lease that keeps it alive is still extended.
+   */
+  revoke(reason: string | undefined, limit?: (events: LeaseEvents) => LeaseHandle): void {
+    if (this.#state.kind !== 'held' || this.#revocation !== null) return
+    this.#revocation = revoked({ what: this.#parts.what, ...this.#parts.facts }, reason)
+    if (limit !== undefined) this.limitBy(limit)
+    this.interrupt(this.#revocation)
+  }
+
+  /** Adds a lease that is never renewed, and whose loss is the loss of this one. */
+  limitBy(hold: (events: LeaseEvents) => LeaseHandle): void {
+    const limit = hold(this.#events())
+    limit.letRunOut()
+    this.#limits = [...this.#limits, limit]
+  }
+
   /** Stops renewing it. */
   giveUp(): void {
     if (this.#state.kind !== 'held') return
     const { handle } = this.#state
     this.#state = { kind: 'given_up' }
     handle.forget()
+    for (const limit of this.#limits) limit.forget()
   }
 
   /** Stops renewing it. It is lost at its deadline, as if no node could be reached any more. */
@@ -113,15 +150,19 @@ export class HeldLease {
   }
 
   /** Replaces the way in which it is kept alive. `before` is for the lease that follows. */
-  renewBy(hold: (lost: (reason: HoldfastError) => void, before: Period) => LeaseHandle): void {
+  renewBy(hold: (events: LeaseEvents, before: Period) => LeaseHandle): void {
     const before = this.valid
-    this.#renewBy((lost) => hold(lost, before))
+    this.#renewBy((events) => hold(events, before))
   }
 
-  #renewBy(hold: (lost: (reason: HoldfastError) => void) => LeaseHandle): void {
+  #events(): LeaseEvents {
+    return { lost: (reason) => this.lose(reason), revoked: (reason) => this.revoke(reason) }
+  }
+
+  #renewBy(hold: (events: LeaseEvents) => LeaseHandle): void {
     if (this.#state.kind !== 'held') return
     const before = this.#state.handle
-    const handle = hold((reason) => this.lose(reason))
+    const handle = hold(this.#events())
     // The new one may have found out that it is lost.
     if (this.#state.kind === 'held') this.#state = { kind: 'held', handle }
     before.forget()

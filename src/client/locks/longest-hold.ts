@@ -37,11 +37,11 @@ export function withLongestHold(
   let bound: LeaseHandle | null = null
   return {
     ...lease,
-    hold: (lost, validity) => {
+    hold: ({ lost, revoked }, validity) => {
       // Renewals of the lock itself end at the same moment, and may notice it first.
       const isOver = (): boolean => leftMs(longest, clock.now()) <= 2 * marginMs(ttlMs)
       const renewed = lease.hold(
-        (reason) => lost(isOver() && !('endedBy' in reason.details) ? overdue() : reason),
+        { lost: (reason) => lost(isOver() && !('endedBy' in reason.details) ? overdue() : reason), revoked },
         validity,
       )
       // Counted from now, so that no renewal is due before the renewer has heard that there are none.

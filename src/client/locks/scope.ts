@@ -22,6 +22,10 @@ export class Scope {
     return this.#over !== null
   }
 
+  get isIdle(): boolean {
+    return this.#calls.size === 0
+  }
+
   /** Throws the reason why the scope has ended, as a new error each time. */
   throwIfOver(): void {
     if (this.#over !== null) throw this.#over()

@@ -4,6 +4,7 @@
 import type { Terms } from '../calls/operations.ts'
 import { laterOf } from '../shared/clock.ts'
 import type { Period, Timers } from '../shared/clock.ts'
+import { sessionEnded } from '../shared/endings.ts'
 import { hasSessionEnded, isHoldfastError } from '../shared/errors.ts'
 import type { HoldfastError } from '../shared/errors.ts'
 import type { LeaseHandle } from '../renewal/lease-manager.ts'
@@ -74,6 +75,19 @@ export class WaitingLease implements LeaseHandle {
   }
 }
 
+/**
+ * Renews a session that exists for one lock, outside the renewer. Rejects with `session_ended` if a lock was taken from
+ * it, because the renewal then says nothing about that lock.
+ */
+export async function renewForOne(
+  { operations }: ClientContext,
+  asked: { readonly session: string; readonly ttlMs?: number } & Terms,
+): Promise<Validity> {
+  const { lost, ...validity } = await operations.renewSession(asked)
+  if (lost > 0) throw sessionEnded(asked.session, undefined)
+  return validity
+}
+
 interface Granted extends Terms {
   readonly session: string
   readonly ttlMs: number
@@ -90,11 +104,10 @@ export async function validAfterWait(
   context: ClientContext,
   { session, ttlMs, granted, known, signal, timeoutMs }: Granted,
 ): Promise<Validity | null> {
-  const { environment, operations } = context
-  const now = environment.clock.now()
+  const now = context.environment.clock.now()
   const { from: sentAt, ms: validForMs } = laterOf({ from: granted.sentAt, ms: granted.validForMs }, known, now)
   if (isUseful(context, { sentAt, validForMs, ttlMs })) return granted
-  return operations.renewSession({ session, signal, timeoutMs }).catch((error: unknown) => {
+  return renewForOne(context, { session, signal, timeoutMs }).catch((error: unknown) => {
     if (!isHoldfastError(error)) throw error
     return null
   })

@@ -2,11 +2,12 @@
 // knows until when each lease is valid, and tells its user when it no longer is. Before it concludes anything it reads
 // the other thread's messages, because after a blocked event loop there may be renewals that it has not seen yet.
 import { TransientMap } from '../../transient.ts'
+import type { RenewalHint } from '../calls/calls-connection.ts'
 import { laterOf, leftMs, lookEveryMs, marginMs, wasSuspended } from '../shared/clock.ts'
 import type { Clock, Instant, Period } from '../shared/clock.ts'
 import { howEnded, lockLost } from '../shared/endings.ts'
 import type { HoldfastError } from '../shared/errors.ts'
-import type { FromRenewer, LeaseName, LeaseToRenew, ToRenewer, WhyLost } from './renewer-messages.ts'
+import type { FromRenewer, LeaseName, LeaseToRenew, Renewed, ToRenewer, WhyLost } from './renewer-messages.ts'
 import type { OnLost, Trouble } from '../shared/types.ts'
 
 /** The exit code of a process that lost a lock taken with `onLost: 'exit'`. */
@@ -39,8 +40,10 @@ export interface Lease {
    * after `forget`, or before `hold` has returned.
    */
   readonly lost: (reason: HoldfastError) => void
-  /** Called when a session was renewed, with the number of locks that it holds or waits for, and has lost so far. */
-  readonly renewed?: (requests: number, lost: number) => void
+  /** Called when a node says that the lease was revoked, possibly more than once. It is held until its deadline. */
+  readonly revoked?: (reason: string | undefined) => void
+  /** Called when a session was renewed. `before` is the deadline that it had until then. */
+  readonly renewed?: (renewal: Renewed, before: Period) => void
   /** Called when less than a third of its TTL is left and its renewals fail. */
   readonly late?: (trouble: Trouble) => void
 }
@@ -66,6 +69,8 @@ export interface LeaseManager {
   hold(lease: Lease): LeaseHandle
   /** The endpoints belong to another cluster now: everything that is held is lost. */
   moveTo(cluster: string): void
+  /** Renews the leases that the hint names without waiting until they are due. */
+  hint(hint: RenewalHint): void
   /** Forgets everything but the leases that are to run out. */
   close(): Promise<void>
 }
@@ -165,6 +170,10 @@ export class RenewingLeaseManager implements LeaseManager {
     this.#link?.post({ kind: 'moved', cluster })
     for (const held of [...this.#held.values(), ...this.#runningOut.values()])
       if (this.#find(held.id) === held) this.#lose(held, { kind: 'moved' })
+  }
+
+  hint(hint: RenewalHint): void {
+    if (this.#held.size > 0) this.#link?.post({ kind: 'hint', hint })
   }
 
   async close(): Promise<void> {
@@ -299,14 +308,18 @@ export class RenewingLeaseManager implements LeaseManager {
     switch (message.kind) {
       case 'renewed': {
         const now = this.#parts.clock.now()
-        for (const { id, validForMs, requests, lost } of message.leases) {
-          const held = this.#find(id)
+        for (const renewal of message.leases) {
+          const held = this.#find(renewal.id)
           if (held === undefined) continue
-          held.valid = laterOf(held.valid, { from: message.sentAt, ms: validForMs }, now)
-          if (requests !== null) held.lease.renewed?.(requests, lost)
+          const before = held.valid
+          held.valid = laterOf(before, { from: message.sentAt, ms: renewal.validForMs }, now)
+          held.lease.renewed?.(renewal, before)
         }
         return
       }
+      case 'revoked':
+        this.#find(message.id)?.lease.revoked?.(message.reason)
+        return
       case 'late':
         this.#tellLate(message.id, message.why)
         return

@@ -1,6 +1,6 @@
-// What became of a renewal: each of its leases is renewed, has ended, or is due again.
+// What became of a renewal: each of its leases is renewed, is revoked, has ended, or is due again.
 import type { Instant } from '../shared/clock.ts'
-import { isNewer, makeDue, noteEnded, noteFailure, noteRenewed } from './renewed-lease.ts'
+import { isNewer, lostInMs, makeDue, noteEnded, noteFailure, noteRenewed } from './renewed-lease.ts'
 import type { RenewedLease } from './renewed-lease.ts'
 import { readLockAnswer, readSessionsAnswer } from './renewal-answers.ts'
 import type { AnswerText, NodeAnswer, RenewalAnswer } from './renewal-answers.ts'
@@ -8,6 +8,7 @@ import type { RenewalEvent, RenewalFailure } from './renewal-events.ts'
 import { endRenewal, leasesOf, lookInTime, lose, loseAll, tell } from './renewal-state.ts'
 import type { Renewal, RenewalState } from './renewal-state.ts'
 import type { LeaseName, Renewed } from './renewer-messages.ts'
+import { applyTaken, noteTaken } from './taken-leases.ts'
 
 export function takeResult(state: RenewalState, event: Extract<RenewalEvent, { renewal: number }>, now: Instant): void {
   const renewal = state.renewals.get(event.renewal)
@@ -32,14 +33,22 @@ function answered(state: RenewalState, renewal: Renewal, answer: NodeAnswer, now
     if (lease.stage === 'lost') continue
     const answerToIt = said(lease.what)
     switch (answerToIt.kind) {
-      case 'renewed':
-        noteRenewed(lease, { from: renewal.sentAt, ms: answerToIt.validForMs }, now)
-        renewed.push({
-          id: lease.id,
-          validForMs: answerToIt.validForMs,
-          requests: answerToIt.requests,
-          lost: answerToIt.lost,
-        })
+      case 'renewed': {
+        const { kind: _, ...facts } = answerToIt
+        // A lock that was revoked may have passed on at the old deadline, and is no longer listed after it (H73).
+        if (facts.lost > 0 && lostInMs(lease, now) <= 0) {
+          state.toDo.push(lose(state, lease, { kind: 'deadline', lastFailure: lease.lastFailure }))
+          break
+        }
+        if (facts.taken !== undefined) noteTaken(state, lease, facts.taken, now)
+        noteRenewed(lease, { from: renewal.sentAt, ms: facts.validForMs }, now)
+        renewed.push({ id: lease.id, ...facts })
+        break
+      }
+      case 'revoked':
+        // Renewals continue although they promise nothing, so that the holder also learns of a break that follows.
+        noteRenewed(lease, { from: renewal.sentAt, ms: 0 }, now)
+        state.toDo.push(tell({ kind: 'revoked', id: lease.id, reason: answerToIt.reason }))
         break
       case 'ended':
         noteEnded(lease, now)
@@ -52,6 +61,9 @@ function answered(state: RenewalState, renewal: Renewal, answer: NodeAnswer, now
     }
   }
   if (renewed.length > 0) state.toDo.push(tell({ kind: 'renewed', sentAt: renewal.sentAt, leases: renewed }))
+  // The user's thread reads the renewal first, so that a lock is lost for the reason that the renewal gives.
+  if (renewed.some(({ taken }) => taken !== undefined))
+    for (const lease of state.leases.values()) applyTaken(state, lease, now)
   if (unheard.length > 0) return again(state, renewal, unheard, why, now)
   state.endpoints.answered(renewal.endpoint, answer)
 }

@@ -6,6 +6,7 @@
 // sessions that are due or soon will be. If an endpoint is silent, its renewal is not abandoned; another one goes to
 // another endpoint, and any answer counts from the moment its own request was sent. Only an answer moves a deadline,
 // and never to an earlier moment.
+import type { RenewalHint } from '../calls/calls-connection.ts'
 import { leftMs, lookEveryMs } from '../shared/clock.ts'
 import type { Instant, Period } from '../shared/clock.ts'
 import { becomesLate, lostInMs, makeDue, startRenewing } from './renewed-lease.ts'
@@ -16,6 +17,7 @@ import { renew } from './renewal-sending.ts'
 import { examinationPauseMs, endRenewal, leasesOf, lookInTime, lose, loseAll, markLost, tell } from './renewal-state.ts'
 import type { RenewalState } from './renewal-state.ts'
 import type { LeaseToRenew } from './renewer-messages.ts'
+import { applyTaken } from './taken-leases.ts'
 
 const awaitedMax = 64
 /** Of thousands of leases some are always due. This pause keeps us from examining all of them for each one. */
@@ -44,6 +46,8 @@ export function take(state: RenewalState, event: RenewalEvent, now: Instant): vo
       if (lease?.stage === 'held') lease.stage = 'running_out'
       return
     }
+    case 'hint':
+      return renewEarly(state, event.hint, now)
     case 'answered':
     case 'failed':
       return takeResult(state, event, now)
@@ -55,6 +59,18 @@ function hold(state: RenewalState, lease: LeaseToRenew, now: Instant): void {
   const renewed = startRenewing(lease)
   state.leases.set(lease.id, renewed)
   lookInTime(state, renewed, now)
+  applyTaken(state, renewed, now)
+}
+
+/** A hint proves nothing by itself, and may concern another client. Only the response to a renewal counts. */
+function renewEarly(state: RenewalState, hint: RenewalHint, now: Instant): void {
+  const named = new Set([...hint.tokens, ...hint.sessions])
+  for (const lease of state.leases.values()) {
+    const { what } = lease
+    if (!named.has(what.kind === 'lock' ? what.token : what.session)) continue
+    makeDue(lease, now)
+    lookInTime(state, lease, now)
+  }
 }
 
 /** Cancels every renewal that carries this lease. The other leases in them are due again. */

@@ -22,8 +22,9 @@ const mailbox = openMailbox(memory)
 /** Messages that came as events of the port and have not been processed yet. */
 const arrived: Packed[] = []
 
+const exchanges = new Exchanges(processParts(credentials))
 const renewer = new Renewer(options, {
-  ...renewingProcess(new Exchanges(processParts(credentials))),
+  ...renewingProcess(exchanges),
   receive: () => {
     const message = fromMailbox() ?? arrived.shift() ?? read()
     return message === undefined ? undefined : unpacked(message)
@@ -36,11 +37,14 @@ let looking: NodeJS.Timeout | null = null
 parentPort?.postMessage('began')
 look()
 
-port.on('message', (message: Packed) => {
+port.on('message', onMessage)
+exchanges.onHint = onMessage
+
+function onMessage(message: Packed): void {
   if (message !== wakeUp) arrived.push(message)
   looksInVain = 0
   look()
-})
+}
 
 function look(): void {
   if (looking !== null) clearTimeout(looking)

@@ -111,12 +111,19 @@ export function noteEnded(lease: RenewedLease, now: Instant): void {
   if (lease.endAt !== null) lease.endAt = { from: now, ms: Math.min(graceMs, leftMs(lease.endAt, now)) }
 }
 
+/** A lock that its session kept alive was revoked, so it lasts no longer than the session's deadline at that time. */
+export function cutShort(lease: RenewedLease, valid: Period, now: Instant): void {
+  if (leftMs(valid, now) >= leftMs(lease.valid, now)) return
+  lease.valid = valid
+  if (lease.endAt !== null) lease.endAt = lastMoment(lease, valid)
+}
+
 /** Whether a renewal sent at this time is newer than the last answered one. */
 export function isNewer({ renewedFrom }: RenewedLease, sentAt: Instant): boolean {
   return sentAt.monotonicMs > renewedFrom.monotonicMs
 }
 
-/** A renewal was cancelled or was not sent, and no endpoint is to blame. */
+/** A renewal was cancelled or not sent, or a node asks for one, and no endpoint is to blame. */
 export function makeDue(lease: RenewedLease, now: Instant): void {
   lease.asked = null
   lease.due = { from: now, ms: 0 }

@@ -1,5 +1,7 @@
 // The messages between the user's thread and the thread that renews leases. Each lease has a number that is never
 // reused, so a message about a lease that was forgotten meanwhile matches nothing and does no harm.
+import type { TakenGrant } from '../calls/answers.ts'
+import type { RenewalHint } from '../calls/calls-connection.ts'
 import type { Instant, Period } from '../shared/clock.ts'
 import type { EndedBy } from '../../words.ts'
 import type { OnLost } from '../shared/types.ts'
@@ -26,6 +28,8 @@ export type ToRenewer =
   | { readonly kind: 'runOut'; readonly id: number }
   /** The user was told that this lease is lost. It is not renewed any more, but what its `onLost` asks for still happens. */
   | { readonly kind: 'givenUp'; readonly id: number }
+  /** A node suggests renewing these leases now, because something was taken from them. */
+  | { readonly kind: 'hint'; readonly hint: RenewalHint }
   /** The endpoints belong to another cluster now. All leases so far have ended. */
   | { readonly kind: 'moved'; readonly cluster: string }
 
@@ -33,6 +37,8 @@ export type FromRenewer =
   | { readonly kind: 'renewed'; readonly sentAt: Instant; readonly leases: readonly Renewed[] }
   /** The lease is still held, but its renewals fail. */
   | { readonly kind: 'late'; readonly id: number; readonly why: string | null }
+  /** The lease is held until its deadline, which no renewal moves any more. */
+  | { readonly kind: 'revoked'; readonly id: number; readonly reason: string | undefined }
   | { readonly kind: 'lost'; readonly id: number; readonly why: WhyLost }
 
 export interface Renewed {
@@ -43,6 +49,8 @@ export interface Renewed {
   readonly requests: number | null
   /** How many locks were taken from a session so far. */
   readonly lost: number
+  /** The recent ones, to which `validForMs` does not apply; absent if there are none. */
+  readonly taken?: readonly TakenGrant[]
 }
 
 export type WhyLost =

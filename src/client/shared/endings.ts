@@ -1,5 +1,5 @@
 // The errors that say why a lock, session, election or client has ended, in one place because many files need them.
-import { HoldfastError } from './errors.ts'
+import { HoldfastError, isHoldfastError } from './errors.ts'
 import type { EndedBy } from '../../words.ts'
 
 /** `what`: the client, a session or an election. */
@@ -38,13 +38,26 @@ export function howEnded(
 ): Pick<Loss, 'why' | 'endedBy' | 'reason'> {
   if (endedBy === null) return { why: otherwise }
   if (endedBy === 'max_hold') return { why: 'it was held for its longest time', endedBy }
-  if (endedBy !== 'broken') return { why: otherwise, endedBy }
-  if (reason === undefined) return { why: 'somebody broke it', endedBy }
-  return { why: `somebody broke it: ${JSON.stringify(reason)}`, endedBy, reason }
+  if (endedBy !== 'broken' && endedBy !== 'revoked') return { why: otherwise, endedBy }
+  const why = endedBy === 'broken' ? 'somebody broke it' : 'it was revoked'
+  return reason === undefined ? { why, endedBy } : { why: `${why}: ${JSON.stringify(reason)}`, endedBy, reason }
 }
 
 export function lockLost({ what, why, cause, ...details }: Loss): HoldfastError {
   return new HoldfastError('lock_lost', `${what} is no longer held: ${why}`, { details, cause })
+}
+
+/** A revoked lock or session is still held until its deadline, but the work under it has to stop. */
+export function revoked(
+  named: Pick<Loss, 'what' | 'lock' | 'token' | 'session'>,
+  reason: string | undefined,
+): HoldfastError {
+  const { what, why, ...details } = { ...named, ...howEnded({ endedBy: 'revoked', reason }, '') }
+  return new HoldfastError('lock_lost', `${what} must be given up: ${why}`, { details })
+}
+
+export function isRevocation(reason: unknown): boolean {
+  return isHoldfastError(reason) && reason.code === 'lock_lost' && reason.details.endedBy === 'revoked'
 }
 
 /** The error for a request in a session that is over. */

@@ -33,7 +33,7 @@ export interface HolderEvent extends Identified {
   readonly holder: Holder
   /** Present if the grant has ended. */
   readonly endedBy?: EndedBy | undefined
-  /** What was said by whoever broke the lock. */
+  /** The reason that was given for revoking or breaking the lock. */
   readonly reason?: string | undefined
 }
 

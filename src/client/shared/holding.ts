@@ -26,6 +26,21 @@ export interface BreakOptions extends CallOptions {
   readonly token?: number | undefined
 }
 
+export type RevokeOptions = BreakOptions
+
+export interface Revoked {
+  /** How many holders of the lock are revoked, by this call or an earlier one; 0 if it was free. */
+  readonly revoked: number
+  /** Time until the last of them loses the lock, unless it releases the lock earlier. */
+  readonly endsInMs: number
+  /** The first ten of them. */
+  readonly holders: readonly Holder[]
+  /** How many sessions were revoked with all their locks, because they cannot give up a single one. */
+  readonly sessionCount: number
+  /** The first ten of those sessions, each with the number of its locks. */
+  readonly sessions: readonly { readonly session: string; readonly requests: number }[]
+}
+
 export interface Broken {
   /** How many had the lock; 0 if it was free. */
   readonly ended: number

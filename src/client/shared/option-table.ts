@@ -3,7 +3,7 @@
 // name is a typo and is rejected: `ttl` or `onlost` would give a lock that behaves differently from what its user expects.
 import type { ObserveOptions, WatchOptions } from './event-types.ts'
 import { checkHolding } from './holding.ts'
-import type { BreakOptions, HoldingOptions } from './holding.ts'
+import type { BreakOptions, HoldingOptions, RevokeOptions } from './holding.ts'
 import { invalid, mustBe } from './invalid.ts'
 import type { OnceOptions, ScheduleOptions } from './job-types.ts'
 import {
@@ -126,6 +126,7 @@ const checkedCalls = {
   session: { ...grant, ...lease, name: (text) => checkLabel('name', text) } satisfies Checks<SessionOptions>,
   adopt: { ...call, ...lease } satisfies Checks<AdoptOptions>,
   break: { ...call, token: checkToken, reason: (text) => checkLabel('reason', text) } satisfies Checks<BreakOptions>,
+  revoke: { ...call, token: checkToken, reason: (text) => checkLabel('reason', text) } satisfies Checks<RevokeOptions>,
   inspect: call,
   leader: call,
   runs: call,

@@ -10,7 +10,8 @@ import type { AcquireAllOptions, LockGroup } from './several.ts'
 
 /**
  * What happens when a lock is lost: when its deadline comes and no renewal has been answered, or when the cluster says
- * that it has ended. In every case `signal` aborts first, before anybody else can hold the lock.
+ * that it has ended. In every case `signal` aborts first. A revoked lock aborts its `signal` at once, and is lost at its
+ * deadline unless it is released before.
  *
  * - `abort`: nothing more happens.
  * - `exit`: the process exits with code `lostExitCode`. If its event loop is blocked until the deadline, it is killed.
@@ -142,11 +143,14 @@ export interface Lock extends AsyncDisposable {
   readonly token: number
   /** The sequence number of the request that was granted. Later requests have higher ones. */
   readonly sequence: number
-  /** Aborts before anybody else can hold the lock. If the lock was lost, the reason is a `HoldfastError` `lock_lost`. */
+  /**
+   * Aborts before anybody else can hold the lock, unless an operator takes it by force, as `break` does. If the lock was
+   * lost or revoked, the reason is a `HoldfastError` `lock_lost`. Release a revoked lock as soon as the work has stopped.
+   */
   readonly signal: AbortSignal
   /** How much longer the lock is certainly held, less a margin; 0 once it is lost or released. Renewals extend it. */
   remainingMs(): number
-  /** Throws `lock_lost` unless the lock is certainly held now. Only looks at a clock; sends nothing. */
+  /** Throws `lock_lost` if the lock was revoked or is not certainly held now. Only looks at a clock; sends nothing. */
   assertHeld(): void
   /**
    * Gives the lock back; calling it again is safe. Rejects with `lock_lost` if the lock had ended before, and with
@@ -297,7 +301,10 @@ export interface ElectOptions extends HoldingOptions, Pick<AcquireOptions, 'meta
   readonly owner?: string | undefined
   /** Called at the start of every term of office. The term is over when `lock.signal` aborts. */
   readonly onElected?: ((lock: Lock) => void) | undefined
-  /** Called when leadership was lost, not when `resign` gave it up. The candidate then campaigns again by itself. */
+  /**
+   * Called when leadership was lost or revoked, not when `resign` gave it up. The candidate then campaigns again by
+   * itself. Revoked leadership is handed over once the promises that this and `onElected` return have settled.
+   */
   readonly onLost?: ((reason: HoldfastError) => void) | undefined
   /** Resigns when it aborts. */
   readonly signal?: AbortSignal | undefined

@@ -125,12 +125,15 @@ t.test('a release that nobody confirmed may be repeated', async (t) => {
 
 t.test('if somebody else releases a lock that has its own session, the client ends that session', async (t) => {
   const { client, member, leases } = await startWorld(t)
-  const sessions = async () => (await member.app.inject('/v1/sessions')).json().sessions.length
+  const sessions = async (): Promise<string[]> =>
+    (await member.app.inject('/v1/sessions')).json().sessions.map(({ session }: { session: string }) => session)
   const locks = [await client.acquire('taken away', { waitMs }), await client.elect('deposed').elected()]
-  for (const { renewed } of leases.all) renewed?.(1, 0)
-  t.equal(await sessions(), 2, 'a session whose lock is held stays')
+  for (const lease of leases.all) lease.renew(1, 0)
+  const before = await sessions()
+  t.equal(before.length, 2, 'a session whose lock is held stays')
   for (const { name, token } of locks)
     await member.app.inject({ method: 'POST', url: `/v1/locks/${name}/release`, payload: { token } })
-  for (const { renewed } of leases.all) renewed?.(0, 0)
-  await eventually(async () => ((await sessions()) === 0 ? true : null))
+  for (const lease of leases.all) lease.renew(0, 0)
+  // The candidate campaigns again, in a new session.
+  await eventually(async () => ((await sessions()).some((id) => before.includes(id)) ? null : true))
 })

@@ -25,6 +25,49 @@ t.test('H57 a break whose answer is lost is not sent again', async (t) => {
   t.equal(sent.filter((call) => call.endsWith('/break')).length, 1)
 })
 
+t.test('H57 a revocation is sent again only if it names its token', async (t) => {
+  const { client, meddle, sent } = await startWorld(t)
+  const { token } = await client.acquire('x')
+  const loseOneAnswer = () => meddle(async (_, go) => (meddle(null), { ...(await go()), ...unknown }))
+  loseOneAnswer()
+  await t.rejects(client.revoke('x'), { code: 'outcome_unknown' })
+  loseOneAnswer()
+  t.match(await client.revoke('x', { token }), { revoked: 1, holders: [{ token }] })
+  t.equal(sent.filter((call) => call.endsWith('/revoke')).length, 3)
+})
+
+t.test('H73 a grant that arrives after the renewal that listed it as revoked is given back', async (t) => {
+  const { client, meddle, leases, free } = await startWorld(t)
+  const session = await client.session()
+  meddle(async (_, go) => {
+    meddle(null)
+    const answer = await go()
+    const { holders } = await client.revoke('early')
+    const { renewed, sentAt, validForMs } = leases.last
+    const taken = holders.map(({ token }) => ({ token, endedBy: 'revoked' as const }))
+    renewed?.({ id: 0, validForMs, requests: 1, lost: 1, taken }, { from: sentAt, ms: validForMs })
+    return answer
+  })
+  await t.rejects(session.acquire('early'), { code: 'lock_lost', details: { endedBy: 'revoked' } })
+  await t.resolves(free('early'))
+})
+
+t.test('H73 a long wait does not use a grant that was revoked while its session was out of touch', async (t) => {
+  const { client, meddle, leases, other } = await startWorld(t)
+  const operator = other()
+  let first = 0
+  meddle(async ({ path }, go) => {
+    const answer = await go()
+    if (!path.endsWith('/acquire')) return answer
+    meddle(null)
+    first = (await operator.revoke('late')).holders[0]?.token ?? NaN
+    leases.last.runOut()
+    // The response is so late that only a renewal can show that the session still exists.
+    return { ...answer, body: { ...Object(answer.body), validForMs: 0 } }
+  })
+  t.ok((await client.acquire('late', { waitMs: Infinity })).token > first)
+})
+
 t.test('H49 a lock is found broken although its grant arrives after the renewal that told of it', async (t) => {
   const { client, meddle, leases } = await startWorld(t)
   const session = await client.session()
@@ -34,12 +77,12 @@ t.test('H49 a lock is found broken although its grant arrives after the renewal 
     if (method === 'GET') setImmediate(() => compared.open())
     if (!path.endsWith('/acquire')) return answer
     await client.break('early')
-    leases.last.renewed?.(1, 1)
+    leases.last.renew(1, 1)
     await compared.opened
     return answer
   })
   const { signal } = await session.acquire('early')
-  leases.last.renewed?.(1, 1)
+  leases.last.renew(1, 1)
   await once(signal, 'abort')
   t.match(signal.reason, { details: { endedBy: 'broken' } })
 })

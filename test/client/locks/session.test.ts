@@ -82,7 +82,7 @@ t.test('if somebody else releases a lock of a session, only that lock is lost', 
   const payload = { token: taken.token }
   await member.app.inject({ method: 'POST', url: '/v1/locks/taken/release', payload })
   const aborted = once(taken.signal, 'abort')
-  leases.last.renewed?.(1, 0)
+  leases.last.renew(1, 0)
   await aborted
   t.match(taken.signal.reason, { code: 'lock_lost', details: { endedBy: 'released', session: session.id } })
   kept.assertHeld()
@@ -100,7 +100,7 @@ t.test('a session that is closed no longer asks which locks it has', async (t) =
       return new Promise(() => {})
     })
   })
-  leases.last.renewed?.(0, 0)
+  leases.last.renew(0, 0)
   const { signal } = await asked
   await session.close()
   t.equal(signal?.aborted, true)
@@ -119,7 +119,7 @@ t.test('a lock that the client itself releases does not count as lost, however l
   })
   const release = lock.release()
   await free('given back')
-  leases.last.renewed?.(0, 0)
+  leases.last.renew(0, 0)
   await compared.opened
   await new Promise((resolve) => setImmediate(resolve))
   answered.open()

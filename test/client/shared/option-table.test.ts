@@ -90,6 +90,7 @@ const calls: Record<CallName, (client: LockClient, options: {}) => unknown> = {
   session: async (client, options) => (await client.session(options)).acquire('x'),
   adopt: (client, options) => client.adopt('x', 1, options),
   break: (client, options) => client.break('x', options),
+  revoke: (client, options) => client.revoke('x', options),
   inspect: (client, options) => client.inspect('x', options),
   leader: (client, options) => client.leader('x', options),
   runs: (client, options) => client.runs('x', options),

@@ -26,6 +26,8 @@ export interface WatchedLease extends Lease {
   lose(): void
   /** Its deadline has passed, but no timer has fired yet. */
   runOut(): void
+  /** The lease manager reports a renewal of its session with these counts. */
+  renew(requests: number, lost: number): void
 }
 
 export class ManualLeaseManager implements LeaseManager {
@@ -56,6 +58,11 @@ export class ManualLeaseManager implements LeaseManager {
         isOver = true
         lease.lost(new HoldfastError('lock_lost', 'the test says that it is lost'))
       },
+      renew: (requests, lost) =>
+        lease.renewed?.(
+          { id: 0, validForMs: lease.validForMs, requests, lost },
+          { from: lease.sentAt, ms: lease.validForMs },
+        ),
       runOut: () => {
         isOver = true
       },
@@ -74,6 +81,8 @@ export class ManualLeaseManager implements LeaseManager {
       },
     }
   }
+
+  hint(): void {}
 
   moveTo(): void {
     for (const lease of this.held) lease.lose()

@@ -1,0 +1,39 @@
+// Applies the `taken` list of a session renewal to the leases of single locks in that session. Such a lock has a lease here
+// only to watch a deadline of its own, or because its loss must end the process even if the user's thread is blocked.
+// The user's thread applies the same list to its own locks (locks/taken-locks.ts).
+import type { TakenGrant } from '../calls/answers.ts'
+import { leftMs } from '../shared/clock.ts'
+import type { Instant } from '../shared/clock.ts'
+import { cutShort, noteEnded } from './renewed-lease.ts'
+import type { RenewedLease } from './renewed-lease.ts'
+import { lookInTime, lose } from './renewal-state.ts'
+import type { RenewalState } from './renewal-state.ts'
+
+/** A lease may arrive just after the renewal that listed its lock, so the list outlives its deadlines by this long. */
+const keptMs = 60_000
+
+/** Must be called before the renewal extends the session. */
+export function noteTaken(
+  state: RenewalState,
+  session: RenewedLease,
+  grants: readonly TakenGrant[],
+  now: Instant,
+): void {
+  const { taken } = state
+  for (const [token, { valid }] of taken) if (leftMs(valid, now) < -keptMs) taken.delete(token)
+  for (const grant of grants) taken.set(grant.token, { grant, valid: taken.get(grant.token)?.valid ?? session.valid })
+}
+
+export function applyTaken(state: RenewalState, lease: RenewedLease, now: Instant): void {
+  const taken = lease.what.kind === 'lock' ? state.taken.get(lease.what.token) : undefined
+  if (taken === undefined || lease.stage === 'lost') return
+  const { endedBy, reason } = taken.grant
+  if (endedBy === 'revoked') cutShort(lease, taken.valid, now)
+  else {
+    noteEnded(lease, now)
+    state.toDo.push(
+      lose(state, lease, { kind: 'ended', code: 'token_stale', endedBy, ...(reason !== undefined && { reason }) }),
+    )
+  }
+  lookInTime(state, lease, now)
+}
