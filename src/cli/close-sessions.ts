@@ -19,6 +19,7 @@ interface CloseFlags extends ConnectionFlags {
   readonly prefix?: string
   readonly holding?: string
   readonly reason?: string
+  readonly revoke: boolean
   readonly dryRun: boolean
 }
 
@@ -32,18 +33,23 @@ export function addCloseSessions(program: Command): void {
   const command = withExamples(
     program.command('close-sessions'),
     'holdfast close-sessions --prefix worker-7: --dry-run  # which it would close',
-    'holdfast close-sessions --owner billing',
+    'holdfast close-sessions --revoke --owner billing',
     'holdfast close-sessions s-42 s-43',
   )
     .summary('closes sessions, and releases their locks')
     .description(
-      'Closes the sessions that meet all given conditions. Their locks pass on after their lock delay, or at once without one, and a program that still works under one learns it only with its next renewal: stop it first. Locks without a session stay until their TTL is over, or until `holdfast break`.',
+      'Closes the sessions that meet all given conditions. Use --revoke unless you know that their programs have stopped. Without it, their locks pass on at once or after their lock delay, while a program may still be working under them, so the resource must check fencing tokens. Locks without a session stay until their TTL is over, or until `holdfast revoke`.',
     )
     .argument('[sessions...]', 'ids of sessions')
+    .option(
+      '--revoke',
+      'refuses their renewals instead: each lock passes on when it is released, or at its deadline',
+      false,
+    )
     .option('--owner <name>', 'those with this name, or of this identity', notEmpty)
     .option('--prefix <text>', 'those whose names begin with it', notEmpty)
     .option('--holding <prefix>', 'those that hold or wait for a lock whose name begins with it', notEmpty)
-    .option('--reason <text>', 'for the record of acts')
+    .option('--reason <text>', 'for the audit log and, with --revoke, for the holders')
     .option('--dry-run', 'only lists them', false)
   withConnection(command).action(closeSessions)
 }
@@ -72,18 +78,22 @@ async function closeSessions(ids: readonly string[], flags: CloseFlags): Promise
     const rows = sessions.map(({ session, name, requests }) => [session, name, requests])
     return output.result({ closed: 0, sessions }, () => tableLines(['SESSION', 'NAME', 'REQUESTS'], rows))
   }
-  let closed = 0
+  const done = flags.revoke ? 'revoked' : 'closed'
+  let count = 0
   await forEach(sessions, async ({ session }) => {
-    await revoke(operations, session, flags)
-    closed++
+    if (flags.revoke) await operations.revokeSession({ session, reason: flags.reason })
+    else await closeByForce(operations, session, flags)
+    count++
   }).catch((cause: unknown) => {
     const { ending, message } = failureOf(cause)
-    throw new Failure(ending, `closed ${closed} of ${sessions.length} sessions, then: ${message}`, { cause })
+    throw new Failure(ending, `${done} ${count} of ${sessions.length} sessions, then: ${message}`, { cause })
   })
-  output.result({ closed, sessions }, () => [`closed ${closed} ${closed === 1 ? 'session' : 'sessions'}`])
+  output.result({ closed: 0, [done]: count, sessions }, () => [
+    `${done} ${count} ${count === 1 ? 'session' : 'sessions'}`,
+  ])
 }
 
-async function revoke(operations: Operations, session: string, { reason }: CloseFlags): Promise<void> {
+async function closeByForce(operations: Operations, session: string, { reason }: CloseFlags): Promise<void> {
   try {
     await operations.closeSession({ session, reason, force: true })
   } catch (error) {

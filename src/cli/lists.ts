@@ -163,9 +163,23 @@ async function sessions(flags: ListFlags): Promise<number> {
 
 const sessionHeader = ['SESSION', 'NAME', 'TTL', 'EXPIRES', 'REQUESTS']
 
-function sessionRow({ session, name, identity, ttlMs, expiresInMs, requests }: SessionSummary): readonly Cell[] {
+function sessionRow({
+  session,
+  name,
+  identity,
+  ttlMs,
+  expiresInMs,
+  requests,
+  revoked,
+}: SessionSummary): readonly Cell[] {
   const who = identity === undefined ? name : whoText({ owner: name, session: null, identity })
-  return [session, who, durationText(ttlMs), `in ${durationText(expiresInMs)}`, requests]
+  return [
+    session,
+    who,
+    durationText(ttlMs),
+    `in ${durationText(expiresInMs)}${revoked === true ? ' (revoked)' : ''}`,
+    requests,
+  ]
 }
 
 async function session(id: string, flags: ConnectionFlags): Promise<number> {

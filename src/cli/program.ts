@@ -12,7 +12,7 @@ import { addDev } from './dev.ts'
 import { addElect } from './elect.ts'
 import { withExamples } from './flags.ts'
 import { addForget, addJobs, addRuns } from './jobs.ts'
-import { addBreak } from './holding.ts'
+import { addBreak, addRevoke } from './holding.ts'
 import { addAcquire, addRelease, addRenew } from './leases.ts'
 import { addLs, addSessions, addShow } from './lists.ts'
 import { addMembers } from './members.ts'
@@ -39,7 +39,7 @@ export function createProgram(): Command {
     'holdfast run nightly-report -- ./report.sh       # on one machine at a time',
     'holdfast top                                     # which locks are held, and who waits',
   )
-  for (const add of [addRun, addElect, addProclaim, addAcquire, addRenew, addRelease, addBreak]) add(program)
+  for (const add of [addRun, addElect, addProclaim, addAcquire, addRenew, addRelease, addRevoke, addBreak]) add(program)
   for (const add of [addLs, addShow, addSessions, addWatch, addStatus, addTop]) add(program)
   for (const add of [addJobs, addRuns, addForget]) add(program)
   for (const add of [addCloseSessions, addTransfer, addReplace, addBackup, addVerifyBackup]) add(program)

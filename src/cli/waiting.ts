@@ -17,8 +17,9 @@ export function waiterCount({ queueLength, severalCount = 0 }: LockSummary): num
   return queueLength + severalCount
 }
 
-export function holderState({ mode, alive, silentMs = 0, expiresInMs, endsInMs }: Holder): string | null {
+export function holderState({ mode, alive, silentMs = 0, expiresInMs, endsInMs, revoked }: Holder): string | null {
   if (mode === 'resting') return `rests for ${durationText(expiresInMs)} more`
+  if (revoked === true) return `revoked, ends within ${durationText(expiresInMs)}`
   if (alive === false) return `silent for ${durationText(silentMs)}, expires in ${durationText(expiresInMs)}`
   const end = endsInMs === undefined ? null : `ends within ${durationText(endsInMs)}`
   if (alive === undefined) return end
