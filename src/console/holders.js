@@ -30,7 +30,8 @@ export function modeText({ mode, permits, limit }) {
 }
 
 /** @param {Holder} holder */
-export function signOfLife({ alive, silentMs = 0 }) {
+export function signOfLife({ alive, silentMs = 0, revoked }) {
+  if (revoked) return badge('warn', 'revoked')
   if (alive === undefined) return null
   return alive ? badge('good', 'alive') : badge('bad', `silent for ${duration(silentMs)}`)
 }

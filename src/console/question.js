@@ -45,5 +45,5 @@ function outcomeOf({ code, message, reason }) {
     return 'It is not known whether this was done. Trying again is safe.'
   if (code !== 'token_stale') return `Nothing was done. ${sentence(message)}`
   if (reason === undefined) return 'Nothing was done: that holder no longer has the lock.'
-  return html`Nothing was done: the lock was broken already, for the reason <q><${Name} text=${reason} /></q>.`
+  return html`Nothing was done: the lock was taken away already, for the reason <q><${Name} text=${reason} /></q>.`
 }

@@ -3,7 +3,7 @@ import { html, useState } from './preact.js'
 import { call, withQuery } from './api.js'
 import { mayOperate } from './key.js'
 import { useLive } from './live.js'
-import { Card, empty, facts, loaded, lockLink, Metadata, table, Title } from './parts.js'
+import { badge, Card, empty, facts, loaded, lockLink, Metadata, table, Title } from './parts.js'
 import { Question } from './question.js'
 import { counted, duration, number } from './words.js'
 
@@ -26,8 +26,18 @@ export function SessionPage({ query, caller }) {
   const show = (/** @type {Session} */ session) => html`
     <${Card}>
       <div class="lead">
-        <p>Ends in <b>${duration(session.expiresInMs)}</b> unless renewed</p>
-        ${mayOperate(caller) ? html`<${End} path=${path} session=${session} />` : null}
+        <p>
+          Ends in
+          <b>${duration(session.expiresInMs)}</b> ${session.revoked ? badge('warn', 'revoked') : 'unless renewed'}
+        </p>
+        ${
+          mayOperate(caller)
+            ? html`<div class="actions">
+                <${Revoke} path=${path} session=${session} />
+                <${End} path=${path} session=${session} />
+              </div>`
+            : null
+        }
       </div>
       ${facts({ 'Time to live': duration(session.ttlMs), Identity: session.identity ?? null, Id: session.session })}
       <${Metadata} metadata=${session.metadata} />
@@ -69,14 +79,31 @@ function Waits({ waits }) {
 }
 
 /** @param {{ path: string, session: Session }} props */
+function Revoke({ path, session: { holds, revoked } }) {
+  const [isAsked, setAsked] = useState(false)
+  const act = (/** @type {string} */ reason) => call(withQuery(path, { reason, revoke: 'true' }), { method: 'DELETE' })
+  const question = html`<${Question} label="Revoke this session" act=${act} onClose=${() => setAsked(false)}>
+    <p>Its client is told to stop, and can no longer renew it.</p>
+    <p>
+      It keeps ${counted(holds.length, 'lock')} until they are released, or until its current deadline. Two holders
+      never overlap.
+    </p>
+  <//>`
+  return html`${revoked ? null : html`<button onClick=${() => setAsked(true)}>Revoke this session</button>`}${isAsked ? question : null}`
+}
+
+/** @param {{ path: string, session: Session }} props */
 function End({ path, session: { holds, waits } }) {
   const [isAsked, setAsked] = useState(false)
   const act = (/** @type {string} */ reason) => call(withQuery(path, { reason, force: 'true' }), { method: 'DELETE' })
   const question = html`<${Question} label="End this session" act=${act} onClose=${() => setAsked(false)}>
     <p>It loses ${counted(holds.length, 'lock')} at once, and leaves ${counted(waits.length, 'queue')}.</p>
-    <p>Its owner learns of it at the next renewal. Until then two may be at work, unless the resource checks tokens.</p>
+    <p>
+      Its client works on until it finds out, so two may work at once unless the resource checks fencing tokens.
+      Revoking the session avoids that.
+    </p>
     <p>A lock that was taken with a lock delay rests for that time first.</p>
-    <p>Your reason goes into the record of acts.</p>
+    <p>Your reason goes into the audit log.</p>
   <//>`
   return html`<button onClick=${() => setAsked(true)}>End this session</button>${isAsked ? question : null}`
 }

@@ -73,8 +73,8 @@ t.test('there are buttons only where the key may operate', async (t) => {
   ]
   for (const [user, expected] of [
     ['reader', [0, 0, 0]],
-    ['billing', [1, 0, 0]],
-    ['admin', [1, 1, 1]],
+    ['billing', [2, 0, 0]],
+    ['admin', [2, 2, 2]],
   ] as const) {
     const page = await openAs(t, user, '')
     for (const [index, place] of places.entries()) {
@@ -98,10 +98,29 @@ t.test('two operators break the same lock: the second is told, and the next in l
   await confirm(first, 'it <b>hangs</b>')
   await second.getByText('Held by patient').waitFor()
   await confirm(second, 'me too')
-  await second.getByText('Nothing was done: the lock was broken already, for the reason it <b>hangs</b>').waitFor()
+  await second.getByText('Nothing was done: the lock was taken away already, for the reason it <b>hangs</b>').waitFor()
   t.same(await findings(second), [])
   await first.reload()
   t.match(await first.locator('.lead').innerText(), 'Held by patient')
+})
+
+t.test('a revoked lock and a revoked session stay with their holder, and are shown as revoked', async (t) => {
+  await take('billing/slow', 'hanging')
+  const page = await openAs(t, 'admin', 'lock?name=billing/slow')
+  await page.getByRole('button', { name: 'Revoke this lock' }).click()
+  t.same(await findings(page), [])
+  await confirm(page, 'it <b>hangs</b>')
+  await page.getByText('must release it within').waitFor()
+  await page.locator('.lead').getByText('revoked').waitFor()
+  t.match(await page.locator('main').innerText(), /Held by hanging.*Revoked because\s+it <b>hangs<\/b>/s)
+  t.same(await page.locator('.lead button:visible').allInnerTexts(), ['Break this lock'])
+
+  await visit(page, { place: `session?id=${await take('billing/other', 'leaving')}`, heading: 'leaving' })
+  await page.getByRole('button', { name: 'Revoke this session' }).click()
+  await confirm(page, 'its host is drained')
+  await page.locator('.lead').getByText('revoked').waitFor()
+  t.same(await column(page, 'Locks held', 1), ['billing/other'])
+  t.same(await findings(page), [])
 })
 
 t.test('an act whose answer is lost is said to be unknown, and can be repeated', async (t) => {
@@ -127,7 +146,7 @@ t.test('a session is ended by keyboard, only with a reason, and that is recorded
   await question.waitFor()
   await page.keyboard.type('host & disk are gone\n')
   await page.getByText('This session has ended').waitFor()
-  const acts = await until('it is recorded', async () => node.log.match(/.*"closeSession".*/g))
+  const acts = await until('it is recorded', async () => node.log.match(/.*"closeSession".*"force".*/g))
   t.equal(acts.length, 1)
   t.match(JSON.parse(acts[0]), {
     identity: 'admin',
