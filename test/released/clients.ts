@@ -28,6 +28,7 @@ const cases: readonly (readonly [since: string, title: string, run: (t: Test, us
 export async function useCurrentClient(t: Test, cluster: MixedCluster, release: Build): Promise<void> {
   const user = await connect(t, cluster, current)
   await runCases(t, release, user)
+  await t.test('revocation, which the nodes lack', (t) => expectNoRevocation(t, user))
   if (!isAtLeast(release, '0.2.0')) await t.test('features that the nodes lack', (t) => useMissingFeatures(t, user))
 }
 
@@ -35,6 +36,51 @@ export async function useReleasedClient(t: Test, cluster: MixedCluster, release:
   const [older, newer] = [await connect(t, cluster, release), await connect(t, cluster, current)]
   await runCases(t, release, older)
   await t.test('locks that the current client uses too', (t) => shareLocks(t, older, newer))
+  await t.test('locks that are revoked', (t) => revokeLocks(t, older, newer))
+}
+
+/**
+ * For a cluster that runs the current build and is not finalized yet. Returns a check for after the finalization, in which
+ * the session from before counts as one that has not declared support.
+ */
+export async function useUnfinalizedCluster(t: Test, cluster: MixedCluster): Promise<() => Promise<void>> {
+  const user = await connect(t, cluster, current)
+  await expectNoRevocation(t, user)
+  const session = await user.client.session({ ttlMs: 600_000 })
+  const locks = [await session.acquire('from before'), await session.acquire('also from before')]
+  return async () => {
+    t.has(await user.client.revoke('from before'), { sessions: [{ session: session.id, requests: 2 }] })
+    for (const { name, token } of locks) t.has(await user.client.inspect(name), { holders: [{ token, revoked: true }] })
+    await session.close()
+  }
+}
+
+async function expectNoRevocation(t: Test, { client, cluster }: User): Promise<void> {
+  const message = /revoke needs cluster version 5/
+  await using session = await client.session()
+  const lock = await session.acquire('not revoked')
+  await t.rejects(client.revoke(lock.name), { code: 'invalid_request', message })
+  t.match(await cluster.startCli(current, ['close-sessions', '--revoke', session.id]).exit, { code: 112, err: message })
+  t.has(await client.inspect(lock.name), { holders: [{ token: lock.token }] })
+}
+
+/** The client of a release counts each renewal of a session for all its locks, and releases nothing that it has lost. */
+async function revokeLocks(t: Test, { client: older }: User, { client: newer }: User): Promise<void> {
+  const ttlMs = 4000
+  const session = await older.session({ ttlMs })
+  const locks = [
+    await older.acquire('revoked', { ttlMs }),
+    await older.acquire('revoked after a long wait', { ttlMs, waitMs: Infinity }),
+    await session.acquire('revoked in a session'),
+  ]
+  const beside = await session.acquire('beside the revoked one')
+  const sessionCounts = await Promise.all(locks.map(async ({ name }) => (await newer.revoke(name)).sessionCount))
+  t.same(sessionCounts, [0, 1, 1])
+  await Promise.all(
+    [...locks, beside].map((lock) =>
+      newer.withLock(lock.name, () => t.match(lock.signal.reason, { code: 'lock_lost' }, `${lock.name}: no overlap`)),
+    ),
+  )
 }
 
 async function runCases(t: Test, release: Build, user: User): Promise<void> {

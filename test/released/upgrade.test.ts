@@ -9,7 +9,7 @@ import { tokenIn } from '../support/processes/http-client.ts'
 import { until } from '../support/processes/process-cluster.ts'
 import { current, isAtLeast, releases } from './builds.ts'
 import type { Build } from './builds.ts'
-import { useCurrentClient, useReleasedClient } from './clients.ts'
+import { useCurrentClient, useReleasedClient, useUnfinalizedCluster } from './clients.ts'
 import { underLoad } from './load.ts'
 import { MixedCluster } from './mixed-cluster.ts'
 import type { Member } from './mixed-cluster.ts'
@@ -51,7 +51,9 @@ for (const release of releases) {
         await roll(cluster, release, progress)
         await records.check(t, first)
         await roll(cluster, current, progress, () => expectIncomplete(t, first, release))
+        const revokeEarlierSession = await useUnfinalizedCluster(t, cluster)
         await finalizeAndCrash(t, cluster, release)
+        await revokeEarlierSession()
         await progress()
       }),
     )
