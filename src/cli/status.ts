@@ -39,7 +39,6 @@ export function addStatus(program: Command): void {
     const leader = leaderOf(nodes)
     const output = new Output(flags)
     output.result({ leader, nodes }, () => statusLines(nodes))
-    for (const remark of nodes.flatMap(unreachableRemarks)) output.remark(remark)
     for (const remark of nodes.flatMap(shortageRemarks)) output.remark(remark)
     const upgrade = upgradeRemark(nodes)
     if (upgrade !== null) output.remark(upgrade)
@@ -82,11 +81,6 @@ function memoryText(node: NodeNow | undefined): string | null {
   if (node?.kind !== 'answered' || node.view.memory === undefined) return null
   const { usedBytes, limitBytes } = node.view.memory
   return limitBytes === null ? bytesText(usedBytes) : `${bytesText(usedBytes)} of ${bytesText(limitBytes)}`
-}
-
-function unreachableRemarks(node: NodeNow): readonly string[] {
-  if (node.kind === 'answered' || node.why !== 'unreachable') return []
-  return [printable(`${node.detail}. To see its state, add an address that does to --endpoints`)]
 }
 
 function shortageRemarks(node: NodeNow): readonly string[] {

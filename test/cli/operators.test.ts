@@ -96,7 +96,7 @@ t.test('status and top find the quorum through a follower if the advertised URLs
     const { code, out, err } = await holdfast(t, ['status'], there)
     t.equal(code, 0, err)
     t.equal(out.match(/^n\d +unreachable/gm)?.length, 2, out)
-    t.match(err, /n\d is connected to n\d, but http:\S+ does not lead to it from here/)
+    t.match(err, /^(holdfast: http:\S+ n\d is connected to n\d, but cannot be reached at this URL.*\n){2}$/)
     t.match((await holdfast(t, ['top', '--once'], there)).out, /leader n\d/)
   }
   const [survivor] = await hidden.followers()
