@@ -6,7 +6,7 @@ import { isNameBefore, orderedName } from './collections/byte-order.ts'
 import { sortedFrom } from './collections/sorted.ts'
 import { tokenOf } from './rules/answers.ts'
 import { factsOf } from './rules/events.ts'
-import { isRest } from './rules/rest.ts'
+import { holderFrom, isRest } from './rules/sharing.ts'
 import type { EventFacts } from './state/event.ts'
 import type { Lock, LockState } from './state/state.ts'
 
@@ -44,7 +44,7 @@ function locksAfter(state: LockState, selection: Selection, last: Lock | null): 
 function* requestsFor(state: LockState, lock: Lock): Generator<EventFacts, void> {
   // Those who come later have events of their own, and may never stop coming.
   const { nextToken, nextSequence } = state
-  for (const grant of lock.holder === null ? (lock.sharers?.grants.values() ?? []) : [lock.holder]) {
+  for (let grant = holderFrom(lock, 0); grant !== null; grant = holderFrom(lock, tokenOf(grant) + 1)) {
     if (tokenOf(grant) >= nextToken) break
     yield factsOf(state, isRest(grant) ? 'resting' : 'held', grant)
   }

@@ -3,9 +3,8 @@
 import type { LockName, RequestId, Sequence, SessionId } from '../ids.ts'
 import type { Mode, WaitsFor } from '../words.ts'
 import { holdersMentioned, holdersOf, holderView, livesUntil, owned, placeInLine, shareOf } from './rules/answers.ts'
-import { isRest } from './rules/rest.ts'
 import { awaitedBy, isFreeFor, namesOf, severalWaitsFor } from './rules/several.ts'
-import { grantOf, hasRoom } from './rules/sharing.ts'
+import { grantOf, hasRoom, isRest } from './rules/sharing.ts'
 import { revocationOf } from './state/due.ts'
 import type { HolderView, Owned, Share } from './state/outcome.ts'
 import type { Lock, LockState, Request } from './state/state.ts'
@@ -126,12 +125,8 @@ function busyFor(state: LockState, wait: Request): readonly Lock[] {
 function whatFor(lock: Lock, { sequence, terms }: Request): WaitsFor {
   if (isFreeFor(lock, sequence)) return 'other_lock'
   if (hasRoom(lock, terms)) return 'queue'
-  const working = firstWorking(lock)
-  if (working === null) return 'rest'
-  return terms.mode === 'permits' && working.terms.mode === 'permits' ? 'permits' : 'holder'
-}
-
-function firstWorking({ holder, sharers }: Lock): Request | null {
-  for (const grant of sharers?.grants.values() ?? [holder]) if (grant !== null && !isRest(grant)) return grant
-  return null
+  const { holder, sharers } = lock
+  if (sharers === null) return holder === null || isRest(holder) ? 'rest' : 'holder'
+  if (sharers.resting === sharers.grants.size) return 'rest'
+  return terms.mode === 'permits' && sharers.terms.mode === 'permits' ? 'permits' : 'holder'
 }

@@ -2,8 +2,7 @@
 // nobody holds beyond its longest hold, and after a holder that did not give the lock back it rests for its delay.
 import { assert } from '../../src/assert.ts'
 import { tokenOf } from '../../src/lockfsm/rules/answers.ts'
-import { isRest } from '../../src/lockfsm/rules/rest.ts'
-import { holdersIn } from '../../src/lockfsm/rules/sharing.ts'
+import { holdersIn, isRest } from '../../src/lockfsm/rules/sharing.ts'
 import type { LockState, Request } from '../../src/lockfsm/state/state.ts'
 
 const endsWithDelay: ReadonlySet<string | undefined> = new Set(['expired', 'revoked', 'broken', 'max_hold'])

@@ -9,7 +9,7 @@ import type { Step } from './answers.ts'
 import { endGrant } from './ending.ts'
 import { heldBy, stale } from './grants.ts'
 import { serve, settleLock } from './queue.ts'
-import { holdersIn } from './sharing.ts'
+import { firstHolders } from './sharing.ts'
 
 /** Many may share a lock. Ending them takes a few microseconds each, so that this stays below a tenth of a second. */
 const brokenMax = 10_000
@@ -38,5 +38,5 @@ export function breakLock(step: Step, { lock, token, reason }: BreakLock): Resul
 /** The first of them, in the order of their tokens. */
 function holdersNow(step: Step, name: BreakLock['lock']): readonly Request[] {
   const lock = settleLock(step, name)
-  return lock === null ? [] : holdersIn(lock).slice(0, brokenMax)
+  return lock === null ? [] : firstHolders(lock, brokenMax)
 }

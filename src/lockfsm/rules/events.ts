@@ -7,7 +7,7 @@ import type { HolderView } from '../state/outcome.ts'
 import type { LockState, Request } from '../state/state.ts'
 import type { Revocation } from '../state/terms.ts'
 import { livesUntil, owned, revokedBy, runOf, shareOf, tokenOf } from './answers.ts'
-import { isRest } from './rest.ts'
+import { isRest } from './sharing.ts'
 
 const endings: Readonly<Record<GrantEnding, HolderEventType>> = {
   released: 'released',

@@ -10,7 +10,7 @@ import type { Step } from './answers.ts'
 import { memoryQuota } from './capacity.ts'
 import { announceHolder } from './events.ts'
 import { heldBy, stale } from './grants.ts'
-import { isRest } from './rest.ts'
+import { isRest } from './sharing.ts'
 
 export function proclaim(step: Step, command: Proclaim): Result {
   const { state } = step

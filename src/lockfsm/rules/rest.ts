@@ -42,10 +42,6 @@ function isGivenBack(endedBy: GrantEnding): boolean {
   return endedBy === 'released' || endedBy === 'session_closed'
 }
 
-export function isRest({ id }: Pick<Request, 'id'>): boolean {
-  return id.startsWith('#')
-}
-
 function restOf(state: LockState, { lock, terms }: Request, until: ClusterTime): Request {
   const token = takeToken(state)
   const ttlMs = until - state.time

@@ -18,8 +18,8 @@ import { endWait } from './ending.ts'
 import { announceRevocation } from './events.ts'
 import { heldBy, stale } from './grants.ts'
 import { serveAll, settleLock, takeDismissal } from './queue.ts'
-import { isRest } from './rest.ts'
 import { grantsInOrder, waitsInOrder } from './session-end.ts'
+import { eachHolder, isRest } from './sharing.ts'
 import { liveSession } from './sessions.ts'
 import { awaitedBy } from './several.ts'
 import { hasRoomForRevoked, tellSession } from './taken-grants.ts'
@@ -64,8 +64,8 @@ function namedGrants(step: Step, { lock: name, token }: RevokeLock): readonly Re
   const lock = settleLock(step, name)
   const grants: Request[] = []
   let freshCount = 0
-  for (const grant of lock?.sharers?.grants.values() ?? [lock?.holder ?? null]) {
-    if (grant === null || isRest(grant) || isRequestOver(grant, step.state.time)) continue
+  for (const grant of lock === null ? [] : eachHolder(lock)) {
+    if (isRest(grant) || isRequestOver(grant, step.state.time)) continue
     if (revocationOf(grant) === null && ++freshCount > revokedMax) break
     grants.push(grant)
   }

@@ -8,6 +8,7 @@
 // have no fence: several hold them at a time, and nothing tells a former holder from those who hold beside him.
 import { assert } from '../../assert.ts'
 import type { ClusterTime, Token } from '../../ids.ts'
+import { addOrdered, createOrdered, deleteOrdered, firstOrdered, orderedFrom } from '../collections/ordered.ts'
 import { isRequestOver } from '../state/due.ts'
 import type { Lock, LockState, Request } from '../state/state.ts'
 import { takeToken } from '../state/state.ts'
@@ -22,9 +23,32 @@ export function hasRoom({ holder, sharers }: Lock, { mode, permits, limit }: Ter
   return mode === 'shared' || (limit === theirs.limit && sharers.permits + permits <= limit)
 }
 
-/** In the order of their tokens. */
-export function holdersIn({ holder, sharers }: Lock): readonly Request[] {
-  return holder === null ? [...(sharers?.grants.values() ?? [])] : [holder]
+/** In the order of their tokens. The holders must not change during the iteration. */
+export function eachHolder({ holder, sharers }: Lock): Iterable<Request> {
+  if (sharers !== null) return orderedFrom(sharers.grants)
+  return holder === null ? [] : [holder]
+}
+
+/** The first `max` holders, in the order of their tokens. */
+export function firstHolders(lock: Lock, max: number): readonly Request[] {
+  const holders: Request[] = []
+  for (const grant of eachHolder(lock)) if (holders.push(grant) >= max) break
+  return holders
+}
+
+export function holdersIn(lock: Lock): readonly Request[] {
+  return [...eachHolder(lock)]
+}
+
+/** The holder with the lowest token that is at least `token`. */
+export function holderFrom({ holder, sharers }: Lock, token: number): Request | null {
+  if (sharers !== null) return firstOrdered(sharers.grants, (grant) => tokenOf(grant) < token)
+  return holder !== null && tokenOf(holder) >= token ? holder : null
+}
+
+/** Whether the grant is the cooldown of a lock (rest.ts). */
+export function isRest({ id }: Pick<Request, 'id'>): boolean {
+  return id.startsWith('#')
 }
 
 /** Adds a request that has a token to the holders of its lock. */
@@ -35,10 +59,13 @@ export function enter(request: Request): void {
     lock.holder = request
     return
   }
-  lock.sharers ??= { grants: new Map(), terms, permits: 0 }
-  lock.sharers.grants.set(tokenOf(request), request)
+  lock.sharers ??= { grants: createOrdered(hasLowerToken), terms, permits: 0, resting: 0 }
+  addOrdered(lock.sharers.grants, request)
   lock.sharers.permits += terms.permits
+  if (isRest(request)) lock.sharers.resting += 1
 }
+
+const hasLowerToken = (a: Request, b: Request): boolean => tokenOf(a) < tokenOf(b)
 
 /** The grant no longer holds its lock. */
 export function leave(grant: Request): void {
@@ -48,15 +75,16 @@ export function leave(grant: Request): void {
     lock.holder = null
     return
   }
-  sharers.grants.delete(tokenOf(grant))
+  deleteOrdered(sharers.grants, grant)
+  if (isRest(grant)) sharers.resting -= 1
   sharers.permits -= grant.terms.permits
   if (sharers.grants.size === 0) lock.sharers = null
 }
 
 /** The grant of this token, if it holds the lock. */
-export function grantOf({ holder, sharers }: Lock, token: Token): Request | null {
-  if (sharers === null) return holder?.token === token ? holder : null
-  return sharers.grants.get(token) ?? null
+export function grantOf(lock: Lock, token: Token): Request | null {
+  const grant = holderFrom(lock, token)
+  return grant?.token === token ? grant : null
 }
 
 /** The fence of a request that comes to share the lock, or of an exclusive holder that lets others in. */
@@ -79,14 +107,6 @@ export function agreedLimit({ sharers, queue }: Lock, time: ClusterTime): number
   if (held?.mode === 'permits') return held.limit
   const last = queue.findLast((wait) => wait.terms.mode === 'permits' && !isRequestOver(wait, time))
   return last?.terms.limit ?? null
-}
-
-/** For those that were loaded in any order. */
-export function sortHolders({ sharers }: Lock): void {
-  if (sharers === null) return
-  const sorted = [...sharers.grants].sort(([a], [b]) => a - b)
-  sharers.grants.clear()
-  for (const [token, grant] of sorted) sharers.grants.set(token, grant)
 }
 
 function tokenOf({ token }: Request): Token {
