@@ -79,29 +79,25 @@ t.test("an ended session's requests are forgotten with it, but not that a token 
   t.equal(remembered.count, 0)
 })
 
-t.test(
-  'ending sessions do not search the bucket in which releases began to share blocks again and again',
-  async (t) => {
-    const remembered = createRemembered()
-    const sessions = ['s-1', 's-2', 's-3']
-    for (let token = 1; token <= 3000; token++) {
-      const [lock, of] = [asLockName('x'), key(`r${token}`, sessions[token % 3])]
-      rememberReleased(remembered, 0, asToken(token), lock)
-      rememberRequest(remembered, 0, of, { how: 'released', token: asToken(token) })
-      if (token > 600) putInBlock(remembered, 0, { token: asToken(token), lock, ...of })
+t.test('a session is forgotten without reading its requests, unless releases have records of their own', async (t) => {
+  const remembered = createRemembered()
+  for (let number = 1; number <= 30; number++) {
+    const [token, lock, of, bucket] = [asToken(number), asLockName('x'), key(`r${number}`, 's-1'), number > 10 ? 1 : 0]
+    if (number > 25) rememberRequest(remembered, bucket, of, { how: 'expired', token })
+    else {
+      rememberReleased(remembered, bucket, token, lock)
+      if (number > 6) putInBlock(remembered, bucket, { token, lock, ...of })
+      else rememberRequest(remembered, bucket, of, { how: 'released', token })
     }
-    const ownRecords = (session: string) => forgetSession(remembered, asSessionId(session))[0]?.requests.size
-    t.equal(ownRecords('s-1'), 200)
-    const [block] = remembered.buckets[0]?.blocks ?? []
-    Object.defineProperty(block, 'tokens', {
-      get: () => {
-        throw new Error('searched again')
-      },
-    })
-    t.equal(ownRecords('s-2'), 200)
-    t.equal(ownRecords('s-3'), 200)
-  },
-)
+  }
+  const { bySession = [], inBlocksBySession = [] } = remembered.buckets[1] ?? {}
+  for (const [, requests] of [...bySession, ...inBlocksBySession])
+    Object.assign(requests, { values: null, entries: null, [Symbol.iterator]: null })
+  const ownRecords = forgetSession(remembered, asSessionId('s-1')).map(({ requests }) => requests.size)
+  t.same(ownRecords, [6, 5])
+  t.equal(remembered.count, 25, 'the released tokens stay')
+  t.equal(recallRequest(remembered, key('r20', 's-1')), null)
+})
 
 t.test('lookups find the same with the filter and without it, whatever is added and removed', async (t) => {
   // More requests than are searched without a filter. Ids are drawn from few, so that many lookups succeed.
