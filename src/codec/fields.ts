@@ -3,7 +3,7 @@ import { asClusterTime, asDigest, asIndex, asLockName, asProcessEpoch, asRequest
 import { asClusterVersion, asSequence, asSessionId, asTerm, asToken } from '../ids.ts'
 import type { ClusterTime, Digest, DiskId, Index, LockName, NodeId, ProcessEpoch } from '../ids.ts'
 import type { ClusterId, ClusterVersion, RequestId, Sequence, SessionId, Term, Token } from '../ids.ts'
-import type { CommandId } from '../lockfsm/state/command.ts'
+import type { Actor, CommandId } from '../lockfsm/state/command.ts'
 import type { Once } from '../lockfsm/state/terms.ts'
 import { takeClusterId, takeDiskId, takeNodeId } from './identities.ts'
 import { layoutOf, listOf, noneOrOne, orNull, takeWhole } from './layout.ts'
@@ -45,4 +45,5 @@ export const identity = text(idMax)
 export const metadata = text(4096)
 
 export const commandId = layoutOf<CommandId>({ node, epoch, number: count })
+export const actor = layoutOf<Actor>({ identity: orNull(identity), mayOperate: flag, limit: orNull(count) })
 export const once = noneOrOne(layoutOf<Once>({ run: label, maxAttempts: count, attempt: count, at: count }))

@@ -2,6 +2,7 @@
 // ends of a call their types. Rules that involve two fields are in the routes.
 import { Type } from './schema.ts'
 import type { Static } from 'typebox'
+import { searchedMax } from '../lockfsm/search-views.ts'
 import { errorCodes } from './errors.ts'
 import type { ErrorCode } from './errors.ts'
 import {
@@ -76,7 +77,7 @@ export const LockSearchQuery = Type.Object(
     ...LocksQuery.properties,
     only: Type.Optional(
       oneOf(lockKinds, {
-        description: `\`contended\`: somebody waits for it; \`elections\`: the metadata of its holder begins with the field \`value\`. A page looks through ${limits.searchedMax} locks, so it may be empty and still have a cursor`,
+        description: `\`contended\`: somebody waits for it; \`elections\`: the metadata of its holder begins with the field \`value\`. A page looks through ${searchedMax} locks, so it may be empty and still have a cursor`,
       }),
     ),
   },
@@ -327,7 +328,9 @@ export const GrantRenewed = Type.Object({ lock: Type.String(), token: Token, ttl
 export const Downgraded = Type.Object({ lock: Type.String(), token: Token, mode: Mode, fence: Fence })
 export const LockRevoked = Type.Object({
   lock: Type.String(),
-  revoked: count('how many grants are revoked, by this call or an earlier one; one call revokes at most 10,000'),
+  revoked: count(
+    'how many grants this call has revoked (at most 2,000), plus those revoked earlier (counted up to 2,000)',
+  ),
   endsInMs: count('time until the last of them ends, unless its holder releases it earlier'),
   holders: Holders,
   sessionCount: count('how many sessions are revoked as a whole, because they cannot give up a single lock'),

@@ -14,8 +14,6 @@ export const limits = {
   sessionsPerRenewalMax: 1000,
   metadataBytesMax: 4096,
   metadataDepthMax: 32,
-  /** How many locks one page of a search looks through. */
-  searchedMax: 20_000,
   labelMax: 256,
   requestIdAloneMin: 16,
   locksPerRequestMax: 64,

@@ -1,6 +1,8 @@
 // What is true of the jobs in every state between two entries; a part of invariants.ts.
 import { assert } from '../assert.ts'
 import { firstHolder } from './rules/runs.ts'
+import { isUnserved } from './rules/backlog.ts'
+import { isBounded } from './rules/work.ts'
 import { isRequestOver } from './state/due.ts'
 import { findRun, isSettled, jobsMax, runsKept } from './state/jobs.ts'
 import type { Job } from './state/jobs.ts'
@@ -27,7 +29,8 @@ export function checkJobs(state: LockState, requests: readonly Request[]): void 
     assert(token === null || firstHolder(state, lock.name) === request, 'a job has one attempt at a time')
     const run = findRun(state, lock.name, terms.once.run)
     if (run === null) continue
-    if (isSettled(run)) assert(token === null && isRequestOver(request, state.time), 'nobody gets a settled run')
+    const isLeaving = isRequestOver(request, state.time) || (isBounded(state) && isUnserved(state, lock))
+    if (isSettled(run)) assert(token === null && isLeaving, 'nobody gets a settled run')
     else assert(token === null || terms.once.attempt === run.attempt + 1, 'attempts are counted one by one')
   }
   assert(unseen === 0, 'the requests of a job live')

@@ -3,6 +3,7 @@ import type { LockName } from '../ids.ts'
 import { sortedFrom } from './collections/sorted.ts'
 import { owned, tokenOf } from './rules/answers.ts'
 import { firstHolder, runView } from './rules/runs.ts'
+import { isRequestOver } from './state/due.ts'
 import type { RunView } from './state/outcome.ts'
 import type { LockState } from './state/state.ts'
 import { isBeforePage } from './views.ts'
@@ -46,13 +47,15 @@ export function listJobs(
 function runsOf(state: LockState, name: LockName) {
   const { runs = [], requestCount = 0 } = state.jobs.byName.get(name) ?? {}
   const running = runUnderWay(state, name)
-  if (running === null) return { running: [], ended: runs, waiting: requestCount }
-  return { running: [running], ended: runs.filter((run) => run.name !== running.name), waiting: requestCount - 1 }
+  // A holder that has ended is among the requests until it is removed.
+  const waiting = requestCount - ((firstHolder(state, name)?.terms.once ?? null) === null ? 0 : 1)
+  if (running === null) return { running: [], ended: runs, waiting }
+  return { running: [running], ended: runs.filter((run) => run.name !== running.name), waiting }
 }
 
 function runUnderWay(state: LockState, lock: LockName): RunView | null {
   const holder = firstHolder(state, lock)
-  if (holder === null || holder.terms.once === null) return null
+  if (holder === null || holder.terms.once === null || isRequestOver(holder, state.time)) return null
   const { run: name, attempt, maxAttempts, at: startedAt } = holder.terms.once
   const who = { owner: holder.owner, token: tokenOf(holder), ...owned(holder.terms.identity) }
   return { name, state: 'running', attempt, maxAttempts, startedAt, ...who }

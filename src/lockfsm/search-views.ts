@@ -1,13 +1,15 @@
-// Finds the few locks of a kind among very many. An index for each kind would cost every acquire something, so a search
-// looks through the names instead, a bounded stretch for each page.
+// Lists locks, or finds the few of one kind among very many. An index for each kind would cost every acquire something, so
+// a page looks through a bounded stretch of names instead. A page can therefore be short, or empty, and not be the last.
 import type { LockName } from '../ids.ts'
 import type { LockKind } from '../words.ts'
 import { sortedFrom } from './collections/sorted.ts'
 import { severalWaitsFor } from './rules/several.ts'
+import { hasBacklog } from './rules/work.ts'
 import { isRequestOver } from './state/due.ts'
 import type { Lock, LockState } from './state/state.ts'
 import { isBeforePage, summaryOf } from './views.ts'
 import type { LockSummary } from './views.ts'
+import { holdersScannedPerRead } from './waiting-views.ts'
 
 const isOfKind: Readonly<Record<LockKind, (state: LockState, lock: Lock) => boolean>> = {
   contended: (state, lock) => lock.queue.length > 0 || severalWaitsFor(state, lock).length > 0,
@@ -15,26 +17,60 @@ const isOfKind: Readonly<Record<LockKind, (state: LockState, lock: Lock) => bool
     holder?.metadata?.startsWith('{"value":') === true && !isRequestOver(holder, time),
 }
 
-/** In byte order of their names. */
-export function stretchOfLocks(
-  state: LockState,
-  { prefix, after, limit }: { prefix: string; after: LockName | null; limit: number },
-): readonly Lock[] {
-  const stretch: Lock[] = []
-  for (const lock of sortedFrom(state.locksByName, isBeforePage(prefix, after))) {
-    if (stretch.length >= limit || !lock.name.startsWith(prefix)) break
-    stretch.push(lock)
-  }
-  return stretch
+/** How many locks one page of a search looks through. */
+export const searchedMax = 20_000
+/** How many locks whose holders have all ended one page of a list skips. */
+const skippedMax = 4_000
+
+interface Page {
+  readonly prefix: string
+  readonly after: LockName | null
+  readonly limit: number
 }
 
-/** `next` is the name after which the search goes on, null at the end. */
-export function searchLocks(
+/** `next` is the name after which the list goes on, null at the end. */
+interface Stretch {
+  readonly rows: readonly Lock[]
+  readonly next: LockName | null
+}
+
+/** Records of locks in byte order of their names. */
+export function stretchOfLocks(state: LockState, { prefix, after, limit }: Page): Stretch {
+  const rows: Lock[] = []
+  for (const lock of sortedFrom(state.locksByName, isBeforePage(prefix, after))) {
+    if (!lock.name.startsWith(prefix)) break
+    if (rows.length >= limit) return { rows, next: rows.at(-1)?.name ?? after }
+    rows.push(lock)
+  }
+  return { rows, next: null }
+}
+
+/**
+ * Held or awaited locks in byte order of their names. `next` is the `after` of the next page, null on the last.
+ * `stretchOf` lets the caller leave out locks that it may not read.
+ */
+export function listLocks(
   state: LockState,
-  stretch: { readonly rows: readonly Lock[]; readonly next: LockName | null },
-  { only, limit }: { only: LockKind; limit: number },
-): { rows: readonly LockSummary[]; next: LockName | null } {
-  const found = stretch.rows.filter((lock) => isOfKind[only](state, lock))
-  const rows = found.slice(0, limit).map((lock) => summaryOf(state, lock))
-  return { rows, next: found.length > limit ? (rows.at(-1)?.lock ?? null) : stretch.next }
+  { only, ...page }: Page & { readonly only?: LockKind | undefined },
+  stretchOf = (searched: Page): Stretch => stretchOfLocks(state, searched),
+): { locks: readonly LockSummary[]; next: LockName | null } {
+  // Only during a backlog can a lock have a record although all its holders have ended.
+  const isBehind = hasBacklog(state)
+  const stretch = stretchOf({
+    ...page,
+    limit: only === undefined ? page.limit + (isBehind ? skippedMax : 0) : searchedMax,
+  })
+  const locks: LockSummary[] = []
+  let scanned = 0
+  for (const lock of stretch.rows) {
+    if (only !== undefined && !isOfKind[only](state, lock)) continue
+    const summary = summaryOf(state, lock)
+    if (summary.holders.length > 0 || summary.waitedMs !== undefined) {
+      if (locks.length >= page.limit) return { locks, next: locks.at(-1)?.lock ?? page.after }
+      locks.push(summary)
+    }
+    if (isBehind) scanned += lock.sharers?.grants.size ?? 0
+    if (scanned > holdersScannedPerRead / 2) return { locks, next: lock.name }
+  }
+  return { locks, next: stretch.next }
 }

@@ -1,10 +1,12 @@
 // What is true between two entries of the requests that wait for several locks. `invariants.ts` calls it.
 import { assert } from '../assert.ts'
-import { awaitedBy, nextForSeveral, partsOf, severalWaitsFor } from './rules/several.ts'
+import { awaitedBy, isFreeFor, nextForSeveral, partsOf, severalWaitsFor } from './rules/several.ts'
+import { isBounded } from './rules/work.ts'
 import type { LockState, Request } from './state/state.ts'
 
 export function checkSeveralWaits(state: LockState, requests: readonly Request[]): void {
-  const { byLock, count } = state.severalWaits
+  const { byLock, count, ready } = state.severalWaits
+  const listed = [...byLock.values()].flatMap(({ waits }) => waits)
   let awaited = 0
   for (const wait of requests) {
     if (wait.token !== null || wait.terms.others === null) continue
@@ -15,10 +17,14 @@ export function checkSeveralWaits(state: LockState, requests: readonly Request[]
       awaited += 1
     }
   }
-  assert(count === awaited && [...byLock.values()].flat().length === awaited, 'whoever is listed waits')
-  for (const [lock, waits] of byLock) {
+  assert(count === awaited && listed.length === awaited, 'whoever is listed waits')
+  for (const { request, locks, busy } of new Set(listed))
+    assert(busy === locks.filter((lock) => !isFreeFor(lock, request.sequence)).length, 'busy locks are counted')
+  assert(ready === new Set(listed.filter(({ busy }) => busy === 0)).size, 'waits without a busy lock are counted')
+  for (const [lock, { waits }] of byLock) {
     const isInOrder = waits.every(({ request }, place) => (waits[place - 1]?.request.sequence ?? 0) < request.sequence)
     assert(waits.length > 0 && isInOrder, 'waits for several locks stand in the order of their sequence numbers')
-    assert(nextForSeveral(state, lock) === null, 'nobody waits for several locks that are all free')
+    const isServed = isBounded(state) || nextForSeveral(state, lock) === null
+    assert(isServed, 'nobody waits for several locks that are all free, except in the backlog')
   }
 }

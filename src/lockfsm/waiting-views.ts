@@ -2,9 +2,18 @@
 // it, and who is ahead. None of this is in records or outcomes; it follows from them.
 import type { LockName, RequestId, Sequence, SessionId } from '../ids.ts'
 import type { Mode, WaitsFor } from '../words.ts'
-import { holdersMentioned, holdersOf, holderView, livesUntil, owned, placeInLine, shareOf } from './rules/answers.ts'
+import {
+  holdersMentioned,
+  holdersScanned,
+  holderView,
+  liveHolders,
+  livesUntil,
+  owned,
+  placeInLine,
+  shareOf,
+} from './rules/answers.ts'
 import { awaitedBy, isFreeFor, namesOf, severalWaitsFor } from './rules/several.ts'
-import { grantOf, hasRoom, isRest } from './rules/sharing.ts'
+import { hasRoom, isRest } from './rules/sharing.ts'
 import { revocationOf } from './state/due.ts'
 import type { HolderView, Owned, Share } from './state/outcome.ts'
 import type { Lock, LockState, Request } from './state/state.ts'
@@ -54,11 +63,15 @@ export interface Obstacle {
 const waitersMentioned = 10
 const obstaclesMentioned = 10
 
-export function holderDetails(state: LockState, lock: Lock, max = holdersMentioned): readonly HolderDetails[] {
-  return holdersOf(state, lock, max).map((holder) => {
-    const grant = grantOf(lock, holder.token)
-    return grant === null ? holder : Object.assign(holder, prospectsOf(state, grant))
-  })
+/** How many holders a read looks at during a backlog, when most may have ended. This is more than one session can have. */
+export const holdersScannedPerRead = 250_000
+
+export function holderDetails(
+  state: LockState,
+  lock: Lock,
+  { max = holdersMentioned, scannedMax = holdersScannedPerRead } = {},
+): readonly HolderDetails[] {
+  return liveHolders(state, lock, max, scannedMax).map((grant) => grantDetails(state, grant))
 }
 
 export function grantDetails(state: LockState, grant: Request): HolderDetails {
@@ -114,7 +127,8 @@ export function obstaclesOf(state: LockState, wait: Request): readonly Obstacle[
       const ahead = lock.queue
         .first(Math.min(aheadCount, waitersMentioned))
         .map((each) => waiterView(state, lock, each))
-      return { lock: lock.name, waitsFor: whatFor(lock, wait), holders: holderDetails(state, lock), ahead, aheadCount }
+      const holders = holderDetails(state, lock, { scannedMax: holdersScanned })
+      return { lock: lock.name, waitsFor: whatFor(lock, wait), holders, ahead, aheadCount }
     })
 }
 

@@ -186,7 +186,7 @@ export const frames: Variants<LinkFrame> = {
 const attempt = { node: member, epoch: asProcessEpoch(1), number: 1 }
 const living = { sequence: asSequence(2 ** 33), requestId, metadata: null, reclaimAt: time }
 
-const unrevoked = { supportsRevoke: false, taken: null, revocation: null }
+const unrevoked = { supportsRevoke: false, taken: null, revocation: null, closure: null, cleanupAt: null }
 
 /** Every way to end is here with its number. */
 export const records: Readonly<Record<string, StateRecord>> = {
@@ -260,6 +260,23 @@ export const records: Readonly<Record<string, StateRecord>> = {
     ...{ kind: 'session', ...living, openedTtlMs: 1000, ttlMs: 1000, deadline: time, name: null },
     ...{ attempts: [], claimed: true, lost: 1, identity: null, supportsRevoke: true, revocation: { reason: null } },
     taken: [{ token, endedBy: 'revoked', reason: 'stuck', listedUntil: time }],
+    ...{ closure: null, cleanupAt: null },
+  },
+  closedSession: {
+    ...{ kind: 'session', ...living, openedTtlMs: 1000, ttlMs: 1000, deadline: time, name: null },
+    ...{ attempts: [], claimed: true, lost: 0, identity: null, ...unrevoked, cleanupAt: time },
+    closure: { isForced: true, by: { identity: 'ann', mayOperate: true, limit: null } },
+  },
+  countersWithBacklog: {
+    ...{ kind: 'counters', time, nextSequence: living.sequence, nextToken: token, nextEnding: 1 },
+    version: asClusterVersion(5),
+    breaks: [{ lock, below: token, reason: 'stuck' }],
+    sweep: {
+      session: 3,
+      sequence: 7,
+      lostNodes: [attempt],
+      identities: [{ identity: 'ann', before: living.sequence }],
+    },
   },
   revokedGrant: {
     ...{ kind: 'request', ...living, lock, session, owner: null, askedTtlMs: null, ttlMs: null, attempts: [] },

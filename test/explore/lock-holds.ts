@@ -3,6 +3,8 @@
 import { assert } from '../../src/assert.ts'
 import { tokenOf } from '../../src/lockfsm/rules/answers.ts'
 import { holdersIn, isRest } from '../../src/lockfsm/rules/sharing.ts'
+import { hasBacklog } from '../../src/lockfsm/rules/work.ts'
+import { isRequestOver } from '../../src/lockfsm/state/due.ts'
 import type { LockState, Request } from '../../src/lockfsm/state/state.ts'
 
 const endsWithDelay: ReadonlySet<string | undefined> = new Set(['expired', 'revoked', 'broken', 'max_hold'])
@@ -16,6 +18,7 @@ export function checkHolds(state: LockState, before: readonly Request[]): void {
   const { time, locks, endedTokens } = state
   for (const grant of grantsOf(state)) {
     const { id, since, terms } = grant
+    if (isRequestOver(grant, time) && hasBacklog(state)) continue
     assert(terms.maxHoldMs === 0 || time < since + terms.maxHoldMs, `${id} holds beyond its longest hold`)
     if (before.includes(grant)) continue
     for (const other of terms.others ?? [])

@@ -54,6 +54,9 @@ export const worlds: Readonly<Record<string, World>> = {
   pairOfLocks: { kind: 'locks', bounds: { commands: 4, passes: 1, modes: 'pair' } },
   timedLocks: { kind: 'locks', bounds: { commands: 3, passes: 4, modes: 'timed' } },
   revokedLocks: { kind: 'locks', bounds: { commands: 4, passes: 2, modes: 'revoked' } },
+  pairBacklogs: { kind: 'locks', bounds: { commands: 4, passes: 1, modes: 'pair', phaseWorkMax: 1 } },
+  runBacklogs: { kind: 'locks', bounds: { commands: 4, passes: 2, modes: 'runs', phaseWorkMax: 1 } },
+  timedBacklogs: { kind: 'locks', bounds: { commands: 3, passes: 3, modes: 'timed', phaseWorkMax: 1 } },
 }
 
 function raft(bounds: Partial<RaftBounds>): World {

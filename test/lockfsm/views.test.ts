@@ -1,14 +1,7 @@
 import t from 'tap'
+import { listLocks } from '../../src/lockfsm/search-views.ts'
 import { asRequestId, asSequence, asToken } from '../../src/ids.ts'
-import {
-  checkToken,
-  counts,
-  listLocks,
-  listSessions,
-  viewLock,
-  viewRequest,
-  viewSession,
-} from '../../src/lockfsm/views.ts'
+import { checkToken, counts, listSessions, viewLock, viewRequest, viewSession } from '../../src/lockfsm/views.ts'
 import { Table, lockNamed, openSession, sessionNamed, sortedRecords } from './table.ts'
 
 const day = 86_400_000

@@ -1,6 +1,7 @@
 import t from 'tap'
 import { asRequestId } from '../../src/ids.ts'
-import { listLocks, viewLock, viewRequest, viewSession } from '../../src/lockfsm/views.ts'
+import { listLocks } from '../../src/lockfsm/search-views.ts'
+import { viewLock, viewRequest, viewSession } from '../../src/lockfsm/views.ts'
 import { lockNamed, sessionNamed, Table } from './table.ts'
 
 const waitMs = 100_000

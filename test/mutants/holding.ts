@@ -30,7 +30,7 @@ export const holdingMutants: readonly Mutant[] = [
     name: 'nobody looks at the queue of a lock that was broken',
     breaks: 'H42',
     tests: ['lockfsm/rules/breaking'],
-    edits: [{ file: 'src/lockfsm/rules/breaking.ts', find: 'serve(step, first.lock)', put: '' }],
+    edits: [{ file: 'src/lockfsm/rules/breaking.ts', find: 'serve(step, last.lock)', put: '' }],
   },
   {
     name: 'a session keeps a lock past its longest hold',

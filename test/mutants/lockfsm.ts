@@ -71,9 +71,7 @@ export const lockMutants: readonly Mutant[] = [
   {
     name: 'grants of a session end in the order of a Map',
     breaks: 'H25, S7',
-    edits: [
-      { file: 'src/lockfsm/rules/session-end.ts', find: '.sort((a, b) => (a.token ?? 0) - (b.token ?? 0))', put: '' },
-    ],
+    edits: [{ file: 'src/lockfsm/checkpoint/load.ts', find: 'yield* sortGrantsOfSessions(state);', put: '' }],
   },
   {
     name: 'a lock goes to the last in its queue',
@@ -202,9 +200,7 @@ export const lockMutants: readonly Mutant[] = [
   {
     name: 'a loaded queue keeps the order of its records',
     breaks: 'H25, L2',
-    edits: [
-      { file: 'src/lockfsm/checkpoint/load.ts', find: 'queue.sort((a, b) => a.sequence - b.sequence);', put: '' },
-    ],
+    edits: [{ file: 'src/lockfsm/checkpoint/load.ts', find: 'lock.queue.sort(bySequence);', put: '' }],
   },
   {
     name: 'a checkpoint includes changes made while it is encoded',
@@ -234,8 +230,8 @@ export const lockMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/lockfsm/rules/sharing.ts',
-        find: 'return holder?.token === token ? holder : null;',
-        put: 'return holder;',
+        find: 'return grant?.token === token ? grant : null;',
+        put: 'return lock.holder ?? grant;',
       },
     ],
   },
@@ -300,8 +296,8 @@ export const lockMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/lockfsm/rules/attempts.ts',
-        find: '(attempt.epoch === epoch && attempt.number <= number)',
-        put: 'attempt.epoch === epoch',
+        find: '(epoch === last.epoch && number <= last.number)',
+        put: 'epoch === last.epoch',
       },
     ],
   },

@@ -12,7 +12,13 @@ export const severalMutants: readonly Mutant[] = [
     name: 'a wait for several locks is granted when one is free',
     breaks: 'S1',
     tests: ['lockfsm/rules/several'],
-    edits: [{ file: 'src/lockfsm/rules/several.ts', find: 'locks.every((each)', put: 'locks.some((each)' }],
+    edits: [
+      {
+        file: 'src/lockfsm/rules/several.ts',
+        find: 'wait.busy += sequence < now ? -1 : 1;',
+        put: 'wait.busy = sequence < now ? 0 : 1;',
+      },
+    ],
   },
   {
     name: 'a wait for several locks reserves those that are free',
@@ -30,9 +36,7 @@ export const severalMutants: readonly Mutant[] = [
     name: 'a wait for several locks passes who came earlier',
     breaks: 'L2',
     tests: ['lockfsm/rules/several'],
-    edits: [
-      { file: 'src/lockfsm/rules/several.ts', find: '(queue.at(0)?.sequence ?? Infinity) > sequence', put: 'true' },
-    ],
+    edits: [{ file: 'src/lockfsm/rules/several.ts', find: '(queue.at(0)?.sequence ?? Infinity)', put: 'Infinity' }],
   },
   {
     name: 'a wait for several locks is not tried while anybody is in a queue',
@@ -50,7 +54,7 @@ export const severalMutants: readonly Mutant[] = [
     name: 'several locks are granted beside readers',
     breaks: 'S1',
     tests: ['lockfsm/rules/several'],
-    edits: [{ file: 'src/lockfsm/rules/several.ts', find: 'sharers === null && ', put: '' }],
+    edits: [{ file: 'src/lockfsm/rules/several.ts', find: ' && sharers === null', put: '' }],
   },
   {
     name: 'a wait for several locks that timed out leaves their records behind',

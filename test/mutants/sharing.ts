@@ -88,11 +88,10 @@ export const sharingMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/lockfsm/rules/expiry.ts',
-        find: 'if (state.unserved.size > 0)\n        return state.time;',
+        find: 'if (hasBacklog(state))\n        return earlier(due, state.time);',
         put: '',
       },
     ],
-    unseen: 'the simulator never has a thousand readers in a line',
   },
   {
     name: 'a loaded state has forgotten the fences',

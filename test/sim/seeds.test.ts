@@ -66,6 +66,7 @@ const arranged: readonly (readonly [seed: string, change: Partial<Scenario>])[] 
       faults: ['changeMembers', 'crash', 'split'],
     },
   ],
+  ['backlogs', { members: 3, ...busy, clients: 9, locks: 2, phaseWorkMax: 1, faults: ['crash', 'away'] }],
   ['crashes at the founding', { foundingCrashes: 3, foundingTrouble: true, foundingWipes: 0, faultsMs: 8000 }],
 ]
 

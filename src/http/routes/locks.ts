@@ -2,11 +2,11 @@
 import type { Static } from 'typebox'
 import { asLockName, asSessionId, asToken, type ClusterVersion } from '../../ids.ts'
 import type { Rights } from '../../access/rights.ts'
-import { searchLocks, stretchOfLocks } from '../../lockfsm/search-views.ts'
+import { listLocks, stretchOfLocks } from '../../lockfsm/search-views.ts'
 import type { LockState } from '../../lockfsm/state/state.ts'
 import type { LockKind } from '../../words.ts'
 import type { Acquire } from '../../lockfsm/state/command.ts'
-import { checkToken, listLocks, viewLock } from '../../lockfsm/views.ts'
+import { checkToken, viewLock } from '../../lockfsm/views.ts'
 import type { Unstamped } from '../../node/commands/submission.ts'
 import { lockInPath, prefixInQuery } from '../access/needs.ts'
 import { readablePage } from '../access/readable.ts'
@@ -277,7 +277,7 @@ function addLockReads(routes: Routes): void {
       const { prefix = '' } = query
       const page = { prefix, after: lockAfter(query.cursor), limit: Number(query.limit ?? limits.pageDefault) }
       return (state) => {
-        const { rows: locks, next } = pageOfLocks(state, rights, page, query.only)
+        const { locks, next } = pageOfLocks(state, rights, page, query.only)
         const shown = locks.map((lock) => ({ ...lock, holders: shownHolders(lock.holders, headers) }))
         return { body: { locks: shown, cursor: cursorOf('locks', next) } }
       }
@@ -285,18 +285,8 @@ function addLockReads(routes: Routes): void {
   })
 }
 
-function pageOfLocks(
-  state: LockState,
-  rights: Rights,
-  page: PageAsked,
-  only?: LockKind,
-): ReturnType<typeof searchLocks> {
-  if (only === undefined)
-    return readablePage(rights, page, { rows: (part) => listLocks(state, part).locks, nameOf: ({ lock }) => lock })
-  const searched = { ...page, limit: limits.searchedMax }
-  const stretch = readablePage(rights, searched, {
-    rows: (part) => stretchOfLocks(state, part),
-    nameOf: ({ name }) => name,
-  })
-  return searchLocks(state, stretch, { only, limit: page.limit })
+function pageOfLocks(state: LockState, rights: Rights, page: PageAsked, only?: LockKind): ReturnType<typeof listLocks> {
+  return listLocks(state, { ...page, only }, (searched) =>
+    readablePage(rights, searched, { rows: (part) => stretchOfLocks(state, part).rows, nameOf: ({ name }) => name }),
+  )
 }

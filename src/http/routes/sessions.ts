@@ -1,7 +1,12 @@
 // Routes for sessions: open, renew one or many, read, close.
+import type { IncomingHttpHeaders } from 'node:http'
 import { asSessionId } from '../../ids.ts'
+import type { SessionId } from '../../ids.ts'
+import type { LockState } from '../../lockfsm/state/state.ts'
 import { since } from '../../lockfsm/state/version.ts'
-import { listSessions, viewSession } from '../../lockfsm/views.ts'
+import { joinSlices, listSessions, sliceSession } from '../../lockfsm/views.ts'
+import type { SessionView } from '../../lockfsm/views.ts'
+import type { Pass } from '../access/pass.ts'
 import { readableOf, unreadableSession } from '../access/readable.ts'
 import * as api from '../api.ts'
 import { hasVersion } from '../backend.ts'
@@ -12,6 +17,7 @@ import { metadataText } from '../metadata.ts'
 import { checkQueryEncoding } from '../names.ts'
 import { noSession, sendRenewal } from '../outcomes.ts'
 import { InvalidRequest } from '../problem.ts'
+import type { Shown } from '../read.ts'
 import { requestIdOf } from '../request-id.ts'
 import { modeFields } from '../caller-words.ts'
 import { shownMetadata } from '../shown.ts'
@@ -113,17 +119,7 @@ function addSessionReads(routes: Routes): void {
     isLong: true,
     view: ({ params, headers }, pass) => {
       const id = asSessionId(params.session)
-      return (state) => {
-        const session = viewSession(state, id)
-        if (session === 'unknown' || session === 'ended') return { problem: noSession(`session_${session}`, id) }
-        const readable = readableOf(session, pass)
-        if (readable === null) {
-          pass.recordRefusal(unreadableSession)
-          return { problem: unreadableSession }
-        }
-        const holds = readable.holds.map((grant) => ({ ...grant, ...modeFields(headers, grant.mode) }))
-        return { body: { ...readable, holds, metadata: shownMetadata(session.metadata) } }
-      }
+      return (state) => ({ steps: showSession(state, id, pass, headers) })
     },
   })
   routes.read('GET /v1/sessions', {
@@ -147,4 +143,26 @@ function addSessionReads(routes: Routes): void {
       }
     },
   })
+}
+
+/** A session can have 200,000 requests, so each slice of them is a step of its own. */
+function* showSession(
+  state: LockState,
+  id: SessionId,
+  pass: Pass,
+  headers: IncomingHttpHeaders,
+): Generator<void, Shown> {
+  const slices = sliceSession(state, id)
+  if (typeof slices === 'string') return { problem: noSession(`session_${slices}`, id) }
+  const shown: SessionView[] = []
+  for (const slice of slices) {
+    const readable = readableOf(slice, pass)
+    const holds = readable?.holds.map(({ lock, token, mode }) => ({ lock, token, ...modeFields(headers, mode) })) ?? []
+    if (readable !== null) shown.push({ ...readable, holds })
+    yield
+  }
+  const session = joinSlices(shown)
+  if (session !== null) return { body: { ...session, metadata: shownMetadata(session.metadata) } }
+  pass.recordRefusal(unreadableSession)
+  return { problem: unreadableSession }
 }

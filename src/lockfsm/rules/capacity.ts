@@ -3,13 +3,14 @@
 // what makes new records is refused; repeats, renewals and whatever ends something go on.
 import { assert } from '../../assert.ts'
 import type { ClusterTime, NodeId } from '../../ids.ts'
-import { trimEndedTokens } from '../memory/ended-tokens.ts'
+import { forgetOldTokens } from '../memory/ended-tokens.ts'
 import { nextForgetting } from '../memory/remembered.ts'
 import type { Capacity } from '../state/command.ts'
 import { usedBytes } from '../state/footprint.ts'
 import type { Refused } from '../state/outcome.ts'
 import type { LockState } from '../state/state.ts'
 import { quotaExceeded } from './answers.ts'
+import { isBounded } from './work.ts'
 
 /**
  * Enough for a session or a lock with the longest texts; a last request for several locks may go beyond the limit. A full
@@ -19,6 +20,8 @@ const roomBytes = 16 * 1024
 /** Ended tokens only explain refusals, and are kept for an hour. They must not keep new work out for so long. */
 const endedTokensShare = 1 / 8
 const endedTokensBytesMin = 1024 * 1024
+/** More than an entry can end, so that forgetting keeps up. */
+const tokensForgottenMax = 8_000
 
 export function setCapacity(state: LockState, node: NodeId, { memoryBytes, shortage }: Capacity): void {
   const known = state.epochs.get(node)
@@ -41,8 +44,11 @@ export function memoryQuota(state: LockState): Refused | null {
   return quotaExceeded('memory', memoryLimit)
 }
 
-export function boundEndedTokens({ endedTokens, memoryLimit }: LockState): void {
-  if (memoryLimit !== null) trimEndedTokens(endedTokens, Math.max(endedTokensBytesMin, memoryLimit * endedTokensShare))
+/** Forgets the ended tokens that are too old or take too much memory. Later entries forget those beyond the bound. */
+export function forgetEndedTokens(state: LockState): void {
+  const { endedTokens, memoryLimit, time } = state
+  const bytesMax = memoryLimit === null ? Infinity : Math.max(endedTokensBytesMin, memoryLimit * endedTokensShare)
+  forgetOldTokens(endedTokens, time, bytesMax, isBounded(state) ? tokensForgottenMax : Infinity)
 }
 
 /**

@@ -4,13 +4,14 @@
 import { grantedAll, validForMs } from './answers.ts'
 import type { Acquire, OpenSession, CommandId } from '../state/command.ts'
 import type { Granted, Queued, SessionOpened } from '../state/outcome.ts'
+import { isRequestOver, isSessionOver } from '../state/due.ts'
 import { requestsOf } from '../state/state.ts'
 import type { LockState } from '../state/state.ts'
 import { grantedAttemptsOf } from '../state/granted-attempts.ts'
 import { lostPlace } from './several.ts'
 
 /**
- * Null if this attempt is in no set, or its request has lost one of several locks. `validForMs` is measured from now,
+ * Null if this attempt is in no set, or its grant or session has ended, even in part. `validForMs` is measured from now,
  * because this node has not seen the entry.
  */
 export function outcomeAfterSnapshot(
@@ -22,7 +23,7 @@ export function outcomeAfterSnapshot(
     node === commandId.node && epoch === commandId.epoch && number === commandId.number
   if (command.kind === 'openSession') {
     const session = state.openings.get(command.requestId)
-    if (session === undefined || !session.attempts.some(isOurs)) return null
+    if (session === undefined || isSessionOver(session, state.time) || !session.attempts.some(isOurs)) return null
     const { id, ttlMs, deadline } = session
     const validFor = validForMs({ deadline, carriedAt: state.time })
     return { kind: 'sessionOpened', session: id, ttlMs, validForMs: validFor, repeated: false }
@@ -31,6 +32,6 @@ export function outcomeAfterSnapshot(
   const request = session === undefined ? undefined : requestsOf(state, session).get(command.requestId)
   if (request === undefined) return null
   if (request.attempts.some(isOurs)) return { kind: 'queued' }
-  if (lostPlace(state, request) !== null) return null
+  if (isRequestOver(request, state.time) || lostPlace(state, request) !== null) return null
   return grantedAttemptsOf(request).some(isOurs) ? grantedAll(state, request, state.time) : null
 }

@@ -4,18 +4,17 @@
 import { unreachable } from '../../assert.ts'
 import type { LockName, RequestId, SessionId, Token } from '../../ids.ts'
 import { usedBy } from '../state/accounts.ts'
-import type { Actor, Command, EndWaits } from '../state/command.ts'
+import type { Actor, Command } from '../state/command.ts'
 import { isRequestOver, isSessionOver } from '../state/due.ts'
-import type { Refused, Result } from '../state/outcome.ts'
+import type { Refused } from '../state/outcome.ts'
 import { requestsOf } from '../state/state.ts'
-import type { Lock, LockState, Request, Session } from '../state/state.ts'
-import { done, refused } from './answers.ts'
+import type { LockState, Request, Session } from '../state/state.ts'
+import { refused } from './answers.ts'
 import type { Step } from './answers.ts'
-import { endWait } from './ending.ts'
-import { serveAll, settleLock } from './queue.ts'
-import { awaitedBy } from './several.ts'
+import { settleLock } from './queue.ts'
 import { grantOf } from './sharing.ts'
 import { ownerOfAttempt } from './runs.ts'
+import { scanCost, spend } from './work.ts'
 
 /** Another identity than the actor's that owns what the command touches; null if there is none. */
 export function otherOwner(state: LockState, command: Command, { identity }: Actor): string | null {
@@ -30,6 +29,15 @@ export function otherOwner(state: LockState, command: Command, { identity }: Act
 export function settleNamed(step: Step, command: Command): void {
   if (command.kind === 'releaseAll') for (const { lock } of command.grants) settleLock(step, lock)
   else if ('token' in command && (command.token ?? 0) >= step.state.nextToken) settleLock(step, command.lock)
+}
+
+/** Returns false if the entry has no budget left for comparing the owners of all requests of a session. */
+export function spendOnOwners(step: Step, command: Command): boolean {
+  const { kind } = command
+  if (kind !== 'closeSession' && kind !== 'revokeSession' && kind !== 'revokeRenewals') return true
+  const session = step.state.sessions.get(command.session)
+  const cost = session?.identity === null ? Math.floor(session.requests.size * scanCost) : 0
+  return cost === 0 || spend(step, cost)
 }
 
 function ownerOfTouched(state: LockState, command: Command, actor: string | null): string | null {
@@ -80,7 +88,7 @@ function ownerOfSession({ time }: LockState, session: Session | undefined): stri
 
 /** A session from before there were identities stays nobody's, but what is taken in it later has an owner. */
 function ownerOfClosed(state: LockState, session: Session | undefined, actor: string | null): string | null {
-  if (session?.identity !== null) return ownerOfSession(state, session)
+  if (session?.identity !== null || isSessionOver(session, state.time)) return ownerOfSession(state, session)
   let first: string | null = null
   for (const request of session.requests.values()) {
     const owner = ownerOfRequest(state, request)
@@ -116,20 +124,4 @@ export function overLimit(state: LockState, by: Actor | undefined, added = 1): R
   if (by === undefined || by.identity === null || by.limit === null) return null
   if (usedBy(state, by.identity) + added <= by.limit) return null
   return refused({ code: 'quota_exceeded', limit: 'identity', max: by.limit, identity: by.identity })
-}
-
-/** Nothing is remembered of them: a client that was between two calls, and may still ask, joins the queue again. */
-export function endWaits(step: Step, { identity }: EndWaits): Result {
-  // Every waiting request has a deadline. Keys are revoked so rarely that we can afford to look at all of them.
-  const waits = step.state.deadlines.items.filter(
-    (item): item is Request =>
-      item.kind === 'request' && item.token === null && item.attempts.length === 0 && item.terms.identity === identity,
-  )
-  const touched = new Set<Lock>()
-  for (const wait of waits.sort((a, b) => a.sequence - b.sequence)) {
-    endWait(step, wait, 'request_cancelled')
-    for (const lock of awaitedBy(step.state, wait)) touched.add(lock)
-  }
-  serveAll(step, touched)
-  return done
 }

@@ -12,20 +12,19 @@ import { bytesOf } from '../state/footprint.ts'
 import type { LockRevoked, Result } from '../state/outcome.ts'
 import type { Lock, LockState, Request, Session } from '../state/state.ts'
 import type { Revocation } from '../state/terms.ts'
-import { done, holdersMentioned, holderView, livesUntil, refused } from './answers.ts'
+import { done, holdersMentioned, holderView, livesUntil, refused, tokenOf } from './answers.ts'
 import type { Step } from './answers.ts'
-import { endWait } from './ending.ts'
 import { announceRevocation } from './events.ts'
 import { heldBy, stale } from './grants.ts'
-import { serveAll, settleLock, takeDismissal } from './queue.ts'
-import { grantsInOrder, waitsInOrder } from './session-end.ts'
-import { eachHolder, isRest } from './sharing.ts'
+import { serveAll, settleLock } from './queue.ts'
+import { cleanUpSession } from './session-end.ts'
 import { liveSession } from './sessions.ts'
-import { awaitedBy } from './several.ts'
+import { eachHolder, firstHolders, isRest } from './sharing.ts'
 import { hasRoomForRevoked, tellSession } from './taken-grants.ts'
+import { scanCost, spend } from './work.ts'
 
 /** The most grants that one command revokes. A later command continues with the others. */
-const revokedMax = 10_000
+const revokedMax = 2_000
 
 /** Revoking a grant again changes nothing and has the same result, so a command that names a token can be retried. */
 export function revokeLock(step: Step, command: RevokeLock & OnBehalf): Result {
@@ -62,14 +61,15 @@ function namedGrants(step: Step, { lock: name, token }: RevokeLock): readonly Re
     return grant === null || isRest(grant) ? [] : [grant]
   }
   const lock = settleLock(step, name)
-  const grants: Request[] = []
-  let freshCount = 0
-  for (const grant of lock === null ? [] : eachHolder(lock)) {
-    if (isRest(grant) || isRequestOver(grant, step.state.time)) continue
-    if (revocationOf(grant) === null && ++freshCount > revokedMax) break
-    grants.push(grant)
+  if (lock === null) return []
+  const isHeld = (grant: Request): boolean => !isRest(grant) && !isRequestOver(grant, step.state.time)
+  const earlier = firstHolders(lock, 10 * revokedMax).filter((grant) => revocationOf(grant) !== null && isHeld(grant))
+  const fresh: Request[] = []
+  for (const grant of eachHolder(lock, lock.sharers?.revocableFrom)) {
+    if (revocationOf(grant) === null && isHeld(grant) && fresh.push(grant) === revokedMax) break
+    if (fresh.length === 0 && lock.sharers !== null) lock.sharers.revocableFrom = tokenOf(grant)
   }
-  return grants
+  return [...earlier.slice(0, revokedMax), ...fresh].sort((a, b) => tokenOf(a) - tokenOf(b))
 }
 
 /** The sessions that cannot outlive the revocation of these grants, each with the number of the grants that it has. */
@@ -99,22 +99,19 @@ function stopRenewals(state: LockState, session: Session, revocation: Revocation
 }
 
 /**
- * The waits of revoked sessions leave their queues, so that other locks are not granted to a client that has to stop, and
- * each of their grants gets its event. An entry handles only so many requests. The others are safe without it: they end
- * with their session, whose deadline no longer moves.
+ * The waits of revoked sessions leave their queues, so that other locks are not granted to a client that has to stop. Each
+ * of their grants gets its event, as far as the budget allows. The other grants, and a wait that is granted before the
+ * cleanup reaches it, are safe without that: they end with their session, whose deadline no longer moves.
  */
 function windDown(step: Step, sessions: Iterable<Session>, revocation: Revocation): void {
   const touched = new Set<Lock>()
   for (const session of sessions) {
-    for (const wait of waitsInOrder(session.requests.values())) {
-      if (!takeDismissal(step)) break
-      endWait(step, wait, 'session_ended')
-      for (const lock of awaitedBy(step.state, wait)) touched.add(lock)
-    }
-    for (const grant of grantsInOrder(session.requests.values())) {
-      if (grant.terms.revocation !== null || isRequestOver(grant, step.state.time)) continue
-      if (!takeDismissal(step)) break
-      revokeGrant(step.state, grant, revocation)
+    if (session.waiting > 0) cleanUpSession(step, session, touched)
+    // If any budget is left, only grants remain, in the order of their tokens.
+    for (const grant of session.requests.values()) {
+      const isDue = grant.terms.revocation === null && !isRequestOver(grant, step.state.time)
+      if (!spend(step, isDue ? 1 : scanCost)) break
+      if (isDue) revokeGrant(step.state, grant, revocation)
     }
   }
   serveAll(step, touched)

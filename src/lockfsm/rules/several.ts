@@ -18,9 +18,9 @@ import { heldTerms } from '../state/terms.ts'
 /** Part of the rules, as are the limits of a state. */
 export const severalLimits = {
   locksPerRequestMax: 64,
-  /** All of them are tried when the lock becomes free. */
+  /** All of them are updated when the lock becomes free or busy. */
   severalPerLockMax: 1_000,
-  /** Locks that such requests wait for, each counted once for every request. It bounds what one entry grants. */
+  /** Locks that such requests wait for, each counted once for every request. */
   severalAwaitedMax: 50_000,
 } as const
 
@@ -42,46 +42,80 @@ export function awaitedBy(state: LockState, wait: Request): readonly Lock[] {
 }
 
 export function severalWaitsFor({ severalWaits }: LockState, lock: Lock): readonly SeveralWait[] {
-  return severalWaits.count === 0 ? noWaits : (severalWaits.byLock.get(lock) ?? noWaits)
+  return severalWaits.count === 0 ? noWaits : (severalWaits.byLock.get(lock)?.waits ?? noWaits)
 }
 
 /** Records are loaded in any order, so its sequence need not be the highest. */
-export function addSeveralWait({ severalWaits }: LockState, wait: SeveralWait): void {
-  for (const lock of wait.locks) {
-    const waits = severalWaits.byLock.get(lock) ?? []
-    waits.splice(waits.findLastIndex(({ request }) => request.sequence < wait.request.sequence) + 1, 0, wait)
-    severalWaits.byLock.set(lock, waits)
+export function addSeveralWait({ severalWaits }: LockState, request: Request, locks: readonly Lock[]): void {
+  const wait: SeveralWait = { request, locks, busy: 0 }
+  for (const lock of locks) {
+    const list = severalWaits.byLock.get(lock) ?? { waits: [], freeBelow: freeBelow(lock) }
+    list.waits.splice(list.waits.findLastIndex((other) => other.request.sequence < request.sequence) + 1, 0, wait)
+    severalWaits.byLock.set(lock, list)
+    if (request.sequence >= list.freeBelow) wait.busy += 1
   }
-  severalWaits.count += wait.locks.length
+  severalWaits.count += locks.length
   severalWaits.requests += 1
+  if (wait.busy === 0) severalWaits.ready += 1
 }
 
-export function removeSeveralWait(state: LockState, wait: Request): void {
+export function removeSeveralWait(state: LockState, request: Request): void {
   const { severalWaits } = state
-  for (const lock of awaitedBy(state, wait)) {
-    const waits = severalWaits.byLock.get(lock) ?? []
-    const place = waits.findIndex(({ request }) => request === wait)
-    assert(place >= 0, 'a wait for several locks is listed under each')
-    waits.splice(place, 1)
+  const wait = severalWaitsFor(state, request.lock).find((each) => each.request === request)
+  assert(wait !== undefined, 'a wait for several locks is listed under each')
+  for (const lock of wait.locks) {
+    const waits = severalWaits.byLock.get(lock)?.waits ?? []
+    waits.splice(waits.indexOf(wait), 1)
     if (waits.length === 0) severalWaits.byLock.delete(lock)
-    severalWaits.count -= 1
   }
+  severalWaits.count -= wait.locks.length
   severalWaits.requests -= 1
+  if (wait.busy === 0) severalWaits.ready -= 1
+  wait.busy = Infinity
 }
 
-/** Whether nobody holds the lock, and nobody in its queue came before `sequence`. */
-export function isFreeFor({ holder, sharers, queue }: Lock, sequence: number): boolean {
-  return holder === null && sharers === null && (queue.at(0)?.sequence ?? Infinity) > sequence
+/**
+ * Updates the counts of busy locks after this one has changed. Checking all locks of each wait instead would cost 1.5 ms
+ * per release when 1,000 requests wait for 48 locks.
+ */
+export function recountSeveral({ severalWaits }: LockState, lock: Lock): void {
+  const list = severalWaits.count === 0 ? undefined : severalWaits.byLock.get(lock)
+  if (list === undefined) return
+  const [before, now] = [list.freeBelow, freeBelow(lock)]
+  if (before === now) return
+  list.freeBelow = now
+  for (const wait of list.waits) {
+    const { sequence } = wait.request
+    if (sequence < before === sequence < now) continue
+    if (wait.busy === 0) severalWaits.ready -= 1
+    wait.busy += sequence < now ? -1 : 1
+    if (wait.busy === 0) severalWaits.ready += 1
+  }
+}
+
+/** Whether the lock has no holder, and no request in its queue came before `sequence`. */
+export function isFreeFor(lock: Lock, sequence: number): boolean {
+  return sequence < freeBelow(lock)
+}
+
+function freeBelow({ holder, sharers, queue }: Lock): number {
+  return holder === null && sharers === null ? (queue.at(0)?.sequence ?? Infinity) : 0
 }
 
 /** The earliest request that waits for this lock among others and can have them all now; null if there is none. */
 export function nextForSeveral(state: LockState, lock: Lock): Request | null {
-  for (const { request, locks } of severalWaitsFor(state, lock)) {
-    const { sequence } = request
-    if (!isFreeFor(lock, sequence)) break
-    if (locks.every((each) => isFreeFor(each, sequence)) && !isRequestOver(request, state.time)) return request
-  }
-  return null
+  if (state.severalWaits.ready === 0) return null
+  const isNext = ({ request, busy }: SeveralWait): boolean => busy === 0 && !isRequestOver(request, state.time)
+  return severalWaitsFor(state, lock).find(isNext)?.request ?? null
+}
+
+/** The waits that have no busy lock, in the order of their sequence. */
+export function readySeveralWaits({ severalWaits }: LockState): readonly SeveralWait[] {
+  if (severalWaits.ready === 0) return noWaits
+  const ready: SeveralWait[] = []
+  for (const [lock, { waits }] of severalWaits.byLock)
+    for (const wait of waits) if (wait.busy === 0 && wait.locks[0] === lock) ready.push(wait)
+  return ready.sort((a, b) => a.request.sequence - b.request.sequence)
 }
 
 /** A further part of a request that is about to be granted. `place` is that of its lock among the others. */

@@ -7,12 +7,14 @@
 // then on no earlier holder can write there, and nobody with the fence itself; the next exclusive holder can. Permits
 // have no fence: several hold them at a time, and nothing tells a former holder from those who hold beside him.
 import { assert } from '../../assert.ts'
-import type { ClusterTime, Token } from '../../ids.ts'
+import type { Token } from '../../ids.ts'
 import { addOrdered, createOrdered, deleteOrdered, firstOrdered, orderedFrom } from '../collections/ordered.ts'
 import { isRequestOver } from '../state/due.ts'
 import type { Lock, LockState, Request } from '../state/state.ts'
 import { takeToken } from '../state/state.ts'
 import type { Terms } from '../state/terms.ts'
+import type { Step } from './answers.ts'
+import { scanCost, spend } from './work.ts'
 
 /** Whether somebody with these terms could hold the lock now, beside those who do. */
 export function hasRoom({ holder, sharers }: Lock, { mode, permits, limit }: Terms): boolean {
@@ -23,16 +25,23 @@ export function hasRoom({ holder, sharers }: Lock, { mode, permits, limit }: Ter
   return mode === 'shared' || (limit === theirs.limit && sharers.permits + permits <= limit)
 }
 
-/** In the order of their tokens. The holders must not change during the iteration. */
-export function eachHolder({ holder, sharers }: Lock): Iterable<Request> {
-  if (sharers !== null) return orderedFrom(sharers.grants)
+/** In the order of their tokens; of a shared lock only from token `from` on. They must not change meanwhile. */
+export function eachHolder({ holder, sharers }: Lock, from = 0): Iterable<Request> {
+  if (sharers !== null) return orderedFrom(sharers.grants, (grant) => tokenOf(grant) < from)
   return holder === null ? [] : [holder]
 }
 
-/** The first `max` holders, in the order of their tokens. */
-export function firstHolders(lock: Lock, max: number): readonly Request[] {
+/** Visits the first `max` holders until `visit` returns false. Reads scan up to 250,000, for which a generator is too slow. */
+export function visitHolders({ holder, sharers }: Lock, max: number, visit: (grant: Request) => boolean): void {
+  if (holder !== null) visit(holder)
+  let left = max
+  for (const chunk of sharers?.grants.chunks ?? []) for (const grant of chunk) if (!visit(grant) || --left === 0) return
+}
+
+/** The first `max` holders from token `from` on. */
+export function firstHolders(lock: Lock, max: number, from = 0): readonly Request[] {
   const holders: Request[] = []
-  for (const grant of eachHolder(lock)) if (holders.push(grant) >= max) break
+  for (const grant of eachHolder(lock, from)) if (holders.push(grant) >= max) break
   return holders
 }
 
@@ -59,7 +68,14 @@ export function enter(request: Request): void {
     lock.holder = request
     return
   }
-  lock.sharers ??= { grants: createOrdered(hasLowerToken), terms, permits: 0, resting: 0 }
+  lock.sharers ??= {
+    grants: createOrdered(hasLowerToken),
+    terms,
+    permits: 0,
+    resting: 0,
+    broken: null,
+    revocableFrom: 0,
+  }
   addOrdered(lock.sharers.grants, request)
   lock.sharers.permits += terms.permits
   if (isRest(request)) lock.sharers.resting += 1
@@ -101,12 +117,17 @@ export function fenceFor(state: LockState, { sharers }: Lock): Token {
  * The limit of permits that all who hold the lock or wait for it agree on; null if nobody has permits in mind. Of those
  * who wait the last is asked first, because most queues are all of one kind.
  */
-export function agreedLimit({ sharers, queue }: Lock, time: ClusterTime): number | null {
+export function agreedLimit(step: Step, { sharers, queue }: Lock): number | null | 'deferred' {
   // Also one past its deadline, which keeps its place until its turn to end, and may leave a rest behind.
   const held = sharers === null ? null : sharers.terms
   if (held?.mode === 'permits') return held.limit
-  const last = queue.findLast((wait) => wait.terms.mode === 'permits' && !isRequestOver(wait, time))
-  return last?.terms.limit ?? null
+  const wantsPermits = (wait: Request): boolean =>
+    wait.terms.mode === 'permits' && !isRequestOver(wait, step.state.time)
+  // The cost of the command covers a short queue.
+  let scanned = 0
+  const last = queue.findLast((wait) => wantsPermits(wait) || (++scanned * scanCost > 1 && !spend(step, scanCost)))
+  if (last === undefined) return null
+  return wantsPermits(last) ? last.terms.limit : 'deferred'
 }
 
 function tokenOf({ token }: Request): Token {

@@ -42,7 +42,7 @@ export interface Job extends OrderedName {
   readonly name: LockName
   /** Ascending by sequence; no name twice. */
   readonly runs: RunRecord[]
-  /** Derived: who holds or waits, by the name of the run. */
+  /** Derived: who holds or waits, by the name of the run, in the order of their sequence. */
   readonly requests: Map<string, Set<Request>>
   requestCount: number
 }
@@ -52,7 +52,7 @@ export interface Jobs {
   readonly inOrder: Sorted<Job>
   /** Derived: how many jobs each identity has. A job belongs to whoever made its last attempt. */
   readonly owned: Map<string, number>
-  /** The run that has just come to its end, until the queue of its lock is served. Empty between commands. */
+  /** Before cluster version 5: the run that has just been settled, until its lock is served. Empty between commands. */
   readonly settled: Map<LockName, string>
 }
 

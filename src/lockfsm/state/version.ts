@@ -9,7 +9,8 @@
 //   3        0.2.0    read-write locks and semaphores; tombstones of released grants are stored in blocks
 //   4        0.2.0    multi-locks, jobs, maximum hold time, lock delay, proclaim, owners, the memory limit and membership
 //                     changes; a rejected acquire no longer claims its session
-//   5        0.3.0    revocation; a session renewal lists the grants that were taken from the session
+//   5        0.3.0    revocation; a session renewal lists the grants that were taken from the session; bounded
+//                     work per entry
 import { asClusterVersion } from '../../ids.ts'
 
 /** The newest cluster version that this release supports. */
@@ -30,4 +31,5 @@ export const since = {
   several: asClusterVersion(4),
   refusalsChangeNothing: asClusterVersion(4),
   revoke: asClusterVersion(5),
+  boundedWork: asClusterVersion(5),
 } as const

@@ -1,7 +1,7 @@
 // Lists of locks that are narrowed to one kind.
 import t from 'tap'
-import { limits } from '../../../src/http/limits.ts'
-import { acquire, get, isProblem, lockPath, openSession, post, tokenOf } from '../calling.ts'
+import { searchedMax } from '../../../src/lockfsm/search-views.ts'
+import { acquire, ask, get, isProblem, lockPath, openSession, post, tokenOf } from '../calling.ts'
 import { startOneMember } from '../one-member.ts'
 
 const member = await startOneMember()
@@ -44,6 +44,18 @@ t.test('elections are locks whose holders proclaim a value', async (t) => {
 t.test('a page looks through only so many locks, and the next goes on from there', async (t) => {
   const takeGroup = (_: unknown, group: number): Promise<unknown> =>
     post(app, '/v1/locks/acquire', { ttlMs, locks: Array.from({ length: 50 }, (_, n) => `m/${group}/${n}`) })
-  await Promise.all(Array.from({ length: limits.searchedMax / 50 }, takeGroup))
+  await Promise.all(Array.from({ length: searchedMax / 50 }, takeGroup))
   t.same(await pages('only=elections'), [[], ['z/leads']])
+})
+
+t.test('a session with more requests than one slice is shown whole, and is gone as soon as it is closed', async (t) => {
+  const session = await openSession(app, { ttlMs })
+  const takeGroup = (_: unknown, group: number): Promise<unknown> =>
+    post(app, '/v1/locks/acquire', { session, locks: Array.from({ length: 60 }, (_, n) => `s/${group}/${n}`) })
+  await Promise.all(Array.from({ length: 200 }, takeGroup))
+  const { holds } = JSON.parse((await get(app, `/v1/sessions/${session}`)).text)
+  t.same([holds.length, holds.at(-1).token - holds[0].token], [12_000, 11_999])
+  await ask(app, { method: 'DELETE', url: `/v1/sessions/${session}` })
+  const [taken, listed] = await Promise.all([acquire(app, holds.at(-1).lock), pages('prefix=s/0/')])
+  t.same([taken.status, listed], [200, [[]]])
 })

@@ -85,6 +85,7 @@ function live(entries: History, limits: Limits, raisedAt: number): ReadonlySet<s
 for (const [name, limits] of [
   ['default', defaultLimits],
   ['tight', tightLimits],
+  ['one-record work', { ...defaultLimits, phaseWorkMax: 1 }],
 ] as const) {
   t.test(
     `B77 B78 B99 S7 a checkpoint and the entries after it equal a replay of all, with ${name} limits`,

@@ -205,7 +205,7 @@ t.test(
   },
 )
 
-t.test('a session always ends as a whole in one entry, however much it holds', async (t) => {
+t.test('before cluster version 5 a session is cleaned up in one entry, however much it holds', async (t) => {
   const table = new Table()
   const session = table.open(1_000)
   const other = table.open(1_000)

@@ -6,7 +6,7 @@ import {
   isRequestOver,
   isSessionOver,
   requestDue,
-  sessionEnd,
+  sessionDue,
   sessionEnding,
 } from '../../../src/lockfsm/state/due.ts'
 import type { Request } from '../../../src/lockfsm/state/state.ts'
@@ -27,14 +27,14 @@ t.test('a session ends at its deadline or when it is closed, whichever is earlie
   const table = new Table()
   const session = table.state.sessions.get(sessionNamed(table.open(10_000)))
   if (session === undefined) throw new Error('it is open')
-  t.equal(sessionEnd(session), 10_000)
+  t.equal(sessionDue(session), 10_000)
   t.same([isSessionOver(session, at(9_999)), isSessionOver(session, at(10_000))], [false, true])
   changeSession(table.state, session).reclaimAt = at(4_000)
-  t.equal(sessionEnd(session), 4_000)
+  t.equal(sessionDue(session), 4_000)
   t.equal(sessionEnding(session, at(4_000)), 'unclaimed')
   t.equal(sessionEnding(session, at(10_000)), 'expired')
   changeSession(table.state, session).reclaimAt = at(12_000)
-  t.equal(sessionEnd(session), 10_000)
+  t.equal(sessionDue(session), 10_000)
 })
 
 t.test('a wait is due when it or one of its calls ends, but is over only at its own end', async (t) => {

@@ -316,6 +316,18 @@ t.test('H15 an acquire that is refused as too old is submitted again, and answer
   t.same(bench.withdrawn, [])
 })
 
+t.test('a deferred command is submitted again for three seconds, and then answered as it is', async (t) => {
+  const bench = new Bench()
+  bench.begin()
+  bench.leave()
+  bench.say({ kind: 'refused', code: 'deferred' })
+  t.same([bench.answers, bench.submitted.length], [[], 2])
+  bench.time = 3000
+  bench.leave()
+  bench.say({ kind: 'refused', code: 'deferred' })
+  t.same([bench.answers.length, bench.submitted.length], [1, 2])
+})
+
 t.test('H17 no timer of the node decides that a wait is over', async (t) => {
   const bench = new Bench()
   bench.begin()

@@ -2,7 +2,8 @@
 // bytes between them that break at any byte. After a while everything heals, the programs finish, and nothing may be
 // left in the lock table of those who have closed their clients.
 import { assert } from '../../../src/assert.ts'
-import { listLocks, listSessions, viewLock } from '../../../src/lockfsm/views.ts'
+import { listLocks } from '../../../src/lockfsm/search-views.ts'
+import { listSessions, viewLock } from '../../../src/lockfsm/views.ts'
 import { asLockName } from '../../../src/ids.ts'
 import { createSeededChance } from '../../../src/testing/chance.ts'
 import type { Member } from '../../../src/testing/member.ts'

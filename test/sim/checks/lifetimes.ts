@@ -6,7 +6,7 @@ import { assert } from '../../../src/assert.ts'
 import type { ClusterTime, Index, LockName, RequestId, SessionId, Token } from '../../../src/ids.ts'
 import type { NumberedCommand } from '../../../src/lockfsm/state/command.ts'
 import type { Outcome, Result } from '../../../src/lockfsm/state/outcome.ts'
-import { isSessionOver } from '../../../src/lockfsm/state/due.ts'
+import { isRequestOver, isSessionOver } from '../../../src/lockfsm/state/due.ts'
 import type { LockState } from '../../../src/lockfsm/state/state.ts'
 import { checkToken, viewLock } from '../../../src/lockfsm/views.ts'
 import { holdersIn, isRest } from '../../../src/lockfsm/rules/sharing.ts'
@@ -196,7 +196,8 @@ export class LifetimeChecks {
     const begun = new Map<Token, Grant>()
     const common = { index, grantedAt: time, claimed: false }
     for (const holder of [...state.locks.values()].flatMap(holdersIn)) {
-      if (holder.token === null) continue
+      // A grant that has ended keeps its record until the backlog reaches it.
+      if (holder.token === null || isRequestOver(holder, time)) continue
       const { token, id: requestId, sequence, ttlMs, terms: share } = holder
       const lock = holder.lock.name
       const session = holder.session?.id ?? null

@@ -2,6 +2,7 @@
 // Some are recognised by the text of the nodes' reports, others by what is written to disks.
 import type { Report } from '../../../src/node/host/host.ts'
 import type { LogBatch } from '../../../src/storage/log-store.ts'
+import { backlogKinds } from '../../lockfsm/backlogs.ts'
 
 export const rareEventKinds = [
   'checkpoints',
@@ -22,6 +23,7 @@ export const rareEventKinds = [
   'disks found damaged',
   'tails found missing',
   'writes failed',
+  ...backlogKinds,
 ] as const
 
 export type RareEvent = (typeof rareEventKinds)[number]

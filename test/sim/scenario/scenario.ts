@@ -128,6 +128,8 @@ export interface Scenario {
   readonly foundingTrouble: boolean
   /** How many clusters are founded from backups when this one is lost, each after the one before was lost. */
   readonly restores: number
+  /** The lock table's budget per phase of an entry. Worlds are small, so only a tiny one leaves backlogs. */
+  readonly phaseWorkMax?: number
 }
 
 /**
@@ -227,6 +229,7 @@ function drawAll(random: Random): Scenario {
     foundingWipes: random.chance(0.03) ? random.whole(1, 2) : 0,
     foundingTrouble: random.chance(0.1),
     restores: random.fork('restores').chance(0.15) ? random.fork('number of restores').whole(2, 4) : 0,
+    ...(random.fork('backlogs').chance(0.4) && { phaseWorkMax: random.fork('budget').pick([1, 1, 2, 4]) }),
   }
 }
 
@@ -332,6 +335,7 @@ export function describe(scenario: Scenario, events: Events | null): string {
     `a checkpoint every ${compaction.entries} entries, ${compaction.logBytes} bytes, ${compaction.records} records; ${compaction.tailBytes} bytes of log kept before it, up to ${compaction.heldBytesMax} for snapshots`,
     scenario.stallChance > 0 ? `stalls up to ${scenario.stallMsMax} ms` : 'no stalls',
     founding.length > 0 ? `founded with ${founding.join(', ')}` : 'founded without trouble',
+    ...(scenario.phaseWorkMax === undefined ? [] : [`a budget of ${scenario.phaseWorkMax} per phase`]),
     ...(scenario.restores > 0 ? [`then restored ${scenario.restores} times`] : []),
     events === null
       ? `faults every ${scenario.faultPauseMs} ms for ${scenario.faultMs} ms: ${scenario.faults.join(' ') || 'none'}`

@@ -6,6 +6,8 @@ import { decodeFrame } from '../../../src/codec/frame.ts'
 import type { LinkFrame } from '../../../src/codec/frame.ts'
 import type { ClusterId, LockName, NodeId, SessionId, Token } from '../../../src/ids.ts'
 import { defaultLimits } from '../../../src/lockfsm/state/state.ts'
+import type { Limits } from '../../../src/lockfsm/state/state.ts'
+import { backlogsOf } from '../../lockfsm/backlogs.ts'
 import type { Failure, Report } from '../../../src/node/host/host.ts'
 import { firstCounters } from '../../../src/node/membership/restore.ts'
 import type { Restorable } from '../../../src/node/membership/restore.ts'
@@ -136,7 +138,7 @@ export class World {
     const frequency = drawCheckFrequency(this.random.fork('frequency'))
     this.lockChecks = new LockChecks({
       frequency,
-      limits: defaultLimits,
+      limits: limitsOf(this.scenario),
       now: () => this.timeline.now,
       random: this.random.fork('checks'),
     })
@@ -242,7 +244,7 @@ export class World {
           addresses: new Map((founders.includes(self) ? founders : [self]).map((id) => [id, addressOf(id)])),
           join: founders.includes(self) ? [] : ids.map((id) => addressOf(id)),
           httpUrl: `http://${self}`,
-          limits: defaultLimits,
+          limits: limitsOf(this.scenario),
           diskLowBytes: 1,
           restored: restored?.backup ?? null,
           compaction: this.scenario.compaction,
@@ -274,6 +276,7 @@ export class World {
     const founding = this.machines.find(({ node }) => (node?.founding ?? null) !== null)?.node?.founding ?? null
     if (entry.index === 1 && founding !== null) this.lockChecks.begins(firstCounters(founding))
     this.lockChecks.committed(entry)
+    for (const kind of backlogsOf(this.lockChecks.state)) this.rareEvents.count(kind)
     this.#keepingChecks.applied(entry, this.lockChecks.state)
     if (entry.note?.kind === 'membersChanged') this.memberChanges.committed(entry.note)
     this.onEntry(entry)
@@ -369,4 +372,8 @@ export class World {
     if (/^(receiving|installed) a snapshot/.test(message)) this.onSnapshot(machine)
     this.note(`${machine.id} ${message} ${details === undefined ? '' : JSON.stringify(details)}`)
   }
+}
+
+function limitsOf({ phaseWorkMax }: Scenario): Limits {
+  return phaseWorkMax === undefined ? defaultLimits : { ...defaultLimits, phaseWorkMax }
 }

@@ -1,0 +1,111 @@
+// Random histories with a budget of a few records per phase, so that most entries leave a backlog. The table must keep its
+// promises meanwhile, and what has ended must count as ended as if the backlog were done.
+import { deepStrictEqual, ok } from 'node:assert'
+import t from 'tap'
+import { fc } from '../support/fast-check.ts'
+import { asClusterTime } from '../../src/ids.ts'
+import { apply } from '../../src/lockfsm/apply.ts'
+import { fromRecords } from '../../src/lockfsm/checkpoint/load.ts'
+import { checkState } from '../../src/lockfsm/invariants.ts'
+import { tokenOf } from '../../src/lockfsm/rules/answers.ts'
+import { nextDeadline } from '../../src/lockfsm/rules/expiry.ts'
+import { holdersIn } from '../../src/lockfsm/rules/sharing.ts'
+import { hasBacklog } from '../../src/lockfsm/rules/work.ts'
+import { toRecords } from '../../src/lockfsm/state/records.ts'
+import { createState, defaultLimits } from '../../src/lockfsm/state/state.ts'
+import type { LockState } from '../../src/lockfsm/state/state.ts'
+import { newestClusterVersion as version } from '../../src/lockfsm/state/version.ts'
+import { checkToken, viewLock } from '../../src/lockfsm/views.ts'
+import { backlogKinds, backlogsOf } from './backlogs.ts'
+import { Mirror } from './mirror.ts'
+import { Promises } from './promises.ts'
+import { sortedRecords, Table } from './table.ts'
+import type { AcquireOptions } from './table.ts'
+import { anyWorld, shuffled, World } from './world.ts'
+import type { WorldEntry } from './world.ts'
+
+const seen = new Set<string>()
+const copyOf = (state: LockState, seed = 1): LockState =>
+  fromRecords(shuffled([...toRecords(state)], seed), state.limits)
+
+/** A copy that has applied empty entries until its backlog is done. */
+function drained(state: LockState): LockState {
+  const copy = copyOf(state)
+  for (let entries = 0; hasBacklog(copy); entries++) {
+    ok(entries < 200, 'every entry reduces the backlog')
+    apply(copy, { time: copy.time, commands: [] })
+  }
+  return copy
+}
+
+function tryOnce(state: LockState, options: AcquireOptions): string {
+  const table = Object.assign(new Table(), { state: copyOf(state) })
+  const { result } = table.acquire({ ...options, node: 'probe' })
+  return result.kind === 'refused' ? result.code : result.kind
+}
+
+/** No view and no rejection may depend on a grant that the backlog is about to remove. */
+function checkAgainstDrained(state: LockState): void {
+  const done = drained(state)
+  for (const lock of state.locks.values()) {
+    const valid = holdersIn(lock)
+      .map(tokenOf)
+      .filter((token) => checkToken(done, { lock: lock.name, token }).valid)
+    const view = viewLock(state, lock.name)
+    deepStrictEqual(
+      view.holders.map(({ token }) => token),
+      valid,
+    )
+    ok(view.holderCount === undefined || view.holderCount === valid.length, 'only live holders are counted')
+  }
+  for (const options of [
+    { lock: 'a' },
+    { lock: 'a', limit: 3 },
+    { lock: 'b', mode: 'shared' },
+    { lock: 'c', others: ['d'] },
+  ] as const) {
+    const now = tryOnce(state, options)
+    seen.add(now)
+    if (now === 'lock_held' || now === 'limit_mismatch')
+      ok(tryOnce(done, options) !== 'granted', `${now} for ${options.lock}, which is about to be free`)
+  }
+}
+
+function live(entries: readonly WorldEntry[], phaseWorkMax: number): void {
+  const [world, promises, mirror] = [new World(), new Promises(), new Mirror()]
+  const lived = Object.assign(createState({ ...defaultLimits, phaseWorkMax }), { version })
+  let copy = copyOf(lived)
+  for (const [place, { movedMs, actions }] of entries.entries()) {
+    const time = asClusterTime(lived.time + movedMs)
+    const entry = { time, commands: world.commands(actions, time) }
+    const outcomes = apply(lived, entry)
+    deepStrictEqual(
+      [apply(copy, entry), copy.events, nextDeadline(copy)],
+      [outcomes, lived.events, nextDeadline(lived)],
+    )
+    checkState(lived)
+    mirror.follow(lived)
+    world.learn(outcomes)
+    promises.check(time, entry.commands, outcomes)
+    // Four phases, each of which may overrun by a request for three locks, and two events for a grant with a cooldown.
+    if (actions.length === 0) ok(lived.events.length <= 4 * 2 * (phaseWorkMax + 3), 'an entry does bounded work')
+    if (!hasBacklog(lived)) continue
+    for (const kind of backlogsOf(lived)) seen.add(kind)
+    copy = copyOf(copy, place)
+    checkState(copy)
+    checkAgainstDrained(lived)
+  }
+  deepStrictEqual(sortedRecords(copy), sortedRecords(lived))
+}
+
+const anyCase = [anyWorld, fc.integer({ min: 1, max: 3 })] as const
+
+t.test('S1 S7 H74 with a backlog the table keeps its promises, and a loaded copy does the same', async (t) => {
+  fc.assert(fc.property(...anyCase, live), { numRuns: 40 })
+  fc.assert(fc.property(...anyCase, live), { numRuns: 60, seed: 1 })
+  t.same(
+    [...backlogKinds, 'deferred', 'lock_held'].filter((kind) => !seen.has(kind)),
+    [],
+    'the histories reach every kind of backlog',
+  )
+})
