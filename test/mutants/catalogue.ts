@@ -1,4 +1,5 @@
 // All mutants, from one file per topic. README.md says which mistakes of others cannot be made here.
+import { backlogMutants } from './backlogs.ts'
 import { callsMutants } from './calls.ts'
 import { capacityMutants } from './capacity.ts'
 import { commandMutants } from './commands.ts'
@@ -30,6 +31,7 @@ export const mutants: readonly Mutant[] = [
   ...ownerMutants,
   ...runMutants,
   ...severalMutants,
+  ...backlogMutants,
   ...commandMutants,
   ...nodeMutants,
   ...eventMutants,

@@ -6,6 +6,7 @@ import { assert } from '../../assert.ts'
 import { encodeCommand } from '../../codec/command.ts'
 import type { NotDoneCode } from '../../codec/frame.ts'
 import type { ClusterTime, Index, NodeId, ProcessEpoch } from '../../ids.ts'
+import { costOf } from '../../lockfsm/rules/work.ts'
 import type { Command } from '../../lockfsm/state/command.ts'
 import type { Outcome, Result } from '../../lockfsm/state/outcome.ts'
 import { createsRequest, takesRoom } from './submission.ts'
@@ -232,7 +233,7 @@ export class CommandOutbox implements Submitter {
     command.onRoute = batch
     this.#bytesOnRoute += bytes.length
     commands.push(bytes)
-    arrived.push({ number, takesRoom: takesRoom(submission.command), bytes })
+    arrived.push({ number, takesRoom: takesRoom(submission.command), cost: costOf(submission.command), bytes })
   }
 
   #leaveRoute(command: OwnCommand): void {

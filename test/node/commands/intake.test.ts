@@ -5,7 +5,8 @@ import { FormatError } from '../../../src/codec/packr.ts'
 import { asClusterTime, asLockName, asNodeId, asRequestId, asProcessEpoch, asToken } from '../../../src/ids.ts'
 import type { NodeId } from '../../../src/ids.ts'
 import type { Command } from '../../../src/lockfsm/state/command.ts'
-import { entryBytesMax, entryCommandsMax, Intake } from '../../../src/node/commands/intake.ts'
+import { entryBytesMax, Intake } from '../../../src/node/commands/intake.ts'
+import { entryCostMax } from '../../../src/lockfsm/rules/work.ts'
 import { defaultTerms } from '../../../src/lockfsm/state/terms.ts'
 
 const [a, b] = [asNodeId('a'), asNodeId('b')]
@@ -128,7 +129,7 @@ t.test('entries are limited in commands and bytes, and no command is lost, repea
         const { payload, count } = intake.pack()
         const found = decodePayload(payload)
         if (found.length !== count || count === 0) throw new Error('the count differs from the payload')
-        if (count > entryCommandsMax) throw new Error(`${count} commands in an entry`)
+        if (count > entryCostMax) throw new Error(`${count} commands in an entry`)
         if (payload.length > entryBytesMax && count > 1) throw new Error(`${payload.length} bytes in an entry`)
         numbers.push(...found.map(({ commandId }) => commandId.number))
       }
@@ -139,4 +140,12 @@ t.test('entries are limited in commands and bytes, and no command is lost, repea
     { numRuns: 30 },
   )
   t.pass()
+})
+
+t.test('an entry has only as many commands as its cost allows', async (t) => {
+  const { intake } = bench()
+  const others = Array.from({ length: 63 }, (_, place) => asLockName(String(place)))
+  const commands = Array.from({ length: 40 }, (_, place) => bytesOf(a, place + 1, { ...acquire, others }))
+  intake.take(a, { batch: 1, commands }, plenty)
+  t.match([intake.pack(), intake.pack(), intake.pack()], [{ count: 15, cost: 960 }, { count: 15 }, { count: 10 }])
 })

@@ -202,6 +202,17 @@ function acquire(ttlMs: number): Command {
   }
 }
 
+t.test('the leader proposes only as much as it can apply in one turn, and the rest once that is applied', async (t) => {
+  const bench = new Bench()
+  bench.answersAfterMs = 100
+  for (let count = 0; count < 12_000; count++) bench.takeIn()
+  bench.pass(50)
+  t.equal(bench.leaderDuties.commands, 5000)
+  t.ok(bench.leaderDuties.wakeAt(bench.now) > bench.now, 'it waits for the commit, and does not spin')
+  bench.pass(400)
+  t.equal(bench.leaderDuties.commands, 12_000)
+})
+
 t.test('commands are gathered as long as each turn brings more, for at most 1 ms', async (t) => {
   const bench = new Bench()
   bench.takeIn()

@@ -120,14 +120,14 @@ t.test('a renewal can be taken back only if it was not sent', async (t) => {
   t.same(bench.packs, ['s-2'])
 })
 
-t.test('waiting renewals are sent in commands of about 2,000, and no call is split', async (t) => {
+t.test('waiting renewals are sent in commands of about 1,000, and no call is split', async (t) => {
   const bench = new Bench()
   const names = (count: number) => Array.from({ length: count }, (_, number) => `s-${number}`)
-  for (let call = 0; call < 5; call++) bench.renew(...names(900))
+  for (let call = 0; call < 5; call++) bench.renew(...names(450))
   bench.renewals.flush(0)
   t.same(
     bench.packs.map((pack) => pack.split(' ').length),
-    [2700, 1800],
+    [1350, 900],
   )
 })
 

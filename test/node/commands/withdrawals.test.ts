@@ -55,12 +55,12 @@ t.test('H14 a withdrawal that was not done is repeated until it is', async (t) =
   t.same(bench.withdrawn, [1, 2], 'after that the attempts get no outcome')
 })
 
-t.test('a command has at most 1,000 withdrawals', async (t) => {
+t.test('a command has at most 250 withdrawals', async (t) => {
   const bench = new Bench()
-  for (let number = 1; number <= 2500; number++) bench.withdrawals.add(attemptNumber(number))
+  for (let number = 1; number <= 600; number++) bench.withdrawals.add(attemptNumber(number))
   bench.withdrawals.flush()
   t.same(
     bench.packs.map((pack) => pack.length),
-    [1000, 1000, 500],
+    [250, 250, 100],
   )
 })
