@@ -10,10 +10,12 @@
 // `npm run bench -- access`: what TLS costs, and keys and rights.
 // `npm run bench -- sessions [--sessions N]`: sessions that are only kept alive, each by a program of its own.
 // `npm run bench -- listeners`: what a thousand listeners to events cost those who take locks.
+// `npm run bench -- bounds [--cluster-version N]`: the longest entry and read of the lock table in its worst cases.
 // `npm run bench -- peers`: the same locks in etcd, ZooKeeper and Redis, in turns; --only 'C = 64', 'one lock' or a
 // system's name.
 import { measureAccess } from './access.ts'
 import { measureBare } from './bare.ts'
+import { measureBounds } from './bounds.ts'
 import { measureClient } from './client.ts'
 import { BenchCluster } from './cluster.ts'
 import { measureContended } from './contended.ts'
@@ -26,6 +28,7 @@ import { measurePeers } from './peers/peers.ts'
 import { tableOf } from './peers/table.ts'
 import { Gathering, print, readReport, writeReport } from './report.ts'
 import { measureSessions } from './sessions.ts'
+import { newestClusterVersion } from '../src/lockfsm/state/version.ts'
 import { whenInterrupted } from '../test/support/commands/interrupted.ts'
 import { readFlags } from '../test/support/commands/flags.ts'
 
@@ -38,6 +41,7 @@ const { values: options, positionals } = readFlags(import.meta.url, {
     sessions: { type: 'string', default: '10000' },
     minutes: { type: 'string', default: '10' },
     trials: { type: 'string', default: '10' },
+    'cluster-version': { type: 'string', default: String(newestClusterVersion) },
     only: { type: 'string', default: '' },
     json: { type: 'string', default: '.bench.json' },
     compare: { type: 'string' },
@@ -57,6 +61,7 @@ else if (positionals[0] === 'access') await runAccess()
 else if (positionals[0] === 'client') await runClient()
 else if (positionals[0] === 'sessions') await runSessions()
 else if (positionals[0] === 'listeners') await runListeners()
+else if (positionals[0] === 'bounds') await runBounds()
 else if (positionals[0] === 'peers') await runPeers()
 else for (let round = 0; round < Number(options.rounds); round++) await runRound(Number(options.seconds))
 
@@ -134,6 +139,11 @@ async function runSessions(): Promise<void> {
 
 async function runListeners(): Promise<void> {
   await measureListeners({ rounds: Number(options.rounds), loadSeconds: Number(options.seconds) }, gathering)
+}
+
+async function runBounds(): Promise<void> {
+  const version = Number(options['cluster-version'])
+  await measureBounds({ rounds: Number(options.rounds), version, isWanted }, gathering)
 }
 
 async function runPeers(): Promise<void> {

@@ -1,0 +1,326 @@
+// The worst cases of the lock table: how long the longest single entry or read takes when the table is at its limits.
+// Each case fills a new table, and returns the part that is timed.
+import { assert } from '../src/assert.ts'
+import { asClusterTime, asLockName, asNodeId, asProcessEpoch, asRequestId, asToken } from '../src/ids.ts'
+import type { SessionId } from '../src/ids.ts'
+import { listJobs } from '../src/lockfsm/job-views.ts'
+import { listLocks } from '../src/lockfsm/search-views.ts'
+import type { Acquire, Command } from '../src/lockfsm/state/command.ts'
+import type { Granted } from '../src/lockfsm/state/outcome.ts'
+import { defaultTerms } from '../src/lockfsm/state/terms.ts'
+import { since } from '../src/lockfsm/state/version.ts'
+import { checkToken, listSessions, sliceSession, viewLock } from '../src/lockfsm/views.ts'
+import type { Gathering } from './report.ts'
+import { TimedTable } from './timed-table.ts'
+
+type Case = (table: TimedTable) => () => void
+
+const hour = 3_600_000
+const perSession = 199_000
+const waiting = { waitMs: 24 * hour, pollMs: 24 * hour }
+const permit = { mode: 'permits', permits: 1, limit: 1_000_000 } as const
+const page = { prefix: '', after: null, limit: 1000 }
+const lock = asLockName('x')
+const operator = { identity: 'operator', mayOperate: true, limit: null }
+
+let named = 0
+const times = <Item>(count: number, make: (place: number) => Item): Item[] =>
+  Array.from({ length: count }, (_, place) => make(place))
+/** Neighbors in time are far apart in the index of names. */
+const nameOf = (place: number) => asLockName(`shard/${(place * 7919) % 1_000_003}`)
+
+function acquire(table: TimedTable, fields: Partial<Acquire & Pick<Command, 'by'>> = {}): Command {
+  const ttlMs = fields.session === undefined ? hour : null
+  const request = { lock, session: null, requestId: asRequestId(`r-${++named}`), ttlMs, waitMs: 0, pollMs: 0 }
+  const submittedAt = asClusterTime(table.time)
+  return { kind: 'acquire', ...defaultTerms, ...request, owner: null, metadata: null, submittedAt, ...fields }
+}
+
+function hold(table: TimedTable, count: number, fields: (place: number) => Partial<Acquire>): readonly Granted[] {
+  const granted = table
+    .send(times(count, (place) => acquire(table, fields(place))))
+    .filter((each) => each.kind === 'granted')
+  assert(granted.length === count, 'the locks of a case are granted')
+  return granted
+}
+
+function wait(
+  table: TimedTable,
+  count: number,
+  fields: (place: number) => Parameters<typeof acquire>[1],
+  node?: string,
+): void {
+  const before = table.state.waiting
+  table.send(
+    times(count, (place) => acquire(table, { ...waiting, ...fields(place) })),
+    node,
+  )
+  assert(table.state.waiting === before + count, 'the waits of a case are queued')
+}
+
+function openAll(table: TimedTable, count: number): readonly SessionId[] {
+  const opening = { kind: 'openSession', ttlMs: hour, name: null, metadata: null } as const
+  const fields = { supportsRevoke: table.state.version >= since.revoke, submittedAt: asClusterTime(table.time) }
+  const results = table.send(times(count, () => ({ ...opening, ...fields, requestId: asRequestId(`o-${++named}`) })))
+  return results.flatMap((result) => (result.kind === 'sessionOpened' ? [result.session] : []))
+}
+
+function open(table: TimedTable): SessionId {
+  const [session] = openAll(table, 1)
+  assert(session !== undefined, 'a session opens')
+  return session
+}
+
+const release = ({ lock, token }: Granted): Command => ({ kind: 'release', lock, token, session: null })
+const group = (place: number, size = 64) => ({
+  lock: nameOf(place * size),
+  others: times(size - 1, (other) => nameOf(place * size + other + 1)),
+})
+
+/** Sends the commands, and applies entries until no work is left. */
+const sending = (table: TimedTable, commands: readonly Command[]) => () => {
+  table.send(commands)
+  table.drain()
+}
+
+const expiring = (table: TimedTable, afterMs: number) => () => {
+  table.time += afterMs
+  table.drain()
+}
+
+/** A session with nearly as many locks as it may have, each with a lock delay. */
+function largeSession(table: TimedTable, fields: (place: number) => Partial<Acquire> = () => ({})): SessionId {
+  const session = open(table)
+  hold(table, perSession, (place) => ({ lock: nameOf(place), session, lockDelayMs: 5000, ...fields(place) }))
+  return session
+}
+
+/** Ten locks with 19,900 waiters each. */
+function longQueues(table: TimedTable, fields: Parameters<typeof acquire>[1], node?: string): void {
+  hold(table, 10, (place) => ({ lock: nameOf(place), ttlMs: 24 * hour }))
+  wait(table, perSession, (place) => ({ lock: nameOf(place % 10), ...fields }), node)
+}
+
+const entryCases: Readonly<Record<string, Case>> = {
+  'forced close, 199,000 locks with lock delays': (table) =>
+    sending(table, [{ kind: 'revokeSession', session: largeSession(table), by: operator }]),
+  'expiry of a session, 199,000 locks with a waiter each': (table) => {
+    largeSession(table, () => ({ lockDelayMs: 0 }))
+    wait(table, perSession, (place) => ({ lock: nameOf(place) }))
+    return expiring(table, hour)
+  },
+  'close, 199,000 waits': (table) => {
+    const session = open(table)
+    longQueues(table, { session })
+    return sending(table, [{ kind: 'closeSession', session }])
+  },
+  'close, 1,000,000 tombstones': (table) => {
+    const session = open(table)
+    for (let round = 0; round < 10; round++, table.time += 5000)
+      table.send(hold(table, 100_000, (place) => ({ lock: nameOf(place), session })).map(release))
+    return sending(table, [{ kind: 'closeSession', session }])
+  },
+  '2,000 closes, 100 locks each': (table) => {
+    const sessions = openAll(table, 2000)
+    hold(table, 200_000, (place) => ({ lock: nameOf(place), session: sessions[place % 2000] ?? null }))
+    return sending(
+      table,
+      sessions.map((session) => ({ kind: 'closeSession', session })),
+    )
+  },
+  'expiry of 500,000 locks at once, then of their tokens': (table) => {
+    hold(table, 500_000, (place) => ({ lock: nameOf(place), lockDelayMs: 5000 }))
+    return () => [hour, 5000, hour].forEach((afterMs) => expiring(table, afterMs)())
+  },
+  'lost node, 199,000 attempts': (table) => {
+    longQueues(table, {}, 'n2')
+    return sending(table, [{ kind: 'nodeLost', node: asNodeId('n2'), epoch: asProcessEpoch(1), number: 2 ** 40 }])
+  },
+  'revoked key, 199,000 waits': (table) => {
+    longQueues(table, { session: open(table), pollMs: 0, by: operator })
+    return sending(table, [{ kind: 'endWaits', identity: operator.identity }])
+  },
+  '10 runs done, 19,900 standbys each': (table) => {
+    const once = { run: 'tonight', maxAttempts: 3, attempt: 0, at: 1 }
+    const held = hold(table, 10, (place) => ({ lock: nameOf(place), once }))
+    wait(table, perSession, (place) => ({ lock: nameOf(place % 10), once }))
+    return sending(table, held.map(release))
+  },
+  '2,000 jobs forgotten, 100 runs each': (table) => {
+    for (let run = 0; run < 100; run++) {
+      const once = { run: String(run), maxAttempts: 3, attempt: 0, at: 1 }
+      table.send(hold(table, 2000, (place) => ({ lock: nameOf(place), once })).map(release))
+    }
+    return sending(
+      table,
+      times(2000, (place) => ({ kind: 'forgetRuns', lock: nameOf(place), run: null })),
+    )
+  },
+  '10 breaks, semaphore with 500,000 holders': (table) => {
+    hold(table, 500_000, () => ({ ...permit, lockDelayMs: 5000 }))
+    return sending(
+      table,
+      times(10, () => ({ kind: 'breakLock', lock, token: null, reason: 'stuck' })),
+    )
+  },
+  '10 breaks, semaphore with 199,000 holders in one session': (table) => {
+    largeSession(table, () => ({ lock, ...permit }))
+    return sending(
+      table,
+      times(10, () => ({ kind: 'breakLock', lock, token: null, reason: 'stuck' })),
+    )
+  },
+  '780 multi-lock waiters for 64 locks become free': (table) => {
+    const session = open(table)
+    hold(table, 780, (place) => ({ lock: group(place).lock, session }))
+    wait(table, 780, (place) => group(place))
+    return sending(table, [{ kind: 'closeSession', session }])
+  },
+  '1,000 multi-lock waiters, one of their 48 locks busy': (table) => {
+    const { lock: first, others } = group(0, 48)
+    hold(table, 1, () => ({ lock: others.at(-1) ?? first }))
+    wait(table, 1000, () => ({ lock: first, others }))
+    const { nextToken } = table.state
+    const pairs = times(2000, (place): Command[] => [
+      acquire(table, { lock: first }),
+      { kind: 'release', lock: first, token: asToken(nextToken + place), session: null },
+    ])
+    return sending(table, pairs.flat())
+  },
+  '2,000 multi-locks of 64, taken and canceled': (table) => {
+    const requestId = (place: number) => asRequestId(`group-${place}`)
+    const takes = times(2000, (place) => acquire(table, { ...group(place), requestId: requestId(place) }))
+    const cancels = times(2000, (place): Command => {
+      return { kind: 'cancelRequest', lock: group(place).lock, session: null, requestId: requestId(place) }
+    })
+    return sending(table, [...takes, ...cancels])
+  },
+  '2,000 tries for a permit behind 19,900 exclusive waiters': (table) => {
+    longQueues(table, {})
+    return sending(
+      table,
+      times(2000, () => acquire(table, { lock: nameOf(0), ...permit })),
+    )
+  },
+  '100,000 session renewals': (table) => {
+    const renewals = openAll(table, 100_000).map((session) => ({ session, ttlMs: null }))
+    table.time += 1000
+    const renew = (place: number): Command => ({
+      kind: 'renewSessions',
+      renewals: renewals.slice(1000 * place, 1000 * (place + 1)),
+    })
+    return sending(table, times(100, renew))
+  },
+  'all at once: expiry, close, lost node, readers, multi-locks': (table) => {
+    const session = largeSession(table)
+    const writers = hold(table, 5, (place) => ({ lock: nameOf(300_000 + place), ttlMs: 24 * hour }))
+    wait(table, 99_000, (place) => ({ lock: nameOf(300_000 + (place % 5)), mode: 'shared' }))
+    wait(table, 99_000, (place) => ({ lock: nameOf(place) }), 'n2')
+    hold(table, 100_000, (place) => ({ lock: nameOf(200_000 + place), ttlMs: 1000 }))
+    table.time += 1000
+    return sending(table, [
+      ...writers.map(release),
+      { kind: 'nodeLost', node: asNodeId('n2'), epoch: asProcessEpoch(1), number: 2 ** 40 },
+      { kind: 'closeSession', session },
+      ...times(2000, (place) => acquire(table, group(5000 + place))),
+    ])
+  },
+}
+
+const revokeCases: Readonly<Record<string, Case>> = {
+  'revoke of a session, 199,000 waits': (table) => {
+    const session = open(table)
+    longQueues(table, { session })
+    return sending(table, [{ kind: 'revokeRenewals', session, reason: null }])
+  },
+  '250 revokes, semaphore with 500,000 sessions': (table) => {
+    const sessions = openAll(table, 500_000)
+    hold(table, 500_000, (place) => ({ ...permit, session: sessions[place] ?? null }))
+    const revoke = { kind: 'revokeLock', lock, token: null, reason: 'stuck', mayRevokeAnySession: true } as const
+    return sending(
+      table,
+      times(250, () => revoke),
+    )
+  },
+}
+
+/** Each read runs five times. */
+const reading = (table: TimedTable, reads: readonly (() => unknown)[]) => () => {
+  for (const read of reads) times(5, () => void table.timed(read))
+}
+
+const readingSession = (table: TimedTable, session: SessionId) => () => {
+  const slices = sliceSession(table.state, session)
+  assert(typeof slices !== 'string', 'the session is open')
+  const steps = slices[Symbol.iterator]()
+  while (table.timed(() => steps.next()).done !== true);
+}
+
+const readCases: Readonly<Record<string, Case>> = {
+  'lock with 100,000 cooldowns and 100 waiters': (table) => {
+    const limited = { ...permit, limit: 100_000, minHoldMs: hour }
+    table.send(hold(table, 100_000, () => limited).map(release))
+    wait(table, 100, () => limited)
+    return reading(table, [() => viewLock(table.state, lock)])
+  },
+  'semaphore and lock list after a close of 199,000 holders': (table) => {
+    const session = largeSession(table, (place) => (place < 150_000 ? { lock, ...permit } : {}))
+    table.send([{ kind: 'closeSession', session }])
+    const { state } = table
+    return reading(table, [
+      () => viewLock(state, lock),
+      () => checkToken(state, { lock, token: asToken(1) }),
+      () => listLocks(state, page),
+      () => listLocks(state, { ...page, prefix: lock }),
+    ])
+  },
+  'list of 1,000 semaphores with 100 holders': (table) => {
+    hold(table, 100_000, (place) => ({ lock: nameOf(place % 1000), ...permit }))
+    return reading(table, [() => listLocks(table.state, page)])
+  },
+  'session with 199,000 locks': (table) => {
+    const session = largeSession(table)
+    return readingSession(table, session)
+  },
+  'session with 199,000 waits': (table) => {
+    const session = open(table)
+    longQueues(table, { session })
+    return readingSession(table, session)
+  },
+  "one identity's sessions among 1,000,000": (table) => {
+    openAll(table, 1_000_000)
+    return reading(table, [() => listSessions(table.state, { after: null, limit: 1000, ownedBy: 'ann' })])
+  },
+  'list of 1,000 jobs with 100 runs': (table) => {
+    for (let run = 0; run < 100; run++) {
+      const once = { run: String(run), maxAttempts: 3, attempt: 0, at: 1 }
+      table.send(hold(table, 1000, (place) => ({ lock: nameOf(place), once })).map(release))
+    }
+    return reading(table, [() => listJobs(table.state, page)])
+  },
+}
+
+interface Options {
+  readonly rounds: number
+  readonly version: number
+  readonly isWanted: (load: string) => boolean
+}
+
+export async function measureBounds({ rounds, version, isWanted }: Options, gathering: Gathering): Promise<void> {
+  const kinds = { entry: { ...entryCases, ...(version >= since.revoke && revokeCases) }, read: readCases }
+  for (let round = 0; round < rounds; round++) {
+    for (const [kind, cases] of Object.entries(kinds)) {
+      for (const [name, prepare] of Object.entries(cases)) {
+        const load = `${kind}: ${name}`
+        if (!isWanted(load)) continue
+        const table = new TimedTable(version)
+        const { count, longestMs, longestWithGcMs } = await table.measure(prepare(table))
+        gathering.add(load, {
+          longest: [longestMs, 'ms'],
+          'longest, with garbage collection': [longestWithGcMs, 'ms'],
+          ...(kind === 'entry' && { entries: [count, ''] }),
+        })
+      }
+    }
+  }
+}
