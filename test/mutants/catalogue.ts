@@ -13,6 +13,7 @@ import { memberMutants } from './members.ts'
 import type { Mutant } from './mutant.ts'
 import { nodeMutants } from './node.ts'
 import { replicationMutants } from './replication.ts'
+import { revokingMutants } from './revoking.ts'
 import { runMutants } from './runs.ts'
 import { severalMutants } from './several.ts'
 import { sharingMutants } from './sharing.ts'
@@ -28,6 +29,7 @@ export const mutants: readonly Mutant[] = [
   ...lockMutants,
   ...sharingMutants,
   ...holdingMutants,
+  ...revokingMutants,
   ...ownerMutants,
   ...runMutants,
   ...severalMutants,
