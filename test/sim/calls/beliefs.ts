@@ -1,5 +1,6 @@
 // S1, S2: who counts on which lock, by what its client says, beside what the nodes have in their tables.
 import { assert } from '../../../src/assert.ts'
+import { isRevocation } from '../../../src/client/shared/endings.ts'
 import type { Lock } from '../../../src/client/shared/types.ts'
 import { asLockName } from '../../../src/ids.ts'
 import { viewLock } from '../../../src/lockfsm/views.ts'
@@ -103,7 +104,7 @@ export class Beliefs {
   }
 }
 
-/** A paused process cannot be told of a loss, but a look at its clock would show it. */
+/** A paused process cannot be told of a loss, but a look at its clock would show it. A revoked lock counts to its end. */
 function isCountedOn({ lock, party }: Belief): boolean {
-  return !party.isOver && !lock.signal.aborted && lock.remainingMs() > 0
+  return !party.isOver && (!lock.signal.aborted || isRevocation(lock.signal.reason)) && lock.remainingMs() > 0
 }

@@ -63,16 +63,16 @@ export class Program {
       ...common,
       exchange: calls.exchange,
       wallClock: () => 0,
-      createLeaseManager: (options) =>
-        sameThreadLeaseManager(options, {
-          environment: { ...common, exchange: renewals.exchange },
-          exit: never,
-          kill: never,
-        }),
+      createLeaseManager: (options) => {
+        const renewing = { ...common, exchange: renewals.exchange }
+        const leases = sameThreadLeaseManager(options, { environment: renewing, exit: never, kill: never })
+        calls.exchanges.onHint = (hint) => leases.hint(hint)
+        return leases
+      },
       close: () => {
         this.#isClosed = true
-        calls.close()
-        renewals.close()
+        calls.exchanges.close()
+        renewals.exchanges.close()
       },
     }
     const options = {
@@ -92,6 +92,11 @@ export class Program {
     return owner?.startsWith(`${this.party.name}.calm.`) === true
   }
 
+  /** A revoked lock may be left to its deadline, and in the calm nothing may be left behind. */
+  get mayRevoke(): boolean {
+    return !this.#parts.isCalm()
+  }
+
   /** Calls without an answer. */
   get open(): readonly ExchangeRequest[] {
     return [...this.#open.keys()]
@@ -104,14 +109,14 @@ export class Program {
     this.#open.clear()
   }
 
-  #exchanges(): { readonly exchange: Exchange; close(): void } {
+  #exchanges(): { readonly exchange: Exchange; readonly exchanges: Exchanges } {
     const { wires, party, proxy, isOld } = this.#parts
     const parts = wires.partsFor(party, proxy)
     const { addresses } = parts
     const exchanges = new Exchanges(parts)
     const alone: Exchange = (request) => exchangeAlone(request, addresses.of(request.endpoint), parts)
     const exchange: Exchange = isOld ? alone : (request) => exchanges.exchange(request)
-    return { exchange: (request) => this.#watch(request, exchange), close: () => exchanges.close() }
+    return { exchange: (request) => this.#watch(request, exchange), exchanges }
   }
 
   async #watch(request: ExchangeRequest, exchange: Exchange): Promise<ExchangeAnswer> {

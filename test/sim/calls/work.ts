@@ -1,4 +1,5 @@
-// What the programs of a world do with their clients: take a lock, many at once, try, open sessions, and give up.
+// What the programs of a world do with their clients: take a lock, many at once, try, open sessions, revoke locks,
+// and give up.
 import { isHoldfastError } from '../../../src/client/shared/errors.ts'
 import type { Lock } from '../../../src/client/shared/types.ts'
 import type { Random } from '../engine/random.ts'
@@ -55,6 +56,7 @@ export class Work {
   #act(): Promise<unknown> {
     const { random, locks } = this.#parts
     const act = random.next()
+    if (act < 0.04 && this.#parts.program.mayRevoke) return this.#revoke(random.pick(locks))
     if (act < 0.5) return this.#hold(random.pick(locks))
     if (act < 0.7) return this.#holdMany()
     if (act < 0.8) return this.#try(random.pick(locks))
@@ -83,6 +85,11 @@ export class Work {
   /** Rethrows what is a fault of ours. */
   #expect(error: unknown): void {
     if (!isHoldfastError(error) || !expected.has(error.code)) throw error
+  }
+
+  async #revoke(name: string): Promise<void> {
+    this.calls++
+    await this.#parts.program.client.revoke(name)
   }
 
   async #try(name: string): Promise<void> {

@@ -34,7 +34,7 @@ export interface Grant {
   /** The end of the grant's own TTL; null if it belongs to a session. */
   deadline: number | null
   /** Until when it can be held, however often it is renewed. */
-  readonly lastAt: number
+  lastAt: number
   /** It was renewed by its token, so it is never given back as unclaimed. */
   claimed: boolean
   /** Changes when an exclusive holder lets others in. */
@@ -94,9 +94,14 @@ export class LifetimeChecks {
       const before = this.#submittedAt.get(key) ?? command.submittedAt
       this.#submittedAt.set(key, before > command.submittedAt ? before : command.submittedAt)
     }
+    const revoked = this.#checkRevocations(entry)
     this.#follow(entry)
     this.#checkEnds(entry)
     this.#noteGrants(entry)
+    for (const [token, lastAt] of revoked) {
+      const grant = this.grants.get(token)
+      if (grant !== undefined) grant.lastAt = Math.min(grant.lastAt, lastAt)
+    }
     checkAllOrNone(whole, this.grants)
     for (const { to, result } of entry.outcomes)
       this.#checkValidity(`${to.node}/${to.epoch}/${to.number}`, result, entry)
@@ -111,6 +116,27 @@ export class LifetimeChecks {
     for (const grant of this.#live) {
       if (Math.min(grant.deadline ?? Infinity, grant.lastAt) <= entry.time) this.#end(grant, end)
     }
+  }
+
+  /**
+   * S5: a revocation takes no time from a grant. Returns the final deadline of each grant that the entry revokes, which may
+   * include a renewal in the same entry.
+   */
+  #checkRevocations({ state, time }: AppliedEntry): ReadonlyMap<Token, number> {
+    const revoked = new Map<Token, number>()
+    for (const { type, token, expiresInMs } of state.events) {
+      if (type !== 'revoked' || token === null) continue
+      revoked.set(token, time + expiresInMs)
+      const grant = this.grants.get(token)
+      if (grant === undefined) continue
+      const deadline = grant.session === null ? grant.deadline : this.sessions.get(grant.session)?.deadline
+      const promised = Math.min(deadline ?? Infinity, grant.lastAt)
+      assert(
+        time + expiresInMs >= promised,
+        () => `S5: token ${token} is revoked with less time than until ${promised}`,
+      )
+    }
+    return revoked
   }
 
   /** Records what the entry's commands opened, renewed and ended. */

@@ -2,7 +2,7 @@
 // order of changes (S6): a command that is sent after some client has received an answer comes later in the log than
 // that answer.
 import { assert } from '../../../src/assert.ts'
-import type { LockName, NodeId, Token } from '../../../src/ids.ts'
+import type { LockName, NodeId, SessionId, Token } from '../../../src/ids.ts'
 import type { Frontend, Reply } from '../machines/frontend.ts'
 import type { Random } from '../engine/random.ts'
 import { wait } from '../engine/task.ts'
@@ -18,6 +18,8 @@ export interface SharedFacts {
   grants: number
   /** For every lock, the newest token that a client was told of. */
   readonly tokens: Map<LockName, Token>
+  /** The session that a client has opened last. */
+  lastSession: SessionId | null
   /** Tokens whose grants somebody wanted to end. Their holders count on nothing any more. */
   readonly broken: Set<Token>
   /** Clients stop taking new work, and later close their sessions, too. */

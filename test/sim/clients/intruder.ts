@@ -55,7 +55,11 @@ function attacksOn(victim: Request, submittedAt: ClusterTime): readonly Action[]
     { kind: 'endWaits', identity: terms.identity ?? '' },
   ]
   if (session !== null)
-    attacks.push({ kind: 'closeSession', session }, { kind: 'renewSessions', renewals: [{ session, ttlMs: null }] })
+    attacks.push(
+      { kind: 'closeSession', session },
+      { kind: 'revokeRenewals', session, reason: null },
+      { kind: 'renewSessions', renewals: [{ session, ttlMs: null }] },
+    )
   if (token === null) return attacks
   return [
     ...attacks,

@@ -15,6 +15,8 @@ import { Caller } from './call.ts'
 import type { Home } from './call.ts'
 import { proclaimTwice } from './proclaiming.ts'
 import { factsOf } from '../checks/reads.ts'
+import { revoke } from './revoking.ts'
+import { countOn } from './session.ts'
 import type { ClientSession, SessionHandle } from './session.ts'
 import type { ClientParts } from './clients.ts'
 import { isDefinitelyNotDone } from '../machines/frontend.ts'
@@ -65,6 +67,8 @@ interface HeldGrant {
   until: number
   /** The same for the longest time that it can hold the lock. */
   readonly lastUntil: number
+  /** The same by the renewals of its session; null without one. */
+  readonly sessionUntil: (() => number) | null
 }
 
 export class Job {
@@ -81,6 +85,7 @@ export class Job {
     const { random, style, locks, session: shared, leaves } = this.#parts
     if (random.chance(style.reads)) return yield* this.read(this.#caller.pickNode())
     if (random.chance(0.03)) return yield* this.#break()
+    if (random.fork('revoke').chance(0.06)) return yield* revoke(this.#parts, this.#caller)
     if (random.chance(0.01)) return yield* forgetRun(this.#parts, this.#caller)
     const session = random.chance(style.withSession) ? yield* shared.get() : null
     const grant = yield* this.#acquire(random.pick(locks), session)
@@ -124,7 +129,7 @@ export class Job {
       if (result.kind === 'granted')
         return this.#granted(result, { lock, session, run, share, mayRest, until, lastUntil })
       if (result.kind === 'refused' && result.code === 'session_ended' && session !== null)
-        this.#parts.session.over(session)
+        this.#parts.session.over(session, result)
       if (result.kind !== 'stillWaiting' && result.kind !== 'detached') return null
       yield* sleep(timeline, random.exponential(100))
     }
@@ -166,15 +171,15 @@ export class Job {
     return { reply, until, lastUntil }
   }
 
-  #granted(granted: Granted, asked: Omit<HeldGrant, 'granted'>): HeldGrant {
+  #granted(granted: Granted, asked: Omit<HeldGrant, 'granted' | 'sessionUntil'>): HeldGrant {
     const { shared, checks, name, clockRate, history } = this.#parts
     const { lock, session, until } = asked
     shared.grants++
     shared.tokens.set(lock, granted.token)
-    if (session !== null) session.until = Math.max(session.until, until)
-    const grant: HeldGrant = { granted, ...asked }
+    const sessionUntil = session === null ? null : countOn(session, granted.token, until)
+    const grant: HeldGrant = { granted, sessionUntil, ...asked }
     history.endsBy(lock, granted.token, () =>
-      session === null ? grant.until : Math.min(session.until, session.overAt, grant.lastUntil),
+      Math.min(sessionUntil?.() ?? grant.until, session?.overAt ?? Infinity, grant.lastUntil),
     )
     if (clockRate !== null) {
       checks.beliefs.begin({
@@ -187,10 +192,10 @@ export class Job {
     return grant
   }
 
-  #countsUntil({ session, until, lastUntil, granted: { token } }: HeldGrant): number {
+  #countsUntil({ session, until, sessionUntil, lastUntil, granted: { token } }: HeldGrant): number {
     if (this.#parts.shared.broken.has(token)) return 0
-    if (session === null) return until
-    return session.isOver ? 0 : Math.min(session.until, lastUntil)
+    if (sessionUntil === null) return until
+    return session?.isOver === true ? 0 : Math.min(sessionUntil(), lastUntil)
   }
 
   *#hold(first: HeldGrant, second: HeldGrant | null): Task {
@@ -201,7 +206,10 @@ export class Job {
     // Sometimes it renews only shortly before the TTL ends, and would notice a grant that was given back (H10, H11).
     const isIdle = first.session === null && random.chance(0.15)
     if (isIdle) yield* sleep(timeline, shortestMs * random.between(0.5, 0.95))
-    const end = timeline.now + (isIdle ? 0 : random.exponential(style.holdMs))
+    // Sometimes it hangs in a session that is still renewed, is revoked, and outlasts the deadline that it had then.
+    const hangs = first.session !== null && random.fork('hangs').chance(0.15)
+    if (hangs) yield* revoke(this.#parts, this.#caller, first.lock)
+    const end = timeline.now + (hangs ? 1.2 * shortestMs : isIdle ? 0 : random.exponential(style.holdMs))
     while (timeline.now < end) {
       yield* sleep(timeline, Math.min(end - timeline.now, (shortestMs / 3) * random.between(0.3, 1.3)) + 1)
       if (first.session !== null || timeline.now >= end) continue
@@ -298,6 +306,8 @@ export class Job {
       patienceMs: 1500,
     })
     if (reply.kind !== 'outcome') return true
+    // A revoked holder may work on until its deadline.
+    if ('endedBy' in reply.result && reply.result.endedBy === 'revoked') return true
     if (reply.result.kind !== 'grantRenewed') {
       checks.beliefs.end({ client: name, lock, token })
       return false

@@ -1,8 +1,12 @@
 // The session of a simulated client, shared by its tasks. The first task that needs it opens it. It is renewed in the
 // background, sometimes twice at once, until the client closes it, forgets it, or learns that it is over.
+//
+// Some sessions declare support for revocation and keep a deadline for each lock. The others count every renewal for all
+// their locks, as the clients of earlier releases do.
 import { assert } from '../../../src/assert.ts'
 import { asRequestId } from '../../../src/ids.ts'
-import type { SessionId } from '../../../src/ids.ts'
+import type { SessionId, Token } from '../../../src/ids.ts'
+import type { Revoked } from '../../../src/lockfsm/state/outcome.ts'
 import { Caller } from './call.ts'
 import type { Home } from './call.ts'
 import type { ClientParts } from './clients.ts'
@@ -16,12 +20,21 @@ export interface SessionHandle {
   readonly ttlMs: number
   /** Virtual time until which the client counts on it. */
   until: number
+  /** The same for each lock; null if the session has not declared support for revocation. */
+  readonly locksUntil: Map<Token, number> | null
   isOver: boolean
   /** When the client closed it, or was told that it is over. */
   overAt: number
   /** The session's own random source, so that its choices depend on its name only. */
   readonly random: Random
   readonly caller: Caller
+}
+
+/** Notes a grant in the session. Returns a function that says until when the client counts on that grant. */
+export function countOn(session: SessionHandle, token: Token, until: number): () => number {
+  session.until = Math.max(session.until, until)
+  session.locksUntil?.set(token, until)
+  return () => session.locksUntil?.get(token) ?? session.until
 }
 
 export class ClientSession {
@@ -52,11 +65,12 @@ export class ClientSession {
     return this.#current
   }
 
-  /** The client knows that the session is over. */
-  over(session: SessionHandle): void {
+  /** The client knows that the session is over. If it was revoked, the client counts on its locks to the last moment. */
+  over(session: SessionHandle, { revoked }: Revoked = {}): void {
+    if (this.#current === session) this.#current = null
+    if (revoked === true) return
     session.isOver = true
     session.overAt = Math.min(session.overAt, this.#parts.timeline.now)
-    if (this.#current === session) this.#current = null
   }
 
   /** Abandons the session as if the client had died: nobody renews or closes it. */
@@ -89,13 +103,14 @@ export class ClientSession {
     const caller = new Caller({ ...this.#parts, random, home: this.#home })
     const requestId = asRequestId(`${name}-session-${this.#opened}-0000000000`)
     const ttlMs = random.whole(...style.ttlMs)
+    const supportsRevoke = random.fork('revoke').chance(0.5)
     for (let attempt = 0; attempt < 4; attempt++) {
       const mark = `${name} opens ${this.#opened}.${attempt}`
       const sentAt = timeline.now
       const reply = yield* caller.call({
         build: (submittedAt) => ({
           kind: 'openSession',
-          supportsRevoke: false,
+          supportsRevoke,
           requestId,
           ttlMs,
           name: mark,
@@ -111,7 +126,9 @@ export class ClientSession {
       if (reply.result.kind !== 'sessionOpened') return null
       const { session: id, validForMs } = reply.result
       const until = this.#parts.assured({ token: null, session: id, sentAt, validForMs })
-      return { id, ttlMs, until, isOver: false, overAt: Infinity, random, caller }
+      this.#parts.shared.lastSession = id
+      const locksUntil = supportsRevoke ? new Map<Token, number>() : null
+      return { id, ttlMs, until, locksUntil, isOver: false, overAt: Infinity, random, caller }
     }
     return null
   }
@@ -144,6 +161,7 @@ export class ClientSession {
     if (reply.kind !== 'outcome' || reply.result.kind !== 'sessionsRenewed') return
     const [renewed] = reply.result.renewals
     assert(renewed?.session === session.id, () => `H1: a renewal of ${session.id} was answered for ${renewed?.session}`)
+    if ('revoked' in renewed) return this.over(session, renewed)
     if ('refusal' in renewed) {
       const isBroken = timeline.now < session.until && !session.isOver && this.#parts.clockRate !== null
       assert(!isBroken, () => `S5: ${session.id} is refused as ${renewed.refusal} before its time`)
@@ -156,5 +174,9 @@ export class ClientSession {
     )
     const until = this.#parts.assured({ token: null, session: session.id, sentAt, validForMs: renewed.validForMs })
     session.until = Math.max(session.until, until)
+    for (const [token, before] of session.locksUntil ?? []) {
+      const isCovered = timeline.now < before && renewed.taken?.some((each) => each.token === token) !== true
+      if (isCovered) session.locksUntil?.set(token, Math.max(before, until))
+    }
   }
 }

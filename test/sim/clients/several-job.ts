@@ -11,6 +11,7 @@ import type { Task } from '../engine/task.ts'
 import { isDefinitelyNotDone } from '../machines/frontend.ts'
 import { Caller } from './call.ts'
 import type { JobParts } from './job.ts'
+import { countOn } from './session.ts'
 import type { SessionHandle } from './session.ts'
 
 type Request = Omit<Acquire, 'owner' | 'submittedAt'>
@@ -75,7 +76,7 @@ export class SeveralJob {
         return held
       }
       if (result?.kind === 'refused') {
-        if (result.code === 'session_ended' && session !== null) this.#parts.session.over(session)
+        if (result.code === 'session_ended' && session !== null) this.#parts.session.over(session, result)
         if ('lock' in result && this.#hopeful === 0) called.refused(result.lock)
         break
       }
@@ -121,10 +122,9 @@ export class SeveralJob {
     const { shared, checks, name: client, clockRate, history } = this.#parts
     shared.grants++
     shared.tokens.set(lock, token)
-    if (session !== null) session.until = Math.max(session.until, until)
-    history.endsBy(lock, token, () => (session === null ? until : Math.min(session.until, session.overAt)))
-    const countsUntil = (): number =>
-      shared.broken.has(token) || session?.isOver === true ? 0 : (session?.until ?? until)
+    const promisedUntil = session === null ? () => until : countOn(session, token, until)
+    history.endsBy(lock, token, () => Math.min(promisedUntil(), session?.overAt ?? Infinity))
+    const countsUntil = (): number => (shared.broken.has(token) || session?.isOver === true ? 0 : promisedUntil())
     if (clockRate !== null) checks.beliefs.begin({ client, lock, token, share: exclusive, until: countsUntil })
   }
 

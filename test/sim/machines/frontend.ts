@@ -192,8 +192,9 @@ export function markOf(command: Command): string | null {
   return command.kind === 'openSession' ? command.name : null
 }
 
-/** Until there are lock delays, the API closes a session that it is asked to revoke. */
+/** As the API does before the version that brings them, it leaves out a declaration and closes a session without force. */
 function inVersion(command: Command, version = firstClusterVersion): Command {
+  if (command.kind === 'openSession' && version < firstWith.revoke) return { ...command, supportsRevoke: false }
   return command.kind === 'revokeSession' && version < firstWith.holdingRules
     ? { ...command, kind: 'closeSession' }
     : command
@@ -201,6 +202,7 @@ function inVersion(command: Command, version = firstClusterVersion): Command {
 
 /** The first version of the cluster that knows all of the command. Until a node has heard of it, its API refuses. */
 function versionFor(command: Command): ClusterVersion {
+  if (command.kind === 'revokeLock' || command.kind === 'revokeRenewals') return firstWith.revoke
   if (command.by !== undefined) return firstWith.owners
   if (command.kind === 'downgrade') return firstWith.modes
   if (command.kind === 'breakLock') return firstWith.holdingRules

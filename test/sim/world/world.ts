@@ -82,6 +82,7 @@ export class World {
     operations: 0,
     grants: 0,
     tokens: new Map(),
+    lastSession: null,
     broken: new Set(),
     closing: false,
     dismissed: false,
