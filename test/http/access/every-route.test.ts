@@ -10,6 +10,7 @@ import { LineClient } from '../many-calls/line-client.ts'
 import { startGuarded } from './guarded.ts'
 
 interface Schema {
+  readonly $ref?: string
   readonly type?: string
   readonly enum?: readonly unknown[]
   readonly required?: readonly string[]
@@ -27,6 +28,7 @@ interface Operation {
 
 /** The least that fits the schema. */
 function sampleOf(schema: Schema = {}, name = '', place = 0): unknown {
+  if (schema.$ref !== undefined) return sampleOf(components.schemas[schema.$ref.split('/').at(-1) ?? ''], name, place)
   const { type, required = [], properties = {}, items, minItems = 1, minimum = 1 } = schema
   if (type === 'object') return Object.fromEntries(required.map((each) => [each, sampleOf(properties[each], each)]))
   if (type === 'array') return Array.from({ length: minItems }, (_, at) => sampleOf(items, name, at))
@@ -42,7 +44,10 @@ const cluster = await startGuarded(t, {
   administer: { administer: true },
   elsewhere: { operate: ['elsewhere/'] },
 })
-const { paths }: { paths: Record<string, Record<string, Operation>> } = JSON.parse(
+const {
+  paths,
+  components,
+}: { paths: Record<string, Record<string, Operation>>; components: { schemas: Record<string, Schema> } } = JSON.parse(
   (await cluster.using(null).get('/openapi.json')).text,
 )
 const routes = Object.entries(paths).flatMap(([template, methods]) =>
