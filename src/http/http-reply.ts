@@ -52,6 +52,7 @@ export class HttpReply implements Reply {
   send(status: number, body: unknown, index: number | null): void {
     this.#begin()
     this.#reply.logIndex = index
+    if (Buffer.isBuffer(body)) this.#reply.type('application/json; charset=utf-8')
     this.#reply.code(status).send(body)
   }
 

@@ -4,14 +4,14 @@ import { asSessionId } from '../../ids.ts'
 import type { SessionId } from '../../ids.ts'
 import type { LockState } from '../../lockfsm/state/state.ts'
 import { since } from '../../lockfsm/state/version.ts'
-import { joinSlices, listSessions, sliceSession } from '../../lockfsm/views.ts'
-import type { SessionView } from '../../lockfsm/views.ts'
+import { listSessions, sliceSession } from '../../lockfsm/views.ts'
 import type { Pass } from '../access/pass.ts'
 import { readableOf, unreadableSession } from '../access/readable.ts'
 import * as api from '../api.ts'
 import { hasVersion } from '../backend.ts'
 import type { App, Backend } from '../backend.ts'
 import { cursorOf, sessionAfter } from '../cursor.ts'
+import { JsonLists } from '../json-lists.ts'
 import { limits } from '../limits.ts'
 import { metadataText } from '../metadata.ts'
 import { checkQueryEncoding } from '../names.ts'
@@ -154,15 +154,22 @@ function* showSession(
 ): Generator<void, Shown> {
   const slices = sliceSession(state, id)
   if (typeof slices === 'string') return { problem: noSession(`session_${slices}`, id) }
-  const shown: SessionView[] = []
+  const lists = new JsonLists()
+  let body: object | null = null
   for (const slice of slices) {
     const readable = readableOf(slice, pass)
-    const holds = readable?.holds.map(({ lock, token, mode }) => ({ lock, token, ...modeFields(headers, mode) })) ?? []
-    if (readable !== null) shown.push({ ...readable, holds })
+    if (readable !== null) {
+      const { holds, waits, metadata, ...facts } = readable
+      body ??= { ...facts, metadata: shownMetadata(metadata) }
+      lists.append(
+        'holds',
+        holds.map(({ lock, token, mode }) => ({ lock, token, ...modeFields(headers, mode) })),
+      )
+      lists.append('waits', waits)
+    }
     yield
   }
-  const session = joinSlices(shown)
-  if (session !== null) return { body: { ...session, metadata: shownMetadata(session.metadata) } }
+  if (body !== null) return { body, lists }
   pass.recordRefusal(unreadableSession)
   return { problem: unreadableSession }
 }
