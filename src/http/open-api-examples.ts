@@ -2,7 +2,7 @@
 // every field, including those that exclude each other.
 
 const token = 1
-const member = { address: '127.0.0.1:7204' }
+const member = { address: 'n4.invalid:7200' }
 
 /** Request bodies by operation id, each under the name that the list of examples shows. */
 export const bodyExamples: Readonly<Record<string, Readonly<Record<string, object>>>> = {
