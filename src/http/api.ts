@@ -232,7 +232,13 @@ export const BreakBody = Type.Object(
   },
   closed,
 )
-export const RevokeBody = Type.Object(BreakBody.properties, closed)
+export const RevokeBody = Type.Object(
+  {
+    ...BreakBody.properties,
+    token: Type.Optional(Type.Integer({ ...Token, description: 'only this grant; without it, all, up to 2,000' })),
+  },
+  closed,
+)
 export const CheckBody = Type.Object({ token: Token }, closed)
 // ---- answers
 
