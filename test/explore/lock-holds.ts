@@ -20,7 +20,7 @@ export function checkHolds(state: LockState, before: readonly Request[]): void {
     const { id, since, terms } = grant
     if (isRequestOver(grant, time) && hasBacklog(state)) continue
     assert(terms.maxHoldMs === 0 || time < since + terms.maxHoldMs, `${id} holds beyond its longest hold`)
-    if (before.includes(grant)) continue
+    if (before.some(({ token }) => token === grant.token)) continue
     for (const other of terms.others ?? [])
       assert(locks.get(other)?.holder?.id.startsWith(id) === true, `${id} is granted without ${other}`)
   }

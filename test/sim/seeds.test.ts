@@ -146,7 +146,9 @@ t.test('the worlds are wild: there are enough operations, messages, faults and l
 })
 
 t.test('the worlds are wild: every rare event occurs, such as a cut-off snapshot or a damaged disk', async (t) => {
-  for (const kind of rareEventKinds) {
+  // Random clients almost never cause these. histories/backlogs.test.ts scripts them.
+  const scripted = ['unfinished breaks', 'unserved multi-locks']
+  for (const kind of rareEventKinds.filter((each) => !scripted.includes(each))) {
     const times = runs.reduce((total, { rareEvents }) => total + rareEvents[kind], 0)
     t.ok(times > 0, `${times} ${kind}`)
   }
