@@ -1,8 +1,8 @@
 // The worst cases of the lock table: how long the longest single entry or read takes when the table is at its limits.
 // Each case fills a new table, and returns the part that is timed.
-import { assert } from '../src/assert.ts'
-import { asClusterTime, asLockName, asNodeId, asProcessEpoch, asRequestId, asToken } from '../src/ids.ts'
-import type { SessionId } from '../src/ids.ts'
+import { assert } from '../src/base/assert.ts'
+import { asClusterTime, asLockName, asNodeId, asProcessEpoch, asRequestId, asToken } from '../src/base/ids.ts'
+import type { SessionId } from '../src/base/ids.ts'
 import { listJobs } from '../src/lockfsm/job-views.ts'
 import { listLocks } from '../src/lockfsm/search-views.ts'
 import type { Acquire, Command } from '../src/lockfsm/state/command.ts'

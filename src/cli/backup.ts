@@ -109,7 +109,7 @@ async function copy(stream: ByteStream, file: FileHandle, silentMaxMs: number): 
 }
 
 async function verify(file: string, output: Output): Promise<void> {
-  const server = await import('../verify-backup.ts').catch((error: unknown) => {
+  const server = await import('../server/verify-backup.ts').catch((error: unknown) => {
     if (codeOf(error) === 'ERR_MODULE_NOT_FOUND') return null
     throw error
   })

@@ -23,7 +23,7 @@ import { addServe } from './serve.ts'
 import { addStatus } from './status.ts'
 import { addTop } from './top.ts'
 import { addWatch } from './watch.ts'
-import { ownRelease } from '../release.ts'
+import { ownRelease } from '../base/version.ts'
 import { addFinalizeUpgrade } from './upgrade.ts'
 
 export function createProgram(): Command {

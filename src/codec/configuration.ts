@@ -1,6 +1,6 @@
 // The members of a cluster, as entries, snapshots and backups have them. Until the members first change they have no
 // addresses and none is a learner, and their bytes are those of Holdfast 0.1.0.
-import { readAddress } from '../address.ts'
+import { readAddress } from '../base/address.ts'
 import type { Member, MembersChanged } from '../raft/entry.ts'
 import { disk, flag, node } from './fields.ts'
 import { addedLater, layoutOf, orNull, rowsOf, wordOf } from './layout.ts'

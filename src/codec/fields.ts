@@ -1,8 +1,8 @@
 // Fields that occur in many layouts. Each reads exactly what it writes, with its type and range checked.
-import { asClusterTime, asDigest, asIndex, asLockName, asProcessEpoch, asRequestId } from '../ids.ts'
-import { asClusterVersion, asSequence, asSessionId, asTerm, asToken } from '../ids.ts'
-import type { ClusterTime, Digest, DiskId, Index, LockName, NodeId, ProcessEpoch } from '../ids.ts'
-import type { ClusterId, ClusterVersion, RequestId, Sequence, SessionId, Term, Token } from '../ids.ts'
+import { asClusterTime, asDigest, asIndex, asLockName, asProcessEpoch, asRequestId } from '../base/ids.ts'
+import { asClusterVersion, asSequence, asSessionId, asTerm, asToken } from '../base/ids.ts'
+import type { ClusterTime, Digest, DiskId, Index, LockName, NodeId, ProcessEpoch } from '../base/ids.ts'
+import type { ClusterId, ClusterVersion, RequestId, Sequence, SessionId, Term, Token } from '../base/ids.ts'
 import type { Actor, CommandId } from '../lockfsm/state/command.ts'
 import type { Once } from '../lockfsm/state/terms.ts'
 import { takeClusterId, takeDiskId, takeNodeId } from './identities.ts'

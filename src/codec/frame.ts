@@ -1,5 +1,5 @@
 // What nodes send each other over a link: the handshake, then frames of the kinds below.
-import type { ClusterId, ClusterVersion, Digest, DiskId, Index, NodeId } from '../ids.ts'
+import type { ClusterId, ClusterVersion, Digest, DiskId, Index, NodeId } from '../base/ids.ts'
 import type { Message, VoterProof } from '../raft/message.ts'
 import { clusterId, clusterVersion, count, digest, disk, flag, index, node, nodes, text } from './fields.ts'
 import { takeDiskId } from './identities.ts'

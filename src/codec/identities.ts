@@ -1,8 +1,8 @@
 // Decodes names of nodes, disks and clusters. They end up on our disk, which would later take a malformed one for
 // damage, so a malformed one from a peer must not get that far. Node ids are few, but every attempt in millions of
 // records holds one, so an id that was met before is returned as the same string, not as a copy.
-import { asClusterId, asDiskId, asNodeId } from '../ids.ts'
-import type { ClusterId, DiskId, NodeId } from '../ids.ts'
+import { asClusterId, asDiskId, asNodeId } from '../base/ids.ts'
+import type { ClusterId, DiskId, NodeId } from '../base/ids.ts'
 import { FormatError } from './packr.ts'
 import type { Reader } from './packr.ts'
 

@@ -12,7 +12,7 @@ import {
   type NodeId,
   type ProcessEpoch,
   type Term,
-} from '../ids.ts'
+} from '../base/ids.ts'
 import type { FoundingRecord } from '../storage/founding-store.ts'
 import { address } from './configuration.ts'
 import { clusterId, disk, epoch, flag, index, node, sequence, term, text, token } from './fields.ts'

@@ -1,8 +1,8 @@
 // Layouts: one description of a value, by which it is both written and read. A row is an array of positions; the fields
 // of a value are in it in the order in which its layout names them. Where values have kinds, each kind has a tag in
 // front. Tags and orders are formats: on disk they never change, and between nodes only with the protocol version.
-import { assert } from '../assert.ts'
-import { wordsOf } from '../words.ts'
+import { assert } from '../base/assert.ts'
+import { wordsOf } from '../base/enums.ts'
 import { compiled } from './compiled.ts'
 import { FormatError } from './packr.ts'
 import type { Reader } from './packr.ts'

@@ -1,6 +1,6 @@
 // The frames by which members change: asking whoever listens at an address who it is, and asking the leader for a
 // change. They come with cluster version 4.
-import type { ClusterId, ClusterVersion, DiskId, Index, NodeId } from '../ids.ts'
+import type { ClusterId, ClusterVersion, DiskId, Index, NodeId } from '../base/ids.ts'
 import type { Configuration } from '../raft/entry.ts'
 import type { MemberChange } from '../raft/input.ts'
 import type { FoundingRecord } from '../storage/founding-store.ts'

@@ -1,6 +1,6 @@
 // Raft messages as rows of a frame. Entries are consecutive, so only the index before the first is sent, and a decoded
 // append is contiguous by construction.
-import { asClusterTime, asIndex, asTerm } from '../ids.ts'
+import { asClusterTime, asIndex, asTerm } from '../base/ids.ts'
 import type { Entry, EntryNote } from '../raft/entry.ts'
 import type { AppendEntries, Message } from '../raft/message.ts'
 import { membersChanged } from './configuration.ts'

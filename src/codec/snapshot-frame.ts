@@ -1,7 +1,7 @@
 // The frames of a snapshot transfer, during which all other traffic goes on: an offer with the checkpoint, the records
 // in numbered chunks, the end, and the receiver's replies. Every transfer has a number, so that late frames of one that
 // was given up are not taken for the next.
-import type { ClusterId, Term } from '../ids.ts'
+import type { ClusterId, Term } from '../base/ids.ts'
 import type { Checkpoint, RecordBytes } from '../storage/state-store.ts'
 import { configuration } from './configuration.ts'
 import { clusterId, count, digest, index, term, time } from './fields.ts'

@@ -1,7 +1,7 @@
 // The answers of the API that the console shows.
 import type { Static } from 'typebox'
 import type { CallerView } from '../http/access/access-api.ts'
-import type * as api from '../http/api.ts'
+import type * as api from '../api/index.ts'
 import type { LastEvents } from '../http/events/events-api.ts'
 
 export type Cluster = Static<typeof api.ClusterView>

@@ -2,7 +2,7 @@
 // `Holdfast-Api` (default 1), and receives the closest older value in place of a newer one. A second field beside each
 // masked field always has the real value.
 import type { IncomingHttpHeaders } from 'node:http'
-import type { EndedBy, HolderMode, Mode } from '../words.ts'
+import type { EndedBy, HolderMode, Mode } from '../base/enums.ts'
 
 export const callerHeader = 'holdfast-api'
 

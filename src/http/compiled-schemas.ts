@@ -1,7 +1,7 @@
 // Schemas are compiled when a call first needs them, and once for all servers of a process. Compiling them all takes
 // longer than the rest of building a server, most are never needed, and a test may build servers by the dozen.
 import type { FastifySchemaCompiler, FastifySchemaValidationError } from 'fastify'
-import type { App } from './backend.ts'
+import type { App } from '../service/backend.ts'
 
 /** As ajv makes it. */
 interface Validator {

@@ -3,7 +3,7 @@
 // the node still reaches it, and everybody else is told to go to another node.
 import type { Duplex } from 'node:stream'
 import type { FastifyBaseLogger } from 'fastify'
-import type { App } from './backend.ts'
+import type { App } from '../service/backend.ts'
 import { sendProblem } from './problem.ts'
 
 /** The oldest gives way to the next, so that nobody keeps the others out by saying nothing. */

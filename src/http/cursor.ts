@@ -1,8 +1,8 @@
 // Cursors: where the next page of a list begins. Clients treat them as opaque. They are validated like any other input,
 // because a client may send anything.
-import { asLockName, asSequence } from '../ids.ts'
-import type { LockName, Sequence } from '../ids.ts'
-import { isLockName } from './names.ts'
+import { asLockName, asSequence } from '../base/ids.ts'
+import type { LockName, Sequence } from '../base/ids.ts'
+import { isLockName } from '../api/names.ts'
 import { InvalidRequest } from './problem.ts'
 
 type List = 'locks' | 'sessions'

@@ -3,8 +3,8 @@ import { Type } from './schema.ts'
 import type { Static, TSchema } from 'typebox'
 import { formatRule } from './formats.ts'
 import type { FormatName } from './formats.ts'
-import { limits } from './limits.ts'
-import { holderModes, modes, waysToEnd } from '../words.ts'
+import { limits } from '../api/limits.ts'
+import { holderModes, modes, waysToEnd } from '../base/enums.ts'
 
 /** For texts and objects that may be null. We avoid a union, because it would be validated again for every answer written. */
 export function orNull<Schema extends TSchema & { type: string }>(schema: Schema) {

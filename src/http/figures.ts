@@ -1,6 +1,6 @@
 // What `/metrics` reads from the replica: one number each.
 import { ownerless, counts } from '../lockfsm/views.ts'
-import type { ServedReplica } from './backend.ts'
+import type { ServedReplica } from '../service/backend.ts'
 
 export interface Figure {
   readonly name: string

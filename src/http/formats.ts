@@ -1,7 +1,7 @@
 // Formats for texts whose rules cannot be a regular expression that every language understands. A schema names the
 // format, and this file defines the check and its description for users. (Generated clients copy the patterns of the
 // OpenAPI document into their code, and one that Python cannot read breaks all of it.)
-import { isLockName, isPartOfName, isRunName, lockNameRule, runNameRule } from './names.ts'
+import { isLockName, isPartOfName, isRunName, lockNameRule, runNameRule } from '../api/names.ts'
 
 interface Format {
   readonly isMet: (text: string) => boolean

@@ -1,5 +1,5 @@
 // How the answers of the API show those who hold a lock, and those who wait for it and why.
-import { holderModes, reasonsToWait } from '../words.ts'
+import { holderModes, reasonsToWait } from '../base/enums.ts'
 import {
   ActualHolderMode,
   ActualMode,

@@ -1,5 +1,5 @@
 // The part of the HTTP contract (api.ts) that concerns jobs and their runs.
-import { runOutcomes, runStates } from '../words.ts'
+import { runOutcomes, runStates } from '../base/enums.ts'
 import {
   ActualEndedBy,
   AppliedIndex,
@@ -12,7 +12,7 @@ import {
   orNull,
   Token,
 } from './fields.ts'
-import { limits } from './limits.ts'
+import { limits } from '../api/limits.ts'
 import { Type } from './schema.ts'
 
 /** Of the body of an acquire. */

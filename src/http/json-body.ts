@@ -1,7 +1,7 @@
 // Request bodies: JSON objects in UTF-8, or nothing if every field is optional.
 import { isUtf8 } from 'node:buffer'
 import type { FastifyReply, FastifyRequest, HookHandlerDoneFunction } from 'fastify'
-import type { App } from './backend.ts'
+import type { App } from '../service/backend.ts'
 import { InvalidRequest } from './problem.ts'
 
 /** Accepts JSON bodies only. Any other is answered with 415. */

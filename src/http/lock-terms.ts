@@ -1,8 +1,8 @@
 // How a caller wants to hold a lock: alone, with others, or with some of its permits.
 import type { Static } from 'typebox'
 import type { Terms } from '../lockfsm/state/terms.ts'
-import { defaultMode } from '../words.ts'
-import type { AcquireBody } from './api.ts'
+import { defaultMode } from '../base/enums.ts'
+import type { AcquireBody } from '../api/index.ts'
 import { InvalidRequest } from './problem.ts'
 
 /** Throws InvalidRequest if the fields contradict each other. */

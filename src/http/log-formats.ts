@@ -1,5 +1,5 @@
 // A line of the log as pino makes it, and the formats in which it is written.
-import type { LogFormat } from '../flags.ts'
+import type { LogFormat } from '../server/flags.ts'
 
 export interface LogLine {
   readonly level: number

@@ -1,5 +1,5 @@
 // Validates the metadata that clients send: an object that goes through the log as JSON text and is shown to others.
-import { limits } from './limits.ts'
+import { limits } from '../api/limits.ts'
 import { InvalidRequest } from './problem.ts'
 
 /** Throws InvalidRequest if the metadata is too large or too deep, or has a number that JSON cannot represent. */

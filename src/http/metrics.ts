@@ -1,9 +1,9 @@
 // `/metrics`: what this node counts, and what it reads from its own state on request. Anything updated during a call is
 // a plain number, which becomes a metric only when somebody asks.
 import { Counter, Gauge, Registry, collectDefaultMetrics } from 'prom-client'
-import type { NodeId } from '../ids.ts'
+import type { NodeId } from '../base/ids.ts'
 import { Latency } from '../node/host/latency.ts'
-import type { ServedNode, ServedReplica } from './backend.ts'
+import type { ServedNode, ServedReplica } from '../service/backend.ts'
 import type { Connections } from './connections.ts'
 import { figures } from './figures.ts'
 import type { Figure } from './figures.ts'

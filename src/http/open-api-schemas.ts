@@ -1,7 +1,7 @@
 // Rewrites the schemas of an OpenAPI document for code generators: every object gets a name in `components`, so that it
 // becomes one type, and every integer is declared as 64 bits wide, because tokens exceed 32 bits.
 import { isDeepStrictEqual } from 'node:util'
-import { assert } from '../assert.ts'
+import { assert } from '../base/assert.ts'
 
 export interface JsonSchema {
   readonly type?: string | readonly string[]

@@ -2,12 +2,12 @@
 import swagger from '@fastify/swagger'
 import type { SwaggerTransformObject } from '@fastify/swagger'
 import swaggerUi from '@fastify/swagger-ui'
-import { NoQuery, problemId } from './api.ts'
+import { NoQuery, problemId } from '../api/index.ts'
 import { bodyExamples, parameterExamples } from './open-api-examples.ts'
 import { capitalize, NamedSchemas } from './open-api-schemas.ts'
 import type { JsonSchema } from './open-api-schemas.ts'
 import { asDocumented } from './route-schema.ts'
-import type { App } from './backend.ts'
+import type { App } from '../service/backend.ts'
 
 type Content = Record<string, { schema: JsonSchema; examples?: object }>
 

@@ -7,7 +7,7 @@ import type { IncomingMessage } from 'node:http'
 import { TLSSocket } from 'node:tls'
 import type { FastifyReply, FastifyRequest, HookHandlerDoneFunction } from 'fastify'
 import { sendProblem } from './problem.ts'
-import type { App } from './backend.ts'
+import type { App } from '../service/backend.ts'
 
 /** They change nothing, and a browser does not let a foreign page read the answer. */
 const safeMethods: ReadonlySet<string> = new Set(['GET', 'HEAD', 'OPTIONS'])

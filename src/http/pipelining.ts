@@ -3,7 +3,7 @@
 // and would count as delivered (H14).
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Duplex } from 'node:stream'
-import type { App } from './backend.ts'
+import type { App } from '../service/backend.ts'
 
 /** More pipelined requests make no sense, and each takes memory for as long as the first one waits. */
 const waitingMax = 100

@@ -2,9 +2,9 @@
 // errors.ts; everything else in it is for the reader.
 import type { FastifyReply } from 'fastify'
 import type { Static } from 'typebox'
-import type { Problem } from './api.ts'
-import type { Backend } from './backend.ts'
-import { errorRows } from './errors.ts'
+import type { Problem } from '../api/index.ts'
+import type { Backend } from '../service/backend.ts'
+import { errorRows } from '../api/errors.ts'
 import { isEventSource, sendDropped } from './events/event-source.ts'
 
 export type ProblemBody = Static<typeof Problem>

@@ -2,7 +2,7 @@
 // version, or locks without an owner. A call that depends on such a fact is interrupted, waits for a read barrier
 // (thesis §6.4), and starts again. Only calls that would be rejected, or that reach a cluster of an older version, pay
 // for the barrier.
-import type { Backend, ServedNode } from './backend.ts'
+import type { Backend, ServedNode } from '../service/backend.ts'
 import { NotReady, problemOfOwnError, whyNotReady } from './problem.ts'
 import type { ProblemDetails } from './problem.ts'
 import { beginRead } from './read.ts'

@@ -2,7 +2,7 @@
 // (many-calls/line-reply.ts). Whoever answers does not need to know which.
 import type { IncomingHttpHeaders } from 'node:http'
 import type { Outlet } from '../node/events/feed.ts'
-import type { Backend } from './backend.ts'
+import type { Backend } from '../service/backend.ts'
 import type { Framing } from './events/encoding.ts'
 import type { ProblemDetails } from './problem.ts'
 

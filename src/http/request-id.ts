@@ -1,9 +1,9 @@
 // The id of a request: from the body, from the header `Idempotency-Key`, or made here if the client gave none.
-import { asRequestId } from '../ids.ts'
-import type { RequestId } from '../ids.ts'
-import { limits } from './limits.ts'
+import { asRequestId } from '../base/ids.ts'
+import type { RequestId } from '../base/ids.ts'
+import { limits } from '../api/limits.ts'
 import { InvalidRequest } from './problem.ts'
-import { uniqueId } from '../unique-id.ts'
+import { uniqueId } from '../base/unique-id.ts'
 
 const header = 'Idempotency-Key'
 

@@ -6,10 +6,10 @@ import type { FastifySchema } from 'fastify'
 import type { TSchema } from 'typebox'
 import type { Right } from '../access/rights.ts'
 import type { Needs } from './access/needs.ts'
-import { problemId } from './api.ts'
-import { errorRows } from './errors.ts'
-import type { ErrorCode } from './errors.ts'
-import { limits } from './limits.ts'
+import { problemId } from '../api/index.ts'
+import { errorRows } from '../api/errors.ts'
+import type { ErrorCode } from '../api/errors.ts'
+import { limits } from '../api/limits.ts'
 
 export interface RouteNotes {
   /** The name of the call in generated clients. */

@@ -2,7 +2,7 @@
 // while a cluster changes over (`--http-tls accept`), those without TLS as well.
 import type { Socket } from 'node:net'
 import type { TlsPort } from '../tls/tls-port.ts'
-import type { App, Backend } from './backend.ts'
+import type { App, Backend } from '../service/backend.ts'
 import type { Connections } from './connections.ts'
 
 interface SecurePortParts extends Pick<Backend, 'log'> {

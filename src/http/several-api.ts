@@ -1,5 +1,5 @@
 // The schemas of the calls that take and release several locks at once.
-import { AcquireBody, Granted, ReleaseBody } from './api.ts'
+import { AcquireBody, Granted, ReleaseBody } from '../api/index.ts'
 import {
   ActualEndedBy,
   closed,
@@ -13,7 +13,7 @@ import {
   ValidForMs,
 } from './fields.ts'
 import { Reason } from './holders-api.ts'
-import { limits } from './limits.ts'
+import { limits } from '../api/limits.ts'
 import { Type } from './schema.ts'
 
 const listed = { minItems: 1, maxItems: limits.locksPerRequestMax }

@@ -1,8 +1,8 @@
 // Which node is short of disk space or memory, in words for those whom it refuses.
-import type { NodeId } from '../ids.ts'
+import type { NodeId } from '../base/ids.ts'
 import { shortageCodes } from '../node/calls/admission.ts'
-import type { Shortage } from '../words.ts'
-import type { ServedNode } from './backend.ts'
+import type { Shortage } from '../base/enums.ts'
+import type { ServedNode } from '../service/backend.ts'
 import type { ProblemDetails } from './problem.ts'
 
 const lacking: Readonly<Record<Shortage, string>> = { disk: 'disk space', memory: 'memory' }

@@ -1,5 +1,5 @@
 // What is true of the jobs in every state between two entries; a part of invariants.ts.
-import { assert } from '../assert.ts'
+import { assert } from '../base/assert.ts'
 import { firstHolder } from './rules/runs.ts'
 import { isUnserved } from './rules/backlog.ts'
 import { isBounded } from './rules/work.ts'

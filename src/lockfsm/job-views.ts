@@ -1,5 +1,5 @@
 // Pure reads of jobs and their runs for the HTTP API, like those of locks and sessions in views.ts.
-import type { LockName } from '../ids.ts'
+import type { LockName } from '../base/ids.ts'
 import { sortedFrom } from './collections/sorted.ts'
 import { owned, tokenOf } from './rules/answers.ts'
 import { firstHolder, runView } from './rules/runs.ts'

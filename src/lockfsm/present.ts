@@ -1,7 +1,7 @@
 // The present state as events, for a listener that has missed some. A million locks cannot be read out at one moment, so
 // entries may be applied between any two items. Each item is true when it is taken, and every request that has no event
 // meanwhile is among them. Together with the events of that time they give the exact state.
-import type { LockName } from '../ids.ts'
+import type { LockName } from '../base/ids.ts'
 import { isNameBefore, orderedName } from './collections/byte-order.ts'
 import { sortedFrom } from './collections/sorted.ts'
 import { tokenOf } from './rules/answers.ts'

@@ -1,7 +1,7 @@
 // Lists locks, or finds the few of one kind among very many. An index for each kind would cost every acquire something, so
 // a page looks through a bounded stretch of names instead. A page can therefore be short, or empty, and not be the last.
-import type { LockName } from '../ids.ts'
-import type { LockKind } from '../words.ts'
+import type { LockName } from '../base/ids.ts'
+import type { LockKind } from '../base/enums.ts'
 import { sortedFrom } from './collections/sorted.ts'
 import { severalWaitsFor } from './rules/several.ts'
 import { hasBacklog } from './rules/work.ts'

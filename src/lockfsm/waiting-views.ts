@@ -1,7 +1,7 @@
 // Why somebody waits, as reads of the table: who holds the lock, whether they still renew it and how long they can keep
 // it, and who is ahead. None of this is in records or outcomes; it follows from them.
-import type { LockName, RequestId, Sequence, SessionId } from '../ids.ts'
-import type { Mode, WaitsFor } from '../words.ts'
+import type { LockName, RequestId, Sequence, SessionId } from '../base/ids.ts'
+import type { Mode, WaitsFor } from '../base/enums.ts'
 import {
   holdersMentioned,
   holdersScanned,

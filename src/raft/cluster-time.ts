@@ -1,8 +1,8 @@
 // Time is carried by the log (DESIGN 4). The leader stamps each entry with the time of the last entry it found in its
 // log plus the monotonic time elapsed since. When in doubt it adds less: if cluster time runs slow, a dead session
 // lives longer; if it runs fast, a living holder loses its lock (S5).
-import { asClusterTime } from '../ids.ts'
-import type { ClusterTime } from '../ids.ts'
+import { asClusterTime } from '../base/ids.ts'
+import type { ClusterTime } from '../base/ids.ts'
 
 /**
  * One step adds at most this much, so that a process that stalled does not expire every session when it goes on (H5).

@@ -1,8 +1,8 @@
 // An entry of the leader's own term is committed once a majority has it on disk, and with it every entry before it
 // (§5.4.2, Figure 8). Committed entries are handed out to be applied, once and in order (§5.3).
-import { assert } from '../assert.ts'
-import { asIndex } from '../ids.ts'
-import type { Index } from '../ids.ts'
+import { assert } from '../base/assert.ts'
+import { asIndex } from '../base/ids.ts'
+import type { Index } from '../base/ids.ts'
 import { ownEntryCommitted } from './cluster-time.ts'
 import type { Effect } from './effect.ts'
 import type { Entry } from './entry.ts'

@@ -1,7 +1,7 @@
 // Who the members are (thesis §4.1). Each member goes by the newest configuration in its own log, committed or not,
 // or else by that of its checkpoint or of the founding. Truncating the log takes a change back like any other entry.
-import { asIndex } from '../ids.ts'
-import type { Index, NodeId } from '../ids.ts'
+import { asIndex } from '../base/ids.ts'
+import type { Index, NodeId } from '../base/ids.ts'
 import type { Configuration, Member } from './entry.ts'
 import type { RaftState } from './state.ts'
 

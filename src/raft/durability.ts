@@ -8,9 +8,9 @@
 // A node sends no message of a term before that term and its vote are on disk: `send` names the write to wait for, so
 // no caller can forget it (B01). The same goes for a new start of the log that may make it a voter: the others count on
 // a disk that says so, and it must not have forgotten that after a crash (H28).
-import { assert } from '../assert.ts'
-import { asIndex, asWriteNumber } from '../ids.ts'
-import type { Index, WriteNumber, NodeId } from '../ids.ts'
+import { assert } from '../base/assert.ts'
+import { asIndex, asWriteNumber } from '../base/ids.ts'
+import type { Index, WriteNumber, NodeId } from '../base/ids.ts'
 import type { Effect } from './effect.ts'
 import type { Entry, SnapshotMeta } from './entry.ts'
 import type { Message } from './message.ts'

@@ -2,7 +2,7 @@
 //
 // Durability is data: a `send` names the write it must wait for. The shell keeps writes in order, may merge waiting
 // writes into one, and reports completion with `persisted`. A failed write stops the process (DESIGN 3).
-import type { DiskId, Index, WriteNumber, NodeId, Term } from '../ids.ts'
+import type { DiskId, Index, WriteNumber, NodeId, Term } from '../base/ids.ts'
 import type { Entry, HardState, SnapshotMeta } from './entry.ts'
 import type { Message, VoterProof } from './message.ts'
 

@@ -1,9 +1,9 @@
 // Who leads (§5.2, §5.4.1): pre-votes, campaigns and votes, from the side of the member that asks and of those that
 // answer. Pre-vote, check-quorum and stickiness keep a leader in place while a majority hears it (thesis §9.6, §6.2,
 // §4.2.3).
-import { assert } from '../assert.ts'
-import { asTerm } from '../ids.ts'
-import type { Index, NodeId, Term } from '../ids.ts'
+import { assert } from '../base/assert.ts'
+import { asTerm } from '../base/ids.ts'
+import type { Index, NodeId, Term } from '../base/ids.ts'
 import { isEligible } from './configuration.ts'
 import { persistHardState, send, writeUnderWayMs } from './durability.ts'
 import type { Effect } from './effect.ts'

@@ -1,5 +1,5 @@
 // What the core keeps on disk: log entries and the hard state (Figure 2, "persistent state on all servers").
-import type { ClusterTime, ClusterVersion, DiskId, Index, NodeId, Term } from '../ids.ts'
+import type { ClusterTime, ClusterVersion, DiskId, Index, NodeId, Term } from '../base/ids.ts'
 
 export interface Entry {
   readonly index: Index

@@ -4,9 +4,9 @@
 // A follower acknowledges only entries that are on its disk, once per completed write. It answers a new heartbeat round
 // at once, with whatever is durable by then, so a slow disk delays commits but never looks like a lost connection. An
 // append without entries, in a round already answered, only brings a new commit index and needs no answer.
-import { assert } from '../assert.ts'
-import { asIndex } from '../ids.ts'
-import type { Index, NodeId, Term } from '../ids.ts'
+import { assert } from '../base/assert.ts'
+import { asIndex } from '../base/ids.ts'
+import type { Index, NodeId, Term } from '../base/ids.ts'
 import { commitUpTo } from './commit.ts'
 import { persistEntries, send } from './durability.ts'
 import type { Effect } from './effect.ts'

@@ -1,6 +1,6 @@
 // What can happen to the core. Every input carries `now`, monotonic milliseconds of the caller's clock. The caller
 // reads it after receiving whatever the input reports: a stamp must not be older than what it covers (DESIGN 4).
-import type { DiskId, Index, WriteNumber, NodeId, Term } from '../ids.ts'
+import type { DiskId, Index, WriteNumber, NodeId, Term } from '../base/ids.ts'
 import type { CheckpointRequest, Entry, SnapshotMeta, VersionRaised } from './entry.ts'
 import type { Message, VoterProof } from './message.ts'
 

@@ -2,8 +2,8 @@
 // test/CATALOGUE.md). `checkTransition` is cheap and runs in production; `checkState` walks the records and runs after
 // every step in tests and in the simulator. The simulator also checks what holds between members: one leader a term,
 // equal logs.
-import { assert } from '../assert.ts'
-import type { Index, NodeId, Term } from '../ids.ts'
+import { assert } from '../base/assert.ts'
+import type { Index, NodeId, Term } from '../base/ids.ts'
 import { configurationAt, votersOf } from './configuration.ts'
 import { entryBytes, lastTerm, termAt, windowFirst } from './log.ts'
 import type { Log } from './log.ts'

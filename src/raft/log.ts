@@ -3,9 +3,9 @@
 //
 // Older bodies are only on disk, and read back when needed (old-entries.ts), so memory stays bounded while the log
 // grows. Terms are kept as spans: a log of a million entries has as many spans as it saw elections.
-import { assert } from '../assert.ts'
-import { asClusterTime, asIndex, asTerm } from '../ids.ts'
-import type { ClusterTime, Index, Term } from '../ids.ts'
+import { assert } from '../base/assert.ts'
+import { asClusterTime, asIndex, asTerm } from '../base/ids.ts'
+import type { ClusterTime, Index, Term } from '../base/ids.ts'
 import type { Entry, EntryNote, LogStart, MemberReplaced, MembersChanged } from './entry.ts'
 
 export interface Log {

@@ -3,7 +3,7 @@
 //
 // A new member begins as a learner, which changes no majority. When it is promoted its disk may vote already
 // (members.ts), so it counts from the moment it has stored the promotion, and helps to commit that very entry.
-import { unreachable } from '../assert.ts'
+import { unreachable } from '../base/assert.ts'
 import { hasCommittedInTerm } from './commit.ts'
 import { ascending, isChanging, isEligible, memberIn } from './configuration.ts'
 import type { Effect, RefuseChange } from './effect.ts'

@@ -6,8 +6,8 @@
 //
 // This is about disks alone. Whether a member is a learner, or was removed, is for those to say who count its answers:
 // its own log may lack the entry that promotes it, or have a removal that will be taken back (thesis §4.1).
-import { asIndex } from '../ids.ts'
-import type { DiskId, Index, NodeId } from '../ids.ts'
+import { asIndex } from '../base/ids.ts'
+import type { DiskId, Index, NodeId } from '../base/ids.ts'
 import { configurationAt, memberIn, votersOf } from './configuration.ts'
 import type { LoggedChange } from './log.ts'
 import type { VoterProof } from './message.ts'

@@ -1,6 +1,6 @@
 // What members tell each other. `term` is the sender's current term, except in a PreVote and in the answer that grants
 // it, where it is the term in which the sender of the PreVote would campaign (thesis §9.6).
-import type { DiskId, Index, NodeId, Term } from '../ids.ts'
+import type { DiskId, Index, NodeId, Term } from '../base/ids.ts'
 import type { Entry } from './entry.ts'
 
 export type Message =

@@ -1,7 +1,7 @@
 // Reads back entries whose bodies are no longer in memory (log.ts): a member lacks them, or they were committed but not
 // applied before a restart. The shell does the reading and answers with `entriesLoaded`.
-import { asIndex } from '../ids.ts'
-import type { Index } from '../ids.ts'
+import { asIndex } from '../base/ids.ts'
+import type { Index } from '../base/ids.ts'
 import type { Effect } from './effect.ts'
 import { windowFirst } from './log.ts'
 import type { RaftState } from './state.ts'

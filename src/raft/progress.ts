@@ -4,8 +4,8 @@
 // bounded in messages and bytes; `nextIndex` runs ahead of `matchIndex`, which moves only when the member acknowledges
 // durable entries. `snapshot`: the member needs entries that our log no longer has (§7), and gets only heartbeats until
 // the shell has sent it a snapshot.
-import { asIndex } from '../ids.ts'
-import type { Index } from '../ids.ts'
+import { asIndex } from '../base/ids.ts'
+import type { Index } from '../base/ids.ts'
 import type { RaftOptions } from './options.ts'
 
 export interface Progress {

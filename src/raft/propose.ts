@@ -1,5 +1,5 @@
 // What the leader adds to its log: proposals and the no-op at the start of its term (§5.3, thesis §6.4).
-import { asIndex } from '../ids.ts'
+import { asIndex } from '../base/ids.ts'
 import { stamp } from './cluster-time.ts'
 import { persistEntries } from './durability.ts'
 import type { Effect } from './effect.ts'

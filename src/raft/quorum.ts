@@ -1,7 +1,7 @@
 // Majority arithmetic: the only place that decides whether votes, acknowledgements, answers to rounds or contacts are a
 // majority. Only the voters of our newest configuration count: no learner (B17), and no leader that has removed itself
 // (B95).
-import type { NodeId } from '../ids.ts'
+import type { NodeId } from '../base/ids.ts'
 import type { Leader, RaftState } from './state.ts'
 
 export function majority(memberCount: number): number {

@@ -2,7 +2,7 @@
 // leads by a heartbeat round that begins afterwards; the member that asked answers once it has applied that index. Many
 // reads share a round, and those that arrive during one wait for the next. No clock is trusted for this, so there are
 // no leases.
-import type { Index, NodeId } from '../ids.ts'
+import type { Index, NodeId } from '../base/ids.ts'
 import { hasCommittedInTerm } from './commit.ts'
 import { send } from './durability.ts'
 import type { Effect } from './effect.ts'

@@ -6,7 +6,7 @@
 // Why this is enough: the entry is on a majority that does not include the member. The lost disk may have helped to
 // elect an earlier leader, but that leader can commit nothing more without one of this majority, and all of them have
 // entered a later term. Every later leader has the entry, because one of them voted for it.
-import { asIndex } from '../ids.ts'
+import { asIndex } from '../base/ids.ts'
 import { hasCommittedInTerm } from './commit.ts'
 import { isChanging, isEligible } from './configuration.ts'
 import type { Effect, RefuseReplacement } from './effect.ts'

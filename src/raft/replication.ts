@@ -1,8 +1,8 @@
 // The leader's side of log replication (§5.3): what it sends and when, and how the answers tell it where the logs
 // agree. The follower's side is in following.ts.
-import { assert } from '../assert.ts'
-import { asIndex } from '../ids.ts'
-import type { Index, NodeId } from '../ids.ts'
+import { assert } from '../base/assert.ts'
+import { asIndex } from '../base/ids.ts'
+import type { Index, NodeId } from '../base/ids.ts'
 import { advanceCommit } from './commit.ts'
 import { send } from './durability.ts'
 import type { Effect } from './effect.ts'

@@ -1,7 +1,7 @@
 // The transitions between roles (Figure 4). Whatever belongs to a role lives in its record, so leaving the role forgets
 // it. What must outlive the role (term, vote, log, commit index) is kept outside.
-import { asIndex, asTerm } from '../ids.ts'
-import type { NodeId, Term } from '../ids.ts'
+import { asIndex, asTerm } from '../base/ids.ts'
+import type { NodeId, Term } from '../base/ids.ts'
 import { startClock } from './cluster-time.ts'
 import { persistHardState } from './durability.ts'
 import type { Effect } from './effect.ts'

@@ -1,8 +1,8 @@
 // Log compaction (§7): trimming the log behind a checkpoint, and snapshots for members that need what was trimmed. The
 // records themselves never come here: the shell makes checkpoints, and sends and verifies snapshots. This file decides
 // where the log starts, who needs a snapshot, and what an install does to log, commit index and durability.
-import { asIndex } from '../ids.ts'
-import type { Index, NodeId } from '../ids.ts'
+import { asIndex } from '../base/ids.ts'
+import type { Index, NodeId } from '../base/ids.ts'
 import { applyCommitted } from './commit.ts'
 import { configurationAt } from './configuration.ts'
 import { persistSnapshot, persistTrim } from './durability.ts'

@@ -1,5 +1,5 @@
 // How a member begins: as a follower of nobody, with what is on its disk (Figure 2, §5.2).
-import type { DiskId, Index, NodeId } from '../ids.ts'
+import type { DiskId, Index, NodeId } from '../base/ids.ts'
 import { createDurability } from './durability.ts'
 import type { Configuration, HardState } from './entry.ts'
 import { createLog } from './log.ts'

@@ -1,6 +1,6 @@
 // The state of one member: Figure 2's state, and what each role adds to it. It is a plain mutable record with one
 // owner. All behaviour is in the files beside this one, and `step` is the only way in.
-import type { DiskId, Index, WriteNumber, NodeId, Term } from '../ids.ts'
+import type { DiskId, Index, WriteNumber, NodeId, Term } from '../base/ids.ts'
 import type { LeaderClock } from './cluster-time.ts'
 import type { Durability } from './durability.ts'
 import type { Configuration } from './entry.ts'

@@ -2,8 +2,8 @@
 // of a message against ours (§5.1), then the file that handles the input. `step` is synchronous and total: it drops a
 // message that makes no sense. It throws only when the protocol itself is contradicted (two leaders in a term, a
 // committed entry that differs), because going on would make it worse.
-import { unreachable } from '../assert.ts'
-import { asIndex, asTerm } from '../ids.ts'
+import { unreachable } from '../base/assert.ts'
+import { asIndex, asTerm } from '../base/ids.ts'
 import { stepClock } from './cluster-time.ts'
 import { advanceCommit, entriesToApplyLoaded } from './commit.ts'
 import { send, writeCompleted } from './durability.ts'

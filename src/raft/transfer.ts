@@ -2,7 +2,7 @@
 // to campaign and has taken over, or until time is up. A leader whose own disk is slow (DESIGN 3) *offers* leadership
 // in the same way, but only briefly, and only if a majority has better disks: all of them may be slow, and somebody
 // must lead (B62, H35). A leader that has removed itself hands over once that is committed (thesis §4.2.2).
-import type { Index, NodeId } from '../ids.ts'
+import type { Index, NodeId } from '../base/ids.ts'
 import { isEligible } from './configuration.ts'
 import { send, writeUnderWayMs } from './durability.ts'
 import { campaign, mayCampaign, slowWriteMs } from './election.ts'

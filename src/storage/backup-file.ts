@@ -3,10 +3,10 @@
 // says: so many records with that digest, and a chain of entries from the checkpoint to the end.
 import { open } from 'node:fs/promises'
 import type { FileHandle } from 'node:fs/promises'
-import { unreachable } from '../assert.ts'
+import { unreachable } from '../base/assert.ts'
 import { FormatError } from '../codec/packr.ts'
 import { hashRecord } from '../codec/record.ts'
-import { asClusterTime, asDigest, asIndex, asTerm } from '../ids.ts'
+import { asClusterTime, asDigest, asIndex, asTerm } from '../base/ids.ts'
 import type { Entry } from '../raft/entry.ts'
 import { backupHashBytes, verifiedChecksum } from './backup-checksum.ts'
 import {

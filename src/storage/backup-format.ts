@@ -5,7 +5,7 @@
 //
 // Everything is written and read a block at a time, so a backup of any size needs little memory.
 import { createHash } from 'node:crypto'
-import { unreachable } from '../assert.ts'
+import { unreachable } from '../base/assert.ts'
 import { configuration } from '../codec/configuration.ts'
 import { FormatError, pack, unpack } from '../codec/packr.ts'
 import type { Reader } from '../codec/packr.ts'
@@ -21,8 +21,8 @@ import {
   asTerm,
   asToken,
   firstClusterVersion,
-} from '../ids.ts'
-import type { ClusterVersion, Index } from '../ids.ts'
+} from '../base/ids.ts'
+import type { ClusterVersion, Index } from '../base/ids.ts'
 import type { Entry } from '../raft/entry.ts'
 import type { FoundingRecord, Restored } from './founding-store.ts'
 import { chainOf, chainStart, encodeEntry, formatVersion, raisedFormatVersion } from './log-record.ts'

@@ -1,8 +1,8 @@
 // The rules that every log store imposes on its writes, whatever it is made of. A breach is a bug of the caller; damage
 // on a disk is found elsewhere (damage.ts).
-import { assert } from '../assert.ts'
-import { asClusterVersion } from '../ids.ts'
-import type { ClusterTime, ClusterVersion, Index, Term } from '../ids.ts'
+import { assert } from '../base/assert.ts'
+import { asClusterVersion } from '../base/ids.ts'
+import type { ClusterTime, ClusterVersion, Index, Term } from '../base/ids.ts'
 import type { Entry, HardState } from '../raft/entry.ts'
 import type { Installed, Installing, LogBatch } from './log-store.ts'
 

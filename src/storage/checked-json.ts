@@ -1,8 +1,8 @@
 // Small records as readable JSON with a checksum: `crc32` is followed by the checksum of the line before it. Used for
 // files beside the databases. The callers check the shape of what was read.
 import { crc32 } from 'node:zlib'
-import type { ClusterId, DiskId, NodeId } from '../ids.ts'
-import { asClusterId, asDiskId, asNodeId } from '../ids.ts'
+import type { ClusterId, DiskId, NodeId } from '../base/ids.ts'
+import { asClusterId, asDiskId, asNodeId } from '../base/ids.ts'
 
 export type JsonObject = Readonly<Record<string, unknown>>
 

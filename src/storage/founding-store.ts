@@ -3,9 +3,9 @@
 // but does not look like a new disk as long as this file exists (identity.ts has the possible combinations).
 import { readFileSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
-import { asError, assert } from '../assert.ts'
-import { asSequence, asToken } from '../ids.ts'
-import type { ClusterId, DiskId, NodeId, Sequence, Token } from '../ids.ts'
+import { asError, assert } from '../base/assert.ts'
+import { asSequence, asToken } from '../base/ids.ts'
+import type { ClusterId, DiskId, NodeId, Sequence, Token } from '../base/ids.ts'
 import { formatChecked, isCount, isObject, parseChecked, toClusterId, toDiskId, toNodeId } from './checked-json.ts'
 import { damaged, FormatVersionError, classifyFileError } from './damage.ts'
 import { makeFolder, writeDurably } from './durable-file.ts'

@@ -7,7 +7,7 @@
 // of three would found a second cluster beside the first, and its tokens would start at 1 (H27).
 //
 // After that, it checks that the state belongs to the log.
-import type { Index, Term } from '../ids.ts'
+import type { Index, Term } from '../base/ids.ts'
 import type { TermSpan } from '../raft/log.ts'
 import { damaged, damagedState } from './damage.ts'
 import type { FoundingRecord } from './founding-store.ts'

@@ -5,8 +5,8 @@
 // What is on disk is verified when the store opens and again when it is read. After a failed write we know nothing
 // about the disk any more: every later call fails, and the process is expected to stop.
 import { resolve } from 'node:path'
-import { asError, assert } from '../assert.ts'
-import { asIndex, type ClusterVersion, type Index } from '../ids.ts'
+import { asError, assert } from '../base/assert.ts'
+import { asIndex, type ClusterVersion, type Index } from '../base/ids.ts'
 import type { Entry } from '../raft/entry.ts'
 import { assertEntryFollows, assertInstalls, assertKeepsTail, assertTrims } from './batch-rules.ts'
 import { entryKey } from './log-keys.ts'

@@ -7,7 +7,7 @@
 // the disk any more: every later call fails, and the process is expected to stop.
 import { rename, rm } from 'node:fs/promises'
 import { dirname, resolve } from 'node:path'
-import { asError, assert } from '../assert.ts'
+import { asError, assert } from '../base/assert.ts'
 import { damaged, classifyDatabaseError, classifyStateError } from './damage.ts'
 import { syncFolder } from './durable-file.ts'
 import {

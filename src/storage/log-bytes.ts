@@ -1,7 +1,7 @@
 // How many bytes the entries of a log take, without a number for each. The log is divided into segments of some tens of
 // kilobytes, and a segment that loses part of its entries loses the same part of its bytes. That is exact enough to
 // decide how much log to keep for slow followers.
-import type { Index } from '../ids.ts'
+import type { Index } from '../base/ids.ts'
 
 interface Segment {
   readonly firstIndex: number

@@ -7,7 +7,7 @@
 // hash).
 import { hash } from 'node:crypto'
 import { crc32 } from 'node:zlib'
-import { asClusterTime, asIndex, asNodeId, asTerm, type Index } from '../ids.ts'
+import { asClusterTime, asIndex, asNodeId, asTerm, type Index } from '../base/ids.ts'
 import type { Entry, HardState } from '../raft/entry.ts'
 import { type JsonObject, parseObject } from './checked-json.ts'
 import { damaged, FormatVersionError } from './damage.ts'

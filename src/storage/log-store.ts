@@ -1,6 +1,6 @@
 // The port to the disk that keeps the Raft log. At most one write is in flight, and a write is one atomic, synced
 // batch. Any failure stops the process: nothing here is retried or repaired (DESIGN 6).
-import type { ClusterTime, ClusterVersion, DiskId, Index, NodeId, ProcessEpoch, Term } from '../ids.ts'
+import type { ClusterTime, ClusterVersion, DiskId, Index, NodeId, ProcessEpoch, Term } from '../base/ids.ts'
 import type { Entry, EntryNote, HardState, LogStart } from '../raft/entry.ts'
 import type { TermSpan } from '../raft/log.ts'
 

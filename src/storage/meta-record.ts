@@ -1,7 +1,7 @@
 // The two rarely written records of the `log/` database, as JSON after the checksum that every value has: meta (whose
 // disk this is, where its log begins, which snapshot is being installed), and what we know about the disks of the other
 // members. The fields on disk keep their first names: `incarnation` is a disk id, `run` the epoch of a process.
-import { asClusterTime, asClusterVersion, asIndex, asProcessEpoch, asTerm, type ClusterVersion } from '../ids.ts'
+import { asClusterTime, asClusterVersion, asIndex, asProcessEpoch, asTerm, type ClusterVersion } from '../base/ids.ts'
 import { isCount, isObject, type JsonObject, toDiskId, toNodeId } from './checked-json.ts'
 import { damaged } from './damage.ts'
 import { raisedFormatVersion, sealJson, unsealJson } from './log-record.ts'

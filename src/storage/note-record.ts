@@ -5,9 +5,9 @@ import { membersChanged } from '../codec/configuration.ts'
 import { layoutOfKinds, takeWhole } from '../codec/layout.ts'
 import { FormatError, pack, unpack } from '../codec/packr.ts'
 import type { EntryNote, MembersChanged } from '../raft/entry.ts'
-import { unreachable } from '../assert.ts'
+import { unreachable } from '../base/assert.ts'
 import { toDiskId, toNodeId } from './checked-json.ts'
-import { asClusterVersion } from '../ids.ts'
+import { asClusterVersion } from '../base/ids.ts'
 
 /** These tags stay on disk: a tag is never reused for another kind. */
 const tags = { none: 0, checkpoint: 1, memberReplaced: 2, versionRaised: 3, membersChanged: 9 } as const

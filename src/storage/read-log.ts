@@ -1,7 +1,7 @@
 // Reads entries from the `log/` database, each verified by its checksum and by the entry it must follow. Uses
 // iterators, never `get`: that trusts the filters in LevelDB's tables, and a damaged filter hides a record without an
 // error.
-import { asIndex, type ClusterTime, type Index, type Term } from '../ids.ts'
+import { asIndex, type ClusterTime, type Index, type Term } from '../base/ids.ts'
 import type { Entry } from '../raft/entry.ts'
 import { damaged, classifyDatabaseError } from './damage.ts'
 import { entryIndex, entryKey } from './log-keys.ts'

@@ -1,8 +1,8 @@
 // The records that the `log/` database has one of: meta (with the start, and the snapshot that is being installed),
 // what we know about the peers, and the hard state. The hard state is in every batch and names the last entry and the
 // checksums of the other two, so if part of a batch is missing, it shows.
-import { assert } from '../assert.ts'
-import type { ClusterVersion } from '../ids.ts'
+import { assert } from '../base/assert.ts'
+import type { ClusterVersion } from '../base/ids.ts'
 import type { HardState } from '../raft/entry.ts'
 import { assertHardStateFollows, versionAfter } from './batch-rules.ts'
 import { hardStateKey, metaKey, peersKey } from './log-keys.ts'

@@ -2,7 +2,7 @@
 // records of all generations, each under its generation. The checksum of a value covers key and value, so neither a
 // wrong value nor the right value of another key is accepted.
 import { crc32 } from 'node:zlib'
-import { asDigest } from '../ids.ts'
+import { asDigest } from '../base/ids.ts'
 import type { Configuration, Member } from '../raft/entry.ts'
 import { isCount, isObject, toDiskId, toNodeId } from './checked-json.ts'
 import type { JsonObject } from './checked-json.ts'

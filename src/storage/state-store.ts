@@ -3,7 +3,7 @@
 // generation beside the current one. The store treats records as bytes and does not know their meaning or their digest.
 //
 // Unlike a damaged log, a damaged state costs only itself: the node can wipe it and install a snapshot.
-import type { ClusterTime, Digest, Index, Term } from '../ids.ts'
+import type { ClusterTime, Digest, Index, Term } from '../base/ids.ts'
 import type { Configuration } from '../raft/entry.ts'
 import { type ChainHash, DamagedError } from './log-store.ts'
 

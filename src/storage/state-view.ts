@@ -1,7 +1,7 @@
 // Reads one generation of the `state/` database from first to last record, as it was when the reading began, whatever
 // is written meanwhile. It verifies each record by its checksum and leaves void ones out. It reads in chunks of a few
 // milliseconds, each in its own turn of the event loop, and keeps the iterator open in between.
-import { asError, assert } from '../assert.ts'
+import { asError, assert } from '../base/assert.ts'
 import { classifyDatabaseError, classifyStateError } from './damage.ts'
 import type { Database } from './level-folder.ts'
 import { decodeRecordValue, innerKey, keysOf } from './state-record.ts'

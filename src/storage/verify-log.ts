@@ -2,7 +2,7 @@
 // times that never decrease, the chain, and a hard state that agrees with the last entry and the other single records.
 // It keeps the spans of terms and the notes, not the entries, and reads in chunks, each in its own turn of the event
 // loop. Entries before the start are ignored: they were trimmed and are being deleted.
-import { asClusterTime, asIndex, asTerm, firstClusterVersion, type Index } from '../ids.ts'
+import { asClusterTime, asIndex, asTerm, firstClusterVersion, type Index } from '../base/ids.ts'
 import type { TermSpan } from '../raft/log.ts'
 import { damaged, classifyDatabaseError } from './damage.ts'
 import { entryIndex, entryKey, hardStateKey, metaKey, peersKey } from './log-keys.ts'

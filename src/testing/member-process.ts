@@ -1,6 +1,6 @@
 // One run of a member, which its node takes for a process. After its end nothing of it happens any more, whatever was
 // under way.
-import type { NodeId } from '../ids.ts'
+import type { NodeId } from '../base/ids.ts'
 import type { Failure, Host, Timer } from '../node/host/host.ts'
 import type { Chance } from './chance.ts'
 import type { Time } from './time.ts'

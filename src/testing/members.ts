@@ -1,8 +1,8 @@
 // The members of a test cluster as a whole: founding the cluster, finding and replacing the leader, and calling the
 // API. Nothing here knows about clients.
 import type { InjectOptions } from 'fastify'
-import { asNodeId } from '../ids.ts'
-import type { NodeId } from '../ids.ts'
+import { asNodeId } from '../base/ids.ts'
+import type { NodeId } from '../base/ids.ts'
 import type { RaftOptions } from '../raft/options.ts'
 import type { Chance } from './chance.ts'
 import { Member } from './member.ts'

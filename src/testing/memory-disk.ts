@@ -5,8 +5,8 @@
 // The owner drives everything: time passes when it runs what was passed to `schedule`, and randomness comes from
 // `random`. Writes and reads use no promises. Payloads are copied when they are written, so a caller may reuse its
 // buffer, as with a real disk.
-import { assert, unreachable } from '../assert.ts'
-import { asIndex, type Index } from '../ids.ts'
+import { assert, unreachable } from '../base/assert.ts'
+import { asIndex, type Index } from '../base/ids.ts'
 import type { Entry, HardState, LogStart } from '../raft/entry.ts'
 import { damaged } from '../storage/damage.ts'
 import type { FoundingRecord, FoundingStore } from '../storage/founding-store.ts'

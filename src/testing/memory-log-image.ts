@@ -1,8 +1,8 @@
 // The durable part of the log on the memory disk. Recent batches can be undone, newest first, as if the disk had lost
 // its tail. Entries and single records can be damaged, which is detected when the log is opened or read, as by a
 // checksum.
-import { assert } from '../assert.ts'
-import { asClusterTime, asIndex, asTerm, firstClusterVersion, type ClusterVersion, type Index } from '../ids.ts'
+import { assert } from '../base/assert.ts'
+import { asClusterTime, asIndex, asTerm, firstClusterVersion, type ClusterVersion, type Index } from '../base/ids.ts'
 import type { Entry, HardState } from '../raft/entry.ts'
 import type { TermSpan } from '../raft/log.ts'
 import { versionAfter } from '../storage/batch-rules.ts'

@@ -1,7 +1,7 @@
 // The log store of the memory disk. It enforces the rules that every log store enforces, and passes its writes to the
 // device, which decides when they become durable, and whether at all.
-import { assert } from '../assert.ts'
-import { asIndex, type ClusterVersion, type Index } from '../ids.ts'
+import { assert } from '../base/assert.ts'
+import { asIndex, type ClusterVersion, type Index } from '../base/ids.ts'
 import type { Entry } from '../raft/entry.ts'
 import {
   assertEntryFollows,

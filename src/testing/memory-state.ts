@@ -1,7 +1,7 @@
 // The checkpoints on the memory disk: their durable part, and the state store over it. As on LevelDB, each record
 // belongs to a generation. Void records and generations that nobody needs remain until the store is next opened.
-import { assert } from '../assert.ts'
-import { asDigest } from '../ids.ts'
+import { assert } from '../base/assert.ts'
+import { asDigest } from '../base/ids.ts'
 import { damagedState } from '../storage/damage.ts'
 import { loadRecords } from '../storage/load-records.ts'
 import type {

@@ -7,8 +7,8 @@ import { KeptAccess } from '../../src/access/kept-access.ts'
 import { createKey } from '../../src/access/keys.ts'
 import { Policy } from '../../src/access/policy.ts'
 import { Rights } from '../../src/access/rights.ts'
-import { readConfig } from '../../src/config.ts'
-import { exposureOf } from '../../src/exposure.ts'
+import { readConfig } from '../../src/server/config.ts'
+import { exposureOf } from '../../src/server/exposure.ts'
 
 const { key, ...hashed } = createKey()
 const withAnn = (ann: unknown, more = {}): string => JSON.stringify({ identities: { ann }, ...more })

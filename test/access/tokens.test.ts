@@ -8,7 +8,7 @@ import { exportJWK, generateKeyPair, SignJWT, UnsecuredJWT } from 'jose'
 import type { JWTPayload } from 'jose'
 import { startGuarded } from '../http/access/guarded.ts'
 import { isProblem } from '../http/calling.ts'
-import { acquire, LineClient } from '../http/many-calls/line-client.ts'
+import { acquire, LineClient } from '../http/mux/line-client.ts'
 
 const startS = 2_000_000_000
 const claims = {

@@ -3,8 +3,8 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { until } from '../support/processes/process-cluster.ts'
 import type { ClusterNode } from '../support/processes/process-cluster.ts'
-import { exitCodes } from '../../src/exit-codes.ts'
-import type { Ending } from '../../src/exit-codes.ts'
+import { exitCodes } from '../../src/server/exit-codes.ts'
+import type { Ending } from '../../src/server/exit-codes.ts'
 import type { Timeline } from './timeline.ts'
 
 /** Frequent checkpoints, and almost no log kept behind them, so that a member that was away needs a snapshot. */

@@ -1,7 +1,7 @@
 // `holdfast members` and `--join` with real processes, and with what operators get wrong.
 import { rmSync } from 'node:fs'
 import t from 'tap'
-import { exitCodes } from '../../src/exit-codes.ts'
+import { exitCodes } from '../../src/server/exit-codes.ts'
 import { holdfast } from '../cli/command-line.ts'
 import { call, lockUrl, tokenIn } from '../support/processes/http-client.ts'
 import { freePort, ProcessCluster, until } from '../support/processes/process-cluster.ts'

@@ -5,7 +5,7 @@ import { decodeCommand, decodePayload, encodeCommand } from '../../src/codec/com
 import { decodeFrame, encodeFrame } from '../../src/codec/frame.ts'
 import { protocolVersion } from '../../src/codec/introduction.ts'
 import { FormatError } from '../../src/codec/packr.ts'
-import { asNodeId, asProcessEpoch } from '../../src/ids.ts'
+import { asNodeId, asProcessEpoch } from '../../src/base/ids.ts'
 import { frame, numberedCommand } from './arbitraries.ts'
 
 /** Whether `decode` throws a FormatError. Any other error is a bug, and is thrown again. */

@@ -5,7 +5,7 @@ import t from 'tap'
 import { decodeCommand, decodePayload, encodeCommand } from '../../src/codec/command.ts'
 import { decodeFrame, encodeFrame } from '../../src/codec/frame.ts'
 import { frame, numberedCommand } from './arbitraries.ts'
-import { modes } from '../../src/words.ts'
+import { modes } from '../../src/base/enums.ts'
 
 /** The value as text, with bytes in hexadecimal, so that a Buffer equals a Uint8Array of the same bytes. */
 function textOf(value: unknown): string {

@@ -17,7 +17,7 @@ import {
   asSessionId,
   asTerm,
   asToken,
-} from '../../src/ids.ts'
+} from '../../src/base/ids.ts'
 import type { Command } from '../../src/lockfsm/state/command.ts'
 import type { StateRecord } from '../../src/lockfsm/state/records.ts'
 import { defaultTerms, alone } from '../../src/lockfsm/state/terms.ts'

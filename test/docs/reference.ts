@@ -4,9 +4,9 @@
 import { readFileSync } from 'node:fs'
 import { exitCodes } from '../../src/cli/exit-codes.ts'
 import { createProgram } from '../../src/cli/program.ts'
-import { options } from '../../src/flags.ts'
-import { exitCodes as nodeExitCodes } from '../../src/exit-codes.ts'
-import { errorRows } from '../../src/http/errors.ts'
+import { options } from '../../src/server/flags.ts'
+import { exitCodes as nodeExitCodes } from '../../src/server/exit-codes.ts'
+import { errorRows } from '../../src/api/errors.ts'
 import { root } from './pages.ts'
 
 export interface OpenApiDocument {

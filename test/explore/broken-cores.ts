@@ -1,6 +1,6 @@
 // The real core and lock table, each with a deliberate mistake: one that others shipped (test/mutants), or one that a
 // rule of our own prevents. A walk must find every one of them.
-import { asIndex, asNodeId, asProcessEpoch, asToken } from '../../src/ids.ts'
+import { asIndex, asNodeId, asProcessEpoch, asToken } from '../../src/base/ids.ts'
 import { apply } from '../../src/lockfsm/apply.ts'
 import { advanceCommit, commitUpTo } from '../../src/raft/commit.ts'
 import { persistEntries } from '../../src/raft/durability.ts'

@@ -1,8 +1,8 @@
 // Three members that sit in a circle and exchange messages, all represented by numbers. What an event does to a member
 // depends only on that member. So the real core computes it once, and from then on it is looked up: millions of cluster
 // states consist of a few thousand member states.
-import { assert } from '../../src/assert.ts'
-import type { NodeId } from '../../src/ids.ts'
+import { assert } from '../../src/base/assert.ts'
+import type { NodeId } from '../../src/base/ids.ts'
 import { Interned } from './interned.ts'
 import { settled } from './member.ts'
 import type { Member, Word } from './member.ts'

@@ -1,8 +1,8 @@
 // Invariants that only several members together can violate (C01, C03-C08, C15 and C27 of test/CATALOGUE.md), checked
 // in every state of the cluster, and against everything committed on the way to it. Only the `Aspect` of a member
 // matters here, so each combination of aspects is checked once.
-import { assert } from '../../src/assert.ts'
-import type { DiskId, Index, NodeId, Term } from '../../src/ids.ts'
+import { assert } from '../../src/base/assert.ts'
+import type { DiskId, Index, NodeId, Term } from '../../src/base/ids.ts'
 import type { Entry } from '../../src/raft/entry.ts'
 import { currentDisk } from '../../src/raft/members.ts'
 import { majority } from '../../src/raft/quorum.ts'

@@ -1,5 +1,5 @@
 // Describes a step of a walk, with the members named n1, n2 and n3 as in the whole script.
-import { unreachable } from '../../src/assert.ts'
+import { unreachable } from '../../src/base/assert.ts'
 import { printEntries, printMessage } from '../support/raft/print.ts'
 import type { Circle } from './circle.ts'
 import type { Member, Write } from './member.ts'

@@ -1,7 +1,7 @@
 // What may still happen in a history of the cluster, and what was committed in it: the part of a state that belongs to
 // no member. It is needed because the invariants concern the whole past.
-import { assert } from '../../src/assert.ts'
-import type { Term } from '../../src/ids.ts'
+import { assert } from '../../src/base/assert.ts'
+import type { Term } from '../../src/base/ids.ts'
 import { Interned } from './interned.ts'
 import { logOf } from './member.ts'
 import type { Member } from './member.ts'

@@ -1,6 +1,6 @@
 // What one entry may do to the holders of locks, whether or not anybody is told: a request for both locks gets both,
 // nobody holds beyond its longest hold, and after a holder that did not give the lock back it rests for its delay.
-import { assert } from '../../src/assert.ts'
+import { assert } from '../../src/base/assert.ts'
 import { tokenOf } from '../../src/lockfsm/rules/answers.ts'
 import { holdersIn, isRest } from '../../src/lockfsm/rules/sharing.ts'
 import { hasBacklog } from '../../src/lockfsm/rules/work.ts'

@@ -1,6 +1,6 @@
 // Worlds in which every request is for one and the same run of a job: what the clients know of that run between them,
 // and the answers that cannot come then.
-import { assert } from '../../src/assert.ts'
+import { assert } from '../../src/base/assert.ts'
 import type { Command } from '../../src/lockfsm/state/command.ts'
 import type { Outcome } from '../../src/lockfsm/state/outcome.ts'
 import type { Once } from '../../src/lockfsm/state/terms.ts'

@@ -1,7 +1,7 @@
 // Invariants that a single member can violate, between the beliefs of its core, its disk and its messages (C09-C11,
 // C17). `checkState` and `checkTransition` of the core check what the core itself can see.
-import { assert } from '../../src/assert.ts'
-import type { NodeId } from '../../src/ids.ts'
+import { assert } from '../../src/base/assert.ts'
+import type { NodeId } from '../../src/base/ids.ts'
 import type { Apply } from '../../src/raft/effect.ts'
 import type { Entry } from '../../src/raft/entry.ts'
 import { termAt } from '../../src/raft/log.ts'

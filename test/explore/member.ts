@@ -1,9 +1,9 @@
 // A member of the small cluster with everything that its shell keeps around the core: the disk, unfinished writes, and
 // messages that wait for them. Members are plain data and never modified, so equal members can share a number; a turn
 // (turn.ts) starts with a copy. `settled` removes differences that do not matter.
-import { assert, unreachable } from '../../src/assert.ts'
-import { asIndex, asWriteNumber, asTerm } from '../../src/ids.ts'
-import type { DiskId, Index, WriteNumber, NodeId, Term } from '../../src/ids.ts'
+import { assert, unreachable } from '../../src/base/assert.ts'
+import { asIndex, asWriteNumber, asTerm } from '../../src/base/ids.ts'
+import type { DiskId, Index, WriteNumber, NodeId, Term } from '../../src/base/ids.ts'
 import type { Persist } from '../../src/raft/effect.ts'
 import type { Entry, HardState } from '../../src/raft/entry.ts'
 import { checkState } from '../../src/raft/invariants.ts'

@@ -1,6 +1,6 @@
 // What can happen next because of one member: an event of its own, or the delivery of a message that it has sent.
 // Whether the budget and the other members allow it depends on the whole state (raft-space.ts).
-import type { NodeId } from '../../src/ids.ts'
+import type { NodeId } from '../../src/base/ids.ts'
 import type { MemberChange } from '../../src/raft/input.ts'
 import { whyNotChange } from '../../src/raft/member-changes.ts'
 import { firstDiskOf } from '../support/raft/founding.ts'

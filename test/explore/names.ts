@@ -1,7 +1,7 @@
 // Each member calls itself n1, the next one in the circle n2 and the last one n3. So members in the same situation are
 // equal, and what one of them does is known for all.
-import { asNodeId } from '../../src/ids.ts'
-import type { NodeId } from '../../src/ids.ts'
+import { asNodeId } from '../../src/base/ids.ts'
+import type { NodeId } from '../../src/base/ids.ts'
 import { ascending } from '../../src/raft/configuration.ts'
 import type { Configuration } from '../../src/raft/entry.ts'
 

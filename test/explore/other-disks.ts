@@ -1,7 +1,7 @@
 // Disks that are lost, come back, or are named as replacements by an operator (H28). Whether that is allowed depends on
 // all members, so it is decided in every state, from the few facts that matter.
-import { assert } from '../../src/assert.ts'
-import { asDiskId } from '../../src/ids.ts'
+import { assert } from '../../src/base/assert.ts'
+import { asDiskId } from '../../src/base/ids.ts'
 import { currentDisk, isVoter } from '../../src/raft/members.ts'
 import type { Member } from './member.ts'
 import { everybody } from './names.ts'

@@ -1,8 +1,8 @@
 // Every interleaving of a small cluster of the real core. A state is four numbers: one for each member's seat
 // (circle.ts), and one for what has happened and may still happen (ledger.ts). The README explains the bounds and
 // abstractions.
-import { asIndex } from '../../src/ids.ts'
-import type { NodeId } from '../../src/ids.ts'
+import { asIndex } from '../../src/base/ids.ts'
+import type { NodeId } from '../../src/base/ids.ts'
 import { step } from '../../src/raft/step.ts'
 import { firstDiskOf } from '../support/raft/founding.ts'
 import { Choices } from './choices.ts'

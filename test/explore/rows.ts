@@ -2,7 +2,7 @@
 // of a walk with their predecessors. Rows are compared completely and not by a hash, so different rows are never
 // confused. They are stored in typed arrays outside the object heap, which grow in blocks, so only memory limits their
 // number.
-import { assert } from '../../src/assert.ts'
+import { assert } from '../../src/base/assert.ts'
 
 export type Row = Int32Array
 

@@ -1,6 +1,6 @@
 // The walk itself, in a space that is easy to predict: numbers that grow by 1 or by 3.
 import t from 'tap'
-import { AssertionFailure } from '../../src/assert.ts'
+import { AssertionFailure } from '../../src/base/assert.ts'
 import { explore } from './search.ts'
 import type { Space } from './search.ts'
 

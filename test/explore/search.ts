@@ -1,6 +1,6 @@
 // Visits every reachable state of a space, breadth first, so the first violation it finds has a shortest script. It
 // knows nothing about Raft or locks: a state is a row of numbers, whose meaning only the space knows.
-import { assert, AssertionFailure } from '../../src/assert.ts'
+import { assert, AssertionFailure } from '../../src/base/assert.ts'
 import { Rows } from './rows.ts'
 import type { Row } from './rows.ts'
 

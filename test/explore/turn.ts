@@ -1,8 +1,8 @@
 // Executes an event at one member with the real core, handles its effects as the shell does, and runs every check that
 // needs no other member. A turn is one input and a tick. Reads from the disk complete within the turn.
-import { assert, unreachable } from '../../src/assert.ts'
-import { asDiskId, asIndex, asWriteNumber, asTerm } from '../../src/ids.ts'
-import type { DiskId, Index, NodeId, Term } from '../../src/ids.ts'
+import { assert, unreachable } from '../../src/base/assert.ts'
+import { asDiskId, asIndex, asWriteNumber, asTerm } from '../../src/base/ids.ts'
+import type { DiskId, Index, NodeId, Term } from '../../src/base/ids.ts'
 import type { Effect, InstallSnapshot, LoadEntries, Send } from '../../src/raft/effect.ts'
 import type { Entry } from '../../src/raft/entry.ts'
 import type { Input, MemberChange } from '../../src/raft/input.ts'

@@ -1,7 +1,7 @@
 // The process of a walk: it gets a world and reports its progress. Between two reports it notices whether its parent is
 // still there.
 import { setImmediate } from 'node:timers/promises'
-import { assert } from '../../src/assert.ts'
+import { assert } from '../../src/base/assert.ts'
 import { walkThrough } from './search.ts'
 import type { Report } from './search.ts'
 import { spaceOf } from './worlds.ts'

@@ -1,6 +1,6 @@
 // The small worlds that `npm test -- explore` walks. Each has different bounds, so that most of them can be explored
 // completely.
-import { assert } from '../../src/assert.ts'
+import { assert } from '../../src/base/assert.ts'
 import type { LockBounds } from './lock-actions.ts'
 import { LockSpace } from './lock-space.ts'
 import type { RaftBounds } from './moves.ts'

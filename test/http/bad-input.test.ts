@@ -1,6 +1,6 @@
 import t from 'tap'
 import type { Test } from 'tap'
-import type { ErrorCode } from '../../src/http/errors.ts'
+import type { ErrorCode } from '../../src/api/errors.ts'
 import { acquire, ask, get, isProblem, lockPath, openSession, post, remove } from './calling.ts'
 import type { Asked } from './calling.ts'
 import { startOneMember } from './one-member.ts'

@@ -1,8 +1,8 @@
 // Calls to a node in the tests of the HTTP API, and checks that apply to all its errors.
 import type { Test } from 'tap'
-import { errorRows } from '../../src/http/errors.ts'
-import type { ErrorCode } from '../../src/http/errors.ts'
-import type { App } from '../../src/http/backend.ts'
+import { errorRows } from '../../src/api/errors.ts'
+import type { ErrorCode } from '../../src/api/errors.ts'
+import type { App } from '../../src/service/backend.ts'
 
 /** A JSON answer. Only the fields that tests use further are typed. */
 export interface Body {

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { errorCodes, errorRows } from '../../src/http/errors.ts'
+import { errorCodes, errorRows } from '../../src/api/errors.ts'
 
 t.test('the error codes and their statuses stay the same, because programs rely on them', (t) => {
   t.same(Object.fromEntries(errorCodes.map((code) => [code, errorRows[code].status])), {

@@ -1,7 +1,7 @@
 // Random requests and random bytes, from careless to absurd. Every answer has to be a documented one.
 import { fc } from '../support/fast-check.ts'
 import t from 'tap'
-import { errorRows } from '../../src/http/errors.ts'
+import { errorRows } from '../../src/api/errors.ts'
 import { ask, get, openSession } from './calling.ts'
 import type { Answer, Asked } from './calling.ts'
 import { startOneMember } from './one-member.ts'

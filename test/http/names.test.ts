@@ -1,5 +1,5 @@
 import t from 'tap'
-import { isLockName, isPartOfName } from '../../src/http/names.ts'
+import { isLockName, isPartOfName } from '../../src/api/names.ts'
 import { acquire, get, isProblem, post, release, tokenOf } from './calling.ts'
 import { connectTo } from './raw-connection.ts'
 import { startOneMember } from './one-member.ts'

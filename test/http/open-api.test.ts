@@ -1,7 +1,7 @@
 import t from 'tap'
 import { Value } from 'typebox/value'
-import * as api from '../../src/http/api.ts'
-import { errorCodes, errorRows } from '../../src/http/errors.ts'
+import * as api from '../../src/api/index.ts'
+import { errorCodes, errorRows } from '../../src/api/errors.ts'
 import { acquire, ask, get, openSession, post } from './calling.ts'
 import { startOneMember } from './one-member.ts'
 

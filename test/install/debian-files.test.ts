@@ -3,9 +3,9 @@ import { readFileSync } from 'node:fs'
 import { parseEnv } from 'node:util'
 import t from 'tap'
 import { createProgram } from '../../src/cli/program.ts'
-import { readConfig } from '../../src/config.ts'
-import { exitCodes } from '../../src/exit-codes.ts'
-import { options } from '../../src/flags.ts'
+import { readConfig } from '../../src/server/config.ts'
+import { exitCodes } from '../../src/server/exit-codes.ts'
+import { options } from '../../src/server/flags.ts'
 import { build, root } from '../support/compiled.ts'
 
 build()

@@ -1,7 +1,7 @@
 // The life of the Debian package on a clean system, by the commands of its page. Each test goes on where the last ended.
 import t from 'tap'
-import { options } from '../../src/flags.ts'
-import { ownRelease } from '../../src/release.ts'
+import { options } from '../../src/server/flags.ts'
+import { ownRelease } from '../../src/base/version.ts'
 import { commandsBelow } from '../docs/pages.ts'
 import { releases } from '../released/builds.ts'
 import { until } from '../support/processes/process-cluster.ts'

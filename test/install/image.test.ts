@@ -1,6 +1,6 @@
 // The container image, built and run by Buildah, which needs no engine. Its base is the clean Debian with a Node.js.
 import t from 'tap'
-import { ownRelease } from '../../src/release.ts'
+import { ownRelease } from '../../src/base/version.ts'
 import { commandsBelow } from '../docs/pages.ts'
 import { here, installed, shellThrough, temporaryFolder } from './shell.ts'
 

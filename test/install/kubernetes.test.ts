@@ -1,6 +1,6 @@
 // The manifests for Kubernetes, by the commands of their page.
 import t from 'tap'
-import { ownRelease } from '../../src/release.ts'
+import { ownRelease } from '../../src/base/version.ts'
 import { commandsBelow } from '../docs/pages.ts'
 import { until } from '../support/processes/process-cluster.ts'
 import { ContainerNetwork } from './containers.ts'

@@ -3,7 +3,7 @@
 import { deepStrictEqual, ok } from 'node:assert'
 import t from 'tap'
 import { fc } from '../support/fast-check.ts'
-import { asClusterTime } from '../../src/ids.ts'
+import { asClusterTime } from '../../src/base/ids.ts'
 import { apply } from '../../src/lockfsm/apply.ts'
 import { fromRecords } from '../../src/lockfsm/checkpoint/load.ts'
 import { checkState } from '../../src/lockfsm/invariants.ts'

@@ -1,7 +1,7 @@
 // The records of the model of the lock table, kept in lists, the order in which grants end, and what is said of
 // them.
 
-import type { Mode } from '../../src/words.ts'
+import type { Mode } from '../../src/base/enums.ts'
 import type { CommandId } from '../../src/lockfsm/state/command.ts'
 import type { Terms } from '../../src/lockfsm/state/terms.ts'
 

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { fc } from '../support/fast-check.ts'
-import { asClusterTime } from '../../src/ids.ts'
+import { asClusterTime } from '../../src/base/ids.ts'
 import { apply } from '../../src/lockfsm/apply.ts'
 import type { NumberedCommand } from '../../src/lockfsm/state/command.ts'
 import type { Outcome } from '../../src/lockfsm/state/outcome.ts'

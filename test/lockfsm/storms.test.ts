@@ -4,7 +4,7 @@
 import { deepStrictEqual } from 'node:assert'
 import t from 'tap'
 import { fc } from '../support/fast-check.ts'
-import { asClusterTime } from '../../src/ids.ts'
+import { asClusterTime } from '../../src/base/ids.ts'
 import { apply } from '../../src/lockfsm/apply.ts'
 import type { TableEntry } from '../../src/lockfsm/apply.ts'
 import { fromRecords } from '../../src/lockfsm/checkpoint/load.ts'

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { listLocks } from '../../src/lockfsm/search-views.ts'
-import { asRequestId, asSequence, asToken } from '../../src/ids.ts'
+import { asRequestId, asSequence, asToken } from '../../src/base/ids.ts'
 import { checkToken, counts, listSessions, viewLock, viewRequest, viewSession } from '../../src/lockfsm/views.ts'
 import { Table, lockNamed, openSession, sessionNamed, sortedRecords } from './table.ts'
 

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { asRequestId } from '../../src/ids.ts'
+import { asRequestId } from '../../src/base/ids.ts'
 import { listLocks } from '../../src/lockfsm/search-views.ts'
 import { viewLock, viewRequest, viewSession } from '../../src/lockfsm/views.ts'
 import { lockNamed, sessionNamed, Table } from './table.ts'

@@ -34,7 +34,7 @@ export const callsMutants: readonly Mutant[] = [
   {
     name: 'a line that comes in pieces loses its beginning',
     breaks: 'S4',
-    edits: [{ file: 'src/lines.ts', find: 'this.#restBytes === 0 ? complete', put: 'true ? complete' }],
+    edits: [{ file: 'src/base/lines.ts', find: 'this.#restBytes === 0 ? complete', put: 'true ? complete' }],
     tests: ['sim/calls/seeds'],
     faults: 'calls',
   },

@@ -1,7 +1,7 @@
 // A mutant is our code with one deliberate mistake: one that somebody else shipped, or one that a rule of the design
 // prevents. It is a list of edits of the compiled text, so nothing has to be compiled. An edit that no longer matches
 // its file exactly once is an error; it is never skipped.
-import { assert } from '../../src/assert.ts'
+import { assert } from '../../src/base/assert.ts'
 
 export interface Edit {
   /** The source file. The edit applies to its compiled text. */

@@ -1,7 +1,7 @@
 // Cluster time (DESIGN 4): it never runs backwards and never faster than real time, and it runs slow when in doubt.
 import { fc } from '../support/fast-check.ts'
 import t from 'tap'
-import { asClusterTime } from '../../src/ids.ts'
+import { asClusterTime } from '../../src/base/ids.ts'
 import { ownEntryCommitted, stamp, startClock, stepClock } from '../../src/raft/cluster-time.ts'
 import {
   accepted,

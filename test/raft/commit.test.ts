@@ -1,7 +1,7 @@
 // What is committed, and what is handed out to be applied (§5.3, §5.4.2).
 import { fc } from '../support/fast-check.ts'
 import t from 'tap'
-import { asIndex } from '../../src/ids.ts'
+import { asIndex } from '../../src/base/ids.ts'
 import { commitsByOwnDisk } from '../../src/raft/commit.ts'
 import type { Entry } from '../../src/raft/entry.ts'
 import {

@@ -3,8 +3,8 @@
 // `full-omission` and `star` show single cases and the limit.
 import { fc } from '../support/fast-check.ts'
 import t from 'tap'
-import { assert } from '../../src/assert.ts'
-import { asNodeId, asTerm } from '../../src/ids.ts'
+import { assert } from '../../src/base/assert.ts'
+import { asNodeId, asTerm } from '../../src/base/ids.ts'
 import { cutLink } from '../support/raft/network.ts'
 import { run } from '../support/raft/run.ts'
 import { seededRandom } from '../support/raft/schedule.ts'

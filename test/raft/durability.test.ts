@@ -1,7 +1,7 @@
 // Which entries are durable when a write completes, and which messages must wait for it (DESIGN 3).
 import { fc } from '../support/fast-check.ts'
 import t from 'tap'
-import { asClusterTime, asDiskId, asIndex, asNodeId, asTerm, asWriteNumber } from '../../src/ids.ts'
+import { asClusterTime, asDiskId, asIndex, asNodeId, asTerm, asWriteNumber } from '../../src/base/ids.ts'
 import { writeUnderWayMs } from '../../src/raft/durability.ts'
 import type { Persist } from '../../src/raft/effect.ts'
 import type { Entry } from '../../src/raft/entry.ts'

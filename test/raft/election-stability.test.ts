@@ -1,7 +1,7 @@
 // What keeps a leader in place while a majority hears it, and replaces it when none does: pre-vote, stickiness and
 // check-quorum (thesis §9.6, §4.2.3, §6.2), slow disks, and leaders that are known to be gone (DESIGN 3).
 import t from 'tap'
-import { asNodeId } from '../../src/ids.ts'
+import { asNodeId } from '../../src/base/ids.ts'
 import {
   accepted,
   append,

@@ -2,7 +2,7 @@
 // bug that others shipped (see the catalogue); a name in brackets is the test of etcd's raft that covers the same case.
 import { fc } from '../support/fast-check.ts'
 import t from 'tap'
-import { asNodeId } from '../../src/ids.ts'
+import { asNodeId } from '../../src/base/ids.ts'
 import {
   append,
   becomeCandidate,

@@ -1,8 +1,8 @@
 // Tests of the invariants themselves: each is violated once, by hand, and must be noticed. A check that cannot fail
 // would make every test of the core worthless.
 import t from 'tap'
-import { AssertionFailure } from '../../src/assert.ts'
-import { asClusterTime, asDiskId, asIndex, asWriteNumber, asNodeId, asTerm } from '../../src/ids.ts'
+import { AssertionFailure } from '../../src/base/assert.ts'
+import { asClusterTime, asDiskId, asIndex, asWriteNumber, asNodeId, asTerm } from '../../src/base/ids.ts'
 import { checkState, checkTransition, summarize } from '../../src/raft/invariants.ts'
 import type { Summary } from '../../src/raft/invariants.ts'
 import type { LoggedChange } from '../../src/raft/log.ts'

@@ -1,7 +1,7 @@
 // The log as the core sees it (§5.3): spans of terms, a window of bodies, and the search for the point where two logs agree.
 import { fc } from '../support/fast-check.ts'
 import t from 'tap'
-import { asClusterTime, asDiskId, asIndex, asNodeId, asTerm } from '../../src/ids.ts'
+import { asClusterTime, asDiskId, asIndex, asNodeId, asTerm } from '../../src/base/ids.ts'
 import type { Entry } from '../../src/raft/entry.ts'
 import {
   append,

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { asDiskId, asIndex, asNodeId, asTerm } from '../../src/ids.ts'
+import { asDiskId, asIndex, asNodeId, asTerm } from '../../src/base/ids.ts'
 import type { Configuration } from '../../src/raft/entry.ts'
 import type { MemberChange } from '../../src/raft/input.ts'
 import {

@@ -1,6 +1,6 @@
 // Entries that are read back from disk: which ones are requested, and how many at once.
 import t from 'tap'
-import { asIndex } from '../../src/ids.ts'
+import { asIndex } from '../../src/base/ids.ts'
 import type { Effect } from '../../src/raft/effect.ts'
 import { loadOldEntries } from '../../src/raft/old-entries.ts'
 import { becomeLeader, startCore } from '../support/raft/core.ts'

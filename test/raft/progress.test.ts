@@ -2,7 +2,7 @@
 // whatever order, and return to zero when everything is acknowledged.
 import { fc } from '../support/fast-check.ts'
 import t from 'tap'
-import { asIndex } from '../../src/ids.ts'
+import { asIndex } from '../../src/base/ids.ts'
 import { acknowledged, appendSent, createProgress, hasRoom, probeFrom } from '../../src/raft/progress.ts'
 import type { Progress } from '../../src/raft/progress.ts'
 import { defaultRaftOptions } from '../../src/raft/options.ts'

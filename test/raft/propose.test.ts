@@ -1,6 +1,6 @@
 // What a leader appends to its log, and what it refuses (§5.3, DESIGN 3).
 import t from 'tap'
-import { asTerm } from '../../src/ids.ts'
+import { asTerm } from '../../src/base/ids.ts'
 import { roomForProposals } from '../../src/raft/propose.ts'
 import {
   accepted,

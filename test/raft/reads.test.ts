@@ -1,7 +1,7 @@
 // Linearizable reads (thesis §6.4): at which index they are answered, which round confirms them, and who is told when
 // nobody leads.
 import t from 'tap'
-import { asIndex, asTerm } from '../../src/ids.ts'
+import { asIndex, asTerm } from '../../src/base/ids.ts'
 import {
   accepted,
   append,

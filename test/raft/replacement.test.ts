@@ -1,7 +1,7 @@
 // Members that come back with another disk (DESIGN 6, H28): which disk is a voter, how a replacement is proposed, and
 // when the new disk may vote. The core under test is n1; the disks of its peers are `n2.1` and so on.
 import t from 'tap'
-import { asClusterTime, asDiskId, asIndex, asNodeId, asTerm } from '../../src/ids.ts'
+import { asClusterTime, asDiskId, asIndex, asNodeId, asTerm } from '../../src/base/ids.ts'
 import type { Entry } from '../../src/raft/entry.ts'
 import { currentDisk, isVoter } from '../../src/raft/members.ts'
 import {

@@ -1,6 +1,6 @@
 // AppendEntries from the leader's side (§5.3): what it sends to whom, and what it learns from the answers.
 import t from 'tap'
-import { asIndex, asNodeId } from '../../src/ids.ts'
+import { asIndex, asNodeId } from '../../src/base/ids.ts'
 import { isLateAcknowledgement } from '../../src/raft/replication.ts'
 import {
   accepted,

@@ -1,7 +1,7 @@
 // Logs that do not start at the first entry, from both sides (§7): what is trimmed, who gets a snapshot, and what
 // installing one does.
 import t from 'tap'
-import { asIndex, asNodeId } from '../../src/ids.ts'
+import { asIndex, asNodeId } from '../../src/base/ids.ts'
 import {
   accepted,
   append,

@@ -2,8 +2,8 @@
 // contradictions stop the process.
 import { fc } from '../support/fast-check.ts'
 import t from 'tap'
-import { AssertionFailure } from '../../src/assert.ts'
-import { asIndex, asNodeId, asTerm } from '../../src/ids.ts'
+import { AssertionFailure } from '../../src/base/assert.ts'
+import { asIndex, asNodeId, asTerm } from '../../src/base/ids.ts'
 import type { Message } from '../../src/raft/message.ts'
 import { step, wakeAt } from '../../src/raft/step.ts'
 import {

@@ -1,6 +1,6 @@
 // Leadership transfer (thesis §3.10), on request and because of a slow disk (DESIGN 3).
 import t from 'tap'
-import { asIndex, asWriteNumber, asNodeId, asTerm } from '../../src/ids.ts'
+import { asIndex, asWriteNumber, asNodeId, asTerm } from '../../src/base/ids.ts'
 import {
   accepted,
   append,

@@ -13,7 +13,7 @@ import {
   asSequence,
   asToken,
   firstClusterVersion,
-} from '../../src/ids.ts'
+} from '../../src/base/ids.ts'
 import { firstConfiguration } from '../../src/raft/configuration.ts'
 import { BackupError, BackupEncoder, backupTitle } from '../../src/storage/backup-format.ts'
 import { hashBackup, readBackup } from '../../src/storage/backup-file.ts'

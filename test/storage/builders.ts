@@ -1,6 +1,6 @@
 // Small logs for the tests of storage: entries, batches, and the ports' callbacks as promises.
 import type { Test } from 'tap'
-import { asClusterId, asClusterTime, asDiskId, asIndex, asNodeId, asProcessEpoch, asTerm } from '../../src/ids.ts'
+import { asClusterId, asClusterTime, asDiskId, asIndex, asNodeId, asProcessEpoch, asTerm } from '../../src/base/ids.ts'
 import type { Entry, HardState, MemberReplaced } from '../../src/raft/entry.ts'
 import type { FoundingRecord, FoundingStore } from '../../src/storage/founding-store.ts'
 import type { LogBatch, LogMeta, LogStore, PeerHistory } from '../../src/storage/log-store.ts'

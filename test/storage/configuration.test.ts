@@ -1,5 +1,5 @@
 import t from 'tap'
-import { asClusterTime, asDigest, asDiskId, asIndex, asNodeId, asTerm } from '../../src/ids.ts'
+import { asClusterTime, asDigest, asDiskId, asIndex, asNodeId, asTerm } from '../../src/base/ids.ts'
 import type { Configuration } from '../../src/raft/entry.ts'
 import { decodeNote, encodeNote } from '../../src/storage/note-record.ts'
 import { decodeCurrent, encodeCurrent } from '../../src/storage/state-record.ts'

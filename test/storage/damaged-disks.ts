@@ -2,8 +2,8 @@
 // is always right, and so is an abort of LevelDB, because that process has neither voted nor served. A disk that opens
 // must have its old contents.
 import { join } from 'node:path'
-import { unreachable } from '../../src/assert.ts'
-import { asIndex } from '../../src/ids.ts'
+import { unreachable } from '../../src/base/assert.ts'
+import { asIndex } from '../../src/base/ids.ts'
 import { openLevelLogStore } from '../../src/storage/level-log-store.ts'
 import { openLevelStateStore } from '../../src/storage/level-state-store.ts'
 import { someEntries, someEntry, someHardState, someMeta, somePeer, someReplacement, write } from './builders.ts'

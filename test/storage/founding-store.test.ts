@@ -1,8 +1,8 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { AssertionFailure } from '../../src/assert.ts'
-import { asClusterId, asNodeId, asSequence, asToken } from '../../src/ids.ts'
+import { AssertionFailure } from '../../src/base/assert.ts'
+import { asClusterId, asNodeId, asSequence, asToken } from '../../src/base/ids.ts'
 import { FormatVersionError } from '../../src/storage/damage.ts'
 import { formatChecked } from '../../src/storage/checked-json.ts'
 import {

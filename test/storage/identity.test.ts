@@ -1,7 +1,7 @@
 // How a node classifies its disk when it starts, from the log and the founding file (DESIGN 6, Identity).
 import { join } from 'node:path'
 import t from 'tap'
-import { asClusterTime, asDiskId, asIndex, asNodeId, asTerm } from '../../src/ids.ts'
+import { asClusterTime, asDiskId, asIndex, asNodeId, asTerm } from '../../src/base/ids.ts'
 import { FoundingFile, type FoundingRecord, type FoundingStore } from '../../src/storage/founding-store.ts'
 import { checkDisk } from '../../src/storage/identity.ts'
 import { openLevelLogStore } from '../../src/storage/level-log-store.ts'

@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import t from 'tap'
-import { asIndex } from '../../src/ids.ts'
+import { asIndex } from '../../src/base/ids.ts'
 import { openLevelLogStore } from '../../src/storage/level-log-store.ts'
 import { testLogStore } from './log-store-conformance.ts'
 import { temporaryFolder } from './temporary-folder.ts'

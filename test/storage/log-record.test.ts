@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { crc32 } from 'node:zlib'
 import { fc } from '../support/fast-check.ts'
 import t from 'tap'
-import { asClusterTime, asIndex, asNodeId, asTerm, firstClusterVersion } from '../../src/ids.ts'
+import { asClusterTime, asIndex, asNodeId, asTerm, firstClusterVersion } from '../../src/base/ids.ts'
 import type { EntryNote } from '../../src/raft/entry.ts'
 import { entryIndex, entryKey, hardStateKey, metaKey } from '../../src/storage/log-keys.ts'
 import {

@@ -1,7 +1,7 @@
 // Part of the conformance suite: reads, the order of calls and callbacks, and bugs of the caller.
 import type { Test } from 'tap'
-import { AssertionFailure } from '../../src/assert.ts'
-import { asIndex } from '../../src/ids.ts'
+import { AssertionFailure } from '../../src/base/assert.ts'
+import { asIndex } from '../../src/base/ids.ts'
 import {
   comparable,
   type NewDisk,

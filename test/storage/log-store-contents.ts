@@ -1,7 +1,7 @@
 // Part of the conformance suite: what a store holds after writes, and after it is reopened.
 import { fc } from '../support/fast-check.ts'
 import type { Test } from 'tap'
-import { asIndex, asProcessEpoch } from '../../src/ids.ts'
+import { asIndex, asProcessEpoch } from '../../src/base/ids.ts'
 import type { Entry } from '../../src/raft/entry.ts'
 import {
   comparable,

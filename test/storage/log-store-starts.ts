@@ -3,8 +3,8 @@
 import { fc } from '../support/fast-check.ts'
 import { isDeepStrictEqual } from 'node:util'
 import type { Test } from 'tap'
-import { AssertionFailure } from '../../src/assert.ts'
-import { asDiskId, asIndex, asProcessEpoch, firstClusterVersion } from '../../src/ids.ts'
+import { AssertionFailure } from '../../src/base/assert.ts'
+import { asDiskId, asIndex, asProcessEpoch, firstClusterVersion } from '../../src/base/ids.ts'
 import type { Entry } from '../../src/raft/entry.ts'
 import type { Installing, LogBatch, LogStore } from '../../src/storage/log-store.ts'
 import {

@@ -1,6 +1,6 @@
 // Part of the conformance suite: which cluster version a log tells of, from the notes of its entries and from snapshots.
 import type { Test } from 'tap'
-import { asClusterVersion, asIndex, firstClusterVersion } from '../../src/ids.ts'
+import { asClusterVersion, asIndex, firstClusterVersion } from '../../src/base/ids.ts'
 import type { Entry } from '../../src/raft/entry.ts'
 import type { Installing } from '../../src/storage/log-store.ts'
 import {

@@ -2,7 +2,7 @@
 import { readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import t from 'tap'
-import { asIndex } from '../../src/ids.ts'
+import { asIndex } from '../../src/base/ids.ts'
 import { openLevelLogStore } from '../../src/storage/level-log-store.ts'
 import { DamagedError } from '../../src/storage/log-store.ts'
 import { someEntry, someHardState, someMeta, write } from './builders.ts'

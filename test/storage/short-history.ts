@@ -1,8 +1,8 @@
 // A short history of a disk, write by write: appends, votes, a replaced tail, checkpoints, trims, and an install with
 // its flip. After a crash at any point of it, everything that was confirmed must be there, and the write in flight
 // completely or not at all. Continuing from there must lead to the same disk as without the crash.
-import { assert, unreachable } from '../../src/assert.ts'
-import { asIndex, firstClusterVersion } from '../../src/ids.ts'
+import { assert, unreachable } from '../../src/base/assert.ts'
+import { asIndex, firstClusterVersion } from '../../src/base/ids.ts'
 import { checkChain, checkStateAgainstLog } from '../../src/storage/identity.ts'
 import type { Installing, LogBatch, LogStore } from '../../src/storage/log-store.ts'
 import type { StateInstall, StateStore } from '../../src/storage/state-store.ts'

@@ -1,6 +1,6 @@
 // How a node checks that its log and state belong together when it starts (DESIGN 6).
 import t from 'tap'
-import { asClusterTime, asIndex, asTerm } from '../../src/ids.ts'
+import { asClusterTime, asIndex, asTerm } from '../../src/base/ids.ts'
 import { checkChain, checkStateAgainstLog } from '../../src/storage/identity.ts'
 import { DamagedError, type Installing, type StoredLog } from '../../src/storage/log-store.ts'
 import { type Checkpoint, DamagedStateError, type StoredState } from '../../src/storage/state-store.ts'

@@ -2,7 +2,7 @@
 // promises. By the rules below, a key that begins with `b` belongs to the bucket that its second byte names.
 import type { Test } from 'tap'
 import { crc32 } from 'node:zlib'
-import { asClusterTime, asDigest, asDiskId, asIndex, asNodeId, asTerm } from '../../src/ids.ts'
+import { asClusterTime, asDigest, asDiskId, asIndex, asNodeId, asTerm } from '../../src/base/ids.ts'
 import { firstConfiguration } from '../../src/raft/configuration.ts'
 import type {
   Checkpoint,

@@ -3,8 +3,8 @@
 import { fc } from '../support/fast-check.ts'
 import { isDeepStrictEqual } from 'node:util'
 import type { Test } from 'tap'
-import { AssertionFailure } from '../../src/assert.ts'
-import { asDigest, asIndex } from '../../src/ids.ts'
+import { AssertionFailure } from '../../src/base/assert.ts'
+import { asDigest, asIndex } from '../../src/base/ids.ts'
 import { DamagedStateError } from '../../src/storage/state-store.ts'
 import {
   checkpointOf,

@@ -2,7 +2,7 @@
 // other.
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
-import { asClusterTime, asIndex, asNodeId, asTerm, firstClusterVersion } from '../../src/ids.ts'
+import { asClusterTime, asIndex, asNodeId, asTerm, firstClusterVersion } from '../../src/base/ids.ts'
 import type { Entry } from '../../src/raft/entry.ts'
 import { entryKey, hardStateKey, metaKey, peersKey } from '../../src/storage/log-keys.ts'
 import { createDatabase, openDatabase } from '../../src/storage/level-folder.ts'

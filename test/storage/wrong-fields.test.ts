@@ -4,7 +4,7 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { firstClusterVersion } from '../../src/ids.ts'
+import { firstClusterVersion } from '../../src/base/ids.ts'
 import { formatChecked, isObject, type JsonObject } from '../../src/storage/checked-json.ts'
 import { classifyDatabaseError, classifyFileError, classifyStateError, LockedError } from '../../src/storage/damage.ts'
 import { sealJson, unsealJson } from '../../src/storage/log-record.ts'

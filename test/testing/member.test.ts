@@ -1,7 +1,7 @@
 import t from 'tap'
 import { once } from 'node:events'
 import { connect } from 'node:net'
-import { asNodeId } from '../../src/ids.ts'
+import { asNodeId } from '../../src/base/ids.ts'
 import { defaultRaftOptions } from '../../src/raft/options.ts'
 import { systemChance } from '../../src/testing/chance.ts'
 import { MemoryNetwork } from '../../src/testing/memory-network.ts'

@@ -1,6 +1,6 @@
 import { fc } from '../support/fast-check.ts'
 import t from 'tap'
-import { asIndex } from '../../src/ids.ts'
+import { asIndex } from '../../src/base/ids.ts'
 import type { LogStore } from '../../src/storage/log-store.ts'
 import {
   comparable,

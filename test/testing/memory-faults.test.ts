@@ -1,6 +1,6 @@
 // Every fault that the memory disk can simulate, one by one.
 import t from 'tap'
-import { asIndex, firstClusterVersion } from '../../src/ids.ts'
+import { asIndex, firstClusterVersion } from '../../src/base/ids.ts'
 import { DamagedError } from '../../src/storage/log-store.ts'
 import { DamagedStateError, type StateStore } from '../../src/storage/state-store.ts'
 import { someBatch, someEntries, someFounding, someHardState, someMeta } from '../storage/builders.ts'

@@ -1,8 +1,8 @@
 // holdfast(1), made from the definitions of the commands and settings, so it says what `--help` says.
 import { exitCodes } from '../../../build/src/cli/exit-codes.js'
 import { createProgram } from '../../../build/src/cli/program.js'
-import { options } from '../../../build/src/flags.js'
-import { exitCodes as nodeExitCodes } from '../../../build/src/exit-codes.js'
+import { options } from '../../../build/src/server/flags.js'
+import { exitCodes as nodeExitCodes } from '../../../build/src/server/exit-codes.js'
 
 const files = {
   '/etc/holdfast/node.conf': 'settings of holdfast.service',

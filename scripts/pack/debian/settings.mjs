@@ -1,7 +1,7 @@
 // The file of settings: those that everybody needs are explained by hand, and all others follow from the table that the
 // node itself reads, so none is missing.
 import { readFileSync } from 'node:fs'
-import { options } from '../../../build/src/flags.js'
+import { options } from '../../../build/src/server/flags.js'
 
 export function settingsFile() {
   const head = readFileSync('deploy/debian/node.conf', 'utf8')

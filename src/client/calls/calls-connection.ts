@@ -3,8 +3,8 @@
 // exchange would.
 import type { Duplex } from 'node:stream'
 import { Socket } from 'node:net'
-import { TransientMap } from '../../transient.ts'
-import { LineError, LineReader } from '../../lines.ts'
+import { TransientMap } from '../../base/transient.ts'
+import { LineError, LineReader } from '../../base/lines.ts'
 import { elapsedMs } from '../shared/clock.ts'
 import type { Instant, Time, Timer } from '../shared/clock.ts'
 import { ExchangeError } from './exchange.ts'

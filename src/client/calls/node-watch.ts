@@ -2,7 +2,7 @@
 // nothing at all, and neither does a sound one while a request waits for its lock. So a node that has answered nothing
 // for a moment is probed (probe.ts), once for all its calls, and if it fails they move to another one. They are there by
 // the time the other members have elected a leader. The longer the calls wait, the more rarely it is probed.
-import { TransientSet } from '../../transient.ts'
+import { TransientSet } from '../../base/transient.ts'
 import type { Timer } from '../shared/clock.ts'
 import { Stopper } from '../shared/stop-signal.ts'
 import type { StopSignal } from '../shared/stop-signal.ts'

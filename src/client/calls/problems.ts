@@ -1,9 +1,9 @@
 // The API's errors as the client reads them: a problem becomes a HoldfastError, and its code says what that means for a
 // call that could be repeated. A later version of the cluster may send codes that this table lacks; then the status
 // decides.
-import type { ErrorCode as ApiErrorCode } from '../../http/errors.ts'
+import type { ErrorCode as ApiErrorCode } from '../../api/errors.ts'
 import { HoldfastError } from '../shared/errors.ts'
-import type { EndedBy } from '../../words.ts'
+import type { EndedBy } from '../../base/enums.ts'
 import type { CommonDetails, Holder } from '../shared/errors.ts'
 import { areHolders, isRun } from './answers.ts'
 import type { ExchangeAnswer } from './exchange.ts'

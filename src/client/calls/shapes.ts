@@ -48,7 +48,7 @@ export function shapeOf<Of extends Fields>(fields: Of): Check<Shape<Of>> {
   }
 }
 
-/** The check as it is. Compiles only if every `Answer`, a type of http/api.ts, passes it. */
+/** The check as it is. Compiles only if every `Answer`, a type of api/index.ts, passes it. */
 export function fitting<Answer>(): <Value>(
   check: Check<Value>,
   ...fits: Answer extends Value ? [] : ['the API has other fields']

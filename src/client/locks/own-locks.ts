@@ -1,7 +1,7 @@
 // The locks that this program holds itself. Locks are not re-entrant: work that asks for the lock under which it runs
 // waits for itself, and nobody but the client can tell it so. The client cannot know whether it was the same work that
 // asked, so it says what it knows and never refuses.
-import { TransientMap } from '../../transient.ts'
+import { TransientMap } from '../../base/transient.ts'
 import { HoldfastError, isHoldfastError } from '../shared/errors.ts'
 import type { AcquireAsked, LockGrant } from '../calls/acquisition.ts'
 import type { Terms } from '../calls/operations.ts'

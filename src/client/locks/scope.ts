@@ -1,7 +1,7 @@
 // Clients, sessions and candidacies are scopes: calls are made inside them. When a scope ends, its calls are cancelled
 // with the reason, and no new one can start. A call also ends with its caller's signal. Listeners are removed from that
 // signal as soon as the call is over, because it may live as long as the process.
-import { TransientSet } from '../../transient.ts'
+import { TransientSet } from '../../base/transient.ts'
 import { aborted } from '../shared/endings.ts'
 import type { HoldfastError } from '../shared/errors.ts'
 import { listenTo, Stopper } from '../shared/stop-signal.ts'

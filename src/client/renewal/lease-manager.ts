@@ -1,7 +1,7 @@
 // Leases as the user's thread sees them. Another thread renews them (renewer.ts), whatever this one is doing. This one
 // knows until when each lease is valid, and tells its user when it no longer is. Before it concludes anything it reads
 // the other thread's messages, because after a blocked event loop there may be renewals that it has not seen yet.
-import { TransientMap } from '../../transient.ts'
+import { TransientMap } from '../../base/transient.ts'
 import type { RenewalHint } from '../calls/calls-connection.ts'
 import { laterOf, leftMs, lookEveryMs, marginMs, wasSuspended } from '../shared/clock.ts'
 import type { Clock, Instant, Period } from '../shared/clock.ts'

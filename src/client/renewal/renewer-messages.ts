@@ -3,7 +3,7 @@
 import type { TakenGrant } from '../calls/answers.ts'
 import type { RenewalHint } from '../calls/calls-connection.ts'
 import type { Instant, Period } from '../shared/clock.ts'
-import type { EndedBy } from '../../words.ts'
+import type { EndedBy } from '../../base/enums.ts'
 import type { OnLost } from '../shared/types.ts'
 
 /** The lock or session that is kept alive, as its renewal names it. */

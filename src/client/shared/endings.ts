@@ -1,6 +1,6 @@
 // The errors that say why a lock, session, election or client has ended, in one place because many files need them.
 import { HoldfastError, isHoldfastError } from './errors.ts'
-import type { EndedBy } from '../../words.ts'
+import type { EndedBy } from '../../base/enums.ts'
 
 /** `what`: the client, a session or an election. */
 export function closed(what: string): HoldfastError {

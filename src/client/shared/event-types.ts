@@ -1,5 +1,5 @@
 // What users of the client see of events. docs/events.md says when each happens.
-import type { EndedBy, HolderEventType, WaiterEventType } from '../../words.ts'
+import type { EndedBy, HolderEventType, WaiterEventType } from '../../base/enums.ts'
 import type { Holder } from './errors.ts'
 import type { Waiter } from './types.ts'
 

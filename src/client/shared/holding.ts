@@ -1,5 +1,5 @@
 // The options that bound a hold, and those for ending the hold of somebody else. Clusters know them from version 4 on.
-import type { limits } from '../../http/limits.ts'
+import type { limits } from '../../api/limits.ts'
 import type { Holder } from './errors.ts'
 import { mustBe } from './invalid.ts'
 import { ttlMaxMs, ttlMinMs } from './options.ts'

@@ -1,6 +1,6 @@
 // Runs of jobs, as far as every lock can be taken for one: the types that users see, and the checks of their options.
-import type { limits } from '../../http/limits.ts'
-import type { EndedBy, RunOutcome, RunState } from '../../words.ts'
+import type { limits } from '../../api/limits.ts'
+import type { EndedBy, RunOutcome, RunState } from '../../base/enums.ts'
 import { invalid, mustBe } from './invalid.ts'
 import type { CallOptions, ShareOptions } from './types.ts'
 

@@ -1,6 +1,6 @@
 // Several exclusive locks at once, as users see them, and the check of what they ask for. Clusters know this from
 // version 4 on.
-import type { limits } from '../../http/limits.ts'
+import type { limits } from '../../api/limits.ts'
 import { invalid, mustBe } from './invalid.ts'
 import { checkLockName } from './options.ts'
 import type { RunOptions } from './runs.ts'

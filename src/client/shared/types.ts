@@ -2,7 +2,7 @@
 // milliseconds. Promises reject with a `HoldfastError` (errors.ts) and nothing else, except for errors thrown by the
 // user's own functions, which pass through unchanged. An option that is `undefined` counts as absent, so an optional
 // `AbortSignal` can be handed on as it is, also under `exactOptionalPropertyTypes`.
-import type { Mode, WaitsFor } from '../../words.ts'
+import type { Mode, WaitsFor } from '../../base/enums.ts'
 import type { HoldfastError, Holder } from './errors.ts'
 import type { HeldRun, ReleaseOptions, RunOptions } from './runs.ts'
 import type { HoldingOptions } from './holding.ts'

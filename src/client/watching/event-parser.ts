@@ -1,6 +1,6 @@
 // Reads the server-sent events of a node. Events that users are not shown, such as those of a later version, still move
 // the cursor.
-import { LineError, LineReader } from '../../lines.ts'
+import { LineError, LineReader } from '../../base/lines.ts'
 import { isHolder } from '../calls/answers.ts'
 import { isCount, isRecord, isText, orAbsent, orNull, shapeOf } from '../calls/shapes.ts'
 import type { WatchEvent } from '../shared/event-types.ts'

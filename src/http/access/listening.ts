@@ -1,6 +1,6 @@
 // Events for a caller with rights: only of the locks that it may read, and only for as long as it may.
 import type { Rights } from '../../access/rights.ts'
-import { asLockName } from '../../ids.ts'
+import { asLockName } from '../../base/ids.ts'
 import type { Selection } from '../../lockfsm/present.ts'
 import type { EventFeed, Outlet } from '../../node/events/feed.ts'
 import type { Page } from '../../node/events/page.ts'

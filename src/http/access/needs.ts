@@ -1,6 +1,6 @@
 // How a route says who may call it. A route that does not say so keeps the node from starting.
 import type { Right } from '../../access/rights.ts'
-import type { App } from '../backend.ts'
+import type { App } from '../../service/backend.ts'
 
 /**
  * The locks that a call concerns, as they go into its command: decoded, never as they stand in the URL. For a prefix the

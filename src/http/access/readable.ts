@@ -1,6 +1,6 @@
 // What is shown to callers who may read only some locks.
 import type { Rights } from '../../access/rights.ts'
-import type { LockName } from '../../ids.ts'
+import type { LockName } from '../../base/ids.ts'
 import type { SessionView } from '../../lockfsm/views.ts'
 import type { ProblemDetails } from '../problem.ts'
 import type { Pass } from './pass.ts'

@@ -2,8 +2,8 @@
 // Grants are not: no lock ends before the time that its holder was told. They run out, because renewals are refused.
 import type { Access } from '../../access/access.ts'
 import { since } from '../../lockfsm/state/version.ts'
-import { TransientMap } from '../../transient.ts'
-import type { ServedNode } from '../backend.ts'
+import { TransientMap } from '../../base/transient.ts'
+import type { ServedNode } from '../../service/backend.ts'
 import type { ProblemDetails } from '../problem.ts'
 import type { Pass } from './pass.ts'
 

@@ -1,6 +1,6 @@
 // The part of the HTTP contract (api.ts) that is about events.
-import { holderEvents, waiterEvents } from '../../words.ts'
-import { Holder, ReadQuery } from '../api.ts'
+import { holderEvents, waiterEvents } from '../../base/enums.ts'
+import { Holder, ReadQuery } from '../../api/index.ts'
 import {
   AppliedIndex,
   closed,

@@ -1,7 +1,7 @@
 // An HTTP response that goes on: server-sent events.
 import type { FastifyReply } from 'fastify'
-import { stamp } from '../backend.ts'
-import type { Backend } from '../backend.ts'
+import { stamp } from '../../service/backend.ts'
+import type { Backend } from '../../service/backend.ts'
 import { cutOffIdleReader } from '../idle-reader.ts'
 import type { ReplyStream } from '../reply.ts'
 import { retryField } from './event-source.ts'

@@ -3,7 +3,7 @@ import { rightNames } from '../../access/rights.ts'
 import { usedBy } from '../../lockfsm/views.ts'
 import { CallerView } from '../access/access-api.ts'
 import { unproven } from '../access/verdict.ts'
-import type { App, Backend } from '../backend.ts'
+import type { App, Backend } from '../../service/backend.ts'
 import { sendProblem } from '../problem.ts'
 import { Routes } from './routes.ts'
 

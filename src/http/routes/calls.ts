@@ -1,8 +1,8 @@
 // The path for connections that carry many calls (many-calls/switch.ts). Whoever asks for it without switching the
 // protocol, or behind a proxy that removes the offer, is told so.
-import * as api from '../api.ts'
-import type { App, Backend } from '../backend.ts'
-import { callsPath, callsProtocol } from '../many-calls/switch.ts'
+import * as api from '../../api/index.ts'
+import type { App, Backend } from '../../service/backend.ts'
+import { callsPath, callsProtocol } from '../mux/switch.ts'
 import { sendProblem } from '../problem.ts'
 import { Routes } from './routes.ts'
 

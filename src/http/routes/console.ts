@@ -7,7 +7,7 @@ import { createHash } from 'node:crypto'
 import { readdirSync, readFileSync } from 'node:fs'
 import { extname } from 'node:path'
 import type { FastifyReply, FastifyRequest } from 'fastify'
-import type { App } from '../backend.ts'
+import type { App } from '../../service/backend.ts'
 
 interface File {
   readonly name: string

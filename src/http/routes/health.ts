@@ -1,7 +1,7 @@
 // Routes for whoever runs the node: whether the process works, whether clients should use it, and its metrics.
 import type { FastifyReply } from 'fastify'
-import * as api from '../api.ts'
-import type { App, Backend } from '../backend.ts'
+import * as api from '../../api/index.ts'
+import type { App, Backend } from '../../service/backend.ts'
 import { sendProblem, whyNotReady } from '../problem.ts'
 import { shortageProblem } from '../shortages.ts'
 import { Routes } from './routes.ts'

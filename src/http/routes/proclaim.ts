@@ -1,9 +1,9 @@
 // The route by which a holder changes its metadata.
-import { asLockName, asToken } from '../../ids.ts'
+import { asLockName, asToken } from '../../base/ids.ts'
 import { since } from '../../lockfsm/state/version.ts'
 import { lockInPath } from '../access/needs.ts'
-import * as api from '../api.ts'
-import type { App, Backend } from '../backend.ts'
+import * as api from '../../api/index.ts'
+import type { App, Backend } from '../../service/backend.ts'
 import { metadataText } from '../metadata.ts'
 import { checkVersion } from './locks.ts'
 import { Routes } from './routes.ts'

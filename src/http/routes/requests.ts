@@ -1,9 +1,9 @@
 // Routes for a single request: read what became of it, or end it, whatever its state.
-import { asLockName, asRequestId, asSessionId } from '../../ids.ts'
+import { asLockName, asRequestId, asSessionId } from '../../base/ids.ts'
 import { viewRequest } from '../../lockfsm/views.ts'
 import { lockInPath } from '../access/needs.ts'
-import * as api from '../api.ts'
-import type { App, Backend } from '../backend.ts'
+import * as api from '../../api/index.ts'
+import type { App, Backend } from '../../service/backend.ts'
 import { endedByFields } from '../caller-words.ts'
 import { shownObstacles } from '../shown.ts'
 import { Routes } from './routes.ts'

@@ -1,9 +1,9 @@
 // Routes for several locks at once: take all or none, and release them together.
-import { asLockName, asSessionId, asToken } from '../../ids.ts'
+import { asLockName, asSessionId, asToken } from '../../base/ids.ts'
 import type { Granted } from '../../lockfsm/state/outcome.ts'
 import { since } from '../../lockfsm/state/version.ts'
 import type { FinalResult } from '../../node/commands/submission.ts'
-import type { App, Backend } from '../backend.ts'
+import type { App, Backend } from '../../service/backend.ts'
 import { sendResult } from '../outcomes.ts'
 import type { ResultCode } from '../outcomes.ts'
 import { InvalidRequest } from '../problem.ts'

@@ -1,13 +1,13 @@
 // Routes and views for upgrades: which program each member runs, which version the cluster has, and the call that
 // closes the way back before the leader does.
 import type { FastifyReply } from 'fastify'
-import { asNodeId, firstClusterVersion } from '../../ids.ts'
-import type { ClusterVersion, NodeId } from '../../ids.ts'
+import { asNodeId, firstClusterVersion } from '../../base/ids.ts'
+import type { ClusterVersion, NodeId } from '../../base/ids.ts'
 import type { FinalizeResult } from '../../node/operators/finalizations.ts'
 import type { MissingProgram } from '../../node/membership/programs.ts'
-import { unreachable } from '../../assert.ts'
-import * as api from '../api.ts'
-import type { App, Backend } from '../backend.ts'
+import { unreachable } from '../../base/assert.ts'
+import * as api from '../../api/index.ts'
+import type { App, Backend } from '../../service/backend.ts'
 import { sendProblem, whyNotReady } from '../problem.ts'
 import type { ProblemDetails } from '../problem.ts'
 import { problemsOfBodies } from '../route-schema.ts'

@@ -1,7 +1,7 @@
 // A delta: the records that changed since the last one, for an incremental checkpoint. It is taken after one entry and
 // read out in slices while `apply` goes on, and still has every record as it was after that entry. There is one delta
 // at a time; later changes belong to the next.
-import { assert } from '../../assert.ts'
+import { assert } from '../../base/assert.ts'
 import type { Changes, Reading, RecordChange } from '../state/changes.ts'
 import { takeEndedTokensDelta } from '../memory/ended-tokens.ts'
 import type { EndedTokensDelta } from '../memory/ended-tokens.ts'

@@ -1,7 +1,7 @@
 // An ordered set: a list of sorted chunks. Adding or deleting costs a binary search and a move within one chunk, and
 // iteration can start anywhere. Unlike a Map, it never rehashes all its items at once, and its first item is found in
 // constant time however many were deleted before it.
-import { assert } from '../../assert.ts'
+import { assert } from '../../base/assert.ts'
 
 export interface Ordered<Item> {
   /** Must be a total order, and must not change for an item that is in the set. */

@@ -1,7 +1,7 @@
 // Which buckets of memory may know a request id. Nearly every id that is asked for is new, and looking it up in seven
 // large maps costs more cache misses than the rest of an acquire (2 of 3.6 microseconds at full rate). One byte tells
 // for nearly all of them that no bucket has it. It errs in one direction only: a set bit may belong to another id.
-import type { RequestId } from '../../ids.ts'
+import type { RequestId } from '../../base/ids.ts'
 import { hashText } from '../collections/text-hash.ts'
 
 /** Indexed by a hash of the id. Each bucket has the bit of its number modulo 8, enough for the seven that are kept. */

@@ -4,8 +4,8 @@
 // a member made, so all members have the same (S7). They are only for checkpoints; `remembered.ts` answers questions.
 //
 // A block never changes what it has. When a session ends, its requests are forgotten, and stay in their blocks.
-import { assert } from '../../assert.ts'
-import type { LockName, RequestId, SessionId, Token } from '../../ids.ts'
+import { assert } from '../../base/assert.ts'
+import type { LockName, RequestId, SessionId, Token } from '../../base/ids.ts'
 
 /** The releases in the order in which they happened: element i of each list belongs to the same one. */
 export interface Releases {

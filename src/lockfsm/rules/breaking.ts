@@ -3,7 +3,7 @@
 //
 // A lock can have more holders than an entry can remove. The others have ended all the same: a `Break` in the state marks
 // them by their tokens until later entries have removed them.
-import { asToken } from '../../ids.ts'
+import { asToken } from '../../base/ids.ts'
 import type { BreakLock } from '../state/command.ts'
 import { grantEnding, isRequestOver } from '../state/due.ts'
 import type { Result } from '../state/outcome.ts'

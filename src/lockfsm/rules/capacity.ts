@@ -1,8 +1,8 @@
 // The limit on memory (DESIGN 10). Every member announces in the log how much it has for the lock table, and the least of
 // that is the limit of all. So all replicas refuse the same commands, and none is sent a state that it cannot hold. Only
 // what makes new records is refused; repeats, renewals and whatever ends something go on.
-import { assert } from '../../assert.ts'
-import type { ClusterTime, NodeId } from '../../ids.ts'
+import { assert } from '../../base/assert.ts'
+import type { ClusterTime, NodeId } from '../../base/ids.ts'
 import { forgetOldTokens } from '../memory/ended-tokens.ts'
 import { nextForgetting } from '../memory/remembered.ts'
 import type { Capacity } from '../state/command.ts'

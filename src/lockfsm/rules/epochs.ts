@@ -2,8 +2,8 @@
 // its commands again. So the epochs of each disk have a range of their own, above all of the disk before. Commands that
 // were sent with the old disk then have an older epoch, wherever they still wait, and attempts of two disks never have
 // the same id.
-import { asProcessEpoch } from '../../ids.ts'
-import type { NodeId, ProcessEpoch } from '../../ids.ts'
+import { asProcessEpoch } from '../../base/ids.ts'
+import type { NodeId, ProcessEpoch } from '../../base/ids.ts'
 import type { NumberedCommand } from '../state/command.ts'
 import type { LockState } from '../state/state.ts'
 

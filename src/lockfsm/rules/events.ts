@@ -1,7 +1,7 @@
 // The events of an entry, noted by the rules as things happen. An event is known at every node by its entry and its
 // number there. So which events an entry has, and in what order, is a rule like any other: to change it takes a new
 // cluster version (state/version.ts), or a listener that goes on at another node would miss some (H62).
-import type { GrantEnding, HolderEventType } from '../../words.ts'
+import type { GrantEnding, HolderEventType } from '../../base/enums.ts'
 import type { EventFacts, LockEvent } from '../state/event.ts'
 import type { HolderView } from '../state/outcome.ts'
 import type { LockState, Request } from '../state/state.ts'

@@ -1,8 +1,8 @@
 // Who holds is who may release. The table knows no keys and no rights: the node that took a call has judged it, and has
 // written into the command for whom it acts (`Actor`). Here that name is only compared with the name on what the command
 // touches. That cannot be left to the node, whose table may be behind the log.
-import { unreachable } from '../../assert.ts'
-import type { LockName, RequestId, SessionId, Token } from '../../ids.ts'
+import { unreachable } from '../../base/assert.ts'
+import type { LockName, RequestId, SessionId, Token } from '../../base/ids.ts'
 import { usedBy } from '../state/accounts.ts'
 import type { Actor, Command } from '../state/command.ts'
 import { isRequestOver, isSessionOver } from '../state/due.ts'

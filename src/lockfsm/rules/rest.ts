@@ -8,9 +8,9 @@
 // To the rest of the table a resting lock is held, by a grant that nobody asked for and that no client can name: a
 // request id from a client never has this form. It ends by its deadline, or by its token, which the views show like any
 // other.
-import { asClusterTime, asRequestId } from '../../ids.ts'
-import type { ClusterTime } from '../../ids.ts'
-import type { GrantEnding } from '../../words.ts'
+import { asClusterTime, asRequestId } from '../../base/ids.ts'
+import type { ClusterTime } from '../../base/ids.ts'
+import type { GrantEnding } from '../../base/enums.ts'
 import { noteBirth } from '../state/changes.ts'
 import { scheduleRequest } from '../state/due.ts'
 import { noGrantedAttempts } from '../state/granted-attempts.ts'

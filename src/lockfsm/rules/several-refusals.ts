@@ -1,8 +1,8 @@
 // Why a request for several locks is refused where one for a single lock would not be: too many wait in this way, or it
 // was granted before and holds only some of its locks now. It is never answered with those (H56).
-import { assert } from '../../assert.ts'
-import { asToken } from '../../ids.ts'
-import type { LockName, RequestId, Token } from '../../ids.ts'
+import { assert } from '../../base/assert.ts'
+import { asToken } from '../../base/ids.ts'
+import type { LockName, RequestId, Token } from '../../base/ids.ts'
 import { recallRequest } from '../memory/remembered.ts'
 import type { Acquire } from '../state/command.ts'
 import type { Refused } from '../state/outcome.ts'

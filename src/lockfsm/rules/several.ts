@@ -5,9 +5,9 @@
 // Once granted it has a *part* for each lock: an ordinary grant with a token of its own, which is renewed, released
 // and broken like any other. The request itself is the first part. The ids of the others are made of its id, in a form
 // that no client can name. What concerns the request (a repeat, a withdrawal, a `DELETE`) concerns all parts (H56).
-import { assert } from '../../assert.ts'
-import { asRequestId } from '../../ids.ts'
-import type { LockName, RequestId } from '../../ids.ts'
+import { assert } from '../../base/assert.ts'
+import { asRequestId } from '../../base/ids.ts'
+import type { LockName, RequestId } from '../../base/ids.ts'
 import { ownedTerms } from '../state/accounts.ts'
 import { noteBirth } from '../state/changes.ts'
 import { isRequestOver } from '../state/due.ts'

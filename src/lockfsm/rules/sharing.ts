@@ -6,8 +6,8 @@
 // others. The number after a group's fence is never a token. Readers raise a guard's mark to it before they read. From
 // then on no earlier holder can write there, and nobody with the fence itself; the next exclusive holder can. Permits
 // have no fence: several hold them at a time, and nothing tells a former holder from those who hold beside him.
-import { assert } from '../../assert.ts'
-import type { Token } from '../../ids.ts'
+import { assert } from '../../base/assert.ts'
+import type { Token } from '../../base/ids.ts'
 import { addOrdered, createOrdered, deleteOrdered, firstOrdered, orderedFrom } from '../collections/ordered.ts'
 import { isRequestOver } from '../state/due.ts'
 import type { Lock, LockState, Request } from '../state/state.ts'

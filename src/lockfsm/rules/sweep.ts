@@ -1,7 +1,7 @@
 // Two commands concern waits anywhere in the table: a lost or restarted node takes its attempts out of them, and an
 // identity that lost a permission loses its unattended ones. Both are rare, so no index exists for them. A sweep visits
 // all waits instead, over as many entries as it needs. A new target restarts the sweep that is under way.
-import type { NodeId } from '../../ids.ts'
+import type { NodeId } from '../../base/ids.ts'
 import { weightOf } from '../state/accounts.ts'
 import type { CommandId, EndWaits } from '../state/command.ts'
 import type { Lock, Request, Sweep } from '../state/state.ts'

@@ -1,5 +1,5 @@
 // On what terms a command asks for a lock, in range for every replica alike, as durations are.
-import type { Mode } from '../../words.ts'
+import type { Mode } from '../../base/enums.ts'
 import type { Request } from '../state/state.ts'
 import { alone, heldTerms } from '../state/terms.ts'
 import type { HeldTerms, Once } from '../state/terms.ts'

@@ -1,5 +1,5 @@
 // How much each identity has in the table. It follows from the records, each of which carries the name of its owner.
-import { assert } from '../../assert.ts'
+import { assert } from '../../base/assert.ts'
 import type { LockState, Request, Session } from './state.ts'
 import { alone, heldTerms } from './terms.ts'
 import type { HeldTerms } from './terms.ts'

@@ -1,8 +1,8 @@
 // What has happened to a lock, as its observers are told. An event is about one request, which its lock and its sequence
 // identify, and has all that is shown of it at that moment. So whoever keeps the last event of each request, and forgets
 // those that have ended, knows who holds and who waits. Renewals are no events.
-import type { LockName, Sequence, SessionId, Token } from '../../ids.ts'
-import type { GrantEnding, HolderEventType, Mode, WaiterEventType } from '../../words.ts'
+import type { LockName, Sequence, SessionId, Token } from '../../base/ids.ts'
+import type { GrantEnding, HolderEventType, Mode, WaiterEventType } from '../../base/enums.ts'
 import type { HolderView, Owned, Share } from './outcome.ts'
 import type { HeldTerms } from './terms.ts'
 

@@ -3,9 +3,9 @@
 // that nobody learned of leaves nothing behind.
 //
 // Runs are forgotten by their number, not by their age: cluster time stands still while nothing has a deadline (H54).
-import { assert } from '../../assert.ts'
-import type { LockName, RequestId, Sequence, Token } from '../../ids.ts'
-import type { GrantEnding } from '../../words.ts'
+import { assert } from '../../base/assert.ts'
+import type { LockName, RequestId, Sequence, Token } from '../../base/ids.ts'
+import type { GrantEnding } from '../../base/enums.ts'
 import { isNameBefore, isPlain } from '../collections/byte-order.ts'
 import type { OrderedName } from '../collections/byte-order.ts'
 import { createSorted, insertSorted, removeSorted } from '../collections/sorted.ts'

@@ -1,8 +1,8 @@
 // On what terms a request holds its lock: beside whom, and for how long. Nearly all requests have the same terms, so
 // they share one object, and a held lock takes no memory for them.
-import type { LockName, Token } from '../../ids.ts'
-import { defaultMode } from '../../words.ts'
-import type { Mode } from '../../words.ts'
+import type { LockName, Token } from '../../base/ids.ts'
+import { defaultMode } from '../../base/enums.ts'
+import type { Mode } from '../../base/enums.ts'
 
 /** As asked for. Whatever a later version adds has a value here that changes nothing. */
 export interface Terms {

@@ -11,7 +11,7 @@
 //                     changes; a rejected acquire no longer claims its session
 //   5        0.3.0    revocation; a session renewal lists the grants that were taken from the session; bounded
 //                     work per entry
-import { asClusterVersion } from '../../ids.ts'
+import { asClusterVersion } from '../../base/ids.ts'
 
 /** The newest cluster version that this release supports. */
 export const newestClusterVersion = asClusterVersion(5)

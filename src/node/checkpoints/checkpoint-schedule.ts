@@ -1,7 +1,7 @@
 // Decides when the leader asks all members for a checkpoint. A checkpoint request is a log entry, so all members make
 // their checkpoints at the same indices and can compare digests. Requests are frequent enough that a restart replays
 // little, and rare enough to be cheap.
-import type { Index } from '../../ids.ts'
+import type { Index } from '../../base/ids.ts'
 import type { Entry } from '../../raft/entry.ts'
 import { entryBytes } from '../../raft/log.ts'
 

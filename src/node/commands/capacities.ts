@@ -2,12 +2,12 @@
 // for the lock table, and what it is short of, whenever the table says something else. So every member knows it of every
 // other, and a leader that is short can hand over to one that is not. Only if there is none does it refuse new work for
 // everybody.
-import type { NodeId } from '../../ids.ts'
+import type { NodeId } from '../../base/ids.ts'
 import { unknownCapacity } from '../../lockfsm/state/command.ts'
 import type { LockState } from '../../lockfsm/state/state.ts'
 import { since } from '../../lockfsm/state/version.ts'
 import type { Leader } from '../../raft/state.ts'
-import type { Shortage } from '../../words.ts'
+import type { Shortage } from '../../base/enums.ts'
 import type { RaftDriver } from '../core/raft-driver.ts'
 import type { FreeSpace } from '../host/free-space.ts'
 import type { Host } from '../host/host.ts'

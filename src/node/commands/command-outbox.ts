@@ -2,10 +2,10 @@
 // first sent, and keeps it. On every new route to a leader the unanswered commands are sent again, unchanged and in
 // order, before any new one. This node learns their results from the entries that it applies. A command is certainly
 // not done if a later number was applied, or if every copy was refused by the leader that got it (H18).
-import { assert } from '../../assert.ts'
+import { assert } from '../../base/assert.ts'
 import { encodeCommand } from '../../codec/command.ts'
 import type { NotDoneCode } from '../../codec/frame.ts'
-import type { ClusterTime, Index, NodeId, ProcessEpoch } from '../../ids.ts'
+import type { ClusterTime, Index, NodeId, ProcessEpoch } from '../../base/ids.ts'
 import { costOf } from '../../lockfsm/rules/work.ts'
 import type { Command } from '../../lockfsm/state/command.ts'
 import type { Outcome, Result } from '../../lockfsm/state/outcome.ts'

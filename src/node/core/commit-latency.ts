@@ -1,6 +1,6 @@
 // How long the leader's entries take from being proposed until a majority has them on disk.
 import { Latency } from '../host/latency.ts'
-import type { Index } from '../../ids.ts'
+import type { Index } from '../../base/ids.ts'
 
 export class CommitLatency {
   readonly latency = new Latency()

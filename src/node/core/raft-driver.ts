@@ -1,9 +1,9 @@
 // The Raft core, together with its disk, the messages that wait for a write, and the entries that have to be read back.
 // Effects are carried out in order, and all those of one step before the next input.
-import { unreachable } from '../../assert.ts'
+import { unreachable } from '../../base/assert.ts'
 import type { NotDoneCode } from '../../codec/frame.ts'
-import { asIndex, asWriteNumber } from '../../ids.ts'
-import type { Index, WriteNumber, NodeId } from '../../ids.ts'
+import { asIndex, asWriteNumber } from '../../base/ids.ts'
+import type { Index, WriteNumber, NodeId } from '../../base/ids.ts'
 import type {
   Effect,
   IgnoreSnapshot,

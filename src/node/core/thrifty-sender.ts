@@ -4,7 +4,7 @@
 //
 // Now and then all are sent an entry at once, so the fastest are needed again. If one of those stalls, the others get
 // what was held back after a few milliseconds, and take its place.
-import type { NodeId } from '../../ids.ts'
+import type { NodeId } from '../../base/ids.ts'
 import type { Send } from '../../raft/effect.ts'
 import type { Entry } from '../../raft/entry.ts'
 import { entryBytes } from '../../raft/log.ts'

@@ -1,7 +1,7 @@
 // Brings events to this node's listeners. A listener is idle, due, or waits for room in its connection. Those that are
 // due get a page each, in rounds. The more there are, the longer a round takes and the more events a page has, so the
 // cost of a write is shared by more of them. Nobody is left in silence: a listener hears of progress, or is dropped.
-import type { Index, LockName } from '../../ids.ts'
+import type { Index, LockName } from '../../base/ids.ts'
 import type { LockState } from '../../lockfsm/state/state.ts'
 import type { Host, Timer } from '../host/host.ts'
 import type { EventHistory, Excerpt, PastEvent } from './history.ts'

@@ -1,6 +1,6 @@
 // The latest events that this node has applied, in memory. All listeners read from here, each at its own cursor, so one
 // that is behind has no queue of its own. It is kept while nobody listens, too: listeners come from nodes that fail.
-import type { Index, LockName } from '../../ids.ts'
+import type { Index, LockName } from '../../base/ids.ts'
 import { isSelected } from '../../lockfsm/present.ts'
 import type { Selection } from '../../lockfsm/present.ts'
 import { eventOf } from '../../lockfsm/rules/events.ts'

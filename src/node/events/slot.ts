@@ -1,7 +1,7 @@
 // The place of one event in the history. Slots are written over instead of made anew. New objects would live just long
 // enough for the collector to move them among the old ones, and that costs more than all else about an event.
-import { asClusterTime, asLockName, asSequence } from '../../ids.ts'
-import type { ClusterTime } from '../../ids.ts'
+import { asClusterTime, asLockName, asSequence } from '../../base/ids.ts'
+import type { ClusterTime } from '../../base/ids.ts'
 import type { EventFacts } from '../../lockfsm/state/event.ts'
 import { alone } from '../../lockfsm/state/terms.ts'
 import { bytesOf } from './page.ts'

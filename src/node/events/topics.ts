@@ -1,6 +1,6 @@
 // Finds those who listen to a lock. All who have selected the same form a topic. An event costs one look-up for its name
 // and one for each length of a prefix, however many topics there are.
-import type { LockName } from '../../ids.ts'
+import type { LockName } from '../../base/ids.ts'
 import type { Selection } from '../../lockfsm/present.ts'
 
 export interface Topic<Member> {

@@ -5,7 +5,7 @@
 //
 // A follower cannot refuse what others have committed, so it goes on appending. What a leader does is in
 // commands/capacities.ts.
-import type { Shortage } from '../../words.ts'
+import type { Shortage } from '../../base/enums.ts'
 import type { Host } from './host.ts'
 import { Reserve } from './reserve.ts'
 import type { Volume } from './reserve.ts'

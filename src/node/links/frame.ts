@@ -3,7 +3,7 @@
 // any of the body is stored, and memory grows with the bytes received, not with the length claimed. A length of zero is
 // refused, too, because a stream of zeros would be an endless series of valid frames.
 import { crc32 } from 'node:zlib'
-import { assert } from '../../assert.ts'
+import { assert } from '../../base/assert.ts'
 
 const headerBytes = 8
 const slabBytes = 64 * 1024

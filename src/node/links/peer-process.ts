@@ -1,8 +1,8 @@
 // What a node knows of the present process of another member, to notice when a whole machine went back to a snapshot
 // with its memory.
 import type { Introduction, LogEnd } from '../../codec/introduction.ts'
-import { asIndex, asTerm } from '../../ids.ts'
-import type { DiskId, ProcessEpoch } from '../../ids.ts'
+import { asIndex, asTerm } from '../../base/ids.ts'
+import type { DiskId, ProcessEpoch } from '../../base/ids.ts'
 
 /** How far a process has said to be: its log had at least this entry in this term. */
 export interface PeerProcess extends LogEnd {

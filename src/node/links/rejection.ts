@@ -1,7 +1,7 @@
 // Why a link is refused, in words for the logs at both of its ends.
 import type { RejectReason } from '../../codec/frame.ts'
 import type { Introduction } from '../../codec/introduction.ts'
-import type { ClusterVersion } from '../../ids.ts'
+import type { ClusterVersion } from '../../base/ids.ts'
 import { hasGoneBack } from './peer-process.ts'
 import type { PeerProcess } from './peer-process.ts'
 

@@ -1,6 +1,6 @@
 // Whether the node that answers at an address is the one that an operator means to add or to move there.
 import type { Description } from '../../codec/member-frame.ts'
-import type { ClusterId, ClusterVersion, DiskId, NodeId } from '../../ids.ts'
+import type { ClusterId, ClusterVersion, DiskId, NodeId } from '../../base/ids.ts'
 
 export interface ExpectedNode {
   readonly member: NodeId

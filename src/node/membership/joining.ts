@@ -2,7 +2,7 @@
 // its own disk. Until then it stores nothing of the cluster, so a wrong address leaves no trace. A node that belongs to
 // a cluster already asks only to learn where the others are, and for as long as it does not know that of all.
 import type { Description } from '../../codec/member-frame.ts'
-import type { ClusterId, DiskId, Index, NodeId } from '../../ids.ts'
+import type { ClusterId, DiskId, Index, NodeId } from '../../base/ids.ts'
 import { memberIn } from '../../raft/configuration.ts'
 import type { FoundingRecord } from '../../storage/founding-store.ts'
 import type { Host, Report } from '../host/host.ts'

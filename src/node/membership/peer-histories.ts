@@ -8,8 +8,8 @@
 // with what it says when a link begins: the reversal has broken all links.
 import type { RejectReason } from '../../codec/frame.ts'
 import type { Introduction } from '../../codec/introduction.ts'
-import { asIndex, asProcessEpoch, asTerm } from '../../ids.ts'
-import type { DiskId, Index, NodeId, ProcessEpoch, Term } from '../../ids.ts'
+import { asIndex, asProcessEpoch, asTerm } from '../../base/ids.ts'
+import type { DiskId, Index, NodeId, ProcessEpoch, Term } from '../../base/ids.ts'
 import type { Message } from '../../raft/message.ts'
 import type { PeerHistory } from '../../storage/log-store.ts'
 import { hasGoneBack, isBehind, unfounded } from '../links/peer-process.ts'

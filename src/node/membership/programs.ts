@@ -5,8 +5,8 @@
 // A member that is out of reach may come back with the program before. The leader does not raise without it; only an
 // operator knows that it is gone for good.
 import type { Introduction, Program } from '../../codec/introduction.ts'
-import type { ClusterVersion, DiskId, NodeId } from '../../ids.ts'
-import { asClusterVersion } from '../../ids.ts'
+import type { ClusterVersion, DiskId, NodeId } from '../../base/ids.ts'
+import { asClusterVersion } from '../../base/ids.ts'
 
 export interface ProgramsSetup {
   readonly self: NodeId

@@ -1,7 +1,7 @@
 // When a learner becomes a voter (thesis §4.2.1). The leader notes its commit index, and looks an election timeout
 // later whether the learner has stored that much. One that has, several times in a row and without losing contact,
 // keeps up and will not hold up commits. One that comes and goes is never promoted (B96).
-import type { Index, NodeId } from '../../ids.ts'
+import type { Index, NodeId } from '../../base/ids.ts'
 import type { Member } from '../../raft/entry.ts'
 import type { Progress } from '../../raft/progress.ts'
 import type { RaftState } from '../../raft/state.ts'

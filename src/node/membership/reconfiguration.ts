@@ -3,7 +3,7 @@
 // answer are no majority, or a scarcer one than they need be. Only answers that come after the request count: a
 // host that has just lost power was heard a moment ago.
 import type { ChangeRefused, ChangeRequest } from '../../codec/member-frame.ts'
-import type { Index, NodeId } from '../../ids.ts'
+import type { Index, NodeId } from '../../base/ids.ts'
 import type { RefuseChange } from '../../raft/effect.ts'
 import type { MemberChange } from '../../raft/input.ts'
 import { whyNotChange } from '../../raft/member-changes.ts'

@@ -2,7 +2,7 @@
 // what a member answered to `--join`, stand in only where it does not: before the founding, without a state, and for
 // addresses until the members first change.
 import type { Introduction } from '../../codec/introduction.ts'
-import type { DiskId, Index, NodeId } from '../../ids.ts'
+import type { DiskId, Index, NodeId } from '../../base/ids.ts'
 import { committedConfiguration, isChanging, memberIn, outgoingConfiguration } from '../../raft/configuration.ts'
 import type { Configuration, Member } from '../../raft/entry.ts'
 import { diskAt } from '../../raft/members.ts'

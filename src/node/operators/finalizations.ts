@@ -1,6 +1,6 @@
 // Requests of operators to raise the cluster to the newest version that its members know, before the leader does so by
 // itself. Any node accepts them, the leader proposes, and every node sees in the log that it is done.
-import type { ClusterVersion, NodeId } from '../../ids.ts'
+import type { ClusterVersion, NodeId } from '../../base/ids.ts'
 import type { MissingProgram } from '../membership/programs.ts'
 
 /** After this time without an answer, the outcome is unknown. */

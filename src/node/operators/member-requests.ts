@@ -4,7 +4,7 @@
 // What may pass by itself is tried again for a while: a node that is still starting, a change of leader, the change of
 // another operator. Repeating a request has no further effect.
 import type { ChangeRefused, ChangeRequest } from '../../codec/member-frame.ts'
-import type { ClusterId, NodeId } from '../../ids.ts'
+import type { ClusterId, NodeId } from '../../base/ids.ts'
 import { usedBytes } from '../../lockfsm/state/footprint.ts'
 import type { LockState } from '../../lockfsm/state/state.ts'
 import { since } from '../../lockfsm/state/version.ts'

@@ -1,6 +1,6 @@
 // Says in the log what no single event tells: that this node has lost the majority, that it has it again, that the
 // others do not find it, and that its disk is slow.
-import type { NodeId } from '../../ids.ts'
+import type { NodeId } from '../../base/ids.ts'
 import type { RaftDriver } from '../core/raft-driver.ts'
 import type { Host } from '../host/host.ts'
 import type { Peers } from '../links/peers.ts'

@@ -1,6 +1,6 @@
 // Calls that ask for another leader. They are settled as soon as this node hears of a new leader, whatever caused the
 // change. Only the waiting happens here; the core transfers the leadership.
-import type { NodeId } from '../../ids.ts'
+import type { NodeId } from '../../base/ids.ts'
 
 /** How long a call waits for a leader to ask, and for the other one to take over. */
 export const transferWaitMs = 3000

@@ -1,7 +1,7 @@
 // Hosts in network namespaces, with TLS between their nodes, and the operator who makes members of them.
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { assert } from '../../../src/assert.ts'
+import { assert } from '../../../src/base/assert.ts'
 import { call } from '../../support/processes/http-client.ts'
 import type { HttpAnswer } from '../../support/processes/http-client.ts'
 import { until } from '../../support/processes/process-cluster.ts'

@@ -6,7 +6,7 @@ import type { Right } from '../../../src/access/rights.ts'
 import { demandNeeds } from '../../../src/http/access/needs.ts'
 import { eventually } from '../calling.ts'
 import type { Asked } from '../calling.ts'
-import { LineClient } from '../many-calls/line-client.ts'
+import { LineClient } from '../mux/line-client.ts'
 import { startGuarded } from './guarded.ts'
 
 interface Schema {

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { createKey } from '../../../src/access/keys.ts'
 import { acquire, isProblem, openSession, tokenOf } from '../calling.ts'
-import { acquire as acquireLine, LineClient } from '../many-calls/line-client.ts'
+import { acquire as acquireLine, LineClient } from '../mux/line-client.ts'
 import { serve } from '../one-member.ts'
 import { startGuarded } from './guarded.ts'
 

@@ -4,7 +4,7 @@ import type { AccessFile, IdentityEntry } from '../../../src/access/access-file.
 import { Access } from '../../../src/access/access.ts'
 import type { AccessMode } from '../../../src/access/flags.ts'
 import { createKey } from '../../../src/access/keys.ts'
-import type { Act } from '../../../src/http/access/audit.ts'
+import type { Act } from '../../../src/service/auth/audit.ts'
 import type { ServerSetup } from '../../../src/http/server.ts'
 import { ask, eventually, lockPath } from '../calling.ts'
 import type { Asked } from '../calling.ts'

@@ -5,7 +5,7 @@ import type { IncomingMessage } from 'node:http'
 import { listenersMax } from '../../../src/node/events/feed.ts'
 import { Ear, Station } from '../../node/events/station.ts'
 import { acquire, ask, eventually, get, isProblem, lockPath, post, release, tokenOf } from '../calling.ts'
-import { LineClient } from '../many-calls/line-client.ts'
+import { LineClient } from '../mux/line-client.ts'
 import { serveReplica, startOneMember } from '../one-member.ts'
 import { listen } from '../raw-connection.ts'
 

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { asClusterVersion } from '../../../src/ids.ts'
+import { asClusterVersion } from '../../../src/base/ids.ts'
 import { acquire, ask, get, isProblem, lockPath, openSession, post, tokenOf } from '../calling.ts'
 import { startOneMember } from '../one-member.ts'
 

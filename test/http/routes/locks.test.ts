@@ -1,6 +1,6 @@
 import t from 'tap'
 import { acquire, ask, eventually, get, isProblem, lockPath, openSession, post, release, tokenOf } from '../calling.ts'
-import { asIndex } from '../../../src/ids.ts'
+import { asIndex } from '../../../src/base/ids.ts'
 import { createState, defaultLimits } from '../../../src/lockfsm/state/state.ts'
 import { serveReplica, startOneMember } from '../one-member.ts'
 

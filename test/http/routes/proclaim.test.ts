@@ -1,5 +1,5 @@
 import t from 'tap'
-import { asClusterVersion } from '../../../src/ids.ts'
+import { asClusterVersion } from '../../../src/base/ids.ts'
 import { createState, defaultLimits } from '../../../src/lockfsm/state/state.ts'
 import { acquire, get, isProblem, lockPath, post, tokenOf } from '../calling.ts'
 import { serveReplica, startOneMember } from '../one-member.ts'

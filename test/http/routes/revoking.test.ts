@@ -1,8 +1,8 @@
 import t from 'tap'
-import { asClusterVersion } from '../../../src/ids.ts'
+import { asClusterVersion } from '../../../src/base/ids.ts'
 import { startGuarded } from '../access/guarded.ts'
 import { acquire, ask, get, isProblem, lockPath, openSession, post, tokenOf } from '../calling.ts'
-import { LineClient } from '../many-calls/line-client.ts'
+import { LineClient } from '../mux/line-client.ts'
 import { startOneMember } from '../one-member.ts'
 
 const member = await startOneMember()

@@ -1,13 +1,13 @@
 // What the API says of versions: the programs of the members, the version of the cluster, and what an operator who ends
 // an upgrade is told.
 import t from 'tap'
-import { asNodeId, asClusterVersion } from '../../../src/ids.ts'
+import { asNodeId, asClusterVersion } from '../../../src/base/ids.ts'
 import { createState, defaultLimits } from '../../../src/lockfsm/state/state.ts'
 import { newestClusterVersion } from '../../../src/lockfsm/state/version.ts'
 import type { FinalizeCall, FinalizeResult } from '../../../src/node/operators/finalizations.ts'
 import { acquire, ask, eventually, get, isProblem, post, release, tokenOf } from '../calling.ts'
 import { serveReplica, startOneMember } from '../one-member.ts'
-import type { ErrorCode } from '../../../src/http/errors.ts'
+import type { ErrorCode } from '../../../src/api/errors.ts'
 
 t.test('a new cluster of new programs has the newest version, and there is nothing to finalize', async (t) => {
   const member = await startOneMember()

@@ -5,7 +5,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import t from 'tap'
 import { fc } from '../../support/fast-check.ts'
-import { asClusterTime } from '../../../src/ids.ts'
+import { asClusterTime } from '../../../src/base/ids.ts'
 import { apply } from '../../../src/lockfsm/apply.ts'
 import type { TableEntry } from '../../../src/lockfsm/apply.ts'
 import { nextDeadline } from '../../../src/lockfsm/rules/expiry.ts'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { asClusterTime, asSequence } from '../../../src/ids.ts'
+import { asClusterTime, asSequence } from '../../../src/base/ids.ts'
 import { changedCount, takeDelta } from '../../../src/lockfsm/checkpoint/delta.ts'
 import { checkState } from '../../../src/lockfsm/invariants.ts'
 import { beginLoading, finishLoading, loadRecord } from '../../../src/lockfsm/checkpoint/load.ts'

@@ -2,7 +2,7 @@
 // must have the same records, because they compare digests (S7).
 import t from 'tap'
 import { fc } from '../../support/fast-check.ts'
-import { asClusterTime, asSessionId, asToken } from '../../../src/ids.ts'
+import { asClusterTime, asSessionId, asToken } from '../../../src/base/ids.ts'
 import { apply } from '../../../src/lockfsm/apply.ts'
 import type { TableEntry } from '../../../src/lockfsm/apply.ts'
 import { checkState } from '../../../src/lockfsm/invariants.ts'

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { fc } from '../../support/fast-check.ts'
-import { asClusterTime, asSequence } from '../../../src/ids.ts'
+import { asClusterTime, asSequence } from '../../../src/base/ids.ts'
 import { createDeadlines, firstDue, schedule, unschedule } from '../../../src/lockfsm/collections/deadlines.ts'
 import type { Deadlines, Timed } from '../../../src/lockfsm/collections/deadlines.ts'
 

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { fc } from '../../support/fast-check.ts'
-import { asRequestId } from '../../../src/ids.ts'
+import { asRequestId } from '../../../src/base/ids.ts'
 import {
   bucketsKnowing,
   clearBucket,

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { fc } from '../../support/fast-check.ts'
-import { asClusterTime, asLockName, asRequestId, asSessionId, asToken } from '../../../src/ids.ts'
+import { asClusterTime, asLockName, asRequestId, asSessionId, asToken } from '../../../src/base/ids.ts'
 import {
   bucketNumber,
   createRemembered,

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { asClusterTime, asNodeId, asProcessEpoch } from '../../../src/ids.ts'
+import { asClusterTime, asNodeId, asProcessEpoch } from '../../../src/base/ids.ts'
 import { durationMs } from '../../../src/lockfsm/rules/admission.ts'
 import { Table, openSession, sortedRecords } from '../table.ts'
 

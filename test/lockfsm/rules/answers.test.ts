@@ -1,6 +1,6 @@
 import t from 'tap'
 import { fc } from '../../support/fast-check.ts'
-import { asClusterTime } from '../../../src/ids.ts'
+import { asClusterTime } from '../../../src/base/ids.ts'
 import { validForMs } from '../../../src/lockfsm/rules/answers.ts'
 import { Table } from '../table.ts'
 

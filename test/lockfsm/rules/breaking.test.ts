@@ -1,5 +1,5 @@
 import t from 'tap'
-import { asLockName, asToken } from '../../../src/ids.ts'
+import { asLockName, asToken } from '../../../src/base/ids.ts'
 import type { Result } from '../../../src/lockfsm/state/outcome.ts'
 import { Table } from '../table.ts'
 

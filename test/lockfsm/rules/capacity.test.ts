@@ -1,5 +1,5 @@
 import t from 'tap'
-import { asNodeId } from '../../../src/ids.ts'
+import { asNodeId } from '../../../src/base/ids.ts'
 import { diskReplaced } from '../../../src/lockfsm/rules/epochs.ts'
 import { nextDeadline } from '../../../src/lockfsm/rules/expiry.ts'
 import { usedBytes } from '../../../src/lockfsm/state/footprint.ts'

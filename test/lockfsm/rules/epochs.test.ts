@@ -1,6 +1,6 @@
 import { fc } from '../../support/fast-check.ts'
 import t from 'tap'
-import { asNodeId, asRequestId, asProcessEpoch } from '../../../src/ids.ts'
+import { asNodeId, asRequestId, asProcessEpoch } from '../../../src/base/ids.ts'
 import { diskReplaced, epochOf } from '../../../src/lockfsm/rules/epochs.ts'
 import { Table } from '../table.ts'
 

@@ -1,6 +1,6 @@
 import t from 'tap'
-import { asClusterTime, asRequestId, asToken } from '../../../src/ids.ts'
-import type { RequestId } from '../../../src/ids.ts'
+import { asClusterTime, asRequestId, asToken } from '../../../src/base/ids.ts'
+import type { RequestId } from '../../../src/base/ids.ts'
 import type { NumberedCommand } from '../../../src/lockfsm/state/command.ts'
 import type { Result } from '../../../src/lockfsm/state/outcome.ts'
 import { nextDeadline } from '../../../src/lockfsm/rules/expiry.ts'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { asSessionId } from '../../../src/ids.ts'
+import { asSessionId } from '../../../src/base/ids.ts'
 import { Table } from '../table.ts'
 
 const day = 86_400_000

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { asNodeId, asProcessEpoch } from '../../../src/ids.ts'
+import { asNodeId, asProcessEpoch } from '../../../src/base/ids.ts'
 import { outcomeAfterSnapshot } from '../../../src/lockfsm/rules/outcome-after-snapshot.ts'
 import type { Command } from '../../../src/lockfsm/state/command.ts'
 import type { LockState } from '../../../src/lockfsm/state/state.ts'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { asLockName, asSessionId } from '../../../src/ids.ts'
+import { asLockName, asSessionId } from '../../../src/base/ids.ts'
 import { toRecords } from '../../../src/lockfsm/state/records.ts'
 import { ownerless, usedBy, viewLock } from '../../../src/lockfsm/views.ts'
 import { openSession, Table } from '../table.ts'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { asToken } from '../../../src/ids.ts'
+import { asToken } from '../../../src/base/ids.ts'
 import { viewLock } from '../../../src/lockfsm/views.ts'
 import { lockNamed, Table } from '../table.ts'
 import { eventsOf } from '../mirror.ts'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { asLockName, asSessionId, asToken } from '../../../src/ids.ts'
+import { asLockName, asSessionId, asToken } from '../../../src/base/ids.ts'
 import { takenListedMax } from '../../../src/lockfsm/rules/taken-grants.ts'
 import type { Result } from '../../../src/lockfsm/state/outcome.ts'
 import { since } from '../../../src/lockfsm/state/version.ts'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { asLockName, asToken } from '../../../src/ids.ts'
+import { asLockName, asToken } from '../../../src/base/ids.ts'
 import { listJobs, viewJob } from '../../../src/lockfsm/job-views.ts'
 import { nextDeadline } from '../../../src/lockfsm/rules/expiry.ts'
 import { jobsMax, runsKept } from '../../../src/lockfsm/state/jobs.ts'

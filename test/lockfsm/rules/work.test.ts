@@ -1,7 +1,7 @@
 // Each kind of work that can exceed an entry, with a budget of ten records per phase.
 import t from 'tap'
 import type { Test } from 'tap'
-import { asToken } from '../../../src/ids.ts'
+import { asToken } from '../../../src/base/ids.ts'
 import { viewJob } from '../../../src/lockfsm/job-views.ts'
 import { nextDeadline } from '../../../src/lockfsm/rules/expiry.ts'
 import { outcomeAfterSnapshot } from '../../../src/lockfsm/rules/outcome-after-snapshot.ts'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { asClusterTime } from '../../../src/ids.ts'
+import { asClusterTime } from '../../../src/base/ids.ts'
 import { changeRequest, changeSession } from '../../../src/lockfsm/state/changes.ts'
 import {
   grantEnding,

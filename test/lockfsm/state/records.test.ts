@@ -1,5 +1,5 @@
 import t from 'tap'
-import { asClusterTime } from '../../../src/ids.ts'
+import { asClusterTime } from '../../../src/base/ids.ts'
 import { nextDeadline } from '../../../src/lockfsm/rules/expiry.ts'
 import { checkState } from '../../../src/lockfsm/invariants.ts'
 import { fromRecords } from '../../../src/lockfsm/checkpoint/load.ts'

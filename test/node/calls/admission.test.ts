@@ -1,5 +1,5 @@
 import t from 'tap'
-import { asLockName, asRequestId, asSessionId, asToken } from '../../../src/ids.ts'
+import { asLockName, asRequestId, asSessionId, asToken } from '../../../src/base/ids.ts'
 import { refusalOf } from '../../../src/node/calls/admission.ts'
 import type { UnstampedCommand } from '../../../src/node/commands/submission.ts'
 import { defaultTerms } from '../../../src/lockfsm/state/terms.ts'

@@ -1,7 +1,7 @@
 // Thousands of calls whose outcomes arrive in one turn of the node. That happens when one entry ends a session that
 // held the locks for which all of them wait.
 import t from 'tap'
-import { asIndex, asLockName, asRequestId, asSequence, asSessionId, asToken } from '../../../src/ids.ts'
+import { asIndex, asLockName, asRequestId, asSequence, asSessionId, asToken } from '../../../src/base/ids.ts'
 import type { Granted } from '../../../src/lockfsm/state/outcome.ts'
 import { Calls } from '../../../src/node/calls/calls.ts'
 import type { CommandResult, Submission } from '../../../src/node/commands/submission.ts'

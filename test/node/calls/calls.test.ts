@@ -1,5 +1,13 @@
 import t from 'tap'
-import { asClusterTime, asIndex, asLockName, asRequestId, asSequence, asSessionId, asToken } from '../../../src/ids.ts'
+import {
+  asClusterTime,
+  asIndex,
+  asLockName,
+  asRequestId,
+  asSequence,
+  asSessionId,
+  asToken,
+} from '../../../src/base/ids.ts'
 import type { Command, WithdrawnAttempt } from '../../../src/lockfsm/state/command.ts'
 import type { Granted, Result } from '../../../src/lockfsm/state/outcome.ts'
 import { Calls } from '../../../src/node/calls/calls.ts'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { asIndex } from '../../../src/ids.ts'
+import { asIndex } from '../../../src/base/ids.ts'
 import { ReadRounds } from '../../../src/node/calls/read-rounds.ts'
 import { AnswerQueue } from '../../../src/node/calls/answer-queue.ts'
 

@@ -2,7 +2,7 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fc } from '../../support/fast-check.ts'
 import t from 'tap'
-import { asClusterId, asClusterTime, asDiskId, asIndex, asNodeId, asSequence, asToken } from '../../../src/ids.ts'
+import { asClusterId, asClusterTime, asDiskId, asIndex, asNodeId, asSequence, asToken } from '../../../src/base/ids.ts'
 import { defaultLimits } from '../../../src/lockfsm/state/state.ts'
 import {
   countedFrom,

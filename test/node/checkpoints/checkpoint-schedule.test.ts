@@ -1,5 +1,5 @@
 import t from 'tap'
-import { asClusterTime, asIndex, asTerm } from '../../../src/ids.ts'
+import { asClusterTime, asIndex, asTerm } from '../../../src/base/ids.ts'
 import { CheckpointSchedule } from '../../../src/node/checkpoints/checkpoint-schedule.ts'
 import type { CheckpointLimits } from '../../../src/node/checkpoints/checkpoint-schedule.ts'
 import type { Entry } from '../../../src/raft/entry.ts'

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { createDigestBuilder } from '../../../src/codec/digest.ts'
 import { hashRecord, voidKeys } from '../../../src/codec/record.ts'
-import { asClusterTime, asDiskId, asIndex, asNodeId, asProcessEpoch, asTerm } from '../../../src/ids.ts'
+import { asClusterTime, asDiskId, asIndex, asNodeId, asProcessEpoch, asTerm } from '../../../src/base/ids.ts'
 import { defaultLimits } from '../../../src/lockfsm/state/state.ts'
 import type { LockState } from '../../../src/lockfsm/state/state.ts'
 import { replaceState } from '../../../src/lockfsm/checkpoint/load.ts'

@@ -1,6 +1,6 @@
 import t from 'tap'
-import { asDigest, asIndex, asNodeId } from '../../../src/ids.ts'
-import type { NodeId } from '../../../src/ids.ts'
+import { asDigest, asIndex, asNodeId } from '../../../src/base/ids.ts'
+import type { NodeId } from '../../../src/base/ids.ts'
 import { Digests } from '../../../src/node/checkpoints/digests.ts'
 import type { Divergence } from '../../../src/node/checkpoints/digests.ts'
 import { foundedWith } from '../../support/raft/founding.ts'

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { hashRecord, voidKeys } from '../../../src/codec/record.ts'
-import { asClusterVersion, asDigest } from '../../../src/ids.ts'
+import { asClusterVersion, asDigest } from '../../../src/base/ids.ts'
 import { defaultLimits } from '../../../src/lockfsm/state/state.ts'
 import { newestClusterVersion } from '../../../src/lockfsm/state/version.ts'
 import { LoadingState, loadState } from '../../../src/node/checkpoints/loading-state.ts'

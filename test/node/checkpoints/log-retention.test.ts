@@ -1,6 +1,6 @@
 import { fc } from '../../support/fast-check.ts'
 import t from 'tap'
-import { asIndex } from '../../../src/ids.ts'
+import { asIndex } from '../../../src/base/ids.ts'
 import { LogRetention } from '../../../src/node/checkpoints/log-retention.ts'
 import type { LogRetentionOptions } from '../../../src/node/checkpoints/log-retention.ts'
 

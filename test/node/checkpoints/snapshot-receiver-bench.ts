@@ -1,7 +1,7 @@
 // A receiver of snapshots, whose writes to disk and log complete when the test says so.
 import { hashRecord, voidKeys } from '../../../src/codec/record.ts'
 import type { SnapshotReply } from '../../../src/codec/snapshot-frame.ts'
-import { asClusterId, asIndex, asNodeId, asTerm } from '../../../src/ids.ts'
+import { asClusterId, asIndex, asNodeId, asTerm } from '../../../src/base/ids.ts'
 import { defaultLimits } from '../../../src/lockfsm/state/state.ts'
 import { LoadingState } from '../../../src/node/checkpoints/loading-state.ts'
 import { SnapshotReceiver } from '../../../src/node/checkpoints/snapshot-receiver.ts'

@@ -1,7 +1,7 @@
 // How a snapshot is received, and how one that does not match its checkpoint is refused.
 import t from 'tap'
 import { encodeRecord } from '../../../src/codec/record.ts'
-import { asClusterId, asDigest } from '../../../src/ids.ts'
+import { asClusterId, asDigest } from '../../../src/base/ids.ts'
 import { toRecords } from '../../../src/lockfsm/state/records.ts'
 import type { Checkpoint, RecordBytes } from '../../../src/storage/state-store.ts'
 import { checkpointOf, hold, lockTable, textOf } from '../lock-tables.ts'

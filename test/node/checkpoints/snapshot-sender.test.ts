@@ -1,6 +1,6 @@
 import t from 'tap'
-import { asClusterId, asClusterTime, asDigest, asIndex, asNodeId, asTerm } from '../../../src/ids.ts'
-import type { Index } from '../../../src/ids.ts'
+import { asClusterId, asClusterTime, asDigest, asIndex, asNodeId, asTerm } from '../../../src/base/ids.ts'
+import type { Index } from '../../../src/base/ids.ts'
 import type { SnapshotFrame, SnapshotReply } from '../../../src/codec/snapshot-frame.ts'
 import { SnapshotSender } from '../../../src/node/checkpoints/snapshot-sender.ts'
 import type { RecordBytes, StateStore, StateView } from '../../../src/storage/state-store.ts'

@@ -9,7 +9,7 @@ import {
   asProcessEpoch,
   asSessionId,
   asToken,
-} from '../../../src/ids.ts'
+} from '../../../src/base/ids.ts'
 import type { Acquire, Command } from '../../../src/lockfsm/state/command.ts'
 import type { Result } from '../../../src/lockfsm/state/outcome.ts'
 import { defaultTerms } from '../../../src/lockfsm/state/terms.ts'

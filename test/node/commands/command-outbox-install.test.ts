@@ -1,6 +1,6 @@
 // H19: what a snapshot means for the commands of the node that installs it.
 import t from 'tap'
-import { asIndex, asLockName, asRequestId, asSequence, asToken } from '../../../src/ids.ts'
+import { asIndex, asLockName, asRequestId, asSequence, asToken } from '../../../src/base/ids.ts'
 import type { Granted } from '../../../src/lockfsm/state/outcome.ts'
 import { acquire, Bench, session } from './command-outbox-bench.ts'
 

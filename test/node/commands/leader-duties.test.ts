@@ -1,5 +1,5 @@
 import t from 'tap'
-import { assert } from '../../../src/assert.ts'
+import { assert } from '../../../src/base/assert.ts'
 import {
   asClusterTime,
   asClusterVersion,
@@ -11,8 +11,8 @@ import {
   asProcessEpoch,
   asTerm,
   asToken,
-} from '../../../src/ids.ts'
-import type { ClusterVersion, NodeId, WriteNumber } from '../../../src/ids.ts'
+} from '../../../src/base/ids.ts'
+import type { ClusterVersion, NodeId, WriteNumber } from '../../../src/base/ids.ts'
 import { encodeCommand } from '../../../src/codec/command.ts'
 import { apply } from '../../../src/lockfsm/apply.ts'
 import type { Command } from '../../../src/lockfsm/state/command.ts'

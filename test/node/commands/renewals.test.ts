@@ -1,5 +1,5 @@
 import t from 'tap'
-import { asIndex, asSessionId } from '../../../src/ids.ts'
+import { asIndex, asSessionId } from '../../../src/base/ids.ts'
 import type { SessionRenewal } from '../../../src/lockfsm/state/command.ts'
 import type { SessionRenewed } from '../../../src/lockfsm/state/outcome.ts'
 import type { CommandResult, Submission, Submitted } from '../../../src/node/commands/submission.ts'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { asIndex, asRequestId } from '../../../src/ids.ts'
+import { asIndex, asRequestId } from '../../../src/base/ids.ts'
 import type { WithdrawnAttempt } from '../../../src/lockfsm/state/command.ts'
 import type { Submission } from '../../../src/node/commands/submission.ts'
 import { Withdrawals } from '../../../src/node/commands/withdrawals.ts'

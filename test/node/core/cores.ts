@@ -1,6 +1,6 @@
 // A core for tests of the parts around it. Its memory disk completes everything in the same turn.
-import { asClusterTime, asIndex, asNodeId, asProcessEpoch, asTerm } from '../../../src/ids.ts'
-import type { NodeId, WriteNumber } from '../../../src/ids.ts'
+import { asClusterTime, asIndex, asNodeId, asProcessEpoch, asTerm } from '../../../src/base/ids.ts'
+import type { NodeId, WriteNumber } from '../../../src/base/ids.ts'
 import { RaftDriver } from '../../../src/node/core/raft-driver.ts'
 import type { RaftDriverEvents } from '../../../src/node/core/raft-driver.ts'
 import { DiskWriter } from '../../../src/node/core/disk-writer.ts'

@@ -9,7 +9,7 @@ import {
   asProcessEpoch,
   asTerm,
   firstClusterVersion,
-} from '../../../src/ids.ts'
+} from '../../../src/base/ids.ts'
 import { DiskWriter, mergeWrites } from '../../../src/node/core/disk-writer.ts'
 import type { Persist } from '../../../src/raft/effect.ts'
 import type { Entry } from '../../../src/raft/entry.ts'

@@ -1,6 +1,6 @@
 import t from 'tap'
-import { asClusterTime, asDiskId, asIndex, asNodeId, asProcessEpoch, asTerm } from '../../../src/ids.ts'
-import type { WriteNumber } from '../../../src/ids.ts'
+import { asClusterTime, asDiskId, asIndex, asNodeId, asProcessEpoch, asTerm } from '../../../src/base/ids.ts'
+import type { WriteNumber } from '../../../src/base/ids.ts'
 import { RaftDriver } from '../../../src/node/core/raft-driver.ts'
 import type { RaftDriverEvents } from '../../../src/node/core/raft-driver.ts'
 import { DiskWriter } from '../../../src/node/core/disk-writer.ts'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { asIndex, asNodeId } from '../../../src/ids.ts'
+import { asIndex, asNodeId } from '../../../src/base/ids.ts'
 import { ThriftySender } from '../../../src/node/core/thrifty-sender.ts'
 import type { Effect } from '../../../src/raft/effect.ts'
 import type { RaftOptions } from '../../../src/raft/options.ts'

@@ -1,5 +1,5 @@
 // A lock table with its feed of events, on a clock that the test moves, and listeners that note what they are sent.
-import { asIndex } from '../../../src/ids.ts'
+import { asIndex } from '../../../src/base/ids.ts'
 import { replaceState, fromRecords } from '../../../src/lockfsm/checkpoint/load.ts'
 import type { NumberedCommand } from '../../../src/lockfsm/state/command.ts'
 import { toRecords } from '../../../src/lockfsm/state/records.ts'

@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { connect } from 'node:net'
 import t, { type Test } from 'tap'
-import { asNodeId } from '../../../src/ids.ts'
+import { asNodeId } from '../../../src/base/ids.ts'
 import type { Report } from '../../../src/node/host/host.ts'
 import { createTcpWire, type TcpWire } from '../../../src/node/links/tcp.ts'
 import type { Link, LinkClosed } from '../../../src/node/links/wire.ts'

@@ -1,8 +1,8 @@
 // The links of a node to the other members, without the node, and what is heard over them.
 import type { RejectReason } from '../../../src/codec/frame.ts'
 import { FormatError } from '../../../src/codec/packr.ts'
-import { asNodeId, firstClusterVersion } from '../../../src/ids.ts'
-import type { NodeId } from '../../../src/ids.ts'
+import { asNodeId, firstClusterVersion } from '../../../src/base/ids.ts'
+import type { NodeId } from '../../../src/base/ids.ts'
 import { Peers } from '../../../src/node/links/peers.ts'
 import { Roster } from '../../../src/node/membership/roster.ts'
 import { addressesOf, FakeWire } from '../../support/node/fake-wire.ts'

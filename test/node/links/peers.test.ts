@@ -1,6 +1,6 @@
 import t from 'tap'
 import type { Frame } from '../../../src/codec/frame.ts'
-import { asNodeId } from '../../../src/ids.ts'
+import { asNodeId } from '../../../src/base/ids.ts'
 import type { FakeLink } from '../../support/node/fake-wire.ts'
 import { introduce } from '../membership/introduce.ts'
 import { Bench, n2, n3, self } from './peers-bench.ts'

@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { connect, createServer, type Socket } from 'node:net'
 import t, { type Test } from 'tap'
 import { spawnForTest } from '../../support/processes/end-with-test.ts'
-import { asNodeId } from '../../../src/ids.ts'
+import { asNodeId } from '../../../src/base/ids.ts'
 import { createTcpWire, type TcpOptions, type TcpWire } from '../../../src/node/links/tcp.ts'
 import type { Link, LinkHandlers } from '../../../src/node/links/wire.ts'
 

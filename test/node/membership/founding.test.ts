@@ -12,8 +12,8 @@ import {
   asSequence,
   asTerm,
   asToken,
-} from '../../../src/ids.ts'
-import type { NodeId } from '../../../src/ids.ts'
+} from '../../../src/base/ids.ts'
+import type { NodeId } from '../../../src/base/ids.ts'
 import { Founding } from '../../../src/node/membership/founding.ts'
 import type { Restorable } from '../../../src/node/membership/restore.ts'
 import type { FoundingRecord } from '../../../src/storage/founding-store.ts'

@@ -1,8 +1,8 @@
 // Introductions of the members of a founded cluster of three.
 import { firstProgram, protocolVersion } from '../../../src/codec/introduction.ts'
 import type { Introduction } from '../../../src/codec/introduction.ts'
-import { asClusterId, asDiskId, asIndex, asProcessEpoch, asTerm } from '../../../src/ids.ts'
-import type { DiskId, NodeId } from '../../../src/ids.ts'
+import { asClusterId, asDiskId, asIndex, asProcessEpoch, asTerm } from '../../../src/base/ids.ts'
+import type { DiskId, NodeId } from '../../../src/base/ids.ts'
 
 export function introduce(node: NodeId, { epoch = 1, diskId = 'i' } = {}): Introduction {
   const [clusterId, record] = [asClusterId('c'.repeat(32)), null]

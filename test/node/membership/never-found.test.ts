@@ -1,5 +1,5 @@
 import t from 'tap'
-import { asDiskId, asNodeId } from '../../../src/ids.ts'
+import { asDiskId, asNodeId } from '../../../src/base/ids.ts'
 import { Founding } from '../../../src/node/membership/founding.ts'
 
 t.test('H27 an empty disk that must never found a cluster stores no founding record', async (t) => {

@@ -1,7 +1,7 @@
 import t from 'tap'
 import type { Introduction } from '../../../src/codec/introduction.ts'
 import { firstProgram, protocolVersion } from '../../../src/codec/introduction.ts'
-import { asDiskId, asIndex, asNodeId, asProcessEpoch, asTerm } from '../../../src/ids.ts'
+import { asDiskId, asIndex, asNodeId, asProcessEpoch, asTerm } from '../../../src/base/ids.ts'
 import { PeerHistories } from '../../../src/node/membership/peer-histories.ts'
 import type { Message } from '../../../src/raft/message.ts'
 import type { PeerHistory } from '../../../src/storage/log-store.ts'

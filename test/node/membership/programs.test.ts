@@ -2,8 +2,8 @@
 import t from 'tap'
 import { firstProgram } from '../../../src/codec/introduction.ts'
 import type { Program } from '../../../src/codec/introduction.ts'
-import { asClusterVersion, asNodeId, firstClusterVersion } from '../../../src/ids.ts'
-import type { NodeId } from '../../../src/ids.ts'
+import { asClusterVersion, asNodeId, firstClusterVersion } from '../../../src/base/ids.ts'
+import type { NodeId } from '../../../src/base/ids.ts'
 import { Programs } from '../../../src/node/membership/programs.ts'
 import { introduce } from './introduce.ts'
 

@@ -1,6 +1,6 @@
 import t from 'tap'
-import { asClusterVersion, asDiskId, asNodeId } from '../../../src/ids.ts'
-import type { NodeId } from '../../../src/ids.ts'
+import { asClusterVersion, asDiskId, asNodeId } from '../../../src/base/ids.ts'
+import type { NodeId } from '../../../src/base/ids.ts'
 import { Administration } from '../../../src/node/operators/administration.ts'
 import { replaceWaitMs } from '../../../src/node/operators/replacements.ts'
 import { transferWaitMs } from '../../../src/node/operators/transfers.ts'

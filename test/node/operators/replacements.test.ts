@@ -1,7 +1,7 @@
 import t from 'tap'
 import type { ReplaceRefusal } from '../../../src/codec/frame.ts'
-import { asDiskId, asNodeId } from '../../../src/ids.ts'
-import type { NodeId } from '../../../src/ids.ts'
+import { asDiskId, asNodeId } from '../../../src/base/ids.ts'
+import type { NodeId } from '../../../src/base/ids.ts'
 import { Replacements, replaceWaitMs } from '../../../src/node/operators/replacements.ts'
 
 const [n1, n2, n3] = [asNodeId('n1'), asNodeId('n2'), asNodeId('n3')]

@@ -1,7 +1,7 @@
 // Calls that ask for another leader. They are sent to the current leader, and settled when a new one is known.
 import t from 'tap'
-import { asNodeId } from '../../../src/ids.ts'
-import type { NodeId } from '../../../src/ids.ts'
+import { asNodeId } from '../../../src/base/ids.ts'
+import type { NodeId } from '../../../src/base/ids.ts'
 import { Transfers } from '../../../src/node/operators/transfers.ts'
 
 const [first, second, third] = [asNodeId('n1'), asNodeId('n2'), asNodeId('n3')]

@@ -1,8 +1,8 @@
 // S1, S2: who counts on which lock, by what its client says, beside what the nodes have in their tables.
-import { assert } from '../../../src/assert.ts'
+import { assert } from '../../../src/base/assert.ts'
 import { isRevocation } from '../../../src/client/shared/endings.ts'
 import type { Lock } from '../../../src/client/shared/types.ts'
-import { asLockName } from '../../../src/ids.ts'
+import { asLockName } from '../../../src/base/ids.ts'
 import { viewLock } from '../../../src/lockfsm/views.ts'
 import type { Replica } from '../../../src/node/replica.ts'
 import type { Member } from '../../../src/testing/member.ts'

@@ -1,7 +1,7 @@
 // The nodes of a world: the real ones with their HTTP servers, as holdfast/testing runs them. Here they can also be
 // paused, and cut off from clients.
-import { asNodeId } from '../../../src/ids.ts'
-import type { NodeId } from '../../../src/ids.ts'
+import { asNodeId } from '../../../src/base/ids.ts'
+import type { NodeId } from '../../../src/base/ids.ts'
 import { defaultRaftOptions } from '../../../src/raft/options.ts'
 import type { Chance } from '../../../src/testing/chance.ts'
 import { Member } from '../../../src/testing/member.ts'

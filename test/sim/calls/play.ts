@@ -1,10 +1,10 @@
 // One world with connections that carry many calls: real nodes with their HTTP servers, real clients, and streams of
 // bytes between them that break at any byte. After a while everything heals, the programs finish, and nothing may be
 // left in the lock table of those who have closed their clients.
-import { assert } from '../../../src/assert.ts'
+import { assert } from '../../../src/base/assert.ts'
 import { listLocks } from '../../../src/lockfsm/search-views.ts'
 import { listSessions, viewLock } from '../../../src/lockfsm/views.ts'
-import { asLockName } from '../../../src/ids.ts'
+import { asLockName } from '../../../src/base/ids.ts'
 import { createSeededChance } from '../../../src/testing/chance.ts'
 import type { Member } from '../../../src/testing/member.ts'
 import { VirtualTime } from '../../../src/testing/virtual-time.ts'

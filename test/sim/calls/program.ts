@@ -1,5 +1,5 @@
 // A process with a client, from its start to its end: the client's own code on this world's clock and connections.
-import { assert } from '../../../src/assert.ts'
+import { assert } from '../../../src/base/assert.ts'
 import { exchangeAlone, ExchangeError } from '../../../src/client/calls/exchange.ts'
 import type { ExchangeAnswer, ExchangeRequest } from '../../../src/client/calls/exchange.ts'
 import { Exchanges } from '../../../src/client/calls/exchanges.ts'

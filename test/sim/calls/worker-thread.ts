@@ -1,6 +1,6 @@
 // One of the threads that play seeds of worlds with connections for many calls (runner/workers.ts).
 import { parentPort, workerData } from 'node:worker_threads'
-import { assert } from '../../../src/assert.ts'
+import { assert } from '../../../src/base/assert.ts'
 import type { PlayOptions, Verdict } from '../runner/workers.ts'
 import { CallsSeedFailed, playCalls } from './play.ts'
 import type { CallsRun } from './play.ts'

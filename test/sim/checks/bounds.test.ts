@@ -1,7 +1,7 @@
 // Memory and logs that exceed their bounds, each shown to the check once, and a settled cluster that does not.
 import t from 'tap'
-import { assert } from '../../../src/assert.ts'
-import { asIndex } from '../../../src/ids.ts'
+import { assert } from '../../../src/base/assert.ts'
+import { asIndex } from '../../../src/base/ids.ts'
 import type { RaftState } from '../../../src/raft/state.ts'
 import { eager, scene, work } from '../histories/scene.ts'
 import type { Machine } from '../machines/machine.ts'

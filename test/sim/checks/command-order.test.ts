@@ -1,7 +1,7 @@
 // Commands of one node on their way into the log: in order, passed over for a reason, and reordered.
 import t from 'tap'
 import { encodeCommand } from '../../../src/codec/command.ts'
-import { asNodeId, asProcessEpoch } from '../../../src/ids.ts'
+import { asNodeId, asProcessEpoch } from '../../../src/base/ids.ts'
 import type { NumberedCommand } from '../../../src/lockfsm/state/command.ts'
 import { CommandOrderChecks } from './command-order.ts'
 import { openSession } from '../../lockfsm/table.ts'

@@ -2,7 +2,7 @@
 // arrives after a later one is passed over. That is no error, because its node learns of it; nor can it always be
 // avoided, because a late copy of the later command may reach a leader that refused the earlier one. But commands that
 // were only ever sent together stay in order: a frame is taken as a whole, except by a leader that is short of space.
-import { assert } from '../../../src/assert.ts'
+import { assert } from '../../../src/base/assert.ts'
 import { decodeCommand } from '../../../src/codec/command.ts'
 import type { Forward } from '../../../src/codec/frame.ts'
 import type { NumberedCommand, CommandId } from '../../../src/lockfsm/state/command.ts'

@@ -1,8 +1,8 @@
 // Forbidden writes and checkpoints, each shown once to checks that have seen a settled cluster with checkpoints.
 import t from 'tap'
-import { assert } from '../../../src/assert.ts'
-import { asClusterTime, asIndex, asTerm, firstClusterVersion } from '../../../src/ids.ts'
-import type { Index } from '../../../src/ids.ts'
+import { assert } from '../../../src/base/assert.ts'
+import { asClusterTime, asIndex, asTerm, firstClusterVersion } from '../../../src/base/ids.ts'
+import type { Index } from '../../../src/base/ids.ts'
 import type { LogBatch } from '../../../src/storage/log-store.ts'
 import { eager, scene, work } from '../histories/scene.ts'
 import type { Machine } from '../machines/machine.ts'

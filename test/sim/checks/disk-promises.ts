@@ -1,9 +1,9 @@
 // What disks have promised by the messages sent in their name: votes, acknowledgements, and the terms that they have
 // spoken in (C10, C11). Promises belong to a disk, not to a member: a disk that replaces a lost one knows nothing of
 // them, and may promise nothing before it is a voter (H28).
-import { assert } from '../../../src/assert.ts'
-import { asIndex, asTerm } from '../../../src/ids.ts'
-import type { DiskId, Index, NodeId, Term } from '../../../src/ids.ts'
+import { assert } from '../../../src/base/assert.ts'
+import { asIndex, asTerm } from '../../../src/base/ids.ts'
+import type { DiskId, Index, NodeId, Term } from '../../../src/base/ids.ts'
 import { termAt } from '../../../src/raft/log.ts'
 import type { Message, VoterProof } from '../../../src/raft/message.ts'
 import type { DurableDisk } from '../../../src/testing/memory-disk.ts'

@@ -1,6 +1,6 @@
 // A map by (index, term), which identifies an entry across members. It consists of maps of integers, because a string
 // key for every entry looked up after every turn would be half the cost of a check.
-import type { Index, Term } from '../../../src/ids.ts'
+import type { Index, Term } from '../../../src/base/ids.ts'
 
 interface EntryName {
   readonly index: Index

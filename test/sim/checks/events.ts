@@ -1,6 +1,6 @@
 // Checks events (C28). Those of the reference must explain its table, and a listener must be sent exactly these, in
 // their order and under their cursors, at whichever members it listens.
-import { assert } from '../../../src/assert.ts'
+import { assert } from '../../../src/base/assert.ts'
 import type { LockEvent } from '../../../src/lockfsm/state/event.ts'
 import type { LockState } from '../../../src/lockfsm/state/state.ts'
 import type { Cursor, Item } from '../../../src/node/events/page.ts'

@@ -2,7 +2,7 @@
 import t from 'tap'
 import { runSeed } from '../runner/run.ts'
 import type { World } from '../world/world.ts'
-import { asLockName, asToken } from '../../../src/ids.ts'
+import { asLockName, asToken } from '../../../src/base/ids.ts'
 import { ExclusionChecks } from './exclusion.ts'
 import type { Belief } from './exclusion.ts'
 import { exclusive, shared } from '../../linearizability/lock-model.ts'

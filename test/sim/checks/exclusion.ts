@@ -1,8 +1,8 @@
 // Exclusion as clients see it (S1 with S5): no client believes that it holds a lock beside others who cannot share it. A belief
 // begins with the answer that grants the lock. It ends when the client asks for the end, or when the assured time has
 // passed on the client's own clock. Logs and nodes play no part.
-import { assert } from '../../../src/assert.ts'
-import type { LockName, Token } from '../../../src/ids.ts'
+import { assert } from '../../../src/base/assert.ts'
+import type { LockName, Token } from '../../../src/base/ids.ts'
 import { fits } from '../../linearizability/lock-model.ts'
 import type { Share } from '../../linearizability/lock-model.ts'
 

@@ -1,7 +1,7 @@
 // Each promise that lifetimes.ts checks is broken once, by changing the table behind the back of its log or by changing
 // its reported outcomes. Beside it stands an innocent case that looks much the same.
 import t from 'tap'
-import { asClusterTime, asRequestId, asToken } from '../../../src/ids.ts'
+import { asClusterTime, asRequestId, asToken } from '../../../src/base/ids.ts'
 import { changeRequest, changeSession } from '../../../src/lockfsm/state/changes.ts'
 import type { Granted } from '../../../src/lockfsm/state/outcome.ts'
 import type { Request, Session } from '../../../src/lockfsm/state/state.ts'

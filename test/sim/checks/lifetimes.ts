@@ -2,8 +2,8 @@
 // in the log. Every grant must begin after those before have ended, unless they can hold the lock together (S1), have a higher token than all others (S2), be
 // the only one of its request (S4), and go to the first in the queue (L2), never to an ended session. Nothing may end
 // before its deadline in cluster time, or outlive it, unless a client asked for the end or nobody attended.
-import { assert } from '../../../src/assert.ts'
-import type { ClusterTime, Index, LockName, RequestId, SessionId, Token } from '../../../src/ids.ts'
+import { assert } from '../../../src/base/assert.ts'
+import type { ClusterTime, Index, LockName, RequestId, SessionId, Token } from '../../../src/base/ids.ts'
 import type { NumberedCommand } from '../../../src/lockfsm/state/command.ts'
 import type { Outcome, Result } from '../../../src/lockfsm/state/outcome.ts'
 import { isRequestOver, isSessionOver } from '../../../src/lockfsm/state/due.ts'

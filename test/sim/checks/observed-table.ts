@@ -1,6 +1,6 @@
 // A lock table that shows every entry to the checks as it is applied, for the tests of the checks. A test changes what
 // they are shown, or changes the table behind the back of its log, and only the check under test sees it.
-import { asClusterTime, asIndex } from '../../../src/ids.ts'
+import { asClusterTime, asIndex } from '../../../src/base/ids.ts'
 import { apply } from '../../../src/lockfsm/apply.ts'
 import type { NumberedCommand } from '../../../src/lockfsm/state/command.ts'
 import type { Outcome, Result } from '../../../src/lockfsm/state/outcome.ts'

@@ -1,7 +1,7 @@
 // Answers whose promise the log then broke, and the same answers with a log that keeps them.
 import t from 'tap'
-import { asRequestId, asToken } from '../../../src/ids.ts'
-import type { SessionId, Token } from '../../../src/ids.ts'
+import { asRequestId, asToken } from '../../../src/base/ids.ts'
+import type { SessionId, Token } from '../../../src/base/ids.ts'
 import { lockNamed, sessionNamed } from '../../lockfsm/table.ts'
 import { PromiseChecks } from './promises.ts'
 import { ObservedTable } from './observed-table.ts'

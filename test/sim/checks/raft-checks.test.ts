@@ -1,9 +1,9 @@
 // The invariants across members. Each is violated once in a settled cluster, by changing what a member has in memory or
 // on disk, or by sending messages in its name. The same cluster without changes is the innocent case.
 import t from 'tap'
-import { assert } from '../../../src/assert.ts'
-import { asDiskId, asIndex, asWriteNumber, asTerm } from '../../../src/ids.ts'
-import type { NodeId } from '../../../src/ids.ts'
+import { assert } from '../../../src/base/assert.ts'
+import { asDiskId, asIndex, asWriteNumber, asTerm } from '../../../src/base/ids.ts'
+import type { NodeId } from '../../../src/base/ids.ts'
 import type { Entry } from '../../../src/raft/entry.ts'
 import type { Message, VoterProof } from '../../../src/raft/message.ts'
 import { append, startAt } from '../../../src/raft/log.ts'

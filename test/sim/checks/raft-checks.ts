@@ -3,9 +3,9 @@
 // those of the catalogue: 10 and 11 are in disk-promises.ts; 12, 13 and 15 are `checkState` (log-checks.ts); 16 is in
 // voter-disks.ts; 18 is the trace hash of the run. Everything is counted here and nothing taken from the core,
 // so that a mistake in the core cannot weaken a check.
-import { assert } from '../../../src/assert.ts'
-import { asIndex } from '../../../src/ids.ts'
-import type { DiskId, Index, NodeId, Term } from '../../../src/ids.ts'
+import { assert } from '../../../src/base/assert.ts'
+import { asIndex } from '../../../src/base/ids.ts'
+import type { DiskId, Index, NodeId, Term } from '../../../src/base/ids.ts'
 import type { Entry } from '../../../src/raft/entry.ts'
 import { checkBesideLog } from '../../../src/raft/invariants.ts'
 import { lastTerm, termAt } from '../../../src/raft/log.ts'

@@ -1,6 +1,6 @@
 // Reads that show what never was, was not yet, or no longer was; and correct reads of the past.
 import t from 'tap'
-import { asIndex, asToken } from '../../../src/ids.ts'
+import { asIndex, asToken } from '../../../src/base/ids.ts'
 import { lockNamed } from '../../lockfsm/table.ts'
 import { ReadChecks } from './reads.ts'
 import { ObservedTable } from './observed-table.ts'

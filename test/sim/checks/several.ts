@@ -1,7 +1,7 @@
 // Checks that a request for several locks gets them all in one entry, and passes nobody who waited before it (L2). To
 // the other checks each of its locks is a grant like any other.
-import { assert } from '../../../src/assert.ts'
-import type { Token } from '../../../src/ids.ts'
+import { assert } from '../../../src/base/assert.ts'
+import type { Token } from '../../../src/base/ids.ts'
 import type { Outcome } from '../../../src/lockfsm/state/outcome.ts'
 import type { AppliedEntry, Grant } from './lifetimes.ts'
 

@@ -1,7 +1,7 @@
 // The rules of cluster time and of contact, each broken once in a settled cluster by changing its leader.
 import t from 'tap'
-import { assert } from '../../../src/assert.ts'
-import { asClusterTime, asIndex, asTerm } from '../../../src/ids.ts'
+import { assert } from '../../../src/base/assert.ts'
+import { asClusterTime, asIndex, asTerm } from '../../../src/base/ids.ts'
 import type { Leader, RaftState } from '../../../src/raft/state.ts'
 import { append } from '../../../src/raft/log.ts'
 import type { Machine } from '../machines/machine.ts'

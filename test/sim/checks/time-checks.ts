@@ -2,8 +2,8 @@
 // real time, whoever leads. A turn counts for 200 ms at most, however long the pause before it (H5). Without commits in
 // the leader's own term, time stops 2 s ahead. Also checked is that a leader has heard a majority lately, by its own
 // clock (check-quorum).
-import { assert } from '../../../src/assert.ts'
-import type { NodeId } from '../../../src/ids.ts'
+import { assert } from '../../../src/base/assert.ts'
+import type { NodeId } from '../../../src/base/ids.ts'
 import { windowFirst } from '../../../src/raft/log.ts'
 import type { RaftState } from '../../../src/raft/state.ts'
 import type { Machine } from '../machines/machine.ts'

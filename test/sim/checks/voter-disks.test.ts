@@ -1,6 +1,6 @@
 import t from 'tap'
-import { assert } from '../../../src/assert.ts'
-import { asIndex, asNodeId } from '../../../src/ids.ts'
+import { assert } from '../../../src/base/assert.ts'
+import { asIndex, asNodeId } from '../../../src/base/ids.ts'
 import { appendOwn } from '../../../src/raft/propose.ts'
 import { Script } from '../world/script.ts'
 import { VoterDisks } from './voter-disks.ts'

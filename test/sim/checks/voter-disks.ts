@@ -1,8 +1,8 @@
 // Tracks who votes, and with which disk, independently of the core: by the founding record, by the committed changes,
 // and by those that a leader has in its log after them (H28, C16).
-import { assert } from '../../../src/assert.ts'
-import { asIndex } from '../../../src/ids.ts'
-import type { DiskId, Index, NodeId } from '../../../src/ids.ts'
+import { assert } from '../../../src/base/assert.ts'
+import { asIndex } from '../../../src/base/ids.ts'
+import type { DiskId, Index, NodeId } from '../../../src/base/ids.ts'
 import type { Configuration, Entry } from '../../../src/raft/entry.ts'
 import { termAt } from '../../../src/raft/log.ts'
 import type { RaftState } from '../../../src/raft/state.ts'

@@ -1,8 +1,8 @@
 // One call of a client, to its usual node or to any other, with a limit to the client's patience. It also checks the
 // order of changes (S6): a command that is sent after some client has received an answer comes later in the log than
 // that answer.
-import { assert } from '../../../src/assert.ts'
-import type { LockName, NodeId, SessionId, Token } from '../../../src/ids.ts'
+import { assert } from '../../../src/base/assert.ts'
+import type { LockName, NodeId, SessionId, Token } from '../../../src/base/ids.ts'
 import type { Frontend, Reply } from '../machines/frontend.ts'
 import type { Random } from '../engine/random.ts'
 import { wait } from '../engine/task.ts'

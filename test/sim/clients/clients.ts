@@ -1,5 +1,5 @@
 // Adversarial clients. Each has a session and some tasks, which run one job after the other (job.ts).
-import type { LockName, NodeId, SessionId, Token } from '../../../src/ids.ts'
+import type { LockName, NodeId, SessionId, Token } from '../../../src/base/ids.ts'
 import type { HistoryRecorder } from '../../linearizability/recorder.ts'
 import type { EventSchedule, NextEvent } from '../scenario/events.ts'
 import type { Home, SharedFacts } from './call.ts'

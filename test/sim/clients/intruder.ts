@@ -1,8 +1,8 @@
 // Somebody who knows every token, request id and session, and tries them at any node, also at one that is behind or has
 // just loaded a snapshot. What has an owner must not notice. Answers are checked here; the checks of lifetimes count none
 // of these commands as a reason for an end. Now and then it also revokes a key.
-import { assert } from '../../../src/assert.ts'
-import type { ClusterTime, NodeId } from '../../../src/ids.ts'
+import { assert } from '../../../src/base/assert.ts'
+import type { ClusterTime, NodeId } from '../../../src/base/ids.ts'
 import type { Action, Actor } from '../../../src/lockfsm/state/command.ts'
 import type { LockState, Request } from '../../../src/lockfsm/state/state.ts'
 import { defaultTerms } from '../../../src/lockfsm/state/terms.ts'

@@ -2,9 +2,9 @@
 // session. It behaves as badly as real clients do: it gives up early, repeats a request at two nodes at once, sends its
 // DELETE late or not at all, dies between a grant and its release, and keeps talking to a node that is cut off. Every
 // answer is checked at once against the log (checks/). Its random choices depend on its name only (events.ts).
-import { assert } from '../../../src/assert.ts'
-import { asRequestId } from '../../../src/ids.ts'
-import type { LockName, NodeId, RequestId, SessionId, Token } from '../../../src/ids.ts'
+import { assert } from '../../../src/base/assert.ts'
+import { asRequestId } from '../../../src/base/ids.ts'
+import type { LockName, NodeId, RequestId, SessionId, Token } from '../../../src/base/ids.ts'
 import type { Granted, Result } from '../../../src/lockfsm/state/outcome.ts'
 import { checkToken } from '../../../src/lockfsm/views.ts'
 import { shared } from '../../linearizability/lock-model.ts'

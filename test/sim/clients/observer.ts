@@ -1,6 +1,6 @@
 // A client that only listens to events. It goes from node to node with its cursor, whether or not they fail, and at
 // times stops reading. All that it is sent is compared with the log, and what it then knows with the table.
-import { assert } from '../../../src/assert.ts'
+import { assert } from '../../../src/base/assert.ts'
 import type { Cursor, Page } from '../../../src/node/events/page.ts'
 import type { Replica } from '../../../src/node/replica.ts'
 import { Mirror } from '../../lockfsm/mirror.ts'

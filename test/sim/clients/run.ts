@@ -1,6 +1,6 @@
 // What is added to a request of job.ts when it is for a run: which run that is, how its attempt ends, and what its
 // answers say of the history of the run. All who ask within the same seconds name the same run, as cron jobs do.
-import type { LockName, Token } from '../../../src/ids.ts'
+import type { LockName, Token } from '../../../src/base/ids.ts'
 import type { Result } from '../../../src/lockfsm/state/outcome.ts'
 import type { Once } from '../../../src/lockfsm/state/terms.ts'
 import type { NamedRun, OpenCall } from '../../linearizability/run-recorder.ts'

@@ -3,9 +3,9 @@
 //
 // Some sessions declare support for revocation and keep a deadline for each lock. The others count every renewal for all
 // their locks, as the clients of earlier releases do.
-import { assert } from '../../../src/assert.ts'
-import { asRequestId } from '../../../src/ids.ts'
-import type { SessionId, Token } from '../../../src/ids.ts'
+import { assert } from '../../../src/base/assert.ts'
+import { asRequestId } from '../../../src/base/ids.ts'
+import type { SessionId, Token } from '../../../src/base/ids.ts'
 import type { Revoked } from '../../../src/lockfsm/state/outcome.ts'
 import { Caller } from './call.ts'
 import type { Home } from './call.ts'

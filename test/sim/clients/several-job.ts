@@ -1,7 +1,7 @@
 // A job that takes two or three locks in one request, and releases them together or one by one. It behaves as badly as
 // any other (job.ts), and others may break one of its locks.
-import { assert } from '../../../src/assert.ts'
-import { asRequestId } from '../../../src/ids.ts'
+import { assert } from '../../../src/base/assert.ts'
+import { asRequestId } from '../../../src/base/ids.ts'
 import type { Acquire, Command } from '../../../src/lockfsm/state/command.ts'
 import type { Granted, Result } from '../../../src/lockfsm/state/outcome.ts'
 import { defaultTerms } from '../../../src/lockfsm/state/terms.ts'

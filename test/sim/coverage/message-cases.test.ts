@@ -1,7 +1,7 @@
 // Received Raft messages are counted by situation. Every situation that can occur is listed, and one that cannot occur
 // is an error.
 import t from 'tap'
-import { asNodeId } from '../../../src/ids.ts'
+import { asNodeId } from '../../../src/base/ids.ts'
 import { MessageCounter, messageCases, describeMessageCases } from './message-cases.ts'
 import { Script } from '../world/script.ts'
 

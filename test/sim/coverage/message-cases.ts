@@ -2,8 +2,8 @@
 // the mode in which the leader among the two tracks the other (progress.ts). For messages that only leaders send, that
 // is the mode at the time of sending, otherwise the current one. Code for a situation that no seed has reached is
 // untested. Every combination is possible unless `whyImpossible` gives a reason.
-import { assert } from '../../../src/assert.ts'
-import type { NodeId } from '../../../src/ids.ts'
+import { assert } from '../../../src/base/assert.ts'
+import type { NodeId } from '../../../src/base/ids.ts'
 import type { MessageKind } from '../../../src/raft/message.ts'
 import type { Progress } from '../../../src/raft/progress.ts'
 import type { Role } from '../../../src/raft/state.ts'

@@ -1,6 +1,6 @@
 // Two runs are the same if their traces are equal (C18), so a trace must reflect even the smallest difference.
 import t from 'tap'
-import { asIndex, asNodeId } from '../../../src/ids.ts'
+import { asIndex, asNodeId } from '../../../src/base/ids.ts'
 import { Timeline } from './timeline.ts'
 import { Trace } from './trace.ts'
 

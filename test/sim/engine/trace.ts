@@ -1,7 +1,7 @@
 // A hash of everything that happens in a run: the same seed must give the same trace (C18). It covers the bytes of
 // every frame, every turn of a process, every write, every answer that a client receives, and the notes, which are also
 // logged for human readers. The hashes after each second show where two runs of one seed diverge.
-import type { NodeId } from '../../../src/ids.ts'
+import type { NodeId } from '../../../src/base/ids.ts'
 import type { LogBatch } from '../../../src/storage/log-store.ts'
 
 const [turned, wrote, answered] = [1, 2, 3]

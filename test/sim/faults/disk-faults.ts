@@ -1,7 +1,7 @@
 // Disk faults while a world runs. Slow, full and failing disks keep what they have confirmed. Disks that are lost, rot
 // or lose their tail do not, and at any time only a minority is hurt in this way (data-loss.ts).
-import { assert, unreachable } from '../../../src/assert.ts'
-import { asIndex } from '../../../src/ids.ts'
+import { assert, unreachable } from '../../../src/base/assert.ts'
+import { asIndex } from '../../../src/base/ids.ts'
 import type { FlippedBit } from '../../../src/testing/memory-disk.ts'
 import type { Machine } from '../machines/machine.ts'
 import type { Random } from '../engine/random.ts'

@@ -1,6 +1,6 @@
 // One fault: which machines it hits, how, and for how long. All of that is drawn from the fault's own random source.
-import { unreachable } from '../../../src/assert.ts'
-import type { NodeId } from '../../../src/ids.ts'
+import { unreachable } from '../../../src/base/assert.ts'
+import type { NodeId } from '../../../src/base/ids.ts'
 import { DiskFaults } from './disk-faults.ts'
 import type { Machine } from '../machines/machine.ts'
 import type { Random } from '../engine/random.ts'

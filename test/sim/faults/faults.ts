@@ -1,6 +1,6 @@
 // Decides when faults happen: every few seconds one of those that the scenario allows strikes (fault.ts), and is undone
 // later.
-import { assert } from '../../../src/assert.ts'
+import { assert } from '../../../src/base/assert.ts'
 import type { NextEvent } from '../scenario/events.ts'
 import { Fault } from './fault.ts'
 import type { Ambush, Ambushes } from './fault.ts'

@@ -1,7 +1,7 @@
 // The first minute of a world: all members take part in founding the cluster (DESIGN 6). Processes crash at one of
 // their first steps and come back, the network is bad for a while, and now and then an empty disk replaces one that had
 // already taken part: then there may never be a cluster, but there must never be two.
-import { assert } from '../../../src/assert.ts'
+import { assert } from '../../../src/base/assert.ts'
 import type { Machine } from '../machines/machine.ts'
 import type { World } from '../world/world.ts'
 

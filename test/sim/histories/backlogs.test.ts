@@ -1,6 +1,6 @@
 // Backlogs of the lock table with whole nodes: each entry removes one record, and members fail meanwhile.
 import t from 'tap'
-import { asLockName } from '../../../src/ids.ts'
+import { asLockName } from '../../../src/base/ids.ts'
 import { hasBacklog } from '../../../src/lockfsm/rules/work.ts'
 import { answerOf, grantOf, someLock } from '../world/script.ts'
 import { eager, scene } from './scene.ts'

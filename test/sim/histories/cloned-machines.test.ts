@@ -1,7 +1,7 @@
 // A machine runs twice, with equal disks and memories: a hypervisor has resumed a snapshot beside the machine that it
 // was taken of.
 import t from 'tap'
-import { asLockName } from '../../../src/ids.ts'
+import { asLockName } from '../../../src/base/ids.ts'
 import type { CommandResult } from '../../../src/node/commands/submission.ts'
 import { createRandom } from '../engine/random.ts'
 import { runTwice } from '../machines/clone.ts'

@@ -2,8 +2,8 @@
 // by the peers that were told of it; data that was rightly lost counts as no loss. Also: members whose lock tables
 // differ stop (S7).
 import t from 'tap'
-import { assert } from '../../../src/assert.ts'
-import { asClusterTime, asIndex, asLockName, asProcessEpoch, asTerm } from '../../../src/ids.ts'
+import { assert } from '../../../src/base/assert.ts'
+import { asClusterTime, asIndex, asLockName, asProcessEpoch, asTerm } from '../../../src/base/ids.ts'
 import { apply } from '../../../src/lockfsm/apply.ts'
 import type { FlippedBit } from '../../../src/testing/memory-disk.ts'
 import type { Machine } from '../machines/machine.ts'

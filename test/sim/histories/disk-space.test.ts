@@ -1,7 +1,7 @@
 // Histories of disks and memory that fill up: who refuses calls then, whose calls, and that clients can always end what they
 // began.
 import t from 'tap'
-import { asLockName } from '../../../src/ids.ts'
+import { asLockName } from '../../../src/base/ids.ts'
 import { answerOf } from '../world/script.ts'
 import type { Script } from '../world/script.ts'
 import type { Machine } from '../machines/machine.ts'

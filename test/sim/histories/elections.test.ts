@@ -1,8 +1,8 @@
 // Histories of leaders: who is deposed without reason, who is not replaced in time (H33-H35), and what is left when the
 // whole cluster loses power (S3).
 import t from 'tap'
-import { assert } from '../../../src/assert.ts'
-import { asLockName } from '../../../src/ids.ts'
+import { assert } from '../../../src/base/assert.ts'
+import { asLockName } from '../../../src/base/ids.ts'
 import { answerOf, Script } from '../world/script.ts'
 
 function termOf(script: Script): number {

@@ -1,7 +1,7 @@
 // Histories of how a cluster is founded (H27, H32): crashes at every step, members that arrive late, disks that arrive
 // empty.
 import t from 'tap'
-import { assert } from '../../../src/assert.ts'
+import { assert } from '../../../src/base/assert.ts'
 import { Script } from '../world/script.ts'
 
 t.test('H27 two members of three do not found a cluster, however long they wait', async (t) => {

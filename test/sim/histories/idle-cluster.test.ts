@@ -1,6 +1,6 @@
 // The cost of an idle cluster: most clusters are idle for hours every night, and simulated ones often are, too.
 import t from 'tap'
-import type { NodeId } from '../../../src/ids.ts'
+import type { NodeId } from '../../../src/base/ids.ts'
 import { Script } from '../world/script.ts'
 import { scene } from './scene.ts'
 

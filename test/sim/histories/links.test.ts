@@ -1,6 +1,6 @@
 // Histories of links: what a network outage costs when it closes no socket (L1, L3).
 import t from 'tap'
-import { asNodeId } from '../../../src/ids.ts'
+import { asNodeId } from '../../../src/base/ids.ts'
 import { answerOf, Script } from '../world/script.ts'
 
 const backoff = { delayMinMs: 1, delayMeanMs: 0, loss: 0, duplicate: 0, reorder: 0, backoff: true }

@@ -1,7 +1,7 @@
 // Histories of nodes that the leader loses contact with (H12): whose attempts leave the sets of waiting requests, and
 // whose must not.
 import t from 'tap'
-import { asLockName } from '../../../src/ids.ts'
+import { asLockName } from '../../../src/base/ids.ts'
 import { answerOf, someLock } from '../world/script.ts'
 import { scene } from './scene.ts'
 

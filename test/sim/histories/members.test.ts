@@ -1,7 +1,7 @@
 // Members that come, go and move, with whole nodes (H64 to H71), and what operators get wrong about it.
 import t from 'tap'
-import { assert } from '../../../src/assert.ts'
-import type { NodeId } from '../../../src/ids.ts'
+import { assert } from '../../../src/base/assert.ts'
+import type { NodeId } from '../../../src/base/ids.ts'
 import type { MemberRequest, MemberResult } from '../../../src/node/operators/member-requests.ts'
 import type { Machine } from '../machines/machine.ts'
 import { addressOf } from '../machines/network.ts'

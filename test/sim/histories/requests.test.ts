@@ -1,8 +1,8 @@
 // Histories of requests, retries and cancellations (H10-H21), told end to end: clients, three nodes, and a network that
 // delays frames. X is always the client whose request it is.
 import t from 'tap'
-import { asLockName } from '../../../src/ids.ts'
-import type { Token } from '../../../src/ids.ts'
+import { asLockName } from '../../../src/base/ids.ts'
+import type { Token } from '../../../src/base/ids.ts'
 import { answerOf, grantOf, someLock } from '../world/script.ts'
 import { scene } from './scene.ts'
 import type { Scene } from './scene.ts'

@@ -3,7 +3,7 @@
 import t from 'tap'
 import type { Test } from 'tap'
 import { decodeFrame, encodeFrame } from '../../../src/codec/frame.ts'
-import { asLockName } from '../../../src/ids.ts'
+import { asLockName } from '../../../src/base/ids.ts'
 import type { Machine } from '../machines/machine.ts'
 import { Script } from '../world/script.ts'
 import { leads, scene, work } from './scene.ts'

@@ -2,7 +2,7 @@
 // clients that only want to end their work, and what a node that has just come back may send.
 import t from 'tap'
 import { decodeCommand } from '../../../src/codec/command.ts'
-import { asLockName } from '../../../src/ids.ts'
+import { asLockName } from '../../../src/base/ids.ts'
 import { answerOf, grantOf, Script, someLock } from '../world/script.ts'
 import type { Told } from '../world/script.ts'
 

@@ -1,8 +1,8 @@
 // Bugs that other systems shipped (test/CATALOGUE.md), told end to end unless another history covers them: a vote that
 // the disk refused, a grant whose answer died with the leader, a member that knows everything only from a snapshot.
 import t from 'tap'
-import { assert } from '../../../src/assert.ts'
-import { asLockName } from '../../../src/ids.ts'
+import { assert } from '../../../src/base/assert.ts'
+import { asLockName } from '../../../src/base/ids.ts'
 import { answerOf, grantOf } from '../world/script.ts'
 import type { Shown } from '../world/script.ts'
 import { eager, leads, said, scene, work } from './scene.ts'

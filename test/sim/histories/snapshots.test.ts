@@ -1,10 +1,10 @@
 // Histories of members that start from checkpoints or were away for too long (H19, H30, H36): what a restart restores,
 // what may be concluded from a snapshot, and that an incomplete or wrong snapshot does no harm.
 import t from 'tap'
-import { assert } from '../../../src/assert.ts'
+import { assert } from '../../../src/base/assert.ts'
 import { decodeFrame, encodeFrame } from '../../../src/codec/frame.ts'
 import type { LinkFrame } from '../../../src/codec/frame.ts'
-import { asClusterId, asDigest, asIndex, asLockName } from '../../../src/ids.ts'
+import { asClusterId, asDigest, asIndex, asLockName } from '../../../src/base/ids.ts'
 import type { Machine } from '../machines/machine.ts'
 import type { Script } from '../world/script.ts'
 import { answerOf, grantOf } from '../world/script.ts'

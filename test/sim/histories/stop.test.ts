@@ -1,6 +1,6 @@
 // What happens to waiting clients when a node stops in order, and to acquires at a node that cannot serve yet.
 import t from 'tap'
-import { assert } from '../../../src/assert.ts'
+import { assert } from '../../../src/base/assert.ts'
 import { answerOf, Script, someLock } from '../world/script.ts'
 
 t.test('a node that stops in order answers waits with a session 202, and all others as unknown', async (t) => {

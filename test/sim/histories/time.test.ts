@@ -1,8 +1,8 @@
 // Histories of time and expiry (H1-H9). Each is a way in which a weaker design takes a lock from a living holder, or
 // leaves it with a dead one.
 import t from 'tap'
-import { assert } from '../../../src/assert.ts'
-import { asLockName } from '../../../src/ids.ts'
+import { assert } from '../../../src/base/assert.ts'
+import { asLockName } from '../../../src/base/ids.ts'
 import { answerOf, grantOf, Script } from '../world/script.ts'
 import type { Told } from '../world/script.ts'
 

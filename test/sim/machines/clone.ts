@@ -1,8 +1,8 @@
 // A machine that runs a second time: a hypervisor has resumed a snapshot beside the machine that it was taken of. Both
 // have the same disk and memory, so they take themselves for the same process of the same member. The clone has an
 // address of its own. It reaches the other members, and nobody dials it. The checks watch only the original.
-import { assert } from '../../../src/assert.ts'
-import { asIndex } from '../../../src/ids.ts'
+import { assert } from '../../../src/base/assert.ts'
+import { asIndex } from '../../../src/base/ids.ts'
 import type { Failure } from '../../../src/node/host/host.ts'
 import type { Entry } from '../../../src/raft/entry.ts'
 import type { MemoryDisk } from '../../../src/testing/memory-disk.ts'

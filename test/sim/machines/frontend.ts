@@ -1,7 +1,7 @@
 // Connects clients and nodes in place of HTTP: a request travels, the node's process takes it in, and its answer
 // travels back. Either side may be gone by then, and a node notices only later that a client has hung up.
-import { asClusterTime, firstClusterVersion } from '../../../src/ids.ts'
-import type { ClusterTime, ClusterVersion, NodeId } from '../../../src/ids.ts'
+import { asClusterTime, firstClusterVersion } from '../../../src/base/ids.ts'
+import type { ClusterTime, ClusterVersion, NodeId } from '../../../src/base/ids.ts'
 import type { Actor, Command } from '../../../src/lockfsm/state/command.ts'
 import type { CommandResult } from '../../../src/node/commands/submission.ts'
 import { since as firstWith } from '../../../src/lockfsm/state/version.ts'

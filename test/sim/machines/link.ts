@@ -2,7 +2,7 @@
 // cannot leave yet. network.ts decides what the network between them does at any moment.
 import { decodeFrame } from '../../../src/codec/frame.ts'
 import { FrameReader, FrameWriter } from '../../../src/node/links/frame.ts'
-import type { NodeId } from '../../../src/ids.ts'
+import type { NodeId } from '../../../src/base/ids.ts'
 import type { Link, LinkClosed, LinkHandlers } from '../../../src/node/links/wire.ts'
 import type { NetworkFaults } from './network.ts'
 import type { SimProcess } from './process.ts'

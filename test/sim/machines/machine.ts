@@ -1,7 +1,7 @@
 // One simulated machine: a disk that outlives its processes, a clock, and at most one process running a real node.
-import { assert } from '../../../src/assert.ts'
-import { asProcessEpoch } from '../../../src/ids.ts'
-import type { Index, NodeId } from '../../../src/ids.ts'
+import { assert } from '../../../src/base/assert.ts'
+import { asProcessEpoch } from '../../../src/base/ids.ts'
+import type { Index, NodeId } from '../../../src/base/ids.ts'
 import type { Failure, Report } from '../../../src/node/host/host.ts'
 import { HoldfastNode } from '../../../src/node/node.ts'
 import type { NodeParts, NodeSetup } from '../../../src/node/node.ts'

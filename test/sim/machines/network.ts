@@ -5,9 +5,9 @@
 // - A link is reset while frames are in flight, one of them perhaps half sent. A frame arrives with a flipped bit.
 // - A process dies, and its kernel resets its links or, after a power cut, stays silent.
 // - In some worlds, which are worse than TCP ever is, single frames are lost, duplicated or reordered.
-import { assert } from '../../../src/assert.ts'
-import { asNodeId } from '../../../src/ids.ts'
-import type { NodeId } from '../../../src/ids.ts'
+import { assert } from '../../../src/base/assert.ts'
+import { asNodeId } from '../../../src/base/ids.ts'
+import type { NodeId } from '../../../src/base/ids.ts'
 import type { Link, LinkHandlers, Wire } from '../../../src/node/links/wire.ts'
 import { Connection } from './link.ts'
 import type { Medium, Place } from './link.ts'

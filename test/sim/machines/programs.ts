@@ -3,8 +3,8 @@
 // An earlier release is simulated by the current code, limited to the cluster versions of that release.
 import type { Program } from '../../../src/codec/introduction.ts'
 import { firstProgram } from '../../../src/codec/introduction.ts'
-import type { ClusterVersion } from '../../../src/ids.ts'
-import { asClusterVersion } from '../../../src/ids.ts'
+import type { ClusterVersion } from '../../../src/base/ids.ts'
+import { asClusterVersion } from '../../../src/base/ids.ts'
 import { newestClusterVersion } from '../../../src/lockfsm/state/version.ts'
 import type { Random } from '../engine/random.ts'
 import type { Timeline } from '../engine/timeline.ts'

@@ -1,8 +1,8 @@
 // The clients of a schedule: what each is doing, and what it asks for next. Every call is kept for the judge, and
 // recorded as the line of TypeScript that makes it.
-import { assert } from '../../../src/assert.ts'
-import { asIndex, asRequestId } from '../../../src/ids.ts'
-import type { SessionId, Token } from '../../../src/ids.ts'
+import { assert } from '../../../src/base/assert.ts'
+import { asIndex, asRequestId } from '../../../src/base/ids.ts'
+import type { SessionId, Token } from '../../../src/base/ids.ts'
 import type { Machine } from '../machines/machine.ts'
 import { someLock } from '../world/script.ts'
 import type { Script, Told } from '../world/script.ts'

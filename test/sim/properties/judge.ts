@@ -2,7 +2,7 @@
 // this judgement. A client counts on the lock from an answer that grants or renews it until the assured time has passed
 // on its own clock, or until it asks for the end. These times alone show which histories are impossible.
 import type { Shown, Told } from '../world/script.ts'
-import type { Token } from '../../../src/ids.ts'
+import type { Token } from '../../../src/base/ids.ts'
 import type { ClientName } from './schedule.ts'
 
 /** One call of a client: the question is here, the answer is in `told`. */

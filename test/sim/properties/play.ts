@@ -2,7 +2,7 @@
 // member up to date, an answer to every call, and the lock for a new client at every node. Every step that did
 // something is recorded as the line of TypeScript that does just that, so a failure can be pasted into a test of a
 // history.
-import { assert, unreachable } from '../../../src/assert.ts'
+import { assert, unreachable } from '../../../src/base/assert.ts'
 import type { Machine } from '../machines/machine.ts'
 import { Script } from '../world/script.ts'
 import { Actors, waitMs } from './actors.ts'

@@ -2,7 +2,7 @@
 // plain data, and every step makes sense wherever it stands: what it names is looked up when it is played, and if there
 // is nothing to do, nothing is done. So shrinking may remove any part of it.
 import { fc } from '../../support/fast-check.ts'
-import { unreachable } from '../../../src/assert.ts'
+import { unreachable } from '../../../src/base/assert.ts'
 
 /** A machine by its position (modulo their number), or whichever leads at that moment. */
 export type Where = number | 'leader'

@@ -3,9 +3,9 @@
 // client still counts. More strictly: when one of its grants has ended in the log, the lease manager has told the
 // client, unless its thread was blocked before that and will hear of the loss first when it resumes. And with `onLost:
 // 'kill'` the process is dead by then, whatever its thread was doing.
-import { assert } from '../../../src/assert.ts'
-import { asRequestId } from '../../../src/ids.ts'
-import type { LockName, SessionId, Token } from '../../../src/ids.ts'
+import { assert } from '../../../src/base/assert.ts'
+import { asRequestId } from '../../../src/base/ids.ts'
+import type { LockName, SessionId, Token } from '../../../src/base/ids.ts'
 import { lookEveryMs } from '../../../src/client/shared/clock.ts'
 import type { LeaseHandle } from '../../../src/client/renewal/lease-manager.ts'
 import type { OnLost } from '../../../src/client/shared/types.ts'

@@ -1,6 +1,6 @@
 // Translates the HTTP calls of the real renewer for the simulator, which has no HTTP: a POST becomes a command, and the
 // node's answer becomes a status and a body, as in src/http.
-import { asLockName, asSessionId, asToken } from '../../../src/ids.ts'
+import { asLockName, asSessionId, asToken } from '../../../src/base/ids.ts'
 import type { Command } from '../../../src/lockfsm/state/command.ts'
 import type { Result } from '../../../src/lockfsm/state/outcome.ts'
 import type { Reply } from '../machines/frontend.ts'

@@ -1,9 +1,9 @@
 // A well-behaved client for a healed cluster: it must be able to take and release every lock through every member (C30,
 // C31). Now and then a middlebox resets the links between that node and the leader at the worst moment: what was in
 // flight must be sent again over the new links, and no outcome may be unknown (H20).
-import { assert } from '../../../src/assert.ts'
-import { asRequestId } from '../../../src/ids.ts'
-import type { LockName, NodeId } from '../../../src/ids.ts'
+import { assert } from '../../../src/base/assert.ts'
+import { asRequestId } from '../../../src/base/ids.ts'
+import type { LockName, NodeId } from '../../../src/base/ids.ts'
 import type { Reply } from '../machines/frontend.ts'
 import { start, wait } from '../engine/task.ts'
 import type { Task } from '../engine/task.ts'

@@ -1,7 +1,7 @@
 // The checks of a healed world (C29-C32): it must come to rest with one leader, every call settled and every lock free.
 // All members must have the same log and accept new work, and none may keep anything that is no longer needed.
-import { assert } from '../../../src/assert.ts'
-import type { NodeId } from '../../../src/ids.ts'
+import { assert } from '../../../src/base/assert.ts'
+import type { NodeId } from '../../../src/base/ids.ts'
 import { checkLogLength } from '../checks/bounds.ts'
 import type { Machine } from '../machines/machine.ts'
 import { probe } from './probe.ts'

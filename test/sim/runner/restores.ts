@@ -2,7 +2,7 @@
 // is lost in turn. Each must start above every number that was given out before it (S2). Some begin their founding,
 // cannot reach each other, and finish it only after another cluster was founded elsewhere and was lost. Then they can
 // only warn, and the operator has to begin again.
-import { assert } from '../../../src/assert.ts'
+import { assert } from '../../../src/base/assert.ts'
 import type { FirstCounters } from '../../../src/lockfsm/state/state.ts'
 import { toRestorable } from '../../../src/node/membership/restore.ts'
 import type { Restorable } from '../../../src/node/membership/restore.ts'

@@ -1,6 +1,6 @@
 // Runs one seed: draws its world, founds the cluster, lets faults happen under load, heals everything, checks that the
 // cluster comes to rest and works again (C29-C31), and finally compares all members.
-import { assert } from '../../../src/assert.ts'
+import { assert } from '../../../src/base/assert.ts'
 import type { Events } from '../scenario/events.ts'
 import { Observer } from '../clients/observer.ts'
 import { start } from '../engine/task.ts'

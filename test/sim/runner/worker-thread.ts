@@ -1,6 +1,6 @@
 // One of the threads that play seeds: it receives seeds, plays them and posts a verdict on each.
 import { parentPort, workerData } from 'node:worker_threads'
-import { assert } from '../../../src/assert.ts'
+import { assert } from '../../../src/base/assert.ts'
 import type { PlayOptions, Verdict } from './workers.ts'
 import { runSeed, runTwice, SeedFailed } from './run.ts'
 

@@ -1,6 +1,6 @@
 // The limit of the fault model: at any time, only a minority of the disks may have lost data that they had confirmed.
 import t from 'tap'
-import type { NodeId } from '../../../src/ids.ts'
+import type { NodeId } from '../../../src/base/ids.ts'
 import { askToTakeIn, remount, scene, takeIn, wipe } from '../histories/scene.ts'
 import { DataLosses } from './data-loss.ts'
 

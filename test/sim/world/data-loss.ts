@@ -1,7 +1,7 @@
 // Tracks which disks of a world have lost data that they had confirmed. At any time that may be only a minority of the
 // members, which is all that Holdfast promises to survive (S3). A loss ends when the machine is a full member
 // again: restarted since, on a disk that may vote, with a state of its own.
-import type { NodeId } from '../../../src/ids.ts'
+import type { NodeId } from '../../../src/base/ids.ts'
 import { isVoter } from '../../../src/raft/members.ts'
 import type { MemoryDisk } from '../../../src/testing/memory-disk.ts'
 import type { Machine } from '../machines/machine.ts'

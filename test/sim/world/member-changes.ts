@@ -1,8 +1,8 @@
 // Operators who add, remove and move the members of a world, several at once and at any node. They keep to one rule:
 // the disks that have lost data stay a minority of the voters (data-loss.ts). A removed machine keeps its disk for a
 // while, and then waits with an empty one to be added again.
-import { assert } from '../../../src/assert.ts'
-import type { NodeId } from '../../../src/ids.ts'
+import { assert } from '../../../src/base/assert.ts'
+import type { NodeId } from '../../../src/base/ids.ts'
 import type { MemberRequest, MemberResult } from '../../../src/node/operators/member-requests.ts'
 import { committedConfiguration, memberIn } from '../../../src/raft/configuration.ts'
 import type { MembersChanged } from '../../../src/raft/entry.ts'

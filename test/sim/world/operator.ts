@@ -1,8 +1,8 @@
 // Keeps the machines of a world running, as a human operator would: restarts processes, replaces disks that were found
 // damaged, and, when the new disk is refused, has a member accept it, as the node's advice says (DESIGN 6, "Coming back
 // after a wipe"). It does nothing else, because that could hide damage that the nodes fail to detect.
-import { assert } from '../../../src/assert.ts'
-import type { DiskId } from '../../../src/ids.ts'
+import { assert } from '../../../src/base/assert.ts'
+import type { DiskId } from '../../../src/base/ids.ts'
 import type { Failure } from '../../../src/node/host/host.ts'
 import type { MemoryDisk } from '../../../src/testing/memory-disk.ts'
 import type { Machine } from '../machines/machine.ts'

@@ -1,8 +1,8 @@
 // A world without chance: network and disks take one millisecond, there are no clients, and nothing happens except what
 // a test does. All checks of the simulator run. The tests in histories/ and properties/ drive their clusters with it.
-import { assert } from '../../../src/assert.ts'
-import { asLockName, asRequestId } from '../../../src/ids.ts'
-import type { LockName, RequestId, SessionId, Token } from '../../../src/ids.ts'
+import { assert } from '../../../src/base/assert.ts'
+import { asLockName, asRequestId } from '../../../src/base/ids.ts'
+import type { LockName, RequestId, SessionId, Token } from '../../../src/base/ids.ts'
 import { decodePayload } from '../../../src/codec/command.ts'
 import type { Acquire, Command, NumberedCommand } from '../../../src/lockfsm/state/command.ts'
 import type { Granted, Result, SessionOpened } from '../../../src/lockfsm/state/outcome.ts'

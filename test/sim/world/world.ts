@@ -1,10 +1,10 @@
 // A whole cluster in one process on virtual time: machines with real nodes, a network, clients, and the checks that
 // watch all of them. It offers everything that can be done to the cluster; faults/ decides when.
-import { asLockName, asNodeId } from '../../../src/ids.ts'
-import { assert } from '../../../src/assert.ts'
+import { asLockName, asNodeId } from '../../../src/base/ids.ts'
+import { assert } from '../../../src/base/assert.ts'
 import { decodeFrame } from '../../../src/codec/frame.ts'
 import type { LinkFrame } from '../../../src/codec/frame.ts'
-import type { ClusterId, LockName, NodeId, SessionId, Token } from '../../../src/ids.ts'
+import type { ClusterId, LockName, NodeId, SessionId, Token } from '../../../src/base/ids.ts'
 import { defaultLimits } from '../../../src/lockfsm/state/state.ts'
 import type { Limits } from '../../../src/lockfsm/state/state.ts'
 import { backlogsOf } from '../../lockfsm/backlogs.ts'

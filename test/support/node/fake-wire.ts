@@ -2,8 +2,8 @@
 // was sent.
 import { decodeFrame, encodeFrame } from '../../../src/codec/frame.ts'
 import type { LinkFrame } from '../../../src/codec/frame.ts'
-import { asNodeId } from '../../../src/ids.ts'
-import type { NodeId } from '../../../src/ids.ts'
+import { asNodeId } from '../../../src/base/ids.ts'
+import type { NodeId } from '../../../src/base/ids.ts'
 import type { Destination, Link, LinkClosed, LinkHandlers, Wire } from '../../../src/node/links/wire.ts'
 
 export class FakeLink implements Link {

@@ -2,8 +2,8 @@
 // checkpoints. Reads are answered when the test says so.
 import { encodeCommand } from '../../../src/codec/command.ts'
 import { encodeRecord, hashRecord } from '../../../src/codec/record.ts'
-import { asClusterTime, asDigest, asIndex, asTerm, firstClusterVersion } from '../../../src/ids.ts'
-import type { Index } from '../../../src/ids.ts'
+import { asClusterTime, asDigest, asIndex, asTerm, firstClusterVersion } from '../../../src/base/ids.ts'
+import type { Index } from '../../../src/base/ids.ts'
 import { apply } from '../../../src/lockfsm/apply.ts'
 import type { NumberedCommand } from '../../../src/lockfsm/state/command.ts'
 import type { Outcome } from '../../../src/lockfsm/state/outcome.ts'

@@ -10,8 +10,8 @@
 //   wipe n1 [frames]; damage n1   replaces its disk by an empty one; loses its checkpoint; only while it is down
 //   remount n1                    puts back the first disk that it had, as it was; only while it is down
 //   replace n1 n2                 asks n1 to propose that the present disk of n2 is its replacement
-import { assert } from '../../../src/assert.ts'
-import { asIndex } from '../../../src/ids.ts'
+import { assert } from '../../../src/base/assert.ts'
+import { asIndex } from '../../../src/base/ids.ts'
 import { writeImage } from '../raft/log-image.ts'
 import { membersOf, one, worldOf } from './scene.ts'
 import type { Verb } from './scene.ts'

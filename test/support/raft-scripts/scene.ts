@@ -1,7 +1,7 @@
 // The state of a golden script: the settings for its world, the world itself, and the lines it has printed.
-import { assert } from '../../../src/assert.ts'
-import { asNodeId, asTerm } from '../../../src/ids.ts'
-import type { NodeId } from '../../../src/ids.ts'
+import { assert } from '../../../src/base/assert.ts'
+import { asNodeId, asTerm } from '../../../src/base/ids.ts'
+import type { NodeId } from '../../../src/base/ids.ts'
 import type { Entry } from '../../../src/raft/entry.ts'
 import type { RaftOptions } from '../../../src/raft/options.ts'
 import { createWorld, memberOf } from '../raft/world.ts'

@@ -19,8 +19,8 @@
 //   status [n1 ..]; times [n1 ..]; count [kind]
 //
 // `disk-verbs.ts` has the verbs for processes and disks.
-import { assert } from '../../../src/assert.ts'
-import { asClusterTime, asIndex, asNodeId, asTerm } from '../../../src/ids.ts'
+import { assert } from '../../../src/base/assert.ts'
+import { asClusterTime, asIndex, asNodeId, asTerm } from '../../../src/base/ids.ts'
 import type { Entry } from '../../../src/raft/entry.ts'
 import { wakeAt } from '../../../src/raft/step.ts'
 import { startWriting } from '../raft/disk.ts'

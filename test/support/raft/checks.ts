@@ -2,9 +2,9 @@
 // 3, 4, 6). The world calls these checks after every step and whenever a message is sent; `checkState` of the core
 // covers what a single member can see. They compare with everything that has happened in this world, not only with its
 // present state.
-import { assert } from '../../../src/assert.ts'
-import { asIndex } from '../../../src/ids.ts'
-import type { ClusterTime, Index, NodeId, Term } from '../../../src/ids.ts'
+import { assert } from '../../../src/base/assert.ts'
+import { asIndex } from '../../../src/base/ids.ts'
+import type { ClusterTime, Index, NodeId, Term } from '../../../src/base/ids.ts'
 import type { Apply, Persist, ReadReady } from '../../../src/raft/effect.ts'
 import type { Configuration, Entry } from '../../../src/raft/entry.ts'
 import type { Message, VoterProof } from '../../../src/raft/message.ts'

@@ -1,8 +1,8 @@
 // A single Raft core for unit tests: n1 of a cluster whose other members are played by the test. A test brings it into
 // a state by inputs that can really occur, then gives it one input and compares the effects, printed as short lines.
 // `checkState` runs after every input.
-import { asClusterTime, asDiskId, asIndex, asNodeId, asTerm } from '../../../src/ids.ts'
-import type { Index, WriteNumber, NodeId } from '../../../src/ids.ts'
+import { asClusterTime, asDiskId, asIndex, asNodeId, asTerm } from '../../../src/base/ids.ts'
+import type { Index, WriteNumber, NodeId } from '../../../src/base/ids.ts'
 import type { Effect } from '../../../src/raft/effect.ts'
 import type { Configuration, Entry } from '../../../src/raft/entry.ts'
 import type { Input } from '../../../src/raft/input.ts'

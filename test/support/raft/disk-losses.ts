@@ -1,6 +1,6 @@
 // Which disks a world of Raft cores may lose and still recover, and the operator who has lost disks replaced
 // (DESIGN 6, "Coming back after a wipe").
-import type { DiskId, NodeId } from '../../../src/ids.ts'
+import type { DiskId, NodeId } from '../../../src/base/ids.ts'
 import { isFromVoter } from '../../../src/raft/members.ts'
 import { votersAfter } from './log-image.ts'
 import { give } from './world.ts'

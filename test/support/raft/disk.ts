@@ -1,8 +1,8 @@
 // A member's disk in the world of Raft cores: a queue of writes that complete in order, and what survives a crash. As
 // in the real shell, a write includes everything queued by then, and becomes durable as a whole.
-import { assert } from '../../../src/assert.ts'
-import { asDiskId, asIndex, asTerm } from '../../../src/ids.ts'
-import type { DiskId, Index, WriteNumber, NodeId, Term } from '../../../src/ids.ts'
+import { assert } from '../../../src/base/assert.ts'
+import { asDiskId, asIndex, asTerm } from '../../../src/base/ids.ts'
+import type { DiskId, Index, WriteNumber, NodeId, Term } from '../../../src/base/ids.ts'
 import type { InstallSnapshot, Persist } from '../../../src/raft/effect.ts'
 import type { Configuration, Entry, HardState } from '../../../src/raft/entry.ts'
 import type { RaftOptions } from '../../../src/raft/options.ts'

@@ -1,6 +1,6 @@
 // A newly founded cluster for tests of the core: every member has its first disk, which is a voter, and no checkpoint.
-import { asDiskId, asIndex } from '../../../src/ids.ts'
-import type { DiskId, NodeId } from '../../../src/ids.ts'
+import { asDiskId, asIndex } from '../../../src/base/ids.ts'
+import type { DiskId, NodeId } from '../../../src/base/ids.ts'
 import { firstConfiguration } from '../../../src/raft/configuration.ts'
 import type { Configuration } from '../../../src/raft/entry.ts'
 import type { RaftSetup } from '../../../src/raft/start.ts'

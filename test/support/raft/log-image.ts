@@ -1,9 +1,9 @@
 // A log as tests see it: all entries, including trimmed ones, and a name for every prefix. If two prefixes have the
 // same name, they are equal entry by entry, so comparing two logs means comparing two numbers (C03; like a rolling
 // hash, but exact).
-import { assert } from '../../../src/assert.ts'
-import { asClusterTime, asIndex, asTerm } from '../../../src/ids.ts'
-import type { Index, NodeId, Term } from '../../../src/ids.ts'
+import { assert } from '../../../src/base/assert.ts'
+import { asClusterTime, asIndex, asTerm } from '../../../src/base/ids.ts'
+import type { Index, NodeId, Term } from '../../../src/base/ids.ts'
 import type { Configuration, Entry, LogStart, SnapshotMeta } from '../../../src/raft/entry.ts'
 import type { StoredLog, TermSpan } from '../../../src/raft/log.ts'
 

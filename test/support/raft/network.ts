@@ -1,6 +1,6 @@
 // The network in the world of Raft cores: messages under way, in the order in which they were sent. A link (one
 // direction between two members) can be cut, or held so that only the test delivers its messages.
-import type { NodeId } from '../../../src/ids.ts'
+import type { NodeId } from '../../../src/base/ids.ts'
 import type { Message, VoterProof } from '../../../src/raft/message.ts'
 
 export interface Flight {

@@ -1,5 +1,5 @@
 // How golden scripts show the world of Raft cores: one short line for a message, a write, a change of role or a member.
-import { unreachable } from '../../../src/assert.ts'
+import { unreachable } from '../../../src/base/assert.ts'
 import type { Effect } from '../../../src/raft/effect.ts'
 import type { Entry } from '../../../src/raft/entry.ts'
 import type { Message } from '../../../src/raft/message.ts'

@@ -2,8 +2,8 @@
 // schedule is plain data, so fast-check can shrink it. Its numbers are taken modulo the number of choices, so that it
 // stays valid while it shrinks.
 import { fc } from '../fast-check.ts'
-import { assert, unreachable } from '../../../src/assert.ts'
-import { asNodeId, asTerm } from '../../../src/ids.ts'
+import { assert, unreachable } from '../../../src/base/assert.ts'
+import { asNodeId, asTerm } from '../../../src/base/ids.ts'
 import { isVoter } from '../../../src/raft/members.ts'
 import { wakeAt } from '../../../src/raft/step.ts'
 import { isWhole, mayLose, replaceWiped } from './disk-losses.ts'

@@ -1,7 +1,7 @@
 // Snapshot transfers in the world of Raft cores. There are no records here: a checkpoint is an index, and a snapshot
 // stands for the committed entries up to it.
-import { assert } from '../../../src/assert.ts'
-import type { Index, NodeId, Term } from '../../../src/ids.ts'
+import { assert } from '../../../src/base/assert.ts'
+import type { Index, NodeId, Term } from '../../../src/base/ids.ts'
 import type { SnapshotMeta } from '../../../src/raft/entry.ts'
 import { snapshotAt } from './log-image.ts'
 import type { Member, World } from './world.ts'

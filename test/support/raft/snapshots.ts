@@ -1,7 +1,7 @@
 // Checkpoints, trimming and the arrival of snapshots in the world of Raft cores: what the shell does besides running
 // the core.
-import { assert } from '../../../src/assert.ts'
-import { asIndex } from '../../../src/ids.ts'
+import { assert } from '../../../src/base/assert.ts'
+import { asIndex } from '../../../src/base/ids.ts'
 import { prefixAt } from './log-image.ts'
 import { linkName } from './network.ts'
 import type { SnapshotTransfer } from './snapshot-transfers.ts'

@@ -1,9 +1,9 @@
 // A world of Raft cores on virtual time: a core, a disk and a clock for every member, and a network between them. It
 // executes effects as the shell does, runs the checks after every step, and uses no randomness of its own. A test
 // chooses what happens next with the operations in this file; `run.ts` lets the world run by itself.
-import { assert, unreachable } from '../../../src/assert.ts'
-import { asClusterTime, asIndex } from '../../../src/ids.ts'
-import type { Index, WriteNumber, NodeId } from '../../../src/ids.ts'
+import { assert, unreachable } from '../../../src/base/assert.ts'
+import { asClusterTime, asIndex } from '../../../src/base/ids.ts'
+import type { Index, WriteNumber, NodeId } from '../../../src/base/ids.ts'
 import type { Effect, InstallSnapshot, LoadEntries, Send, StoreVoterSince } from '../../../src/raft/effect.ts'
 import type { Entry, SnapshotMeta } from '../../../src/raft/entry.ts'
 import type { Input } from '../../../src/raft/input.ts'

@@ -1,6 +1,6 @@
 // The HTTP contract as schemas. They validate requests, serialise answers, produce the OpenAPI document, and give both
 // ends of a call their types. Rules that involve two fields are in the routes.
-import { Type } from './schema.ts'
+import { Type } from '../http/schema.ts'
 import type { Static } from 'typebox'
 import { searchedMax } from '../lockfsm/search-views.ts'
 import { errorCodes } from './errors.ts'
@@ -28,18 +28,18 @@ import {
   Token,
   TtlMs,
   ValidForMs,
-} from './fields.ts'
-import { Fence, HolderCount, Holders, Obstacles, Position, QueueLength, Reason, share } from './holders-api.ts'
-import { revocation, SeveralCount, SeveralWaiters, WaitedMs, WaitEndsInMs, Waiter } from './holders-api.ts'
+} from '../http/fields.ts'
+import { Fence, HolderCount, Holders, Obstacles, Position, QueueLength, Reason, share } from '../http/holders-api.ts'
+import { revocation, SeveralCount, SeveralWaiters, WaitedMs, WaitEndsInMs, Waiter } from '../http/holders-api.ts'
 import { limits } from './limits.ts'
-import { modes, lockKinds, takenEndings, waysToEnd, wordsOf } from '../words.ts'
-import { attemptFields, onceFields, Run, RunOutcome } from './jobs-api.ts'
+import { modes, lockKinds, takenEndings, waysToEnd, wordsOf } from '../base/enums.ts'
+import { attemptFields, onceFields, Run, RunOutcome } from '../http/jobs-api.ts'
 
-export * from './access/access-api.ts'
-export * from './cluster-api.ts'
-export { Holder } from './holders-api.ts'
-export * from './jobs-api.ts'
-export * from './proclaim-api.ts'
+export * from '../http/access/access-api.ts'
+export * from '../http/cluster-api.ts'
+export { Holder } from '../http/holders-api.ts'
+export * from '../http/jobs-api.ts'
+export * from '../http/proclaim-api.ts'
 
 // ---- paths and queries
 

@@ -2,8 +2,8 @@ import t from 'tap'
 import { spawnSync } from 'node:child_process'
 import crypto from 'node:crypto'
 import { syncBuiltinESMExports } from 'node:module'
-import { compiled } from './support/compiled.ts'
-import { uniqueId } from '../src/unique-id.ts'
+import { compiled } from '../support/compiled.ts'
+import { uniqueId } from '../../src/base/unique-id.ts'
 
 t.test('ids are long, and none is repeated', async (t) => {
   const ids = Array.from({ length: 10_000 }, uniqueId)
@@ -23,7 +23,7 @@ t.test('two copies of a process whose random generators are equal make different
 })
 
 t.test('a program that may not read the random device of the kernel gets ids as well', async (t) => {
-  const module = compiled('src/unique-id.js')
+  const module = compiled('src/base/unique-id.js')
   const script = `import { uniqueId } from '${module}'; console.log(uniqueId(), uniqueId())`
   const flags = ['--experimental-permission', `--allow-fs-read=${compiled('.')}/*`, '--input-type=module', '-e', script]
   const { stdout, stderr } = spawnSync(process.execPath, flags, { encoding: 'utf8' })

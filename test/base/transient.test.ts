@@ -1,6 +1,6 @@
-import { fc } from './support/fast-check.ts'
+import { fc } from '../support/fast-check.ts'
 import t from 'tap'
-import { TransientMap, TransientSet } from '../src/transient.ts'
+import { TransientMap, TransientSet } from '../../src/base/transient.ts'
 
 t.test('a transient map has what a Map has, in the same order, however often it has moved', async (t) => {
   const steps = fc.sample(fc.tuple(fc.boolean(), fc.nat(40)), { seed: 1, numRuns: 10_000 })

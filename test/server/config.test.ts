@@ -1,7 +1,7 @@
 import t from 'tap'
-import { addressText } from '../src/address.ts'
-import { ConfigError, readConfig } from '../src/config.ts'
-import { logLevels, options, usage } from '../src/flags.ts'
+import { addressText } from '../../src/base/address.ts'
+import { ConfigError, readConfig } from '../../src/server/config.ts'
+import { logLevels, options, usage } from '../../src/server/flags.ts'
 
 const least = ['--id', 'n1', '--members', 'n1=127.0.0.1:7201,n2=127.0.0.1:7202,n3=127.0.0.1:7203']
 

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { exitCodes } from '../src/exit-codes.ts'
+import { exitCodes } from '../../src/server/exit-codes.ts'
 
 t.test('every ending has its own exit code, which is neither 0 nor in the range of signals', (t) => {
   const codes = Object.values(exitCodes).map(({ code }) => code)

@@ -3,7 +3,7 @@ import type { LookupAddress } from 'node:dns'
 import { once } from 'node:events'
 import { connect, createServer } from 'node:net'
 import type { AddressInfo, Socket } from 'node:net'
-import { addressToListenAt, createLookup } from '../src/lookup.ts'
+import { addressToListenAt, createLookup } from '../../src/base/lookup.ts'
 
 const here: LookupAddress[] = [{ address: '127.0.0.1', family: 4 }]
 

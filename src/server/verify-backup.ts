@@ -1,9 +1,9 @@
 // Does with a backup everything that `--restore` does, except to found a cluster: checks the file, loads its records and
 // applies its entries. `holdfast verify-backup` loads this into its process.
-import { defaultLimits } from './lockfsm/state/state.ts'
-import { restore, restoreJump } from './node/membership/restore.ts'
-import { hashBackup, readBackup } from './storage/backup-file.ts'
-import type { BackupPart } from './storage/backup-format.ts'
+import { defaultLimits } from '../lockfsm/state/state.ts'
+import { restore, restoreJump } from '../node/membership/restore.ts'
+import { hashBackup, readBackup } from '../storage/backup-file.ts'
+import type { BackupPart } from '../storage/backup-format.ts'
 
 export interface VerifiedBackup {
   readonly sha256: string

@@ -4,7 +4,7 @@ import t from 'tap'
 import { spawnSync } from 'node:child_process'
 import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { join, posix, relative } from 'node:path'
-import { root } from './support/compiled.ts'
+import { root } from '../support/compiled.ts'
 
 interface Reach {
   /** May be imported as values and as types. */
@@ -15,39 +15,45 @@ interface Reach {
 
 /** The import table of ARCHITECTURE.md. A path stands for itself and everything below it. */
 const reach: Readonly<Record<string, Reach>> = {
-  'src/ids.ts': { values: [] },
-  'src/words.ts': { values: [] },
-  'src/assert.ts': { values: [] },
-  'src/address.ts': { values: [] },
-  'src/flags.ts': { values: ['src/tls/flags.ts', 'src/access/flags.ts'] },
-  'src/config.ts': {
-    values: ['src/flags.ts', 'src/address.ts', 'src/ids.ts', 'src/tls/flags.ts', 'src/access/flags.ts'],
+  'src/base/ids.ts': { values: [] },
+  'src/base/enums.ts': { values: [] },
+  'src/base/assert.ts': { values: [] },
+  'src/base/address.ts': { values: [] },
+  'src/server/flags.ts': { values: ['src/tls/flags.ts', 'src/access/flags.ts'] },
+  'src/server/config.ts': {
+    values: [
+      'src/server/flags.ts',
+      'src/base/address.ts',
+      'src/base/ids.ts',
+      'src/tls/flags.ts',
+      'src/access/flags.ts',
+    ],
   },
-  'src/exposure.ts': { values: ['src/config.ts'] },
+  'src/server/exposure.ts': { values: ['src/server/config.ts'] },
   'src/tls': { values: [] },
   'src/access': { values: [] },
-  'src/heap.ts': { values: [] },
-  'src/release.ts': { values: [] },
-  'src/ready-notice.ts': { values: [] },
-  'src/lookup.ts': { values: [] },
-  'src/unique-id.ts': { values: [] },
-  'src/lines.ts': { values: [] },
-  'src/transient.ts': { values: [] },
-  'src/open-files.ts': { values: [] },
-  'src/raft': { values: ['src/ids.ts', 'src/assert.ts'] },
-  'src/lockfsm': { values: ['src/ids.ts', 'src/assert.ts', 'src/words.ts'] },
+  'src/server/heap.ts': { values: [] },
+  'src/base/version.ts': { values: [] },
+  'src/server/ready-notice.ts': { values: [] },
+  'src/base/lookup.ts': { values: [] },
+  'src/base/unique-id.ts': { values: [] },
+  'src/base/lines.ts': { values: [] },
+  'src/base/transient.ts': { values: [] },
+  'src/server/open-files.ts': { values: [] },
+  'src/raft': { values: ['src/base/ids.ts', 'src/base/assert.ts'] },
+  'src/lockfsm': { values: ['src/base/ids.ts', 'src/base/assert.ts', 'src/base/enums.ts'] },
   'src/codec': {
-    values: ['src/address.ts', 'src/ids.ts', 'src/assert.ts', 'src/words.ts'],
+    values: ['src/base/address.ts', 'src/base/ids.ts', 'src/base/assert.ts', 'src/base/enums.ts'],
     types: ['src/raft', 'src/lockfsm', 'src/storage/state-store.ts', 'src/storage/founding-store.ts'],
   },
-  'src/storage': { values: ['src/ids.ts', 'src/assert.ts', 'src/codec'], types: ['src/raft', 'src/lockfsm'] },
+  'src/storage': { values: ['src/base/ids.ts', 'src/base/assert.ts', 'src/codec'], types: ['src/raft', 'src/lockfsm'] },
   'src/node': {
     values: [
-      'src/address.ts',
-      'src/ids.ts',
-      'src/assert.ts',
+      'src/base/address.ts',
+      'src/base/ids.ts',
+      'src/base/assert.ts',
       'src/codec',
-      'src/config.ts',
+      'src/server/config.ts',
       'src/raft',
       'src/lockfsm',
       'src/storage/identity.ts',
@@ -55,23 +61,23 @@ const reach: Readonly<Record<string, Reach>> = {
       'src/storage/damage.ts',
       'src/storage/log-store.ts',
       'src/storage/state-store.ts',
-      'src/lookup.ts',
+      'src/base/lookup.ts',
       'src/tls',
     ],
-    types: ['src/storage/founding-store.ts', 'src/words.ts'],
+    types: ['src/storage/founding-store.ts', 'src/base/enums.ts'],
   },
   'src/http': {
     values: [
-      'src/address.ts',
-      'src/ids.ts',
-      'src/assert.ts',
-      'src/words.ts',
-      'src/unique-id.ts',
-      'src/lines.ts',
-      'src/transient.ts',
+      'src/base/address.ts',
+      'src/base/ids.ts',
+      'src/base/assert.ts',
+      'src/base/enums.ts',
+      'src/base/unique-id.ts',
+      'src/base/lines.ts',
+      'src/base/transient.ts',
       'src/codec',
-      'src/flags.ts',
-      'src/config.ts',
+      'src/server/flags.ts',
+      'src/server/config.ts',
       'src/node',
       'src/lockfsm/views.ts',
       'src/lockfsm/search-views.ts',
@@ -83,20 +89,32 @@ const reach: Readonly<Record<string, Reach>> = {
     types: ['src/raft', 'src/lockfsm'],
   },
   'src/client': {
-    values: ['src/tls/why-untrusted.ts', 'src/lookup.ts', 'src/unique-id.ts', 'src/lines.ts', 'src/transient.ts'],
-    types: ['src/words.ts', 'src/http/api.ts', 'src/http/several-api.ts', 'src/http/limits.ts', 'src/http/errors.ts'],
+    values: [
+      'src/tls/why-untrusted.ts',
+      'src/base/lookup.ts',
+      'src/base/unique-id.ts',
+      'src/base/lines.ts',
+      'src/base/transient.ts',
+    ],
+    types: [
+      'src/base/enums.ts',
+      'src/api/index.ts',
+      'src/http/several-api.ts',
+      'src/api/limits.ts',
+      'src/api/errors.ts',
+    ],
   },
   // `serve` and `dev` also load src/main.ts, with a dynamic import.
   'src/cli': {
-    values: ['src/storage/backup-checksum.ts', 'src/release.ts', 'src/client', 'src/access'],
-    types: ['src/http/api.ts', 'src/tls/issue.ts'],
+    values: ['src/storage/backup-checksum.ts', 'src/base/version.ts', 'src/client', 'src/access'],
+    types: ['src/api/index.ts', 'src/tls/issue.ts'],
   },
   'src/testing': {
     values: [
-      'src/release.ts',
+      'src/base/version.ts',
       'src/lockfsm/state/version.ts',
-      'src/ids.ts',
-      'src/assert.ts',
+      'src/base/ids.ts',
+      'src/base/assert.ts',
       'src/codec',
       'src/raft/options.ts',
       'src/lockfsm/state/state.ts',
@@ -114,7 +132,7 @@ const reach: Readonly<Record<string, Reach>> = {
   'src/guard': { values: [] },
   'src/console': {
     values: [],
-    types: ['src/http/api.ts', 'src/http/access/access-api.ts', 'src/http/events/events-api.ts'],
+    types: ['src/api/index.ts', 'src/http/access/access-api.ts', 'src/http/events/events-api.ts'],
   },
 }
 
@@ -133,7 +151,7 @@ const rooms: Readonly<Record<string, readonly string[]>> = {
 }
 
 /** They assemble the process from its parts. */
-const compositionRoots = ['src/main.ts', 'src/verify-backup.ts', 'src/exit-codes.ts']
+const compositionRoots = ['src/main.ts', 'src/server/verify-backup.ts', 'src/server/exit-codes.ts']
 
 t.test('every import is in the import table of ARCHITECTURE.md', async (t) => {
   const strays: string[] = []
@@ -203,7 +221,7 @@ t.test('no file names a package registry or a folder of a particular machine', a
   const files = spawnSync('git', ['ls-files', '-co', '--exclude-standard'], { cwd: root, encoding: 'utf8' }).stdout
   const guilty = files
     .split('\n')
-    .filter((file) => file !== '' && file !== 'package-lock.json' && file !== 'test/tidy.test.ts')
+    .filter((file) => file !== '' && file !== 'package-lock.json' && file !== 'test/repo/tidy.test.ts')
     .filter((file) => statSync(join(root, file)).isFile() && words.some((word) => word.test(read(file))))
   t.same(guilty, [])
 })

@@ -1,6 +1,6 @@
 // The answer to one call on a connection for many calls: a line with the id of the call.
 import type { IncomingHttpHeaders } from 'node:http'
-import { errorRows } from '../errors.ts'
+import { errorRows } from '../../api/errors.ts'
 import { problemBody } from '../problem.ts'
 import type { ProblemDetails } from '../problem.ts'
 import type { Reply, ReplyStream } from '../reply.ts'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { assert, AssertionFailure, unreachable } from '../src/assert.ts'
+import { assert, AssertionFailure, unreachable } from '../../src/base/assert.ts'
 
 t.test('assert accepts a true condition, and otherwise throws its message', async (t) => {
   assert(true, 'never seen')

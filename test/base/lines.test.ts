@@ -1,7 +1,7 @@
 import { Buffer } from 'node:buffer'
-import { fc } from './support/fast-check.ts'
+import { fc } from '../support/fast-check.ts'
 import t from 'tap'
-import { LineError, LineReader } from '../src/lines.ts'
+import { LineError, LineReader } from '../../src/base/lines.ts'
 
 t.test('lines are the same wherever the stream is cut into chunks', async () => {
   const line = fc

@@ -1,5 +1,5 @@
 // The limits of the API.
-import { pageMax } from './formats.ts'
+import { pageMax } from '../http/formats.ts'
 
 /** Durations in milliseconds, sizes in bytes. */
 export const limits = {

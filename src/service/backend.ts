@@ -1,15 +1,15 @@
 // What the HTTP side knows of the node behind it, and the headers of every answer: the log index that it reflects, the
 // cluster it comes from, and the address of the leader.
 import type { FastifyBaseLogger, FastifyInstance, FastifyReply } from 'fastify'
-import { asClusterTime, firstClusterVersion } from '../ids.ts'
-import type { ClusterTime, ClusterVersion } from '../ids.ts'
+import { asClusterTime, firstClusterVersion } from '../base/ids.ts'
+import type { ClusterTime, ClusterVersion } from '../base/ids.ts'
 import type { HoldfastNode } from '../node/node.ts'
 import type { Peers } from '../node/links/peers.ts'
 import type { Replica } from '../node/replica.ts'
-import type { Metrics } from './metrics.ts'
-import type { Gate } from './access/gate.ts'
-import type { ErrorCode } from './errors.ts'
-import type { ReadBarrier } from './read-barrier.ts'
+import type { Metrics } from '../http/metrics.ts'
+import type { Gate } from '../http/access/gate.ts'
+import type { ErrorCode } from '../api/errors.ts'
+import type { ReadBarrier } from '../http/read-barrier.ts'
 
 export type ServedReplica = Pick<
   Replica,

@@ -5,7 +5,7 @@ export const ownRelease = readRelease()
 
 function readRelease(): string {
   // Tests also run it from its source, which is one folder higher than what is compiled.
-  const root = import.meta.url.endsWith('.ts') ? '..' : '../..'
+  const root = import.meta.url.endsWith('.ts') ? '../..' : '../../..'
   const path = new URL(`${root}/package.json`, import.meta.url)
   const { version }: { readonly version: string } = JSON.parse(readFileSync(path, 'utf8'))
   return version

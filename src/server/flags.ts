@@ -1,6 +1,6 @@
 // The flags of a node, as `--help` and the reference list them. config.ts reads their values.
-import { accessOptions } from './access/flags.ts'
-import { tlsOptions } from './tls/flags.ts'
+import { accessOptions } from '../access/flags.ts'
+import { tlsOptions } from '../tls/flags.ts'
 
 export type LogLevel = (typeof logLevels)[number]
 export const logLevels = ['error', 'warn', 'info', 'debug', 'silent'] as const

@@ -3,10 +3,10 @@
 import type { FastifySchemaValidationError, RouteOptions } from 'fastify'
 import findMyWay from 'find-my-way'
 import type { Caller } from '../access/gate.ts'
-import type { App } from '../backend.ts'
+import type { App } from '../../service/backend.ts'
 import { checkOf, serializerOf } from '../compiled-schemas.ts'
 import type { Check, Serializer } from '../compiled-schemas.ts'
-import { limits } from '../limits.ts'
+import { limits } from '../../api/limits.ts'
 import type { Reply } from '../reply.ts'
 
 /** A request that matches the schemas of its route. */

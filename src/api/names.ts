@@ -1,6 +1,6 @@
 // Lock names as they come out of a path: 1-512 bytes of UTF-8, compared byte by byte without any normalisation.
 
-import { InvalidRequest } from './problem.ts'
+import { InvalidRequest } from '../http/problem.ts'
 
 const bytesMax = 512
 

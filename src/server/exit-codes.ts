@@ -1,5 +1,5 @@
 // The exit codes of a process and their reasons. Scripts and supervisors can tell from them whether a restart helps.
-import type { Failure } from './node/host/host.ts'
+import type { Failure } from '../node/host/host.ts'
 
 /** Why a process ended, other than by an orderly stop, which has code 0. */
 export type Ending =

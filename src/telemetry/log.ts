@@ -6,10 +6,10 @@
 // the process ends.
 import { fastify } from 'fastify'
 import type { FastifyBaseLogger } from 'fastify'
-import type { LogFormat, LogLevel } from '../flags.ts'
+import type { LogFormat, LogLevel } from '../server/flags.ts'
 import type { Report } from '../node/host/host.ts'
-import { formatted } from './log-formats.ts'
-import { Repeats } from './log-repeats.ts'
+import { formatted } from '../http/log-formats.ts'
+import { Repeats } from '../http/log-repeats.ts'
 
 export function createLog(node: string, level: LogLevel, format: LogFormat = 'json'): FastifyBaseLogger {
   const stream = new Repeats({
