@@ -1,15 +1,14 @@
 // The limits of the API.
-import { pageMax } from '../http/formats.ts'
 
 /** Durations in milliseconds, sizes in bytes. */
 export const limits = {
   ttlMinMs: 1000,
   ttlMaxMs: 86_400_000,
   ttlDefaultMs: 30_000,
-  /** How long a connection may wait: the limit of a wait without a session, and of every poll. */
+  /** The longest time that one call stays open. It limits every poll, and every wait without a session. */
   callMaxMs: 240_000,
   waitMaxMs: 86_400_000,
-  /** Shorter than the minute after which many proxies cut a call. */
+  /** Shorter than the minute after which many proxies close an idle request. */
   pollDefaultMs: 50_000,
   sessionsPerRenewalMax: 1000,
   metadataBytesMax: 4096,
@@ -22,7 +21,7 @@ export const limits = {
   runAttemptsDefault: 3,
   runAttemptsMax: 1000,
   pageDefault: 100,
-  pageMax,
+  pageMax: 1000,
   bodyBytesMax: 64 * 1024,
   renewalBodyBytesMax: 256 * 1024,
 } as const

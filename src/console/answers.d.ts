@@ -1,8 +1,8 @@
 // The answers of the API that the console shows.
 import type { Static } from 'typebox'
-import type { CallerView } from '../http/access/access-api.ts'
+import type { CallerView } from '../api/cluster.ts'
 import type * as api from '../api/index.ts'
-import type { LastEvents } from '../http/events/events-api.ts'
+import type { LastEvents } from '../api/events.ts'
 
 export type Cluster = Static<typeof api.ClusterView>
 export type Member = Cluster['members'][number]

@@ -1,117 +1,69 @@
-// The HTTP side of a node: a Fastify application with all routes. It does not listen by itself.
+// The HTTP transport: a Fastify application that passes requests to the service. The caller makes it listen.
 import type { Socket } from 'node:net'
-import { LogController, fastify } from 'fastify'
-import type { FastifyBaseLogger } from 'fastify'
-import { Gate } from './access/gate.ts'
-import type { GateSetup } from './access/gate.ts'
-import { demandNeeds } from './access/needs.ts'
-import { Problem } from '../api/index.ts'
-import { addAccessRoute } from './routes/access.ts'
-import { addBackupRoute } from './routes/backup.ts'
-import { addClusterRoutes } from './routes/cluster.ts'
-import { addConsoleRoutes } from './routes/console.ts'
-import { stamp, stampAnswers } from '../service/backend.ts'
-import type { App, Backend, ServedNode } from '../service/backend.ts'
-import { compileSchemasWhenNeeded } from './compiled-schemas.ts'
-import { Connections } from './connections.ts'
-import { formats } from './formats.ts'
-import { HttpServer } from './http-server.ts'
-import { respondInOrder } from './pipelining.ts'
-import { Origins, refuseForeignPages } from './origin.ts'
-import { readJsonBodies } from './json-body.ts'
+import { fastify, LogController } from 'fastify'
+import type { FastifyInstance } from 'fastify'
 import { limits } from '../api/limits.ts'
-import { addJobRoutes } from './routes/jobs.ts'
-import { addLockRoutes } from './routes/locks.ts'
-import { Metrics } from './metrics.ts'
-import { CallTable } from './mux/call-table.ts'
-import { acceptSwitches } from './mux/switch.ts'
-import { addOpenApi, addOpenApiRoute } from './open-api.ts'
-import { addEventRoutes } from './routes/events.ts'
-import { addHealthRoutes } from './routes/health.ts'
-import { refuseConnection, refuseOtherMethods, addErrorHandlers, sendError } from './error-handlers.ts'
-import { addMemberRoutes } from './routes/members.ts'
-import { addProclaimRoute } from './routes/proclaim.ts'
-import { addRequestRoutes } from './routes/requests.ts'
-import { addCallsRoute } from './routes/calls.ts'
-import { ReadBarrier } from './read-barrier.ts'
-import { terminateTls } from './secure-port.ts'
+import { Problem } from '../api/problem.ts'
+import type { Service } from '../service/service.ts'
 import type { TlsPort } from '../tls/tls-port.ts'
-import { addSessionRoutes } from './routes/sessions.ts'
-import { addSeveralRoutes } from './routes/several.ts'
-import { addUpgradeRoute } from './routes/upgrade.ts'
+import { HttpServer } from './connections/http-server.ts'
+import { ConnectionLimit } from './connections/limit.ts'
+import { respondInOrder } from './connections/pipelining.ts'
+import { terminateTls } from './connections/tls.ts'
+import { addConsoleRoutes } from './console.ts'
+import { addErrorHandlers, rejectConnection, rejectOtherMethods, sendError } from './errors.ts'
+import { acceptUpgrades } from './mux/upgrade.ts'
+import { addOpenApi } from './openapi/document.ts'
+import { Origins, rejectForeignPages } from './origins.ts'
+import { identify, inputOf, readJsonBodies } from './request.ts'
+import { addCommonHeaders, HttpResponder } from './response.ts'
+import { responseSchemas, routes } from './routes.ts'
+import type { Route } from './routes.ts'
+import { serialize } from './serializers.ts'
 
-export interface ServerSetup extends GateSetup {
-  readonly log: FastifyBaseLogger
-  /** Adds metrics of the process. Only one server per process can have them. */
-  readonly withProcessMetrics: boolean
-  /** Where else than at the node's own addresses pages may come from that change something. */
+export interface ServerOptions {
+  /** Origins besides the node's own addresses whose web pages may send requests that change something. */
   readonly allowedOrigins: readonly string[]
-  /** How many connections are accepted. Default: any number. */
+  /** The maximum number of connections. Default: no limit. */
   readonly clientsMax?: number | null
-  /** Default: that of the machine. */
-  readonly wallClock?: () => number
-  /** Absent: clients come without TLS. */
+  /** Default: clients connect without TLS. */
   readonly tls?: TlsPort | undefined
-  /** The ports of this node that speak TLS, for the metrics. */
-  readonly tlsPorts?: readonly TlsPort[]
 }
 
-export async function buildServer(node: ServedNode, setup: ServerSetup): Promise<App> {
-  const { log, withProcessMetrics, allowedOrigins, clientsMax = null, tls, tlsPorts = [] } = setup
-  const reads = { open: 0 }
-  const connections = new Connections(clientsMax, log)
-  const barrier = new ReadBarrier(node)
-  const gate = new Gate(node, barrier, setup)
-  const metrics = new Metrics({
-    node,
-    audit: gate.audit,
-    reads,
-    connections,
-    tlsPorts,
-    withProcess: withProcessMetrics,
-  })
-  const backend: Backend = { node, log, metrics, gate, barrier, reads, wallClock: setup.wallClock ?? Date.now }
+export type App = FastifyInstance
+
+/** Closing the server also closes the service. */
+export async function buildServer(service: Service, options: ServerOptions): Promise<App> {
+  const { allowedOrigins, clientsMax = null, tls } = options
+  const { node, log } = service
   const server = new HttpServer()
-  const app = createApp(backend, server)
+  const connections = new ConnectionLimit(clientsMax, service)
+  const origins = new Origins([node.setup.httpUrl, ...allowedOrigins])
+  const app = createApp(service, server)
   app.addSchema(Problem)
   readJsonBodies(app)
-  addErrorHandlers(app, backend)
+  addErrorHandlers(app, service)
   respondInOrder(app)
-  stampAnswers(app, backend)
-  connections.rejectSpareRequests(app)
-  const origins = new Origins([node.setup.httpUrl, ...allowedOrigins])
-  refuseForeignPages(app, origins)
-  gate.guard(app)
-  await addOpenApi(app)
-  const routes: { url: string; method: string | string[] }[] = []
-  const calls = new CallTable(app)
-  app.addHook('onRoute', (route) => {
-    routes.push({ url: route.url, method: route.method })
-    calls.add(route)
+  app.decorateReply('logIndex', null)
+  app.addHook('onSend', (_request, reply, _payload, done) => {
+    addCommonHeaders(node, reply)
+    done()
   })
-  demandNeeds(app)
-  compileSchemasWhenNeeded(app)
-  addOpenApiRoute(app)
-  addSessionRoutes(app, backend)
-  addLockRoutes(app, backend)
-  addSeveralRoutes(app, backend)
-  addProclaimRoute(app, backend)
-  addRequestRoutes(app, backend)
-  addEventRoutes(app, backend)
-  addJobRoutes(app, backend)
-  addClusterRoutes(app, backend)
-  addUpgradeRoute(app, backend)
-  addMemberRoutes(app, backend)
-  addCallsRoute(app, backend)
-  addAccessRoute(app, backend)
-  addHealthRoutes(app, backend)
-  addBackupRoute(app, backend)
-  refuseOtherMethods(app, [...routes])
-  // Afterwards: for programs there is nothing at these paths, whatever the method.
+  app.addHook('onClose', async () => service.close())
+  connections.rejectSpareRequests(app)
+  rejectForeignPages(app, origins)
+
+  const openApiRoute = await addOpenApi(app)
+  const registered: { url: string; method: string | string[] }[] = []
+  app.addHook('onRoute', ({ url, method }) => void registered.push({ url, method }))
+  for (const route of [openApiRoute, ...routes]) addRoute(app, service, route)
+  rejectOtherMethods(app, [...registered])
+  // Added afterwards, so that programs get 404 instead of 405 for other methods on these paths.
   addConsoleRoutes(app)
-  acceptSwitches(app, backend, { server, table: calls, origins, clients: connections })
+  acceptUpgrades(app, service, { server, origins, connections })
+
   const serve = (socket: Socket): void => server.serve(socket)
-  const accept = tls === undefined ? serve : terminateTls(app, { log, clients: connections, port: tls, serve })
+  const accept = tls === undefined ? serve : terminateTls(app, { log, connections, port: tls, serve })
   server.accept = (socket) => {
     connections.add(socket)
     accept(socket)
@@ -120,39 +72,56 @@ export async function buildServer(node: ServedNode, setup: ServerSetup): Promise
   return app
 }
 
-function createApp(backend: Backend, server: HttpServer): App {
+function addRoute(app: App, service: Service, route: Route): void {
+  const { method, path, operation, tag, bodyBytesMax = limits.bodyBytesMax, noHead = false } = route
+  const isLong = 'isLong' in operation
+  app.route({
+    method,
+    url: path,
+    schema: { response: responseSchemas(route) },
+    config: { route },
+    bodyLimit: bodyBytesMax,
+    exposeHeadRoute: !noHead,
+    // Fastify creates its compiler for the first route that brings none, which is the small one without a tag.
+    ...(tag !== undefined && {
+      serializerCompiler:
+        ({ schema }) =>
+        (body) =>
+          serialize(app, schema, body),
+    }),
+    handler: (request, reply) => {
+      const input = inputOf(request, request.url, request.headers)
+      const responder = new HttpResponder(service.node, reply, isLong)
+      identify(service, request.raw, (caller) => service.run(operation, caller, input, responder))
+    },
+  })
+}
+
+function createApp(service: Service, server: HttpServer): App {
   const app = fastify({
+    // With a logger, even a silent one, Fastify creates a child logger and two listeners per request, which is a tenth
+    // of the cost of a request.
     logger: false,
     logController: new LogController({ disableRequestLogging: true }),
     serverFactory: (handler) => server.on('request', handler),
     bodyLimit: limits.bodyBytesMax,
-    // While the server closes, the node itself answers that it is stopping.
+    // While the server closes, the node itself responds that it is stopping.
     return503OnClosing: false,
     routerOptions: {
       // The schema limits names, in bytes.
       maxParamLength: 64 * 1024,
     },
-    ajv: {
-      customOptions: {
-        // Requests are validated as they were sent: nothing is converted, dropped or filled in.
-        coerceTypes: false,
-        removeAdditional: false,
-        useDefaults: false,
-        allErrors: false,
-        formats: Object.fromEntries(Object.entries(formats).map(([name, { isMet }]) => [name, isMet])),
-      },
-    },
     frameworkErrors: (error, request, reply) => {
       // These requests have no route, and so no hooks.
-      stamp(backend, reply)
-      sendError(backend, error, request, reply)
+      addCommonHeaders(service.node, reply)
+      sendError(service, error, request, reply)
     },
-    clientErrorHandler: (error, socket) => refuseConnection(backend, error, socket),
+    clientErrorHandler: (error, socket) => rejectConnection(service, error, socket),
   })
-  // A connection could not be accepted for lack of file descriptors. Its client sees it fail, and we go on. Errors
-  // before the server listens are for its caller.
+  // A connection could not be accepted for lack of file descriptors. Only that client is affected. Errors
+  // before the server listens are left to the caller of `listen`.
   app.server.once('listening', () => {
-    app.server.on('error', (error) => backend.log.warn({ err: error }, 'a connection was not accepted'))
+    app.server.on('error', (error) => service.log.warn({ err: error }, 'a connection was not accepted'))
   })
   return app
 }

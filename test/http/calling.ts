@@ -2,7 +2,7 @@
 import type { Test } from 'tap'
 import { errorRows } from '../../src/api/errors.ts'
 import type { ErrorCode } from '../../src/api/errors.ts'
-import type { App } from '../../src/service/backend.ts'
+import type { App } from '../../src/http/server.ts'
 
 /** A JSON answer. Only the fields that tests use further are typed. */
 export interface Body {

@@ -1,13 +1,12 @@
 import t from 'tap'
-import { formatted } from '../../src/http/log-formats.ts'
-import type { LogLine } from '../../src/http/log-formats.ts'
-import { Repeats } from '../../src/http/log-repeats.ts'
+import { formatLine, RepeatLimiter } from '../../src/telemetry/log-lines.ts'
+import type { LogLine } from '../../src/telemetry/log-lines.ts'
 import { ManualHost } from '../support/node/manual-host.ts'
 
 function bench() {
   const host = new ManualHost()
   const written: LogLine[] = []
-  const repeats = new Repeats({ write: (line) => written.push(line), after: (ms, run) => host.setTimer(ms, run) })
+  const repeats = new RepeatLimiter({ write: (line) => written.push(line), after: (ms, run) => host.setTimer(ms, run) })
   const say = (msg: string, more = {}) =>
     repeats.write(JSON.stringify({ level: 40, time: host.now(), node: 'n1', msg, ...more }))
   return { host, written, say }
@@ -39,7 +38,7 @@ t.test('lines for debugging and about bugs are all written, and a flood of diffe
 
 t.test('levels and times can be words, and no text forges a line', async (t) => {
   const line = { level: 40, time: 1500, node: 'n1', to: 'x\u202e', msg: 'a\nb' }
-  t.same(JSON.parse(formatted(line, 'json')), line)
-  t.same(JSON.parse(formatted(line, 'json-words')), { ...line, level: 'warn', time: '1970-01-01T00:00:01.500Z' })
-  t.equal(formatted(line, 'text'), '1970-01-01T00:00:01.500Z warn  n1 a\\x0ab {"to":"x\\u{202e}"}')
+  t.same(JSON.parse(formatLine(line, 'json')), line)
+  t.same(JSON.parse(formatLine(line, 'json-words')), { ...line, level: 'warn', time: '1970-01-01T00:00:01.500Z' })
+  t.equal(formatLine(line, 'text'), '1970-01-01T00:00:01.500Z warn  n1 a\\x0ab {"to":"x\\u{202e}"}')
 })

@@ -1,8 +1,8 @@
 import t from 'tap'
-import { isLockName, isPartOfName } from '../../src/api/names.ts'
+import { isLockName, isPartOfName } from '../../src/api/formats.ts'
 import { acquire, get, isProblem, post, release, tokenOf } from './calling.ts'
-import { connectTo } from './raw-connection.ts'
 import { startOneMember } from './one-member.ts'
+import { connectTo } from './raw-connection.ts'
 
 t.test('a name has 1 to 512 bytes of UTF-8', (t) => {
   for (const name of [

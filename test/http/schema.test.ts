@@ -1,6 +1,6 @@
 import t from 'tap'
 import { Type as TypeBox } from 'typebox'
-import { Type } from '../../src/http/schema.ts'
+import { Type } from '../../src/api/schema.ts'
 
 /** Schemas of every kind that the API uses, built with either of the two. */
 function schemasOf(type: typeof Type | typeof TypeBox): unknown {

@@ -3,22 +3,20 @@ import { request } from 'node:http'
 import type { IncomingMessage, RequestOptions } from 'node:http'
 import { Agent, request as requestTls } from 'node:https'
 import { connect } from 'node:tls'
-import t, { type Test } from 'tap'
-import { createLog } from '../../src/telemetry/log.ts'
 import { buildServer } from '../../src/http/server.ts'
+import { Service } from '../../src/service/service.ts'
+import { createLog } from '../../src/telemetry/log.ts'
 import type { Issued } from '../../src/tls/issue.ts'
 import { authority, certificate, tlsPort, writeCredentials } from '../support/tls/test-certificates.ts'
 import { createNode } from './one-member.ts'
+import t, { type Test } from 'tap'
 
 async function listen(t: Test, own: Issued, isRequired: boolean, clientsMax: number | null = null) {
   const files = writeCredentials(t, 'web', own)
   const tls = await tlsPort(files, null, isRequired)
-  const given = {
-    log: createLog('n1', 'silent'),
-    allowedOrigins: [],
-    withProcessMetrics: false,
-  }
-  const app = await buildServer(createNode(), { ...given, clientsMax, tls, tlsPorts: [tls] })
+  const service = new Service(createNode(), { log: createLog('n1', 'silent') })
+  service.metrics.addTlsPorts([tls])
+  const app = await buildServer(service, { allowedOrigins: [], clientsMax, tls })
   await app.listen({ host: '127.0.0.1', port: 0 })
   t.teardown(() => app.close())
   const { port } = Object(app.server.address())

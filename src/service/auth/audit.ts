@@ -1,19 +1,20 @@
-// The record of acts: who ended what was not theirs, who changed the cluster, and who was refused. One line of JSON each.
-// Acts are all written. Refusals can be caused by anybody at any rate, so beyond a few of a kind they are only counted.
+// The audit log, one line of JSON per event. It records operator actions, actions on another identity's locks, and
+// denials. Actions are always written. Any caller can cause denials at any rate, so identical ones are rate-limited.
 import { appendFileSync } from 'node:fs'
+import type { Input } from '../core/responder.ts'
 
 const windowMs = 10_000
-/** In one window: lines for the same caller, call and outcome, and how many such kinds are told apart. */
+/** Limits per window: lines with the same caller, operation and outcome, and the number of such combinations. */
 const sameMax = 5
 const kindsMax = 200
 
-export interface Act {
-  /** Null if none was proved. */
+export interface AuditEvent {
+  /** Null if the caller is not authenticated. */
   readonly identity: string | null
   /** The id of the key, or the subject of the token. */
   readonly credential: string | null
   readonly address: string | null
-  /** The id of the call in the OpenAPI document. */
+  /** The name of the operation. */
   readonly act: string
   readonly object: Readonly<Record<string, unknown>>
   /** `ok`, or the code of the problem. */
@@ -21,18 +22,18 @@ export interface Act {
   /** The identities whose locks or sessions it touched. */
   readonly owners?: readonly string[]
   readonly detail?: string
-  /** False if the call was served, because refusals are only reported. */
+  /** False if the call was served, because the node runs with `--access report`. */
   readonly enforced?: false
 }
 
 export type AuditSink = (line: string) => void
 
-export class Audit {
-  /** Since the start, for the metrics. */
-  refusals = 0
+export class AuditLog {
+  /** The number of denials since the process started. */
+  denials = 0
   readonly #node: string
   readonly #write: AuditSink
-  readonly #kinds = new Map<string, { last: Act; count: number }>()
+  readonly #kinds = new Map<string, { last: AuditEvent; count: number }>()
   #others = 0
   #window: NodeJS.Timeout | null = null
 
@@ -41,25 +42,25 @@ export class Audit {
     this.#write = write
   }
 
-  act(act: Act): void {
-    this.#line(act)
+  action(event: AuditEvent): void {
+    this.#line(event)
   }
 
-  refusal(act: Act): void {
-    this.refusals++
+  denial(event: AuditEvent): void {
+    this.denials++
     this.#window ??= setTimeout(() => this.flush(), windowMs).unref()
-    const name = `${act.identity} ${act.address} ${act.act} ${act.outcome}`
+    const name = `${event.identity} ${event.address} ${event.act} ${event.outcome}`
     const count = (this.#kinds.get(name)?.count ?? 0) + 1
-    // Strangers cannot crowd out those who have an identity.
-    if (count === 1 && this.#kinds.size >= (act.identity === null ? kindsMax : 2 * kindsMax)) {
+    // Authenticated callers get a higher limit, so that anonymous ones cannot crowd them out.
+    if (count === 1 && this.#kinds.size >= (event.identity === null ? kindsMax : 2 * kindsMax)) {
       this.#others++
       return
     }
-    this.#kinds.set(name, { last: act, count })
-    if (count <= sameMax) this.#line(act)
+    this.#kinds.set(name, { last: event, count })
+    if (count <= sameMax) this.#line(event)
   }
 
-  /** Writes what was only counted: the last of each kind, with the number that it stands for. */
+  /** Writes the last suppressed denial of each kind, together with the number suppressed. */
   flush(): void {
     if (this.#window !== null) clearTimeout(this.#window)
     this.#window = null
@@ -76,7 +77,7 @@ export class Audit {
 }
 
 /**
- * The file is opened for each line, so it can be rotated at any time. A line that it does not take goes to stdout. Throws
+ * The file is opened for each line, so it can be rotated at any time. If a write fails, the line goes to stdout. Throws
  * if the file cannot be written now.
  */
 export function auditSink(file: string | null, warn: (message: string) => void): AuditSink {
@@ -97,25 +98,20 @@ export function auditSink(file: string | null, warn: (message: string) => void):
   }
 }
 
-/** The parts of a request that its schemas have checked. */
-export interface AskedParts {
-  readonly params: unknown
-  readonly query: unknown
-  readonly body: unknown
-}
-
-/** A request id is as good as its grant, and metadata is the caller's own. */
+/** A request id lets its reader retry the request and obtain the grant, and metadata is private to the caller. */
 const unrecorded: ReadonlySet<string> = new Set(['requestId', 'metadata'])
 const textMax = 512
 const listMax = 20
 
-/** What a call names, cut to a bounded size. */
-export function objectOf({ params, query, body }: AskedParts): Act['object'] {
+/** The fields of a call for an audit event, truncated to a bounded size. */
+export function auditedFields({ params, query, body }: Input): AuditEvent['object'] {
   const fields = [params, query, body].flatMap((part) => Object.entries(part ?? {}))
-  return Object.fromEntries(fields.filter(([name]) => !unrecorded.has(name)).map(([name, value]) => [name, cut(value)]))
+  return Object.fromEntries(
+    fields.filter(([name]) => !unrecorded.has(name)).map(([name, value]) => [name, truncate(value)]),
+  )
 }
 
-function cut(value: unknown): unknown {
+function truncate(value: unknown): unknown {
   if (typeof value === 'string') return value.slice(0, textMax)
-  return Array.isArray(value) ? value.slice(0, listMax).map(cut) : value
+  return Array.isArray(value) ? value.slice(0, listMax).map(truncate) : value
 }

@@ -1,10 +1,10 @@
-import t from 'tap'
 import { deepStrictEqual } from 'node:assert'
-import { fc } from '../../support/fast-check.ts'
+import t from 'tap'
 import { EventParser } from '../../../src/client/watching/event-parser.ts'
-import { encodePage } from '../../../src/http/events/encoding.ts'
-import { Table } from '../../lockfsm/table.ts'
+import { encodePage } from '../../../src/http/events.ts'
 import { eventsOf } from '../../lockfsm/mirror.ts'
+import { Table } from '../../lockfsm/table.ts'
+import { fc } from '../../support/fast-check.ts'
 
 function streamOf(owners: readonly string[]): Buffer {
   const table = new Table()

@@ -1,9 +1,7 @@
 // Walks the OpenAPI document, so that a route which is added later is tried here without anybody thinking of it.
 import t from 'tap'
-import { fastify } from 'fastify'
 import { rightNames } from '../../../src/access/rights.ts'
 import type { Right } from '../../../src/access/rights.ts'
-import { demandNeeds } from '../../../src/http/access/needs.ts'
 import { eventually } from '../calling.ts'
 import type { Asked } from '../calling.ts'
 import { LineClient } from '../mux/line-client.ts'
@@ -104,10 +102,4 @@ t.test('every route for operators and administrators stands in the record of act
     )
     t.match(act, { time: /^\d{4}-.*Z$/, address: '127.0.0.1', outcome: answer.body.code ?? 'ok' }, operationId)
   }
-})
-
-t.test('a route without a right does not start', async (t) => {
-  const app = fastify()
-  demandNeeds(app)
-  t.throws(() => app.get('/forgotten', () => ''), /GET \/forgotten does not say which right it needs/)
 })

@@ -4,14 +4,14 @@ import type { AccessFile, IdentityEntry } from '../../../src/access/access-file.
 import { Access } from '../../../src/access/access.ts'
 import type { AccessMode } from '../../../src/access/flags.ts'
 import { createKey } from '../../../src/access/keys.ts'
-import type { Act } from '../../../src/service/auth/audit.ts'
-import type { ServerSetup } from '../../../src/http/server.ts'
+import type { ServerOptions } from '../../../src/http/server.ts'
+import { since } from '../../../src/lockfsm/state/version.ts'
+import type { AuditEvent } from '../../../src/service/auth/audit.ts'
 import { ask, eventually, lockPath } from '../calling.ts'
 import type { Asked } from '../calling.ts'
 import { createNode, serve } from '../one-member.ts'
-import { since } from '../../../src/lockfsm/state/version.ts'
 
-interface Options extends Pick<AccessFile, 'issuers'>, Pick<ServerSetup, 'tls'> {
+interface Options extends Pick<AccessFile, 'issuers'>, Pick<ServerOptions, 'tls'> {
   readonly mode?: AccessMode
   readonly now?: () => number
 }
@@ -29,7 +29,7 @@ export async function startGuarded<Name extends string>(
     identities[name] = { ...given[name], keys: [hashed] }
   }
   const access = new Access(mode, { identities, issuers }, { folder: '.', now, report: () => {} })
-  const acts: Act[] = []
+  const acts: AuditEvent[] = []
   const node = createNode()
   const app = await serve(node, undefined, null, { access, tls, audit: (line) => void acts.push(JSON.parse(line)) })
   node.start()

@@ -1,7 +1,7 @@
 // A client for connections that carry many calls, as plain as somebody would write it from the documentation.
 import type { Socket } from 'node:net'
 import type { Test } from 'tap'
-import type { App } from '../../../src/service/backend.ts'
+import type { App } from '../../../src/http/server.ts'
 import type { Body } from '../calling.ts'
 import { listen, open } from '../raw-connection.ts'
 

@@ -1,7 +1,8 @@
 // HTTP servers for the nodes of many worlds. Building one takes longer than a whole world, so each serves one process
 // after another: the node behind it changes, and everything else that it knows is the same for all.
-import type { App, ServedNode } from '../../../src/service/backend.ts'
+import type { App } from '../../../src/http/server.ts'
 import type { HoldfastNode } from '../../../src/node/node.ts'
+import type { ServedNode } from '../../../src/node/served-node.ts'
 import type { HttpServers } from '../../../src/testing/member.ts'
 
 class Place implements ServedNode {

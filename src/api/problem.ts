@@ -1,0 +1,53 @@
+// The body of an error response, a "problem" of RFC 9457. Its code determines the status and the title (errors.ts).
+import type { Static } from 'typebox'
+import { errorCodes, errorRows } from './errors.ts'
+import type { ErrorCode } from './errors.ts'
+import { ActualEndedBy, EndedBy, SessionId, Token } from './fields.ts'
+import { Holders, QueueLength, revocation } from './holders.ts'
+import { Run } from './jobs.ts'
+import { count, orNull, Type } from './schema.ts'
+
+/** The id of the shared schema for problems. */
+export const problemId = 'Problem'
+
+export const Problem = Type.Object(
+  {
+    type: Type.String({ description: '`urn:holdfast:error:<code>`' }),
+    title: Type.String(),
+    status: Type.Integer(),
+    code: Type.Unsafe<ErrorCode>({
+      type: 'string',
+      enum: errorCodes,
+      description: 'for programs: the set of codes is closed',
+    }),
+    detail: Type.String({ description: 'for people' }),
+    instance: Type.Optional(Type.String({ description: 'id of this occurrence; the log of the node has it, too' })),
+    field: Type.Optional(Type.String({ description: 'the wrong field of the body, path, query or headers' })),
+    requestId: Type.Optional(Type.String()),
+    session: Type.Optional(orNull(SessionId)),
+    token: Type.Optional(Token),
+    endedBy: Type.Optional(EndedBy),
+    actualEndedBy: ActualEndedBy,
+    ...revocation,
+    run: Type.Optional(Run),
+    lock: Type.Optional(Type.String({ description: 'of several locks that were asked for: one that was not free' })),
+    holders: Type.Optional(Holders),
+    queueLength: Type.Optional(QueueLength),
+    limit: Type.Optional(Type.String({ description: 'which limit is reached' })),
+    max: Type.Optional(Type.Integer({ description: 'its value' })),
+    identity: Type.Optional(Type.String({ description: 'whose limit it is' })),
+    revision: Type.Optional(count('that of the metadata which the holder has')),
+    allow: Type.Optional(Type.Array(Type.String(), { description: 'methods of this path' })),
+  },
+  { $id: problemId, description: 'RFC 9457' },
+)
+
+export type ProblemBody = Static<typeof Problem>
+
+export type ProblemDetails = Pick<ProblemBody, 'code' | 'detail'> &
+  Partial<Omit<ProblemBody, 'type' | 'title' | 'status' | 'code' | 'detail'>>
+
+export function problemBody(details: ProblemDetails): ProblemBody {
+  const { status, title } = errorRows[details.code]
+  return { type: `urn:holdfast:error:${details.code}`, title, status, ...details }
+}

@@ -1,0 +1,89 @@
+// Limits the number of client connections, because each takes a file descriptor and LevelDB needs some, too. Beyond the
+// limit, a few spare connections are accepted for a single request each. Monitoring therefore still reaches the node, and
+// other clients are told to use another node.
+import type { Duplex } from 'node:stream'
+import type { FastifyInstance } from 'fastify'
+import type { Service } from '../../service/service.ts'
+import type { Log } from '../../telemetry/log.ts'
+import { sendProblem } from '../response.ts'
+
+/** A new spare connection replaces the oldest, so that silent connections cannot occupy all of them. */
+const spareMax = 16
+/** The maximum lifetime of a spare connection. */
+const spareMs = 5000
+/** The warning about the limit is logged again only after usage has dropped below this fraction. */
+const rearmFraction = 0.9
+/** The paths that are served on spare connections. */
+const served = /^\/(?:healthz|readyz|metrics)(?:\?|$)/
+
+export class ConnectionLimit {
+  /** Null if there is no limit. */
+  readonly max: number | null
+  #rejected = 0
+  readonly #log: Log
+  readonly #ordinary = new Set<Duplex>()
+  readonly #spare = new Set<Duplex>()
+  /** Maps each TLS socket to the TCP socket that was counted. */
+  readonly #encrypted = new WeakMap<Duplex, Duplex>()
+  #isFull = false
+
+  constructor(max: number | null, { log, metrics }: Service) {
+    this.max = max
+    this.#log = log
+    metrics.gauge('connections', 'Connections of clients.', () => this.#ordinary.size)
+    metrics.gauge('connections_max', 'How many are accepted, by the limit on open files.', () => max ?? Infinity)
+    metrics.counter('connections_refused_total', 'Connections beyond that.', () => this.#rejected)
+  }
+
+  /** Must be called before any route is added. */
+  rejectSpareRequests(app: FastifyInstance): void {
+    app.addHook('onRequest', (request, reply, done) => {
+      if (!this.isSpare(request.raw.socket)) return done()
+      reply.header('connection', 'close')
+      if (served.test(request.url)) return done()
+      this.#rejected++
+      const detail = `nothing was done: this node has as many clients as its limit on open files allows, ${this.max}`
+      sendProblem(reply, { code: 'overloaded', detail })
+    })
+  }
+
+  /** Whether the connection is one of those beyond the limit. */
+  isSpare(socket: Duplex): boolean {
+    return this.#spare.has(this.#encrypted.get(socket) ?? socket)
+  }
+
+  /** Registers the TLS socket that wraps a counted connection. */
+  encrypted(socket: Duplex, raw: Duplex): void {
+    this.#encrypted.set(socket, raw)
+  }
+
+  /** Counts a new connection until it closes. */
+  add(socket: Duplex): void {
+    if (this.max !== null && this.#ordinary.size >= this.max) return this.#addSpare(socket)
+    this.#ordinary.add(socket)
+    socket.once('close', () => {
+      this.#ordinary.delete(socket)
+      if (this.max !== null && this.#ordinary.size < this.max * rearmFraction) this.#isFull = false
+    })
+  }
+
+  #addSpare(socket: Duplex): void {
+    if (!this.#isFull) {
+      const clientsMax = this.max
+      this.#log.warn({ clientsMax }, 'too many clients for the limit on open files: further ones are refused')
+    }
+    this.#isFull = true
+    const [oldest] = this.#spare
+    if (this.#spare.size >= spareMax && oldest !== undefined) {
+      this.#rejected++
+      oldest.destroy()
+      this.#spare.delete(oldest)
+    }
+    this.#spare.add(socket)
+    const timer = setTimeout(() => socket.destroy(), spareMs)
+    socket.once('close', () => {
+      clearTimeout(timer)
+      this.#spare.delete(socket)
+    })
+  }
+}

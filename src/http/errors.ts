@@ -1,0 +1,147 @@
+// Error responses for requests that never reach the service: unknown paths and methods, unparsable bodies, and bytes that
+// are not HTTP. Bugs in the server end here, too.
+import { randomUUID } from 'node:crypto'
+import { METHODS } from 'node:http'
+import type { Duplex } from 'node:stream'
+import type { FastifyError, FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
+import { errorRows } from '../api/errors.ts'
+import { problemBody } from '../api/problem.ts'
+import type { ProblemDetails } from '../api/problem.ts'
+import { Rejection } from '../service/core/rejections.ts'
+import type { Service } from '../service/service.ts'
+import { pendingResponse } from './connections/pipelining.ts'
+import { HttpResponder, problemType, sendProblem, writeCommonHeaders } from './response.ts'
+
+/** Must be called before any route is added. */
+export function addErrorHandlers(app: FastifyInstance, service: Service): void {
+  app.setErrorHandler((error, request, reply) => sendError(service, error, request, reply))
+  app.setNotFoundHandler(({ url }, reply) => sendProblem(reply, { code: 'not_found', detail: whyNotFound(url) }))
+  for (const method of METHODS) {
+    // CONNECT is never routed: Node.js closes the connection.
+    if (method !== 'CONNECT' && !app.supportedMethods.includes(method)) app.addHttpMethod(method)
+  }
+}
+
+/** Lock names like `orders/17` are common, and their slash must be encoded in a path. */
+function whyNotFound(url: string): string {
+  const hint = /^\/v1\/locks\/./.test(url) ? 'write a slash in the name of a lock as %2F' : '/docs lists all paths'
+  return `there is nothing at this path; ${hint}`
+}
+
+/** Rejects the methods that a path does not support. Must be called after all routes were added. */
+export function rejectOtherMethods(
+  app: FastifyInstance,
+  routes: readonly { readonly url: string; readonly method: string | string[] }[],
+): void {
+  const methodsOf = new Map<string, Set<string>>()
+  for (const { url, method } of routes) {
+    const methods = methodsOf.get(url) ?? new Set()
+    for (const one of [method].flat()) methods.add(one)
+    methodsOf.set(url, methods)
+  }
+  for (const [url, methods] of methodsOf) {
+    // A lock can be named `acquire` or `release`, and is then read at the path of that multi-lock operation.
+    if (/^\/v1\/locks\/\w+$/.test(url)) for (const one of methodsOf.get('/v1/locks/:lock') ?? []) methods.add(one)
+    const allow = [...methods].sort()
+    const reject = (_request: FastifyRequest, reply: FastifyReply): void =>
+      sendProblem(reply, {
+        code: 'method_not_allowed',
+        detail: `this path accepts only ${allow.join(', ')}`,
+        allow,
+      })
+    const others = app.supportedMethods.filter((method) => !methods.has(method))
+    // The hook rejects the request before its body is read.
+    app.route({
+      method: others,
+      url,
+      schema: { hide: true },
+      onRequest: reject,
+      handler: reject,
+    })
+  }
+}
+
+export function sendError(service: Service, error: unknown, request: FastifyRequest, reply: FastifyReply): void {
+  const problem =
+    problemOf(error) ?? internalError(service, error, { method: request.method, path: request.routeOptions.url })
+  service.reject(new HttpResponder(service.node, reply), problem)
+}
+
+/** The problem for an error that was thrown while a request was parsed, or null if the error is a bug. */
+function problemOf(error: unknown): ProblemDetails | null {
+  if (error instanceof Rejection) return error.problem
+  if (!(error instanceof Error) || !isFastifyError(error)) return null
+  switch (error.code) {
+    case 'FST_ERR_CTP_INVALID_MEDIA_TYPE':
+      return {
+        code: 'unsupported_media_type',
+        detail: "the body must be JSON, sent with its type (`curl -H 'content-type: application/json'`)",
+      }
+    case 'FST_ERR_CTP_BODY_TOO_LARGE':
+      return { code: 'too_large', detail: 'the body is larger than this path accepts' }
+    case 'FST_ERR_BAD_URL':
+      return { code: 'invalid_request', detail: 'the path is not percent-encoded UTF-8', field: 'path' }
+    default:
+      return (error.statusCode ?? 500) < 500 ? { code: 'invalid_request', detail: error.message } : null
+  }
+}
+
+function isFastifyError(error: Error): error is FastifyError {
+  return 'code' in error || 'statusCode' in error
+}
+
+/** Logs a bug, and returns a problem that refers to the log line. */
+export function internalError(
+  { log }: Service,
+  error: unknown,
+  where: { readonly method: string; readonly path: string | undefined },
+): ProblemDetails {
+  const instance = `urn:uuid:${randomUUID()}`
+  log.error({ err: error, instance, ...where }, 'a request failed: this is a bug')
+  return {
+    code: 'internal',
+    detail: 'this is a bug in the server: the log of this node has the details under the same instance',
+    instance,
+  }
+}
+
+/** For bytes that are not an HTTP request. There is no reply object, only the connection. */
+export function rejectConnection(service: Service, error: Error, socket: Duplex): void {
+  const code = 'code' in error ? error.code : undefined
+  // Do not write into the middle of another response, or in its place.
+  if (code !== 'ECONNRESET' && socket.writable && socket.writableLength === 0 && !owesResponse(socket)) {
+    socket.write(rawResponse(service, problemOfConnection(code)))
+  }
+  socket.end(() => socket.destroy())
+}
+
+/**
+ * Whether an earlier request, which has arrived completely, has no response yet. Node.js makes the same check
+ * when there is no listener for `clientError`.
+ */
+function owesResponse(socket: Duplex): boolean {
+  const response = pendingResponse(socket)
+  return response !== null && response.req.complete && !response.writableEnded
+}
+
+function problemOfConnection(code: unknown): ProblemDetails {
+  if (code === 'HPE_HEADER_OVERFLOW') return { code: 'too_large', detail: 'the headers of the request are too large' }
+  if (code === 'ERR_HTTP_REQUEST_TIMEOUT')
+    return { code: 'invalid_request', detail: 'the request took too long to arrive' }
+  return { code: 'invalid_request', detail: 'this is not HTTP/1.1' }
+}
+
+function rawResponse(service: Service, problem: ProblemDetails): string {
+  const body = JSON.stringify(problemBody(problem))
+  const { status, title } = errorRows[problem.code]
+  const common: string[] = []
+  writeCommonHeaders(service.node, null, (name, value) => common.push(`${name}: ${value}`))
+  const head = [
+    `HTTP/1.1 ${status} ${title}`,
+    `content-type: ${problemType}`,
+    `content-length: ${Buffer.byteLength(body)}`,
+    ...common,
+    'connection: close',
+  ]
+  return `${head.join('\r\n')}\r\n\r\n${body}`
+}

@@ -1,0 +1,333 @@
+// A multiplexed connection. Each line from the client is a call, and each line to the client is a response. Responses
+// are sent in the order in which they become ready.
+//
+// Calls that wait in a lock's queue cost only memory, and the node limits their total number. Other calls are limited per
+// connection. At that limit, or while the client does not read its responses, the connection is not read either. This
+// backpressure keeps a single client from exhausting the node's memory or event loop.
+import type { IncomingHttpHeaders } from 'node:http'
+import { Socket } from 'node:net'
+import type { Duplex } from 'node:stream'
+import type { FastifyInstance } from 'fastify'
+import { limits } from '../../api/limits.ts'
+import type { ProblemDetails } from '../../api/problem.ts'
+import { LineError, LineReader } from '../../base/lines.ts'
+import { TransientMap } from '../../base/transient.ts'
+import type { HintedConnection } from '../../node/events/renewal-hints.ts'
+import type { Caller } from '../../service/auth/authorizer.ts'
+import { appliedIndex, leaderUrl } from '../../service/core/node-status.ts'
+import { InvalidRequest, Rejection } from '../../service/core/rejections.ts'
+import type { Service } from '../../service/service.ts'
+import { internalError } from '../errors.ts'
+import { inputOf } from '../request.ts'
+import { muxPath, routes } from '../routes.ts'
+import type { Route } from '../routes.ts'
+import { serialize } from '../serializers.ts'
+import { MuxResponder } from './responder.ts'
+import type { ResponseChannel } from './responder.ts'
+
+/** Limits on active calls, which are those in progress but not in a lock's queue, and on the bytes of their lines. */
+const activeMax = 1000
+const activeBytesMax = 1024 * 1024
+/** A read is charged extra bytes, because a thousand large responses would block the node for a second. */
+const readBytes = 8 * 1024
+/** With this much output pending, the connection yields to the event loop before it starts more calls. */
+const outMax = 256 * 1024
+/** The part of a line outside its body, which includes a path with a lock name. */
+const envelopeBytes = 16 * 1024
+const lineBytesMax = limits.renewalBodyBytesMax + envelopeBytes
+/** A client that reads nothing for this long, while responses are pending, is disconnected. */
+const idleMs = 60_000
+/** The time for sending the last responses, and for the client to close its end. */
+const lingerMs = 1000
+
+/** The client does not follow the protocol. It is told why, and the connection ends. */
+class ProtocolError extends Error {}
+
+/** A parsed line from the client. */
+interface Line {
+  readonly id: number
+  readonly method: string
+  readonly path: string
+  readonly body: unknown
+}
+
+export class MuxConnection implements ResponseChannel, HintedConnection {
+  readonly #app: FastifyInstance
+  readonly #service: Service
+  readonly #headers: IncomingHttpHeaders
+  readonly #socket: Duplex
+  readonly #caller: Caller
+  readonly #reader = new LineReader(lineBytesMax)
+  readonly #open = new TransientMap<number, MuxResponder>()
+  /** Listeners whose next events wait for the socket to drain. */
+  readonly #stalled = new Map<MuxResponder, () => void>()
+  #unread: readonly string[] = []
+  #active = 0
+  #activeBytes = 0
+  #out = ''
+  /** What the client was last told of the cluster and its leader. */
+  #announced: { readonly cluster: string | null; readonly leader: string | null } | null = null
+  #isEnding = false
+
+  constructor(
+    app: FastifyInstance,
+    service: Service,
+    { socket, headers, caller }: { socket: Duplex; headers: IncomingHttpHeaders; caller: Caller },
+  ) {
+    this.#app = app
+    this.#service = service
+    this.#socket = socket
+    this.#caller = caller
+    this.#headers = headers
+  }
+
+  /** `first` holds the bytes that arrived together with the upgrade request. */
+  begin(first: Buffer): void {
+    const socket = this.#socket
+    if (socket instanceof Socket) socket.setTimeout(0)
+    socket.on('timeout', () => socket.destroy())
+    socket.on('data', (chunk: Buffer) => this.#onData(chunk))
+    socket.on('drain', () => this.#onDrained())
+    socket.on('error', () => {})
+    // As over HTTP, a client that half-closes the connection counts as gone.
+    socket.on('end', () => socket.destroy())
+    socket.on('close', () => this.#onClose())
+    this.#write()
+    if (first.length > 0) this.#onData(first)
+    socket.resume()
+  }
+
+  get isOpen(): boolean {
+    return this.#socket.writable
+  }
+
+  get appliedIndex(): number {
+    return appliedIndex(this.#service.node)
+  }
+
+  get identity(): string | null {
+    return this.#service.authorizer.authenticate(this.#caller).identity?.name ?? null
+  }
+
+  sendHint(json: string): void {
+    if (this.isOpen && !this.isFull) this.#socket.write(`{"renew":${json}}\n`)
+  }
+
+  responded(responder: MuxResponder, line: string): void {
+    this.#forget(responder)
+    if (this.#out === '') process.nextTick(() => this.#write())
+    this.#out += line
+  }
+
+  queued(responder: MuxResponder): void {
+    if (this.#open.get(responder.call.id) === responder) this.#deactivate(responder)
+  }
+
+  get isFull(): boolean {
+    // Node.js asks for a drain after every long write, even one that was sent at once.
+    return this.#socket.writableNeedDrain && this.#socket.writableLength > 0
+  }
+
+  sendEvents({ call }: MuxResponder, events: Uint8Array): void {
+    if (!this.isOpen) return
+    const socket = this.#socket
+    socket.cork()
+    for (const part of [`{"id":${call.id},"events":`, events, '}\n']) socket.write(part)
+    socket.uncork()
+  }
+
+  whenDrained(responder: MuxResponder, drained: () => void): void {
+    this.#stalled.set(responder, drained)
+  }
+
+  serialize(schema: object, body: unknown): string {
+    return serialize(this.#app, schema, body)
+  }
+
+  logBug(error: unknown): ProblemDetails {
+    return internalError(this.#service, error, { method: 'GET', path: muxPath })
+  }
+
+  /** Ends the connection after the pending responses. Calls without a response are abandoned. */
+  end(): void {
+    this.#isEnding = true
+    this.#write()
+    const socket = this.#socket
+    socket.end()
+    // Its process may be paused, or its machine gone.
+    const tooLong = setTimeout(() => socket.destroy(), lingerMs)
+    socket.once('close', () => clearTimeout(tooLong))
+  }
+
+  #onData(chunk: Buffer): void {
+    if (this.#isEnding) return
+    try {
+      const lines = this.#reader.take(chunk)
+      this.#unread = this.#unread.length === 0 ? lines : [...this.#unread, ...lines]
+      this.#work()
+    } catch (error) {
+      if (!(error instanceof LineError || error instanceof ProtocolError)) throw error
+      this.#closeWithError(error.message)
+    }
+  }
+
+  /** Starts calls until the connection reaches one of its limits. */
+  #work(): void {
+    const lines = this.#unread
+    let next = 0
+    while (next < lines.length && this.#hasCapacity && this.#out.length < outMax && !this.#isEnding)
+      this.#take(lines[next++] ?? '')
+    this.#unread = next === lines.length ? [] : lines.slice(next)
+    if (this.#hasCapacity && this.#unread.length === 0) this.#socket.resume()
+    else this.#socket.pause()
+    if (this.#hasCapacity && this.#unread.length > 0) setImmediate(() => this.#resume())
+  }
+
+  get #hasCapacity(): boolean {
+    return this.#active < activeMax && this.#activeBytes < activeBytesMax && !this.#socket.writableNeedDrain
+  }
+
+  #take(text: string): void {
+    if (text === '' || text === '\r') return
+    const line = readLine(text)
+    if (typeof line === 'number') {
+      const responder = this.#open.get(line)
+      // The cancellation may have crossed the response.
+      if (responder === undefined) return
+      this.#forget(responder)
+      responder.abandon()
+      return
+    }
+    if (this.#open.has(line.id)) throw new ProtocolError(`id ${line.id} was used again before its call was answered`)
+    const found = findRoute(this.#app, line)
+    const bytes = text.length + (line.method === 'GET' ? readBytes : 0)
+    const responder = new MuxResponder(this, { id: line.id, bytes, responses: found?.route.operation.responses ?? {} })
+    this.#open.set(line.id, responder)
+    this.#active++
+    this.#activeBytes += bytes
+    const service = this.#service
+    try {
+      if (found === null) throw new Rejection(notMultiplexed)
+      const { route, params, query } = found
+      if (text.length > (route.bodyBytesMax ?? limits.bodyBytesMax) + envelopeBytes) throw new Rejection(tooLarge)
+      const { body = {}, path } = line
+      if (!isObject(body)) throw new InvalidRequest('body', 'is not a JSON object')
+      service.run(route.operation, this.#caller, inputOf({ params, query, body }, path, this.#headers), responder)
+    } catch (error) {
+      if (!(error instanceof Rejection)) throw error
+      service.reject(responder, error.problem)
+    }
+  }
+
+  #forget(responder: MuxResponder): void {
+    this.#open.delete(responder.call.id)
+    if (responder.isQueued) this.#stalled.delete(responder)
+    else this.#deactivate(responder)
+  }
+
+  #deactivate({ call }: MuxResponder): void {
+    const hadCapacity = this.#hasCapacity
+    this.#active--
+    this.#activeBytes -= call.bytes
+    // Deferred, because this can run in the middle of the node's turn or of `#work`.
+    if (!hadCapacity && this.#hasCapacity) setImmediate(() => this.#resume())
+  }
+
+  #resume(): void {
+    if (this.#isEnding || !this.isOpen) return
+    this.#onData(Buffer.alloc(0))
+  }
+
+  #write(): void {
+    const out = this.#announcement() + this.#out
+    this.#out = ''
+    if (out === '' || !this.isOpen) return
+    if (this.#socket.write(out)) return
+    this.#socket.pause()
+    if (this.#socket instanceof Socket) this.#socket.setTimeout(idleMs)
+  }
+
+  /** A line with the cluster id and the leader if either has changed, and otherwise an empty string. */
+  #announcement(): string {
+    const cluster = this.#service.node.founding?.clusterId ?? null
+    const leader = leaderUrl(this.#service.node)
+    if (this.#announced?.cluster === cluster && this.#announced.leader === leader) return ''
+    this.#announced = { cluster, leader }
+    return `${JSON.stringify(this.#announced)}\n`
+  }
+
+  #onDrained(): void {
+    if (this.#socket instanceof Socket) this.#socket.setTimeout(0)
+    this.#resume()
+    for (const drained of this.#stalled.values()) drained()
+    this.#stalled.clear()
+  }
+
+  #closeWithError(why: string): void {
+    this.#service.log.warn({ why }, 'a connection for many calls was closed: its client does not follow the protocol')
+    this.#out += `${JSON.stringify({ closed: why })}\n`
+    this.end()
+  }
+
+  #onClose(): void {
+    this.#isEnding = true
+    this.#unread = []
+    for (const [id, responder] of this.#open) {
+      this.#open.delete(id)
+      responder.abandon()
+    }
+  }
+}
+
+const notMultiplexed: ProblemDetails = {
+  code: 'not_found',
+  detail: 'a connection for many calls has no such call; send a request of its own',
+}
+const tooLarge: ProblemDetails = { code: 'too_large', detail: 'the body is larger than this call accepts' }
+
+/** Commands and short reads. A long response would delay all the responses behind it. */
+const multiplexed = new Map(
+  routes
+    .filter(({ operation }) => !('run' in operation) && !('isLong' in operation))
+    .map((route) => [`${route.method} ${route.path}`, route]),
+)
+
+/** Null if the path is unknown, is not percent-encoded UTF-8, or names an operation that is not multiplexed. */
+function findRoute(
+  app: FastifyInstance,
+  { method, path }: Line,
+): { route: Route; params: object; query: object } | null {
+  const found = app.findRoute({ method, url: path })
+  if (found === null) return null
+  // Fastify's router does not report which route matched, so the pattern is rebuilt from the names of the parameters.
+  // In all paths of the API they alternate with fixed segments: /v1/locks/:lock/requests/:requestId.
+  const segments = (path.split('?', 1)[0] ?? '').split('/')
+  for (const [position, name] of Object.keys(found.params).entries()) segments[3 + 2 * position] = `:${name}`
+  const route = multiplexed.get(`${method} ${segments.join('/')}`)
+  return route === undefined ? null : { route, params: found.params, query: found.searchParams }
+}
+
+/** A call, or the id of a call that the client cancels. Throws ProtocolError. */
+function readLine(text: string): Line | number {
+  let value: unknown
+  try {
+    value = JSON.parse(text)
+  } catch {
+    throw new ProtocolError('a line is not JSON')
+  }
+  if (!isObject(value)) throw new ProtocolError('a line is not a JSON object')
+  const { id, method, path, body, cancel } = value
+  if (isId(cancel)) return cancel
+  if (!isId(id)) throw new ProtocolError('a call has no id: a whole number from 0 on')
+  if (typeof method !== 'string' || typeof path !== 'string')
+    throw new ProtocolError(`call ${id} has no method or path`)
+  return { id, method, path, body }
+}
+
+function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
+  return typeof value === 'object' && value !== null && !Array.isArray(value)
+}
+
+function isId(value: unknown): value is number {
+  return typeof value === 'number' && Number.isSafeInteger(value) && value >= 0
+}

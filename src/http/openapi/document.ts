@@ -1,0 +1,138 @@
+// Serves the OpenAPI document at /openapi.json, and as a web page at /docs. For code generators, every object schema gets a
+// name in `components` so that it becomes one type, and every integer is declared as 64 bits, because tokens exceed 32.
+import { isDeepStrictEqual } from 'node:util'
+import swagger from '@fastify/swagger'
+import type { SwaggerTransformObject } from '@fastify/swagger'
+import swaggerUi from '@fastify/swagger-ui'
+import type { FastifyInstance } from 'fastify'
+import { problemId } from '../../api/problem.ts'
+import { Type } from '../../api/schema.ts'
+import { assert } from '../../base/assert.ts'
+import { ok, RawBody } from '../../service/core/responder.ts'
+import { operation } from '../../service/operations/operation.ts'
+import type { Route } from '../routes.ts'
+import { bodyExamples, parameterExamples } from './examples.ts'
+import { describeRoute } from './routes.ts'
+
+/** Must be called before the routes are added. Returns the route of the document. */
+export async function addOpenApi(app: FastifyInstance): Promise<Route> {
+  await app.register(swagger, {
+    transform: ({ url, route }) => ({ schema: describeRoute(route.config?.route), url }),
+    transformObject: forGenerators,
+    openapi: {
+      openapi: '3.1.0',
+      info: {
+        title: 'Holdfast',
+        version: '1',
+        description: 'A replicated lock store. Every node answers every call.',
+        license: { name: 'MIT', identifier: 'MIT' },
+      },
+      servers: [{ url: '/', description: 'the node that gave this document' }],
+      components: {
+        securitySchemes: { key: { type: 'http', scheme: 'bearer', description: 'an access key, or a signed token' } },
+      },
+      // A cluster without an access file needs no key.
+      security: [{ key: [] }, {}],
+    },
+    refResolver: {
+      buildLocalReference: ({ $id }, _base, _fragment, i) => (typeof $id === 'string' ? $id : `schema-${i}`),
+    },
+  })
+  await app.register(swaggerUi, { routePrefix: '/docs' })
+  const readDocument = operation({
+    name: 'openApi',
+    summary: 'The OpenAPI document',
+    permission: null,
+    responses: { ok: Type.Object({}, { additionalProperties: true }) },
+    run: (_call, done) => done(ok(new RawBody('application/json; charset=utf-8', JSON.stringify(app.swagger())))),
+  })
+  return { method: 'GET', path: '/openapi.json', operation: readDocument }
+}
+
+type Content = Record<string, { schema: JsonSchema; examples?: object }>
+
+/** The parts of an operation that are rewritten here. */
+interface DocumentedOperation {
+  readonly operationId: string
+  readonly tags: readonly string[]
+  parameters?: { readonly name: string; readonly in: string; schema: JsonSchema; example?: string | undefined }[]
+  readonly requestBody?: { required: boolean; readonly content: Content }
+  readonly responses: Record<string, { readonly content?: Content; readonly headers?: Content }>
+}
+
+const apiVersionHeader = {
+  name: 'Holdfast-Api',
+  in: 'header',
+  description:
+    'The cluster version whose enum values the client knows; 1 if absent. `mode` and `endedBy` report a newer value as ' +
+    'the closest older one. `actualMode` and `actualEndedBy` always have the real value.',
+  schema: { type: 'integer', minimum: 1 },
+}
+
+const forGenerators: SwaggerTransformObject = (document) => {
+  if (!('openapiObject' in document)) return document.swaggerObject
+  const { paths = {}, components = {} } = document.openapiObject
+  const schemas = new NamedSchemas()
+  schemas.add(components.schemas?.[problemId] as JsonSchema, problemId)
+  for (const methods of Object.values(paths as Record<string, Record<string, DocumentedOperation>>))
+    for (const operation of Object.values(methods)) completeOperation(operation, schemas)
+  Object.assign(components, { schemas: schemas.byName })
+  return document.openapiObject
+}
+
+function completeOperation(operation: DocumentedOperation, schemas: NamedSchemas): void {
+  const { operationId, tags, requestBody, responses } = operation
+  const name = capitalize(operationId)
+  if (!tags.includes('cluster') && !tags.includes('operation'))
+    (operation.parameters ??= []).push({ ...apiVersionHeader })
+  for (const parameter of operation.parameters ?? []) {
+    parameter.schema = schemas.add(parameter.schema, name)
+    if (parameter.in === 'path') parameter.example = parameterExamples[parameter.name]
+  }
+  const json = requestBody?.content['application/json']
+  if (requestBody !== undefined && json !== undefined) {
+    // A body is optional if all its fields are.
+    requestBody.required = 'required' in json.schema
+    json.schema = schemas.add(json.schema, `${name}Request`)
+    json.examples = Object.fromEntries(
+      Object.entries(bodyExamples[operationId] ?? {}).map(([key, value]) => [key, { value }]),
+    )
+  }
+  for (const [status, { content = {}, headers = {} }] of Object.entries(responses))
+    for (const part of [...Object.values(content), ...Object.values(headers)])
+      part.schema = schemas.add(part.schema, `${name}${status === '202' ? 'Pending' : ''}Response`)
+}
+
+interface JsonSchema {
+  readonly type?: string | readonly string[]
+  readonly title?: string
+  readonly description?: string
+  readonly properties?: Readonly<Record<string, JsonSchema>>
+  readonly items?: JsonSchema
+  readonly [keyword: string]: unknown
+}
+
+class NamedSchemas {
+  /** For `components.schemas`. */
+  readonly byName: Record<string, JsonSchema> = {}
+
+  /** Returns the schema with references in place of its objects. An object without a `title` gets the given name. */
+  add(schema: JsonSchema, name: string): JsonSchema {
+    const { type, title = name, description, properties, items, ...keywords } = schema
+    const types = [type].flat()
+    if (types.includes('integer')) return { ...schema, format: 'int64' }
+    if (items !== undefined) return { ...schema, items: this.add(items, `${name}Item`) }
+    if (properties === undefined) return schema
+
+    const fields = Object.entries(properties).map(([field, of]) => [field, this.add(of, title + capitalize(field))])
+    const named = { type: 'object', ...keywords, properties: Object.fromEntries(fields) }
+    assert(isDeepStrictEqual((this.byName[title] ??= named), named), `two different schemas are named ${title}`)
+    const reference = { $ref: `#/components/schemas/${title}` }
+    const use = types.includes('null') ? { anyOf: [reference, { type: 'null' }] } : reference
+    return description === undefined ? use : { ...use, description }
+  }
+}
+
+function capitalize(text: string): string {
+  return text.charAt(0).toUpperCase() + text.slice(1)
+}

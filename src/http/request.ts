@@ -1,0 +1,63 @@
+// Parses an HTTP request into the input of a call. A body is a JSON object in UTF-8, or is absent.
+import { isUtf8 } from 'node:buffer'
+import type { IncomingHttpHeaders, IncomingMessage } from 'node:http'
+import type { FastifyInstance } from 'fastify'
+import type { Caller } from '../service/auth/authorizer.ts'
+import { InvalidRequest } from '../service/core/rejections.ts'
+import type { Input } from '../service/core/responder.ts'
+import type { Service } from '../service/service.ts'
+
+/** Accepts only JSON bodies. Any other content type gets status 415. */
+export function readJsonBodies(app: FastifyInstance): void {
+  app.removeAllContentTypeParsers()
+  app.addContentTypeParser('application/json', { parseAs: 'buffer' }, (_request, body, done) => {
+    try {
+      done(null, parse(Buffer.isBuffer(body) ? body : Buffer.from(body)))
+    } catch (error) {
+      done(error instanceof InvalidRequest ? error : new InvalidRequest('body', 'is not valid JSON'))
+    }
+  })
+}
+
+function parse(bytes: Buffer): unknown {
+  if (bytes.length === 0) return undefined
+  // Decoding would replace invalid UTF-8, and could make two different requests equal.
+  if (!isUtf8(bytes)) throw new InvalidRequest('body', 'is not valid UTF-8')
+  // PowerShell starts its output with a byte order mark.
+  const body: unknown = JSON.parse(bytes.toString().replace(/^\ufeff/, ''))
+  if (typeof body !== 'object' || body === null || Array.isArray(body))
+    throw new InvalidRequest('body', 'is not a JSON object')
+  return body
+}
+
+type Parts = Pick<Input, 'params' | 'query' | 'body'>
+
+/** On a multiplexed connection, the headers are those of the request that opened it. Throws InvalidRequest. */
+export function inputOf({ params, query, body }: Parts, url: string, headers: IncomingHttpHeaders): Input {
+  checkQueryEncoding(url)
+  const idempotencyKey = headers['idempotency-key']?.toString()
+  const lastEventId = headers['last-event-id']?.toString()
+  return { params, query, body, apiVersion: apiVersionOf(headers), idempotencyKey, lastEventId }
+}
+
+export function apiVersionOf(headers: IncomingHttpHeaders): number {
+  return Number(headers['holdfast-api'] ?? 1)
+}
+
+export function identify({ authorizer }: Service, request: IncomingMessage, done: (caller: Caller) => void): void {
+  authorizer.identify(request.headers.authorization, request.socket.remoteAddress ?? null, done)
+}
+
+/**
+ * Throws InvalidRequest if the query of `url` is not percent-encoded UTF-8. The parser would take invalid encodings
+ * literally, and list names that begin with a percent sign.
+ */
+function checkQueryEncoding(url: string): void {
+  const start = url.indexOf('?')
+  if (start === -1 || !url.includes('%', start)) return
+  try {
+    decodeURIComponent(url.slice(start))
+  } catch {
+    throw new InvalidRequest('query', 'is not percent-encoded UTF-8')
+  }
+}

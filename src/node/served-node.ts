@@ -1,0 +1,33 @@
+// The part of a node that the service layer and the metrics use, so that tests can substitute it.
+import type { Peers } from './links/peers.ts'
+import type { HoldfastNode } from './node.ts'
+import type { Replica } from './replica.ts'
+
+export type ServedReplica = Pick<
+  Replica,
+  | 'call'
+  | 'read'
+  | 'transfer'
+  | 'readiness'
+  | 'hasState'
+  | 'leader'
+  | 'leaderChanges'
+  | 'clusterTime'
+  | 'appliedIndex'
+  | 'lock'
+  | 'core'
+  | 'calls'
+  | 'events'
+  | 'leaderDuties'
+  | 'backups'
+  | 'compaction'
+  | 'replace'
+  | 'changeMembers'
+  | 'finalize'
+>
+
+export interface ServedNode extends Pick<HoldfastNode, 'setup' | 'founding' | 'space' | 'programs' | 'members'> {
+  /** Null until the cluster is bootstrapped. */
+  readonly replica: ServedReplica | null
+  readonly peers: Pick<Peers, 'isConnected' | 'httpUrlOf'>
+}

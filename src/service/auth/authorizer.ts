@@ -1,0 +1,258 @@
+// Authenticates callers and authorizes their calls. Permissions are checked here and never in the lock table, because
+// nodes can have different access files for a while and must still apply every entry in the same way.
+import { noCredential } from '../../access/access.ts'
+import type { Credential, Standing, Access } from '../../access/access.ts'
+import type { Identity } from '../../access/policy.ts'
+import { Rights } from '../../access/rights.ts'
+import type { ProblemDetails } from '../../api/problem.ts'
+import { asRequestId } from '../../base/ids.ts'
+import type { RequestId } from '../../base/ids.ts'
+import { otherOwner } from '../../lockfsm/rules/owners.ts'
+import { ownerless, usedBy } from '../../lockfsm/state/accounts.ts'
+import type { Actor } from '../../lockfsm/state/command.ts'
+import { since } from '../../lockfsm/state/version.ts'
+import type { CommandResult, FinalResult, UnstampedCommand } from '../../node/commands/submission.ts'
+import type { ServedNode } from '../../node/served-node.ts'
+import { clusterVersion, justBootstrapped } from '../core/node-status.ts'
+import type { Reads } from '../core/reads.ts'
+import { NotReady, Rejection } from '../core/rejections.ts'
+import type { Input } from '../core/responder.ts'
+import { auditedFields, AuditLog } from './audit.ts'
+import type { AuditEvent, AuditSink } from './audit.ts'
+import { denialFor, mayOperate } from './permissions.ts'
+import type { Permission } from './permissions.ts'
+
+/** The sender of a request, or of all calls on a multiplexed connection. */
+export interface Caller {
+  readonly credential: Credential
+  readonly address: string | null
+}
+
+/** The part of an operation that authorization needs. A null permission means that the operation is public. */
+export interface Protected {
+  readonly name: string
+  readonly permission: Permission | null
+}
+
+export class Authorizer {
+  /** Null if the node has no access file, so that every call is allowed. */
+  readonly access: Access | null
+  readonly audit: AuditLog
+  readonly node: ServedNode
+  readonly #reads: Reads
+
+  constructor(node: ServedNode, reads: Reads, access: Access | null, audit: AuditSink) {
+    this.node = node
+    this.#reads = reads
+    this.access = access
+    this.audit = new AuditLog(node.setup.self, audit)
+  }
+
+  /** Calls `identified` synchronously, unless the signature of a token has to be verified. */
+  identify(authorization: string | undefined, address: string | null, identified: (caller: Caller) => void): void {
+    const examined = this.access?.examine(authorization) ?? noCredential
+    if (examined instanceof Promise) void examined.then((credential) => identified({ credential, address }))
+    else identified({ credential: examined, address })
+  }
+
+  /** Throws a Rejection if the call is denied. With `--access report` the denial is only recorded. */
+  authorize(caller: Caller, operation: Protected, input: Input): AuthContext {
+    const auth = new AuthContext(this, caller, operation, input)
+    const denial = auth.denial()
+    if (denial === null) return auth
+    auth.recordDenial(denial)
+    if (this.isEnforced) throw new Rejection(denial)
+    return auth
+  }
+
+  get isEnforced(): boolean {
+    return this.access?.mode === 'require'
+  }
+
+  /** Checks a credential against the current access file. */
+  authenticate({ credential }: Caller): Standing {
+    return this.access?.standingOf(credential) ?? noCredential
+  }
+
+  /** Whether the cluster version lets commands name their actors. Throws NotReady. */
+  hasOwners(): boolean {
+    const version = clusterVersion(this.node)
+    if (version >= since.owners) return true
+    // Clients that were waiting for the bootstrap arrive right now, and their sessions would never have an owner.
+    if (this.isEnforced && this.node.programs.isFirstRaiseAhead(version)) throw new NotReady(justBootstrapped)
+    this.#reads.requireBarrier()
+    return false
+  }
+
+  /** Whether any session or request has no owner. Throws NotReady. */
+  readonly hasOwnerless = (): boolean => {
+    const { replica } = this.node
+    if (replica !== null && ownerless(replica.lock) > 0) return true
+    this.#reads.requireBarrier()
+    return false
+  }
+}
+
+/** An authorized call. It determines the actor of the command, what the response may show, and the audit events. */
+export class AuthContext {
+  /** The result of authentication at the start of the call. */
+  readonly standing: Standing
+  readonly #authorizer: Authorizer
+  readonly #caller: Caller
+  readonly #operation: Protected
+  readonly #input: Input
+
+  constructor(authorizer: Authorizer, caller: Caller, operation: Protected, input: Input) {
+    this.standing = authorizer.authenticate(caller)
+    this.#authorizer = authorizer
+    this.#caller = caller
+    this.#operation = operation
+    this.#input = input
+  }
+
+  get identity(): string | null {
+    return this.standing.identity?.name ?? null
+  }
+
+  /** A caller has all permissions unless the node enforces them. */
+  get rights(): Rights {
+    return this.#authorizer.isEnforced ? (this.standing.identity?.rights ?? Rights.none) : Rights.all
+  }
+
+  /** Null if the call is allowed. */
+  denial(standing = this.standing): ProblemDetails | null {
+    const { permission } = this.#operation
+    if (this.#authorizer.access === null || permission === null) return null
+    return denialFor(standing, permission, this.#input, this.#authorizer.hasOwnerless)
+  }
+
+  /** Checks the caller's key or token again, because it may have expired or been revoked. */
+  reauthenticate(): Standing {
+    return this.#authorizer.authenticate(this.#caller)
+  }
+
+  /** Anyone who knows a request id can retry the request, so only its owner sees the id. Others see an empty string. */
+  redactRequestId(requestId: RequestId, owner: string | undefined): RequestId {
+    const isVisible = owner === undefined ? !this.#authorizer.isEnforced : owner === this.identity
+    return isVisible ? requestId : asRequestId('')
+  }
+
+  /** Sets the actor of a new command. Throws NotReady. */
+  attachActor(command: UnstampedCommand): UnstampedCommand {
+    const authorizer = this.#authorizer
+    if (authorizer.access === null || !authorizer.hasOwners()) return command
+    const actors = actorsOf(this.standing.identity)
+    // The command is changed in place, because a copy would cost more than the rest of authorization.
+    const mutable: { kind: string; by?: Actor } = command
+    mutable.by = !authorizer.isEnforced ? actors.unbound : this.#mayOperate(command) ? actors.operator : actors.holder
+    return command
+  }
+
+  /** Operator actions, and calls that give a reason, are audited regardless of their outcome. */
+  get isAudited(): boolean {
+    const { permission } = this.#operation
+    const { query } = this.#input
+    if (typeof query === 'object' && query !== null && 'reason' in query) return true
+    return permission !== null && (permission.right === 'operate' || permission.right === 'administer')
+  }
+
+  recordAction(outcome: string, owners: readonly string[] = []): void {
+    this.#authorizer.audit.action(this.auditEvent({ outcome, ...(owners.length > 0 && { owners }) }))
+  }
+
+  recordDenial({ code, detail }: ProblemDetails): void {
+    const fields = { outcome: code, detail: detail.replace('nothing was done: ', '') }
+    this.#authorizer.audit.denial(
+      this.auditEvent(this.#authorizer.isEnforced ? fields : { enforced: false, ...fields }),
+    )
+  }
+
+  /** Records the result of a command if it is an audited action or a denial. */
+  recordResult(command: UnstampedCommand, result: CommandResult): void {
+    const { by } = command
+    if (by === undefined && !this.isAudited) return
+    const owners = result.kind === 'outcome' ? ownersIn(result.result) : this.#presumedOwners(command)
+    if (by !== undefined && owners.length > 0 && !this.#mayOperate(command))
+      this.recordDenial({ code: 'not_owner', detail: `it belongs to ${owners.join(', ')}` })
+    else if (result.kind === 'outcome' && this.#isOverLimit(result.result))
+      this.recordDenial({ code: 'quota_exceeded', detail: `its limit is ${this.standing.identity?.limit}` })
+    if (this.isAudited || (owners.length > 0 && by?.mayOperate === true)) this.recordAction(outcomeOf(result), owners)
+  }
+
+  #mayOperate(command: UnstampedCommand): boolean {
+    const { permission } = this.#operation
+    if (permission === null) return false
+    // A lock in a session counts toward the quota of the session's owner, who may be outside the caller's scope.
+    const isInSession = command.kind === 'acquire' && command.session !== null
+    return mayOperate(this.standing, isInSession ? onSessions : permission, this.#input)
+  }
+
+  /** The owners according to the local lock table, for a command whose outcome is unknown. */
+  #presumedOwners(command: UnstampedCommand): readonly string[] {
+    const { replica } = this.#authorizer.node
+    if (replica === null || command.by === undefined) return noOwners
+    const stamped = { submittedAt: replica.clusterTime, ...command }
+    const owner = otherOwner(replica.lock, stamped, command.by)
+    return owner === null ? noOwners : [owner]
+  }
+
+  #isOverLimit(result: FinalResult): boolean {
+    if (result.kind === 'refused') return result.code === 'quota_exceeded' && result.identity !== undefined
+    if (this.#authorizer.isEnforced || (result.kind !== 'granted' && result.kind !== 'sessionOpened')) return false
+    const [{ identity }, { replica }] = [this.standing, this.#authorizer.node]
+    return identity !== undefined && replica !== null && usedBy(replica.lock, identity.name) > identity.limit
+  }
+
+  auditEvent(end: Pick<AuditEvent, 'outcome' | 'owners' | 'detail' | 'enforced'>): AuditEvent {
+    const { credential: sent, address } = this.#caller
+    const credential = sent.kind === 'key' ? sent.id : sent.kind === 'token' ? sent.subject : null
+    return {
+      identity: this.identity,
+      credential,
+      address,
+      act: this.#operation.name,
+      object: auditedFields(this.#input),
+      ...end,
+    }
+  }
+}
+
+const onSessions = { right: 'operate', on: 'allLocks' } as const
+
+type Actors = Readonly<Record<'holder' | 'operator' | 'unbound', Actor>>
+
+/** Actors are cached, because renewals are batched into one command only if their actor is the same object. */
+const knownActors = new WeakMap<Identity, Actors>()
+const anonymous = createActors(null, null)
+
+function actorsOf(identity: Identity | undefined): Actors {
+  if (identity === undefined) return anonymous
+  const known = knownActors.get(identity)
+  if (known !== undefined) return known
+  const actors = createActors(identity.name, identity.limit)
+  knownActors.set(identity, actors)
+  return actors
+}
+
+function createActors(identity: string | null, limit: number | null): Actors {
+  return {
+    holder: { identity, mayOperate: false, limit },
+    operator: { identity, mayOperate: true, limit },
+    unbound: { identity, mayOperate: true, limit: null },
+  }
+}
+
+const noOwners: readonly string[] = []
+
+function ownersIn(result: FinalResult): readonly string[] {
+  if (result.ownedBy !== undefined) return [result.ownedBy]
+  if (result.kind === 'lockRevoked' || result.kind === 'lockBroken')
+    return [...new Set(result.holders.flatMap(({ identity }) => identity ?? []))]
+  if (result.kind !== 'sessionsRenewed') return noOwners
+  return [...new Set(result.renewals.flatMap((renewal) => ('ownedBy' in renewal ? renewal.ownedBy : [])))]
+}
+
+function outcomeOf(result: CommandResult): string {
+  if (result.kind === 'outcome') return result.result.kind === 'refused' ? result.result.code : 'ok'
+  return result.kind === 'notDone' ? result.code : 'outcome_unknown'
+}

@@ -1,0 +1,106 @@
+// One command of a client, from its submission to its single response.
+import type { CallRequest } from '../node/calls/calls.ts'
+import type { CommandResult, UnstampedCommand } from '../node/commands/submission.ts'
+import type { Meter } from '../telemetry/metrics.ts'
+import type { ResultCode } from '../telemetry/metrics.ts'
+import type { Responder, Result } from './core/responder.ts'
+import type { Call, CommandOperation } from './operations/operation.ts'
+import { nothingDone, resultOf, unknownOutcome } from './operations/results.ts'
+
+export class CommandCall implements CallRequest {
+  readonly command: UnstampedCommand
+  /** How long the response may take once the request is in a lock's queue; 0 for calls that do not wait. */
+  readonly waitMs: number
+  readonly #operation: CommandOperation
+  readonly #call: Call
+  readonly #responder: Responder
+  readonly #since = performance.now()
+  #queuedAt: number | null = null
+  #isAnswered = false
+
+  constructor(operation: CommandOperation, call: Call, command: UnstampedCommand, responder: Responder) {
+    this.command = command
+    this.waitMs = command.kind === 'acquire' ? command.pollMs : 0
+    this.#operation = operation
+    this.#call = call
+    this.#responder = responder
+  }
+
+  begin(): void {
+    const { replica } = this.#call.backend.node
+    if (replica === null) return void this.answer({ kind: 'notDone', code: 'no_leader' })
+    if (!this.#responder.isOpen) return
+    const abandon = replica.call(this)
+    // An overloaded node responds before `call` returns.
+    if (!this.#isAnswered) this.#responder.whenGone(this.waitMs > 0 ? this.#watchPermission(abandon) : abandon)
+  }
+
+  queued(): void {
+    this.#queuedAt = performance.now()
+    this.#responder.queued()
+  }
+
+  /** Returns whether a response was sent. If none was, the node withdraws the grant. */
+  answer(result: CommandResult): boolean {
+    const { auth, backend } = this.#call
+    this.#isAnswered = true
+    if (this.waitMs > 0) backend.reauthorizer?.forget(auth)
+    auth.recordResult(this.command, result)
+    if (!this.#responder.isOpen) return false
+    const code = this.#respond(result)
+    const now = performance.now()
+    this.#meter.count(code, now - this.#since, this.#queuedAt === null ? null : now - this.#queuedAt)
+    if (backend.log.level === 'debug') this.#log(code, result, now)
+    return !this.#responder.hasFailed
+  }
+
+  get #meter(): Meter {
+    return this.#call.backend.metrics.meter(this.#operation.metric)
+  }
+
+  /** Ends the wait if its caller loses the permission for it. Returns the handler for a disconnect. */
+  #watchPermission(abandon: () => void): () => void {
+    const { auth, backend } = this.#call
+    const { reauthorizer } = backend
+    if (reauthorizer === null) return abandon
+    reauthorizer.watchWait(auth, (problem) => {
+      abandon()
+      this.#meter.count(problem.code)
+      if (this.#responder.isOpen) this.#responder.respond({ problem }, null)
+    })
+    return () => {
+      reauthorizer.forget(auth)
+      abandon()
+    }
+  }
+
+  #respond(commandResult: CommandResult): ResultCode {
+    try {
+      const result = this.#resultOf(commandResult)
+      this.#responder.respond(result, commandResult.kind === 'outcome' ? commandResult.index : null)
+      return 'problem' in result ? result.problem.code : result.status === 'waiting' ? 'waiting' : 'ok'
+    } catch (error) {
+      this.#responder.fail(error)
+      return 'internal'
+    }
+  }
+
+  #resultOf(result: CommandResult): Result {
+    if (result.kind === 'outcome') return (this.#operation.result ?? resultOf)(result.result, this.#call)
+    const { command } = this
+    const requestId = command.kind === 'acquire' || command.kind === 'openSession' ? command.requestId : null
+    const { node } = this.#call.backend
+    return {
+      problem: result.kind === 'notDone' ? nothingDone(node, result.code, requestId) : unknownOutcome(requestId),
+    }
+  }
+
+  #log(code: ResultCode, result: CommandResult, now: number): void {
+    const { act, identity, address, object } = this.#call.auth.auditEvent({ outcome: code })
+    const { index, result: outcome } = result.kind === 'outcome' ? result : { index: undefined, result: null }
+    const token = outcome?.kind === 'granted' ? outcome.token : undefined
+    const session = outcome?.kind === 'sessionOpened' ? outcome.session : undefined
+    const ms = Math.round(now - this.#since)
+    this.#call.backend.log.debug({ address, identity, asked: object, token, session, index, ms }, `${act}: ${code}`)
+  }
+}

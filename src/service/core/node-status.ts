@@ -1,0 +1,83 @@
+// Facts about the node that responses report: its progress, its leader, and why it is not ready or rejects new work.
+import type { ProblemDetails } from '../../api/problem.ts'
+import type { Shortage } from '../../base/enums.ts'
+import { firstClusterVersion } from '../../base/ids.ts'
+import type { ClusterVersion, NodeId } from '../../base/ids.ts'
+import { shortageCodes } from '../../node/calls/admission.ts'
+import type { MissingProgram } from '../../node/membership/programs.ts'
+import type { ServedNode } from '../../node/served-node.ts'
+
+/** The last entry that this node's lock table has applied. A read reflects exactly the entries up to it. */
+export function appliedIndex(node: ServedNode): number {
+  return node.replica?.appliedIndex ?? 0
+}
+
+/** The cluster version that this node has applied. Commands must not use features of a later version. */
+export function clusterVersion(node: ServedNode): ClusterVersion {
+  return node.replica?.lock.version ?? firstClusterVersion
+}
+
+/** The leader's address for clients; null if there is no leader, or this node has had no handshake with it yet. */
+export function leaderUrl(node: ServedNode): string | null {
+  const leader = node.replica?.leader ?? null
+  if (leader === null) return null
+  return leader === node.setup.self ? node.setup.httpUrl : node.peers.httpUrlOf(leader)
+}
+
+export function whyNotReady(node: ServedNode): string {
+  if (node.founding === null) return whyNotBootstrapped(node)
+  if (node.replica === null) return 'this node is still starting'
+  const readiness = node.replica.readiness()
+  return readiness.ready ? 'no leader answered in time' : readiness.reason
+}
+
+export function noLeader(node: ServedNode): ProblemDetails {
+  return { code: 'no_leader', detail: whyNotReady(node) }
+}
+
+export const justBootstrapped = 'the cluster was just founded, and gets its version when all members have met'
+
+function whyNotBootstrapped({ setup: { self, members, join, neverFound }, peers }: ServedNode): string {
+  if (join.length > 0) return 'this disk belongs to no member yet: the log of this node says what to do'
+  if (neverFound === true)
+    return 'the data folder is empty, and --never-found forbids a new cluster: is its disk mounted?'
+  const missing = members.filter((member) => member !== self && !peers.isConnected(member))
+  if (missing.length === 0) return 'the cluster is not founded yet'
+  return `the cluster is not founded yet: ${self} does not reach ${missing.join(', ')}. Start them; if they run, see their logs`
+}
+
+const lacking: Readonly<Record<Shortage, string>> = { disk: 'disk space', memory: 'memory' }
+
+/** For another member, this is the shortage that it announced last. */
+export function shortageOf({ setup, space, replica }: ServedNode, member: NodeId): Shortage | null {
+  return member === setup.self ? space.shortage : (replica?.lock.epochs.get(member)?.shortage ?? null)
+}
+
+/** The error that a shortage at `member` causes for clients of this node, or null if there is no shortage. */
+export function shortageProblem(node: ServedNode, member: NodeId | null): ProblemDetails | null {
+  const shortage = member === null ? null : shortageOf(node, member)
+  if (shortage === null) return null
+  const who = member === node.replica?.leader ? `the leader, ${member},` : `node ${member}`
+  return { code: shortageCodes[shortage], detail: `${who} is short of ${lacking[shortage]}` }
+}
+
+/** Why this node or the leader has rejected a call with this code. */
+export function whyRejected(node: ServedNode, code: 'disk_low' | 'overloaded'): string {
+  const { self } = node.setup
+  const leader = node.replica?.leader ?? null
+  const known = shortageProblem(node, self) ?? shortageProblem(node, leader)
+  if (known?.code === code) return known.detail
+  // The leader's rejection can arrive before its announcement of the shortage.
+  if (code === 'disk_low') return `the leader${leader === null ? '' : `, ${leader},`} is short of disk space`
+  return `too many calls are in progress at ${self}${leader === null || leader === self ? '' : ` or at the leader, ${leader}`}`
+}
+
+export function whyMissing({ member, program, isConnected }: MissingProgram, without: readonly NodeId[] = []): string {
+  if (!isConnected) {
+    return `${member} cannot be reached. Start it with the new program or, if it is gone for good, name it in \`without\``
+  }
+  const release = program === null ? 'a program that has not told its version yet' : `Holdfast ${program.release}`
+  if (without.includes(member))
+    return `${member} runs ${release}: only members that are gone for good can be named in \`without\``
+  return `${member} runs ${release}. Upgrade it first`
+}

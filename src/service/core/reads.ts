@@ -1,0 +1,219 @@
+// Runs reads of the lock table, and limits how many are in progress. A read is linearizable unless the client asks for
+// a stale one.
+//
+// This file also provides the read barrier (thesis §6.4). A node's lock table can lag behind the log, so the node must
+// conclude nothing from what the table lacks, such as a cluster version or a lock without an owner. A call that depends
+// on such a fact is interrupted, waits for the barrier, and starts again. Only calls that would be rejected, or that
+// reach a cluster of an older version, pay for it.
+import type { ClusterVersion } from '../../base/ids.ts'
+import type { LockState } from '../../lockfsm/state/state.ts'
+import type { ServedNode, ServedReplica } from '../../node/served-node.ts'
+import type { Meter } from '../../telemetry/metrics.ts'
+import type { ResultCode } from '../../telemetry/metrics.ts'
+import { clusterVersion, noLeader, whyNotReady } from './node-status.ts'
+import { NotReady, Rejection } from './rejections.ts'
+import { ok } from './responder.ts'
+import type { Responder, Result } from './responder.ts'
+
+/** `lists` holds the parts of the body that were serialized in steps. */
+export type ReadResult = Result & { readonly lists?: JsonLists }
+
+/**
+ * Produces the result of a read. A long read can return `steps`, of which each turn runs one; its result reflects the
+ * log index of the first. `streaming`: the view has opened a stream. `restarted`: it has started another call.
+ */
+export type View = (
+  state: LockState,
+) => ReadResult | { readonly steps: Generator<void, ReadResult> } | 'streaming' | 'restarted'
+
+export interface Read {
+  readonly meter: Meter
+  readonly stale: boolean
+  /** The response can be so large that producing several at once would block the event loop. */
+  readonly isLong: boolean
+  readonly view: View
+}
+
+const openMax = 10_000
+/** With more long reads in the queue, the last ones would wait until after their clients time out. */
+const longMax = 100
+const pauseFromMs = 5
+
+const tooMany: Result = { problem: { code: 'overloaded', detail: 'too many reads are in progress' } }
+const interruption = new Error('this call needs a read barrier, and was not started by Reads.withBarrier')
+
+export class Reads {
+  /** Reads that wait for a read round, or in the queue of long reads. */
+  open = 0
+  readonly #node: ServedNode
+  /** Each entry returns true if it has more to do. */
+  readonly #long: (() => boolean)[] = []
+  /** True while a call runs for the second time. Calls start synchronously, so there is at most one. */
+  #isBarrierPassed = false
+
+  constructor(node: ServedNode) {
+    this.#node = node
+  }
+
+  begin(responder: Responder, read: Read): void {
+    const node = this.#node
+    const { replica } = node
+    const call = new ReadCall(node, responder, read)
+    if (replica?.hasState !== true) return call.finish({ problem: noLeader(node) })
+    if (read.stale && !read.isLong) return void call.step()
+    if (this.open >= openMax) return call.finish(tooMany)
+    this.open++
+    const ready = (): void => (read.isLong ? this.#enqueue(call) : void this.#start(call))
+    if (read.stale) ready()
+    else replica.read({ ready, noLeader: () => this.#reject(call, { problem: noLeader(node) }) })
+  }
+
+  /** Starts a call. `start` may run twice, so it must have no effect before it calls `requireBarrier`. */
+  withBarrier(responder: Responder, meter: () => Meter, start: () => void): void {
+    try {
+      start()
+    } catch (error) {
+      if (error !== interruption) throw error
+      this.begin(responder, { meter: meter(), stale: false, isLong: false, view: () => this.#restart(start) })
+    }
+  }
+
+  /** Returns only if the lock table has everything that was committed before the current call arrived. */
+  requireBarrier(): void {
+    if (this.#isBarrierPassed) return
+    throw this.#node.replica?.readiness().ready === true ? interruption : new NotReady(whyNotReady(this.#node))
+  }
+
+  /** Whether the cluster has this version. A negative result is decided after the read barrier. */
+  hasVersion(needed: ClusterVersion): boolean {
+    if (clusterVersion(this.#node) >= needed) return true
+    this.requireBarrier()
+    return false
+  }
+
+  #restart(start: () => void): Result | 'restarted' {
+    this.#isBarrierPassed = true
+    try {
+      start()
+      return 'restarted'
+    } catch (error) {
+      if (error instanceof Rejection) return { problem: error.problem }
+      throw error
+    } finally {
+      this.#isBarrierPassed = false
+    }
+  }
+
+  #start(call: ReadCall): boolean {
+    this.open--
+    return call.step()
+  }
+
+  #reject(call: ReadCall, result: Result): void {
+    this.open--
+    call.finish(result)
+  }
+
+  #enqueue(call: ReadCall): void {
+    if (this.#long.length >= longMax) return this.#reject(call, tooMany)
+    this.#long.push(() => (call.hasSteps ? call.step() : this.#start(call)))
+    if (this.#long.length === 1) setImmediate(() => this.#runLong())
+  }
+
+  /**
+   * Runs one step of a long read per turn, and after a slow step pauses for as long as it took. A leader that produced
+   * many lists at once would send no heartbeats for too long, and would lose its leadership.
+   */
+  #runLong(): void {
+    const since = performance.now()
+    const hasMore = this.#long[0]?.()
+    const tookMs = performance.now() - since
+    if (hasMore !== true) this.#long.shift()
+    if (this.#long.length === 0) return
+    if (tookMs < pauseFromMs) setImmediate(() => this.#runLong())
+    else setTimeout(() => this.#runLong(), tookMs)
+  }
+}
+
+class ReadCall {
+  readonly #node: ServedNode
+  readonly #responder: Responder
+  readonly #read: Read
+  readonly #since = performance.now()
+  #steps: Generator<void, ReadResult> | null = null
+  #index = 0
+
+  constructor(node: ServedNode, responder: Responder, read: Read) {
+    this.#node = node
+    this.#responder = responder
+    this.#read = read
+  }
+
+  get hasSteps(): boolean {
+    return this.#steps !== null
+  }
+
+  /** Runs the view or its next step, and returns true if another step must follow. */
+  step(): boolean {
+    const { replica } = this.#node
+    if (replica === null || !this.#responder.isOpen) return false
+    try {
+      if (this.#steps === null) this.#runView(replica)
+      const step = this.#steps?.next()
+      if (step?.done === true) this.finish(step.value)
+      return step?.done === false
+    } catch (error) {
+      // This runs in the middle of the node's turn, so a bug must fail only this call.
+      this.#responder.fail(error)
+      return false
+    }
+  }
+
+  finish(result: ReadResult): void {
+    if (!this.#responder.isOpen) return
+    if ('problem' in result) this.#responder.respond(result, null)
+    else {
+      const body = this.#read.stale ? { ...Object(result.body), appliedIndex: this.#index } : result.body
+      this.#responder.respond(ok(result.lists?.addTo(body) ?? body), this.#index)
+    }
+    this.#count('problem' in result ? result.problem.code : 'ok')
+  }
+
+  #runView({ lock, appliedIndex }: ServedReplica): void {
+    this.#index = appliedIndex
+    const result = this.#read.view(lock)
+    if (result === 'restarted') return
+    if (result === 'streaming') this.#count('ok')
+    else if ('steps' in result) this.#steps = result.steps
+    else this.finish(result)
+  }
+
+  #count(code: ResultCode): void {
+    this.#read.meter.count(code, performance.now() - this.#since)
+  }
+}
+
+/**
+ * The lists of a response, serialized piece by piece. Serializing 200,000 items at once would block the event loop for
+ * a quarter of a second. No schema filters the items, so they must have only the fields of the response.
+ */
+export class JsonLists {
+  readonly #pieces = new Map<string, Buffer[]>()
+
+  append(name: string, items: readonly object[]): void {
+    const pieces = this.#pieces.get(name) ?? []
+    this.#pieces.set(name, pieces)
+    if (items.length === 0) return
+    pieces.push(Buffer.from(`${pieces.length === 0 ? '' : ','}${JSON.stringify(items).slice(1, -1)}`))
+  }
+
+  /** The JSON of a body that has at least one field, with the lists as further fields. */
+  addTo(body: unknown): Buffer {
+    const lists = [...this.#pieces].flatMap(([name, pieces]) => [
+      Buffer.from(`,"${name}":[`),
+      ...pieces,
+      Buffer.from(']'),
+    ])
+    return Buffer.concat([Buffer.from(JSON.stringify(body).slice(0, -1)), ...lists, Buffer.from('}')])
+  }
+}

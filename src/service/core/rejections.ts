@@ -1,0 +1,31 @@
+// Rejections that are thrown while a call is checked, before it has had any effect.
+import type { ProblemDetails } from '../../api/problem.ts'
+
+export class Rejection extends Error {
+  override readonly name = 'Rejection'
+  readonly problem: ProblemDetails
+
+  constructor(problem: ProblemDetails) {
+    super(problem.detail)
+    this.problem = problem
+  }
+}
+
+/** The input breaks a rule. */
+export class InvalidRequest extends Rejection {
+  constructor(field: string, rule: string) {
+    super({ code: 'invalid_request', detail: `${field}: ${rule}`, field: shorten(field) })
+  }
+}
+
+/** This node cannot check the call yet. The client can retry it at any node. */
+export class NotReady extends Rejection {
+  constructor(reason: string) {
+    super({ code: 'no_leader', detail: `nothing was done: ${reason}` })
+  }
+}
+
+/** A field name comes from the client, and can be as long as a whole body. */
+export function shorten(text: string): string {
+  return text.length > 100 ? `${text.slice(0, 100)}..` : text
+}

@@ -1,0 +1,61 @@
+// Validates the input of a call against the schemas of its operation.
+import { Ajv } from 'ajv'
+import type { ErrorObject, ValidateFunction } from 'ajv'
+import type { TSchema } from 'typebox'
+import { NoQuery } from '../../api/fields.ts'
+import { formatRule, formats } from '../../api/formats.ts'
+import { assert } from '../../base/assert.ts'
+import { InvalidRequest, shorten } from './rejections.ts'
+import type { Input } from './responder.ts'
+
+export interface InputSchemas {
+  readonly params?: TSchema | undefined
+  readonly query?: TSchema | undefined
+  readonly body?: TSchema | undefined
+}
+
+/** The name of a part of the input in error messages. */
+type Part = 'params' | 'querystring' | 'body'
+
+// Input is validated as it was sent: no value is converted, removed or filled in.
+const ajv = new Ajv({
+  formats: Object.fromEntries(Object.entries(formats).map(([name, { isMet }]) => [name, isMet])),
+})
+
+/** A schema is compiled on first use. Compiling all of them would take longer than the rest of building a server. */
+const validators = new WeakMap<TSchema, ValidateFunction>()
+
+/** Returns the body, which may be omitted if all its fields are optional. Throws InvalidRequest. */
+export function validate({ params, query = NoQuery, body }: InputSchemas, input: Input): unknown {
+  const given = body === undefined || 'required' in body ? input.body : (input.body ?? {})
+  if (body === undefined) {
+    const [field] = Object.keys(given ?? {})
+    if (field !== undefined) throw new InvalidRequest(field, 'is unknown: this call takes no body')
+  }
+  if (params !== undefined) validatePart(params, input.params, 'params')
+  if (body !== undefined) validatePart(body, given, 'body')
+  validatePart(query, input.query, 'querystring')
+  return given
+}
+
+function validatePart(schema: TSchema, value: unknown, part: Part): void {
+  let validator = validators.get(schema)
+  if (validator === undefined) validators.set(schema, (validator = ajv.compile(schema)))
+  if (validator(value)) return
+  const [violation] = validator.errors ?? []
+  assert(violation !== undefined, 'a validator that fails reports an error')
+  const path = violation.instancePath.slice(1).replaceAll('/', '.')
+  const name: unknown = violation.params['additionalProperty'] ?? violation.params['missingProperty']
+  const field = [path, name].filter((text) => typeof text === 'string' && text !== '').join('.')
+  throw new InvalidRequest(shorten(field || part), describeRule(violation, part))
+}
+
+/** Replaces those of Ajv's messages that would not help a user. */
+function describeRule({ keyword, params, message = 'is not valid' }: ErrorObject, part: Part): string {
+  if (keyword === 'additionalProperties')
+    return part === 'querystring' ? 'is an unknown query parameter' : 'is an unknown field'
+  if (keyword === 'required') return 'is missing'
+  if (keyword === 'format') return formatRule(params['format'])
+  const allowed: unknown = params['allowedValues']
+  return keyword === 'enum' && Array.isArray(allowed) ? `must be one of ${allowed.join(', ')}` : message
+}

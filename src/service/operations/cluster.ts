@@ -1,0 +1,310 @@
+// The operations that administer a cluster: leadership transfer, membership changes, version upgrades and backups.
+import { Readable } from 'node:stream'
+import * as api from '../../api/index.ts'
+import type { ProblemDetails } from '../../api/problem.ts'
+import { isWildcard, readAddress } from '../../base/address.ts'
+import { unreachable } from '../../base/assert.ts'
+import { asDiskId, asNodeId } from '../../base/ids.ts'
+import type { NodeId } from '../../base/ids.ts'
+import type { Backup } from '../../node/checkpoints/backup.ts'
+import type { FinalizeResult } from '../../node/operators/finalizations.ts'
+import type { MemberRequest, MemberResult } from '../../node/operators/member-requests.ts'
+import type { ReplaceResult } from '../../node/operators/replacements.ts'
+import type { TransferCall } from '../../node/operators/transfers.ts'
+import type { ServedNode, ServedReplica } from '../../node/served-node.ts'
+import type { Log } from '../../telemetry/log.ts'
+import { administer } from '../auth/permissions.ts'
+import { noLeader, whyMissing } from '../core/node-status.ts'
+import { ok, RawBody } from '../core/responder.ts'
+import { operation } from './operation.ts'
+import type { Backend, Done } from './operation.ts'
+
+export const transferLeadership = operation({
+  name: 'transferLeadership',
+  permission: administer,
+  summary: 'Transfer leadership to another member',
+  body: api.TransferBody,
+  responses: { ok: api.Transferred },
+  errors: ['no_leader', 'outcome_unknown'],
+  run: ({ body: { to }, backend: { node } }, done) =>
+    withReplica(node, done, (replica) =>
+      replica.transfer({
+        to: to === undefined ? null : asNodeId(to),
+        done: (result) => {
+          const { leader } = replica
+          done(result === 'done' && leader !== null ? ok({ leader }) : { problem: transferProblem(result, node, to) })
+        },
+      }),
+    ),
+})
+
+export const replaceMember = operation({
+  name: 'replaceMember',
+  permission: administer,
+  summary: 'Let a member take part with a new, empty disk, because its old one is lost for good',
+  params: api.ReplaceParams,
+  body: api.ReplaceBody,
+  responses: { ok: api.Replaced },
+  errors: ['not_found', 'replacement_under_way', 'no_leader', 'outcome_unknown'],
+  run: ({ params: { id }, body: { incarnation }, backend: { node } }, done) =>
+    withReplica(node, done, (replica) =>
+      replica.replace({
+        member: asNodeId(id),
+        diskId: asDiskId(incarnation),
+        done: (result) =>
+          done(result === 'done' ? ok({ member: id, incarnation }) : { problem: replaceProblem(result, node, id) }),
+      }),
+    ),
+})
+
+export const finalizeUpgrade = operation({
+  name: 'finalizeUpgrade',
+  permission: administer,
+  summary: 'Begin to use what the newest programs bring, without waiting any longer',
+  body: api.FinalizeBody,
+  responses: { ok: api.Finalized },
+  errors: ['upgrade_incomplete', 'no_leader', 'outcome_unknown'],
+  run: ({ body, backend: { node } }, done) =>
+    withReplica(node, done, (replica) => {
+      const without = (body.without ?? []).map(asNodeId)
+      replica.finalize({
+        without,
+        done: (result) =>
+          done(
+            result.kind === 'done'
+              ? ok({ version: result.version })
+              : { problem: upgradeProblem(result, node, without) },
+          ),
+      })
+    }),
+})
+
+const memberErrors = ['member_change_refused', 'upgrade_incomplete', 'no_leader', 'outcome_unknown'] as const
+
+export const addMember = operation({
+  name: 'addMember',
+  permission: administer,
+  summary: 'Add a node that was started with --join; it votes as soon as it keeps up',
+  body: api.AddMemberBody,
+  responses: { ok: api.MemberChanged },
+  errors: [...memberErrors, 'majority_at_risk'],
+  run: ({ body: { id, address, force = false }, backend }, done) =>
+    changeMembers(backend.node, { kind: 'add', member: asNodeId(id), address, isForced: force }, done),
+})
+
+export const removeMember = operation({
+  name: 'removeMember',
+  permission: administer,
+  summary: 'Remove a member, whether it runs or not',
+  params: api.MemberParams,
+  body: api.RemoveMemberBody,
+  responses: { ok: api.MemberChanged },
+  errors: ['not_found', ...memberErrors, 'majority_at_risk'],
+  run: ({ params, body: { force = false }, backend }, done) =>
+    changeMembers(backend.node, { kind: 'remove', member: asNodeId(params.id), isForced: force }, done),
+})
+
+export const moveMember = operation({
+  name: 'moveMember',
+  permission: administer,
+  summary: 'Give a member another peer address',
+  params: api.MemberParams,
+  body: api.MoveMemberBody,
+  responses: { ok: api.MemberChanged },
+  errors: ['not_found', ...memberErrors],
+  run: ({ params, body: { address, force = false }, backend }, done) =>
+    changeMembers(backend.node, { kind: 'move', member: asNodeId(params.id), address, isForced: force }, done),
+})
+
+/**
+ * A backup is streamed at the pace of its reader. It begins with a read round, so it contains every change that was
+ * acknowledged before the call. A stale backup contains this node's state, and is the only kind possible without a quorum.
+ */
+export const backup = operation({
+  name: 'backup',
+  metric: 'backup',
+  permission: administer,
+  summary: 'Download a backup of everything committed, to found a new cluster from; one at a time per node',
+  query: api.ReadQuery,
+  responses: { ok: api.BackupFile },
+  errors: ['no_leader', 'overloaded'],
+  run: ({ query, backend }, done) => {
+    const { node, metrics } = backend
+    const { replica } = node
+    const finish: Done = (result, index) => {
+      metrics.meter('backup').count('problem' in result ? result.problem.code : 'ok')
+      done(result, index)
+    }
+    const fail = (): void => finish({ problem: noLeader(node) })
+    if (replica?.hasState !== true) fail()
+    else if (query.consistency === 'stale') sendBackup(backend, replica, finish)
+    else replica.read({ ready: () => sendBackup(backend, replica, finish), noLeader: fail })
+  },
+})
+
+function withReplica(node: ServedNode, done: Done, run: (replica: ServedReplica) => void): void {
+  if (node.replica === null) done({ problem: noLeader(node) })
+  else run(node.replica)
+}
+
+function transferProblem(
+  result: Parameters<TransferCall['done']>[0],
+  node: ServedNode,
+  to: string | undefined,
+): ProblemDetails {
+  if (result === 'unknownMember')
+    return { code: 'invalid_request', detail: `to: ${to} is not a member that votes`, field: 'to' }
+  if (result === 'noLeader') return noLeader(node)
+  return { code: 'outcome_unknown', detail: 'leadership did not change in time, but still may: see GET /v1/cluster' }
+}
+
+function replaceProblem(result: Exclude<ReplaceResult, 'done'>, node: ServedNode, id: string): ProblemDetails {
+  switch (result) {
+    case 'unknownMember':
+      return { code: 'not_found', detail: `${id} is not a member, or still runs with its old disk: then stop it first` }
+    case 'underWay':
+      return {
+        code: 'replacement_under_way',
+        detail: 'nothing was done: another member is being changed. Try again when that is finished',
+      }
+    case 'transferring':
+    case 'takingOver':
+      return { code: 'no_leader', detail: 'nothing was done: leadership is changing' }
+    case 'noLeader':
+      return noLeader(node)
+    case 'unknown':
+      return {
+        code: 'outcome_unknown',
+        detail: 'the replacement was not committed in time, but still may be: repeat the call',
+      }
+    default:
+      return unreachable(result)
+  }
+}
+
+function upgradeProblem(
+  result: Exclude<FinalizeResult, { kind: 'done' }>,
+  node: ServedNode,
+  without: readonly NodeId[],
+): ProblemDetails {
+  switch (result.kind) {
+    case 'missing':
+      return { code: 'upgrade_incomplete', detail: `nothing was done: ${whyMissing(result, without)}` }
+    case 'unknownMember':
+      return { code: 'invalid_request', detail: `without: ${result.member} is not a member`, field: 'without' }
+    case 'noLeader':
+      return noLeader(node)
+    case 'unknown':
+      return {
+        code: 'outcome_unknown',
+        detail: 'the version was not raised in time, but still may be: repeat the call',
+      }
+    default:
+      return unreachable(result)
+  }
+}
+
+function changeMembers(node: ServedNode, request: MemberRequest, done: Done): void {
+  const { replica } = node
+  const { member } = request
+  if (request.kind !== 'remove' && !isReachable(request.address)) {
+    const detail = `address: ${JSON.stringify(request.address)} is not the host:port at which other members reach a node`
+    return done({ problem: { code: 'invalid_request', detail, field: 'address' } })
+  }
+  if (replica === null) return done({ problem: noLeader(node) })
+  replica.changeMembers(request, (result) => {
+    // A node that was asked to remove itself never receives the entry that removes it.
+    const voters = replica.core.raft.voters.filter((voter) => request.kind !== 'remove' || voter !== member)
+    if (result.kind === 'done') done(ok({ member, changed: result.isChanged, voters }))
+    else done({ problem: memberProblem(result, member, voters) })
+  })
+}
+
+function isReachable(text: string): boolean {
+  const address = readAddress(text)
+  return address !== null && !isWildcard(address)
+}
+
+/** `voters`: the voters as they would be after the change. */
+function memberProblem(
+  result: Exclude<MemberResult, { kind: 'done' }>,
+  member: NodeId,
+  voters: readonly NodeId[],
+): ProblemDetails {
+  const rejected = (detail: string): ProblemDetails => ({ code: 'member_change_refused', detail })
+  const unreachableVoters = 'silent' in result ? result.silent.filter((voter) => voter !== member).join(' and ') : ''
+  switch (result.kind) {
+    case 'unfit':
+      return rejected(result.why)
+    case 'addressTaken':
+      return rejected(`that is the address of ${result.by}. If that member is gone, remove it first`)
+    case 'alreadyMember':
+      return rejected(
+        `${member} is a member already. If it has a new address, move it. If its data is lost, remove it first`,
+      )
+    case 'tooMany':
+      return rejected('the cluster has as many members as it can have: remove one first')
+    case 'lastVoter':
+      return rejected(`${member} is the last member that votes`)
+    case 'underWay':
+    case 'notCaughtUp':
+      return rejected('another change of members is not committed yet. Try again when that is finished')
+    case 'unknownMember':
+      return { code: 'not_found', detail: `${member} is not a member` }
+    case 'removeFirst':
+      return {
+        code: 'majority_at_risk',
+        detail: `the leader cannot count on ${unreachableVoters} (down, cut off or behind). If ${member} is to take the place of a member that is gone, remove that one first: it would go on counting, and the cluster would bear fewer failures than its size promises`,
+      }
+    case 'noMajority':
+      return {
+        code: 'majority_at_risk',
+        detail: `without ${member} the voters are ${voters.join(', ')}, and the leader cannot count on ${unreachableVoters} (down, cut off or behind). The rest is no majority: no lock would be granted or renewed and no member changed until more are back, and if they never are, only a backup helps. Remove members that are gone first`,
+      }
+    case 'oldVersion':
+      return {
+        code: 'upgrade_incomplete',
+        detail: 'members can change once all of them are upgraded, and the upgrade is final',
+      }
+    case 'notLeader':
+    case 'transferring':
+    case 'takingOver':
+      return { code: 'no_leader', detail: 'nothing was done: members can change only while a majority has a leader' }
+    case 'unknown':
+      return {
+        code: 'outcome_unknown',
+        detail: 'the change was not committed in time, but still may be: see GET /v1/cluster',
+      }
+    default:
+      return unreachable(result)
+  }
+}
+
+function sendBackup({ node, log }: Backend, replica: ServedReplica, done: Done): void {
+  const backup = replica.backups.begin(replica.core.raft.commitIndex)
+  if (backup === 'busy') {
+    const detail = 'this node is already sending a backup: ask another node, or try again later'
+    return done({ problem: { code: 'overloaded', detail } })
+  }
+  if (backup === 'stateMissing')
+    return done({ problem: { code: 'no_leader', detail: 'this node has no state yet: ask another node' } })
+  const fileName = `holdfast-${node.founding?.clusterId.slice(0, 8)}-${backup.to}.backup`
+  done(ok(new RawBody('application/octet-stream', streamOf(backup, log), fileName)), backup.to)
+}
+
+/** The backup ends if the client disconnects, and the connection is closed if the backup fails. */
+function streamOf(backup: Backup, log: Log): Readable {
+  return new Readable({
+    read() {
+      backup.read((error, piece) => {
+        if (error === null) this.push(piece)
+        else if (!this.destroyed) this.destroy(error)
+      })
+    },
+    destroy(error, done) {
+      if (error !== null) log.warn({ reason: error.message }, 'a backup was aborted before its end')
+      backup.close()
+      done(error)
+    },
+  })
+}

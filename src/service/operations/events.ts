@@ -1,0 +1,138 @@
+// The operations on events: listen to changes of locks, and read the recent events of one lock.
+import type { Rights } from '../../access/rights.ts'
+import * as api from '../../api/index.ts'
+import { asLockName } from '../../base/ids.ts'
+import type { Selection } from '../../lockfsm/present.ts'
+import { listenersMax } from '../../node/events/feed.ts'
+import type { Outlet, EventFeed } from '../../node/events/feed.ts'
+import type { Cursor, Page } from '../../node/events/page.ts'
+import type { Interest } from '../../node/events/reader.ts'
+import type { ServedNode } from '../../node/served-node.ts'
+import { addressedLock } from '../auth/permissions.ts'
+import { whyNotReady } from '../core/node-status.ts'
+import { InvalidRequest, NotReady } from '../core/rejections.ts'
+import { ok } from '../core/responder.ts'
+import { pageLimit } from './inputs.ts'
+import { operation } from './operation.ts'
+import type { Call } from './operation.ts'
+import { eventId, showEvent } from './views.ts'
+
+/**
+ * A stream begins with a linearizable read. Its initial state is therefore current, and this node has applied every
+ * event that another node has sent to the listener. A cursor that is still ahead was never issued (H61).
+ */
+export const listen = operation({
+  name: 'listen',
+  permission: { right: 'read', on: ({ query: { lock, prefix = '' } }) => lock ?? { prefix } },
+  metric: 'events',
+  summary: 'Listen to what happens to locks',
+  query: api.EventsQuery,
+  responses: { ok: api.EventStream },
+  view: (call, responder) => {
+    const { query, lastEventId } = call
+    if (query.lock !== undefined && query.prefix !== undefined)
+      throw new InvalidRequest('lock', 'cannot be given with `prefix`')
+    const selection = query.lock === undefined ? { prefix: query.prefix ?? '' } : { lock: asLockName(query.lock) }
+    const { feed, cluster } = eventSource(call.backend.node)
+    // An `EventSource` reconnects to its original URL, and sends its newer id separately.
+    const field = lastEventId === undefined ? 'after' : 'Last-Event-ID'
+    const id = lastEventId ?? query.after ?? ''
+    const after = id === '' ? null : parseEventId(id, { cluster, field })
+    return () => {
+      if (after !== null && !feed.isPossible(after))
+        return { problem: { code: 'invalid_request', field, detail: `${field}: there has been no such event` } }
+      if (feed.listeners >= listenersMax)
+        return { problem: { code: 'overloaded', detail: `this node has ${listenersMax} listeners: ask another` } }
+      const interest = { selection, withState: query.state !== 'false', after }
+      responder.whenGone(listenAuthorized(call, feed, interest, responder.openStream(cluster)))
+      return 'streaming'
+    }
+  },
+})
+
+export const readLastEvents = operation({
+  name: 'readLastEvents',
+  permission: { right: 'read', on: addressedLock },
+  metric: 'last_events',
+  summary: 'Show what happened last to a lock',
+  params: api.LockParams,
+  query: api.LastEventsQuery,
+  responses: { ok: api.LastEvents },
+  isLong: true,
+  view: ({ params, query, backend }) => {
+    const { feed, cluster } = eventSource(backend.node)
+    return () => {
+      const last = feed.lastOf(asLockName(params.lock), pageLimit(query.limit))
+      return ok({
+        events: last.map(({ cursor, agoMs, event }) => ({ id: eventId(cluster, cursor), agoMs, ...showEvent(event) })),
+      })
+    }
+  },
+})
+
+/** Throws NotReady. */
+function eventSource(node: ServedNode): { readonly feed: EventFeed; readonly cluster: string } {
+  const { replica, founding } = node
+  if (replica === null || founding === null) throw new NotReady(whyNotReady(node))
+  return { feed: replica.events, cluster: founding.clusterId }
+}
+
+/** Throws InvalidRequest, which names `field`. */
+function parseEventId(id: string, { cluster, field }: { cluster: string; field: string }): Cursor {
+  const [, named, index, number] = /^([\w-]{1,128})\.([1-9]\d{0,14})\.(0|[1-9]\d{0,14})$/.exec(id) ?? []
+  if (named === undefined) throw new InvalidRequest(field, 'is not the id of an event')
+  if (named !== cluster)
+    throw new InvalidRequest(field, 'is from another cluster, or from before a restore: begin again without it')
+  return { index: Number(index), number: Number(number) }
+}
+
+/** Sends only events of locks that the caller may read, for as long as it may. Returns a function that unsubscribes. */
+function listenAuthorized(
+  { auth, backend: { reauthorizer } }: Call,
+  feed: EventFeed,
+  interest: Interest,
+  outlet: Outlet,
+): () => void {
+  if (reauthorizer === null) return feed.listen(interest, outlet)
+  const { rights } = auth
+  const exact = exactlyReadable(rights, interest.selection)
+  let cursor = interest.after
+  reauthorizer.watchStream(auth, ({ code }) => {
+    leave()
+    // After a change of permissions the listener must start over, to get the state of the locks that it may now read.
+    outlet.send([{ cursor: code === 'forbidden' ? null : cursor, event: { type: 'dropped', reason: 'access' } }])
+    outlet.end()
+  })
+  const guarded: Outlet = {
+    get isFull() {
+      return outlet.isFull
+    },
+    whenDrained: (drained) => outlet.whenDrained(drained),
+    send: (page) => {
+      cursor = page.at(-1)?.cursor ?? null
+      const shown = exact === null ? readablePart(rights, page) : page
+      outlet.send(shown.length > 0 ? shown : [{ cursor, event: { type: 'progress' } }])
+    },
+    end: () => {
+      reauthorizer.forget(auth)
+      outlet.end()
+    },
+  }
+  const leave = feed.listen({ ...interest, selection: exact ?? interest.selection }, guarded)
+  return () => {
+    reauthorizer.forget(auth)
+    leave()
+  }
+}
+
+/** The readable part of a selection, if that is a single selection. Listeners can then share its unfiltered pages. */
+function exactlyReadable(rights: Rights, selection: Selection): Selection | null {
+  if ('lock' in selection) return selection
+  const [range, another] = rights.within('read', selection.prefix)
+  if (range === undefined || another !== undefined) return null
+  return 'lock' in range ? { lock: asLockName(range.lock) } : range
+}
+
+function readablePart(rights: Rights, page: Page): Page {
+  return page.filter(({ event }) => !('lock' in event) || rights.on('read', event.lock))
+}

@@ -1,0 +1,57 @@
+// The operations on jobs, which are locks acquired with `once`: list them, show their runs, and forget runs.
+import * as api from '../../api/index.ts'
+import { asLockName } from '../../base/ids.ts'
+import * as views from '../../lockfsm/job-views.ts'
+import { since } from '../../lockfsm/state/version.ts'
+import { addressedLock, queriedPrefix } from '../auth/permissions.ts'
+import { ok } from '../core/responder.ts'
+import { cursorOf, pageOf } from './inputs.ts'
+import { operation } from './operation.ts'
+import { readablePage, showRun } from './views.ts'
+
+export const listJobs = operation({
+  name: 'listJobs',
+  metric: 'list_jobs',
+  summary: 'List the jobs with their last runs, in byte order of their names',
+  permission: { right: 'read', on: queriedPrefix },
+  query: api.LocksQuery,
+  responses: { ok: api.JobsView },
+  isLong: true,
+  view: (call) => {
+    const page = pageOf(call.query)
+    return (state) => {
+      const { rows, next } = readablePage(call.auth.rights, page, {
+        rows: (part) => views.listJobs(state, part).jobs,
+        nameOf: ({ job }) => job,
+      })
+      const jobs = rows.map((job) => ({ ...job, last: job.last === null ? null : showRun(job.last, call) }))
+      return ok({ jobs, cursor: cursorOf('locks', next) })
+    }
+  },
+})
+
+export const readJob = operation({
+  name: 'readJob',
+  metric: 'read_job',
+  summary: 'Show the last runs of a job',
+  permission: { right: 'read', on: addressedLock },
+  params: api.LockParams,
+  query: api.ReadQuery,
+  responses: { ok: api.JobView },
+  view: (call) => (state) => {
+    const job = views.viewJob(state, asLockName(call.params.lock))
+    return ok({ ...job, runs: job.runs.map((run) => showRun(run, call)) })
+  },
+})
+
+export const forgetRuns = operation({
+  name: 'forgetRuns',
+  metric: 'forget_runs',
+  summary: 'Forget one run of a job, or all: what is forgotten can run again',
+  permission: { right: 'operate', on: addressedLock },
+  params: api.LockParams,
+  query: api.ForgetQuery,
+  responses: { ok: api.RunsForgotten },
+  versions: [{ feature: 'once', since: since.once }],
+  command: ({ params, query }) => ({ kind: 'forgetRuns', lock: asLockName(params.lock), run: query.run ?? null }),
+})

@@ -1,0 +1,87 @@
+// The operations that read locks, tokens and requests.
+import * as api from '../../api/index.ts'
+import { asLockName, asToken } from '../../base/ids.ts'
+import * as search from '../../lockfsm/search-views.ts'
+import * as views from '../../lockfsm/views.ts'
+import { addressedLock, queriedPrefix } from '../auth/permissions.ts'
+import { ok } from '../core/responder.ts'
+import { cursorOf, pageOf, requestAddress } from './inputs.ts'
+import { operation } from './operation.ts'
+import { endedByFields, readablePage, showBlockers, showHolders, showMultiLockWaiter, showWaiter } from './views.ts'
+
+export const checkToken = operation({
+  name: 'checkToken',
+  permission: { right: 'read', on: addressedLock },
+  metric: 'check',
+  summary: 'Check whether a token still holds its lock',
+  params: api.LockParams,
+  body: api.CheckBody,
+  responses: { ok: api.Checked },
+  view: (call) => (state) => {
+    const grant = { lock: asLockName(call.params.lock), token: asToken(call.body.token) }
+    const { endedBy, holders, ...checked } = views.checkToken(state, grant)
+    const ended = endedBy === undefined ? {} : endedByFields(endedBy, call)
+    return ok({ ...checked, ...ended, holders: showHolders(holders, call) })
+  },
+})
+
+export const readLock = operation({
+  name: 'readLock',
+  permission: { right: 'read', on: addressedLock },
+  metric: 'read_lock',
+  summary: 'Show who holds a lock and who waits for it',
+  params: api.LockParams,
+  query: api.ReadQuery,
+  responses: { ok: api.LockView },
+  view: (call) => (state) => {
+    const lock = views.viewLock(state, asLockName(call.params.lock))
+    const queue = lock.queue.map((wait) => showWaiter(wait, call))
+    const waitingForSeveral = lock.waitingForSeveral?.map((wait) => showMultiLockWaiter(wait, call))
+    return ok({ ...lock, queue, waitingForSeveral, holders: showHolders(lock.holders, call) })
+  },
+})
+
+export const listLocks = operation({
+  name: 'listLocks',
+  permission: { right: 'read', on: queriedPrefix },
+  metric: 'list_locks',
+  summary: 'List the locks that are held or waited for, in byte order of their names',
+  query: api.LockSearchQuery,
+  responses: { ok: api.LocksView },
+  isLong: true,
+  view: (call) => {
+    const page = { ...pageOf(call.query), only: call.query.only }
+    return (state) => {
+      const { locks, next } = search.listLocks(state, page, (searched) =>
+        readablePage(call.auth.rights, searched, {
+          rows: (part) => search.stretchOfLocks(state, part).rows,
+          nameOf: ({ name }) => name,
+        }),
+      )
+      const shown = locks.map((lock) => ({ ...lock, holders: showHolders(lock.holders, call) }))
+      return ok({ locks: shown, cursor: cursorOf('locks', next) })
+    }
+  },
+})
+
+export const readRequest = operation({
+  name: 'readRequest',
+  permission: { right: 'read', on: addressedLock },
+  metric: 'read_request',
+  summary: 'Show what became of a request',
+  params: api.RequestParams,
+  query: api.RequestReadQuery,
+  responses: { ok: api.RequestView },
+  errors: ['not_found'],
+  view: (call) => (state) => {
+    const address = requestAddress(call.params, call.query)
+    const request = views.viewRequest(state, address)
+    if (request === null) {
+      const detail = 'nothing is known of this request: it never arrived, was refused, or ended too long ago'
+      return { problem: { code: 'not_found', detail, requestId: address.requestId } }
+    }
+    if (request.state === 'waiting') return ok({ ...request, blockedBy: showBlockers(request.blockedBy, call) })
+    const endedBy = 'endedBy' in request ? request.endedBy : null
+    return ok(endedBy === null ? request : { ...request, ...endedByFields(endedBy, call) })
+  },
+})

@@ -1,0 +1,292 @@
+// The operations that change locks: acquire, renew, release, and take a lock away.
+import type { Static } from 'typebox'
+import * as api from '../../api/index.ts'
+import { limits } from '../../api/limits.ts'
+import { defaultMode } from '../../base/enums.ts'
+import { asLockName, asToken } from '../../base/ids.ts'
+import type { Acquire } from '../../lockfsm/state/command.ts'
+import type { Granted } from '../../lockfsm/state/outcome.ts'
+import type { Once } from '../../lockfsm/state/terms.ts'
+import { since } from '../../lockfsm/state/version.ts'
+import type { Unstamped } from '../../node/commands/submission.ts'
+import { addressedLock } from '../auth/permissions.ts'
+import { InvalidRequest } from '../core/rejections.ts'
+import { ok } from '../core/responder.ts'
+import { metadataText, requestAddress, requestIdOf, sessionOrNull } from './inputs.ts'
+import { operation } from './operation.ts'
+import type { Backend, Call, VersionGate } from './operation.ts'
+import { resultOf } from './results.ts'
+
+type AcquireCall = Call<unknown, unknown, Static<typeof api.AcquireBody>>
+
+const acquireVersions: readonly VersionGate<AcquireCall>[] = [
+  {
+    feature: 'pollMs without a session',
+    since: since.pollWithoutSession,
+    when: ({ body }) => body.session === undefined && body.pollMs !== undefined,
+  },
+  { feature: 'minHoldMs', since: since.minHold, when: ({ body }) => Boolean(body.minHoldMs) },
+  { feature: 'mode shared', since: since.modes, when: ({ body }) => body.mode === 'shared' },
+  { feature: 'mode permits', since: since.modes, when: ({ body }) => body.limit !== undefined },
+  { feature: 'maxHoldMs', since: since.holdingRules, when: ({ body }) => Boolean(body.maxHoldMs) },
+  { feature: 'lockDelayMs', since: since.holdingRules, when: ({ body }) => Boolean(body.lockDelayMs) },
+  { feature: 'once', since: since.once, when: ({ body }) => body.once !== undefined },
+]
+
+export const acquireLock = operation({
+  name: 'acquireLock',
+  permission: { right: 'hold', on: addressedLock },
+  metric: 'acquire',
+  summary: 'Take a lock, or wait for it',
+  params: api.LockParams,
+  body: api.AcquireBody,
+  responses: { ok: api.Granted, waiting: api.StillWaiting },
+  errors: [
+    'lock_held',
+    'wait_timeout',
+    'already_released',
+    'already_done',
+    'attempts_exhausted',
+    'request_cancelled',
+    'session_ended',
+    'session_unknown',
+    'request_mismatch',
+    'limit_mismatch',
+    'quota_exceeded',
+  ],
+  versions: acquireVersions,
+  command: (call) => acquireCommand(call.params.lock, call),
+})
+
+export const acquireLocks = operation({
+  name: 'acquireLocks',
+  metric: 'acquire_several',
+  summary: 'Take several exclusive locks, all or none, or wait until all are free',
+  body: api.AcquireAllBody,
+  permission: { right: 'hold', on: ({ body }) => body.locks },
+  responses: { ok: api.AllGranted, waiting: api.StillWaitingForAll },
+  errors: [
+    'lock_held',
+    'wait_timeout',
+    'already_released',
+    'request_cancelled',
+    'session_ended',
+    'session_unknown',
+    'request_mismatch',
+    'quota_exceeded',
+  ],
+  versions: [{ feature: 'locks', since: since.several }, ...acquireVersions],
+  command: (call) => {
+    checkDistinct(call.body.locks)
+    const [lock = '', ...others] = call.body.locks
+    const command = acquireCommand(lock, call)
+    return others.length === 0 ? command : { ...command, others: others.map(asLockName) }
+  },
+  result: (outcome, call) => (outcome.kind === 'granted' ? ok(grantsBody(outcome)) : resultOf(outcome, call)),
+})
+
+export const renewLock = operation({
+  name: 'renewLock',
+  permission: { right: 'hold', on: addressedLock, only: 'keeps' },
+  metric: 'renew_grant',
+  summary: 'Renew a grant that has a TTL of its own',
+  params: api.LockParams,
+  body: api.RenewGrantBody,
+  responses: { ok: api.GrantRenewed },
+  errors: ['token_stale', 'held_by_session'],
+  command: ({ params, body }) => ({
+    kind: 'renewGrant',
+    lock: asLockName(params.lock),
+    token: asToken(body.token),
+    ttlMs: body.ttlMs ?? null,
+  }),
+})
+
+export const releaseLock = operation({
+  name: 'releaseLock',
+  permission: { right: 'hold', on: addressedLock, only: 'ends' },
+  metric: 'release',
+  summary: 'Release a lock by its token',
+  params: api.LockParams,
+  body: api.ReleaseBody,
+  responses: { ok: api.Released },
+  errors: ['token_stale'],
+  versions: [{ feature: 'outcome', since: since.once, when: ({ body }) => body.outcome === 'failed' }],
+  command: ({ params, body }) => ({
+    kind: body.outcome === 'failed' ? 'releaseFailed' : 'release',
+    lock: asLockName(params.lock),
+    token: asToken(body.token),
+    session: sessionOrNull(body.session),
+  }),
+})
+
+export const releaseLocks = operation({
+  name: 'releaseLocks',
+  metric: 'release_several',
+  summary: 'Release several locks together, each by its token',
+  body: api.ReleaseAllBody,
+  permission: { right: 'hold', on: ({ body }) => body.locks.map(({ lock }) => lock), only: 'ends' },
+  responses: { ok: api.AllReleased },
+  versions: [{ feature: 'locks', since: since.several }],
+  command: ({ body: { locks, session } }) => {
+    checkDistinct(locks.map(({ lock }) => lock))
+    return {
+      kind: 'releaseAll',
+      grants: locks.map(({ lock, token }) => ({ lock: asLockName(lock), token: asToken(token) })),
+      session: sessionOrNull(session),
+    }
+  },
+})
+
+export const cancelRequest = operation({
+  name: 'cancelRequest',
+  permission: { right: 'hold', on: addressedLock, only: 'ends' },
+  metric: 'cancel_request',
+  summary: 'End a request: it no longer waits or holds, and copies that are still on their way are refused',
+  params: api.RequestParams,
+  query: api.RequestQuery,
+  responses: { ok: api.RequestCancelled },
+  errors: ['session_unknown', 'request_mismatch', 'quota_exceeded'],
+  command: ({ params, query }) => ({ kind: 'cancelRequest', ...requestAddress(params, query) }),
+})
+
+export const downgradeLock = operation({
+  name: 'downgradeLock',
+  permission: { right: 'hold', on: addressedLock, only: 'keeps' },
+  metric: 'downgrade',
+  summary: 'Let others share a lock that is held exclusively, without letting go of it',
+  params: api.LockParams,
+  body: api.DowngradeBody,
+  responses: { ok: api.Downgraded },
+  errors: ['token_stale', 'not_exclusive'],
+  versions: [{ feature: 'downgrade', since: since.modes }],
+  command: ({ params, body }) => ({ kind: 'downgrade', lock: asLockName(params.lock), token: asToken(body.token) }),
+})
+
+export const proclaim = operation({
+  name: 'proclaim',
+  permission: { right: 'hold', on: addressedLock },
+  metric: 'proclaim',
+  summary: 'Replace the metadata of a holder, such as the address of a leader',
+  params: api.LockParams,
+  body: api.ProclaimBody,
+  responses: { ok: api.Proclaimed },
+  errors: ['token_stale', 'revision_stale', 'quota_exceeded'],
+  versions: [{ feature: 'proclaim', since: since.proclaim }],
+  command: ({ params, body }) => ({
+    kind: 'proclaim',
+    lock: asLockName(params.lock),
+    token: asToken(body.token),
+    metadata: metadataText(body.metadata),
+    revision: body.revision ?? null,
+  }),
+})
+
+export const revokeLock = operation({
+  name: 'revokeLock',
+  permission: { right: 'operate', on: addressedLock },
+  metric: 'revoke',
+  summary: 'Take a lock away safely: it passes on when its holders release it, or at their current deadlines',
+  params: api.LockParams,
+  body: api.RevokeBody,
+  responses: { ok: api.LockRevoked },
+  errors: ['token_stale'],
+  versions: [{ feature: 'revoke', since: since.revoke }],
+  command: ({ params, body: { token, reason }, auth }) => ({
+    kind: 'revokeLock',
+    lock: asLockName(params.lock),
+    token: token === undefined ? null : asToken(token),
+    reason: reason ?? null,
+    mayRevokeAnySession: auth.rights.onAll('operate'),
+  }),
+})
+
+export const breakLock = operation({
+  name: 'breakLock',
+  permission: { right: 'operate', on: addressedLock },
+  metric: 'break',
+  summary: 'Take a lock away at once, although its holders may still be working',
+  params: api.LockParams,
+  body: api.BreakBody,
+  responses: { ok: api.LockBroken },
+  errors: ['token_stale'],
+  versions: [{ feature: 'break', since: since.holdingRules }],
+  command: ({ params, body: { token, reason } }) => ({
+    kind: 'breakLock',
+    lock: asLockName(params.lock),
+    token: token === undefined ? null : asToken(token),
+    reason: reason ?? null,
+  }),
+})
+
+function acquireCommand(lock: string, { body, idempotencyKey, backend }: AcquireCall): Unstamped<Acquire> {
+  const { session, ttlMs, waitMs = 0, pollMs, minHoldMs = 0, maxHoldMs = 0, lockDelayMs = 0 } = body
+  if (maxHoldMs > 0 && maxHoldMs < minHoldMs) throw new InvalidRequest('maxHoldMs', 'must be at least `minHoldMs`')
+  const { mode, permits, limit } = modeOf(body)
+  const requestId = requestIdOf(idempotencyKey, body.requestId, { isSessionless: session === undefined })
+  checkSessionFields(body)
+  const once = runOf(body, backend)
+  return {
+    kind: 'acquire',
+    lock: asLockName(lock),
+    session: sessionOrNull(session),
+    requestId,
+    ttlMs: session === undefined ? (ttlMs ?? limits.ttlDefaultMs) : null,
+    waitMs,
+    pollMs: pollMs ?? (session === undefined ? waitMs : limits.pollDefaultMs),
+    owner: body.owner ?? null,
+    metadata: metadataText(body.metadata),
+    once,
+    mode,
+    permits,
+    limit,
+    minHoldMs,
+    maxHoldMs,
+    lockDelayMs,
+    others: null,
+  }
+}
+
+function modeOf({ mode, permits, limit }: AcquireCall['body']): Pick<Acquire, 'mode' | 'permits' | 'limit'> {
+  if (mode === 'permits' || (mode === undefined && limit !== undefined)) {
+    if (limit === undefined) throw new InvalidRequest('limit', 'must say how many permits there are in all')
+    if (permits !== undefined && permits > limit) throw new InvalidRequest('permits', 'must be at most `limit`')
+    return { mode: 'permits', permits: permits ?? 1, limit }
+  }
+  if (limit !== undefined) throw new InvalidRequest('limit', `makes no sense in mode ${mode}`)
+  if (permits !== undefined) throw new InvalidRequest('permits', 'makes sense only with `limit`')
+  return { mode: mode ?? defaultMode, permits: 0, limit: 0 }
+}
+
+function checkSessionFields({ session, ttlMs, waitMs = 0, pollMs }: AcquireCall['body']): void {
+  if (session === undefined && pollMs === undefined && waitMs > limits.callMaxMs)
+    throw new InvalidRequest('waitMs', `must be at most ${limits.callMaxMs} without a session or pollMs`)
+  if (session !== undefined && ttlMs !== undefined) {
+    const rule = 'can only be given without a session: with one the lock is held as long as the session lives'
+    throw new InvalidRequest('ttlMs', rule)
+  }
+}
+
+function runOf({ once, maxAttempts, mode, limit }: AcquireCall['body'], backend: Backend): Once | null {
+  if (once === undefined) {
+    if (maxAttempts !== undefined) throw new InvalidRequest('maxAttempts', 'makes sense only with `once`')
+    return null
+  }
+  if (limit !== undefined || (mode !== undefined && mode !== 'exclusive'))
+    throw new InvalidRequest('once', 'needs the lock alone: a run has one holder at a time')
+  const at = Math.max(0, Math.floor(backend.wallClock()))
+  return { run: once, maxAttempts: maxAttempts ?? limits.runAttemptsDefault, attempt: 0, at }
+}
+
+function checkDistinct(names: readonly string[]): void {
+  const twice = names.find((name, position) => names.indexOf(name) < position)
+  if (twice !== undefined) throw new InvalidRequest('locks', `names ${JSON.stringify(twice)} twice`)
+}
+
+/** A retry can arrive after some of the locks were renewed, so the shortest validity is reported. */
+function grantsBody(first: Granted): object {
+  const { session, requestId, sequence, ttlMs, maxValidForMs, others = [] } = first
+  const locks = [first, ...others]
+  const validForMs = Math.min(...locks.map((grant) => grant.validForMs))
+  return { locks, session, requestId, sequence, ttlMs, validForMs, maxValidForMs }
+}

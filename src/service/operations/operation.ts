@@ -1,0 +1,98 @@
+// How an operation is declared. The service (service.ts) enforces everything that a declaration states.
+import type { Static, TSchema } from 'typebox'
+import type { ErrorCode } from '../../api/errors.ts'
+import type { NoQuery } from '../../api/fields.ts'
+import type { ClusterVersion } from '../../base/ids.ts'
+import type { FinalResult, UnstampedCommand } from '../../node/commands/submission.ts'
+import type { ServedNode } from '../../node/served-node.ts'
+import type { Log } from '../../telemetry/log.ts'
+import type { Metrics } from '../../telemetry/metrics.ts'
+import type { AuthContext, Authorizer } from '../auth/authorizer.ts'
+import type { Permission } from '../auth/permissions.ts'
+import type { Reauthorizer } from '../auth/reauthorizer.ts'
+import type { Reads } from '../core/reads.ts'
+import type { Read, View } from '../core/reads.ts'
+import type { Input, Responder, Result, Status } from '../core/responder.ts'
+import type { InputSchemas } from '../core/validation.ts'
+
+/** The parts of the service that operations use. */
+export interface Backend {
+  readonly node: ServedNode
+  readonly log: Log
+  readonly metrics: Metrics
+  readonly authorizer: Authorizer
+  /** Null unless permissions are enforced. */
+  readonly reauthorizer: Reauthorizer | null
+  readonly reads: Reads
+  /** Milliseconds since 1970. It dates the runs of jobs for display, and decides nothing. */
+  readonly wallClock: () => number
+}
+
+/** A call that has been validated and authorized. */
+export interface Call<Params = unknown, Query = unknown, Body = unknown> extends Input<Params, Query, Body> {
+  readonly auth: AuthContext
+  readonly backend: Backend
+}
+
+/** A feature that needs a cluster version. Members of an older version would apply the command without the feature. */
+export interface VersionGate<C = Call> {
+  /** For the error message. Its first word is reported as the invalid field. */
+  readonly feature: string
+  readonly since: ClusterVersion
+  /** Whether the call uses the feature. Default: always. */
+  readonly when?: (call: C) => boolean
+}
+
+interface Common<C> {
+  /** The operation id in the OpenAPI document and the audit log. */
+  readonly name: string
+  readonly summary: string
+  /** The label of the operation in metrics. */
+  readonly metric?: string
+  /** Null if the operation is public. */
+  readonly permission: Permission<Omit<C, 'auth' | 'backend'>> | null
+  readonly responses: Readonly<Partial<Record<Status, TSchema>>>
+  /** Its own error codes, besides those that all operations of its kind have. */
+  readonly errors?: readonly ErrorCode[]
+}
+
+/** Changes the lock table through the log. */
+export interface CommandOperation<C = Call> extends Common<C> {
+  readonly metric: string
+  readonly versions?: readonly VersionGate<C>[]
+  /** Must have no side effects. Throws InvalidRequest if fields contradict each other. */
+  readonly command: (call: C) => UnstampedCommand
+  /** Default: `resultOf`. */
+  readonly result?: (outcome: FinalResult, call: C) => Result
+}
+
+/** Reads the lock table. */
+export interface ReadOperation<C = Call> extends Common<C>, Partial<Pick<Read, 'isLong'>> {
+  readonly metric: string
+  /** Returns the view to run once the lock table may be read. Throws InvalidRequest if fields contradict each other. */
+  readonly view: (call: C, responder: Responder) => View
+}
+
+/** `index` is the log index that the result reflects. Default: the index that this node has applied. */
+export type Done = (result: Result, index?: number) => void
+
+/** Inspects or administers the node or the cluster. */
+export interface AdminOperation<C = Call> extends Common<C> {
+  readonly run: (call: C, done: Done) => void | Promise<void>
+}
+
+export type Operation = InputSchemas & (CommandOperation | ReadOperation | AdminOperation)
+
+type None = typeof NoQuery
+type CallOf<P extends TSchema, Q extends TSchema, B extends TSchema> = NoInfer<Call<Static<P>, Static<Q>, Static<B>>>
+
+/** Gives the functions of an operation the types of its schemas. That is sound because the service validates first. */
+export function operation<P extends TSchema = None, Q extends TSchema = None, B extends TSchema = None>(
+  declaration: { readonly params?: P; readonly query?: Q; readonly body?: B } & (
+    | CommandOperation<CallOf<P, Q, B>>
+    | ReadOperation<CallOf<P, Q, B>>
+    | AdminOperation<CallOf<P, Q, B>>
+  ),
+): Operation {
+  return declaration as Operation
+}

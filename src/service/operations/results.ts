@@ -1,0 +1,229 @@
+// Converts the outcome of a command into the result for its client. Most outcomes already have the shape of the response.
+import type { ProblemDetails } from '../../api/problem.ts'
+import { unreachable } from '../../base/assert.ts'
+import type { EndedBy } from '../../base/enums.ts'
+import type { RequestId, SessionId } from '../../base/ids.ts'
+import type { NotDoneCode } from '../../codec/frame.ts'
+import type { Refused, Released, Revoked, RunSettled, SessionsRenewed } from '../../lockfsm/state/outcome.ts'
+import type { FinalResult } from '../../node/commands/submission.ts'
+import type { ServedNode } from '../../node/served-node.ts'
+import { whyNotReady, whyRejected } from '../core/node-status.ts'
+import { ok } from '../core/responder.ts'
+import type { Result } from '../core/responder.ts'
+import type { Call } from './operation.ts'
+import { endedByFields, showHolders, showRun } from './views.ts'
+
+export function resultOf(outcome: FinalResult, call: Call): Result {
+  switch (outcome.kind) {
+    case 'granted':
+    case 'grantRenewed':
+    case 'downgraded':
+    case 'proclaimed':
+    case 'requestCancelled':
+    case 'runsForgotten':
+      return ok(outcome)
+    case 'released':
+      return ok(releasedBody(outcome))
+    case 'releasedAll': {
+      const stale = outcome.stale.map((grant) => ({ ...grant, ...endedByFields(grant.endedBy, call) }))
+      return ok({ released: outcome.released, stale })
+    }
+    case 'sessionOpened':
+      return { status: outcome.repeated ? 'ok' : 'created', body: outcome }
+    case 'stillWaiting':
+      // Programs written for 0.1.0 do not know that a request without a session can be polled.
+      if (outcome.session === null && !('pollMs' in Object(call.body)))
+        return { problem: unknownOutcome(outcome.requestId) }
+      return { status: 'waiting', body: outcome }
+    case 'lockRevoked':
+    case 'lockBroken':
+      return ok({ ...outcome, holders: showHolders(outcome.holders, call) })
+    case 'done':
+      return { status: 'empty', body: undefined }
+    case 'sessionsRenewed':
+      return ok(renewalsBody(outcome))
+    case 'detached':
+      return { problem: unknownOutcome(outcome.requestId) }
+    case 'refused':
+      return { problem: problemOf(outcome, call) }
+    default:
+      return unreachable(outcome)
+  }
+}
+
+function releasedBody({ lock, token, repeated, late }: Released): object {
+  if (late !== undefined) return { lock, token, released: true, late }
+  return repeated === undefined ? { lock, token, released: true } : { lock, token, released: true, repeated }
+}
+
+function renewalsBody({ renewals }: SessionsRenewed): object {
+  const renewed = renewals.filter((renewal) => !('refusal' in renewal))
+  const refused = renewals.filter((renewal) => 'refusal' in renewal)
+  const gone = refused.filter(({ refusal }) => refusal !== 'not_owner').map(({ session }) => session)
+  const notOwned = refused.filter(({ refusal }) => refusal === 'not_owner').map(({ session }) => session)
+  const revoked = refused.filter((renewal) => 'revoked' in renewal)
+  const rare = { ...(revoked.length > 0 && { revoked }), ...(notOwned.length > 0 && { notOwned }) }
+  return { renewed, gone, ...rare }
+}
+
+/** The error for a command that certainly had no effect. */
+export function nothingDone(node: ServedNode, code: NotDoneCode, requestId: RequestId | null): ProblemDetails {
+  const detail = `nothing was done: ${code === 'no_leader' ? whyNotReady(node) : whyRejected(node, code)}`
+  return requestId === null ? { code, detail } : { code, detail, requestId }
+}
+
+/** The error for a command that may or may not have taken effect. A retry with its request id reveals which. */
+export function unknownOutcome(requestId: RequestId | null): ProblemDetails {
+  const detail = 'it may or may not have been done: repeat the call, at any node'
+  if (requestId === null) return { code: 'outcome_unknown', detail }
+  return { code: 'outcome_unknown', detail: `${detail}, with the same requestId`, requestId }
+}
+
+export function noSession(
+  code: 'session_unknown' | 'session_ended',
+  session: SessionId | null,
+  { revoked, reason }: Revoked = {},
+): ProblemDetails {
+  if (revoked === true) {
+    const detail = `session ${session} was revoked${inParentheses(reason)}: stop the work under its locks, then close it`
+    return { code, detail, session, revoked, ...(reason === undefined ? {} : { reason }) }
+  }
+  const detail = code === 'session_ended' ? `session ${session} has ended` : `there is no session ${session}`
+  return { code, detail, session }
+}
+
+function inParentheses(reason: string | undefined): string {
+  return reason === undefined ? '' : ` (${reason})`
+}
+
+export const notOwner: ProblemDetails = {
+  code: 'not_owner',
+  detail: 'nothing was done: this belongs to another identity, and the caller has no right to operate on it',
+}
+
+const howItEnded: Readonly<Record<EndedBy, string>> = {
+  released: 'it was released',
+  expired: 'its TTL or that of its session ran out',
+  session_closed: 'its session was closed',
+  unclaimed: 'no client picked up the grant in time',
+  broken: 'somebody else ended it',
+  revoked: 'it was revoked',
+  max_hold: 'it was held for its longest time',
+  unknown: 'it was not granted for this lock and session, or ended long ago',
+}
+
+function problemOf(refusal: Refused, call: Call): ProblemDetails {
+  switch (refusal.code) {
+    case 'session_unknown':
+    case 'session_ended':
+      return noSession(refusal.code, refusal.session, refusal)
+    case 'forbidden': {
+      const { code, session } = refusal
+      const detail = `nothing was done: session ${session} cannot give up a single lock, and revoking it with its other locks needs the permission to operate on all locks`
+      return { code, detail, session }
+    }
+    case 'lock_held':
+    case 'wait_timeout':
+      return notFree(refusal, call)
+    case 'already_released': {
+      const { code, requestId, token, endedBy } = refusal
+      const detail = `this request was granted with token ${token}, but the grant has ended: ${howItEnded[endedBy]}`
+      return { code, detail, requestId, token, ...endedByFields(endedBy, call) }
+    }
+    case 'already_done':
+    case 'attempts_exhausted':
+      return settledRun(refusal, call)
+    case 'request_cancelled':
+      return {
+        code: refusal.code,
+        detail: 'a DELETE withdrew this request before it was granted',
+        requestId: refusal.requestId,
+      }
+    case 'request_mismatch': {
+      const { code, requestId, field } = refusal
+      return { code, detail: `request id ${requestId} was used before with a different ${field}`, requestId, field }
+    }
+    case 'limit_mismatch': {
+      const { code, requestId, max } = refusal
+      return { code, detail: `the lock has ${max} permits for those who hold it or wait for it`, requestId, max }
+    }
+    case 'not_exclusive': {
+      const { code, token } = refusal
+      return { code, detail: `token ${token} holds permits of the lock, not the lock alone`, token }
+    }
+    case 'revision_stale':
+      return { code: refusal.code, detail: `the metadata has revision ${refusal.revision}`, revision: refusal.revision }
+    case 'held_by_session':
+      return {
+        code: refusal.code,
+        detail: `the lock is held by session ${refusal.session}: renew the session instead`,
+        session: refusal.session,
+      }
+    case 'token_stale':
+      return staleToken(refusal, call)
+    case 'quota_exceeded':
+      return overQuota(refusal)
+    case 'not_owner':
+      return notOwner
+    case 'deferred':
+      return {
+        code: 'overloaded',
+        detail: 'nothing was done: the cluster is still cleaning up ended sessions and locks',
+      }
+    case 'too_old':
+      return { code: 'no_leader', detail: 'nothing was done: the request took too long to reach the log' }
+    default:
+      return unreachable(refusal)
+  }
+}
+
+function staleToken(
+  { code, token, endedBy, reason }: Extract<Refused, { readonly code: 'token_stale' }>,
+  call: Call,
+): ProblemDetails {
+  const what = endedBy === 'revoked' ? 'must no longer be used' : 'does not hold this lock'
+  const detail = `token ${token} ${what}: ${howItEnded[endedBy]}${inParentheses(reason)}`
+  return { code, detail, token, ...endedByFields(endedBy, call), ...(reason === undefined ? {} : { reason }) }
+}
+
+function overQuota({
+  code,
+  limit,
+  max,
+  identity,
+}: Extract<Refused, { readonly code: 'quota_exceeded' }>): ProblemDetails {
+  if (identity !== undefined) {
+    const what = limit === 'jobs' ? 'jobs' : 'sessions, locks and waiting requests'
+    return { code, detail: `${identity} has reached its limit of ${max} ${what}`, limit, max, identity }
+  }
+  if (limit === 'memory') return { code, detail: memoryIsFull(max), limit, max }
+  return { code, detail: `the limit ${limit} of ${max} is reached`, limit, max }
+}
+
+function memoryIsFull(bytes: number): string {
+  return (
+    `the memory for locks and sessions is full: the smallest member has ${Math.round(bytes / 2 ** 20)} MiB for them ` +
+    '(`holdfast members` shows which). Release locks or close sessions; what has ended makes room within 70 s'
+  )
+}
+
+function notFree(
+  { code, requestId, lock, holders, queueLength }: Extract<Refused, { readonly queueLength: number }>,
+  call: Call,
+): ProblemDetails {
+  const which = lock === undefined ? 'the lock' : `lock ${lock}`
+  const detail =
+    code === 'lock_held'
+      ? `somebody else holds ${which} or is next in the queue`
+      : `${which} did not become free in time`
+  const problem = { code, detail, requestId, holders: showHolders(holders, call), queueLength }
+  return lock === undefined ? problem : { lock, ...problem }
+}
+
+function settledRun({ code, requestId, run }: RunSettled, call: Call): ProblemDetails {
+  const shown = showRun(run, call)
+  // The names are quoted, so that a line break in one cannot inject a line into the client's log.
+  const by = run.owner === null ? '' : ` by ${JSON.stringify(run.owner)}`
+  const what = code === 'already_done' ? 'was done' : `was given up after attempt ${run.attempt}`
+  return { code, detail: `run ${JSON.stringify(run.name)} ${what}${by} at ${shown.endedAt}`, requestId, run: shown }
+}

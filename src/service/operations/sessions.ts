@@ -1,0 +1,169 @@
+// The operations on sessions: open, renew one or many, close, and read.
+import * as api from '../../api/index.ts'
+import { limits } from '../../api/limits.ts'
+import type { ProblemDetails } from '../../api/problem.ts'
+import { asSessionId } from '../../base/ids.ts'
+import type { SessionId } from '../../base/ids.ts'
+import type { LockState } from '../../lockfsm/state/state.ts'
+import { since } from '../../lockfsm/state/version.ts'
+import * as views from '../../lockfsm/views.ts'
+import type { AuthContext } from '../auth/authorizer.ts'
+import { JsonLists } from '../core/reads.ts'
+import type { ReadResult } from '../core/reads.ts'
+import { InvalidRequest } from '../core/rejections.ts'
+import { ok } from '../core/responder.ts'
+import { cursorOf, metadataText, pageLimit, requestIdOf, sessionAfter } from './inputs.ts'
+import { operation } from './operation.ts'
+import type { Call } from './operation.ts'
+import { noSession, notOwner, resultOf } from './results.ts'
+import { modeFields, parseMetadata } from './views.ts'
+
+export const openSession = operation({
+  name: 'openSession',
+  permission: { right: 'hold', on: 'someLock' },
+  metric: 'open_session',
+  summary: 'Open a session',
+  body: api.OpenSessionBody,
+  responses: { created: api.SessionOpened, ok: api.SessionOpened },
+  errors: ['session_ended', 'request_mismatch', 'quota_exceeded'],
+  command: ({ body, idempotencyKey, backend }) => ({
+    kind: 'openSession',
+    requestId: requestIdOf(idempotencyKey, body.requestId, { isSessionless: true }),
+    ttlMs: body.ttlMs ?? limits.ttlDefaultMs,
+    name: body.name ?? null,
+    metadata: metadataText(body.metadata),
+    supportsRevoke: body.supportsRevoke === true && backend.reads.hasVersion(since.revoke),
+  }),
+})
+
+export const renewSession = operation({
+  name: 'renewSession',
+  permission: { right: 'hold', on: 'someLock', only: 'keeps' },
+  metric: 'renew_session',
+  summary: 'Renew a session; its deadline never moves earlier',
+  params: api.SessionParams,
+  body: api.RenewSessionBody,
+  responses: { ok: api.SessionRenewed },
+  errors: ['session_ended', 'session_unknown'],
+  command: ({ params, body }) => ({
+    kind: 'renewSessions',
+    renewals: [{ session: asSessionId(params.session), ttlMs: body.ttlMs ?? null }],
+  }),
+  result: (outcome, call) => {
+    const renewal = outcome.kind === 'sessionsRenewed' ? outcome.renewals[0] : undefined
+    if (renewal === undefined) return resultOf(outcome, call)
+    if (!('refusal' in renewal)) return ok(renewal)
+    return {
+      problem: renewal.refusal === 'not_owner' ? notOwner : noSession(renewal.refusal, renewal.session, renewal),
+    }
+  },
+})
+
+export const renewSessions = operation({
+  name: 'renewSessions',
+  permission: { right: 'hold', on: 'someLock', only: 'keeps' },
+  metric: 'renew_sessions',
+  summary: 'Renew many sessions at once',
+  body: api.RenewSessionsBody,
+  responses: { ok: api.SessionsRenewed },
+  command: ({ body }) => ({
+    kind: 'renewSessions',
+    renewals: body.sessions.map((session) => ({ session: asSessionId(session), ttlMs: null })),
+  }),
+})
+
+export const closeSession = operation({
+  name: 'closeSession',
+  permission: { right: 'hold', on: 'someLock', only: 'ends' },
+  metric: 'close_session',
+  summary: 'Close a session: release all its locks and leave all its queues',
+  params: api.SessionParams,
+  query: api.CloseSessionQuery,
+  responses: { empty: api.Nothing },
+  versions: [{ feature: 'revoke', since: since.revoke, when: ({ query }) => query.revoke === 'true' }],
+  command: ({ params, query, backend }) => {
+    const session = asSessionId(params.session)
+    if (query.revoke === 'true') {
+      if (query.force === 'true') throw new InvalidRequest('force', 'cannot be given with `revoke`')
+      return { kind: 'revokeRenewals', session, reason: query.reason ?? null }
+    }
+    // In cluster versions without lock delays, a plain close is the same as a forced one.
+    const isForced = query.force === 'true' && backend.reads.hasVersion(since.holdingRules)
+    return { kind: isForced ? 'revokeSession' : 'closeSession', session }
+  },
+})
+
+export const readSession = operation({
+  name: 'readSession',
+  permission: { right: 'read', on: 'someLock' },
+  metric: 'read_session',
+  summary: 'Show what a session holds and waits for',
+  params: api.SessionParams,
+  query: api.ReadQuery,
+  responses: { ok: api.SessionView },
+  errors: ['session_ended', 'session_unknown'],
+  isLong: true,
+  view: (call) => (state) => ({ steps: showSession(state, asSessionId(call.params.session), call) }),
+})
+
+export const listSessions = operation({
+  name: 'listSessions',
+  permission: { right: 'read', on: 'someLock' },
+  metric: 'list_sessions',
+  summary: 'List the open sessions, oldest first',
+  query: api.SessionsQuery,
+  responses: { ok: api.SessionsView },
+  isLong: true,
+  view: ({ query, auth: { rights, identity } }) => {
+    const page = {
+      ownedBy: rights.onAll('read') ? null : identity,
+      after: sessionAfter(query.cursor),
+      limit: pageLimit(query.limit),
+    }
+    return (state) => {
+      const { sessions, next } = views.listSessions(state, page)
+      const shown = sessions.map((session) => ({ ...session, metadata: parseMetadata(session.metadata) }))
+      return ok({ sessions: shown, cursor: cursorOf('sessions', next) })
+    }
+  },
+})
+
+/** A session can have 200,000 requests, so each slice of them is a step of its own. */
+function* showSession(state: LockState, id: SessionId, call: Call): Generator<void, ReadResult> {
+  const slices = views.sliceSession(state, id)
+  if (typeof slices === 'string') return { problem: noSession(`session_${slices}`, id) }
+  const lists = new JsonLists()
+  let body: object | null = null
+  for (const slice of slices) {
+    const readable = readablePart(slice, call.auth)
+    if (readable !== null) {
+      const { holds, waits, metadata, ...facts } = readable
+      body ??= { ...facts, metadata: parseMetadata(metadata) }
+      lists.append(
+        'holds',
+        holds.map(({ lock, token, mode }) => ({ lock, token, ...modeFields(mode, call) })),
+      )
+      lists.append('waits', waits)
+    }
+    yield
+  }
+  if (body !== null) return { ...ok(body), lists }
+  call.auth.recordDenial(unreadableSession)
+  return { problem: unreadableSession }
+}
+
+const unreadableSession: ProblemDetails = {
+  code: 'forbidden',
+  detail: 'the session is of somebody else, and has no lock that the caller may read',
+}
+
+/** The owner sees the whole session. Other callers see only the locks that they may read, or null if there are none. */
+function readablePart(session: views.SessionView, auth: AuthContext): views.SessionView | null {
+  const { rights, identity } = auth
+  if (session.identity === identity) return session
+  const holds = session.holds.filter(({ lock }) => rights.on('read', lock))
+  const waits = session.waits
+    .filter(({ lock }) => rights.on('read', lock))
+    .map((wait) => ({ ...wait, requestId: auth.redactRequestId(wait.requestId, session.identity) }))
+  return rights.onAll('read') || holds.length + waits.length > 0 ? { ...session, holds, waits } : null
+}

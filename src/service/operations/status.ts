@@ -1,0 +1,176 @@
+// The operations that inspect a node: its view of the cluster, the identity of the caller, health checks and metrics.
+import { rightNames } from '../../access/rights.ts'
+import * as api from '../../api/index.ts'
+import { firstClusterVersion } from '../../base/ids.ts'
+import type { ClusterVersion, NodeId } from '../../base/ids.ts'
+import { usedBy } from '../../lockfsm/state/accounts.ts'
+import { counts } from '../../lockfsm/views.ts'
+import type { ListedMember } from '../../node/membership/roster.ts'
+import type { ServedReplica } from '../../node/served-node.ts'
+import { unauthenticated } from '../auth/permissions.ts'
+import { appliedIndex, clusterVersion, noLeader, shortageOf, shortageProblem, whyMissing } from '../core/node-status.ts'
+import { ok, RawBody } from '../core/responder.ts'
+import { operation } from './operation.ts'
+import type { Backend } from './operation.ts'
+
+export const readCluster = operation({
+  name: 'readCluster',
+  permission: { right: 'read', on: 'someLock' },
+  summary: 'Show the cluster as this node sees it',
+  responses: { ok: api.ClusterView },
+  run: ({ backend }, done) => done(ok(clusterView(backend))),
+})
+
+export const readAccess = operation({
+  name: 'readAccess',
+  permission: null,
+  summary: 'Show who the caller is, and what it may do',
+  responses: { ok: api.CallerView },
+  errors: ['unauthenticated', 'overloaded'],
+  run: ({ auth, backend }, done) => {
+    const { standing, identity, rights } = auth
+    if (standing.kind !== 'proven' && standing.kind !== 'none') {
+      auth.recordDenial(unauthenticated(standing))
+      return done({ problem: unauthenticated(standing) })
+    }
+    const { replica } = backend.node
+    done(
+      ok({
+        mode: backend.authorizer.access?.mode ?? 'open',
+        identity,
+        rights: Object.fromEntries(rightNames.map((right) => [right, rights.scopes(right)])),
+        limit: standing.identity?.limit ?? null,
+        used: identity === null || replica === null ? 0 : usedBy(replica.lock, identity),
+      }),
+    )
+  },
+})
+
+export const health = operation({
+  name: 'health',
+  permission: null,
+  summary: 'Check that the process is alive',
+  responses: { ok: api.Healthy },
+  run: (_call, done) => done(ok({ status: 'ok' })),
+})
+
+/**
+ * A node that rejects new work is not ready if other nodes would accept the work. When the leader rejects it for the
+ * whole cluster, the nodes stay ready: a load balancer without any node would block renewals, and all locks would expire.
+ */
+export const readiness = operation({
+  name: 'readiness',
+  permission: null,
+  summary: 'Check that the node can serve: it knows a leader, is up to date, and refuses nothing that others accept',
+  responses: { ok: api.Ready },
+  errors: ['no_leader', 'disk_low', 'overloaded'],
+  run: ({ backend: { node } }, done) => {
+    if (node.replica?.readiness().ready !== true) return done({ problem: noLeader(node) })
+    const everywhere = shortageProblem(node, node.replica.leader)
+    const here = shortageProblem(node, node.setup.self)
+    if (everywhere !== null) done(ok({ ready: true, refusing: everywhere.detail }))
+    else done(here === null ? ok({ ready: true }) : { problem: here })
+  },
+})
+
+export const metrics = operation({
+  name: 'metrics',
+  permission: { right: 'read', on: 'someLock' },
+  summary: 'Metrics in the text format of Prometheus',
+  responses: { ok: api.MetricsText },
+  run: async ({ backend: { metrics } }, done) => done(ok(new RawBody(metrics.contentType, await metrics.text()))),
+})
+
+function clusterView(backend: Backend) {
+  const { node } = backend
+  const { replica, setup } = node
+  const leader = replica?.leader ?? null
+  const version = clusterVersion(node)
+  return {
+    clusterId: node.founding?.clusterId ?? null,
+    self: setup.self,
+    leader,
+    term: replica?.core.raft.currentTerm ?? 0,
+    members: node.members.map((member) => memberView(backend, member, leader)),
+    commitIndex: replica?.core.raft.commitIndex ?? 0,
+    ...(replica?.core.raft.role.kind === 'follower' && { leaderCommitIndex: replica.core.raft.role.leaderCommit }),
+    appliedIndex: appliedIndex(node),
+    clusterTimeMs: replica?.clusterTime ?? 0,
+    version,
+    upgrade: upgradeView(backend, version),
+    access: { mode: backend.authorizer.access?.mode ?? 'open', digest: backend.authorizer.access?.digest ?? null },
+    totals: totalsView(replica),
+    memory: memoryView(replica),
+    log: logView(replica),
+    digest: digestView(replica),
+  }
+}
+
+function memberView({ node }: Backend, { id, diskId, address, isLearner }: ListedMember, leader: NodeId | null) {
+  const { replica, setup, peers } = node
+  const isSelf = id === setup.self
+  const httpUrl = isSelf ? setup.httpUrl : peers.httpUrlOf(id)
+  const reachable = isSelf || peers.isConnected(id)
+  return {
+    id,
+    httpUrl,
+    peerUrl: `tcp://${address ?? ''}`,
+    learner: isLearner,
+    role: id === leader ? 'leader' : isSelf ? ownRole(replica) : reachable && leader !== null ? 'follower' : 'unknown',
+    incarnation: diskId,
+    reachable,
+    program: node.programs.of(id)?.release ?? null,
+    memoryBytes: replica?.lock.epochs.get(id)?.memoryBytes ?? null,
+    shortOf: shortageOf(node, id),
+    matchIndex: replica === null ? null : matchIndex(replica, id),
+  }
+}
+
+function totalsView(replica: ServedReplica | null) {
+  if (replica?.hasState !== true) return { sessions: 0, held: 0, waiting: 0 }
+  const { sessions, held, waiting } = counts(replica.lock)
+  return { sessions, held, waiting }
+}
+
+function memoryView(replica: ServedReplica | null): { usedBytes: number; limitBytes: number | null } {
+  if (replica?.hasState !== true) return { usedBytes: 0, limitBytes: null }
+  return { usedBytes: counts(replica.lock).bytes, limitBytes: replica.lock.memoryLimit }
+}
+
+function logView(replica: ServedReplica | null) {
+  if (replica === null) return { firstIndex: 0, lastIndex: 0, bytes: 0 }
+  const { start, lastIndex } = replica.core.raft.log
+  return { firstIndex: start.index + 1, lastIndex, bytes: replica.compaction.logBytes }
+}
+
+/** S7: the digest of the last checkpoint, and the members that agree. */
+function digestView(replica: ServedReplica | null) {
+  const newest = replica?.compaction.digests.newest ?? null
+  if (replica === null || newest === null) return null
+  const { agreeing, differences } = replica.compaction.digests
+  const value = newest.digest.toString(16).padStart(12, '0')
+  return { index: newest.index, value, agreeing: [...agreeing].sort(), differences }
+}
+
+function ownRole(replica: ServedReplica | null): 'leader' | 'follower' | 'candidate' | 'unknown' {
+  if (replica === null) return 'unknown'
+  const { kind } = replica.core.raft.role
+  return kind === 'preCandidate' ? 'candidate' : kind
+}
+
+/** How much of the log a member has on disk, if this node leads and knows. */
+function matchIndex({ core: { raft } }: ServedReplica, id: NodeId): number | null {
+  if (raft.role.kind !== 'leader') return null
+  return id === raft.self ? raft.durability.durableIndex : (raft.role.progress.get(id)?.matchIndex ?? null)
+}
+
+/** The progress of a version upgrade, or null if this node's release supports no later version than the current one. */
+function upgradeView({ node }: Backend, current: ClusterVersion) {
+  const { programs } = node
+  const { self } = node.setup
+  const to = programs.of(self)?.knows ?? firstClusterVersion
+  // A node whose state is not loaded does not know the cluster version.
+  if (to <= current || node.replica?.hasState !== true) return null
+  const missing = programs.missing(current, [])
+  return { to, finalizedInMs: programs.dueInMs(current), waitingFor: missing === null ? null : whyMissing(missing) }
+}

@@ -1,0 +1,135 @@
+// Converts records of the lock table into parts of responses, as the caller is able and allowed to see them.
+//
+// An enum value that is newer than the caller's API version is masked as the closest older value. A second field beside
+// each masked field always has the real value.
+import type { Static } from 'typebox'
+import type { Rights } from '../../access/rights.ts'
+import type { Holder } from '../../api/holders.ts'
+import type { Run } from '../../api/jobs.ts'
+import type { EndedBy, HolderMode, Mode } from '../../base/enums.ts'
+import type { LockName } from '../../base/ids.ts'
+import type { HolderView, RunView } from '../../lockfsm/state/outcome.ts'
+import type { Obstacle, SeveralWaiterView, WaiterView } from '../../lockfsm/waiting-views.ts'
+import type { Cursor, Item } from '../../node/events/page.ts'
+import type { PageRequest } from './inputs.ts'
+import type { Call } from './operation.ts'
+
+type EnumValue = HolderMode | EndedBy
+
+const laterValues: Readonly<Partial<Record<EnumValue, { readonly since: number; readonly before: EnumValue }>>> = {
+  resting: { since: 2, before: 'exclusive' },
+  shared: { since: 3, before: 'exclusive' },
+  permits: { since: 3, before: 'exclusive' },
+  broken: { since: 4, before: 'unknown' },
+  max_hold: { since: 4, before: 'expired' },
+  revoked: { since: 5, before: 'broken' },
+}
+
+export function modeFields<Value extends HolderMode>(
+  mode: Value,
+  call: Call,
+): { mode: Value | Mode; actualMode: Value } {
+  return { mode: mask(call.apiVersion, mode), actualMode: mode }
+}
+
+export function endedByFields(endedBy: EndedBy, call: Call): { endedBy: EndedBy; actualEndedBy: EndedBy } {
+  return { endedBy: mask(call.apiVersion, endedBy), actualEndedBy: endedBy }
+}
+
+function mask<Value extends HolderMode>(apiVersion: number, value: Value): Value | Mode
+function mask(apiVersion: number, value: EndedBy): EndedBy
+function mask(apiVersion: number, value: EnumValue): EnumValue
+function mask(apiVersion: number, value: EnumValue): EnumValue {
+  const later = laterValues[value]
+  return later === undefined || apiVersion >= later.since ? value : mask(apiVersion, later.before)
+}
+
+export function parseMetadata(text: string | null): Readonly<Record<string, unknown>> | null {
+  return text === null ? null : JSON.parse(text)
+}
+
+export function showHolders(holders: readonly HolderView[], call: Call): Static<typeof Holder>[] {
+  return holders.map((holder) => ({
+    ...holder,
+    ...modeFields(holder.mode, call),
+    metadata: parseMetadata(holder.metadata),
+  }))
+}
+
+export function showWaiter(wait: WaiterView, call: Call): object {
+  return {
+    ...wait,
+    requestId: call.auth.redactRequestId(wait.requestId, wait.identity),
+    ...modeFields(wait.mode, call),
+  }
+}
+
+/** A multi-lock request also names other locks than the one that was read. Unreadable ones are omitted. */
+export function showMultiLockWaiter(wait: SeveralWaiterView, call: Call): object {
+  const isReadable = (lock: string): boolean => call.auth.rights.on('read', lock)
+  return { ...showWaiter(wait, call), locks: wait.locks.filter(isReadable), busy: wait.busy.filter(isReadable) }
+}
+
+export function showBlockers(blockers: readonly Obstacle[], call: Call): object[] {
+  return blockers
+    .filter(({ lock }) => call.auth.rights.on('read', lock))
+    .map((blocker) => ({
+      ...blocker,
+      holders: showHolders(blocker.holders, call),
+      ahead: blocker.ahead.map((wait) => showWaiter(wait, call)),
+    }))
+}
+
+export function showRun(run: RunView, call: Call): Static<typeof Run> {
+  const { requestId, startedAt, endedAt, endedBy, ...facts } = run
+  const started = {
+    ...facts,
+    ...(requestId !== undefined && { requestId: call.auth.redactRequestId(requestId, run.identity) }),
+    startedAt: new Date(startedAt).toISOString(),
+  }
+  if (endedAt === undefined || endedBy === undefined) return started
+  return { ...started, endedAt: new Date(endedAt).toISOString(), ...endedByFields(endedBy, call) }
+}
+
+/** Events are never masked, because every client that can listen knows all their values. */
+export function showEvent(event: Item['event']): object {
+  if (!('holder' in event)) return event
+  const { type, lock, queueLength, endedBy, reason } = event
+  const holder = { ...event.holder, metadata: parseMetadata(event.holder.metadata) }
+  return { type, lock, queueLength, holder, endedBy: endedBy ?? undefined, reason: reason ?? undefined }
+}
+
+interface Listing<Row> {
+  /** In byte order of the names. */
+  rows(page: PageRequest): readonly Row[]
+  nameOf(row: Row): LockName
+}
+
+/**
+ * A page of the rows that the caller may read. Each readable range is listed separately, so the cost does not depend on
+ * how many locks other identities hold. `next` is the `after` of the
+ * next page, null on the last.
+ */
+export function readablePage<Row>(
+  rights: Rights,
+  { prefix, after, limit }: PageRequest,
+  listing: Listing<Row>,
+): { rows: readonly Row[]; next: LockName | null } {
+  const rows: Row[] = []
+  for (const range of rights.within('read', prefix)) {
+    // One extra row shows whether there is a next page.
+    if ('prefix' in range) rows.push(...listing.rows({ prefix: range.prefix, after, limit: limit + 1 - rows.length }))
+    else
+      rows.push(
+        ...listing.rows({ prefix: range.lock, after, limit: 1 }).filter((row) => listing.nameOf(row) === range.lock),
+      )
+    const last = rows[limit - 1]
+    if (rows.length > limit && last !== undefined) return { rows: rows.slice(0, limit), next: listing.nameOf(last) }
+  }
+  return { rows, next: null }
+}
+
+/** An event id includes the cluster id, because a cluster that is restored from a backup numbers its entries anew. */
+export function eventId(cluster: string, { index, number }: Cursor): string {
+  return `${cluster}.${index}.${number}`
+}

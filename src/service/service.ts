@@ -1,0 +1,154 @@
+// The single entry point for calls, whichever transport delivered them. `run` validates the input, authorizes the
+// caller, checks the cluster version, and submits the command or reads the view. Auditing and metrics happen on the way.
+// A transport only parses input, calls `authorizer.identify` and `run`, and serializes the result.
+import { Readable } from 'node:stream'
+import type { Access } from '../access/access.ts'
+import type { ProblemDetails } from '../api/problem.ts'
+import type { ServedNode } from '../node/served-node.ts'
+import type { Log } from '../telemetry/log.ts'
+import type { Meter } from '../telemetry/metrics.ts'
+import { Metrics } from '../telemetry/metrics.ts'
+import type { AuditSink } from './auth/audit.ts'
+import { Authorizer } from './auth/authorizer.ts'
+import type { Caller } from './auth/authorizer.ts'
+import { Reauthorizer } from './auth/reauthorizer.ts'
+import type { After } from './auth/reauthorizer.ts'
+import { CommandCall } from './command-call.ts'
+import { clusterVersion, justBootstrapped } from './core/node-status.ts'
+import { Reads } from './core/reads.ts'
+import { InvalidRequest, NotReady, Rejection } from './core/rejections.ts'
+import { RawBody } from './core/responder.ts'
+import type { Input, Responder } from './core/responder.ts'
+import { validate } from './core/validation.ts'
+import * as operations from './operations/index.ts'
+import type {
+  AdminOperation,
+  Backend,
+  Call,
+  CommandOperation,
+  Operation,
+  ReadOperation,
+  VersionGate,
+} from './operations/operation.ts'
+
+export interface ServiceOptions {
+  readonly log: Log
+  /** Default: every call is allowed. */
+  readonly access?: Access | undefined
+  /** Default: no audit log is written. */
+  readonly audit?: AuditSink
+  /** Default: the timers of the process. */
+  readonly after?: After
+  /** Default: the clock of the machine. */
+  readonly wallClock?: () => number
+}
+
+export class Service implements Backend {
+  readonly node: ServedNode
+  readonly log: Log
+  readonly metrics: Metrics
+  readonly authorizer: Authorizer
+  readonly reauthorizer: Reauthorizer | null
+  readonly reads: Reads
+  readonly wallClock: () => number
+
+  constructor(node: ServedNode, { log, access, audit = () => {}, after, wallClock = Date.now }: ServiceOptions) {
+    this.node = node
+    this.log = log
+    this.wallClock = wallClock
+    this.reads = new Reads(node)
+    this.authorizer = new Authorizer(node, this.reads, access ?? null, audit)
+    this.reauthorizer = access?.mode === 'require' ? new Reauthorizer(node, access, after) : null
+    this.metrics = new Metrics(node)
+    this.metrics.gauge('reads_open', 'Linearizable reads without an answer.', () => this.reads.open)
+    this.metrics.counter(
+      'access_refusals_total',
+      'Calls refused for their key, right, owner or limit; with `--access report`, those that would be.',
+      () => this.authorizer.audit.denials,
+    )
+    // Creating the meters now exports their series before the first call.
+    for (const { metric } of Object.values(operations)) if (metric !== undefined) this.metrics.meter(metric)
+  }
+
+  /** Runs a call. The responder receives exactly one response, unless the client disconnects first. Never throws. */
+  run(operation: Operation, caller: Caller, input: Input, responder: Responder): void {
+    try {
+      const { params, query, apiVersion, idempotencyKey, lastEventId } = input
+      const body = validate(operation, input)
+      this.reads.withBarrier(responder, this.#unstarted, () => {
+        const auth = this.authorizer.authorize(caller, operation, input)
+        const call = { params, query, body, apiVersion, idempotencyKey, lastEventId, auth, backend: this }
+        if ('command' in operation) this.#command(operation, call, responder)
+        else if ('view' in operation) this.#read(operation, call, responder)
+        else administer(operation, call, responder)
+      })
+    } catch (error) {
+      if (error instanceof Rejection) this.reject(responder, error.problem)
+      else responder.fail(error)
+    }
+  }
+
+  /** Rejects a call that was not started, and counts it. Transports use this for input that they cannot parse. */
+  reject(responder: Responder, problem: ProblemDetails): void {
+    this.#unstarted().count(problem.code)
+    responder.respond({ problem }, null)
+  }
+
+  close(): void {
+    this.reauthorizer?.close()
+    this.authorizer.audit.flush()
+  }
+
+  readonly #unstarted = (): Meter => this.metrics.meter('unread')
+
+  #command(operation: CommandOperation, call: Call, responder: Responder): void {
+    const command = operation.command(call)
+    for (const gate of operation.versions ?? []) if (gate.when?.(call) ?? true) this.#checkVersion(gate)
+    new CommandCall(operation, call, call.auth.attachActor(command), responder).begin()
+  }
+
+  #read(operation: ReadOperation, call: Call, responder: Responder): void {
+    const { metric, isLong = false } = operation
+    const stale = Object(call.query).consistency === 'stale'
+    this.reads.begin(responder, {
+      meter: this.metrics.meter(metric),
+      stale,
+      isLong,
+      view: operation.view(call, responder),
+    })
+  }
+
+  #checkVersion({ feature, since }: VersionGate): void {
+    if (this.reads.hasVersion(since)) return
+    const version = clusterVersion(this.node)
+    if (this.node.programs.isFirstRaiseAhead(version)) throw new NotReady(justBootstrapped)
+    const [field = feature] = feature.split(' ')
+    const advice = 'upgrade every node, then finalize the upgrade'
+    throw new InvalidRequest(
+      field,
+      `${feature} needs cluster version ${since}, and this cluster has ${version}: ${advice}`,
+    )
+  }
+}
+
+/** An action is also audited if the client disconnects, because it may take effect anyway. */
+function administer(operation: AdminOperation, call: Call, responder: Responder): void {
+  let isRecorded = !call.auth.isAudited
+  const record = (outcome: string): void => {
+    if (!isRecorded) call.auth.recordAction(outcome)
+    isRecorded = true
+  }
+  responder.whenGone(() => record('disconnected'))
+  const running = operation.run(call, (result, index) => {
+    const content = 'body' in result && result.body instanceof RawBody ? result.body.content : null
+    const download = content instanceof Readable ? content : null
+    if (!responder.isOpen) {
+      download?.destroy()
+      return record('disconnected')
+    }
+    if (download === null) record('problem' in result ? result.problem.code : 'ok')
+    else download.once('close', () => record(download.readableEnded ? 'ok' : 'disconnected'))
+    responder.respond(result, index ?? null)
+  })
+  running?.catch((error: unknown) => responder.fail(error))
+}

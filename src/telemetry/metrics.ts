@@ -1,0 +1,238 @@
+// The Prometheus metrics of a node. During a call only plain numbers are updated. They become metrics, together with
+// values from the node's state, when the metrics are scraped.
+import { collectDefaultMetrics, Counter, Gauge, Histogram, Registry } from 'prom-client'
+import type { ErrorCode } from '../api/errors.ts'
+import type { NodeId } from '../base/ids.ts'
+import { Latency, latencyBounds } from '../node/host/latency.ts'
+import type { ServedNode, ServedReplica } from '../node/served-node.ts'
+import type { TlsPort } from '../tls/tls-port.ts'
+import { replicaMetrics } from './replica-metrics.ts'
+
+/** How a call ended: `ok`, `waiting`, or an error code. */
+export type ResultCode = ErrorCode | 'ok' | 'waiting'
+
+/** The counters and latencies of one operation. */
+export class Meter {
+  readonly latency = new Latency()
+  /** The latency, split into the time in a lock's queue and the remainder. */
+  readonly inQueue = new Latency()
+  readonly inStore = new Latency()
+  readonly #results = new Map<ResultCode, number>()
+
+  /**
+   * `ms` is the time from request to response, and is absent for a call that was rejected without any work. `queuedMs`
+   * is the part of it spent in a lock's queue, or null if the call was never queued.
+   */
+  count(result: ResultCode, ms?: number, queuedMs: number | null = null): void {
+    this.#results.set(result, (this.#results.get(result) ?? 0) + 1)
+    if (ms === undefined) return
+    this.latency.observe(ms)
+    this.inStore.observe(ms - (queuedMs ?? 0))
+    if (queuedMs !== null) this.inQueue.observe(queuedMs)
+  }
+
+  get results(): ReadonlyMap<ResultCode, number> {
+    return this.#results
+  }
+}
+
+type Labels = Readonly<Record<string, string>>
+type Samples<Value> = readonly (readonly [Labels, Value])[]
+
+export class Metrics {
+  readonly #registry = new Registry()
+  readonly #meters = new Map<string, Meter>()
+
+  constructor(node: ServedNode) {
+    this.#addCalls()
+    this.#addReplica(node)
+    this.#addResources(node)
+    this.#addPeers(node)
+  }
+
+  /** The meter of an operation, by its label in the metrics. */
+  meter(call: string): Meter {
+    const meter = this.#meters.get(call) ?? new Meter()
+    this.#meters.set(call, meter)
+    return meter
+  }
+
+  get contentType(): string {
+    return this.#registry.contentType
+  }
+
+  text(): Promise<string> {
+    return this.#registry.metrics()
+  }
+
+  /** Adds `holdfast_<name>`. With `labelNames`, `read` returns one value for each set of labels. */
+  gauge(name: string, help: string, read: () => number | Samples<number>, labelNames: string[] = []): void {
+    new Gauge({
+      ...this.#options(name, help, labelNames),
+      collect() {
+        this.reset()
+        for (const [labels, value] of asSamples(read())) this.set(labels, value)
+      },
+    })
+  }
+
+  counter(name: string, help: string, read: () => number | Samples<number>, labelNames: string[] = []): void {
+    new Counter({
+      ...this.#options(name, help, labelNames),
+      collect() {
+        this.reset()
+        for (const [labels, value] of asSamples(read())) this.inc(labels, value)
+      },
+    })
+  }
+
+  /** Adds the metrics of the process and its event loop. Only one node per process can have them. */
+  addProcess(): void {
+    collectDefaultMetrics({ register: this.#registry })
+  }
+
+  addTlsPorts(ports: readonly TlsPort[]): void {
+    if (ports.length === 0) return
+    const gauge = (name: string, help: string, read: (port: TlsPort) => number): void =>
+      this.gauge(name, help, () => ports.map((port) => [{ port: port.setup.name }, read(port)]), ['port'])
+    gauge(
+      'certificate_expires_timestamp_seconds',
+      'When the certificate of a port expires, or the first that it depends on.',
+      ({ setup }) => setup.credentials.current.expiresAt / 1000,
+    )
+    gauge(
+      'connections_without_tls',
+      'Open connections without TLS at a port that accepts both. At 0 on all nodes, TLS can be required.',
+      ({ plainConnections }) => plainConnections,
+    )
+  }
+
+  #options(name: string, help: string, labelNames: string[]): MetricOptions {
+    return { name: `holdfast_${name}`, help, labelNames, registers: [this.#registry] }
+  }
+
+  #addCalls(): void {
+    const meters = (): [string, Meter][] => [...this.#meters]
+    this.counter(
+      'calls_total',
+      'Answered calls, by what was said: ok, waiting, or the code of the problem.',
+      () => meters().flatMap(([call, { results }]) => [...results].map(([said, n]) => [{ call, said }, n] as const)),
+      ['call', 'said'],
+    )
+    const histogram = (name: string, help: string, part: 'latency' | 'inStore' | 'inQueue'): void =>
+      void new LatencyHistogram(this.#options(name, help, ['call']), () =>
+        // A histogram takes twenty lines per operation, so empty ones are omitted for the two partial latencies.
+        meters().flatMap(([call, meter]) =>
+          part !== 'latency' && meter[part].isEmpty ? [] : [[{ call }, meter[part]]],
+        ),
+      )
+    histogram('call_seconds', 'From the call to its answer.', 'latency')
+    histogram('call_store_seconds', "The same without the time in a lock's queue.", 'inStore')
+    histogram('call_queue_seconds', "Time in a lock's queue, of calls that waited there.", 'inQueue')
+  }
+
+  #addReplica(node: ServedNode): void {
+    for (const { name, help, read, isCounter } of replicaMetrics)
+      this[isCounter ? 'counter' : 'gauge'](name, help, () => (node.replica === null ? 0 : read(node.replica)))
+    const histogram = (name: string, help: string, read: (replica: ServedReplica) => Latency): void =>
+      void new LatencyHistogram(this.#options(name, help, []), () =>
+        node.replica === null ? [] : [[{}, read(node.replica)]],
+      )
+    histogram('log_write_seconds', 'Synced writes to the log.', ({ core }) => core.disk.latency)
+    histogram(
+      'commit_seconds',
+      'From proposing an entry, while this node led, until a majority had it on disk.',
+      ({ core }) => core.commits.latency,
+    )
+  }
+
+  #addResources(node: ServedNode): void {
+    const { space } = node
+    this.gauge(
+      'disk_free_bytes',
+      'Space left where the data lies; NaN while it is not known.',
+      () => space.disk.freeBytes ?? NaN,
+    )
+    this.gauge('disk_low', '1 while new work is refused for want of disk space.', () => Number(space.disk.isLow))
+    this.gauge(
+      'memory_low',
+      '1 while new work is refused because the heap, the container or the machine is nearly full.',
+      () => Number(space.memory?.isLow === true),
+    )
+    this.gauge(
+      'build_info',
+      'Always 1; the label is the version of Holdfast that this node runs.',
+      () => [[{ version: node.setup.program.release }, 1]],
+      ['version'],
+    )
+  }
+
+  #addPeers(node: ServedNode): void {
+    const peers = (): NodeId[] => node.members.map(({ id }) => id).filter((id) => id !== node.setup.self)
+    this.gauge(
+      'peer_connected',
+      '1 when frames can be sent to this member.',
+      () => peers().map((peer) => [{ peer }, Number(node.peers.isConnected(peer))]),
+      ['peer'],
+    )
+    this.gauge(
+      'peer_behind_entries',
+      'Log entries that this member does not have on its disk yet. Only the leader knows.',
+      () => replicationLag(node.replica),
+      ['peer'],
+    )
+  }
+}
+
+function asSamples(value: number | Samples<number>): Samples<number> {
+  return typeof value === 'number' ? [[{}, value]] : value
+}
+
+function replicationLag(replica: ServedReplica | null): Samples<number> {
+  if (replica === null) return []
+  const { role, log } = replica.core.raft
+  if (role.kind !== 'leader') return []
+  return [...role.progress].map(([peer, { matchIndex }]) => [{ peer }, log.lastIndex - matchIndex])
+}
+
+interface MetricOptions {
+  readonly name: string
+  readonly help: string
+  readonly labelNames: string[]
+  readonly registers: Registry[]
+}
+
+/**
+ * A histogram over buckets that are counted elsewhere. prom-client's own builds and hashes a label set for every
+ * observation, which is too slow to do for every call.
+ */
+class LatencyHistogram extends Histogram {
+  readonly #options: MetricOptions
+  readonly #read: () => Samples<Latency>
+
+  constructor(options: MetricOptions, read: () => Samples<Latency>) {
+    super({ ...options, buckets: [...latencyBounds] })
+    this.#options = options
+    this.#read = read
+  }
+
+  /** Called by the registry. */
+  getForPromString() {
+    const { name, help } = this.#options
+    const values = this.#read().flatMap(([labels, latency]) => samplesOf(name, labels, latency))
+    return Promise.resolve({ name, help, type: 'histogram', values })
+  }
+}
+
+function samplesOf(name: string, labels: Labels, { counts, sumS }: Latency) {
+  const samples = []
+  let total = 0
+  for (const [bucket, count] of counts.entries()) {
+    total += count
+    const le = latencyBounds[bucket] ?? '+Inf'
+    samples.push({ metricName: `${name}_bucket`, labels: { ...labels, le }, value: total })
+  }
+  samples.push({ metricName: `${name}_sum`, labels, value: sumS })
+  samples.push({ metricName: `${name}_count`, labels, value: total })
+  return samples
+}
