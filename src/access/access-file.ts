@@ -1,12 +1,12 @@
-// The access file: identities with their rights, hashed keys and subjects, and the issuers of tokens. It is JSON that people
-// also edit by hand, so whatever is not understood is an error that names its place: a misspelt `revoked` must not leave a
-// key in force. No message quotes a value, which could be a secret in the wrong place.
+// Parses and validates the access file: identities with their permissions, hashed keys and JWT subjects, and the JWT
+// issuers. Operators edit this JSON by hand, so validation is strict and every error names the JSON path: a misspelled
+// `revoked` must not leave a key active. Errors never quote a value, which could be a misplaced secret.
 import type { HashedKey } from './keys.ts'
 import { allLocks } from './rights.ts'
 
 export interface AccessFile {
   readonly identities: Readonly<Record<string, IdentityEntry>>
-  /** By a name that only this file uses. */
+  /** Trusted JWT issuers, keyed by an alias that is local to this file. */
   readonly issuers?: Readonly<Record<string, IssuerEntry>>
 }
 
@@ -15,10 +15,10 @@ export interface IdentityEntry {
   readonly hold?: readonly string[]
   readonly operate?: readonly string[]
   readonly administer?: boolean
-  /** Sessions, locks and waiting requests together. */
+  /** Quota for the identity's sessions, locks and waiting requests combined. */
   readonly limit?: number
   readonly keys?: readonly KeyEntry[]
-  /** By issuer: tokens with one of these as `sub` prove this identity. */
+  /** The JWT `sub` claims that authenticate as this identity, keyed by issuer alias. */
   readonly subjects?: Readonly<Record<string, readonly string[]>>
 }
 
@@ -28,14 +28,14 @@ export interface KeyEntry extends HashedKey {
 }
 
 export interface IssuerEntry {
-  /** `iss` and `aud` of its tokens. */
+  /** The `iss` and `aud` claims that the issuer's JWTs must have. */
   readonly issuer: string
   readonly audience: string
-  /** Its public keys (JWKS): a file, or an https URL. Absent: found by OpenID Connect Discovery. */
+  /** File or https URL of the issuer's public keys (JWKS). If absent, OpenID Connect Discovery finds them. */
   readonly keys?: string
 }
 
-/** A tenth of the sessions, or of the locks without one, that a cluster has room for. */
+/** Default quota per identity: a tenth of the cluster's capacity for sessions, or for locks without a session. */
 export const limitDefault = 100_000
 
 export class AccessFileError extends Error {
@@ -44,7 +44,7 @@ export class AccessFileError extends Error {
 
 /** Throws AccessFileError. */
 export function parseAccessFile(text: string): AccessFile {
-  // Editors on Windows begin a file with a byte order mark.
+  // Some Windows editors start a file with a byte order mark.
   const json = text.replace(/^\ufeff/, '')
   let value: unknown
   try {
@@ -65,7 +65,7 @@ export function checkAccessFile(value: unknown): AccessFile {
   return file
 }
 
-/** Throws AccessFileError if the value at this place is wrong. */
+/** Validates the value at a JSON path. Throws AccessFileError if it is invalid. */
 type Check = (value: unknown, place: string) => void
 
 function wrong(place: string, rule: string): never {
@@ -144,7 +144,7 @@ const wholeFile = record<AccessFile>({
   issuers: optional(byName(record<IssuerEntry>({ issuer: text, audience: text, keys: optional(text) }))),
 })
 
-/** Every key and token must lead to one identity. */
+/** Checks that every key and JWT subject maps to exactly one identity, and that every issuer has a safe key source. */
 function checkReferences({ identities, issuers = {} }: AccessFile): void {
   const places = new Map<string, string>()
   const once = (what: string, place: string): void => {
@@ -167,7 +167,7 @@ function checkReferences({ identities, issuers = {} }: AccessFile): void {
   }
 }
 
-/** Whether nobody on the way can change what comes from there. */
+/** Whether a download from this URL cannot be tampered with in transit: https, or http on loopback. */
 export function isSafeUrl(url: string): boolean {
   if (!URL.canParse(url)) return false
   const { protocol, hostname, username, password } = new URL(url)

@@ -1,5 +1,6 @@
-// Who is at the other end. That takes two steps, because connections outlive access files: what a caller has sent is
-// examined once and becomes a `Credential`, which holds no secret; what that is worth is asked for every call.
+// Authenticates callers in two steps, because the access file can change while a connection is open. The Authorization
+// header is parsed once into a `Credential`, which holds no secret. Every request then checks that credential against
+// the current policy.
 import type { AccessFile } from './access-file.ts'
 import type { AccessMode } from './flags.ts'
 import type { AccessParts } from './issuer-keys.ts'
@@ -14,11 +15,11 @@ export type Credential = { readonly kind: 'none' } | SentKey | SignedToken | Unp
 
 interface SentKey extends HashedKey {
   readonly kind: 'key'
-  /** Spares the many calls of one connection the comparison. */
+  /** Cached result, so that requests on one multiplexed connection compare the hash once per policy. */
   last: { readonly policy: Policy; readonly standing: Standing } | null
 }
 
-/** What a credential is worth now. */
+/** The result of checking a credential against the current policy. */
 export type Standing =
   | { readonly kind: 'proven'; readonly identity: Identity }
   | { readonly kind: 'revoked'; readonly identity: Identity; readonly why: string }
@@ -46,7 +47,7 @@ export class Access {
     return this.#policy.digest
   }
 
-  /** From now on this content of the file holds. */
+  /** Replaces the policy with the new content of the access file, and notifies the listeners. */
   use(file: AccessFile): void {
     const before = this.#policy
     this.#policy = new Policy(file)
@@ -55,15 +56,15 @@ export class Access {
     for (const changed of this.#listeners) changed(curtailed)
   }
 
-  /** `changed` gets the identities that have lost something. Returns what ends the calls. */
+  /** Calls `changed` after each reload with the identities that lost access. Returns the unsubscribe function. */
   whenChanged(changed: (curtailed: ReadonlySet<string>) => void): () => void {
     this.#listeners.add(changed)
     return () => void this.#listeners.delete(changed)
   }
 
-  /** `authorization`: the header. Only a token that is new here takes a promise, which never rejects. */
+  /** Parses the Authorization header. Returns a promise only for an uncached JWT; that promise never rejects. */
   examine(authorization: string | undefined): Credential | Promise<Credential> {
-    // Other schemes are for a proxy on the way.
+    // Schemes other than Bearer are ignored: they may be meant for a proxy.
     const sent = /^Bearer +(.+)$/i.exec(authorization ?? '')?.[1]
     if (sent === undefined) return noCredential
     if (!sent.startsWith(keyPrefix)) return this.tokens.examine(sent)

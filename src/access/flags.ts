@@ -1,6 +1,6 @@
-// The flags by which a node learns who may do what, and where it records who did what.
+// Server flags for access control and the audit log.
 
-/** `report`: everybody is served, and those who would be refused are recorded. */
+/** In `report` mode all requests are served, and those that `require` would deny are logged. */
 export type AccessMode = 'report' | 'require'
 
 export interface AccessFlags {
@@ -30,7 +30,9 @@ export const accessOptions = [
   },
 ] as const
 
-/** Null without an access file. `given`: the value of a flag; `wrong`: makes the error for a mistake. */
+/**
+ * Returns null if no access file is configured. `flagValue` looks up a flag; `usageError` creates the error to throw.
+ */
 export function readAccessFlags(
   given: (flag: (typeof accessOptions)[number]['flag']) => string | null,
   wrong: (message: string) => Error,

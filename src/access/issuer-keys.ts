@@ -1,6 +1,6 @@
-// The public keys of one issuer of tokens, from a file or from the issuer. They are fetched again from time to time, and
-// when a token names one that is not known. If that fails the old ones stay, so an issuer that is down costs no lock. (The
-// remote key set of jose would refuse everybody then.)
+// Caches the public keys (JWKS) of one JWT issuer, read from a file or a URL. The keys are refreshed periodically, and
+// when a JWT names an unknown key. A failed refresh keeps the old keys, so an issuer outage makes no client lose its
+// locks. (jose's remote key set would reject every JWT in that case.)
 import { createPublicKey, hash } from 'node:crypto'
 import type { KeyObject } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
@@ -11,12 +11,12 @@ import { isSafeUrl } from './access-file.ts'
 import type { IssuerEntry } from './access-file.ts'
 
 const fetchMs = 3000
-/** `keptMs`: how long keys are used without a new look. `restMs`: the least time between two looks, whoever asks. */
+/** `maxAgeMs`: how long keys are used before a refresh. `cooldownMs`: the minimum time between two refreshes. */
 const timesOfFile = { keptMs: 500, restMs: 500 }
 const timesOfUrl = { keptMs: 300_000, restMs: 10_000 }
 
 export interface AccessParts {
-  /** Where relative names of files begin. */
+  /** Base directory for relative file names. */
   readonly folder: string
   /** Milliseconds since 1970. */
   readonly now: () => number
@@ -34,14 +34,14 @@ export class IssuerKeys {
   readonly name: string
   readonly entry: IssuerEntry
   readonly #parts: AccessParts
-  /** Null if the keys come from the issuer. */
+  /** Path of the JWKS file; null if the keys are downloaded. */
   readonly #file: string | null
   #set: KeySet | null
   #lookedAt = -Infinity
   #looking: Promise<void> | null = null
   #complaint = ''
 
-  /** `former`: the same issuer under its entry until now, whose keys serve until the new ones are read. */
+  /** `former` is this issuer before its entry changed. Its keys stay in use until the new ones are loaded. */
   constructor(name: string, entry: IssuerEntry, parts: AccessParts, former?: IssuerKeys) {
     this.#set = former === undefined ? null : former.#set
     this.name = name
@@ -50,22 +50,22 @@ export class IssuerKeys {
     this.#file = entry.keys === undefined || entry.keys.includes('://') ? null : resolve(parts.folder, entry.keys)
   }
 
-  /** For jose; null until the keys have been read once. */
+  /** The key resolver for jose; null until the keys have been loaded once. */
   get find(): JWTVerifyGetKey | null {
     return this.#set?.find ?? null
   }
 
-  /** A token need not name its key. */
+  /** Whether the key set has this key ID. A JWT without a key ID matches any loaded set. */
   has(keyId: string | undefined): boolean {
     return this.#set !== null && (keyId === undefined || this.#set.ids.has(keyId))
   }
 
-  /** Whether this very key is among them. Its name does not tell: another key may take it. */
+  /** Whether the key set still contains this key. Compares fingerprints, because a new key may reuse a key ID. */
   trusts(fingerprint: string): boolean {
     return this.#set?.fingerprints.has(fingerprint) === true
   }
 
-  /** Reads the keys again if it is time. Never rejects. */
+  /** Reloads the keys if a refresh is due. Never rejects. */
   async look({ isUrgent }: { readonly isUrgent: boolean }): Promise<void> {
     const { keptMs, restMs } = this.#file === null ? timesOfUrl : timesOfFile
     const nowMs = this.#parts.now()
@@ -123,7 +123,7 @@ export function fingerprintOf(key: KeyObject): string {
   return hash('sha256', key.export({ type: 'spki', format: 'der' }))
 }
 
-/** None for a key of a kind that is not known here, which is no reason to refuse the others (RFC 7517, 5). */
+/** Returns no fingerprint for an unsupported key type, so that the other keys stay usable (RFC 7517, section 5). */
 function fingerprintsIn(key: JWK): readonly string[] {
   try {
     return [fingerprintOf(createPublicKey({ key: { ...key }, format: 'jwk' }))]
@@ -140,7 +140,7 @@ async function download(url: string): Promise<string> {
 }
 
 function whyNot(error: unknown): string {
-  // Its message would quote the text, which may be a private key.
+  // The message of a JSON syntax error quotes the input, which may be a private key.
   if (error instanceof SyntaxError) return 'they are not JSON'
   if (!(error instanceof Error)) return String(error)
   return error.cause instanceof Error ? `${error.message} (${error.cause.message})` : error.message

@@ -1,5 +1,5 @@
-// The access file for as long as the process lives. As with certificates its content is compared, not its time or its
-// inode. A file that cannot be used changes nothing: it neither opens the node nor shuts everybody out.
+// Polls the access file and applies changes without a restart. As with certificates, it compares the content, not the
+// mtime or inode. If the file is unreadable or invalid, the previous policy stays in force.
 import { readFile } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { AccessFileError, parseAccessFile } from './access-file.ts'
@@ -7,15 +7,15 @@ import { Access } from './access.ts'
 import type { AccessFlags } from './flags.ts'
 import type { AccessParts } from './issuer-keys.ts'
 
-/** Leaves most of a second for what follows from a revocation. */
+/** Short enough for a key revocation to take full effect within a second. */
 const lookEveryMs = 250
 
-type KeptAccessSetup = AccessFlags & Omit<AccessParts, 'folder'>
+type KeptAccessSetup = AccessFlags & Pick<AccessParts, 'now' | 'report'>
 
 export class KeptAccess {
   readonly access: Access
   readonly #setup: KeptAccessSetup
-  /** As last read, whether or not it could be used. */
+  /** The text that was last read, even if it was invalid. */
   #text: string | null
   #complaint = ''
 
@@ -35,14 +35,14 @@ export class KeptAccess {
     }
   }
 
-  /** Looks again and again, without keeping the process alive. */
+  /** Starts polling. The timer does not keep the process alive. */
   start(): void {
-    // An issuer that is slow to answer must not delay a revocation.
+    // Not awaited: a slow JWT issuer must not delay a key revocation.
     void this.access.tokens.look()
     setTimeout(() => void this.look().then(() => this.start()), lookEveryMs).unref()
   }
 
-  /** Takes what the file contains now if it is new and can be used. */
+  /** Reads the file and applies it if it has changed and is valid. */
   async look(): Promise<void> {
     const { file, report } = this.#setup
     const before = this.#text

@@ -1,11 +1,11 @@
-// Access keys: `hf_<id>_<secret>`. The secret is 256 random bits, so there is nothing to guess: one SHA-256 is enough to
-// store it, and wrong keys need lock nobody out. The id is public, and finds the one hash to compare with.
+// Creates and hashes access keys of the form `hf_<id>_<secret>`. The secret has 256 random bits and cannot be guessed,
+// so one SHA-256 is enough to store it, and failed attempts need no lockout. The public ID selects the hash to compare.
 import { hash, randomBytes } from 'node:crypto'
 
-/** What nodes know of a key. */
+/** An access key as nodes store it, without the secret. */
 export interface HashedKey {
   readonly id: string
-  /** Of the whole key, in hexadecimal. */
+  /** Hash of the whole key, in hexadecimal. */
   readonly sha256: string
 }
 

@@ -1,5 +1,5 @@
-// One content of the access file, ready for look-ups: whose a key is, and whose a subject. It never changes; a new file is
-// a new policy.
+// An immutable index of one version of the access file, which maps access keys and JWT subjects to identities. Every
+// reload creates a new policy.
 import { hash, timingSafeEqual } from 'node:crypto'
 import { limitDefault } from './access-file.ts'
 import type { AccessFile, IdentityEntry, KeyEntry } from './access-file.ts'
@@ -19,7 +19,7 @@ interface KnownKey {
 }
 
 export class Policy {
-  /** Equal for files that differ only in their white space. */
+  /** Hash of the access file, ignoring white space. */
   readonly digest: string
   readonly #identities = new Map<string, Identity>()
   readonly #keys = new Map<string, KnownKey>()
@@ -28,7 +28,7 @@ export class Policy {
   constructor(file: AccessFile) {
     this.digest = hash('sha256', JSON.stringify(file)).slice(0, 12)
     for (const [name, given] of Object.entries(file.identities)) {
-      const identity = { name, rights: rightsOf(given), limit: given.limit ?? limitDefault }
+      const identity: Identity = { name, rights: rightsOf(given), limit: given.limit ?? limitDefault }
       this.#identities.set(name, identity)
       for (const entry of given.keys ?? [])
         this.#keys.set(entry.id, { identity, entry, sha256: Buffer.from(entry.sha256) })
@@ -47,7 +47,7 @@ export class Policy {
     return this.#subjects.get(`${issuerName} ${subject}`) ?? null
   }
 
-  /** The identities that `next` deprives of a key, a subject or the right to hold some lock. */
+  /** The identities that lose a key, a JWT subject or the permission to hold some lock under the policy `next`. */
   curtailedBy(next: Policy): ReadonlySet<string> {
     const names = new Set<string>()
     for (const { identity, entry } of this.#keys.values()) {

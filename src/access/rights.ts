@@ -1,16 +1,17 @@
-// What somebody may do, and with which locks. Each right includes those before it, and rights only add up, so nothing
-// depends on an order. Names are compared as the lock table compares them: exactly, without any normalisation.
+// The permissions of an identity, each scoped to lock names or prefixes. A permission includes all weaker ones, and
+// there are no deny rules, so order does not matter. Names are compared as in the lock table: exactly, without
+// normalization.
 
-/** From the least to the most. */
+/** Ordered from weakest to strongest. */
 export const rightNames = ['read', 'hold', 'operate', 'administer'] as const
 export type Right = (typeof rightNames)[number]
 
-/** The scope of all locks. Any other is the name of one lock or, if it ends in `/`, a prefix. */
+/** The scope that covers all locks. Any other scope is a lock name or, if it ends in `/`, a prefix. */
 export const allLocks = '*'
 
 export type ScopesByRight = Readonly<Partial<Record<Right, readonly string[]>>>
 
-/** One lock, or all whose names begin so. */
+/** One lock, or all locks whose names start with a prefix. */
 export type Range = { readonly lock: string } | { readonly prefix: string }
 
 export class Rights {
@@ -32,7 +33,7 @@ export class Rights {
     return this.under(right, lock) || this.#scopes[right].has(lock)
   }
 
-  /** On every lock whose name begins with `prefix`. */
+  /** Whether the permission covers every lock whose name starts with `prefix`. */
   under(right: Right, prefix: string): boolean {
     return coversPrefix(this.#scopes[right], prefix)
   }
@@ -50,20 +51,20 @@ export class Rights {
     return own === others || (own.size === others.size && [...own].every((scope) => others.has(scope)))
   }
 
-  /** The parts of what begins with `prefix` on which the right holds, in byte order. */
+  /** The name ranges under `prefix` that the permission covers, in byte order. */
   within(right: Right, prefix: string): readonly Range[] {
     if (this.under(right, prefix)) return [{ prefix }]
     const inside = this.scopes(right).filter((scope) => scope.startsWith(prefix))
     return inside.map((scope) => (scope.endsWith('/') ? { prefix: scope } : { lock: scope }))
   }
 
-  /** Where the right holds, also through a higher one: in byte order, and none within another. */
+  /** The scopes of the permission, including those of stronger ones. Sorted in byte order, without overlaps. */
   scopes(right: Right): readonly string[] {
     return [...this.#scopes[right]]
   }
 }
 
-/** One look-up for each slash in the name, however many scopes there are. */
+/** Costs one lookup per slash in the name, regardless of the number of scopes. */
 function coversPrefix(scopes: ReadonlySet<string>, prefix: string): boolean {
   if (scopes.size === 0) return false
   if (scopes.has(allLocks)) return true

@@ -1,33 +1,33 @@
-// Signed tokens (JWT) of the issuers that the access file names. A signature is checked once, and the token then remembered
-// by its hash. Checks run one at a time: they share their threads with the writes of the log, which forged tokens must not
-// hold up.
+// Verifies JWTs from the issuers listed in the access file. Each signature is verified once, and the result is cached
+// under the JWT's hash. Verifications run one at a time: they share the thread pool with log writes, which a flood of
+// forged JWTs must not delay.
 import { hash, KeyObject } from 'node:crypto'
 import type * as Jose from 'jose'
 import type { IssuerEntry } from './access-file.ts'
 import { fingerprintOf, IssuerKeys, loadJose } from './issuer-keys.ts'
 import type { AccessParts } from './issuer-keys.ts'
 
-/** Only those with a public key. */
+/** Only asymmetric signature algorithms are accepted. */
 const algorithms = ['RS256', 'RS384', 'RS512', 'PS256', 'PS384', 'PS512', 'ES256', 'ES384', 'ES512', 'EdDSA', 'Ed25519']
-/** By how much the clocks of issuer and node may differ. */
+/** Allowed clock skew between the issuer and this node, in seconds. */
 const toleranceS = 30
 const rememberedMax = 20_000
 const waitingMax = 1000
 
-/** Only facts of the token: it may be used on one connection under many access files. */
+/** The claims of a verified JWT. Holds nothing from the access file, which may change while a connection is open. */
 export interface SignedToken {
   readonly kind: 'token'
-  /** Its `iss`. */
+  /** The `iss` claim. */
   readonly issuer: string
   readonly audiences: readonly string[]
-  /** Of the key that signed it. */
+  /** Fingerprint of the signing key. */
   readonly fingerprint: string
   readonly subject: string
   /** Milliseconds since 1970. */
   readonly expiresAt: number
 }
 
-/** `unchecked`: this node cannot tell now; another may. */
+/** `wrong`: the credential is invalid. `unchecked`: this node cannot verify it now, but another node may. */
 export interface Unproven {
   readonly kind: 'wrong' | 'unchecked'
   readonly why: string
@@ -40,9 +40,9 @@ const notMeantFor = ({ audience }: IssuerEntry): string => `the token is not mea
 
 export class Tokens {
   readonly #parts: AccessParts
-  /** By `iss`. */
+  /** Keyed by the `iss` claim. */
   #issuers: ReadonlyMap<string, IssuerKeys> = new Map()
-  /** Oldest first. */
+  /** Verified JWTs by hash, oldest first. */
   readonly #remembered = new Map<string, SignedToken>()
   #lastCheck: Promise<unknown> = Promise.resolve()
   #waiting = 0
@@ -51,7 +51,7 @@ export class Tokens {
     this.#parts = parts
   }
 
-  /** The keys of an issuer whose entry has changed are read anew. */
+  /** Sets the trusted issuers. The keys of an issuer whose entry changed are reloaded. */
   trust(issuers: Readonly<Record<string, IssuerEntry>>): void {
     const next = Object.entries(issuers).map(([name, entry]) => {
       const known = this.#issuers.get(entry.issuer)
@@ -61,12 +61,12 @@ export class Tokens {
     this.#issuers = new Map(next)
   }
 
-  /** Reads the keys of those issuers again for which it is time. Never rejects. */
+  /** Reloads the keys of every issuer whose refresh is due. Never rejects. */
   async look(): Promise<void> {
     await Promise.all([...this.#issuers.values()].map((issuer) => issuer.look({ isUrgent: false })))
   }
 
-  /** The issuer that vouches for a token that was good, or why none does any longer. */
+  /** Returns the issuer of a previously verified JWT, or the reason why the JWT is no longer valid. */
   issuerOf({ issuer: iss, audiences, fingerprint, expiresAt }: SignedToken): IssuerKeys | string {
     if (this.#parts.now() >= expiresAt) return expired
     const issuer = this.#issuers.get(iss)
@@ -75,7 +75,7 @@ export class Tokens {
     return audiences.includes(issuer.entry.audience) ? issuer : notMeantFor(issuer.entry)
   }
 
-  /** Never rejects. */
+  /** Verifies a JWT, synchronously if it is cached or clearly invalid. Never rejects. */
   examine(token: string): Examined | Promise<Examined> {
     const digest = hash('sha256', token)
     const known = this.#remembered.get(digest)
@@ -108,7 +108,7 @@ interface Signer {
   readonly keyId: string | undefined
 }
 
-/** What a token says of its signer, unproven; null if it is no token. */
+/** Reads the issuer and key ID without verifying the signature. Returns null if the text is not a JWT. */
 function claimedIn(token: string): { issuer: string; keyId: string | undefined } | null {
   const parts = token.split('.')
   if (parts.length !== 3) return null

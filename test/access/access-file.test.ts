@@ -13,7 +13,7 @@ import { exposureOf } from '../../src/server/exposure.ts'
 const { key, ...hashed } = createKey()
 const withAnn = (ann: unknown, more = {}): string => JSON.stringify({ identities: { ann }, ...more })
 
-t.test('a mistake in the file is named by its place, and never quoted', async (t) => {
+t.test('an error in the access file names the JSON path and never quotes the value', async (t) => {
   const cases: [string, RegExp][] = [
     ['', /^it is empty$/],
     [key, /^it is not JSON$/],
@@ -32,7 +32,7 @@ t.test('a mistake in the file is named by its place, and never quoted', async (t
   for (const [text, message] of cases) t.throws(() => parseAccessFile(text), { name: 'AccessFileError', message })
 })
 
-t.test('whatever a field contains, the file is refused or makes a policy', async (t) => {
+t.test('any field value either is rejected with AccessFileError or yields a policy', async (t) => {
   const field = fc.constantFrom('read', 'hold', 'administer', 'limit', 'keys', 'subjects')
   const isHandled = (name: string, value: unknown): boolean => {
     try {
@@ -44,18 +44,23 @@ t.test('whatever a field contains, the file is refused or makes a policy', async
   t.doesNotThrow(() => fc.assert(fc.property(field, fc.jsonValue(), isHandled), { seed: 1, numRuns: 1000 }))
 })
 
-t.test('rights only add up: a lock is covered exactly if one scope covers it, and lies in one range', async (t) => {
-  const name = fc.string({ unit: fc.constantFrom('a', 'b', '/'), minLength: 1, maxLength: 4 })
-  const agree = (read: string[], hold: string[], lock: string): boolean => {
-    const rights = new Rights({ read, hold })
-    const covers = (scope: string) => (scope.endsWith('/') ? lock.startsWith(scope) : lock === scope)
-    const ranges = rights.within('read', '').filter((range) => covers('lock' in range ? range.lock : range.prefix))
-    return rights.on('hold', lock) === hold.some(covers) && ranges.length === Number([...read, ...hold].some(covers))
-  }
-  t.doesNotThrow(() => fc.assert(fc.property(fc.array(name), fc.array(name), name, agree), { seed: 1, numRuns: 1000 }))
-})
+t.test(
+  'permissions are additive: a lock is covered if and only if some scope covers it, and is in exactly one range',
+  async (t) => {
+    const name = fc.string({ unit: fc.constantFrom('a', 'b', '/'), minLength: 1, maxLength: 4 })
+    const agree = (read: string[], hold: string[], lock: string): boolean => {
+      const rights = new Rights({ read, hold })
+      const covers = (scope: string) => (scope.endsWith('/') ? lock.startsWith(scope) : lock === scope)
+      const ranges = rights.within('read', '').filter((range) => covers('lock' in range ? range.lock : range.prefix))
+      return rights.on('hold', lock) === hold.some(covers) && ranges.length === Number([...read, ...hold].some(covers))
+    }
+    t.doesNotThrow(() =>
+      fc.assert(fc.property(fc.array(name), fc.array(name), name, agree), { seed: 1, numRuns: 1000 }),
+    )
+  },
+)
 
-t.test('a file that is gone or half written changes nothing, and the log says so once', async (t) => {
+t.test('a missing or half-written access file keeps the old policy and is logged once', async (t) => {
   const file = join(t.testdir({ file: `\ufeff${withAnn({ keys: [hashed] })}\r\n` }), 'file')
   const reports: string[] = []
   const setup = {
@@ -85,7 +90,7 @@ const configOf = (flags: string) =>
   readConfig(`--id n1 --members n1=127.0.0.1:1,n2=127.0.0.1:2 ${flags}`.trim().split(' '), {})
 const peerTls = '--peer-cert c --peer-key k --peer-ca a'
 
-t.test('rights can be required only once members require TLS', async (t) => {
+t.test('access control can be enforced only if peers require TLS', async (t) => {
   t.throws(() => configOf('--access-file f'), /only once members require TLS/)
   t.throws(() => configOf(`--access-file f ${peerTls} --peer-tls accept`), /only once members require TLS/)
   t.throws(() => configOf('--access require'), /--access-file is missing/)
@@ -93,7 +98,7 @@ t.test('rights can be required only once members require TLS', async (t) => {
   t.equal(configOf(`--access-file f ${peerTls}`).access?.mode, 'require')
 })
 
-t.test('a node beyond loopback says in one line what is open, and what closes it', async (t) => {
+t.test('a node that listens beyond loopback warns in one line about each exposure and its fix', async (t) => {
   const beyond = '--http 0.0.0.0:3 --peer-listen 0.0.0.0:1'
   t.equal(exposureOf(configOf('')), null)
   t.match(exposureOf(configOf(beyond)), /^.*holdfast tls ca.*--http-cert.*holdfast key add.*$/)

@@ -36,29 +36,32 @@ async function trusting(t: Test, issuer: { issuer: string; keys?: string }) {
   return { clock, ...(await startGuarded(t, identities, { issuers, now: () => clock.s * 1000 })) }
 }
 
-t.test('a token proves the identity that names its subject, and any other is told why not', async (t) => {
-  const { keySet, sign } = await signer('one', 'RS256')
-  const { using } = await trusting(t, { issuer: claims.iss, keys: join(t.testdir({ keySet }), 'keySet') })
-  t.has((await using(await sign()).get('/v1/access')).body, { identity: 'billing' })
-  const withPublicKeyAsSecret = new SignJWT(claims)
-    .setProtectedHeader({ alg: 'HS256', kid: 'one' })
-    .sign(Buffer.from(keySet))
-  const cases: [string, RegExp][] = [
-    [await sign({ exp: startS - 60 }), /has expired/],
-    [await sign({ exp: undefined }), /no valid claim "exp"/],
-    [await sign({ nbf: startS + 60 }), /not valid yet/],
-    [await sign({ aud: 'vault' }), /not meant for the audience holdfast/],
-    [await sign({ iss: 'https://other.example' }), /issuer of the token is not in the access file/],
-    [await sign({ sub: 'billing' }), /no identity has the subject "billing"/],
-    [await (await signer('one')).sign(), /not signed by a key of the issuer k8s/],
-    [new UnsecuredJWT(claims).encode(), /not signed/],
-    [await withPublicKeyAsSecret, /not signed/],
-  ]
-  for (const [token, detail] of cases)
-    isProblem(t, await using(token).lock('acquire', 'x'), 'unauthenticated', { detail })
-})
+t.test(
+  'a valid JWT authenticates the identity that lists its subject; an invalid one is rejected with the reason',
+  async (t) => {
+    const { keySet, sign } = await signer('one', 'RS256')
+    const { using } = await trusting(t, { issuer: claims.iss, keys: join(t.testdir({ keySet }), 'keySet') })
+    t.has((await using(await sign()).get('/v1/access')).body, { identity: 'billing' })
+    const withPublicKeyAsSecret = new SignJWT(claims)
+      .setProtectedHeader({ alg: 'HS256', kid: 'one' })
+      .sign(Buffer.from(keySet))
+    const cases: [string, RegExp][] = [
+      [await sign({ exp: startS - 60 }), /has expired/],
+      [await sign({ exp: undefined }), /no valid claim "exp"/],
+      [await sign({ nbf: startS + 60 }), /not valid yet/],
+      [await sign({ aud: 'vault' }), /not meant for the audience holdfast/],
+      [await sign({ iss: 'https://other.example' }), /issuer of the token is not in the access file/],
+      [await sign({ sub: 'billing' }), /no identity has the subject "billing"/],
+      [await (await signer('one')).sign(), /not signed by a key of the issuer k8s/],
+      [new UnsecuredJWT(claims).encode(), /not signed/],
+      [await withPublicKeyAsSecret, /not signed/],
+    ]
+    for (const [token, detail] of cases)
+      isProblem(t, await using(token).lock('acquire', 'x'), 'unauthenticated', { detail })
+  },
+)
 
-t.test('on a kept connection a token ends when it expires, or when its issuer withdraws the key', async (t) => {
+t.test('on an open connection a JWT stops working when it expires or its issuer removes the signing key', async (t) => {
   const { keySet, sign } = await signer('one')
   const keys = join(t.testdir({ keySet }), 'keySet')
   const { app, clock, access } = await trusting(t, { issuer: claims.iss, keys })
@@ -77,48 +80,54 @@ t.test('on a kept connection a token ends when it expires, or when its issuer wi
   t.match(await said(long), /no longer trusted/)
 })
 
-t.test('keys are discovered, follow the issuer, and outlast its outage; unknown ones do not flood it', async (t) => {
-  const [one, two] = [await signer('one'), await signer('two')]
-  let keySet: string | null = null
-  let asked = 0
-  const server = createServer(({ url }, answer) => {
-    asked++
-    if (keySet === null) answer.writeHead(500).end()
-    else answer.end(url === '/keys' ? keySet : JSON.stringify({ issuer: iss, jwks_uri: `${iss}/keys` }))
-  }).listen(0, '127.0.0.1')
-  await once(server, 'listening')
-  t.teardown(() => server.close().closeAllConnections())
-  const iss: string = `http://127.0.0.1:${Object(server.address()).port}`
-  const { using, clock, access } = await trusting(t, { issuer: iss })
-  const statusWith = async ({ sign }: typeof one) => (await using(await sign({ iss })).get('/v1/locks/x')).status
-  t.equal(await statusWith(one), 503, 'another node may know the keys')
-  keySet = one.keySet
-  clock.s += 10
-  t.same([await statusWith(one), await statusWith(two), await statusWith(two), asked], [200, 401, 401, 3])
-  keySet = two.keySet
-  clock.s += 10
-  t.same([await statusWith(two), await statusWith(one)], [200, 401])
-  keySet = null
-  clock.s += 1000
-  await access.tokens.look()
-  t.equal(await statusWith(two), 200)
-})
+t.test(
+  'issuer keys are discovered, rotated and kept during an outage; unknown key IDs do not flood the issuer',
+  async (t) => {
+    const [one, two] = [await signer('one'), await signer('two')]
+    let keySet: string | null = null
+    let asked = 0
+    const server = createServer(({ url }, answer) => {
+      asked++
+      if (keySet === null) answer.writeHead(500).end()
+      else answer.end(url === '/keys' ? keySet : JSON.stringify({ issuer: iss, jwks_uri: `${iss}/keys` }))
+    }).listen(0, '127.0.0.1')
+    await once(server, 'listening')
+    t.teardown(() => server.close().closeAllConnections())
+    const iss: string = `http://127.0.0.1:${Object(server.address()).port}`
+    const { using, clock, access } = await trusting(t, { issuer: iss })
+    const statusWith = async ({ sign }: typeof one) => (await using(await sign({ iss })).get('/v1/locks/x')).status
+    t.equal(await statusWith(one), 503, 'another node may know the keys')
+    keySet = one.keySet
+    clock.s += 10
+    t.same([await statusWith(one), await statusWith(two), await statusWith(two), asked], [200, 401, 401, 3])
+    keySet = two.keySet
+    clock.s += 10
+    t.same([await statusWith(two), await statusWith(one)], [200, 401])
+    keySet = null
+    clock.s += 1000
+    await access.tokens.look()
+    t.equal(await statusWith(two), 200)
+  },
+)
 
 for (const kid of ['same', undefined]) {
-  t.test(`a token ends with the key that signed it, also if the next has ${kid ? 'its' : 'no'} name`, async (t) => {
-    const { keySet, sign } = await signer(kid)
-    const keys = join(t.testdir({ keySet }), 'keySet')
-    const { using, clock, access } = await trusting(t, { issuer: claims.iss, keys })
-    const caller = using(await sign())
-    t.equal((await caller.get('/v1/locks/x')).status, 200)
-    writeFileSync(keys, (await signer(kid)).keySet)
-    clock.s += 1
-    await access.tokens.look()
-    t.equal((await caller.get('/v1/locks/x')).status, 401)
-  })
+  t.test(
+    `a JWT is rejected once its signing key is replaced, even by a key with ${kid ? 'the same' : 'no'} ID`,
+    async (t) => {
+      const { keySet, sign } = await signer(kid)
+      const keys = join(t.testdir({ keySet }), 'keySet')
+      const { using, clock, access } = await trusting(t, { issuer: claims.iss, keys })
+      const caller = using(await sign())
+      t.equal((await caller.get('/v1/locks/x')).status, 200)
+      writeFileSync(keys, (await signer(kid)).keySet)
+      clock.s += 1
+      await access.tokens.look()
+      t.equal((await caller.get('/v1/locks/x')).status, 401)
+    },
+  )
 }
 
-t.test('on a kept connection a token outlasts every change of its issuer under which it is valid', async (t) => {
+t.test('on an open connection a JWT survives any change of its issuer entry that leaves it valid', async (t) => {
   const { keySet, sign } = await signer('one')
   const folder = t.testdir({ keySet, moved: keySet })
   const { app, access } = await trusting(t, { issuer: claims.iss, keys: join(folder, 'keySet') })
