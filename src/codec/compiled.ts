@@ -1,15 +1,17 @@
-// Turns the description of a value into two functions, as protobufjs or ajv do it: one that adds its fields to a row,
-// and one that makes it from a row. Every member decodes every command. An object written as a literal costs 0.1 us,
-// one that is filled field by field 1 us. The source contains only names of fields from our own layouts.
 import type { Field } from './layout.ts'
 import type { Reader } from './packr.ts'
 
 export interface Compiled<Of> {
   readonly put: (value: Of, row: unknown[]) => void
-  /** `known` has the fields that are not in the row. */
+  /** `known` supplies the fields that are not stored in the row. */
   readonly take: (reader: Reader, known: object) => Of
 }
 
+/**
+ * Generates an encoder and a decoder function from a layout, as protobufjs and ajv do. Every member decodes every
+ * command, and an object literal costs 0.1 us to create, against 1 us when filled field by field. The generated source
+ * contains only field names from our own layouts.
+ */
 export function compiled<Of>(fields: object, known: readonly string[]): Compiled<Of> {
   const all = Object.entries<Field<unknown>>({ ...fields })
   const literal = (count: number): string =>
@@ -21,7 +23,7 @@ export function compiled<Of>(fields: object, known: readonly string[]): Compiled
   const puts = all.map(([name, field], at) => {
     const put = field.put === undefined ? `row.push(value.${name})` : `put${at}(value.${name}, row)`
     if (!('absent' in field)) return put
-    // It is in the row if it, or one behind it, says something.
+    // An optional trailing field is written only if it, or a later field, differs from its default.
     const isThere = all.slice(at).map(([later], index) => `value.${later} !== absent${at + index}`)
     return `if (${isThere.join(' || ')}) ${put}`
   })

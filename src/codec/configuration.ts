@@ -1,5 +1,5 @@
-// The members of a cluster, as entries, snapshots and backups have them. Until the members first change they have no
-// addresses and none is a learner, and their bytes are those of Holdfast 0.1.0.
+// Encodes the cluster membership for log entries, snapshots and backups. Until the first membership change there are no
+// addresses and no learners, so the bytes equal those of Holdfast 0.1.0.
 import { readAddress } from '../base/address.ts'
 import type { Member, MembersChanged } from '../raft/entry.ts'
 import { disk, flag, node } from './fields.ts'
@@ -7,7 +7,7 @@ import { addedLater, layoutOf, orNull, rowsOf, wordOf } from './layout.ts'
 import type { Field, Fields } from './layout.ts'
 import { FormatError } from './packr.ts'
 
-/** Checked here, because it will be dialled. */
+/** A peer address is validated on decoding, because the node will dial it. */
 export const address: Field<string> = {
   take: (reader) => {
     const text = reader.text(1100)

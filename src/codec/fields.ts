@@ -1,4 +1,4 @@
-// Fields that occur in many layouts. Each reads exactly what it writes, with its type and range checked.
+// Field codecs shared by many layouts. Decoding checks the type and range of every value.
 import { asClusterTime, asDigest, asIndex, asLockName, asProcessEpoch, asRequestId } from '../base/ids.ts'
 import { asClusterVersion, asSequence, asSessionId, asTerm, asToken } from '../base/ids.ts'
 import type { ClusterTime, Digest, DiskId, Index, LockName, NodeId, ProcessEpoch } from '../base/ids.ts'
@@ -11,7 +11,7 @@ import type { Field } from './layout.ts'
 
 const idMax = 128
 
-/** A whole number from 0. */
+/** A non-negative integer. */
 export const count: Field<number> = { take: (reader) => reader.count() }
 export const flag: Field<boolean> = { take: (reader) => reader.flag() }
 export const text = (lengthMax: number): Field<string> => ({ take: (reader) => reader.text(lengthMax) })
@@ -34,11 +34,11 @@ export const lock: Field<LockName> = { take: (reader) => asLockName(reader.text(
 export const otherLocks = orNull(listOf(lock))
 export const session: Field<SessionId> = { take: (reader) => asSessionId(reader.text(idMax)) }
 export const requestId: Field<RequestId> = { take: (reader) => asRequestId(reader.text(idMax)) }
-/** In records an id may have a suffix: that of a further part of a request for several locks. */
+/** In stored records, the request ID of a multi-lock may have a suffix that numbers its additional locks. */
 export const storedRequestId: Field<RequestId> = { take: (reader) => asRequestId(reader.text(idMax + 3)) }
 export const token: Field<Token> = { take: (reader) => asToken(reader.count()) }
 export const sequence: Field<Sequence> = { take: (reader) => asSequence(reader.count()) }
-/** What a holder calls itself. */
+/** Free text supplied by a client, such as an owner or session name. */
 export const label = text(512)
 export const identity = text(idMax)
 /** JSON text. */

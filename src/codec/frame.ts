@@ -1,4 +1,5 @@
-// What nodes send each other over a link: the handshake, then frames of the kinds below.
+// The frames of the peer protocol and their encoding. A link starts with a handshake, and then carries the other
+// frames.
 import type { ClusterId, ClusterVersion, Digest, DiskId, Index, NodeId } from '../base/ids.ts'
 import type { Message, VoterProof } from '../raft/message.ts'
 import { clusterId, clusterVersion, count, digest, disk, flag, index, node, nodes, text } from './fields.ts'
@@ -30,33 +31,33 @@ export type Frame =
   | MemberFrame
   | RaiseRequest
 
-/** Everything that goes over a link: frames between nodes, and those that only the two ends of the link handle. */
+/** All frames on a link: those delivered to the node, and those that the link layer handles itself. */
 export type LinkFrame = Frame | Keepalive | Inquiry | Description
 
-/** The first frame of the node that dialled. */
+/** The first frame of the handshake, sent by the dialing node. */
 export interface Hello {
   readonly kind: 'hello'
-  /** The node that the dialler expects at the other end. */
+  /** The node that the dialer expects to reach. */
   readonly to: NodeId
   readonly from: Introduction
 }
 
-/** The answer to Hello. */
+/** The response that accepts a Hello. */
 export interface Welcome {
   readonly kind: 'welcome'
   readonly from: Introduction
 }
 
-/** The link is refused; the sender closes it after this frame. */
+/** Rejects the link. The sender closes the connection after this frame. */
 export interface Rejected {
   readonly kind: 'rejected'
   readonly reason: RejectReason
   readonly detail: string
-  /** A committed entry as of which the refused node is no member; null if that is not why it is refused. */
+  /** Index of a committed entry at which the rejected node is not a member; null for other rejection reasons. */
   readonly absentAt: Index | null
 }
 
-/** Sent as text. */
+/** These values are sent as strings, so they are part of the wire format. */
 export const rejectReasons = [
   'wrong_address',
   'not_a_member',
@@ -83,12 +84,10 @@ export interface RaftFrame {
   readonly message: Message
 }
 
-/** Commands of the sender's clients, in the order of their numbers, for the leader. */
+/** Forwards commands from the sender's clients to the leader, in the order of their command numbers. */
 export interface Forward {
   readonly kind: 'forward'
-  /**
-   * Identifies this batch. A command may be sent again in another one, and is refused only when every copy of it was.
-   */
+  /** Identifies this batch. A command may be resent in another batch, and counts as rejected only if every copy was. */
   readonly batch: number
   readonly commands: readonly Uint8Array[]
 }
@@ -101,17 +100,17 @@ export interface ForwardRefused {
   readonly numbers: readonly number[]
 }
 
-/** Why a command was certainly not done, in the words of the API. `disk_low`: the leader is short of disk space. */
+/** API error codes for a command that was definitely not executed. `disk_low` refers to the leader's disk. */
 const notDoneCodes = { no_leader: 0, overloaded: 1, disk_low: 2 } as const
 export type NotDoneCode = keyof typeof notDoneCodes
 
-/** Asks the leader to hand leadership over to a member, or to one of its choice if null. */
+/** Asks the leader to transfer leadership to a member, or to one of its choice if `to` is null. */
 export interface TransferRequest {
   readonly kind: 'transferRequest'
   readonly to: NodeId | null
 }
 
-/** Asks the leader to make this disk the member's voter. The log shows when it is done. */
+/** Asks the leader to make this disk the member's voting disk. The requester sees success in the log. */
 export interface ReplaceRequest {
   readonly kind: 'replaceRequest'
   readonly member: NodeId
@@ -135,7 +134,7 @@ const replaceRefusals = {
 } as const
 export type ReplaceRefusal = keyof typeof replaceRefusals
 
-/** Asks the leader to raise the cluster to this version, without the members named. The log shows when it is done. */
+/** Asks the leader to upgrade the cluster version, ignoring the members in `without`. Success shows in the log. */
 export interface RaiseRequest {
   readonly kind: 'raiseRequest'
   readonly version: ClusterVersion
@@ -149,14 +148,14 @@ export interface DigestReport {
   readonly digest: Digest
 }
 
-/** Only shows that the sender is alive. The link itself handles it and passes it on to nobody. */
+/** Shows that the sender is alive. The link layer consumes it and does not deliver it to the node. */
 export interface Keepalive {
   readonly kind: 'keepalive'
 }
 
 const listMax = 1_000_000
 
-/** Two positions: the disk, and the index from which it is a voter. */
+/** Encoded as two values: the disk ID, and the index since which that disk is a voter. */
 const voterProof: Field<VoterProof | null> = {
   put: (voter, row) => void row.push(voter?.disk ?? null, voter?.since ?? 0),
   take: (reader) => {
@@ -181,7 +180,7 @@ const layout = layoutOfKinds<LinkFrame>('frame', {
   replaceRequest: [10, { member: node, diskId: disk }],
   replaceRefused: [11, { member: node, diskId: disk, reason: wordOf(replaceRefusals) }],
   digest: [12, { index, digest }],
-  // Only for members that know cluster version 2.
+  // Sent only to members that support cluster version 2.
   raiseRequest: [18, { version: clusterVersion, without: nodes }],
   ...snapshotFrames,
   ...memberFrames,

@@ -1,17 +1,18 @@
-// Decodes names of nodes, disks and clusters. They end up on our disk, which would later take a malformed one for
-// damage, so a malformed one from a peer must not get that far. Node ids are few, but every attempt in millions of
-// records holds one, so an id that was met before is returned as the same string, not as a copy.
 import { asClusterId, asDiskId, asNodeId } from '../base/ids.ts'
 import type { ClusterId, DiskId, NodeId } from '../base/ids.ts'
 import { FormatError } from './packr.ts'
 import type { Reader } from './packr.ts'
 
 const nodeIdMax = 32
-/** More than a cluster has members. Further names are not kept, so that a peer cannot fill our memory with them. */
+/**
+ * Node IDs are interned, because millions of records contain one. This limit exceeds any cluster size, and keeps a peer
+ * from exhausting memory with new IDs.
+ */
 const knownMax = 32
 const known = new Map<string, NodeId>()
 const hexDigits = 32
 
+/** IDs are validated here because they get stored on disk, where a malformed one would later look like damage. */
 export function takeNodeId(reader: Reader): NodeId {
   const text = reader.text(nodeIdMax)
   const met = known.get(text)
@@ -30,7 +31,7 @@ export function takeClusterId(reader: Reader): ClusterId {
   return asClusterId(takeHex(reader))
 }
 
-/** 32 hexadecimal digits: a random id, or the hash of a log. */
+/** Decodes 32 hexadecimal digits: a random ID or a log's chain hash. */
 export function takeHex(reader: Reader): string {
   const text = reader.text(hexDigits)
   if (!/^[0-9a-f]{32}$/.test(text)) throw new FormatError('not 32 hexadecimal digits')

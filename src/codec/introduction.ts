@@ -1,5 +1,5 @@
-// What a node says about itself when a link begins: who it is, with which disk, and how far the founding of the cluster
-// has come. The other end accepts or refuses it by this alone.
+// The handshake that opens a peer link: the node's ID, its disk, and its progress in bootstrapping the cluster. The
+// peer accepts or rejects the link based on this data alone.
 import {
   asClusterVersion,
   asIndex,
@@ -20,7 +20,7 @@ import { addedLater, layoutOf, noneOrOne, orNull, rowOf, rowsOf } from './layout
 import type { Field, WritingField } from './layout.ts'
 import { FormatError } from './packr.ts'
 
-/** The handshake refuses a node with another version. */
+/** The handshake rejects a node with a different protocol version. */
 export const protocolVersion = 4
 
 export interface Introduction {
@@ -29,56 +29,56 @@ export interface Introduction {
   readonly diskId: DiskId
   readonly epoch: ProcessEpoch
   readonly httpUrl: string
-  /** The log on its disk when its process started. */
+  /** The end of the node's log on disk when its process started. */
   readonly disk: LogEnd
-  /** Its log at this moment; null if its program does not tell. */
+  /** The current end of the node's log; null if its release does not report it. */
   readonly now: LogEnd | null
   readonly founding: FoundingView
   readonly program: Program
-  /** Where it is reached, for those whose logs do not say so yet; null until the members first change. */
+  /** The node's peer address, for peers whose logs lack it so far. Null until the first membership change. */
   readonly address: string | null
-  /** A committed entry as of which its disk is that of a member; 0 if it is a founder's, or it does not say. */
+  /** A committed index at which the node's disk belongs to a member; 0 for an initial member, or if not reported. */
   readonly memberSince: Index
 }
 
-/** The term that a node is in, and its last entry. */
+/** A node's current term and last log index. */
 export interface LogEnd {
   readonly term: Term
   readonly lastIndex: Index
 }
 
-/** The program that a node runs. */
+/** The Holdfast release that a node runs. */
 export interface Program {
   /** The version of the package, as `holdfast --version` prints it. */
   readonly release: string
-  /** The newest cluster version that it can follow. */
+  /** The newest cluster version that the release supports. */
   readonly knows: ClusterVersion
 }
 
-/** What runs on a node that says nothing of its program. */
+/** The release assumed for a node whose handshake reports none. */
 export const firstProgram: Program = { release: '0.1.0', knows: firstClusterVersion }
-/** Before the release, in the name of a limit that no cluster has. */
+/** Key prefix under which the release is sent in the `limits` map. No real limit has such a name. */
 const programMark = 'program '
-/** Before the term that a node is in, likewise. The number is one more than the last index, because no limit is 0. */
+/** Key prefix under which the current term is sent in `limits`. The value is the last index + 1, as 0 is invalid. */
 const logMark = 'log in term '
 
-/** How far a node has come with the founding of the cluster (DESIGN 6, Identity). */
+/** A node's progress in bootstrapping the cluster (DESIGN 6, Identity). */
 export interface FoundingView {
-  /** The founders, or those that it is to found a cluster with: ascending, joined by commas. */
+  /** IDs of the initial members, as stored or as configured: sorted and comma-separated. */
   readonly members: string
-  /** The limits it was configured with. Those of the first member become the cluster's. */
+  /** The node's configured limits. The cluster adopts those of the first member. */
   readonly limits: Readonly<Record<string, number>>
-  /** Identifies the backup that it was started with or founded from; null without one. */
+  /** Hash of the backup that the node was started with or bootstrapped from; null without one. */
   readonly backup: string | null
-  /** Cluster id of the founding record that it has stored; null before that. */
+  /** The cluster ID in the node's stored bootstrap record; null until it has stored one. */
   readonly clusterId: ClusterId | null
-  /** That record, as it was when the link began. A disk that replaces a lost one takes it over. */
+  /** The bootstrap record when the link opened. A disk that replaces a lost one copies it. */
   readonly record: FoundingRecord | null
-  /** Whether it knows that every member has stored the record. */
+  /** Whether the node knows that every member has stored the bootstrap record. */
   readonly founded: boolean
 }
 
-/** Another version may have other fields; its number is all we need to refuse. */
+/** Decoded first, because another protocol version may have different fields after it. */
 const version: Field<number> = {
   take: (reader) => {
     const found = reader.count()
@@ -149,10 +149,9 @@ const stated = rowOf(
 )
 
 /**
- * The program and the present log stand among the limits of a node that belongs to a founded cluster. 0.1.0 ignores a
- * name there that it does not know, and refuses a link with anything else that is new. Before the founding it would
- * copy the name into the founding record, so until then nothing is said. A program that knows only the first version
- * does not name itself, like 0.1.0.
+ * Encodes the release and the current log end as extra keys of the `limits` map, because 0.1.0 ignores unknown keys
+ * there but rejects a handshake with any other addition. The keys are sent only after bootstrap, or 0.1.0 would copy
+ * them into the bootstrap record. A release that supports only cluster version 1 omits its name, like 0.1.0.
  */
 export const introduction: WritingField<Introduction> = {
   put: ({ program, now, ...rest }, row) => {

@@ -1,6 +1,6 @@
-// Layouts: one description of a value, by which it is both written and read. A row is an array of positions; the fields
-// of a value are in it in the order in which its layout names them. Where values have kinds, each kind has a tag in
-// front. Tags and orders are formats: on disk they never change, and between nodes only with the protocol version.
+// A layout describes a value once, for both encoding and decoding. A value is encoded as a row: an array with its
+// fields in the order that the layout lists them. Each variant of a union starts with a numeric tag. Tags and field
+// order are part of the format: they never change on disk, and change on the wire only with the protocol version.
 import { assert } from '../base/assert.ts'
 import { wordsOf } from '../base/enums.ts'
 import { compiled } from './compiled.ts'
@@ -9,25 +9,25 @@ import type { Reader } from './packr.ts'
 
 /** How a field is written and read. */
 export interface Field<Value> {
-  /** Only of a field that was added later: the value that stands for its absence. */
+  /** The default of an optional trailing field (see `addedLater`). */
   readonly absent?: Value
-  /** Adds it to the row. Left out if the value is written as it is. */
+  /** Appends the value to the row. If omitted, the value is appended unchanged. */
   readonly put?: (value: Value, row: unknown[]) => void
-  /** Throws FormatError if the row has something else there. */
+  /** Reads the value. Throws FormatError if the row holds something else at this position. */
   readonly take: (reader: Reader) => Value
 }
 
-/** One that writes its value in a way of its own. */
+/** A field with a custom encoder. */
 export type WritingField<Value> = Required<Omit<Field<Value>, 'absent'>>
 
-/** A field whose reading depends on those before it in the same value. */
+/** A field whose decoding depends on earlier fields of the same value. */
 export interface DependentField<Value, Before> {
   readonly absent?: Value
   readonly put?: (value: Value, row: unknown[]) => void
   readonly take: (reader: Reader, before: Before) => Value
 }
 
-/** The fields of a value in the order of their positions. */
+/** The field codecs of a value, in encoding order. */
 export type Fields<Of> = { readonly [Name in Exclude<keyof Of, 'kind'>]: DependentField<Of[Name], Of> }
 
 export interface Layout<Of> {
@@ -35,12 +35,12 @@ export interface Layout<Of> {
   readonly take: (reader: Reader) => Of
 }
 
-/** Of values with a `kind`: each kind has a tag and its fields. */
+/** Describes a discriminated union: the tag and the fields for each `kind`. */
 export type Kinds<Of extends { readonly kind: string }> = {
   readonly [Kind in Of['kind']]: readonly [tag: number, fields: Fields<Extract<Of, { readonly kind: Kind }>>]
 }
 
-/** In the positions of the surrounding row, not in a row of its own. */
+/** Encodes a value's fields inline in the enclosing row, without nesting. */
 export function layoutOf<Of extends object>(fields: Fields<Of>): Layout<Of> {
   const { put, take } = compiled<Of>(fields, [])
   return { put, take: (reader) => take(reader, fields) }
@@ -72,7 +72,7 @@ export function layoutOfKinds<Of extends { readonly kind: string }>(what: string
   }
 }
 
-/** A value in a row of its own. */
+/** Encodes a value as a nested row. */
 export function rowOf<Value>({ put, take }: Layout<Value>): WritingField<Value> {
   return {
     put: (value, row) => {
@@ -84,7 +84,7 @@ export function rowOf<Value>({ put, take }: Layout<Value>): WritingField<Value> 
   }
 }
 
-/** At most `countMax` values, each in a row of its own. */
+/** Encodes a list of at most `countMax` values, each as a nested row. */
 export function rowsOf<Value>({ put, take }: Layout<Value>, countMax: number): WritingField<readonly Value[]> {
   return {
     put: (values, row) => {
@@ -100,7 +100,7 @@ export function rowsOf<Value>({ put, take }: Layout<Value>, countMax: number): W
   }
 }
 
-/** Values that are written as they are, in a row of their own. */
+/** Encodes a list of plain values as one nested row. */
 export function listOf<Value>(field: Field<Value>): Field<readonly Value[]> {
   return {
     take: (reader) => {
@@ -110,7 +110,7 @@ export function listOf<Value>(field: Field<Value>): Field<readonly Value[]> {
   }
 }
 
-/** An optional row, as a list of none or one. */
+/** Encodes an optional value as a list of zero or one rows. */
 export function noneOrOne<Value>(layout: Layout<Value>): Field<Value | null> {
   const list = rowsOf(layout, 1)
   return {
@@ -136,8 +136,8 @@ export function orNull<Value>({ put, take }: Field<Value>): Field<Value | null> 
 }
 
 /**
- * A field that a later version has added at the end. At the end of a row such fields are left out while they have the
- * values that stand for their absence, so what says nothing new keeps its bytes.
+ * An optional trailing field that a later version added. Trailing fields are omitted while they equal their default
+ * (`absent`), so values that use no new feature keep their old encoding.
  */
 export function addedLater<Value>(field: Field<Value>, absent: Value): Field<Value> {
   return {
@@ -152,7 +152,7 @@ export function addedLater<Value>(field: Field<Value>, absent: Value): Field<Val
   }
 }
 
-/** One of the words of a table, as its number less `offset`. */
+/** Encodes an enum value as its number in the table, minus `offset`. */
 export function wordOf<Word extends string>(numbers: Readonly<Record<Word, number>>, offset = 0): Field<Word> {
   const words = new Map(wordsOf(numbers).map((word) => [numbers[word], word]))
   assert(words.size === wordsOf(numbers).length, 'every word has a number of its own')
@@ -162,7 +162,7 @@ export function wordOf<Word extends string>(numbers: Readonly<Record<Word, numbe
   }
 }
 
-/** One of these words, as text. */
+/** Encodes an enum value as a string. */
 export function textOf<Word extends string>(words: readonly Word[]): Field<Word> {
   return {
     take: (reader) => {

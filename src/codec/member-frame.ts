@@ -1,5 +1,5 @@
-// The frames by which members change: asking whoever listens at an address who it is, and asking the leader for a
-// change. They come with cluster version 4.
+// Frames for membership changes, available from cluster version 4: asking the node at an address to describe itself,
+// and asking the leader for a change.
 import type { ClusterId, ClusterVersion, DiskId, Index, NodeId } from '../base/ids.ts'
 import type { Configuration } from '../raft/entry.ts'
 import type { MemberChange } from '../raft/input.ts'
@@ -12,7 +12,7 @@ import type { Kinds } from './layout.ts'
 
 export type MemberFrame = ChangeRequest | ChangeRefused
 
-/** In place of a hello. It is answered with a description, and the link is closed. */
+/** Sent instead of a Hello. The peer responds with a description of itself and closes the link. */
 export interface Inquiry {
   readonly kind: 'inquiry'
 }
@@ -21,26 +21,26 @@ export interface Description {
   readonly kind: 'description'
   readonly node: NodeId
   readonly diskId: DiskId
-  /** The newest cluster version that its program can follow. */
+  /** The newest cluster version that the node's release supports. */
   readonly knows: ClusterVersion
-  /** Of the founded cluster that it belongs to; null if there is none. */
+  /** The bootstrap record of the node's cluster; null if it belongs to no bootstrapped cluster. */
   readonly record: FoundingRecord | null
-  /** Whether it was started with `--join`, and which cluster has answered there. */
+  /** Whether the node was started with `--join`, and which cluster responded at that address. */
   readonly isJoining: boolean
   readonly joins: ClusterId | null
-  /** The members as of the committed entry at `index`, with their addresses; none if it does not know them. */
+  /** The members and their addresses as of the committed entry at `index`; empty if the node does not know them. */
   readonly index: Index
   readonly configuration: Configuration
-  /** How much it has for the lock table; null if it cannot say. */
+  /** Memory available for the node's lock table; null if unknown. */
   readonly memoryBytes: number | null
 }
 
-/** Asks the leader for a change. The log shows when it is done. */
+/** Asks the leader for a membership change. The requester sees success in the log. */
 export interface ChangeRequest {
   readonly kind: 'changeRequest'
   readonly id: number
   readonly change: MemberChange
-  /** Even if voters are out of reach. */
+  /** Make the change even if some voters are unreachable. */
   readonly isForced: boolean
 }
 
@@ -49,7 +49,7 @@ export interface ChangeRefused {
   readonly kind: 'changeRefused'
   readonly id: number
   readonly reason: keyof typeof refusals
-  /** The voters that do not answer the leader, or lag behind. */
+  /** The voters that do not respond to the leader, or that lag behind. */
   readonly silent: readonly NodeId[]
 }
 

@@ -1,5 +1,5 @@
-// Raft messages as rows of a frame. Entries are consecutive, so only the index before the first is sent, and a decoded
-// append is contiguous by construction.
+// Encodes Raft messages. The entries of an AppendEntries are consecutive, so their indexes are derived from
+// `prevLogIndex` and a decoded message cannot have gaps.
 import { asClusterTime, asIndex, asTerm } from '../base/ids.ts'
 import type { Entry, EntryNote } from '../raft/entry.ts'
 import type { AppendEntries, Message } from '../raft/message.ts'
@@ -42,7 +42,7 @@ export const message = rowOf(
   }),
 )
 
-/** Nearly all entries have no note, and then no field for it. */
+/** Encodes an entry. Most entries have no note, and then the field is omitted. */
 function entryRow(entry: Entry): readonly unknown[] {
   const row: unknown[] = [entry.term, entry.time, entry.payload]
   if (entry.note !== undefined) note.put(entry.note, row)
@@ -51,7 +51,7 @@ function entryRow(entry: Entry): readonly unknown[] {
 
 function takeEntry(row: Reader, at: Entry['index']): Entry {
   const [ofTerm, time] = [asTerm(row.count()), asClusterTime(row.count())]
-  // A copy: the entry outlives the frame and must not keep a whole read buffer alive.
+  // Copy the payload: the entry outlives the frame and must not retain the whole read buffer.
   const payload = new Uint8Array(row.bytes())
   if (row.remaining === 0) return { index: at, term: ofTerm, time, payload }
   const noted = { index: at, term: ofTerm, time, payload, note: note.take(row) }

@@ -1,9 +1,9 @@
-// MessagePack as we use it: positional arrays of numbers, strings, bytes and nulls, and nothing else. No shared
-// structures, which decode silently under wrong names if two ends disagree, and no extensions. A flipped bit often
-// still decodes, so a Reader checks every value that is taken out: this is where foreign bytes become types.
-// We import msgpackr without its native extractor, whose strings are slices of one text as long as all the bytes:
-// keeping one would keep all of it. Decoding loses a byte order mark at the start of a text of more than 64 bytes, so
-// the HTTP API accepts none (http/formats.ts).
+// Wraps msgpackr for the MessagePack subset that we use: arrays of numbers, strings, bytes and nulls. Extensions are
+// off, and so are shared structures, which silently decode under wrong names if two peers disagree. Corrupt input often
+// still decodes, so a Reader validates every value that it returns.
+//
+// We import msgpackr without its native string extractor, whose strings are slices that retain the whole input.
+// Decoding drops a leading byte order mark from strings over 64 bytes, so the HTTP API rejects such strings.
 import { Packr } from 'msgpackr/pack'
 
 const packr = new Packr({ useRecords: false, moreTypes: false, int64AsType: 'number' })
@@ -13,9 +13,9 @@ export class FormatError extends Error {
   override readonly name = 'FormatError'
 }
 
-/** Encodes into bytes that nobody else will write to. */
+/** Encodes a row. The returned bytes are never overwritten. */
 export function pack(value: readonly unknown[]): Uint8Array {
-  // msgpackr returns a slice of a buffer that it goes on filling after it: the bytes are ours, the buffer is not.
+  // msgpackr returns a slice of a shared buffer and writes later values after it, so only the slice is ours.
   return packr.pack(value)
 }
 
@@ -30,7 +30,7 @@ export function unpack(bytes: Uint8Array): Reader {
   return readerOf(value)
 }
 
-/** Decodes consecutive arrays that have no separators. */
+/** Decodes a sequence of concatenated arrays. */
 export function unpackSequence(bytes: Uint8Array, take: (reader: Reader) => void): void {
   let problem: FormatError | null = null
   try {
@@ -48,7 +48,7 @@ function readerOf(value: unknown): Reader {
   return new Reader(value)
 }
 
-/** Takes the fields of a decoded array one by one, each with its type. A wrong type is a FormatError. */
+/** Reads the fields of a decoded array in order, checking each type. A mismatch throws FormatError. */
 export class Reader {
   readonly #fields: readonly unknown[]
   #next = 0
@@ -57,7 +57,7 @@ export class Reader {
     this.#fields = fields
   }
 
-  /** A whole number from 0 to 2^53 - 1. */
+  /** An integer from 0 to 2^53 - 1. */
   count(): number {
     const value = this.#fields[this.#next++]
     if (typeof value !== 'number' || !Number.isSafeInteger(value) || value < 0) throw new FormatError('not a count')
@@ -89,7 +89,7 @@ export class Reader {
     return value
   }
 
-  /** A view into the decoded bytes: copy whatever you keep. */
+  /** Returns a view into the input buffer. Copy it if you keep it. */
   bytes(): Uint8Array {
     const value = this.#fields[this.#next++]
     if (!(value instanceof Uint8Array)) throw new FormatError('not bytes')
@@ -117,7 +117,7 @@ export class Reader {
     return Array.from({ length: reader.remaining }, () => reader.count())
   }
 
-  /** Takes the next field only if it is this number. */
+  /** Consumes the next field if it equals `mark`, and returns whether it did. */
   skips(mark: number): boolean {
     if (this.#fields[this.#next] !== mark) return false
     this.#next++

@@ -1,6 +1,6 @@
-// The frames of a snapshot transfer, during which all other traffic goes on: an offer with the checkpoint, the records
-// in numbered chunks, the end, and the receiver's replies. Every transfer has a number, so that late frames of one that
-// was given up are not taken for the next.
+// Frames of a snapshot transfer, which runs alongside other traffic: an offer with the checkpoint, numbered chunks of
+// records, an end frame, and the receiver's replies. Transfers are numbered, so that late frames of an abandoned
+// transfer are not mistaken for the next one.
 import type { ClusterId, Term } from '../base/ids.ts'
 import type { Checkpoint, RecordBytes } from '../storage/state-store.ts'
 import { configuration } from './configuration.ts'
@@ -16,7 +16,7 @@ export interface SnapshotOffer {
   readonly kind: 'snapshotOffer'
   readonly transfer: number
   readonly clusterId: ClusterId
-  /** The sender's current term: what it sends was committed by then. */
+  /** The sender's current term. The snapshot was committed in or before this term. */
   readonly term: Term
   readonly checkpoint: Checkpoint
 }
@@ -24,7 +24,7 @@ export interface SnapshotOffer {
 export interface SnapshotChunk {
   readonly kind: 'snapshotChunk'
   readonly transfer: number
-  /** Consecutive, from 1. */
+  /** Chunks are numbered consecutively from 1. */
   readonly number: number
   readonly records: readonly RecordBytes[]
 }
@@ -32,11 +32,11 @@ export interface SnapshotChunk {
 export interface SnapshotEnd {
   readonly kind: 'snapshotEnd'
   readonly transfer: number
-  /** How many chunks there were. */
+  /** Total number of chunks sent. */
   readonly chunks: number
 }
 
-/** `taken`: the disk has everything up to chunk `number`; 0 is the offer. The other replies end the transfer. */
+/** `taken` acknowledges that chunks up to `number` are on disk (0 is the offer). Other results end the transfer. */
 export interface SnapshotReply {
   readonly kind: 'snapshotReply'
   readonly transfer: number
@@ -44,7 +44,7 @@ export interface SnapshotReply {
   readonly result: keyof typeof replies
 }
 
-/** Tells the leader that the sender's state is damaged, although its log is not. */
+/** Asks the leader for a snapshot, because the sender's state is damaged while its log is intact. */
 export interface SnapshotWanted {
   readonly kind: 'snapshotWanted'
 }
@@ -65,7 +65,7 @@ const checkpoint = rowOf(
   }),
 )
 
-/** Keys and values in turn. */
+/** Encoded as a flat list of alternating keys and values. */
 const records: Field<readonly RecordBytes[]> = {
   put: (list, row) => void row.push(list.flatMap(({ key, value }) => [key, value])),
   take: (reader) => inPairs(reader.bytesList(2 * recordsMax)),

@@ -31,7 +31,7 @@ const samples = {
 }
 
 for (const [name, { arbitrary, decode }] of Object.entries(samples)) {
-  t.test(`a ${name} that is cut off at any byte is refused, unless the cut is between two commands`, async (t) => {
+  t.test(`a ${name} truncated at any byte is rejected, unless the cut is between two commands`, async (t) => {
     fc.assert(
       fc.property(arbitrary, (bytes) => {
         for (let length = 0; length < bytes.length; length++) {
@@ -44,7 +44,7 @@ for (const [name, { arbitrary, decode }] of Object.entries(samples)) {
     t.pass()
   })
 
-  t.test(`a ${name} with a flipped bit is refused, or decodes to a value whose fields are all valid`, async (t) => {
+  t.test(`a ${name} with a flipped bit is rejected, or decodes to a value whose fields are all valid`, async (t) => {
     fc.assert(
       fc.property(arbitrary, (bytes) => {
         const damaged = Buffer.from(bytes)
@@ -54,7 +54,7 @@ for (const [name, { arbitrary, decode }] of Object.entries(samples)) {
           isRefused(() => checkFields(decode(damaged)))
           damaged[bit >> 3] = (damaged[bit >> 3] ?? 0) ^ (1 << (bit & 7))
         }
-        // Damaged bytes may hold extensions or record definitions, which the decoder must not remember.
+        // Corrupt bytes may contain msgpackr extensions or record definitions, which must not affect later decoding.
         if (isRefused(() => decode(bytes))) throw new Error('damaged bytes changed how the codec decodes intact ones')
       }),
       { numRuns: 10 },
@@ -64,14 +64,14 @@ for (const [name, { arbitrary, decode }] of Object.entries(samples)) {
 
   t.test(`random bytes never make the decoder of a ${name} throw anything but a FormatError`, async (t) => {
     fc.assert(
-      // `isRefused` throws every other error.
+      // `isRejected` rethrows every other error.
       fc.property(fc.uint8Array({ maxLength: 200, size: 'max' }), (bytes) => void isRefused(() => decode(bytes))),
       { numRuns: 2000 },
     )
     t.pass()
   })
 
-  t.test(`a ${name} followed by a few extra bytes is refused`, async (t) => {
+  t.test(`a ${name} followed by a few extra bytes is rejected`, async (t) => {
     fc.assert(
       fc.property(arbitrary, fc.uint8Array({ minLength: 1, maxLength: 5 }), (bytes, more) => {
         const both = Buffer.concat([bytes, more])
@@ -97,7 +97,7 @@ const packr = new Packr({ useRecords: false })
 const commandId = [asNodeId('n1'), asProcessEpoch(1), 1]
 
 t.test(
-  'a command is refused if its fields are too few or too many, or have a wrong type, range or length',
+  'a command is rejected if its fields are too few or too many, or have a wrong type, range or length',
   async (t) => {
     const release = (...fields: unknown[]) => packr.pack([...commandId, 7, ...fields])
     t.equal(
@@ -133,7 +133,7 @@ t.test(
   },
 )
 
-t.test('unknown commands, frames, messages, modes and reasons are refused', async (t) => {
+t.test('unknown commands, frames, messages, modes and reasons are rejected', async (t) => {
   for (const value of [
     [...commandId, 0],
     [...commandId, 11],
@@ -171,7 +171,7 @@ t.test('unknown commands, frames, messages, modes and reasons are refused', asyn
   }
 })
 
-t.test('a checkpoint with a malformed chain hash is refused', async (t) => {
+t.test('a checkpoint with a malformed chain hash is rejected', async (t) => {
   const offer = (chain: string) => packr.pack([13, 1, 'c'.repeat(32), 1, [1, 1, 1, chain, 1, 1, 1, []]])
   const hash = '0123456789abcdef'.repeat(2)
   t.equal(
@@ -187,7 +187,7 @@ t.test('a checkpoint with a malformed chain hash is refused', async (t) => {
   }
 })
 
-t.test('node ids, disk ids and founding records that could not be stored are refused', async (t) => {
+t.test('malformed node IDs, disk IDs and bootstrap records are rejected', async (t) => {
   const hex = '0123456789abcdef'.repeat(2)
   const request = (member: string, disk: string) => packr.pack([10, member, disk])
   t.equal(
@@ -229,7 +229,7 @@ t.test('node ids, disk ids and founding records that could not be stored are ref
   }
 })
 
-t.test('a hello of another protocol version is refused with that version, whatever else it contains', async (t) => {
+t.test('a hello of another protocol version is rejected with that version, whatever else it contains', async (t) => {
   const hello = packr.pack([1, 'n1', [protocolVersion + 1, 'something', 'new']])
   t.throws(() => decodeFrame(hello), { message: `protocol version ${protocolVersion + 1}, not ${protocolVersion}` })
 })

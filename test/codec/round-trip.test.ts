@@ -107,7 +107,7 @@ t.test('an encoded command contains no field names: fields are identified by the
   fc.assert(
     fc.property(numberedCommand, ({ commandId, command }) => {
       const bytes = Buffer.from(encodeCommand({ commandId, command }))
-      // The mode is a word, and one of them is also the name of a field.
+      // The lock mode is encoded as a string, and one mode (`permits`) is also a field name.
       const words = ['of', ...modes]
       const names = Object.keys(command).filter((name) => name.length > 5 && bytes.includes(name))
       if (names.every((name) => words.includes(name))) return

@@ -1,5 +1,5 @@
-// What a release wrote and sent stays readable, and we write the same: variants.txt has the bytes that 0.1.0 made of
-// every value in variants.ts that it knew, and for later ones those of the release that brought them.
+// Checks that the encoding stays compatible with earlier releases. For every value in variants.ts, variants.txt has the
+// bytes produced by the first release that supported it.
 import t from 'tap'
 import { readFileSync } from 'node:fs'
 import { decodeCommand, encodeCommand } from '../../src/codec/command.ts'
@@ -28,24 +28,21 @@ function* named<Of>(variants: object): Generator<readonly [string, Of]> {
     for (const [place, fields] of list.entries()) yield [`${kind} ${place}`, { kind, ...fields } as Of]
 }
 
-t.test('commands have the bytes of their first release, whichever optional fields they have', async (t) => {
+t.test('commands encode as in their first release, with any optional fields', async (t) => {
   for (const [name, command] of named<Command>(commands)) {
     t.equal(hex(encodeCommand({ commandId, command })), golden.get(`command ${name}`), name)
     t.same(decodeCommand(bytesOf(`command ${name}`)), { commandId, command }, name)
   }
 })
 
-t.test(
-  'frames have the bytes of their first release, whichever optional fields, reasons and replies they have',
-  async (t) => {
-    for (const [name, frame] of named<LinkFrame>(frames)) {
-      t.equal(hex(encodeFrame(frame)), golden.get(`frame ${name}`), name)
-      t.same(decodeFrame(bytesOf(`frame ${name}`)), frame, name)
-    }
-  },
-)
+t.test('frames encode as in their first release, with any optional fields, reasons and replies', async (t) => {
+  for (const [name, frame] of named<LinkFrame>(frames)) {
+    t.equal(hex(encodeFrame(frame)), golden.get(`frame ${name}`), name)
+    t.same(decodeFrame(bytesOf(`frame ${name}`)), frame, name)
+  }
+})
 
-t.test('records have the bytes of their first release, whichever way a request or a grant ended', async (t) => {
+t.test('records encode as in their first release, for every end reason of a request or grant', async (t) => {
   for (const [name, record] of Object.entries(records)) {
     const { key, value } = encodeRecord(record)
     t.equal(hex(value), golden.get(`record ${name}`), name)

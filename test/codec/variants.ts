@@ -1,5 +1,5 @@
-// Values that differ from those of samples.ts and records.ts in every optional field, and every word that is stored or
-// sent as a number. A kind without an entry does not compile.
+// Sample values that differ from samples.ts and records.ts in every optional field, and that cover every enum value
+// encoded as a number. A missing kind is a compile error.
 import type { LinkFrame } from '../../src/codec/frame.ts'
 import { firstProgram, protocolVersion } from '../../src/codec/introduction.ts'
 import {
@@ -188,7 +188,7 @@ const living = { sequence: asSequence(2 ** 33), requestId, metadata: null, recla
 
 const unrevoked = { supportsRevoke: false, taken: null, revocation: null, closure: null, cleanupAt: null }
 
-/** Every way to end is here with its number. */
+/** Includes a record for every end reason, to pin its number. */
 export const records: Readonly<Record<string, StateRecord>> = {
   session: {
     ...{ kind: 'session', ...living, openedTtlMs: 1, ttlMs: 1, deadline: time, name: null },
