@@ -1,21 +1,21 @@
-// Time is carried by the log (DESIGN 4). The leader stamps each entry with the time of the last entry it found in its
-// log plus the monotonic time elapsed since. When in doubt it adds less: if cluster time runs slow, a dead session
-// lives longer; if it runs fast, a living holder loses its lock (S5).
+// Cluster time is replicated through the log (DESIGN 4). The leader stamps each entry with the time of the last entry
+// it inherited, plus the monotonic time elapsed since. It errs on the slow side: slow cluster time only keeps a dead
+// session alive longer, while fast cluster time takes the lock from a live holder (S5).
 import { asClusterTime } from '../base/ids.ts'
 import type { ClusterTime } from '../base/ids.ts'
 
 /**
- * One step adds at most this much, so that a process that stalled does not expire every session when it goes on (H5).
+ * The most that one step advances cluster time, so that a stalled leader does not expire all sessions on resuming (H5).
  */
 export const stepMaxMs = 200
-/** Time stops this far beyond the last committed entry of the leader's own term: without a quorum nobody could renew. */
+/** How far time may run past the last commit of the leader's term. Without a quorum, clients cannot renew. */
 export const aheadMaxMs = 2000
 
 export interface LeaderClock {
   /** Not rounded, so that many short steps do not lose their fractions. */
   time: number
   steppedAt: number
-  /** Where time must stop. Before the first commit of the leader's own term it does not move at all. */
+  /** Upper bound for `time`. Time stands still until the leader commits an entry of its own term. */
   limit: number
 }
 
@@ -31,12 +31,12 @@ export function stepClock(clock: LeaderClock, now: number): void {
   clock.time = Math.max(clock.time, Math.min(clock.time + passed, clock.limit))
 }
 
-/** An entry of the leader's own term, stamped `time`, was committed. */
+/** Extends the clock's limit after an entry of the leader's own term, stamped `time`, was committed. */
 export function ownEntryCommitted(clock: LeaderClock, time: ClusterTime): void {
   clock.limit = Math.max(clock.limit, time + aheadMaxMs)
 }
 
-/** The stamp of an entry made now: whole milliseconds, rounded down, never below the entry before. */
+/** The timestamp for a new entry: whole milliseconds, rounded down, and never below that of the previous entry. */
 export function stamp(clock: LeaderClock, lastTime: ClusterTime): ClusterTime {
   return asClusterTime(Math.max(lastTime, Math.floor(clock.time)))
 }

@@ -12,7 +12,7 @@ import { reachedByVoters } from './quorum.ts'
 import type { Leader, RaftState } from './state.ts'
 
 /**
- * Moves the leader's commit index to what a majority has on disk. The leader's own disk is one of them, like any other.
+ * Advances the commit index to the highest entry that a majority has on disk. The leader's disk counts like any other.
  */
 export function advanceCommit(state: RaftState, leader: Leader, effects: Effect[]): void {
   // While a member is being replaced, neither its old disk nor its new one is a voter (H28).
@@ -31,7 +31,7 @@ export function advanceCommit(state: RaftState, leader: Leader, effects: Effect[
   commitUpTo(state, index, effects)
 }
 
-/** Whether the leader's own disk, once it has everything, would commit entries that enough others have already. */
+/** Whether completing the leader's own pending writes would advance the commit index. */
 export function commitsByOwnDisk(state: RaftState, leader: Leader): boolean {
   return reachedByVoters(state, leader, 'voterMatchIndex', state.log.lastIndex) > state.commitIndex
 }
@@ -49,16 +49,16 @@ export function commitUpTo(state: RaftState, index: Index, effects: Effect[]): v
   applyCommitted(state, effects)
 }
 
-/** The shell has read the entries that `applyCommitted` asked for. */
+/** Applies the entries that the shell has read from disk for `applyCommitted`. */
 export function entriesToApplyLoaded(state: RaftState, entries: readonly Entry[], effects: Effect[]): void {
   state.applyLoad = null
   apply(state, entries, effects)
   applyCommitted(state, effects)
 }
 
-/** Hands out committed entries that are not applied yet, after reading them back from disk if necessary. */
+/** Emits committed entries that are not applied yet, after reading them back from disk if necessary. */
 export function applyCommitted(state: RaftState, effects: Effect[]): void {
-  // A member that lost its state applies nothing until it has a snapshot. Entries can be read back then.
+  // A member that lost its state machine applies nothing until it has a snapshot. It can reread entries then.
   if (!state.hasState) return forgetBodies(state, state.durability.durableIndex)
   if (state.appliedIndex === state.commitIndex || state.applyLoad !== null) return
   const from = asIndex(state.appliedIndex + 1)

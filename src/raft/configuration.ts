@@ -1,11 +1,12 @@
-// Who the members are (thesis §4.1). Each member goes by the newest configuration in its own log, committed or not,
-// or else by that of its checkpoint or of the founding. Truncating the log takes a change back like any other entry.
+// Tracks the cluster membership (thesis §4.1). Each member uses the newest configuration in its own log, committed or
+// not, or else that of its checkpoint or of the bootstrap. Truncating the log reverts a membership change like any
+// other entry.
 import { asIndex } from '../base/ids.ts'
 import type { Index, NodeId } from '../base/ids.ts'
 import type { Configuration, Member } from './entry.ts'
 import type { RaftState } from './state.ts'
 
-/** The members with which a cluster begins. */
+/** The configuration of a newly bootstrapped cluster. */
 export function firstConfiguration(founders: readonly Pick<Member, 'id' | 'diskId'>[]): Configuration {
   return ascending(founders.map(({ id, diskId }) => ({ id, diskId, address: null, isLearner: false })))
 }
@@ -19,12 +20,12 @@ export function memberIn(configuration: Configuration, id: NodeId): Member | nul
   return null
 }
 
-/** The members that make majorities. */
+/** The members that count toward a quorum: all but the learners. */
 export function votersOf(configuration: Configuration): readonly NodeId[] {
   return configuration.filter(({ isLearner }) => !isLearner).map(({ id }) => id)
 }
 
-/** The members after the entry at `index`, which is not before our checkpoint. */
+/** The configuration after the entry at `index`, which must not precede our checkpoint. */
 export function configurationAt({ log, startConfiguration }: RaftState, index: Index): Configuration {
   let members = startConfiguration
   for (const { index: at, note } of log.changes) {
@@ -45,15 +46,16 @@ export function isChanging({ log, commitIndex }: RaftState): boolean {
 }
 
 /**
- * Whether we are one of the voters, or may still be needed as one. A leader that has removed itself may be the only one
- * with that entry. The others then cannot win without its vote, which their shorter logs do not get (thesis §4.2.2).
+ * Whether we are a voter, or our removal is not known to be committed. A leader that removed itself may be the only
+ * member with that entry, and must still campaign: the others need its vote, which it denies to their shorter logs
+ * (thesis §4.2.2).
  */
 export function isEligible(state: RaftState): boolean {
   if (state.voters.includes(state.self)) return true
   return votersOf(outgoingConfiguration(state)).includes(state.self)
 }
 
-/** The members before the newest change, while that may still be taken back; otherwise none. */
+/** The configuration before the newest change while that change is uncommitted; otherwise empty. */
 export function outgoingConfiguration(state: RaftState): Configuration {
   const newest = state.log.changes.at(-1)
   return newest === undefined || !isChanging(state) ? [] : configurationAt(state, asIndex(newest.index - 1))

@@ -1,39 +1,20 @@
-// Which votes and entries are on disk, and which messages must wait for them (DESIGN 3).
+// Tracks which votes and entries are on disk, and which messages must wait for them (DESIGN 3).
 //
-// Every write that the core asks for has a number, and writes complete in order. For each entry that is not durable yet
-// we remember the *last* write that put it into the log. A completed write makes durable only the prefix whose last
-// writers have all completed. A tail may be replaced while its write is under way, and restored by a later leader. The
-// completion of the older write then does not make it durable (H29).
+// Writes are numbered and complete in order. For each entry that is not durable yet, we track the *last* write that put
+// it into the log. A completed write makes durable only the prefix whose last writes have all completed. This matters
+// when a tail is replaced while its write is in flight and a later leader restores it: the completion of the older
+// write does not make it durable (H29).
 //
-// A node sends no message of a term before that term and its vote are on disk: `send` names the write to wait for, so
-// no caller can forget it (B01). The same goes for a new start of the log that may make it a voter: the others count on
-// a disk that says so, and it must not have forgotten that after a crash (H28).
+// A node sends no message of a term before that term and its vote are on disk. `send` attaches the write to wait for,
+// so no caller can forget it (B01). Messages also wait for a new log start that may make this node a voter: peers rely
+// on that status, so it must survive a crash (H28).
 import { assert } from '../base/assert.ts'
 import { asIndex, asWriteNumber } from '../base/ids.ts'
 import type { Index, WriteNumber, NodeId } from '../base/ids.ts'
 import type { Effect } from './effect.ts'
 import type { Entry, SnapshotMeta } from './entry.ts'
 import type { Message } from './message.ts'
-import type { RaftState } from './state.ts'
-
-export interface Durability {
-  lastWrite: WriteNumber
-  doneWrite: WriteNumber
-  /** The newest write that messages wait for. */
-  awaitedWrite: WriteNumber
-  /** Up to here the log on disk equals the log in memory. */
-  durableIndex: Index
-  /** Last writers of the entries above `durableIndex`, ascending in both fields. */
-  readonly unsynced: WrittenSpan[]
-  /** Writes that are not complete, oldest first. */
-  readonly underWay: { readonly writeNumber: WriteNumber; readonly since: number }[]
-}
-
-/** The entries from `firstIndex` up to the next span, or to the end of the log, were last written by `writeNumber`. */
-interface WrittenSpan {
-  readonly firstIndex: Index
-  readonly writeNumber: WriteNumber
-}
+import type { Durability, RaftState } from './state.ts'
 
 export function createDurability(durableIndex: Index): Durability {
   return {
@@ -46,7 +27,7 @@ export function createDurability(durableIndex: Index): Durability {
   }
 }
 
-/** Stores term and vote as they are now. */
+/** Persists the current term and vote. */
 export function persistHardState(state: RaftState, effects: Effect[]): WriteNumber {
   const writeNumber = beginWrite(state)
   state.durability.awaitedWrite = writeNumber
@@ -55,7 +36,7 @@ export function persistHardState(state: RaftState, effects: Effect[]): WriteNumb
   return writeNumber
 }
 
-/** Stores `entries`, which were just put at the end of the log. On disk they replace everything from their first index on. */
+/** Persists newly appended `entries`. On disk they replace everything from their first index on. */
 export function persistEntries(
   state: RaftState,
   effects: Effect[],
@@ -79,15 +60,17 @@ export function persistEntries(
   })
 }
 
-/** Stores that the log now starts after `trimTo`, an entry that is already durable. */
+/** Persists that the log now starts after `trimTo`, an entry that is already durable. */
 export function persistTrim(state: RaftState, effects: Effect[], trimTo: Index): void {
   const writeNumber = beginWrite(state)
-  // The entry that names our disk may be among those that go, before we have stored that it made us a voter.
+  // The trim may drop the entry that made our disk a voter before `voterSince` is stored, so messages wait for it.
   if (state.storingVoterSince !== null) state.durability.awaitedWrite = writeNumber
   effects.push({ kind: 'persist', writeNumber, hardState: null, truncateFrom: null, entries: [], trimTo })
 }
 
-/** Stores a log that starts at a snapshot. Until this write completes, disk and memory agree only up to `sameUpTo`. */
+/**
+ * Persists a log that starts at a snapshot. Until this write completes, disk and memory agree only up to `sameUpTo`.
+ */
 export function persistSnapshot(
   state: RaftState,
   effects: Effect[],
@@ -99,13 +82,13 @@ export function persistSnapshot(
   durability.awaitedWrite = writeNumber
   durability.durableIndex = asIndex(Math.min(durability.durableIndex, sameUpTo))
   if (durability.durableIndex < snapshot.index) {
-    // Every write under way was requested before this one, so when this one completes, all that is left of the log is durable.
+    // Writes complete in order, so when this one completes, the whole remaining log is durable.
     durability.unsynced.splice(0, Infinity, { firstIndex: asIndex(durability.durableIndex + 1), writeNumber })
   }
   effects.push({ kind: 'installSnapshot', writeNumber, snapshot, keepsTail })
 }
 
-/** The write `writeNumber`, and every write before it, is durable. */
+/** Records that the write `writeNumber`, and every write before it, is durable. */
 export function writeCompleted(state: RaftState, writeNumber: WriteNumber): void {
   const { durability } = state
   assert(
@@ -121,16 +104,16 @@ export function writeCompleted(state: RaftState, writeNumber: WriteNumber): void
   }
 }
 
-/** How long the oldest write has been under way, in milliseconds; 0 when there is none. */
+/** Age of the oldest write in flight, in milliseconds; 0 if there is none. */
 export function writeUnderWayMs(state: RaftState): number {
   const oldest = state.durability.underWay[0]
   return oldest === undefined ? 0 : state.now - oldest.since
 }
 
-/** Sends `message` in the current term, but not before this term, our vote in it and our being a voter are on disk. */
+/** Sends `message` once the current term, our vote in it and our voter status are on disk. */
 export function send(state: RaftState, effects: Effect[], to: NodeId, message: Message): void {
   const { awaitedWrite, doneWrite } = state.durability
-  // A lost disk took its votes with it, so only a member that knows it is a voter may speak as one (H28).
+  // A replacement disk lacks the lost disk's votes, so only a confirmed voter attaches a voter proof (H28).
   effects.push({
     kind: 'send',
     to,

@@ -1,7 +1,8 @@
-// What the shell must do. It carries out the effects of a step in their order, and may collect those of a whole turn.
+// The outputs of the Raft core: I/O that the shell (src/node) performs in order. It may batch the effects of a whole
+// turn.
 //
-// Durability is data: a `send` names the write it must wait for. The shell keeps writes in order, may merge waiting
-// writes into one, and reports completion with `persisted`. A failed write stops the process (DESIGN 3).
+// A `send` names the write that it must wait for. The shell keeps writes in order, may merge queued writes into one,
+// and reports completion with `persisted`. A failed write stops the process (DESIGN 3).
 import type { DiskId, Index, WriteNumber, NodeId, Term } from '../base/ids.ts'
 import type { Entry, HardState, SnapshotMeta } from './entry.ts'
 import type { Message, VoterProof } from './message.ts'
@@ -23,15 +24,15 @@ export type Effect =
   | RefuseReplacement
   | RefuseChange
 
-/** One atomic write: first the truncation, then the entries. Write numbers only grow. */
+/** One atomic write: first the truncation, then the entries. Write numbers only increase. */
 export interface Persist {
   readonly kind: 'persist'
   readonly writeNumber: WriteNumber
   readonly hardState: HardState | null
   readonly truncateFrom: Index | null
-  /** They always reach the end of the current log. */
+  /** These entries always extend to the end of the current log. */
   readonly entries: readonly Entry[]
-  /** From now on the log begins after this entry, which is already durable. */
+  /** If set, the log now starts after this entry, which is already durable. */
   readonly trimTo: Index | null
 }
 
@@ -45,13 +46,13 @@ export interface Send {
   readonly after: WriteNumber | null
 }
 
-/** Committed entries, each handed out once, in order, without gaps. */
+/** Committed entries for the state machine. Each is emitted once, in order, without gaps. */
 export interface Apply {
   readonly kind: 'apply'
   readonly entries: readonly Entry[]
 }
 
-/** Any member that has applied `index` may answer the read. */
+/** Any member that has applied `index` may serve the read. */
 export interface ReadReady {
   readonly kind: 'readReady'
   readonly id: number
@@ -64,7 +65,7 @@ export interface RefuseProposal {
   readonly reason: 'notLeader' | 'transferring' | 'overloaded'
 }
 
-/** There is no leader to answer this read: ask again when there is one. */
+/** No leader is available for this read. The caller retries when there is one. */
 export interface RefuseRead {
   readonly kind: 'refuseRead'
   readonly id: number
@@ -75,7 +76,7 @@ export interface RefuseTransfer {
   readonly reason: 'notLeader' | 'unknownMember' | 'alreadyTransferring' | 'timedOut'
 }
 
-/** Read the durable entries `from..to`, or a prefix of about `bytesMax`, from disk and answer with `entriesLoaded`. */
+/** Read the durable entries `from..to`, or a prefix of about `bytesMax`, from disk and respond with `entriesLoaded`. */
 export interface LoadEntries {
   readonly kind: 'loadEntries'
   readonly load: number
@@ -84,7 +85,7 @@ export interface LoadEntries {
   readonly bytesMax: number
 }
 
-/** Role, term or leader changed in this step. Also answers a transfer to the member that already leads. */
+/** Role, term or leader changed in this step. Also emitted for a transfer to the member that already leads. */
 export interface RoleChanged {
   readonly kind: 'roleChanged'
   readonly role: 'follower' | 'preCandidate' | 'candidate' | 'leader'
@@ -92,7 +93,9 @@ export interface RoleChanged {
   readonly leader: NodeId | null
 }
 
-/** `to` needs entries that our log no longer has. A snapshot already under way to it is void. Answered by `snapshotEnded`. */
+/**
+ * Send a snapshot to `to`, which needs trimmed entries. Supersedes any transfer to it. Respond with `snapshotEnded`.
+ */
 export interface SendSnapshot {
   readonly kind: 'sendSnapshot'
   readonly to: NodeId
@@ -106,17 +109,17 @@ export interface InstallSnapshot {
   readonly kind: 'installSnapshot'
   readonly writeNumber: WriteNumber
   readonly snapshot: SnapshotMeta
-  /** The log holds the entry at its index, so later entries stay. Otherwise the whole log goes. */
+  /** True: the log has the snapshot's last entry, so later entries are kept. False: the whole log is discarded. */
   readonly keepsTail: boolean
 }
 
-/** We have everything in the snapshot already, or we lead. */
+/** Discard the received snapshot: we already have its contents, or we are the leader. */
 export interface IgnoreSnapshot {
   readonly kind: 'ignoreSnapshot'
   readonly snapshot: SnapshotMeta
 }
 
-/** A durable, committed entry makes our disk a voter: store its index, then answer with `voterSinceStored`. */
+/** A durable, committed entry makes our disk a voter. Store its index, then respond with `voterSinceStored`. */
 export interface StoreVoterSince {
   readonly kind: 'storeVoterSince'
   readonly diskId: DiskId
@@ -132,7 +135,7 @@ export interface RefuseReplacement {
   readonly reason: 'notLeader' | 'transferring' | 'unknownMember' | 'takingOver' | 'underWay' | 'alreadyCurrent'
 }
 
-/** The change of members requested in this step was not appended and never will be. */
+/** The membership change requested in this step was not appended and never will be. */
 export interface RefuseChange {
   readonly kind: 'refuseChange'
   readonly reason:

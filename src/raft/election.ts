@@ -1,6 +1,5 @@
-// Who leads (§5.2, §5.4.1): pre-votes, campaigns and votes, from the side of the member that asks and of those that
-// answer. Pre-vote, check-quorum and stickiness keep a leader in place while a majority hears it (thesis §9.6, §6.2,
-// §4.2.3).
+// Leader election (§5.2, §5.4.1): pre-votes, campaigns and votes, for both candidates and voters. Pre-vote,
+// check-quorum and leader stickiness keep a leader in place while a majority hears from it (thesis §9.6, §6.2, §4.2.3).
 import { assert } from '../base/assert.ts'
 import { asTerm } from '../base/ids.ts'
 import type { Index, NodeId, Term } from '../base/ids.ts'
@@ -23,16 +22,16 @@ import {
 } from './roles.ts'
 import type { Leader, RaftState } from './state.ts'
 
-/** A node whose write has been under way this long neither campaigns nor accepts leadership. */
+/** A node with a write in flight for this long neither campaigns nor accepts a leadership transfer. */
 export const slowWriteMs = 1000
 
-/** The election timer of a member that does not lead. */
+/** Starts a pre-vote round if the election timer of a non-leader has expired. */
 export function tickElection(state: RaftState, effects: Effect[]): void {
   const { role } = state
   if (role.kind === 'leader' || state.now < role.electionDeadline) return
-  // The requests of a campaign leave only when our own vote is on disk; until then there is no campaign to give up.
+  // Vote requests are sent only once our own vote is on disk, so the campaign cannot time out before that.
   const isUnsent = role.kind === 'candidate' && !role.grantedBy.has(state.self)
-  // A leader with a slow disk would make everybody wait.
+  // A node with a slow disk does not campaign, because as leader it would slow down the cluster.
   if (!mayCampaign(state) || isUnsent || writeUnderWayMs(state) >= slowWriteMs) {
     state.role = { ...role, electionDeadline: state.now + drawElectionTimeout(state) }
     return
@@ -40,23 +39,23 @@ export function tickElection(state: RaftState, effects: Effect[]): void {
   startPreVote(state, role.retryFastUntil, effects)
 }
 
-/** Whether we may ask for votes: we must be a voter ourselves, and have a state to lead with. */
+/** Whether we may campaign: we must be a voter and have an intact state machine. */
 export function mayCampaign(state: RaftState): boolean {
   return isVoter(state) && state.hasState && isEligible(state)
 }
 
-/** The leader's process is certainly gone, so there is no leader to protect and no timeout to wait for (DESIGN 3). */
+/** If the leader's process is known to be dead, ends stickiness and shortens the election timeout (DESIGN 3). */
 export function onPeerGone(state: RaftState, peer: NodeId): void {
   const { role } = state
   if (role.kind !== 'follower' || role.leader !== peer) return
   role.leader = null
   role.leaderHeardAt = -Infinity
   role.retryFastUntil = role.electionDeadline
-  // All members learn this within milliseconds of each other; the random delay keeps them from splitting the vote.
+  // All members notice the leader's death within milliseconds; the random delay avoids a split vote.
   role.electionDeadline = Math.min(role.electionDeadline, state.now + drawBetween(state.random, 10, 50))
 }
 
-/** Asks for pre-votes. While the leader is known to be gone it asks again soon: others may learn that later (H33). */
+/** Requests pre-votes. If the leader is known to be dead, it retries quickly, as peers may notice later (H33). */
 function startPreVote(state: RaftState, retryFastUntil: number, effects: Effect[]): void {
   const preVoteRound = becomePreCandidate(state, retryFastUntil)
   broadcast(state, effects, {
@@ -70,8 +69,8 @@ function startPreVote(state: RaftState, retryFastUntil: number, effects: Effect[
 }
 
 /**
- * Begins an election. The requests leave once our vote, and with it every entry before, is on disk: after a crash we
- * could vote again (B01, B10).
+ * Starts an election. Vote requests are sent once our own vote and all earlier entries are on disk; otherwise we could
+ * vote twice after a crash (B01, B10).
  */
 export function campaign(state: RaftState, transfer: boolean, effects: Effect[]): void {
   becomeCandidate(state, state.role.kind === 'leader' ? -Infinity : state.role.retryFastUntil, effects)
@@ -85,8 +84,8 @@ export function campaign(state: RaftState, transfer: boolean, effects: Effect[])
 }
 
 /**
- * Granting a pre-vote changes nothing here, no term, vote or timer, so that a member with a bad link disturbs nobody
- * (B07, B46).
+ * Granting a pre-vote changes no term, vote or timer, so a member with a bad link cannot disrupt the cluster (B07,
+ * B46).
  */
 export function onPreVote(state: RaftState, sender: Sender, message: PreVote, effects: Effect[]): void {
   const { from } = sender
@@ -104,7 +103,7 @@ export function onPreVoteResponse(
 ): void {
   const { role } = state
   if (role.kind !== 'preCandidate' || !message.granted || !isFromVoter(state, from, voter)) return
-  // Answers to an earlier pre-vote round or term are void: grants of several rounds must not add up (B45).
+  // Ignore responses from an earlier pre-vote round or term: grants of different rounds must not add up (B45).
   if (message.preVoteRound !== role.preVoteRound || message.term !== nextTerm(state)) return
   role.grantedBy.add(from)
   countPreVotes(state, effects)
@@ -135,22 +134,22 @@ export function onRequestVoteResponse(
     role.grantedBy.add(from)
     countVotes(state, effects)
   } else {
-    // Somebody else campaigns, or has a better log. With the leader gone there is no reason to wait for the whole timeout.
+    // Another member is campaigning or has a better log. If the leader is dead, retry before the full timeout.
     role.electionDeadline = Math.min(role.electionDeadline, state.now + drawRetryPause(state, role.retryFastUntil))
   }
 }
 
-/** A write completed, perhaps the one with our vote for ourselves. */
+/** Counts our vote for ourselves once its write is durable. */
 export function onVoteStored(state: RaftState, effects: Effect[]): void {
   const { role } = state
   if (role.kind !== 'candidate' || state.durability.doneWrite < role.voteWrite || role.grantedBy.has(state.self)) return
   role.grantedBy.add(state.self)
-  // The requests leave only now, so the timeout for their answers starts now.
+  // The vote requests are sent only now, so restart the election timeout.
   role.electionDeadline = state.now + drawElectionTimeout(state)
   countVotes(state, effects)
 }
 
-/** Stickiness: while we hear a leader, nobody needs another one. A leader hears itself. */
+/** Whether we heard from a leader recently, or are the leader. If so, we support no other candidate (stickiness). */
 export function hearsLeader(state: RaftState): boolean {
   const { role } = state
   if (role.kind === 'leader') return true
@@ -166,10 +165,9 @@ export function checkQuorum(state: RaftState, leader: Leader, effects: Effect[])
 }
 
 /**
- * A new disk does not know the votes of the one it replaces and could vote twice, so only the current disk votes (H28).
- * Of the candidate we ask only that it says it is a voter itself, because our log may not have the entry that names its
- * current disk yet. A candidate that was replaced without knowing it lacks an entry that a majority has, and cannot
- * win.
+ * A new disk lacks the votes of the disk it replaces and could vote twice, so only a confirmed voter disk votes (H28).
+ * The candidate only has to claim that it is a voter, because our log may lack the entry that names its current disk. A
+ * candidate that was replaced without knowing it lacks an entry that a majority has, so it cannot win.
  */
 function mayVoteFor(state: RaftState, { voter }: Sender): boolean {
   return isVoter(state) && voter !== null

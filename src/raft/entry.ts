@@ -1,4 +1,4 @@
-// What the core keeps on disk: log entries and the hard state (Figure 2, "persistent state on all servers").
+// The data that Raft persists: log entries and the hard state (Figure 2, "persistent state on all servers").
 import type { ClusterTime, ClusterVersion, DiskId, Index, NodeId, Term } from '../base/ids.ts'
 
 export interface Entry {
@@ -8,11 +8,11 @@ export interface Entry {
   readonly time: ClusterTime
   /** Opaque to raft. Empty in the no-op of a new leader and in entries that only advance time. */
   readonly payload: Uint8Array
-  /** Most entries have none. */
+  /** Most entries have no note. */
   readonly note?: EntryNote
 }
 
-/** What an entry tells the members themselves, besides its payload. */
+/** Control data in an entry, addressed to the members rather than to the state machine. */
 export type EntryNote = CheckpointRequest | MemberReplaced | MembersChanged | VersionRaised
 
 /** Asks every member for a checkpoint of its state, to be taken when it has applied this entry. */
@@ -20,16 +20,14 @@ export interface CheckpointRequest {
   readonly kind: 'checkpoint'
 }
 
-/**
- * From this entry on, this is the current disk of the member. Votes and acknowledgements of its earlier disks are void.
- */
+/** Makes `diskId` the member's current disk. Votes and acknowledgments from its earlier disks no longer count. */
 export interface MemberReplaced {
   readonly kind: 'memberReplaced'
   readonly member: NodeId
   readonly diskId: DiskId
 }
 
-/** From this entry on, these are the members (thesis §4.1). They differ from those before in `member` alone. */
+/** Sets a new configuration (thesis §4.1), which differs from the previous one only in `member`. */
 export interface MembersChanged {
   readonly kind: 'membersChanged'
   readonly change: 'add' | 'promote' | 'remove' | 'move'
@@ -42,25 +40,25 @@ export type Configuration = readonly Member[]
 
 export interface Member {
   readonly id: NodeId
-  /** Its current disk. */
+  /** The member's current disk. */
   readonly diskId: DiskId
-  /** Where the others reach it; opaque to raft. Null until the members first change: so long, flags say it. */
+  /** Peer address, opaque to Raft. Null until the first membership change; until then it comes from flags. */
   readonly address: string | null
-  /** It gets the log, but is part of no majority (thesis §4.2.1). */
+  /** A learner receives the log but counts toward no quorum (thesis §4.2.1). */
   readonly isLearner: boolean
 }
 
 /**
- * From this entry on the cluster has this version. It is a note and not a command, because commands are opaque to those
- * who store them: a program that does not know the version cannot even store this entry, so it neither helps to commit
- * it nor leads after it.
+ * Upgrades the cluster version. This is a note rather than a command, because members store commands without decoding
+ * them. A release that does not support the version cannot even store this entry, so it can neither help commit it nor
+ * become leader afterward.
  */
 export interface VersionRaised {
   readonly kind: 'versionRaised'
   readonly version: ClusterVersion
 }
 
-/** The place before the first entry of a log; all 0 if the log is complete. */
+/** The position before the first entry of a log; all 0 if the log was never trimmed. */
 export interface LogStart {
   readonly index: Index
   readonly term: Term

@@ -1,9 +1,10 @@
-// The follower's side of AppendEntries (Figure 2, "Receiver implementation"; §5.3): it follows the sender, keeps the
-// entries it lacks, and commits what the leader has committed.
+// The follower's side of AppendEntries (Figure 2, "Receiver implementation"; §5.3): it follows the sender, appends the
+// entries that it lacks, and commits what the leader has committed.
 //
-// A follower acknowledges only entries that are on its disk, once per completed write. It answers a new heartbeat round
-// at once, with whatever is durable by then, so a slow disk delays commits but never looks like a lost connection. An
-// append without entries, in a round already answered, only brings a new commit index and needs no answer.
+// A follower acknowledges only entries that are on its disk, once per completed write. It responds to a new heartbeat
+// round immediately with its current durable index, so a slow disk delays commits but never looks like a lost
+// connection. An empty append in a round that was already acknowledged only updates the commit index and gets no
+// response.
 import { assert } from '../base/assert.ts'
 import { asIndex } from '../base/ids.ts'
 import type { Index, NodeId, Term } from '../base/ids.ts'
@@ -24,7 +25,7 @@ export function onAppendEntries(state: RaftState, from: NodeId, message: AppendE
   if (follower === null) return
   follower.leaderCommit = asIndex(Math.max(follower.leaderCommit, message.leaderCommit))
   if (!holds(state, message.prevLogIndex, message.prevLogTerm)) {
-    // The start of our log is committed, so the leader has that entry, or has trimmed it.
+    // The start of our log is committed, so it is a safe fallback hint: the leader has that entry, or has trimmed it.
     const hint = lastIndexNotAbove(state.log, message.prevLogIndex, message.prevLogTerm) ?? state.log.start
     const { currentTerm: term, lastHeartbeatRound: round } = state
     send(state, effects, from, {
@@ -38,20 +39,20 @@ export function onAppendEntries(state: RaftState, from: NodeId, message: AppendE
     return
   }
   keepEntries(state, message.entries, effects)
-  // Not the end of our log: entries after those the leader sent may be of another term (B20, B30). But at least the
-  // start of our log: the leader has everything that is committed here.
+  // Our log is verified only up to the last entry sent: later entries may be from another term (B20, B30). It is always
+  // verified up to its start, because the leader has every committed entry.
   const verified = asIndex(Math.max(message.prevLogIndex + message.entries.length, state.log.start.index))
   follower.verifiedIndex = asIndex(Math.max(follower.verifiedIndex, verified))
   commitUpTo(state, asIndex(Math.min(follower.leaderCommit, follower.verifiedIndex)), effects)
-  // A new round is answered at once, whatever it carries and however slow our disk is (H35). Entries that are already
-  // durable were sent again because our answer was lost. Everything else is acknowledged once it is written.
+  // Respond to a new round immediately, however slow our disk is (H35). Also respond if the entries are already
+  // durable: the leader resent them because our response was lost. Other entries are acknowledged once written.
   const isRepeated = message.entries.length > 0 && state.durability.durableIndex >= verified
   if (isNewRound || isRepeated || durableMatch(state, follower) > follower.acknowledgedIndex) {
     acknowledge(state, follower, from, effects)
   }
 }
 
-/** A write completed: tells the leader how much of its log is durable here now. */
+/** After a completed write, reports our new durable match index to the leader. */
 export function acknowledgeStored(state: RaftState, effects: Effect[]): void {
   const { role } = state
   if (role.kind !== 'follower' || role.leader === null) return
@@ -68,7 +69,7 @@ function durableMatch(state: RaftState, follower: Follower): Index {
   return asIndex(Math.min(follower.verifiedIndex, state.durability.durableIndex))
 }
 
-/** The sender of an append leads the current term. Returns our role as its follower, or null for a replay to ignore. */
+/** Accepts the sender as leader of the current term. Returns our follower role, or null for a replay to ignore. */
 function follow(state: RaftState, from: NodeId, round: number): Follower | null {
   const { role, currentTerm, leaderOfTerm } = state
   assert(
@@ -77,7 +78,7 @@ function follow(state: RaftState, from: NodeId, round: number): Follower | null 
   )
   const isNewRound = round > state.lastHeartbeatRound
   if (role.kind !== 'follower' || role.leader === null) {
-    // An old round does not bring back a leader that we know to be gone.
+    // A replayed heartbeat round must not make us follow a leader that we know to be dead.
     if (!isNewRound) return null
     state.lastHeartbeatRound = round
     return becomeFollower(state, from)
@@ -90,7 +91,7 @@ function follow(state: RaftState, from: NodeId, round: number): Follower | null 
   return role
 }
 
-/** §5.3: whether our log holds this entry. Every later leader has what is committed here (§5.4.3). */
+/** §5.3: whether our log has this entry. Committed entries always match, by leader completeness (§5.4.3). */
 function holds(state: RaftState, index: Index, term: Term): boolean {
   const ours = termAt(state.log, index)
   if (index > state.commitIndex) return ours === term
@@ -99,7 +100,7 @@ function holds(state: RaftState, index: Index, term: Term): boolean {
 }
 
 /**
- * Adds the entries that we lack. Ours are dropped only from the first one that differs: the others may be committed
+ * Appends the entries that we lack. Truncates only from the first conflict, because matching entries may be committed
  * (B25, B26).
  */
 function keepEntries(state: RaftState, entries: readonly Entry[], effects: Effect[]): void {

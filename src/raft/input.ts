@@ -1,5 +1,5 @@
-// What can happen to the core. Every input carries `now`, monotonic milliseconds of the caller's clock. The caller
-// reads it after receiving whatever the input reports: a stamp must not be older than what it covers (DESIGN 4).
+// The inputs of the Raft core. Every input carries `now`, the caller's monotonic clock in milliseconds. The caller
+// reads the clock after receiving the event, so that an entry's timestamp is never older than its commands (DESIGN 4).
 import type { DiskId, Index, WriteNumber, NodeId, Term } from '../base/ids.ts'
 import type { CheckpointRequest, Entry, SnapshotMeta, VersionRaised } from './entry.ts'
 import type { Message, VoterProof } from './message.ts'
@@ -24,8 +24,8 @@ export type Input = { readonly now: number } & (
 )
 
 /**
- * The end of a turn: everything that had arrived has been given as inputs. Acts on deadlines, then sends what the whole
- * turn made due, so that one append carries the result of many inputs. A leader gets one at least every 50 ms.
+ * Ends a turn, after all pending events were passed as inputs. Fires timers, then sends whatever is due, so that one
+ * append batches many inputs. A leader gets a tick at least every 50 ms.
  */
 export interface Tick {
   readonly kind: 'tick'
@@ -39,7 +39,7 @@ export interface Received {
   readonly message: Message
 }
 
-/** Appends one entry, or is answered with `refuseProposal`. */
+/** Appends one entry, or results in `refuseProposal`. */
 export interface Propose {
   readonly kind: 'propose'
   readonly payload: Uint8Array
@@ -49,15 +49,15 @@ export interface Propose {
 }
 
 /**
- * Asks for a linearizable read; `id` is unique over all process epochs of this node. Answered by `readReady` or
- * `refuseRead`. There may be no answer if the leader that was asked is lost, and two if its answer is repeated.
+ * Requests a linearizable read; `id` is unique across all process epochs of this node. Results in `readReady` or
+ * `refuseRead`. There may be no result if the leader is lost, or two if its response is duplicated.
  */
 export interface Read {
   readonly kind: 'read'
   readonly id: number
 }
 
-/** Somebody at the member `by` is waiting for the entry at `index`: send it the commit index at once. */
+/** A client of the member `by` is waiting for the entry at `index`, so notify that member as soon as it commits. */
 export interface CommitAwaited {
   readonly kind: 'commitAwaited'
   readonly by: NodeId
@@ -70,17 +70,16 @@ export interface Persisted {
   readonly writeNumber: WriteNumber
 }
 
-/** Our connection to `peer` is new: whatever was sent over an older one may be lost. */
+/** The connection to `peer` was reestablished. Messages sent on the previous connection may be lost. */
 export interface PeerConnected {
   readonly kind: 'peerConnected'
   readonly peer: NodeId
-  /** Its process or its disk has changed, so what it acknowledged may be gone. */
+  /** The peer's process or disk has changed, so entries that it acknowledged may be gone. */
   readonly restarted: boolean
 }
 
 /**
- * The process of `peer` that we knew is certainly gone: it refused a connection, or a process of a later epoch
- * answered.
+ * The known process of `peer` is certainly dead: a connection was refused, or a process with a later epoch responded.
  */
 export interface PeerGone {
   readonly kind: 'peerGone'
@@ -88,8 +87,8 @@ export interface PeerGone {
 }
 
 /**
- * Answers the `loadEntries` effect of that number: durable entries from its `from` on, at least one. A read that fails
- * after `state.loads` has forgotten it does not mean damage: an installed snapshot has replaced what it was reading.
+ * The result of the `loadEntries` effect with this number: at least one durable entry, starting at its `from`. If a
+ * read fails after its load was removed from `state.loads`, the disk is not damaged: a snapshot replaced those entries.
  */
 export interface EntriesLoaded {
   readonly kind: 'entriesLoaded'
@@ -97,7 +96,7 @@ export interface EntriesLoaded {
   readonly entries: readonly Entry[]
 }
 
-/** Hands leadership to `to`, or to the most up-to-date member. Answered by `roleChanged` or `refuseTransfer`. */
+/** Transfers leadership to `to`, or to the most up-to-date member. Results in `roleChanged` or `refuseTransfer`. */
 export interface TransferLeadership {
   readonly kind: 'transferLeadership'
   readonly to: NodeId | null
@@ -109,37 +108,37 @@ export interface TrimLog {
   readonly upTo: Index
 }
 
-/** The records of a snapshot are on our disk, verified. Answered by `installSnapshot` or `ignoreSnapshot`. */
+/** A received snapshot is on our disk and verified. Results in `installSnapshot` or `ignoreSnapshot`. */
 export interface SnapshotReceived {
   readonly kind: 'snapshotReceived'
   readonly snapshot: SnapshotMeta
-  /** The sender's term when it began to send. What the snapshot holds was committed by then. */
+  /** The sender's term when the transfer began. The snapshot was committed in or before this term. */
   readonly senderTerm: Term
 }
 
-/** The answer to `sendSnapshot`: `to` has installed a snapshot up to `index`, or none. */
+/** The result of `sendSnapshot`: `to` has installed a snapshot up to `index`, or none if `index` is null. */
 export interface SnapshotEnded {
   readonly kind: 'snapshotEnded'
   readonly to: NodeId
   readonly index: Index | null
 }
 
-/** An operator says that `member` has the disk `diskId` from now on. Refused with `refuseReplacement`. */
+/** An operator asks to make `diskId` the disk of `member`. Appends an entry, or results in `refuseReplacement`. */
 export interface ReplaceMember {
   readonly kind: 'replaceMember'
   readonly member: NodeId
   readonly diskId: DiskId
 }
 
-/** Appends a change of members, or is answered with `refuseChange`. */
+/** Appends a membership change, or results in `refuseChange`. */
 export interface ChangeMembers {
   readonly kind: 'changeMembers'
   readonly change: MemberChange
-  /** For members that have no address in the log yet. */
+  /** Addresses of the members that have none in the log yet. */
   readonly addresses: ReadonlyMap<NodeId, string>
 }
 
-/** It names the disk, so that a late request does not hit a later member of the same name. */
+/** A change names the member's disk, so that a delayed request cannot affect a later member with the same ID. */
 export type MemberChange = { readonly member: NodeId; readonly diskId: DiskId } & (
   | { readonly kind: 'add'; readonly address: string }
   | { readonly kind: 'promote' }
@@ -147,7 +146,7 @@ export type MemberChange = { readonly member: NodeId; readonly diskId: DiskId } 
   | { readonly kind: 'move'; readonly address: string }
 )
 
-/** Answers `storeVoterSince`: our disk now records which entry made it a voter. */
+/** Completes `storeVoterSince`: our disk now records which entry made it a voter. */
 export interface VoterSinceStored {
   readonly kind: 'voterSinceStored'
 }

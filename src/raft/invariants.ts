@@ -1,7 +1,6 @@
-// What is true of every state of one member, and of every step that it takes (C02, C08, C09, C12, C13 and C15 of
-// test/CATALOGUE.md). `checkTransition` is cheap and runs in production; `checkState` walks the records and runs after
-// every step in tests and in the simulator. The simulator also checks what holds between members: one leader a term,
-// equal logs.
+// Asserts the invariants of a single member's state and steps (C02, C08, C09, C12, C13 and C15 of test/CATALOGUE.md).
+// `checkTransition` is cheap and runs in production. `checkState` walks the whole state and runs after every step in
+// tests and in the simulator. The simulator also checks cross-member invariants: election safety and log matching.
 import { assert } from '../base/assert.ts'
 import type { Index, NodeId, Term } from '../base/ids.ts'
 import { configurationAt, votersOf } from './configuration.ts'
@@ -10,7 +9,7 @@ import type { Log } from './log.ts'
 import { isVoter, proofOf } from './members.ts'
 import type { Follower, Leader, RaftState, Role } from './state.ts'
 
-/** What `checkTransition` compares before and after a step. */
+/** The fields that `checkTransition` compares before and after a step. */
 export interface Summary {
   readonly term: Term
   readonly votedFor: NodeId | null
@@ -21,7 +20,7 @@ export interface Summary {
   readonly appliedIndex: Index
   readonly lastIndex: Index
   readonly startIndex: Index
-  /** Whether it is a voter, and has a state to lead with. */
+  /** Whether the member is a voter and has an intact state machine. */
   readonly mayCampaign: boolean
 }
 
@@ -49,9 +48,9 @@ export function checkTransition(before: Summary, after: Summary): void {
   assert(after.appliedIndex <= after.commitIndex, 'only committed entries are applied')
   assert(after.commitIndex <= after.lastIndex, 'only entries of the log are committed')
   assert(after.lastIndex >= before.commitIndex, 'committed entries are never dropped')
-  assert(after.startIndex >= before.startIndex, 'what was trimmed does not come back')
-  assert(after.startIndex <= after.appliedIndex, 'only what is applied is trimmed')
-  assert(after.role === 'follower' || after.mayCampaign, 'only who counts, and can lead, asks for votes')
+  assert(after.startIndex >= before.startIndex, 'the start of the log never decreases')
+  assert(after.startIndex <= after.appliedIndex, 'only applied entries are trimmed')
+  assert(after.role === 'follower' || after.mayCampaign, 'only a voter with a state machine campaigns or leads')
   if (after.term !== before.term) return
   assert(before.votedFor === null || after.votedFor === before.votedFor, 'a vote is given once in a term')
   assert(before.leaderOfTerm === null || after.leaderOfTerm === before.leaderOfTerm, 'one leader in a term')
@@ -68,7 +67,7 @@ export function checkState(state: RaftState): void {
   checkLog(state.log)
 }
 
-/** All of `checkState` except the log by itself, which takes longest to check and changes least. */
+/** `checkState` without `checkLog`, which is the slowest check and covers the data that changes least. */
 export function checkBesideLog(state: RaftState): void {
   const { log, durability } = state
   assert(state.appliedIndex <= state.commitIndex, 'only committed entries are applied')
@@ -77,7 +76,7 @@ export function checkBesideLog(state: RaftState): void {
   assert(lastTerm(log) <= state.currentTerm, 'no entry is of a term that has not begun')
   assert(windowFirst(log) > log.start.index, 'the window lies in the log')
   const safe = Math.max(durability.durableIndex, log.start.index)
-  assert(windowFirst(log) <= safe + 1, 'what is not durable is in memory')
+  assert(windowFirst(log) <= safe + 1, 'entries that are not durable are in memory')
   checkChanges(state)
   const proof = proofOf(state)
   const isKnown = proof?.disk === state.voterProof?.disk && proof?.since === state.voterProof?.since
@@ -86,11 +85,11 @@ export function checkBesideLog(state: RaftState): void {
   if (state.role.kind === 'leader') checkLeader(state, state.role)
   if (state.role.kind === 'follower') checkFollower(state, state.role)
   const { leader } = summarize(state)
-  assert(leader === null || leader === state.leaderOfTerm, 'whoever is followed leads the term')
+  assert(leader === null || leader === state.leaderOfTerm, 'the followed leader is the leader of the term')
   if (state.role.kind === 'candidate') assert(state.votedFor === state.self, 'a candidate has voted for itself')
 }
 
-/** That the parts of the log agree with each other. */
+/** Checks that the log's window, term spans and counters are consistent. */
 export function checkLog(log: Log): void {
   let bytes = 0
   let before = null
@@ -107,7 +106,7 @@ export function checkLog(log: Log): void {
   assert(before === null || (before.index === log.lastIndex && before.time === log.lastTime), 'the window ends the log')
   const begins = log.spans[0]?.firstIndex === (log.lastIndex === log.start.index ? undefined : log.start.index + 1)
   assert(begins, 'the first span begins the log')
-  assert((log.spans[0]?.term ?? log.start.term) >= log.start.term, 'terms do not decrease behind the start')
+  assert((log.spans[0]?.term ?? log.start.term) >= log.start.term, 'terms do not decrease after the start')
   for (const [position, span] of log.spans.entries()) {
     const next = log.spans[position + 1]
     assert(next === undefined || (next.firstIndex > span.firstIndex && next.term > span.term), 'spans ascend')
@@ -134,7 +133,7 @@ function checkChanges(state: RaftState): void {
 function checkUnsynced({ durability, log }: RaftState): void {
   const first = durability.unsynced[0]
   const durableEnd = first === undefined ? log.lastIndex : first.firstIndex - 1
-  assert(durability.durableIndex === durableEnd, 'durable is what no write under way has yet to bring')
+  assert(durability.durableIndex === durableEnd, 'durableIndex ends before the first unsynced span')
   for (const [position, span] of durability.unsynced.entries()) {
     assert(span.writeNumber > durability.doneWrite && span.firstIndex <= log.lastIndex, 'an unsynced span is under way')
     const next = durability.unsynced[position + 1]
@@ -170,14 +169,14 @@ function checkLeader(state: RaftState, leader: Leader): void {
   for (const progress of leader.progress.values()) {
     assert(progress.matchIndex < progress.nextIndex, 'match is below next')
     assert(progress.matchIndex <= state.log.lastIndex, 'match lies in the log')
-    assert(progress.nextIndex <= state.log.lastIndex + 1, 'next lies at most behind the log')
+    assert(progress.nextIndex <= state.log.lastIndex + 1, 'nextIndex is at most lastIndex + 1')
     let inflight = 0
     for (const append of progress.inflight) inflight += append.bytes
     assert(inflight === progress.inflightBytes, 'bytes in flight are counted')
-    assert(progress.mode === 'probe' || progress.probe === null, 'only a probe waits for its answer')
+    assert(progress.mode === 'probe' || progress.probe === null, 'only probe mode has a pending probe')
     assert(progress.mode === 'replicate' || progress.inflight.length === 0, 'a probe has no pipeline')
-    assert(progress.mode !== 'snapshot' || progress.load === null, 'who waits for a snapshot is sent no entries')
-    assert(progress.voterMatchIndex <= progress.matchIndex, 'what counts was acknowledged')
+    assert(progress.mode !== 'snapshot' || progress.load === null, 'a member awaiting a snapshot has no pending load')
+    assert(progress.voterMatchIndex <= progress.matchIndex, 'voterMatchIndex never exceeds matchIndex')
     assert(progress.roundAnswered <= leader.rounds.current, 'only rounds that began are answered')
   }
 }

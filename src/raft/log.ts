@@ -1,15 +1,15 @@
-// The log as the core sees it (§5.3): where it starts, the term of every entry, the bodies of the newest entries, and
-// the entries that change the members or their disks.
+// The in-memory Raft log (§5.3): its start, the term of every entry, a window with the newest entries in full, and the
+// entries that change members or their disks.
 //
-// Older bodies are only on disk, and read back when needed (old-entries.ts), so memory stays bounded while the log
-// grows. Terms are kept as spans: a log of a million entries has as many spans as it saw elections.
+// Older entries are only on disk and are read back on demand (entry-loading.ts), so memory stays bounded as the log
+// grows. Terms are stored as spans, one per term, however many entries there are.
 import { assert } from '../base/assert.ts'
 import { asClusterTime, asIndex, asTerm } from '../base/ids.ts'
 import type { ClusterTime, Index, Term } from '../base/ids.ts'
 import type { Entry, EntryNote, LogStart, MemberReplaced, MembersChanged } from './entry.ts'
 
 export interface Log {
-  /** The place of the entry before the first, of which nothing else is left; 0, 0 if nothing was ever trimmed (§7). */
+  /** Index and term of the last trimmed entry; both 0 if the log was never trimmed (§7). */
   start: LogPlace
   lastIndex: Index
   /** Time of the last entry. */
@@ -19,7 +19,7 @@ export interface Log {
   /** Bodies of the newest entries, up to `lastIndex`, without gaps. */
   readonly window: Entry[]
   windowBytes: number
-  /** Those in the log, ascending. */
+  /** The membership changes and disk replacements in the log, by ascending index. */
   readonly changes: LoggedChange[]
 }
 
@@ -34,7 +34,7 @@ export interface TermSpan {
 export interface StoredLog {
   readonly start: LogStart
   readonly lastIndex: Index
-  /** That of `start` if there is no entry. */
+  /** Time of the last entry, or of `start` if the log is empty. */
   readonly lastTime: ClusterTime
   readonly spans: readonly TermSpan[]
   readonly notes: readonly StoredNote[]
@@ -51,7 +51,7 @@ export interface StoredNote {
   readonly note: EntryNote
 }
 
-/** What an entry costs in windows and limits: its payload and roughly what its frame adds. */
+/** The size of an entry for windows and limits: its payload plus approximate framing overhead. */
 export function entryBytes(entry: Entry): number {
   return entry.payload.length + 48
 }
@@ -96,9 +96,8 @@ export function termAt(log: Log, index: Index): Term | null {
 }
 
 /**
- * The last index, at or below `index` and the end of the log, whose term is not above `term`: the latest place where
- * two logs can agree. One answer skips all terms in between, however many entries they have (§5.3, last paragraphs).
- * Null if that place is before the start of the log.
+ * Finds the last entry at or below `index` whose term is at most `term`: the latest position at which two logs can
+ * match. This lets one rejection skip whole terms (§5.3, last paragraphs). Returns null if that position was trimmed.
  */
 export function lastIndexNotAbove(log: Log, index: Index, term: Term): LogPlace | null {
   let end = Math.min(index, log.lastIndex)
@@ -140,12 +139,12 @@ export function replaceFrom(log: Log, entries: readonly Entry[]): void {
   while ((log.spans.at(-1)?.firstIndex ?? 0) >= first.index) log.spans.pop()
   while ((log.changes.at(-1)?.index ?? 0) >= first.index) log.changes.pop()
   log.lastIndex = asIndex(first.index - 1)
-  // After a restart the body of the entry before may be on disk only. The appended entries set the time again.
+  // After a restart the preceding entry may be on disk only. The append below then sets `lastTime` again.
   log.lastTime = log.window.at(-1)?.time ?? asClusterTime(0)
   append(log, entries)
 }
 
-/** Starts the log after the entry at `index`, which it must hold; later entries stay (§7). */
+/** Trims the log so that it starts after `index`, which must be in the log. Later entries are kept (§7). */
 export function startAt(log: Log, index: Index): void {
   const term = termAt(log, index)
   assert(term !== null, () => `the log cannot start at ${index}, which it does not have`)
@@ -161,7 +160,7 @@ export function startAt(log: Log, index: Index): void {
   while ((log.changes[0]?.index ?? Infinity) <= index) log.changes.shift()
 }
 
-/** Drops every entry; the log starts, and for now ends, at `start` (§7). */
+/** Discards all entries, leaving an empty log that starts at the given position (§7). */
 export function startOver(log: Log, { index, term, time }: LogStart): void {
   log.start = { index, term }
   log.lastIndex = index
@@ -186,9 +185,9 @@ export function windowSlice(log: Log, range: { from: Index; to: Index; bytesMax:
   return log.window.slice(start, end)
 }
 
-/** Forgets the oldest bodies beyond `bytesMax`, but none above `keepAbove`. */
+/** Evicts the oldest entries from memory until the window fits `bytesMax`, but none above `keepAbove`. */
 export function shrinkWindow(log: Log, options: { bytesMax: number; keepAbove: Index }): void {
-  // Dropping from the front of an array costs its length, so it is done seldom, and for a quarter of the window at a time.
+  // Removing from the front of an array is O(n), so evict only when the window is a quarter over its limit.
   if (log.windowBytes <= options.bytesMax * 1.25) return
   let count = 0
   for (const entry of log.window) {

@@ -1,8 +1,8 @@
-// How the leader adds, promotes, removes and moves members (thesis §4). Every change is one entry and concerns one
-// member, so any majority before it and any majority after it share a voter. There is no joint consensus.
+// Single-server membership changes on the leader: add, promote, remove and move (thesis §4). Each change is one entry
+// and affects one member, so any old majority overlaps any new majority. There is no joint consensus.
 //
-// A new member begins as a learner, which changes no majority. When it is promoted its disk may vote already
-// (members.ts), so it counts from the moment it has stored the promotion, and helps to commit that very entry.
+// A new member starts as a learner, which leaves the quorum unchanged. Its disk is confirmed as a voter before the
+// promotion (voter-disks.ts), so it counts as soon as it stores the promotion and helps to commit that entry.
 import { unreachable } from '../base/assert.ts'
 import { hasCommittedInTerm } from './commit.ts'
 import { ascending, isChanging, isEligible, memberIn } from './configuration.ts'
@@ -16,7 +16,7 @@ import type { RaftState } from './state.ts'
 /** Every commit waits for a majority, so more members only slow a cluster down. */
 export const membersMax = 9
 
-/** Appends the change, or refuses it with a reason. */
+/** Appends the membership change, or rejects it with a reason. */
 export function changeMembers(state: RaftState, { change, addresses }: ChangeMembers, effects: Effect[]): void {
   const { role } = state
   const reason = whyNotChange(state, change)
@@ -35,15 +35,15 @@ export function changeMembers(state: RaftState, { change, addresses }: ChangeMem
   if (kind === 'remove') role.progress.delete(member)
 }
 
-/** Why the change would be refused now; null if it would be appended. */
+/** The reason why the change would be rejected now; null if it would be appended. */
 export function whyNotChange(state: RaftState, change: MemberChange): RefuseChange['reason'] | null {
   const { role, configuration, voters } = state
   if (role.kind !== 'leader') return 'notLeader'
   if (role.transfer !== null || !isEligible(state)) return 'transferring'
-  // An earlier leader may have left another change in some log. Only a commit of our term keeps it from coming back,
-  // and its majorities need not share a voter with those of ours (B93).
+  // An earlier leader may have left an uncommitted change in some log, whose majorities need not overlap ours. Only a
+  // commit in our term prevents that change from taking effect later (B93).
   if (!hasCommittedInTerm(state, role)) return 'takingOver'
-  // One at a time, replaced disks included: majorities that are two changes apart need not share a voter (B94).
+  // One change at a time, including disk replacements: majorities two changes apart need not overlap (B94).
   if (isChanging(state)) return 'underWay'
   const member = memberIn(configuration, change.member)
   if (change.kind === 'add') {
@@ -54,7 +54,7 @@ export function whyNotChange(state: RaftState, change: MemberChange): RefuseChan
   if (change.kind === 'remove' && !member.isLearner && voters.length === 1) return 'lastVoter'
   if (change.kind !== 'promote') return null
   if (!member.isLearner) return 'alreadyMember'
-  // The entry may need this member to be committed, so its disk must have shown that it may vote.
+  // Committing the promotion may need this member, so its disk must have acknowledged entries as a voter.
   return role.progress.get(member.id)?.voterMatchIndex === 0 ? 'notCaughtUp' : null
 }
 

@@ -1,11 +1,10 @@
-// Which disk of a member is a voter (DESIGN 6, "Coming back after a wipe"; H28). A lost disk takes its promises with
-// it: catching up brings back its entries but not its votes. So votes, acknowledgements and answers to rounds are
-// accepted only from a member's *current disk*: the one named by the newest configuration in our own log, committed or
-// not (configuration.ts). With any other disk the member gets entries but has no vote, and the size of a majority stays
-// the same.
+// Decides which disk of a member may vote (DESIGN 6, "Coming back after a wipe"; H28). A member that lost its disk can
+// recover its entries, but not its past votes. So votes, acknowledgments and heartbeat responses count only from the
+// member's *current disk*: the one in the newest configuration of our own log, committed or not (configuration.ts).
+// With any other disk the member receives entries but has no vote, and the quorum size stays the same.
 //
-// This is about disks alone. Whether a member is a learner, or was removed, is for those to say who count its answers:
-// its own log may lack the entry that promotes it, or have a removal that will be taken back (thesis §4.1).
+// This file concerns only disks. The member that counts a response decides whether its sender is a learner or was
+// removed, because the sender's log may lack its promotion, or hold a removal that will be truncated (thesis §4.1).
 import { asIndex } from '../base/ids.ts'
 import type { DiskId, Index, NodeId } from '../base/ids.ts'
 import { configurationAt, memberIn, votersOf } from './configuration.ts'
@@ -24,33 +23,35 @@ export function diskAt(state: RaftState, member: NodeId, index: Index): DiskId |
 }
 
 /**
- * Whether a message comes from the member's current disk, and that disk knows the entry that names it. A disk can be
- * replaced and then named again before it hears of either. Until the entry that names it again is committed, others
- * still accept the disk in between as a voter, and the two disks could elect two leaders in one term.
+ * Whether a message comes from the member's current disk, and that disk knows the entry that names it. The second check
+ * matters when a disk is replaced and then reinstated without seeing either entry. Until the reinstatement commits,
+ * peers still accept the interim disk as a voter, and the two disks could elect two leaders in one term.
  */
 export function isFromVoter(state: RaftState, member: NodeId, voter: VoterProof | null): boolean {
   return voter !== null && voter.disk === currentDisk(state, member) && voter.since >= currentDiskSince(state, member)
 }
 
-/** The newest entry in our log that names the disk of `member`; 0 if it was named before the log starts, which is committed. */
+/**
+ * Index of the newest entry in our log that assigns `member` a disk; 0 if that precedes the log and is thus committed.
+ */
 export function currentDiskSince({ log }: RaftState, member: NodeId): Index {
   // Called several times a step, and most logs contain no change.
   if (log.changes.length === 0) return asIndex(0)
   return log.changes.findLast(({ note }) => note.member === member && diskNamedBy(note) !== null)?.index ?? asIndex(0)
 }
 
-/** The disk that an entry gives to the member that it concerns; null if that keeps its disk, or goes. */
+/** The disk that this note assigns to its member; null if the member keeps its disk or is removed. */
 export function diskNamedBy(note: LoggedChange['note']): DiskId | null {
   if (note.kind === 'memberReplaced') return note.diskId
   return note.change === 'add' ? (memberIn(note.configuration, note.member)?.diskId ?? null) : null
 }
 
-/** Whether our disk may vote, and we know it. */
+/** Whether our disk is confirmed as a voter. */
 export function isVoter({ voterProof }: Pick<RaftState, 'voterProof'>): boolean {
   return voterProof !== null
 }
 
-/** Must be called when the log, its start or the disk has changed, before anything else is sent. */
+/** Recomputes the membership and our voter proof. Call it after the log or the disk status changes, before sending. */
 export function updateMembers(state: RaftState): void {
   const configuration = configurationAt(state, state.log.lastIndex)
   if (configuration !== state.configuration) {
@@ -61,7 +62,7 @@ export function updateMembers(state: RaftState): void {
   state.voterProof = proofOf(state)
 }
 
-/** What `voterProof` has to be. */
+/** Computes the value of `voterProof`. */
 export function proofOf(state: RaftState): VoterProof | null {
   const { voterSince, log, diskId } = state
   if (voterSince === null || !hasVoterDisk(state)) return null
@@ -69,9 +70,9 @@ export function proofOf(state: RaftState): VoterProof | null {
 }
 
 /**
- * Whether our disk is the current one and knows since which entry. A disk that was replaced and later named again was
- * last a voter since an earlier entry, so it starts anew like an empty one. Otherwise its own acknowledgement would
- * help to commit the entry that names it (H28).
+ * Whether our disk is the current one and has stored the entry that made it so. A reinstated disk has an outdated
+ * `voterSince` and must be confirmed again like an empty disk. Otherwise its own acknowledgment would help to commit
+ * the entry that reinstates it (H28).
  */
 function hasVoterDisk(state: RaftState): boolean {
   const { voterSince, diskId, self } = state
@@ -79,7 +80,7 @@ function hasVoterDisk(state: RaftState): boolean {
   return voterSince !== null && isCurrent && voterSince >= currentDiskSince(state, self)
 }
 
-/** Whether we, as the leader, hear from the current disk of `member`. */
+/** Whether we are the leader and the current disk of `member` has responded within the minimum election timeout. */
 export function isHeard({ role, options }: RaftState, member: NodeId, now: number): boolean {
   const progress = role.kind === 'leader' ? role.progress.get(member) : undefined
   return progress !== undefined && progress.roundAnswered > 0 && now - progress.contactAt < options.electionTimeoutMinMs

@@ -1,5 +1,5 @@
-// What members tell each other. `term` is the sender's current term, except in a PreVote and in the answer that grants
-// it, where it is the term in which the sender of the PreVote would campaign (thesis §9.6).
+// The Raft messages between members. `term` is the sender's current term, except in a PreVote and in a response that
+// grants it. There it is the term in which the pre-candidate would campaign (thesis §9.6).
 import type { DiskId, Index, NodeId, Term } from '../base/ids.ts'
 import type { Entry } from './entry.ts'
 
@@ -14,17 +14,17 @@ export type Message =
   | ReadIndex
   | ReadIndexResponse
 
-/** What a voter sends with every message to show that it is one (members.ts). */
+/** Attached to every message from a voter, to show that its disk may vote (voter-disks.ts). */
 export interface VoterProof {
   readonly disk: DiskId
-  /** The sender knows that its disk is a voter after the entries up to here, and that they are committed. */
+  /** A committed index as of which the sender knows its disk to be a voter. */
   readonly since: Index
 }
 
 export interface PreVote {
   readonly kind: 'preVote'
   readonly term: Term
-  /** Answers to an earlier round of the sender are void. */
+  /** Lets the sender ignore responses to its earlier pre-vote rounds. */
   readonly preVoteRound: number
   readonly lastLogIndex: Index
   readonly lastLogTerm: Term
@@ -32,7 +32,7 @@ export interface PreVote {
 
 export interface PreVoteResponse {
   readonly kind: 'preVoteResponse'
-  /** The term asked for if granted, else the current term of the member that refuses. */
+  /** The requested term if granted; otherwise the responder's current term. */
   readonly term: Term
   readonly preVoteRound: number
   readonly granted: boolean
@@ -60,7 +60,7 @@ export interface AppendEntries {
   readonly prevLogTerm: Term
   readonly entries: readonly Entry[]
   readonly leaderCommit: Index
-  /** Number of the leader's last heartbeat round; the answer repeats it (thesis §6.4). */
+  /** Number of the leader's latest heartbeat round, which the response echoes (thesis §6.4). */
   readonly round: number
 }
 
@@ -70,7 +70,7 @@ export interface AppendAccepted {
   readonly kind: 'appendAccepted'
   readonly term: Term
   readonly round: number
-  /** Up to here the sender's *durable* log equals the leader's. */
+  /** The sender's *durable* log matches the leader's up to this index. */
   readonly matchIndex: Index
 }
 
@@ -78,7 +78,7 @@ export interface AppendRejected {
   readonly kind: 'appendRejected'
   readonly term: Term
   readonly round: number
-  /** The `prevLogIndex` that did not match, so that the leader recognises the answer to an older probe. */
+  /** The `prevLogIndex` that did not match, so that the leader can recognize a response to an older probe. */
   readonly rejectedIndex: Index
   /** The sender's last entry at or below `rejectedIndex` that could match: its term is not above `prevLogTerm`. */
   readonly hintIndex: Index
@@ -103,13 +103,13 @@ export interface ReadIndexResponse {
   readonly kind: 'readIndexResponse'
   readonly term: Term
   readonly id: number
-  /** null: the sender does not lead, ask again. */
+  /** Null if the sender is not the leader; the read must be retried. */
   readonly index: Index | null
 }
 
 export type MessageKind = Message['kind']
 
-/** Who sent a message, and which disk makes it a voter; null while it is none (members.ts). */
+/** The sender of a message and its voter proof, which is null for a non-voter (voter-disks.ts). */
 export interface Sender {
   readonly from: NodeId
   readonly voter: VoterProof | null

@@ -1,12 +1,12 @@
-// Reads back entries whose bodies are no longer in memory (log.ts): a member lacks them, or they were committed but not
-// applied before a restart. The shell does the reading and answers with `entriesLoaded`.
+// Requests entries that are no longer in memory (log.ts), either for a lagging follower or to apply them after a
+// restart. The shell reads them from disk and responds with `entriesLoaded`.
 import { asIndex } from '../base/ids.ts'
 import type { Index } from '../base/ids.ts'
 import type { Effect } from './effect.ts'
 import { windowFirst } from './log.ts'
 import type { RaftState } from './state.ts'
 
-/** The most entries that one load asks for. `bytesMax` bounds their payloads, and this the number of empty ones. */
+/** Maximum number of entries per load. `bytesMax` alone would not bound a run of empty entries. */
 const entriesMax = 8192
 
 /** Asks for the entries of `from..to` that are not in memory, or for a prefix of them. Returns the number of the load. */

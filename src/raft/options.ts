@@ -1,4 +1,4 @@
-// Every limit and every period of the core.
+// The configurable limits and timeouts of the Raft core.
 
 /** Times in milliseconds. */
 export interface RaftOptions {
@@ -8,20 +8,19 @@ export interface RaftOptions {
   /** Payload bytes of one AppendEntries, unless a single entry is larger. */
   readonly appendBytesMax: number
   /**
-   * Messages and bytes sent to one peer and not acknowledged. Heartbeats queue behind them on the connection: if those
-   * take longer than an election timeout to get through, the leader loses contact, and they arrive in a term that is
-   * over.
+   * Limits on unacknowledged messages and bytes per peer. Heartbeats queue behind them on the connection, so a backlog
+   * that takes longer than an election timeout to drain would cost the leader its term.
    */
   readonly inflightMessagesMax: number
   readonly inflightBytesMax: number
-  /** Bytes of the leader's own entries that are not committed, and how much more exempt proposals may add. */
+  /** Limit on the leader's uncommitted bytes, and the extra reserve that exempt proposals may use. */
   readonly uncommittedBytesMax: number
   readonly uncommittedReserveBytes: number
-  /** Bodies of applied and durable entries kept in memory for followers. */
+  /** Bytes of applied, durable entries kept in memory for followers. */
   readonly windowBytesMax: number
   /**
-   * When a commit is announced by an append of its own: always, or only to members of which `commitAwaited` says that
-   * somebody waits there. The others get the commit index with the next entries or heartbeat.
+   * Which followers get an extra append to announce a commit: all, or only those with a waiting client
+   * (`commitAwaited`). The others learn the commit index from the next entries or heartbeat.
    */
   readonly notifyCommit: 'always' | 'awaited'
 }

@@ -1,41 +1,38 @@
-// What the leader knows about one other member, and how much it may have in flight to it (§5.3, thesis §10.2.1).
+// The leader's replication progress and flow control for one follower (§5.3, thesis §10.2.1).
 //
-// `probe`: we do not know where the logs agree, so one append is sent at a time. `replicate`: appends are pipelined,
-// bounded in messages and bytes; `nextIndex` runs ahead of `matchIndex`, which moves only when the member acknowledges
-// durable entries. `snapshot`: the member needs entries that our log no longer has (§7), and gets only heartbeats until
-// the shell has sent it a snapshot.
+// `probe`: the match point is unknown, so one append is sent at a time. `replicate`: appends are pipelined, bounded in
+// messages and bytes; `nextIndex` runs ahead of `matchIndex`, which moves only when the member acknowledges durable
+// entries. `snapshot`: the member needs entries that our log no longer has (§7), and gets only heartbeats until the
+// shell has sent it a snapshot.
 import { asIndex } from '../base/ids.ts'
 import type { Index } from '../base/ids.ts'
 import type { RaftOptions } from './options.ts'
 
 export interface Progress {
   mode: 'probe' | 'replicate' | 'snapshot'
-  /** Up to here the member's durable log equals ours, as it has said in this term. */
+  /** The highest index that the member has acknowledged as durable in this term. */
   matchIndex: Index
-  /**
-   * The part of it that was acknowledged by the member's current disk as a voter (members.ts), so it may help to
-   * commit.
-   */
+  /** Like `matchIndex`, but only from the member's confirmed voter disk (voter-disks.ts). Commits use this index. */
   voterMatchIndex: Index
   nextIndex: Index
   /** Appends with entries that are not acknowledged, oldest first. */
   readonly inflight: SentAppend[]
   inflightBytes: number
-  /** In `probe`: the append in flight, until it is answered or the next heartbeat is due. */
+  /** In `probe` mode: the append in flight, until its response arrives or the next heartbeat is due. */
   probe: SentAppend | null
   /** Newest round and commit index that the member was sent. */
   roundSent: number
   commitSent: Index
-  /** Somebody at the member waits for the commit of the entries up to here. */
+  /** The highest index whose commit a client of the member is waiting for. */
   commitAwaited: Index
-  /** Newest round that the member answered, and when that round began. */
+  /** The newest heartbeat round that the member responded to, and when that round began. */
   roundAnswered: number
   contactAt: number
-  /** The `loadEntries` under way for what the member lacks; null if there is none. */
+  /** Number of the pending `loadEntries` for this member; null if there is none. */
   load: number | null
 }
 
-/** Entries up to `lastIndex`, or none if that is below `nextIndex`. */
+/** An append that carried entries up to `lastIndex`. It was empty if `lastIndex` is below `nextIndex`. */
 interface SentAppend {
   readonly lastIndex: Index
   readonly bytes: number
@@ -59,7 +56,7 @@ export function createProgress(lastIndex: Index, now: number): Progress {
   }
 }
 
-/** Starts over from `nextIndex`: whatever is in flight may be lost. */
+/** Switches to probing from `nextIndex`, treating all appends in flight as lost. */
 export function probeFrom(progress: Progress, nextIndex: Index): void {
   progress.mode = 'probe'
   progress.nextIndex = nextIndex
@@ -82,7 +79,7 @@ export function hasRoom(progress: Progress, options: RaftOptions): boolean {
   return progress.inflight.length < options.inflightMessagesMax && progress.inflightBytes < options.inflightBytesMax
 }
 
-/** An append was sent. In `probe` the next one starts where this one did, until it is answered. */
+/** Records a sent append. In `probe` mode, `nextIndex` does not advance until the response arrives. */
 export function appendSent(progress: Progress, append: SentAppend): void {
   const isEmpty = append.lastIndex < progress.nextIndex
   if (progress.mode === 'probe') {
@@ -95,8 +92,8 @@ export function appendSent(progress: Progress, append: SentAppend): void {
 }
 
 /**
- * The member acknowledged its durable log up to `matchIndex`: the logs agree, and the entries of a probe join the
- * pipeline. A member that waits for a snapshot keeps waiting, or it would be sent both.
+ * Records an acknowledgment up to `matchIndex`. A probing member switches to `replicate`, and its probe joins the
+ * pipeline. A member in `snapshot` mode stays there, or it would get both entries and the snapshot.
  */
 export function acknowledged(progress: Progress, matchIndex: Index): void {
   if (progress.mode === 'probe') progress.mode = 'replicate'

@@ -1,4 +1,4 @@
-// What the leader adds to its log: proposals and the no-op at the start of its term (§5.3, thesis §6.4).
+// Appends to the leader's log: proposals, and the no-op at the start of its term (§5.3, thesis §6.4).
 import { asIndex } from '../base/ids.ts'
 import { stamp } from './cluster-time.ts'
 import { persistEntries } from './durability.ts'
@@ -8,7 +8,7 @@ import { append, entryBytes } from './log.ts'
 import { updateMembers } from './members.ts'
 import type { Leader, RaftState } from './state.ts'
 
-/** How many bytes the log still takes before proposals are refused as `overloaded`; negative when it is over the limit. */
+/** Bytes that can still be proposed before proposals are rejected as `overloaded`; negative when over the limit. */
 export function roomForProposals(state: RaftState, exempt: boolean): number {
   if (state.role.kind !== 'leader') return 0
   const { uncommittedBytesMax, uncommittedReserveBytes } = state.options
@@ -17,13 +17,13 @@ export function roomForProposals(state: RaftState, exempt: boolean): number {
 
 export type Proposal = { readonly payload: Uint8Array; readonly note: EntryNote | null }
 
-/** Appends a proposal as one entry, or says why not. */
+/** Appends a proposal as one entry, or rejects it with a reason. */
 export function propose(state: RaftState, proposal: Proposal & { readonly exempt: boolean }, effects: Effect[]): void {
   const { role } = state
   if (role.kind !== 'leader') {
     effects.push({ kind: 'refuseProposal', reason: 'notLeader' })
   } else if (role.transfer !== null) {
-    // Otherwise the target, chasing a growing log, might never catch up (thesis §3.10).
+    // Reject proposals during a leadership transfer, or the target might never catch up (thesis §3.10).
     effects.push({ kind: 'refuseProposal', reason: 'transferring' })
   } else if (proposal.payload.length > 0 && roomForProposals(state, proposal.exempt) < proposal.payload.length) {
     effects.push({ kind: 'refuseProposal', reason: 'overloaded' })

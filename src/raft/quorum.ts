@@ -1,6 +1,5 @@
-// Majority arithmetic: the only place that decides whether votes, acknowledgements, answers to rounds or contacts are a
-// majority. Only the voters of our newest configuration count: no learner (B17), and no leader that has removed itself
-// (B95).
+// All quorum calculations: for votes, acknowledgments, heartbeat responses and contact times. Only the voters of our
+// newest configuration count, which excludes learners (B17) and a leader that has removed itself (B95).
 import type { NodeId } from '../base/ids.ts'
 import type { Leader, RaftState } from './state.ts'
 
@@ -13,7 +12,7 @@ export function isQuorum({ voters }: Pick<RaftState, 'voters'>, granted: Readonl
   return voters.filter((voter) => granted.has(voter)).length >= majority(voters.length)
 }
 
-/** How far a majority of the voters has come by one measure of their progress. `own`: how far the leader has. */
+/** The greatest value of a progress field that a majority of voters has reached. `own` is the leader's value. */
 export function reachedByVoters(
   { self, voters }: RaftState,
   { progress }: Leader,

@@ -1,33 +1,20 @@
-// Linearizable reads without a log write (thesis §6.4). The leader notes its commit index and proves that it still
-// leads by a heartbeat round that begins afterwards; the member that asked answers once it has applied that index. Many
-// reads share a round, and those that arrive during one wait for the next. No clock is trusted for this, so there are
-// no leases.
-import type { Index, NodeId } from '../base/ids.ts'
+// Linearizable reads with ReadIndex (thesis §6.4). The leader records its commit index and confirms its leadership with
+// a heartbeat round that begins afterward. The requesting member serves the read once it has applied that index. Many
+// reads share a round, and reads that arrive during one wait for the next. There are no leader leases, so reads do not
+// depend on clocks.
+import type { NodeId } from '../base/ids.ts'
 import { hasCommittedInTerm } from './commit.ts'
 import { send } from './durability.ts'
 import type { Effect } from './effect.ts'
 import type { ReadIndex, ReadIndexResponse } from './message.ts'
 import { reachedByVoters } from './quorum.ts'
-import type { Leader, RaftState } from './state.ts'
-
-export interface LeaderReads {
-  /** Not assigned to a round yet. */
-  readonly waiting: ReadRequest[]
-  /** Assigned to a round that began after they arrived. At most one such round is unconfirmed. */
-  confirming: { readonly round: number; readonly index: Index; readonly requests: readonly ReadRequest[] } | null
-}
-
-export interface ReadRequest {
-  /** The member that asked, possibly ourselves. */
-  readonly from: NodeId
-  readonly id: number
-}
+import type { Leader, LeaderReads, RaftState } from './state.ts'
 
 export function createReads(): LeaderReads {
   return { waiting: [], confirming: null }
 }
 
-/** A read of our own: asks the leader, or joins the queue if we lead. */
+/** Starts a local read: asks the leader for a read index, or queues the read if we are the leader. */
 export function read(state: RaftState, id: number, effects: Effect[]): void {
   const { role } = state
   if (role.kind === 'leader') {
@@ -39,7 +26,7 @@ export function read(state: RaftState, id: number, effects: Effect[]): void {
   }
 }
 
-/** Another member's read. */
+/** Queues a follower's read, or rejects it if we are not the leader. */
 export function onReadIndex(state: RaftState, from: NodeId, message: ReadIndex, effects: Effect[]): void {
   if (state.role.kind === 'leader') {
     state.role.reads.waiting.push({ from, id: message.id })
@@ -53,7 +40,7 @@ export function onReadIndexResponse(message: ReadIndexResponse, effects: Effect[
   else effects.push({ kind: 'readReady', id: message.id, index: message.index })
 }
 
-/** Whether waiting reads need a new round. None begins before the leader knows what is committed (B65). */
+/** Whether queued reads need a new round. None begins until the leader has committed an entry of its term (B65). */
 export function readsNeedRound(state: RaftState, leader: Leader): boolean {
   return leader.reads.confirming === null && leader.reads.waiting.length > 0 && hasCommittedInTerm(state, leader)
 }
@@ -64,7 +51,7 @@ export function assignReads(state: RaftState, leader: Leader): void {
   leader.reads.confirming = { round: leader.rounds.current, index: state.commitIndex, requests }
 }
 
-/** Answers the reads whose round a majority has answered, ourselves included. */
+/** Completes the reads whose heartbeat round a majority has acknowledged, counting the leader. */
 export function confirmReads(state: RaftState, leader: Leader, effects: Effect[]): void {
   const { confirming } = leader.reads
   if (confirming === null) return
@@ -79,7 +66,7 @@ export function confirmReads(state: RaftState, leader: Leader, effects: Effect[]
   }
 }
 
-/** We no longer lead: our own reads are refused, and those of other members by their own timeouts. */
+/** Rejects our own pending reads when we lose leadership. Reads from other members time out there. */
 export function refuseReads(state: RaftState, reads: LeaderReads, effects: Effect[]): void {
   for (const request of [...(reads.confirming?.requests ?? []), ...reads.waiting]) {
     if (request.from === state.self) effects.push({ kind: 'refuseRead', id: request.id })

@@ -1,5 +1,5 @@
-// The leader's side of log replication (§5.3): what it sends and when, and how the answers tell it where the logs
-// agree. The follower's side is in following.ts.
+// The leader's side of log replication (§5.3): sending appends, and finding each follower's match point from its
+// responses. The follower's side is in follower.ts.
 import { assert } from '../base/assert.ts'
 import { asIndex } from '../base/ids.ts'
 import type { Index, NodeId } from '../base/ids.ts'
@@ -19,7 +19,7 @@ import { sendSnapshotIfNeeded } from './snapshot.ts'
 import type { Leader, RaftState } from './state.ts'
 import { tellWhenUpToDate } from './transfer.ts'
 
-/** Sends every member what is due: new entries, a new commit index, a round for heartbeats or reads. */
+/** Sends each member whatever is due: new entries, a new commit index, or a heartbeat round. */
 export function replicate(state: RaftState, leader: Leader, effects: Effect[]): void {
   const heartbeat = state.now >= leader.heartbeatDueAt
   const readRound = readsNeedRound(state, leader)
@@ -27,7 +27,7 @@ export function replicate(state: RaftState, leader: Leader, effects: Effect[]): 
     beginRound(leader.rounds, state.now, 2 * state.options.electionTimeoutMaxMs)
     leader.heartbeatDueAt = state.now + state.options.heartbeatMs
     if (readRound) assignReads(state, leader)
-    // A cluster of one is its own majority.
+    // A single-node cluster confirms reads without waiting for responses.
     confirmReads(state, leader, effects)
   }
   for (const [member, progress] of leader.progress) {
@@ -52,8 +52,8 @@ interface Recipient {
 }
 
 function sendEntries(state: RaftState, leader: Leader, { member, progress }: Recipient, effects: Effect[]): void {
-  // A learner gets only what is committed. With a better log than all living voters it could not lead, and would refuse
-  // its vote to one of them whose log has its promotion (script `learner-ahead-of-the-voters`).
+  // A learner gets only committed entries. With a better log than all live voters it could not lead, yet would deny its
+  // vote to a candidate whose log has its promotion (script `learner-ahead-of-the-voters`).
   const to = state.voters.includes(member) ? state.log.lastIndex : state.commitIndex
   while (progress.nextIndex <= to && hasRoom(progress, state.options)) {
     if (progress.nextIndex < windowFirst(state.log)) {
@@ -92,12 +92,12 @@ function sendAppend(
   appendSent(progress, { lastIndex: asIndex(prevLogIndex + entries.length), bytes })
 }
 
-/** The prevLogIndex for a member that waits for a snapshot: where the logs agree, or 0, where all logs do. */
+/** The prevLogIndex for heartbeats to a member awaiting a snapshot: its match index, or 0, which always matches. */
 function knownPlace({ log }: RaftState, { matchIndex }: Progress): Index {
   return matchIndex >= log.start.index ? matchIndex : asIndex(0)
 }
 
-/** The shell has read entries that a member lacks. */
+/** Sends entries that the shell has read from disk to the member that needs them. */
 export function entriesToSendLoaded(
   state: RaftState,
   load: number,
@@ -117,7 +117,7 @@ export function onCommitAwaited(state: RaftState, by: NodeId, index: Index): voi
   if (progress !== undefined) progress.commitAwaited = asIndex(Math.max(progress.commitAwaited, index))
 }
 
-/** The member's durable log equals ours up to `matchIndex`. */
+/** Handles an acknowledgment that the member's durable log matches ours up to `matchIndex`. */
 export function onAppendAccepted(
   state: RaftState,
   { from, voter }: Sender,
@@ -129,7 +129,7 @@ export function onAppendAccepted(
   const progress = leader.progress.get(from)
   if (progress === undefined || message.matchIndex > state.log.lastIndex) return
   acknowledged(progress, message.matchIndex)
-  // A member that is not a voter is sent what it lacks, but its answers commit and confirm nothing.
+  // A member without a confirmed voter disk receives entries, but its responses count for neither commits nor reads.
   if (!isFromVoter(state, from, voter)) return
   noteContact(leader, progress, message.round)
   progress.voterMatchIndex = asIndex(Math.max(progress.voterMatchIndex, message.matchIndex))
@@ -139,8 +139,8 @@ export function onAppendAccepted(
 }
 
 /**
- * Whether the leader can take in this message with the next one that arrives. Of three members one is always the last
- * to acknowledge an entry, when that is committed already, and nothing waits for it.
+ * Whether this acknowledgment can wait until the next message arrives. In a three-member cluster, the slowest member
+ * usually acknowledges an entry that is already committed, and nothing depends on that.
  */
 export function isLateAcknowledgement(
   { role, currentTerm, commitIndex, log }: RaftState,
@@ -162,7 +162,7 @@ function noteContact(leader: Leader, progress: Progress, round: number): void {
   progress.contactAt = Math.max(progress.contactAt, roundStartedAt(leader.rounds, round))
 }
 
-/** The logs differ at `rejectedIndex`, or the member has nothing there: go back, a whole term at a time. */
+/** Handles a failed consistency check at `rejectedIndex` by backing up a whole term at a time. */
 export function onAppendRejected(
   state: RaftState,
   { from, voter }: Sender,
@@ -176,15 +176,14 @@ export function onAppendRejected(
   if (isFromVoter(state, from, voter)) noteContact(leader, progress, message.round)
   confirmReads(state, leader, effects)
   if (progress.mode === 'snapshot') return
-  // Only the rejection of the newest probe moves anything. One at or below the match index is older than that match
-  // (B31, B32).
+  // Ignore stale rejections: those of an older probe, and those at or below the match index (B31, B32).
   const isCurrent =
     progress.mode === 'probe'
       ? message.rejectedIndex === progress.nextIndex - 1
       : message.rejectedIndex > progress.matchIndex && message.rejectedIndex < progress.nextIndex
   if (!isCurrent) return
   const agreed = lastIndexNotAbove(state.log, message.hintIndex, message.hintTerm)
-  // Our log may no longer have the place where they agree. Then the member is sent a snapshot with the next tick.
+  // If the match point was trimmed from our log, the next tick sends the member a snapshot.
   probeFrom(progress, asIndex(Math.max(progress.matchIndex, agreed?.index ?? 0) + 1))
 }
 
@@ -196,7 +195,8 @@ export function onPeerConnected(state: RaftState, peer: NodeId, restarted: boole
     progress.matchIndex = asIndex(0)
     progress.voterMatchIndex = asIndex(0)
   }
-  // The member most likely has what it had; a rejection corrects us. If our log starts later, it may have got a snapshot since.
+  // Probe from the last match index; a rejection corrects a wrong guess. If that index was trimmed, probe from the
+  // log's end, because the member may have received a snapshot since.
   const isKnown = !restarted && progress.matchIndex >= state.log.start.index
   probeFrom(progress, asIndex((isKnown ? progress.matchIndex : state.log.lastIndex) + 1))
 }

@@ -1,5 +1,5 @@
-// The transitions between roles (Figure 4). Whatever belongs to a role lives in its record, so leaving the role forgets
-// it. What must outlive the role (term, vote, log, commit index) is kept outside.
+// The transitions between roles (Figure 4). Role-specific state lives in the role object and is discarded with it.
+// Term, vote, log and commit index outlive the role and are kept outside.
 import { asIndex, asTerm } from '../base/ids.ts'
 import type { NodeId, Term } from '../base/ids.ts'
 import { startClock } from './cluster-time.ts'
@@ -11,7 +11,7 @@ import { createReads, refuseReads } from './reads.ts'
 import { createRounds } from './rounds.ts'
 import type { Follower, Leader, RaftState } from './state.ts'
 
-/** Every use draws anew, so that the timers of the members drift apart (§5.2). */
+/** Draws a new random duration on every call, so that the members' timers drift apart (§5.2). */
 export function drawBetween(random: () => number, minMs: number, maxMs: number): number {
   return minMs + random() * (maxMs - minMs)
 }
@@ -21,8 +21,8 @@ export function drawElectionTimeout({ random, options }: Pick<RaftState, 'random
 }
 
 /**
- * The pause after a pre-vote round or a refused campaign: short while the leader is known to be gone, because others
- * may learn that a little later (H33).
+ * The delay after a pre-vote round or a rejected campaign. It is short while the leader is known to be dead, because
+ * peers may notice that slightly later (H33).
  */
 export function drawRetryPause(state: RaftState, retryFastUntil: number): number {
   return state.now < retryFastUntil ? drawBetween(state.random, 50, 100) : drawElectionTimeout(state)
@@ -37,7 +37,7 @@ export function enterTerm(state: RaftState, term: Term, effects: Effect[]): void
   state.leaderOfTerm = null
   state.lastHeartbeatRound = -1
   persistHardState(state, effects)
-  // Learning of a term is no reason to wait longer for a leader.
+  // A higher term alone does not reset the election timer.
   state.role = followerOf(null, role.kind === 'leader' ? state.now + drawElectionTimeout(state) : role.electionDeadline)
 }
 
@@ -58,7 +58,7 @@ export function becomeFollower(state: RaftState, leader: NodeId): Follower {
   return follower
 }
 
-/** Gives up our own pre-vote round or campaign and waits a whole timeout for a leader. */
+/** Abandons our pre-vote round or campaign, and waits a full election timeout for a leader. */
 export function awaitLeader(state: RaftState): void {
   state.role = followerOf(null, state.now + drawElectionTimeout(state))
 }
@@ -76,7 +76,7 @@ export function followerOf(leader: NodeId | null, electionDeadline: number): Fol
   }
 }
 
-/** Asks whether an election could be won, without disturbing anybody (thesis §9.6). Changes neither term nor vote. */
+/** Starts a pre-vote round, which changes neither term nor vote (thesis §9.6). Returns the round's number. */
 export function becomePreCandidate(state: RaftState, retryFastUntil: number): number {
   const electionDeadline = state.now + drawRetryPause(state, retryFastUntil)
   const preVoteRound = ++state.preVoteRound
@@ -101,7 +101,7 @@ export function becomeCandidate(state: RaftState, retryFastUntil: number, effect
   state.role = { kind: 'candidate', voteWrite, grantedBy: new Set(), electionDeadline, retryFastUntil }
 }
 
-/** Leads, beginning with a no-op: only an entry of our own term can commit what earlier terms left (§5.4.2, §8). */
+/** Becomes leader and appends a no-op, because only an entry of our term can commit earlier entries (§5.4.2, §8). */
 export function becomeLeader(state: RaftState, effects: Effect[]): void {
   const others = state.members.filter((member) => member !== state.self)
   const leader: Leader = {

@@ -1,6 +1,6 @@
-// Heartbeat rounds: numbered broadcasts. An answer to round r proves that its sender followed us at some moment after r
-// *began*, however late the answer arrives. Check-quorum and linearizable reads rest on that and on nothing else. So an
-// answer that lay in a socket while we were stalled proves contact when its round began, not now (B54, B67).
+// Heartbeat rounds are numbered broadcasts. A response to round r proves that its sender followed us at some time after
+// r *began*, however late it arrives. Check-quorum and linearizable reads rely only on this. So a response that sat in
+// a socket while we were stalled counts as contact at the start of its round, not on arrival (B54, B67).
 
 export interface Rounds {
   /** Number of the newest round; the first of each term is 1. */
@@ -19,7 +19,7 @@ export function beginRound(rounds: Rounds, now: number, keepMs: number): void {
   rounds.startedAt.push(now)
   let old = 0
   while ((rounds.startedAt[old] ?? now) < now - keepMs) old++
-  // Dropping one by one would cost the length of the list each time.
+  // Drop old rounds in batches, because each removal from the front of the array is O(n).
   if (old > 64 || old === rounds.startedAt.length - 1) rounds.startedAt.splice(0, old)
 }
 

@@ -1,6 +1,6 @@
-// Log compaction (§7): trimming the log behind a checkpoint, and snapshots for members that need what was trimmed. The
-// records themselves never come here: the shell makes checkpoints, and sends and verifies snapshots. This file decides
-// where the log starts, who needs a snapshot, and what an install does to log, commit index and durability.
+// Log compaction (§7): trimming the log up to a checkpoint, and snapshots for members that need trimmed entries. The
+// shell creates checkpoints, and sends and verifies snapshots. This file decides where the log starts, which member
+// needs a snapshot, and how an install changes the log, the commit index and durability.
 import { asIndex } from '../base/ids.ts'
 import type { Index, NodeId } from '../base/ids.ts'
 import { applyCommitted } from './commit.ts'
@@ -17,8 +17,8 @@ import { awaitLeader, enterTerm } from './roles.ts'
 import type { RaftState } from './state.ts'
 
 /**
- * Drops the entries up to `upTo`, as far as they are applied and durable and no read of them is under way. The shell
- * decides how much to keep for slow followers; a follower that needs more gets a snapshot.
+ * Trims entries up to `upTo`, but only those that are applied, durable and not being read. The shell decides how much
+ * log to keep for slow followers; a follower that needs more gets a snapshot.
  */
 export function trimLog(state: RaftState, upTo: Index, effects: Effect[]): void {
   const { log, durability, loads } = state
@@ -49,11 +49,11 @@ export function onSnapshotEnded(state: RaftState, to: NodeId, index: Index | nul
   if (progress?.mode !== 'snapshot') return
   const { lastIndex } = state.log
   if (index !== null) {
-    // If the log was trimmed beyond `index` meanwhile, the next snapshot follows at once. The shell prevents that (H36).
+    // If the log was trimmed past `index` meanwhile, another snapshot follows at once. The shell prevents that (H36).
     probeFrom(progress, asIndex(Math.max(progress.matchIndex, Math.min(index, lastIndex)) + 1))
     return
   }
-  // A probe will find out where the member is now, but only with the next heartbeat: another attempt may fail at once.
+  // After a failed transfer, delay the next probe until the next heartbeat, because a retry may fail immediately.
   probeFrom(progress, asIndex(lastIndex + 1))
   progress.probe = { lastIndex, bytes: 0 }
 }
@@ -61,28 +61,28 @@ export function onSnapshotEnded(state: RaftState, to: NodeId, index: Index | nul
 /** A verified snapshot is on our disk: installs it, or ignores it if it is of no use. */
 export function onSnapshotReceived(state: RaftState, received: SnapshotReceived, effects: Effect[]): void {
   const { snapshot, senderTerm } = received
-  // What it holds may have been committed in a later term than ours; no earlier leader may contradict it.
+  // Adopt the sender's term: the snapshot may have been committed in it, and no earlier leader may contradict it.
   if (senderTerm > state.currentTerm) enterTerm(state, senderTerm, effects)
   if (snapshot.term > senderTerm || !isUseful(state, snapshot)) {
     effects.push({ kind: 'ignoreSnapshot', snapshot })
     return
   }
-  // The votes we asked for were for another log than the one we have from now on.
+  // Abandon any campaign: its vote requests described the log that the snapshot replaces.
   if (state.role.kind === 'preCandidate' || state.role.kind === 'candidate') awaitLeader(state)
   install(state, snapshot, effects)
 }
 
-/** A leader has all that is committed. Any other member gains from a snapshot beyond its commit index (B79, B89). */
+/** A leader never needs a snapshot. Other members need one only if it is beyond their commit index (B79, B89). */
 function isUseful({ role, hasState, commitIndex, log }: RaftState, { index }: SnapshotMeta): boolean {
   if (role.kind === 'leader') return false
-  // A member that has lost its state needs any snapshot from which its log goes on.
+  // A member that lost its state machine accepts any snapshot that reaches the start of its log.
   return hasState ? index > commitIndex : index >= log.start.index
 }
 
 /**
- * The snapshot stands for all entries up to its index. If our log holds the entry at that index, the entries after it
- * stay. Otherwise everything after our commit index may contradict the snapshot, so the whole log goes (B79). A read of
- * entries to apply that is under way is void, because the snapshot contains them (B80).
+ * Replaces all entries up to the snapshot's index. If our log has the entry at that index, later entries are kept.
+ * Otherwise our uncommitted entries may conflict with the snapshot, so the whole log is discarded (B79). A pending load
+ * of entries to apply is canceled, because the snapshot contains them (B80).
  */
 function install(state: RaftState, snapshot: SnapshotMeta, effects: Effect[]): void {
   const { log, role } = state

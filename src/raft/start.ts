@@ -1,4 +1,4 @@
-// How a member begins: as a follower of nobody, with what is on its disk (Figure 2, §5.2).
+// Creates a member's Raft state from its disk. It starts as a follower with no known leader (Figure 2, §5.2).
 import type { DiskId, Index, NodeId } from '../base/ids.ts'
 import { createDurability } from './durability.ts'
 import type { Configuration, HardState } from './entry.ts'
@@ -17,9 +17,9 @@ export interface RaftSetup {
   readonly stored: StoredLog & { readonly hardState: HardState }
   /** Index of the loaded checkpoint, which is in the log or at its start; 0 without one. */
   readonly applied: Index
-  /** The members there, from the checkpoint or else from the founding. */
+  /** The configuration at `applied`, from the checkpoint or else from the bootstrap record. */
   readonly configuration: Configuration
-  /** Our own disk, and the entry that made it a voter, as stored there. */
+  /** Our own disk, and the stored index of the entry that made it a voter. */
   readonly diskId: DiskId
   readonly voterSince: Index | null
   readonly hasState: boolean

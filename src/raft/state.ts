@@ -1,16 +1,13 @@
-// The state of one member: Figure 2's state, and what each role adds to it. It is a plain mutable record with one
-// owner. All behaviour is in the files beside this one, and `step` is the only way in.
+// The Raft state of one member: the state of Figure 2, plus what each role adds. It is a plain mutable object that only
+// `step` may change. The behavior is in the other files of this directory.
 import type { DiskId, Index, WriteNumber, NodeId, Term } from '../base/ids.ts'
 import type { LeaderClock } from './cluster-time.ts'
-import type { Durability } from './durability.ts'
 import type { Configuration } from './entry.ts'
 import type { Log } from './log.ts'
 import type { VoterProof } from './message.ts'
 import type { RaftOptions } from './options.ts'
 import type { Progress } from './progress.ts'
-import type { LeaderReads } from './reads.ts'
 import type { Rounds } from './rounds.ts'
-import type { Transfer } from './transfer.ts'
 
 export interface RaftState {
   readonly self: NodeId
@@ -20,71 +17,89 @@ export interface RaftState {
   /** `now` of the newest input. */
   now: number
 
-  // Figure 2, persistent state. `durability` knows how much of it is on disk already.
+  // Figure 2, persistent state. `durability` tracks how much of it is on disk.
   currentTerm: Term
   votedFor: NodeId | null
   readonly log: Log
   readonly durability: Durability
 
-  // Figure 2, volatile state. What only leaders have is in the role.
+  // Figure 2, volatile state. Leader-only state is in the role.
   commitIndex: Index
-  /** The last entry handed out by an `apply` effect: the paper's `lastApplied`. */
+  /** The last entry emitted in an `apply` effect: the paper's `lastApplied`. */
   appliedIndex: Index
   role: Role
 
-  /** Who leads or has led `currentTerm`, if we know. A role forgets its leader; a term never gets another (B41). */
+  /** The leader of `currentTerm`, if known. Kept after we stop following it, as a term has only one leader (B41). */
   leaderOfTerm: NodeId | null
-  /** Newest heartbeat round heard of in `currentTerm`: a replay of an older one proves nothing (B54). */
+  /** Newest heartbeat round seen in `currentTerm`. Replays of older rounds do not count as contact (B54). */
   lastHeartbeatRound: number
   /** Number of our newest request for pre-votes. */
   preVoteRound: number
 
-  // Entries that are being read back from disk (old-entries.ts).
+  // Entries that are being read back from disk (entry-loading.ts).
   nextLoad: number
-  /** The unanswered loads, and the index from which each reads. */
+  /** The pending loads, and the first index of each. */
   readonly loads: Map<number, Index>
   /** The load whose entries are to be applied; null if there is none. */
   applyLoad: number | null
 
-  // Who the members are (configuration.ts). `updateMembers` derives all but the first.
-  /** The members where the log starts, or at a later checkpoint. */
+  // Membership (configuration.ts). `updateMembers` derives the other fields from `startConfiguration` and the log.
+  /** The configuration at the start of the log, or at a later checkpoint. */
   startConfiguration: Configuration
-  /** The members where the log ends. We may be none of them: not yet, or no longer. */
+  /** The configuration at the end of the log. It excludes us before we are added and after we are removed. */
   configuration: Configuration
-  /** Their ids, and those of the ones that make majorities; ascending. */
+  /** IDs of all members, and of the voters among them, in ascending order. */
   members: readonly NodeId[]
   voters: readonly NodeId[]
 
-  // Which disk of each member is a voter (members.ts).
+  // Whether our disk may vote (voter-disks.ts).
   /** Our own disk. */
   readonly diskId: DiskId
-  /**
-   * The entry that made our disk a voter, as stored on that disk. 0: it founded the cluster; null: it knows of none.
-   */
+  /** Stored index of the entry that made our disk a voter. 0 for an initial member; null if not confirmed yet. */
   voterSince: Index | null
-  /** What `voterSince` will be once it is stored; null if that is not under way. */
+  /** The value of `voterSince` that is being written; null if no such write is in flight. */
   storingVoterSince: Index | null
   /** Goes with every message that we send; null while we are not a voter. Kept up to date by `updateMembers`. */
   voterProof: VoterProof | null
-  /** False: the records of our state are lost, so we neither apply nor campaign until a snapshot is installed. */
+  /** False if our state machine was lost. Then we neither apply nor campaign until a snapshot is installed. */
   hasState: boolean
+}
+
+/** Which writes are on disk (durability.ts). */
+export interface Durability {
+  lastWrite: WriteNumber
+  doneWrite: WriteNumber
+  /** The newest write that outgoing messages must wait for. */
+  awaitedWrite: WriteNumber
+  /** The log on disk equals the log in memory up to this index. */
+  durableIndex: Index
+  /** The last write of each range of entries above `durableIndex`, ascending in both fields. */
+  readonly unsynced: WrittenSpan[]
+  /** Writes in flight, oldest first. */
+  readonly underWay: { readonly writeNumber: WriteNumber; readonly since: number }[]
+}
+
+/** The entries from `firstIndex` up to the next span, or to the end of the log, were last written by `writeNumber`. */
+interface WrittenSpan {
+  readonly firstIndex: Index
+  readonly writeNumber: WriteNumber
 }
 
 export type Role = Follower | PreCandidate | Candidate | Leader
 
 export interface Follower {
   readonly kind: 'follower'
-  /** null: not known in this term, or known to be gone. */
+  /** Null if no leader is known in this term, or if it is known to be dead. */
   leader: NodeId | null
   /** When the newest heartbeat round of `leader` arrived. */
   leaderHeardAt: number
   /** When to ask for pre-votes. */
   electionDeadline: number
-  /** Until then pre-vote rounds follow each other quickly, because the leader is known to be gone. */
+  /** Until this time, pre-vote rounds are retried quickly, because the leader is known to be dead. */
   retryFastUntil: number
-  /** Up to here our log equals the leader's, durable or not. */
+  /** Our log matches the leader's up to this index, durable or not. */
   verifiedIndex: Index
-  /** How much of that we have acknowledged as durable. */
+  /** The highest index that we have acknowledged to the leader as durable. */
   acknowledgedIndex: Index
   /** Greatest commit index that the leader has told us; our log may not reach it yet. */
   leaderCommit: Index
@@ -111,7 +126,7 @@ export interface Leader {
   readonly kind: 'leader'
   /** Index of the no-op that began the term. */
   readonly termStart: Index
-  /** Of every other member. */
+  /** Replication progress of every other member. */
   readonly progress: Map<NodeId, Progress>
   readonly clock: LeaderClock
   readonly rounds: Rounds
@@ -122,4 +137,27 @@ export interface Leader {
   nextOfferAt: number
   /** Bytes of entries of this term that are not committed. */
   uncommittedBytes: number
+}
+
+export interface LeaderReads {
+  /** Reads that are not assigned to a heartbeat round yet. */
+  readonly waiting: ReadRequest[]
+  /** Reads waiting for a round that began after they arrived. At most one such round is unconfirmed. */
+  confirming: { readonly round: number; readonly index: Index; readonly requests: readonly ReadRequest[] } | null
+}
+
+interface ReadRequest {
+  /** The member that asked, possibly ourselves. */
+  readonly from: NodeId
+  readonly id: number
+}
+
+/** A leadership transfer in progress (transfer.ts). */
+export interface Transfer {
+  readonly to: NodeId
+  /** False if the leader started the transfer itself, because its disk is slow or it was removed. */
+  readonly isAsked: boolean
+  /** When the leader gives up. */
+  deadline: number
+  isTimeoutNowSent: boolean
 }

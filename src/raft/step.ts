@@ -1,7 +1,7 @@
-// The way into the core: one input in, effects out. Here are the rules common to all roles: first time, then the term
-// of a message against ours (§5.1), then the file that handles the input. `step` is synchronous and total: it drops a
-// message that makes no sense. It throws only when the protocol itself is contradicted (two leaders in a term, a
-// committed entry that differs), because going on would make it worse.
+// The entry point of the Raft core: one input in, effects out. It applies the rules common to all roles: advance time,
+// compare a message's term with ours (§5.1), then dispatch the input. `step` is synchronous and drops malformed
+// messages. It throws only on a safety violation (two leaders in a term, a conflicting committed entry), because
+// continuing would make that worse.
 import { unreachable } from '../base/assert.ts'
 import { asIndex, asTerm } from '../base/ids.ts'
 import { stepClock } from './cluster-time.ts'
@@ -40,7 +40,7 @@ import { onSnapshotEnded, onSnapshotReceived, trimLog } from './snapshot.ts'
 import type { RaftState } from './state.ts'
 import { onTimeoutNow, tickTransfer, transferLeadership } from './transfer.ts'
 
-/** Takes one input and returns what must be done, in order. Nobody else may change `state`. */
+/** Processes one input and returns the effects to perform, in order. No other code may change `state`. */
 export function step(state: RaftState, input: Input): readonly Effect[] {
   const effects: Effect[] = []
   const before = summarize(state)
@@ -48,8 +48,7 @@ export function step(state: RaftState, input: Input): readonly Effect[] {
   state.now = Math.max(state.now, input.now)
   // Contact is lost only as time passes, so further inputs of the same instant need no new check.
   if (hasTimePassed && state.role.kind === 'leader') {
-    // Check-quorum comes before any stamp of the same instant: a leader that lost its majority must not let time pass
-    // (DESIGN 4).
+    // Run check-quorum before advancing the clock: a leader without a quorum must not advance cluster time (DESIGN 4).
     checkQuorum(state, state.role, effects)
     if (state.role.kind === 'leader') stepClock(state.role.clock, state.now)
   }
@@ -114,7 +113,7 @@ function onTick(state: RaftState, effects: Effect[]): void {
   if (state.role.kind === 'leader') replicate(state, state.role, effects)
 }
 
-/** What may have waited for the write: our vote for ourselves, and entries that a leader commits or a follower acknowledges. */
+/** A completed write may count our own vote, let a leader commit entries, or let a follower acknowledge them. */
 function onPersisted(state: RaftState, { writeNumber }: Persisted, effects: Effect[]): void {
   writeCompleted(state, writeNumber)
   onVoteStored(state, effects)
@@ -123,14 +122,14 @@ function onPersisted(state: RaftState, { writeNumber }: Persisted, effects: Effe
 }
 
 function onEntriesLoaded(state: RaftState, input: EntriesLoaded, effects: Effect[]): void {
-  // An installed snapshot has voided this read.
+  // The load was canceled by a snapshot install.
   if (!state.loads.delete(input.load)) return
   if (input.load === state.applyLoad) entriesToApplyLoaded(state, input.entries, effects)
   else entriesToSendLoaded(state, input.load, input.entries, effects)
 }
 
 function onMessage(state: RaftState, { from, voter, message }: Received, effects: Effect[]): void {
-  // The sender may be a member by an entry that we lack, and the only one that can bring it to us (thesis §4.1).
+  // Accept unknown senders: one may have joined through an entry that we lack and only it can send (thesis §4.1).
   if (from === state.self || !isSound(message)) return
   const sender = { from, voter }
   if (message.term > state.currentTerm && entersTerm(state, sender, message)) enterTerm(state, message.term, effects)
@@ -138,23 +137,23 @@ function onMessage(state: RaftState, { from, voter, message }: Received, effects
   receive(state, sender, message, effects)
 }
 
-/** §5.1: whether a message of a later term takes us there. */
+/** §5.1: whether a message with a higher term makes us adopt that term. */
 function entersTerm(state: RaftState, { voter }: Sender, message: Message): boolean {
   switch (message.kind) {
     case 'preVote':
       return false
     case 'preVoteResponse':
-      // A grant carries the term that we asked about, a refusal one that has begun (B47).
+      // A granted pre-vote echoes our proposed term; only a rejection carries a term that has begun (B47).
       return !message.granted
     case 'requestVote':
-      // A member that hears a leader does not let a rejoining or half-connected one depose it (thesis §4.2.3).
+      // A member that hears from a leader does not let a rejoining or partly connected node depose it (thesis §4.2.3).
       return (message.transfer || !hearsLeader(state)) && voter !== null
     default:
       return true
   }
 }
 
-/** Requests of a past term are answered, so that their sender learns the current one (§5.1, B43). Everything else is void. */
+/** Rejects requests from an old term, so that the sender learns the current one (§5.1, B43). Drops other messages. */
 function onOldTerm(state: RaftState, { from }: Sender, message: Message, effects: Effect[]): void {
   const { currentTerm: term } = state
   switch (message.kind) {
@@ -183,7 +182,7 @@ function onOldTerm(state: RaftState, { from }: Sender, message: Message, effects
   }
 }
 
-/** A message of the current term, or of a later one that it did not take us to. */
+/** Dispatches a message of the current term, or of a higher term that we did not adopt. */
 function receive(state: RaftState, sender: Sender, message: Message, effects: Effect[]): void {
   const { from } = sender
   switch (message.kind) {
@@ -192,7 +191,7 @@ function receive(state: RaftState, sender: Sender, message: Message, effects: Ef
     case 'preVoteResponse':
       return onPreVoteResponse(state, sender, message, effects)
     case 'requestVote':
-      // Of a later term: we hear a leader, or the sender is not a voter. We do not answer.
+      // Ignore a request whose higher term we did not adopt: we hear from a leader, or the sender is not a voter.
       return message.term === state.currentTerm ? onRequestVote(state, sender, message, effects) : undefined
     case 'requestVoteResponse':
       return onRequestVoteResponse(state, sender, message, effects)
@@ -213,7 +212,7 @@ function receive(state: RaftState, sender: Sender, message: Message, effects: Ef
   }
 }
 
-/** Whether a message can be true at all: its entries are consecutive, and terms and times do not decrease. */
+/** Whether a message is well formed: its entries are consecutive, and their terms and times do not decrease. */
 function isSound(message: Message): boolean {
   if (message.kind !== 'appendEntries') return true
   let index = message.prevLogIndex

@@ -1,7 +1,7 @@
-// Leadership transfer (thesis §3.10). The leader refuses new proposals until the target has every entry, has been told
-// to campaign and has taken over, or until time is up. A leader whose own disk is slow (DESIGN 3) *offers* leadership
-// in the same way, but only briefly, and only if a majority has better disks: all of them may be slow, and somebody
-// must lead (B62, H35). A leader that has removed itself hands over once that is committed (thesis §4.2.2).
+// Leadership transfer (thesis §3.10). The leader rejects new proposals until the target has caught up, received
+// TimeoutNow and taken over, or until the transfer times out. A leader with a slow disk (DESIGN 3) *offers* leadership
+// in the same way, but only briefly, and only if a majority has faster disks: if all disks are slow, the cluster still
+// needs a leader (B62, H35). A leader that removes itself transfers once the removal is committed (thesis §4.2.2).
 import type { Index, NodeId } from '../base/ids.ts'
 import { isEligible } from './configuration.ts'
 import { send, writeUnderWayMs } from './durability.ts'
@@ -11,18 +11,8 @@ import type { TimeoutNow } from './message.ts'
 import { stepDown } from './roles.ts'
 import type { Leader, RaftState } from './state.ts'
 
-/** A leader whose own write has been under way this long offers leadership, and again after the same time. */
+/** A leader offers leadership when its write has been in flight this long, and repeats the offer at this interval. */
 export const offerAfterMs = 3000
-
-export interface Transfer {
-  readonly to: NodeId
-  /** False: nobody asked, we offer leadership because our disk is slow, or because we are removed. */
-  readonly isAsked: boolean
-  /** When the leader gives up. */
-  deadline: number
-  /** `timeoutNow` has been sent. */
-  isTimeoutNowSent: boolean
-}
 
 /** Begins a transfer to `to`, or to the member with the longest durable log. */
 export function transferLeadership(state: RaftState, to: NodeId | null, effects: Effect[]): void {
@@ -37,7 +27,7 @@ export function transferLeadership(state: RaftState, to: NodeId | null, effects:
   } else if (role.transfer !== null && role.transfer.isAsked && role.transfer.to !== target) {
     effects.push({ kind: 'refuseTransfer', reason: 'alreadyTransferring' })
   } else if (target === state.self) {
-    // We lead already.
+    // The target is already the leader, so report success.
     effects.push({ kind: 'roleChanged', role: 'leader', term: state.currentTerm, leader: state.self })
   } else if (role.transfer === null || !role.transfer.isAsked) {
     const deadline = state.now + state.options.electionTimeoutMaxMs
@@ -46,7 +36,7 @@ export function transferLeadership(state: RaftState, to: NodeId | null, effects:
   }
 }
 
-/** Must be called when an acknowledgement arrives: the target may have everything now. */
+/** Sends TimeoutNow once the transfer's target has the whole log. Call it on every acknowledgment. */
 export function tellWhenUpToDate(state: RaftState, leader: Leader, effects: Effect[]): void {
   const { transfer } = leader
   const { lastIndex } = state.log
@@ -57,7 +47,7 @@ export function tellWhenUpToDate(state: RaftState, leader: Leader, effects: Effe
   send(state, effects, transfer.to, { kind: 'timeoutNow', term: state.currentTerm, lastLogIndex: lastIndex })
 }
 
-/** The transfer timer of a leader: gives up a transfer that was not taken, offers leadership while its disk hangs. */
+/** Aborts a transfer that has timed out, and offers leadership while the leader's disk is slow. */
 export function tickTransfer(state: RaftState, leader: Leader, effects: Effect[]): void {
   if (!isEligible(state)) return resign(state, leader, effects)
   const { transfer } = leader
@@ -71,7 +61,7 @@ export function tickTransfer(state: RaftState, leader: Leader, effects: Effect[]
   if (leader.transfer === null && isSlow && state.now >= leader.nextOfferAt) offer(state, leader, effects)
 }
 
-/** Our removal is committed: we lead until a successor was told to campaign, or until none could be (B95). */
+/** After our removal is committed, steps down once a successor was sent TimeoutNow, or none could be (B95). */
 function resign(state: RaftState, leader: Leader, effects: Effect[]): void {
   const to = mostUpToDate(state, leader)
   if (leader.transfer === null && to !== null) {
@@ -84,9 +74,9 @@ function resign(state: RaftState, leader: Leader, effects: Effect[]): void {
 }
 
 /**
- * Offers leadership to the best follower, if entries are committed without our disk: then enough members have better
- * disks to elect it. Proposals wait as in any transfer, because entries that only the others receive meanwhile would
- * cost the target their votes. They do not wait long, because the target may be slow by now.
+ * Offers leadership to the most up-to-date follower if entries are being committed without our disk, which shows that a
+ * majority has faster disks. Proposals are paused as in any transfer, because entries that reached only other members
+ * would cost the target their votes. The pause is short, because the target may have become slow too.
  */
 function offer(state: RaftState, leader: Leader, effects: Effect[]): void {
   const to = mostUpToDate(state, leader)
@@ -97,8 +87,8 @@ function offer(state: RaftState, leader: Leader, effects: Effect[]): void {
 }
 
 /**
- * The leader tells us to campaign at once, without pre-votes. We refuse if our log lacks entries or our disk is slow,
- * because we would lose or lead badly (B56).
+ * Campaigns immediately, without a pre-vote, at the leader's request. Ignored if our log lacks entries or our disk is
+ * slow, because we would lose the election or lead badly (B56).
  */
 export function onTimeoutNow(state: RaftState, from: NodeId, message: TimeoutNow, effects: Effect[]): void {
   const { role } = state

@@ -1,4 +1,4 @@
-// Cluster time (DESIGN 4): it never runs backwards and never faster than real time, and it runs slow when in doubt.
+// Tests cluster time (DESIGN 4): it never runs backward or faster than real time, and errs on the slow side.
 import { fc } from '../support/fast-check.ts'
 import t from 'tap'
 import { asClusterTime } from '../../src/base/ids.ts'

@@ -1,4 +1,4 @@
-// What is committed, and what is handed out to be applied (§5.3, §5.4.2).
+// Tests when entries are committed and emitted to the state machine (§5.3, §5.4.2).
 import { fc } from '../support/fast-check.ts'
 import t from 'tap'
 import { asIndex } from '../../src/base/ids.ts'
@@ -143,7 +143,7 @@ t.test('the window of bodies drops entries once they are applied and durable', a
 })
 
 t.test(
-  'a member that has lost its state keeps no more bodies in memory than others: it can read them from disk',
+  'a member that lost its state machine still bounds its in-memory log, because it can reread entries from disk',
   async (t) => {
     const core = startCore({ term: 1, start: [2, 1], hasState: false, options: { windowBytesMax: 200 } })
     becomeFollowerOf(core, 'n2', 1)
@@ -158,7 +158,7 @@ t.test(
   },
 )
 
-t.test('entries that nobody waits for any more are dropped when they arrive from disk', async (t) => {
+t.test('the result of a load that is no longer pending is ignored', async (t) => {
   const core = startCore({ term: 1, log: [1] })
   t.same(give(core, { kind: 'entriesLoaded', load: 1, entries: entriesFrom(1, [1]) }), [])
   becomeLeader(core)
@@ -176,7 +176,7 @@ t.test('thesis §10.2.1 B11 a single member commits an entry when its own disk h
   t.same(lines(persistAll(core)), ['applies 2/1:x'])
 })
 
-t.test("a leader knows whether its own disk is all that an entry's commit still waits for", async (t) => {
+t.test("commitsByOwnDisk reports whether a commit waits only for the leader's own disk", async (t) => {
   const core = startCore()
   becomeLeader(core)
   propose(core, 'x')

@@ -1,6 +1,5 @@
-// L3 of the design: whichever links are cut, in either direction, if they leave a majority in which every pair can talk
-// both ways, one stable leader emerges and commits. Here the cuts are drawn at random; the scripts `cloudflare-2020`,
-// `full-omission` and `star` show single cases and the limit.
+// Tests liveness property L3 under random one-way partitions: if some majority stays fully connected, one stable leader
+// emerges and commits. The scripts `cloudflare-2020`, `full-omission` and `star` show specific cases and the limit.
 import { fc } from '../support/fast-check.ts'
 import t from 'tap'
 import { assert } from '../../src/base/assert.ts'
@@ -15,7 +14,7 @@ const count = Number(process.env['SCHEDULES'] ?? 40)
 // A long run exceeds tap's time limit for a test.
 if (process.env['SCHEDULES'] !== undefined) t.setTimeout(0)
 
-/** In the worst case every election timer runs out in turn, and a leader that nobody answers needs a second to notice. */
+/** In the worst case every election timer expires in turn, and an isolated leader needs a second to step down. */
 const settleMs = 8000
 
 function proposeToLeader(world: World): void {

@@ -1,4 +1,4 @@
-// Which entries are durable when a write completes, and which messages must wait for it (DESIGN 3).
+// Tests which entries are durable when a write completes, and which messages must wait for it (DESIGN 3).
 import { fc } from '../support/fast-check.ts'
 import t from 'tap'
 import { asClusterTime, asDiskId, asIndex, asNodeId, asTerm, asWriteNumber } from '../../src/base/ids.ts'
@@ -97,49 +97,52 @@ t.test('thesis §10.2.1 a leader sends entries without waiting for its own disk'
   t.notOk(sent(tickAfter(core, 75)).some((line) => line.includes('after write')))
 })
 
-t.test('DESIGN 3 the durable prefix is exactly what no write under way will still change (model)', async (t) => {
-  const round = fc.record({ at: fc.nat(), length: fc.integer({ min: 1, max: 4 }), done: fc.nat(3) })
-  fc.assert(
-    fc.property(fc.array(round, { maxLength: 25 }), (rounds) => {
-      const core = startCore({ members: 3 })
-      const queue: Persist[] = []
-      const disk: Entry[] = []
-      let memory: Entry[] = []
-      for (const [position, { at, length, done }] of rounds.entries()) {
-        // Each leader replaces the log from some index on. Terms rise, so the new entries always differ from the old.
-        const term = position + 1
-        const keep = at % (memory.length + 1)
-        const after = [keep, memory[keep - 1]?.term ?? 0] as const
-        const entries = entriesFrom(
-          keep + 1,
-          Array.from({ length }, () => term),
-        )
-        const effects = receive(core, position % 2 === 0 ? 'n2' : 'n3', append({ term, after, entries }))
-        memory = [...memory.slice(0, keep), ...entries]
-        for (const effect of effects) if (effect.kind === 'persist') queue.push(effect)
-        const completed = queue.splice(0, done)
-        for (const write of completed) {
-          if (write.truncateFrom !== null) disk.length = write.truncateFrom - 1
-          disk.push(...write.entries)
+t.test(
+  'DESIGN 3 the durable prefix is exactly the part of the log that no pending write will change (model)',
+  async (t) => {
+    const round = fc.record({ at: fc.nat(), length: fc.integer({ min: 1, max: 4 }), done: fc.nat(3) })
+    fc.assert(
+      fc.property(fc.array(round, { maxLength: 25 }), (rounds) => {
+        const core = startCore({ members: 3 })
+        const queue: Persist[] = []
+        const disk: Entry[] = []
+        let memory: Entry[] = []
+        for (const [position, { at, length, done }] of rounds.entries()) {
+          // Each leader replaces the log from some index on. Terms rise, so the new entries always differ from the old.
+          const term = position + 1
+          const keep = at % (memory.length + 1)
+          const after = [keep, memory[keep - 1]?.term ?? 0] as const
+          const entries = entriesFrom(
+            keep + 1,
+            Array.from({ length }, () => term),
+          )
+          const effects = receive(core, position % 2 === 0 ? 'n2' : 'n3', append({ term, after, entries }))
+          memory = [...memory.slice(0, keep), ...entries]
+          for (const effect of effects) if (effect.kind === 'persist') queue.push(effect)
+          const completed = queue.splice(0, done)
+          for (const write of completed) {
+            if (write.truncateFrom !== null) disk.length = write.truncateFrom - 1
+            disk.push(...write.entries)
+          }
+          const last = completed.at(-1)
+          if (last !== undefined) give(core, persisted(last.writeNumber))
+          // An entry is durable if it is the same on disk and in memory, and no queued write will touch it.
+          const touched = Math.min(
+            ...queue.flatMap((write) => write.entries.map(({ index }) => index as number)),
+            Infinity,
+          )
+          const expected = Math.min(disk.length, memory.length, touched - 1)
+          const { durableIndex } = core.state.durability
+          if (durableIndex !== expected) throw new Error(`durable up to ${durableIndex}, not ${expected}`)
         }
-        const last = completed.at(-1)
-        if (last !== undefined) give(core, persisted(last.writeNumber))
-        // Durable are the entries on disk that equal those in memory and that no queued write will touch.
-        const touched = Math.min(
-          ...queue.flatMap((write) => write.entries.map(({ index }) => index as number)),
-          Infinity,
-        )
-        const expected = Math.min(disk.length, memory.length, touched - 1)
-        const { durableIndex } = core.state.durability
-        if (durableIndex !== expected) throw new Error(`durable up to ${durableIndex}, not ${expected}`)
-      }
-    }),
-    { numRuns: 500 },
-  )
-  t.pass()
-})
+      }),
+      { numRuns: 500 },
+    )
+    t.pass()
+  },
+)
 
-t.test('DESIGN 3 the core knows how long its oldest write has been under way', async (t) => {
+t.test('DESIGN 3 the core tracks the age of its oldest write in flight', async (t) => {
   const core = startCore()
   becomeFollowerOf(core, 'n2', 1)
   t.equal(writeUnderWayMs(core.state), 0)
@@ -165,7 +168,7 @@ t.test(
   },
 )
 
-/** A follower whose disk was replaced by entry 1 and named again by entry 2. It has stored both, and is no voter. */
+/** A follower whose disk was replaced by entry 1 and reinstated by entry 2. It has stored both and is not a voter. */
 function namedAgain({ commit }: { commit: number }): Core {
   const core = startCore()
   becomeFollowerOf(core, 'n2', 2)
@@ -178,18 +181,24 @@ function namedAgain({ commit }: { commit: number }): Core {
   return core
 }
 
-t.test('H28 a disk that is a voter by a snapshot says so only when the snapshot is on it', async (t) => {
-  const core = namedAgain({ commit: 1 })
-  receiveSnapshot(core, [2, 2])
-  t.match(receive(core, 'n2', append({ term: 2, round: 3, after: [2, 2] })), [
-    { voter: { since: 2 }, after: core.state.durability.lastWrite },
-  ])
-})
+t.test(
+  'H28 a disk that becomes a voter through a snapshot sends its voter proof only once the snapshot is durable',
+  async (t) => {
+    const core = namedAgain({ commit: 1 })
+    receiveSnapshot(core, [2, 2])
+    t.match(receive(core, 'n2', append({ term: 2, round: 3, after: [2, 2] })), [
+      { voter: { since: 2 }, after: core.state.durability.lastWrite },
+    ])
+  },
+)
 
-t.test('H28 a disk that is a voter by a trim says so only when the trim is on it', async (t) => {
-  const core = namedAgain({ commit: 2 })
-  give(core, { kind: 'trimLog', upTo: asIndex(2) })
-  t.match(receive(core, 'n2', append({ term: 2, round: 3, after: [2, 2] })), [
-    { voter: { since: 2 }, after: core.state.durability.lastWrite },
-  ])
-})
+t.test(
+  'H28 a disk that becomes a voter through a trim sends its voter proof only once the trim is durable',
+  async (t) => {
+    const core = namedAgain({ commit: 2 })
+    give(core, { kind: 'trimLog', upTo: asIndex(2) })
+    t.match(receive(core, 'n2', append({ term: 2, round: 3, after: [2, 2] })), [
+      { voter: { since: 2 }, after: core.state.durability.lastWrite },
+    ])
+  },
+)

@@ -1,5 +1,5 @@
-// What keeps a leader in place while a majority hears it, and replaces it when none does: pre-vote, stickiness and
-// check-quorum (thesis §9.6, §4.2.3, §6.2), slow disks, and leaders that are known to be gone (DESIGN 3).
+// Tests that a leader stays while a majority hears from it, and is replaced otherwise: pre-vote, stickiness and
+// check-quorum (thesis §9.6, §4.2.3, §6.2), slow disks, and leaders known to be dead (DESIGN 3).
 import t from 'tap'
 import { asNodeId } from '../../src/base/ids.ts'
 import {
@@ -70,7 +70,7 @@ t.test(
   },
 )
 
-t.test('thesis §9.6 B45 a candidate counts only answers to its newest pre-vote round', async (t) => {
+t.test('thesis §9.6 B45 a candidate counts only responses to its newest pre-vote round', async (t) => {
   const core = startCore({ members: 5 })
   becomePreCandidate(core)
   receive(core, 'n2', preVoteResponse({ term: 1, preVoteRound: 1, granted: true }))
@@ -92,7 +92,7 @@ t.test('thesis §9.6 B45 a pre-vote for any term but the next does not count', a
   t.match(core.state, { currentTerm: 4, role: { kind: 'preCandidate' } })
 })
 
-t.test("thesis §9.6 B47 a member whose pre-vote is refused learns the refuser's later term", async (t) => {
+t.test('thesis §9.6 B47 a member learns a higher term from a rejected pre-vote', async (t) => {
   const core = startCore({ term: 1 })
   becomePreCandidate(core)
   t.same(lines(receive(core, 'n2', preVoteResponse({ term: 5, preVoteRound: 1, granted: false }))), [
@@ -107,7 +107,7 @@ t.test("thesis §9.6 B47 a member whose pre-vote is refused learns the refuser's
 })
 
 t.test(
-  'thesis §4.2.3 a member that hears a leader does not even answer a vote request of a later term (DisruptiveFollower)',
+  'thesis §4.2.3 a member that hears from a leader ignores a vote request of a later term (DisruptiveFollower)',
   async (t) => {
     const core = startCore()
     becomeFollowerOf(core, 'n2', 1)
@@ -128,7 +128,7 @@ t.test(
 )
 
 t.test(
-  'thesis §6.2 a leader that no majority answers for a whole timeout steps down (LeaderStepdownWhenQuorumLost)',
+  'thesis §6.2 a leader without responses from a majority for a whole timeout steps down (LeaderStepdownWhenQuorumLost)',
   async (t) => {
     const core = startCore({ members: 5 })
     becomeLeader(core)
@@ -145,17 +145,20 @@ t.test(
   },
 )
 
-t.test('thesis §6.2 a leader that a majority answers stays in office (LeaderStepdownWhenQuorumActive)', async (t) => {
-  const core = startCore()
-  becomeLeader(core)
-  for (let round = 1; round <= 60; round++) {
-    receive(core, 'n3', accepted({ term: 1, match: 1, round }))
-    tickAfter(core, 75)
-  }
-  t.equal(core.state.role.kind, 'leader')
-})
+t.test(
+  'thesis §6.2 a leader with responses from a majority keeps its leadership (LeaderStepdownWhenQuorumActive)',
+  async (t) => {
+    const core = startCore()
+    becomeLeader(core)
+    for (let round = 1; round <= 60; round++) {
+      receive(core, 'n3', accepted({ term: 1, match: 1, round }))
+      tickAfter(core, 75)
+    }
+    t.equal(core.state.role.kind, 'leader')
+  },
+)
 
-t.test('thesis §6.2 an answer proves contact at the moment its round began, however late it arrives', async (t) => {
+t.test('thesis §6.2 a response counts as contact at the start of its round, however late it arrives', async (t) => {
   const core = startCore()
   becomeLeader(core)
   for (let round = 2; round <= 13; round++) tickAfter(core, 75)
@@ -165,18 +168,21 @@ t.test('thesis §6.2 an answer proves contact at the moment its round began, how
   t.same(lines(give(core, { kind: 'tick' })), ['has no leader in term 1'])
 })
 
-t.test('thesis §6.2 B54 duplicate answers, and answers to rounds that never began, prove nothing', async (t) => {
-  const core = startCore()
-  becomeLeader(core)
-  for (let time = 0; time <= 1000; time += 50) {
-    receive(core, 'n2', accepted({ term: 1, match: 1, round: 1 }))
-    receive(core, 'n3', accepted({ term: 1, match: 1, round: 999 }))
-    tickAfter(core, 50)
-  }
-  t.match(core.state.role, { kind: 'follower', leader: null })
-})
+t.test(
+  'thesis §6.2 B54 duplicate responses, and responses to rounds that never began, do not count as contact',
+  async (t) => {
+    const core = startCore()
+    becomeLeader(core)
+    for (let time = 0; time <= 1000; time += 50) {
+      receive(core, 'n2', accepted({ term: 1, match: 1, round: 1 }))
+      receive(core, 'n3', accepted({ term: 1, match: 1, round: 999 }))
+      tickAfter(core, 50)
+    }
+    t.match(core.state.role, { kind: 'follower', leader: null })
+  },
+)
 
-t.test('DESIGN 3 a node whose write has been under way for a second does not campaign', async (t) => {
+t.test('DESIGN 3 a node with a write in flight for a second does not campaign', async (t) => {
   const core = startCore()
   becomeFollowerOf(core, 'n2', 1)
   receive(core, 'n2', append({ term: 1, round: 2, entries: entriesFrom(1, [1]) }))
@@ -224,7 +230,7 @@ t.test('DESIGN 3 a new heartbeat of the term restores the leader, an old one doe
 })
 
 t.test(
-  'DESIGN 3 even a hurried campaign waits a whole timeout for answers, counted from when its requests leave',
+  "DESIGN 3 a campaign after a leader's death still waits a whole timeout, counted from when its requests are sent",
   async (t) => {
     for (const ownDiskMs of [0, 600]) {
       const core = startCore({ members: 5 })
@@ -262,7 +268,7 @@ t.test(
 )
 
 t.test(
-  '§5.1 B06 a leader or candidate that steps down within its term keeps its vote, and nobody else gets one',
+  '§5.1 B06 a leader or candidate that steps down within its term keeps its vote and grants no other',
   async (t) => {
     const core = startCore()
     becomeLeader(core)

@@ -1,5 +1,5 @@
-// Pre-votes, campaigns and votes, from the side of the candidate and of the voter (§5.2, §5.4.1). A B in a title is a
-// bug that others shipped (see the catalogue); a name in brackets is the test of etcd's raft that covers the same case.
+// Tests pre-votes, campaigns and votes, for candidates and voters (§5.2, §5.4.1). A B number in a title refers to a bug
+// of another implementation (see the catalog); a name in parentheses is the matching test in etcd's raft.
 import { fc } from '../support/fast-check.ts'
 import t from 'tap'
 import { asNodeId } from '../../src/base/ids.ts'
@@ -153,7 +153,7 @@ t.test('§5.2 B21 a vote that arrives twice counts once', async (t) => {
   t.equal(core.state.role.kind, 'leader')
 })
 
-t.test('§5.2 a refusal does not count as a vote', async (t) => {
+t.test('§5.2 a rejection does not count as a vote', async (t) => {
   const core = startCore()
   becomeCandidate(core)
   persistAll(core)
@@ -203,7 +203,7 @@ t.test(
   },
 )
 
-t.test('§5.2 a vote is on disk before it is sent, and so is the term that a refusal tells', async (t) => {
+t.test('§5.2 a vote response is sent only after its vote and term are on disk', async (t) => {
   const core = startCore({ log: [1], term: 1 })
   t.same(lines(receive(core, 'n2', requestVote({ term: 3, last: [1, 1] }))), [
     'asks for write 1: term 3 vote none',
@@ -243,7 +243,7 @@ t.test('§5.2 B08 leaders and candidates refuse every vote request of their own 
   }
 })
 
-t.test('§5.2 a member that knows the leader of its term votes for nobody else in that term', async (t) => {
+t.test('§5.2 a member that knows the leader of its term grants no vote in that term', async (t) => {
   const core = startCore()
   becomeFollowerOf(core, 'n2', 1)
   t.match(sent(receive(core, 'n3', requestVote({ term: 1, last: [9, 1] })))[0], 'refused')

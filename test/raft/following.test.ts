@@ -1,4 +1,4 @@
-// AppendEntries from the follower's side (§5.3): which entries it keeps, what it commits, and when it answers what.
+// Tests the follower's side of AppendEntries (§5.3): which entries it keeps and commits, and when it responds.
 import t from 'tap'
 import {
   append,
@@ -88,7 +88,7 @@ t.test(
   },
 )
 
-t.test('§5.3 B27 an append from before the commit index is answered and changes nothing', async (t) => {
+t.test('§5.3 B27 an append from before the commit index is acknowledged and changes nothing', async (t) => {
   const core = settledFollower()
   receive(core, 'n2', append({ term: 1, round: 2, after: [3, 1], commit: 3 }))
   t.same(
@@ -146,7 +146,7 @@ t.test('§5.1 B01 a follower acknowledges only what is on its disk, once per com
 })
 
 t.test(
-  'H35 a follower answers a new round at once with what is on disk by then, even if the append carries entries',
+  'H35 a follower responds to a new round at once with its durable index, even if the append carries entries',
   async (t) => {
     const core = settledFollower()
     const entries = entriesFrom(4, [1])

@@ -1,5 +1,5 @@
-// Tests of the invariants themselves: each is violated once, by hand, and must be noticed. A check that cannot fail
-// would make every test of the core worthless.
+// Tests the invariant checks themselves: each invariant is violated once and must be detected, because the other tests
+// of the core rely on these checks.
 import t from 'tap'
 import { AssertionFailure } from '../../src/base/assert.ts'
 import { asClusterTime, asDiskId, asIndex, asWriteNumber, asNodeId, asTerm } from '../../src/base/ids.ts'
@@ -74,7 +74,7 @@ const breaches: [string, () => RaftState, (state: RaftState) => void][] = [
   ['only entries of the log are committed', follower, (state) => (state.commitIndex = asIndex(9))],
   ['only entries of the log are durable', follower, (state) => (state.durability.durableIndex = asIndex(9))],
   ['no entry is of a term that has not begun', follower, (state) => (state.currentTerm = asTerm(1))],
-  ['what is not durable is in memory', follower, (state) => state.log.window.splice(0, 3)],
+  ['entries that are not durable are in memory', follower, (state) => state.log.window.splice(0, 3)],
   ['the bytes of the window are counted', follower, (state) => state.log.windowBytes++],
   ['entries have no holes', follower, (state) => state.log.window.splice(1, 0, ...entriesFrom(9, [2]))],
   ['terms do not decrease along the log', follower, (state) => state.log.window.splice(0, 1, ...entriesFrom(3, [9]))],
@@ -97,7 +97,7 @@ const breaches: [string, () => RaftState, (state: RaftState) => void][] = [
     (state) => (state.log.spans[1] = { term: asTerm(2), firstIndex: asIndex(4) }),
   ],
   [
-    'durable is what no write under way has yet to bring',
+    'durableIndex ends before the first unsynced span',
     follower,
     (state) => (state.durability.durableIndex = asIndex(3)),
   ],
@@ -113,7 +113,11 @@ const breaches: [string, () => RaftState, (state: RaftState) => void][] = [
     (state) => Object.assign(state.role, { acknowledgedIndex: 5 }),
   ],
   ['what is verified is in the log', follower, (state) => Object.assign(state.role, { verifiedIndex: 9 })],
-  ['whoever is followed leads the term', follower, (state) => Object.assign(state.role, { leader: asNodeId('n3') })],
+  [
+    'the followed leader is the leader of the term',
+    follower,
+    (state) => Object.assign(state.role, { leader: asNodeId('n3') }),
+  ],
   ['a candidate has voted for itself', candidate, (state) => (state.votedFor = null)],
   ['a leader has voted for itself', leader, (state) => (state.votedFor = asNodeId('n2'))],
   ['the no-op of the term is in the log', leader, (state) => Object.assign(state.role, { termStart: 99 })],
@@ -125,26 +129,30 @@ const breaches: [string, () => RaftState, (state: RaftState) => void][] = [
     leader,
     (state) => Object.assign(leading(state).progress, { matchIndex: 50, nextIndex: 51 }),
   ],
-  ['next lies at most behind the log', leader, (state) => (leading(state).progress.nextIndex = asIndex(50))],
+  ['nextIndex is at most lastIndex + 1', leader, (state) => (leading(state).progress.nextIndex = asIndex(50))],
   ['bytes in flight are counted', leader, (state) => leading(state).progress.inflightBytes++],
   [
-    'only a probe waits for its answer',
+    'only probe mode has a pending probe',
     leader,
     (state) => (leading(state).progress.probe = { lastIndex: asIndex(2), bytes: 1 }),
   ],
   ['a probe has no pipeline', leader, (state) => (leading(state).progress.mode = 'probe')],
   [
-    'who waits for a snapshot is sent no entries',
+    'a member awaiting a snapshot has no pending load',
     leader,
     (state) => Object.assign(leading(state).progress, { mode: 'snapshot', load: 1, inflight: [], inflightBytes: 0 }),
   ],
-  ['what counts was acknowledged', leader, (state) => (leading(state).progress.voterMatchIndex = asIndex(3))],
+  [
+    'voterMatchIndex never exceeds matchIndex',
+    leader,
+    (state) => (leading(state).progress.voterMatchIndex = asIndex(3)),
+  ],
   ['a member knows whether it is a voter', follower, (state) => (state.voterProof = null)],
   ['one member changes at a time', replacing, (state) => state.log.changes.push(replacement(6))],
   ['changes of members are entries of the log, in order', replacing, (state) => state.log.changes.push(replacement(5))],
   ['changes of members are entries of the log, in order', leader, (state) => state.log.changes.push(replacement(9))],
   [
-    'terms do not decrease behind the start',
+    'terms do not decrease after the start',
     follower,
     (state) => (state.log.start = { index: asIndex(0), term: asTerm(2) }),
   ],
@@ -186,9 +194,9 @@ const badTransitions: [string, Partial<Summary>, Partial<Summary>][] = [
     { commitIndex: asIndex(8) },
     { lastIndex: asIndex(7), commitIndex: asIndex(8) },
   ],
-  ['what was trimmed does not come back', {}, { startIndex: asIndex(1) }],
-  ['only what is applied is trimmed', {}, { startIndex: asIndex(5) }],
-  ['only who counts, and can lead, asks for votes', {}, { mayCampaign: false }],
+  ['the start of the log never decreases', {}, { startIndex: asIndex(1) }],
+  ['only applied entries are trimmed', {}, { startIndex: asIndex(5) }],
+  ['only a voter with a state machine campaigns or leads', {}, { mayCampaign: false }],
   ['a vote is given once in a term', {}, { votedFor: asNodeId('n2') }],
   ['a vote is given once in a term', {}, { votedFor: null }],
   ['one leader in a term', led, { leaderOfTerm: asNodeId('n2') }],

@@ -1,4 +1,4 @@
-// The log as the core sees it (§5.3): spans of terms, a window of bodies, and the search for the point where two logs agree.
+// Tests the in-memory log (§5.3): term spans, the window of entries, and the search for the match point of two logs.
 import { fc } from '../support/fast-check.ts'
 import t from 'tap'
 import { asClusterTime, asDiskId, asIndex, asNodeId, asTerm } from '../../src/base/ids.ts'
@@ -250,7 +250,7 @@ t.test('§5.3 B33 a leader finds where two logs agree in at most as many steps a
 })
 
 t.test(
-  '§5.3 the window is shrunk only when it is a quarter over its limit, and never drops what is still needed',
+  '§5.3 the window shrinks only when it is a quarter over its limit, and never drops entries that are still needed',
   async (t) => {
     const log = logOf([])
     append(

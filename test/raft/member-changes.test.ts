@@ -30,7 +30,7 @@ function change(core: Core, kind: MemberChange['kind'], member: string, disk = `
 
 const refusal = (reason: string): string[] => [`changes no member: ${reason}`]
 
-/** The leader's own disk and these members have the whole log, and the members answer the newest round. */
+/** The leader's disk and these members store the whole log, and the members acknowledge the newest round. */
 function storedBy(core: Core, ...members: readonly string[]): string[] {
   persistAll(core)
   const { role, currentTerm: term, log } = core.state
@@ -45,7 +45,7 @@ function leader(members = 3): Core {
   return core
 }
 
-/** n4 is a learner by entry 2, which is committed. */
+/** A leader whose committed entry 2 added n4 as a learner. */
 function withLearner(): Core {
   const core = leader()
   change(core, 'add', 'n4')
@@ -60,7 +60,7 @@ function membersOf(voters: readonly string[], learners: readonly string[] = []):
   }))
 }
 
-/** A follower of n2 whose first entry, not committed, leads to these members. */
+/** A follower of n2 whose first entry is an uncommitted change to this configuration. */
 function follower(kind: MemberChange['kind'], member: string, configuration: Configuration): Core {
   const core = startCore()
   const note = { kind: 'membersChanged', change: kind, member: asNodeId(member), configuration } as const
@@ -99,7 +99,7 @@ t.test('B94 there is one change at a time, be it of a member or of a disk', asyn
   t.same(change(core, 'remove', 'n3'), refusal('underWay'))
 })
 
-t.test('a change that makes no sense is refused', async (t) => {
+t.test('an invalid membership change is rejected', async (t) => {
   t.same(change(leader(), 'add', 'n2'), refusal('alreadyMember'))
   t.same(change(leader(), 'remove', 'n9'), refusal('unknownMember'))
   t.same(change(leader(), 'remove', 'n2', 'n2.0'), refusal('unknownMember'), 'an earlier member of that name')
@@ -119,7 +119,7 @@ t.test('B96 a learner is promoted once, and not before its disk may vote', async
   t.same(change(core, 'promote', 'n4'), refusal('alreadyMember'))
 })
 
-t.test('B17 B75 learners neither commit, nor confirm a read, nor keep a leader in office', async (t) => {
+t.test('B17 B75 learners do not count for commits, reads or check-quorum', async (t) => {
   const core = withLearner()
   change(core, 'add', 'n5')
   storedBy(core, 'n2')
@@ -157,7 +157,7 @@ t.test('B60 a learner never campaigns, but gives its vote to any member that ask
 })
 
 t.test(
-  'B59 leadership goes neither to a learner nor to a removed member, and no member changes meanwhile',
+  'B59 leadership is never transferred to a learner or removed member, and a transfer blocks membership changes',
   async (t) => {
     const core = withLearner()
     const transfer = (to: string | null) =>
@@ -188,22 +188,28 @@ t.test(
   },
 )
 
-t.test('thesis §4.1 what waited for a member is committed by its removal (CommitAfterRemoveNode)', async (t) => {
-  const core = leader(2)
-  propose(core, 'x')
-  storedBy(core)
-  t.equal(core.state.commitIndex, 1)
-  change(core, 'remove', 'n2')
-  storedBy(core)
-  t.equal(core.state.commitIndex, 3)
-})
+t.test(
+  'thesis §4.1 removing a member commits the entries that were waiting for it (CommitAfterRemoveNode)',
+  async (t) => {
+    const core = leader(2)
+    propose(core, 'x')
+    storedBy(core)
+    t.equal(core.state.commitIndex, 1)
+    change(core, 'remove', 'n2')
+    storedBy(core)
+    t.equal(core.state.commitIndex, 3)
+  },
+)
 
-t.test('B94 a change holds as soon as it is in the log, and is taken back with its entry', async (t) => {
-  const core = follower('remove', 'n3', membersOf(['n1', 'n2']))
-  t.same(core.state.voters, ['n1', 'n2'])
-  receive(core, 'n3', append({ term: 2, entries: entriesFrom(1, [2]) }))
-  t.same(core.state.voters, ['n1', 'n2', 'n3'])
-})
+t.test(
+  'B94 a membership change takes effect when it is appended, and is reverted if its entry is truncated',
+  async (t) => {
+    const core = follower('remove', 'n3', membersOf(['n1', 'n2']))
+    t.same(core.state.voters, ['n1', 'n2'])
+    receive(core, 'n3', append({ term: 2, entries: entriesFrom(1, [2]) }))
+    t.same(core.state.voters, ['n1', 'n2', 'n3'])
+  },
+)
 
 t.test('B94 a change outlives the trimming of its entry', async (t) => {
   const core = withLearner()
@@ -211,7 +217,7 @@ t.test('B94 a change outlives the trimming of its entry', async (t) => {
   t.same([core.state.log.changes, core.state.members], [[], ['n1', 'n2', 'n3', 'n4']])
 })
 
-t.test('B89 a snapshot brings its members, unless the log behind it has newer ones', async (t) => {
+t.test('B89 a snapshot sets the configuration, unless the log after it has a newer one', async (t) => {
   const core = startCore()
   const note = {
     kind: 'membersChanged',

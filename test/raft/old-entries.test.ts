@@ -1,4 +1,4 @@
-// Entries that are read back from disk: which ones are requested, and how many at once.
+// Tests which entries are requested from disk, and how many at once.
 import t from 'tap'
 import { asIndex } from '../../src/base/ids.ts'
 import type { Effect } from '../../src/raft/effect.ts'

@@ -1,5 +1,5 @@
-// What a leader believes about one member (§5.3). Its counters match what is really in flight, whatever arrives in
-// whatever order, and return to zero when everything is acknowledged.
+// Tests the leader's progress record for one follower (§5.3). Its counters must match the appends in flight for any
+// order of responses, and return to zero when everything is acknowledged.
 import { fc } from '../support/fast-check.ts'
 import t from 'tap'
 import { asIndex } from '../../src/base/ids.ts'
@@ -41,7 +41,7 @@ t.test(
         appendSent(progress, { lastIndex: asIndex(upTo), bytes: draw(40) })
         sends++
       } else if (kind < 10) {
-        // The member tells the truth, possibly late: any index between zero and the last entry sent to it.
+        // The acknowledgment is truthful but may be stale: any index from zero to the last entry sent.
         const sent =
           progress.mode === 'probe' ? (progress.probe?.lastIndex ?? progress.matchIndex) : progress.nextIndex - 1
         acknowledged(progress, asIndex(draw(Math.max(sent, progress.matchIndex) + 1)))

@@ -1,4 +1,4 @@
-// What a leader appends to its log, and what it refuses (§5.3, DESIGN 3).
+// Tests which proposals a leader appends and which it rejects (§5.3, DESIGN 3).
 import t from 'tap'
 import { asTerm } from '../../src/base/ids.ts'
 import { roomForProposals } from '../../src/raft/propose.ts'

@@ -1,4 +1,4 @@
-// Majority arithmetic: the only place where votes, acknowledgements, read rounds and contact are counted.
+// Tests the quorum calculations used for votes, acknowledgments, read rounds and contact.
 import { fc } from '../support/fast-check.ts'
 import t from 'tap'
 import { majority, reachedByMajority } from '../../src/raft/quorum.ts'
@@ -30,7 +30,7 @@ t.test(
   },
 )
 
-t.test('§5.3 counting does not change the list it counts', async (t) => {
+t.test('§5.3 reachedByMajority does not modify its input', async (t) => {
   const values = [3, 1, 2]
   t.equal(reachedByMajority(values), 2)
   t.same(values, [3, 1, 2])

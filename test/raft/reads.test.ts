@@ -1,5 +1,5 @@
-// Linearizable reads (thesis §6.4): at which index they are answered, which round confirms them, and who is told when
-// nobody leads.
+// Tests linearizable reads (thesis §6.4): their read index, the round that confirms them, and their rejection when
+// there is no leader.
 import t from 'tap'
 import { asIndex, asTerm } from '../../src/base/ids.ts'
 import {
@@ -24,7 +24,7 @@ import type { Core } from '../support/raft/core.ts'
 const read = (id: number) => ({ kind: 'read', id }) as const
 const readIndex = (id: number) => ({ kind: 'readIndex', term: asTerm(1), id }) as const
 
-/** A leader of term 1 that has committed its no-op. Round 1 has been answered. */
+/** A leader of term 1 that has committed its no-op. Round 1 has been acknowledged. */
 function servingLeader(members = 3): Core {
   const core = startCore({ members })
   becomeLeader(core)
@@ -34,7 +34,7 @@ function servingLeader(members = 3): Core {
 }
 
 t.test(
-  'thesis §6.4 a read begins a round at once and is answered when a majority has answered that round (ReadOnlyOptionSafe, B74)',
+  'thesis §6.4 a read starts a round at once and is ready when a majority has acknowledged it (ReadOnlyOptionSafe, B74)',
   async (t) => {
     const core = servingLeader()
     t.same(give(core, read(7)), [])
@@ -71,7 +71,7 @@ t.test(
 )
 
 t.test(
-  'thesis §6.4 a read is answered at the commit index, even while the leader still reads those entries from disk',
+  'thesis §6.4 a read is ready at the commit index, even while the leader still loads those entries from disk',
   async (t) => {
     const core = startCore({ term: 1, log: [1, 1, 1] })
     becomeLeader(core)
@@ -82,7 +82,7 @@ t.test(
   },
 )
 
-t.test('thesis §6.4 B67 answers to earlier rounds confirm nothing, however many there are', async (t) => {
+t.test('thesis §6.4 B67 responses to earlier rounds do not confirm a read, however many there are', async (t) => {
   const core = servingLeader(5)
   tickAfter(core, 75)
   give(core, read(7))
@@ -153,7 +153,7 @@ t.test(
   },
 )
 
-t.test('thesis §6.4 a follower asks its leader, and is told the index or that nobody leads', async (t) => {
+t.test('thesis §6.4 a follower asks its leader for a read index, and gets the index or a rejection', async (t) => {
   const core = startCore()
   becomeFollowerOf(core, 'n2', 1)
   t.same(lines(give(core, read(7))), ['-> n2 readIndex term 1 read 7'])
@@ -166,7 +166,7 @@ t.test('thesis §6.4 a follower asks its leader, and is told the index or that n
 })
 
 t.test(
-  'thesis §6.4 B64 a member without a leader refuses a read at once, and so does one that is wrongly taken for the leader',
+  'thesis §6.4 B64 a member without a leader rejects a read at once, and so does one mistaken for the leader',
   async (t) => {
     for (const become of [() => undefined, becomePreCandidate, becomeCandidate]) {
       const core = startCore()

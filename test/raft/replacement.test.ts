@@ -1,5 +1,5 @@
-// Members that come back with another disk (DESIGN 6, H28): which disk is a voter, how a replacement is proposed, and
-// when the new disk may vote. The core under test is n1; the disks of its peers are `n2.1` and so on.
+// Tests disk replacement (DESIGN 6, H28): which disk is a voter, how a replacement is proposed, and when the new disk
+// may vote. The core under test is n1; the disks of its peers are `n2.1` and so on.
 import t from 'tap'
 import { asClusterTime, asDiskId, asIndex, asNodeId, asTerm } from '../../src/base/ids.ts'
 import type { Entry } from '../../src/raft/entry.ts'
@@ -52,7 +52,7 @@ function leader(start: Start = {}): Core {
 // ---- proposing
 
 t.test(
-  'DESIGN 6 H28 a replacement is a log entry; once it is appended, whatever the old disk said is void',
+  'DESIGN 6 H28 a replacement is a log entry; once it is appended, acknowledgments of the old disk no longer count',
   async (t) => {
     const core = leader()
     receive(core, 'n3', accepted({ term: 1, match: 1 }))
@@ -80,7 +80,7 @@ t.test(
   },
 )
 
-t.test('H28 a majority without the replaced member is still one of all members: three of five', async (t) => {
+t.test('H28 the quorum size still includes the member being replaced: three of five', async (t) => {
   const core = leader({ members: 5 })
   persistAll(core)
   replace(core, 'n5', 'n5.2')
@@ -93,7 +93,7 @@ t.test('H28 a majority without the replaced member is still one of all members: 
 })
 
 t.test(
-  "B93 B94 a replacement is refused before the leader's first commit, beside another one, and when it changes nothing",
+  "B93 B94 a replacement is rejected before the leader's first commit, during another one, and if it changes nothing",
   async (t) => {
     const follower = startCore()
     t.same(replace(follower, 'n3', 'n3.2'), ['does not replace n3: notLeader'])
@@ -147,7 +147,7 @@ t.test('H28 votes and pre-votes are accepted only from the current disk of a mem
   t.equal(core.state.role.kind, 'leader')
 })
 
-t.test('H28 answers from a disk that is not a voter neither keep a leader in office nor confirm a read', async (t) => {
+t.test('H28 responses from a disk that is not a voter count for neither check-quorum nor reads', async (t) => {
   const core = leader()
   give(core, { kind: 'read', id: 7 })
   tickAfter(core, 0)
@@ -216,7 +216,7 @@ t.test('B94 a new leader adopts a replacement that is not committed yet', async 
 
 // ---- the new disk
 
-t.test('H28 a disk that does not know that it is a voter neither votes nor campaigns, and says so', async (t) => {
+t.test('H28 an unconfirmed disk neither votes nor campaigns, and sends no voter proof', async (t) => {
   const core = startCore({ disk: 'n1.2', voterSince: null })
   t.same(lines(tickAfter(core, 1000)), [])
   t.match(lines(receive(core, 'n2', preVote({ term: 1 }))), ['-> n2 preVoteResponse term 0 round 1 refused'])
@@ -249,7 +249,7 @@ t.test(
   },
 )
 
-t.test('H28 an installed snapshot can tell a disk that it is a voter, too', async (t) => {
+t.test('H28 an installed snapshot can also confirm a disk as a voter', async (t) => {
   const core = startCore({ disk: 'n1.2', voterSince: null })
   becomeFollowerOf(core, 'n2', 2)
   const installed = lines(receiveSnapshot(core, [9, 2], { currentDisk: { n1: 'n1.2' } }))
@@ -258,7 +258,7 @@ t.test('H28 an installed snapshot can tell a disk that it is a voter, too', asyn
 })
 
 t.test(
-  'H28 a member that has lost its state cannot conclude that it is a voter: it does not know the current disks',
+  'H28 a member that lost its state machine cannot confirm its disk as a voter, because it lacks the configuration',
   async (t) => {
     const core = startCore({
       disk: 'n1.2',
@@ -286,25 +286,22 @@ t.test('H28 a disk is no voter any more when it learns that it was replaced', as
   t.match(sent(receive(core, 'n2', requestVote({ term: 3, last: [1, 2], transfer: true }))), [/refused/])
 })
 
-t.test(
-  'H28 a disk that was replaced and is named again is a voter since the entry that names it again, not since the first',
-  async (t) => {
-    const core = startCore()
-    becomeFollowerOf(core, 'n2', 2)
-    const [lost, again] = [replacement(1, 2, 'n1', 'n1.2'), replacement(2, 2, 'n1', 'n1.1')]
-    receive(core, 'n2', append({ term: 2, round: 2, entries: [lost, again], commit: 1 }))
-    t.notOk(isVoter(core.state), 'otherwise its own acknowledgement could commit the very entry that names it')
-    t.match(persistAll(core), [{ voter: null, message: { matchIndex: 2 } }])
-    t.match(sent(receive(core, 'n3', requestVote({ term: 3, last: [2, 2], transfer: true }))), [/refused/])
-    becomeFollowerOf(core, 'n2', 4)
-    const known = receive(core, 'n2', append({ term: 4, round: 2, after: [2, 2], commit: 2 }))
-    t.ok(lines(known).includes('stores that n1.1 is a voter since entry 2'))
-    give(core, { kind: 'voterSinceStored' })
-    t.ok(isVoter(core.state))
-  },
-)
+t.test('H28 a reinstated disk is a voter only since the entry that reinstates it', async (t) => {
+  const core = startCore()
+  becomeFollowerOf(core, 'n2', 2)
+  const [lost, again] = [replacement(1, 2, 'n1', 'n1.2'), replacement(2, 2, 'n1', 'n1.1')]
+  receive(core, 'n2', append({ term: 2, round: 2, entries: [lost, again], commit: 1 }))
+  t.notOk(isVoter(core.state), 'otherwise its own acknowledgement could commit the very entry that names it')
+  t.match(persistAll(core), [{ voter: null, message: { matchIndex: 2 } }])
+  t.match(sent(receive(core, 'n3', requestVote({ term: 3, last: [2, 2], transfer: true }))), [/refused/])
+  becomeFollowerOf(core, 'n2', 4)
+  const known = receive(core, 'n2', append({ term: 4, round: 2, after: [2, 2], commit: 2 }))
+  t.ok(lines(known).includes('stores that n1.1 is a voter since entry 2'))
+  give(core, { kind: 'voterSinceStored' })
+  t.ok(isVoter(core.state))
+})
 
-t.test('H28 a disk that is named again by a later entry stores again which entry made it a voter', async (t) => {
+t.test('H28 a disk that is reinstated by a later entry stores its voterSince again', async (t) => {
   const core = startCore({ disk: 'n1.2', voterSince: null })
   becomeFollowerOf(core, 'n2', 2)
   receive(core, 'n2', append({ term: 2, round: 2, entries: [replacement(1, 2, 'n1', 'n1.2')], commit: 1 }))
@@ -322,7 +319,7 @@ t.test('H28 a disk that is named again by a later entry stores again which entry
 })
 
 t.test(
-  'H28 what a disk said before it was named again is void for a member whose log has the later entry',
+  'H28 a member whose log has a reinstatement ignores votes that the disk sent with an older voter proof',
   async (t) => {
     const core = startCore({ term: 1, log: [1] })
     becomeFollowerOf(core, 'n2', 2)
@@ -337,7 +334,7 @@ t.test(
   },
 )
 
-t.test("H28 a member that installed a snapshot says that it is a voter since the snapshot's index", async (t) => {
+t.test("H28 after a snapshot install, the voter proof carries the snapshot's index", async (t) => {
   const core = startCore()
   becomeFollowerOf(core, 'n2', 2)
   receiveSnapshot(core, [9, 2])
@@ -348,13 +345,13 @@ t.test("H28 a member that installed a snapshot says that it is a voter since the
 // ---- requests
 
 t.test(
-  'H28 a disk that is not a voter gets no vote; one that says it is may get it, even if our log does not know it',
+  'H28 a candidate without a voter proof gets no vote; one with a proof may, even if our log lacks its disk',
   async (t) => {
     const core = startCore()
     t.match(sent(receive(core, 'n2', preVote({ term: 1 }), null)), [/refused/])
     t.same(sent(receive(core, 'n2', requestVote({ term: 1 }), null)), [])
     t.equal(core.state.currentTerm, 0, 'nor is it followed into its term')
-    // The entry that names it may have reached a majority without us.
+    // The entry that names the candidate's disk may have reached a majority that excludes us.
     t.match(sent(receive(core, 'n2', preVote({ term: 1 }), 'n2.2')), [/granted/])
     t.match(sent(receive(core, 'n2', requestVote({ term: 1 }), 'n2.2')), [/granted/])
   },
@@ -363,7 +360,7 @@ t.test(
 t.test(
   'H28 (a) a wiped voter does not help to elect a member that lacks what the voter once acknowledged',
   async (t) => {
-    // n1 is B of the history: it lacks an entry that A and the old W had committed.
+    // n1 plays member B of history H28: it lacks an entry that A and the old disk of W had committed.
     const core = startCore({ term: 1, log: [1] })
     becomePreCandidate(core)
     receive(core, 'n3', preVoteResponse({ term: 2, preVoteRound: 1, granted: true }), null)
@@ -372,7 +369,7 @@ t.test(
   },
 )
 
-t.test('H28 (c) a vote that the old disk sent is void at a member that has the replacement in its log', async (t) => {
+t.test('H28 (c) a member that has the replacement in its log ignores a vote from the old disk', async (t) => {
   const core = startCore({ members: 5, term: 8, log: [8] })
   becomeFollowerOf(core, 'n2', 8)
   receive(core, 'n2', append({ term: 8, round: 2, after: [1, 8], entries: [replacement(2, 8, 'n5', 'n5.2')] }))

@@ -1,4 +1,4 @@
-// AppendEntries from the leader's side (§5.3): what it sends to whom, and what it learns from the answers.
+// Tests the leader's side of AppendEntries (§5.3): what it sends, and how it handles the responses.
 import t from 'tap'
 import { asIndex, asNodeId } from '../../src/base/ids.ts'
 import { isLateAcknowledgement } from '../../src/raft/replication.ts'
@@ -38,7 +38,7 @@ function progressOf(core: Core, peer: typeof n2) {
   return progress
 }
 
-t.test('the last acknowledgement of a committed entry can wait, unless something waits for it', async (t) => {
+t.test('a late acknowledgment of a committed entry can be deferred, unless something depends on it', async (t) => {
   const core = settledLeader()
   const late = accepted({ term: 1, match: 2 })
   const isLate = (from = n3, message: Message = late) => isLateAcknowledgement(core.state, message, from)
@@ -256,24 +256,21 @@ t.test('§5.3 entries read from disk are not sent if the member has received the
   t.match(sent(tickAfter(core, 0)), ['after 3/1 + 4/2'])
 })
 
-t.test(
-  'B31 B32 late answers move nothing back: neither the match index, nor the next index, nor the pipeline',
-  async (t) => {
-    const core = settledLeader()
-    for (const payload of 'abc') propose(core, payload)
-    tickAfter(core, 0)
-    receive(core, 'n2', accepted({ term: 1, match: 3 }))
-    const before = structuredClone(progressOf(core, n2))
-    receive(core, 'n2', accepted({ term: 1, match: 2 }))
-    receive(core, 'n2', rejected({ term: 1, at: 3, hint: [0, 0] }))
-    receive(core, 'n2', rejected({ term: 1, at: 2, hint: [1, 1] }))
-    receive(core, 'n2', rejected({ term: 1, at: 9, hint: [9, 1] }))
-    t.same(progressOf(core, n2), before)
+t.test('B31 B32 stale responses change neither the match index, the next index nor the pipeline', async (t) => {
+  const core = settledLeader()
+  for (const payload of 'abc') propose(core, payload)
+  tickAfter(core, 0)
+  receive(core, 'n2', accepted({ term: 1, match: 3 }))
+  const before = structuredClone(progressOf(core, n2))
+  receive(core, 'n2', accepted({ term: 1, match: 2 }))
+  receive(core, 'n2', rejected({ term: 1, at: 3, hint: [0, 0] }))
+  receive(core, 'n2', rejected({ term: 1, at: 2, hint: [1, 1] }))
+  receive(core, 'n2', rejected({ term: 1, at: 9, hint: [9, 1] }))
+  t.same(progressOf(core, n2), before)
 
-    receive(core, 'n2', accepted({ term: 1, match: 99 }))
-    t.equal(progressOf(core, n2).matchIndex, 3, 'nor can a member acknowledge more than the log has')
-  },
-)
+  receive(core, 'n2', accepted({ term: 1, match: 99 }))
+  t.equal(progressOf(core, n2).matchIndex, 3, 'nor can a member acknowledge more than the log has')
+})
 
 t.test('B32 while probing, only the newest rejection counts', async (t) => {
   const core = startCore({ term: 1, log: [1, 1, 1, 1] })
@@ -312,7 +309,7 @@ t.test('§5.3 the entries that a probe carried count as sent once the member acc
 })
 
 t.test(
-  "a new link continues after what the member acknowledged; if its process restarted, at the end of the leader's log",
+  "a new connection resumes after the match index, or at the end of the leader's log if the peer restarted",
   async (t) => {
     const core = settledLeader()
     propose(core, 'x')

@@ -1,4 +1,4 @@
-// Heartbeat rounds (thesis §6.2, §6.4): what an answer to a round proves is when that round began.
+// Tests the numbering and start times of heartbeat rounds (thesis §6.2, §6.4).
 import { fc } from '../support/fast-check.ts'
 import t from 'tap'
 import { beginRound, createRounds, roundStartedAt } from '../../src/raft/rounds.ts'

@@ -1,7 +1,7 @@
-// The whole core under random schedules: loss, duplication and reordering of messages, one-way cuts, crashes that lose
-// what was not synced, grouped and hanging writes, stalls, clocks that jump, proposals, reads, transfers, trims,
-// snapshots and lost disks. Every check runs after every step. In the end all faults heal, and then a leader must
-// emerge and every member catch up. SCHEDULES=20000 plays more schedules than the few of a normal run.
+// Runs the whole core under random schedules: message loss, duplication and reordering, one-way partitions, crashes
+// that lose unsynced writes, batched and hanging writes, stalls, clock jumps, proposals, reads, transfers, trims,
+// snapshots and lost disks. Every check runs after every step. Finally all faults heal, and a leader must emerge and
+// every member catch up. Set SCHEDULES=20000 for a longer run.
 import { fc } from '../support/fast-check.ts'
 import t from 'tap'
 import { playSchedule, schedules } from '../support/raft/schedule.ts'
@@ -12,7 +12,7 @@ const count = Number(process.env['SCHEDULES'] ?? 500)
 // A long run exceeds tap's time limit for a test.
 if (process.env['SCHEDULES'] !== undefined) t.setTimeout(0)
 
-/** These must occur in some schedule. If one does not, the schedules have become too tame to prove anything. */
+/** Events that must occur in some schedule. If one does not, the schedules have lost coverage. */
 const wanted = [
   'truncation',
   'truncation over a write under way',
@@ -56,7 +56,7 @@ const wanted = [
   'readIndexResponse at follower',
 ]
 
-t.test(`${count} random schedules break no promise, and every cluster recovers`, async (t) => {
+t.test(`${count} random schedules violate no invariant, and every cluster recovers`, async (t) => {
   const seen = new Set<string>()
   let leaders = 0
   let commits = 0
@@ -74,7 +74,7 @@ t.test(`${count} random schedules break no promise, and every cluster recovers`,
 })
 
 t.test(
-  'a disk is lost once an operator has asked to replace it, though the stalled leader does not know yet',
+  'a disk counts as lost once an operator has asked to replace it, even if the stalled leader has not seen the request',
   async (t) => {
     const world = playThree([
       ['elapse', 2],
@@ -82,7 +82,7 @@ t.test(
       ['live', 0, 16],
       ['stall', 2],
       ['replace', 1],
-      // The old disk of n2 comes back. When n3 goes on, it replaces that disk by one that is gone.
+      // The old disk of n2 comes back. When n3 resumes, it replaces that disk with one that no longer exists.
       ['remount', 1],
       ['wipe', 0],
     ])
@@ -90,7 +90,7 @@ t.test(
   },
 )
 
-t.test('a former disk that was named again is lost until it has stored the entry that names it', async (t) => {
+t.test('a reinstated disk counts as lost until it has stored the entry that reinstates it', async (t) => {
   const world = playThree([
     ['wipe', 1],
     ['elect', 0, 4],
@@ -98,7 +98,7 @@ t.test('a former disk that was named again is lost until it has stored the entry
     ['hang', 1],
     ['remount', 1],
     ['live', 0, 10],
-    // n2 has its first disk again, which is named again but cannot write. It knows neither of the two replacements.
+    // n2 has its first disk again, which is reinstated but cannot write. That disk has neither replacement entry.
     ['replace', 1],
     ['live', 0, 10],
     ['wipe', 0],

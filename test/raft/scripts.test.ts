@@ -1,4 +1,4 @@
-// Runs the golden scripts in `scripts/` and compares the output with what they say. UPDATE=1 rewrites them instead.
+// Runs the golden scripts in `scripts/` and compares their output with the recorded output. UPDATE=1 rewrites them.
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
@@ -9,7 +9,7 @@ const folder = join(root, 'test/raft/scripts')
 
 for (const name of readdirSync(folder).sort()) {
   const text = readFileSync(join(folder, name), 'utf8')
-  // A script that tells a history names it in its opening comment.
+  // A script that reproduces a history from docs/HISTORIES.md names its H number in the opening comment.
   const histories = text.slice(0, text.indexOf('\n\n')).match(/\bH\d+\b/g) ?? []
   t.test([...new Set(histories), name.replace('.txt', '').replaceAll('-', ' ')].join(' '), async (t) => {
     const shown = runScript(text)

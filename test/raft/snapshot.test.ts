@@ -1,5 +1,5 @@
-// Logs that do not start at the first entry, from both sides (§7): what is trimmed, who gets a snapshot, and what
-// installing one does.
+// Tests log compaction on leader and follower (§7): which entries are trimmed, which member gets a snapshot, and the
+// effects of an install.
 import t from 'tap'
 import { asIndex, asNodeId } from '../../src/base/ids.ts'
 import {
@@ -53,7 +53,9 @@ function answerLoads(core: Core): void {
   }
 }
 
-/** A leader of term 4 with entries 1..5 and its no-op 6, all committed with the help of n3. n2 has said nothing yet. */
+/**
+ * A leader of term 4 with entries 1..5 and its no-op 6, all committed with the help of n3. n2 has not responded yet.
+ */
 function leader(start: Start = {}): Core {
   const core = startCore({ term: 3, log: [1, 1, 2, 2, 2], ...start })
   becomeLeader(core)
@@ -86,7 +88,7 @@ t.test('§7 entries that are being read from disk are not trimmed', async (t) =>
   receive(core, 'n2', rejected({ term: 4, at: 5, hint: [1, 1] }))
   t.match(lines(tickAfter(core, 0)), ['asks for entries 2..5'])
   t.same(trim(core, 6), ['asks for write 3: trim to 1'])
-  // Even if nobody waits for them any more.
+  // A pending load blocks the trim even if its result is no longer needed.
   give(core, { kind: 'peerConnected', peer: n2, restarted: true })
   t.same(trim(core, 6), [])
   const [load] = [...core.state.loads.keys()]
@@ -110,7 +112,7 @@ t.test('§7 B81 a leader with an empty log sends a snapshot to a follower that l
   t.same(lines(tickAfter(core, 10)), [], 'once')
 })
 
-t.test('§7 B84 a member that waits for a snapshot gets heartbeats but no entries, whatever it answers', async (t) => {
+t.test('§7 B84 a member that waits for a snapshot gets heartbeats but no entries, whatever it responds', async (t) => {
   const core = leader()
   trim(core, 6)
   receive(core, 'n2', rejected({ term: 4, at: 5, hint: [5, 2] }))
@@ -122,7 +124,7 @@ t.test('§7 B84 a member that waits for a snapshot gets heartbeats but no entrie
     '-> n2 appendEntries term 4 after 0/0 commit 6 round 2',
     '-> n3 appendEntries term 4 after 6/4 + 7/4:x commit 6 round 2',
   ])
-  // The follower's answer says that the install is done, but the sending ends only when the shell says so.
+  // The follower's response shows that the install is done, but the transfer ends only when the shell reports it.
   receive(core, 'n2', accepted({ term: 4, match: 6, round: 2 }))
   t.same(
     sent(tickAfter(core, 75)).filter((line) => line.includes('n2')),
@@ -140,7 +142,7 @@ t.test('§7 when the snapshot is installed, the leader continues with the entrie
   t.same(sent(tickAfter(core, 0)), ['-> n2 appendEntries term 4 after 6/4 + 7/4:x commit 6 round 1'])
 })
 
-t.test('§7 the end of a snapshot that is older than what its receiver has moves nothing back', async (t) => {
+t.test("§7 a completed snapshot that is older than the receiver's log does not move its progress back", async (t) => {
   const core = leader()
   trim(core, 6)
   receive(core, 'n2', rejected({ term: 4, at: 5, hint: [5, 2] }))
@@ -183,7 +185,7 @@ t.test('§7 after a failed snapshot, the next heartbeat probes what the member n
   t.match(lines(tickAfter(core, 0)), ['sends n2 a snapshot'])
 })
 
-t.test('§7 a new connection ends the sending of a snapshot; a probe finds out if it had arrived', async (t) => {
+t.test('§7 a new connection aborts a snapshot transfer; a probe finds out whether it had completed', async (t) => {
   const core = leader()
   trim(core, 6)
   receive(core, 'n2', rejected({ term: 4, at: 5, hint: [5, 2] }))
@@ -326,7 +328,7 @@ t.test(
   },
 )
 
-// ---- a state that is lost
+// ---- a lost state machine
 
 t.test('DESIGN 6 a member without its state votes and acknowledges, but does not apply or campaign', async (t) => {
   const core = startCore({ term: 3, start: [2, 1], log: [2, 2], hasState: false })
@@ -345,10 +347,10 @@ t.test('DESIGN 6 a member without its state votes and acknowledges, but does not
   t.match(lines(tickAfter(core, 1000)), [/preVote/, /preVote/, /asks for pre-votes/])
 })
 
-// ---- what others got wrong
+// ---- bugs of other implementations
 
 t.test(
-  '§7 B61 a member that is installing a snapshot asks for pre-votes with it, but for votes only when it is on disk',
+  '§7 B61 during a snapshot install a member may ask for pre-votes, but asks for votes only once it is on disk',
   async (t) => {
     const core = follower()
     t.match(lines(receiveSnapshot(core, [9, 3])), ['installs a snapshot of 9/3, write 1'])
@@ -356,7 +358,7 @@ t.test(
     t.match(polls, ['-> n2 preVote term 4 round 1 last 9/3', /n3/, 'asks for pre-votes in term 3'])
     const campaigns = lines(receive(core, 'n3', preVoteResponse({ term: 4, preVoteRound: 1, granted: true })))
     t.match(campaigns, ['asks for write 2: term 4 vote n1', /requestVote term 4 last 9\/3 \(after write 2\)/])
-    // It still hears a later term, and an install that hangs for a second keeps it from asking for pre-votes again.
+    // The member still adopts a later term, and an install that hangs for a second prevents further pre-votes.
     t.match(lines(receive(core, 'n2', append({ term: 5, after: [9, 3] }))), [
       /write 3: term 5/,
       /match 3/,

@@ -1,5 +1,5 @@
-// The entry point of the core: terms are checked before anything else (§5.1), senseless messages are dropped, and
-// contradictions stop the process.
+// Tests the entry point of the core: terms are checked first (§5.1), malformed messages are dropped, and safety
+// violations stop the process.
 import { fc } from '../support/fast-check.ts'
 import t from 'tap'
 import { AssertionFailure } from '../../src/base/assert.ts'
@@ -65,7 +65,7 @@ for (const [role, become] of Object.entries(roles)) {
   )
 
   t.test(
-    `§5.1 a ${role} answers requests of an earlier term with its own term and does nothing else (RejectStaleTermMessage)`,
+    `§5.1 a ${role} responds to requests of an earlier term with its own term and does nothing else (RejectStaleTermMessage)`,
     async (t) => {
       const core = startCore({ term: 5, log: [5] })
       become(core)
@@ -99,7 +99,7 @@ for (const [role, become] of Object.entries(roles)) {
   )
 }
 
-t.test('§5.1 neither asking for a pre-vote nor granting one takes anybody into a later term', async (t) => {
+t.test('§5.1 neither a pre-vote request nor a granted pre-vote increases the term', async (t) => {
   const core = startCore({ term: 3 })
   receive(core, 'n2', preVote({ term: 8 }))
   t.equal(core.state.currentTerm, 3)
@@ -209,7 +209,7 @@ t.test('time never runs backwards in the core, whatever the clock says', async (
   t.equal(core.state.now, 400)
 })
 
-t.test('wakeAt tells when the next thing is due: a timeout, a heartbeat or the end of a transfer', async (t) => {
+t.test('wakeAt returns the next deadline: an election timeout, a heartbeat or the end of a transfer', async (t) => {
   const core = startCore()
   t.equal(wakeAt(core.state), 500)
   becomeLeader(core)
@@ -223,7 +223,7 @@ t.test('wakeAt tells when the next thing is due: a timeout, a heartbeat or the e
   t.equal(wakeAt(core.state), transferEnds)
 })
 
-t.test('step answers every input in every role without throwing (total)', async (t) => {
+t.test('step handles every input in every role without throwing (total)', async (t) => {
   const index = fc.nat(6).map(asIndex)
   const term = fc.nat(3).map(asTerm)
   const message: fc.Arbitrary<Message> = fc.oneof(

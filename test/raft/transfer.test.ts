@@ -35,7 +35,7 @@ function settledLeader(): Core {
   return core
 }
 
-/** Lets time pass. Every member answers each round at once with what it has. */
+/** Advances time. Every member acknowledges each round at once with the given match index. */
 function pass(core: Core, ms: number, match: { n2: number; n3: number }): string[] {
   const shown: string[] = []
   for (let passed = 0; passed < ms; passed += 25) {
@@ -49,7 +49,7 @@ function pass(core: Core, ms: number, match: { n2: number; n3: number }): string
 }
 
 t.test(
-  'thesis §3.10 a target that has the whole log is told to campaign at once (LeaderTransferToUpToDateNode)',
+  'thesis §3.10 a target that has the whole log gets TimeoutNow at once (LeaderTransferToUpToDateNode)',
   async (t) => {
     const core = settledLeader()
     t.same(lines(give(core, transferTo('n3'))), ['-> n3 timeoutNow term 1 last 1'])
@@ -63,7 +63,7 @@ t.test(
 )
 
 t.test(
-  'thesis §3.10 a target that lags is told when it has acknowledged the last entry (LeaderTransferToSlowFollower)',
+  'thesis §3.10 a lagging target gets TimeoutNow once it acknowledges the last entry (LeaderTransferToSlowFollower)',
   async (t) => {
     const core = settledLeader()
     propose(core, 'x')
@@ -264,7 +264,7 @@ t.test("DESIGN 3 an offer ends when the leader's disk works again, or when a tra
 })
 
 t.test(
-  'thesis §3.10 B59 a target that needs a snapshot is told when it has it (LeaderTransferAfterSnapshot)',
+  'thesis §3.10 B59 a target that needs a snapshot gets TimeoutNow once it has it (LeaderTransferAfterSnapshot)',
   async (t) => {
     const core = settledLeader()
     persistAll(core)

@@ -1,7 +1,7 @@
 // The verbs of golden scripts for processes and their disks.
 //
 //   write n1 [count]              completes writes of a hanging disk
-//   crash n1 [completed writes]; restart n1 [frames]: with `frames`, frames of its earlier run still arrive
+//   crash n1 [completed writes]; restart n1 [frames]: with `frames`, frames of its earlier process still arrive
 //   forget n1 2                   its disk loses the last two entries, which no disk should do; only while it is down
 //   stall n1; resume n1; gone n2 n1; connected n2 n1 [restarted]
 //   checkpoint n1 [tail]          makes a checkpoint and trims the log up to it, except for `tail` entries

@@ -10,7 +10,7 @@ import type { Member, World, WorldEvent } from '../raft/world.ts'
 export interface Scene {
   setup: { id: NodeId; patience: number; term: number; votedFor: NodeId | null; entries: Entry[] }[]
   options: Partial<Record<Exclude<keyof RaftOptions, 'notifyCommit'>, number>>
-  /** How many of the members found the cluster; by default all. */
+  /** The number of initial members; by default all. */
   founders?: number
   world: World | null
   readonly traces: Set<string>

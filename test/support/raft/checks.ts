@@ -1,7 +1,6 @@
-// Invariants that only several members together, or a member and its disk, can violate (C01-C11, C13-C15, C17; DESIGN
-// 3, 4, 6). The world calls these checks after every step and whenever a message is sent; `checkState` of the core
-// covers what a single member can see. They compare with everything that has happened in this world, not only with its
-// present state.
+// Checks invariants that span several members, or a member and its disk (C01-C11, C13-C15, C17; DESIGN 3, 4, 6). The
+// world runs them after every step and for every message sent; the core's `checkState` covers a single member. They
+// compare against the world's whole history, not only its current state.
 import { assert } from '../../../src/base/assert.ts'
 import { asIndex } from '../../../src/base/ids.ts'
 import type { ClusterTime, Index, NodeId, Term } from '../../../src/base/ids.ts'
@@ -45,7 +44,7 @@ export interface Observed {
   /** The log in memory and the state of the disk. */
   readonly log: LogImage
   readonly disk: Disk
-  /** Our own upper bound for a leader's cluster time; null if the member does not lead. */
+  /** An independently computed upper bound for a leader's cluster time; null if the member is not a leader. */
   reckoned: Reckoning | null
 }
 
@@ -173,8 +172,7 @@ function checkCommit(history: History, member: Observed, all: readonly Observed[
   if (state.commitIndex <= history.committed.length) return
   assert(state.role.kind === 'leader', `${member.id} commits ${state.commitIndex} before any leader does`)
   const prefix = prefixAt(log, state.commitIndex)
-  // H28: durable on the current disks, if these know that they are voters. One of them may have been lost since it
-  // acknowledged.
+  // H28: count only current disks that are confirmed voters. One of them may have been lost since it acknowledged.
   const voters = votersAfter(log.entries, history.founders)
   const durableOn = all.filter(({ id, disk }) => {
     const voterSince = voters.find((voter) => voter.id === id)?.diskId
@@ -196,14 +194,14 @@ function checkCommit(history: History, member: Observed, all: readonly Observed[
 }
 
 /**
- * It knows from that entry or a later one. Entries before the start of its log are committed, so it need not have been
- * told of them.
+ * Whether the disk has confirmed its voter status as of the entry `naming`. Trimmed entries are committed, so a log
+ * that starts at or after that entry also counts.
  */
 function knowsThatItCounts({ voterSince, log }: Pick<Disk, 'voterSince' | 'log'>, naming: Index): boolean {
   return voterSince !== null && (voterSince >= naming || log.start >= naming)
 }
 
-/** What a leader believes to be on a peer's disk is there, until the peer hears of a later term (C15). */
+/** Checks that a peer's disk has every entry up to the leader's match index, unless the peer has a later term (C15). */
 export function checkMatch(leader: Observed, peer: NodeId, disk: Disk): void {
   const { currentTerm, role } = leader.state
   if (role.kind !== 'leader' || disk.hardState.currentTerm > currentTerm) return
@@ -224,7 +222,7 @@ export function checkStillDurable(history: History, members: readonly Pick<Obser
   const committed = asIndex(history.committed.length)
   const prefix = history.committed.at(-1) ?? emptyPrefix
   const voters = votersAfter(history.committedLog.entries, history.founders)
-  // A wiped disk may have had the entry, and has it again before it is a voter.
+  // Count a wiped disk too: it may have had the entry, and must get it again before it is a voter.
   const durableOn = members.filter(({ id, disk }) => {
     const named = voters.find((voter) => voter.id === id)?.diskId
     if (named === undefined) return false
@@ -268,8 +266,7 @@ export function promisedPrefix(log: LogImage, message: Message): number | null {
 }
 
 /**
- * Called when a message leaves: what it claims must be on disk, and a vote must not contradict an earlier one (C10,
- * C11).
+ * Called when a message is sent: its claims must be on disk, and a vote must not contradict an earlier one (C10, C11).
  */
 export function checkSent(
   history: History,

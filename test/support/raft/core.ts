@@ -45,7 +45,7 @@ export interface Start {
   /** The entry that made its disk a voter, as stored there; null if it is none. */
   readonly voterSince?: Index | null
   readonly hasState?: boolean
-  /** Its own disk, and the current disks at the start if they are not those of the founding. */
+  /** The core's own disk, and any members' current disks that differ from their initial ones. */
   readonly disk?: string
   readonly currentDisk?: Readonly<Record<string, string>>
   readonly options?: Partial<RaftOptions>
@@ -103,10 +103,7 @@ export function give(core: Core, happening: Happening): readonly Effect[] {
   return effects
 }
 
-/**
- * A message from the disk that `from` was founded with, from another one (`voter`), or from one that is not a voter
- * (null).
- */
+/** Delivers a message from the initial disk of `from`, from another disk (`voter`), or from a non-voter (null). */
 export function receive(
   core: Core,
   from: string,
@@ -124,7 +121,7 @@ export function tickAfter(core: Core, ms: number): readonly Effect[] {
   return give(core, { kind: 'tick' })
 }
 
-/** A snapshot has arrived. It ends with the given entry and says which disks are the current ones there. */
+/** Delivers a snapshot that ends at the given entry, with the given configuration or current disks. */
 export function receiveSnapshot(
   core: Core,
   [index, term]: readonly [index: number, term: number],
@@ -168,8 +165,7 @@ export function becomeCandidate(core: Core): void {
 }
 
 /**
- * Makes n1 the leader of the next term. Its own writes are durable, the first round is under way, and nobody has
- * acknowledged anything.
+ * Makes n1 the leader of the next term. Its own writes are durable, and its first round is sent but not acknowledged.
  */
 export function becomeLeader(core: Core): readonly Effect[] {
   becomeCandidate(core)

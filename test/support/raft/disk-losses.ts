@@ -1,5 +1,5 @@
-// Which disks a world of Raft cores may lose and still recover, and the operator who has lost disks replaced
-// (DESIGN 6, "Coming back after a wipe").
+// Simulates the operator of a world of Raft cores, who replaces lost disks and changes members, and decides which disks
+// the world may lose and still recover (DESIGN 6, "Coming back after a wipe").
 import type { DiskId, NodeId } from '../../../src/base/ids.ts'
 import { isFromVoter } from '../../../src/raft/members.ts'
 import { votersAfter } from './log-image.ts'
@@ -7,8 +7,8 @@ import { give } from './world.ts'
 import type { Member, World } from './world.ts'
 
 /**
- * A cluster can lose only a minority of its disks at a time, and no more until the new ones are voters. A member that
- * cannot lead is taken for lost, too.
+ * Whether `member` may lose its disk. Only a minority of disks may be lost until their replacements are voters. A
+ * member that cannot lead counts as lost too.
  */
 export function mayLose(world: World, member: Member): boolean {
   return world.members.every(({ state, log }) =>
@@ -28,8 +28,8 @@ export function isBearable(world: World, voters: readonly NodeId[], also: Member
 }
 
 /**
- * Every member accepts it as a voter, nobody has asked to replace its disk, and it could lead. That the logs name its
- * disk is not enough: a former disk that was named again is no voter before it has stored the entry that says so.
+ * Whether every member accepts this one as a voter, no replacement of its disk is pending, and it could lead. Being
+ * named in the logs is not enough: a reinstated disk is not a voter until it has stored the reinstating entry.
  */
 export function isWhole(world: World, { id, state, disk }: Member): boolean {
   const isAccepted = world.members.every(
@@ -39,8 +39,8 @@ export function isWhole(world: World, { id, state, disk }: Member): boolean {
 }
 
 /**
- * Whether a stalled leader will find a request to replace this disk. An operator who asks for that says that the disk
- * will not come back (DESIGN 6), so the cluster may lose no other disk in its place.
+ * Whether a stalled leader has a queued request to replace this disk. Such a request declares the disk lost for good
+ * (DESIGN 6), so it counts against the number of disks that the cluster may lose.
  */
 function isGivenUp(world: World, member: NodeId, diskId: DiskId): boolean {
   return world.members.some(({ inbox }) =>
@@ -48,7 +48,7 @@ function isGivenUp(world: World, member: NodeId, diskId: DiskId): boolean {
   )
 }
 
-/** Plays the operator who reads on the console which disk the member has now. */
+/** Simulates an operator who asks the leader to accept the member's present disk. */
 export function replaceWiped(world: World, leader: Member, { id, disk }: Member): void {
   if (disk.lost.length > 0) give(world, leader, { kind: 'replaceMember', member: id, diskId: disk.diskId })
 }

@@ -25,7 +25,7 @@ export interface Disk {
   diskId: DiskId
   /** The contents of the member's earlier disks, in the order in which they were removed. */
   readonly lost: Contents[]
-  /** The entry that made it a voter, as stored on it; null if it is none. */
+  /** The stored index of the entry that made this disk a voter; null if it is not one. */
   voterSince: Index | null
   /** Index of the checkpoint; 0 if there is none yet, null if it was lost. */
   checkpoint: Index | null

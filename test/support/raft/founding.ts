@@ -1,21 +1,22 @@
-// A newly founded cluster for tests of the core: every member has its first disk, which is a voter, and no checkpoint.
+// A newly bootstrapped cluster for tests of the core: every member has its first disk, which is a voter, and no
+// checkpoint.
 import { asDiskId, asIndex } from '../../../src/base/ids.ts'
 import type { DiskId, NodeId } from '../../../src/base/ids.ts'
 import { firstConfiguration } from '../../../src/raft/configuration.ts'
 import type { Configuration } from '../../../src/raft/entry.ts'
 import type { RaftSetup } from '../../../src/raft/start.ts'
 
-/** The disk with which `member` was founded. */
+/** The disk that `member` had at bootstrap. */
 export function firstDiskOf(member: NodeId): DiskId {
   return asDiskId(`${member}.1`)
 }
 
-/** `disks`: those that are not the first of their members. */
+/** Builds a configuration of voters. `disks` overrides the initial disks of some members. */
 export function foundedWith(members: readonly NodeId[], disks: Readonly<Record<string, string>> = {}): Configuration {
   return firstConfiguration(members.map((id) => ({ id, diskId: asDiskId(disks[id] ?? firstDiskOf(id)) })))
 }
 
-/** The setup of `self` when it restarts with its original disk. */
+/** The startup options of `self` when it restarts with its original disk. */
 export function foundedSetup(
   self: NodeId,
   members: readonly NodeId[],

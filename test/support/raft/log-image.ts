@@ -110,12 +110,12 @@ export function startAt(image: LogImage, index: Index): LogStart {
   return { index, term: entry?.term ?? asTerm(0), time: entry?.time ?? asClusterTime(0) }
 }
 
-/** The description of a checkpoint after the entry at `index`, in a cluster founded with these disks. */
+/** The snapshot metadata after the entry at `index`, given the cluster's initial configuration. */
 export function snapshotAt(image: LogImage, index: Index, founded: Configuration): SnapshotMeta {
   return { ...startAt(image, index), configuration: membersAfter(image.entries.slice(0, index), founded) }
 }
 
-/** The members after these entries, worked out without the core. */
+/** The configuration after these entries, computed independently of the core. */
 export function membersAfter(entries: readonly Entry[], before: Configuration): Configuration {
   return entries.reduce((members, { note }) => {
     if (note?.kind === 'membersChanged') return note.configuration
@@ -124,7 +124,7 @@ export function membersAfter(entries: readonly Entry[], before: Configuration): 
   }, before)
 }
 
-/** Those of them that make majorities. */
+/** The voters after these entries. */
 export function votersAfter(entries: readonly Entry[], before: Configuration): Configuration {
   return membersAfter(entries, before).filter(({ isLearner }) => !isLearner)
 }

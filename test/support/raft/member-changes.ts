@@ -1,11 +1,10 @@
-// The operator and the shell that change members in a world of Raft cores.
 import type { MemberChange } from '../../../src/raft/input.ts'
 import { currentDisk } from '../../../src/raft/members.ts'
 import { give } from './world.ts'
 import { isBearable } from './disk-losses.ts'
 import type { Member, World } from './world.ts'
 
-/** Asks `leader` for a change of `member`. One that is added comes with the disk that it has, empty or not. */
+/** Asks `leader` for a change of `member`. An added member joins with its present disk, empty or not. */
 export function askForChange(world: World, leader: Member, kind: MemberChange['kind'], { id, disk }: Member): void {
   const diskId = currentDisk(leader.state, id) ?? disk.diskId
   give(world, leader, {
@@ -15,7 +14,7 @@ export function askForChange(world: World, leader: Member, kind: MemberChange['k
   })
 }
 
-/** Takes `member` one step around: added, promoted, removed. Lost disks stay a minority. */
+/** Moves `member` one step through the cycle add, promote, remove, provided that lost disks stay a minority. */
 export function changeIfAllowed(world: World, leader: Member, member: Member): void {
   const { members, voters } = leader.state
   if (leader.isStalled) return

@@ -10,7 +10,7 @@ import type { Member, World } from './world.ts'
 /** The longest interval between two ticks of a process. */
 const tickMs = 50
 
-/** Runs the world until `end`, or until `isEnough` holds after a turn. Returns whether it did. */
+/** Runs the world until `end`, or until `isDone` holds after a turn. Returns whether it held. */
 export function run(world: World, end: number, isEnough: () => boolean = () => false): boolean {
   for (;;) {
     if (isEnough()) return true

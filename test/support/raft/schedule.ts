@@ -30,7 +30,7 @@ import type { Member, World, WorldEvent } from './world.ts'
 
 export interface Schedule {
   readonly memberCount: number
-  /** How many of them found the cluster, if members change; otherwise all do. */
+  /** The number of initial members in a schedule with membership changes; undefined if all are. */
   readonly founders?: number | undefined
   readonly seed: number
   readonly diskMs: number
@@ -300,7 +300,7 @@ function unhang(world: World, member: Member | undefined): void {
   startWriting(member.disk, world.now)
 }
 
-/** Frames of the earlier process still arrive, which is worse than TCP. */
+/** Restarts a member. Frames of its earlier process still arrive, which TCP would not allow. */
 function revive(world: World, member: Member | undefined): void {
   if (member !== undefined) restart(world, member, { dropOldFrames: false })
 }
@@ -343,7 +343,7 @@ function heal(world: World): void {
   for (const { state } of world.members) assert(state.durability.underWay.length === 0, 'no write is under way')
 }
 
-/** What operators and shells do all the time. */
+/** The routine work of operators and shells: checkpoints, promotions, replacements, snapshots and a proposal. */
 function careFor(world: World): void {
   const leader = newestLeader(world)
   if (leader === null) return
@@ -360,7 +360,7 @@ function appliedEverywhere(world: World): number {
   return Math.min(...world.members.map(({ appliedIndex }) => appliedIndex))
 }
 
-/** When all is quiet, counters return to zero. A leak would some day refuse or hold back everything (B24, B31). */
+/** Checks that the leader's counters are zero when idle. A leak would eventually block all proposals (B24, B31). */
 function checkNothingLeft({ state: { role } }: Member): void {
   assert(role.kind === 'leader', 'the leader leads')
   assert(role.uncommittedBytes === 0, `${role.uncommittedBytes} bytes count as uncommitted when all is committed`)

@@ -1,12 +1,12 @@
-// Snapshot transfers in the world of Raft cores. There are no records here: a checkpoint is an index, and a snapshot
-// stands for the committed entries up to it.
+// The remaining functions model snapshot transfers. The world has no state records: a checkpoint is an index, and a
+// snapshot stands for the committed entries up to it.
 import { assert } from '../../../src/base/assert.ts'
 import type { Index, NodeId, Term } from '../../../src/base/ids.ts'
 import type { SnapshotMeta } from '../../../src/raft/entry.ts'
 import { snapshotAt } from './log-image.ts'
 import type { Member, World } from './world.ts'
 
-/** A snapshot transfer. With `isThere`, the receiver has the snapshot and has not reported the result yet. */
+/** A snapshot transfer. With `isDelivered`, the receiver has the snapshot and has not reported the result yet. */
 export interface SnapshotTransfer {
   readonly to: NodeId
   readonly snapshot: SnapshotMeta

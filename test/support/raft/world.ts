@@ -94,7 +94,7 @@ export interface World {
 export interface WorldSetup {
   readonly members: readonly { readonly id: NodeId; readonly random: () => number; readonly stored: StoredAtFirst }[]
   readonly options?: Partial<RaftOptions>
-  /** How many of them found the cluster; by default all. The others have empty disks, and can be added. */
+  /** The number of initial members; by default all. The others have empty disks and can be added. */
   readonly founders?: number | undefined
   readonly networkMs: number
   readonly diskMs: number | null
@@ -212,7 +212,7 @@ function carryOut(world: World, member: Member, effect: Effect): void {
     case 'installSnapshot':
       return install(world, member, effect)
     case 'ignoreSnapshot': {
-      // The receiver already has that much.
+      // An ignored snapshot counts as a success, because the receiver already has its entries.
       const transfer = member.received.get(effect.snapshot)
       return transfer === undefined ? undefined : endTransfer(world, transfer, effect.snapshot.index)
     }
@@ -311,7 +311,7 @@ function checkDisks(world: World): void {
   }
 }
 
-/** Answers the oldest request to the disk from its present contents. */
+/** Completes the oldest pending load or `storeVoterSince` request. */
 export function completeLoad(world: World, member: Member): void {
   const request = member.loads.shift()
   if (request === undefined) return
@@ -334,7 +334,7 @@ export function completeLoad(world: World, member: Member): void {
   give(world, member, { kind: 'entriesLoaded', load: number, entries })
 }
 
-/** Ends the process. The `durable` oldest writes in progress were completed, without its knowledge. */
+/** Kills the process. Its `durable` oldest pending writes reach the disk, but are never reported as complete. */
 export function crash(world: World, member: Member, durable = 0): void {
   writeToDisk(world, member, Math.min(durable, member.disk.queue.length))
   for (const queue of [member.disk.queue, member.outbox, member.loads, member.inbox, member.transfers]) queue.length = 0
@@ -345,7 +345,7 @@ export function crash(world: World, member: Member, durable = 0): void {
   loseTransfers(world, member.id)
 }
 
-/** Replaces the disk of a stopped member by an empty or an earlier one. The others must be told. */
+/** Swaps the disk of a stopped member for an empty or an earlier one. Its peers are notified at the restart. */
 export function changeDisk(
   world: World,
   member: Member,
@@ -354,7 +354,7 @@ export function changeDisk(
   assert(!member.isUp, 'a running process would notice')
   if (options.to === 'empty') wipeDisk(member.disk, member.id)
   else remountDisk(member.disk)
-  // Members that meet it again do so over new connections, and drop what came over the old ones.
+  // Peers reach the new disk over new connections, and drop frames from the old ones.
   if (options.dropOldFrames) {
     loseAll(world.network, ({ from, to }) => from === member.id || to === member.id)
   }
@@ -374,7 +374,7 @@ export function restart(world: World, member: Member, options: { dropOldFrames: 
   for (const other of world.members) {
     const links = [linkName({ from: id, to: other.id }), linkName({ from: other.id, to: id })]
     if (other === member || (!member.isNew && links.some((link) => world.network.cut.has(link)))) continue
-    // A process of a later epoch answers, so the earlier one is gone.
+    // Peers see a process with a later epoch, so they know that the earlier one is dead.
     give(world, other, { kind: 'peerGone', peer: id })
     give(world, other, { kind: 'peerConnected', peer: id, restarted: true })
     if (other.isUp) give(world, member, { kind: 'peerConnected', peer: other.id, restarted: true })
@@ -382,7 +382,7 @@ export function restart(world: World, member: Member, options: { dropOldFrames: 
   member.isNew = false
 }
 
-/** Continues the process. It finds everything that has arrived meanwhile, then ends its turn. */
+/** Resumes a stalled process. It handles all inputs that arrived meanwhile, then ends its turn. */
 export function resume(world: World, member: Member): void {
   member.isStalled = false
   for (const happening of member.inbox.splice(0)) give(world, member, happening)
