@@ -1,11 +1,11 @@
-// The checksum at the end of a backup. It needs nothing else of the format, so the command line can tell a complete file
-// where only the client is installed.
+// Verifies the SHA-256 at the end of a backup. It depends on nothing else of the format, so that the CLI can check a
+// backup for completeness where only the client is installed.
 import { createHash } from 'node:crypto'
 import type { FileHandle } from 'node:fs/promises'
 
 export const backupHashBytes = 32
 
-/** The SHA-256 of everything before the checksum, in hexadecimal digits; null if the checksum is another. */
+/** Returns the hexadecimal SHA-256 of the content; null if it does not match the stored checksum. */
 export async function verifiedChecksum(file: FileHandle): Promise<string | null> {
   const end = (await file.stat()).size - backupHashBytes
   if (end <= 0) return null

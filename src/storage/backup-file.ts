@@ -1,6 +1,6 @@
-// Reads a backup back and trusts nothing in it before it is verified. The whole file is checked against its hash first,
-// so a flipped bit or a missing end is found before anything is made of it. Then each block must hold what the file
-// says: so many records with that digest, and a chain of entries from the checkpoint to the end.
+// Reads and verifies a backup file. The whole file is checked against its hash first, so corruption or truncation is
+// detected before any content is used. The blocks must then match the declared record count and digest, and their
+// entries must form a hash chain from the checkpoint to the end.
 import { open } from 'node:fs/promises'
 import type { FileHandle } from 'node:fs/promises'
 import { unreachable } from '../base/assert.ts'
@@ -42,7 +42,7 @@ export async function hashBackup(path: string): Promise<string> {
   return found
 }
 
-/** The content of a file that hashBackup has verified. Throws BackupError where it contradicts itself. */
+/** Streams the content of a file that hashBackup has verified. Throws BackupError if it is inconsistent. */
 export async function* readBackup(path: string): AsyncGenerator<BackupPart> {
   await using file = await openFile(path)
   const check = new Check(path)
@@ -70,7 +70,7 @@ async function* blocksOf(path: string, file: FileHandle): AsyncGenerator<BackupB
   }
 }
 
-/** Checks that the blocks of a file follow each other as they must. */
+/** Validates the order, counts, digest and hash chain of a backup's blocks. */
 class Check {
   readonly #path: string
   #header: BackupHeader | null = null

@@ -1,9 +1,9 @@
-// A backup as bytes: a title with the version of the format, blocks, and a SHA-256 over all of that. The blocks are:
-// one header (which cluster, which checkpoint), the records of the checkpoint, the log entries after it, and one end
-// with counts and the chain hash of the last entry. Records and entries are encoded as in the databases, each entry
-// with its checksum and place in the chain (log-record.ts), so the version is theirs, too.
+// The backup file format: a magic string with the format version, a sequence of blocks, and a SHA-256 over all of it.
+// The blocks are one header (cluster and checkpoint), the checkpoint's records, the log entries after it, and an end
+// block with counts and the last entry's chain hash. Records and entries are encoded as in the databases
+// (log-record.ts), so backups share their format version.
 //
-// Everything is written and read a block at a time, so a backup of any size needs little memory.
+// Backups are written and read one block at a time, so any size needs little memory.
 import { createHash } from 'node:crypto'
 import { unreachable } from '../base/assert.ts'
 import { configuration } from '../codec/configuration.ts'
@@ -30,21 +30,18 @@ import type { ChainHash } from './log-store.ts'
 import type { Checkpoint, RecordBytes } from './state-store.ts'
 
 export const backupTitle = Buffer.from('Holdfast backup\n')
-/** Title and version. */
+/** Length of the magic string plus the version byte. */
 export const backupTitleBytes = backupTitle.length + 1
 export const blockLengthBytes = 4
 /** Larger than any block that we write. */
 export const blockBytesMax = 16 * 1024 * 1024
 
-/**
- * Contains the founding of the cluster, because a log that begins at its first entry needs the first values of the
- * counters.
- */
+/** Includes the bootstrap record, because replaying a log from its first entry needs the initial counter values. */
 export interface BackupHeader extends FoundingRecord {
   readonly kind: 'header'
-  /** null: there was none, and the log is complete. */
+  /** Null if no checkpoint was taken yet; the backup then has the complete log. */
   readonly checkpoint: Checkpoint | null
-  /** The highest cluster version that records and entries tell of. */
+  /** The highest cluster version that occurs in the records and entries. */
   readonly version: ClusterVersion
 }
 
@@ -63,7 +60,7 @@ export interface BackupEnd {
   readonly kind: 'end'
   readonly records: number
   readonly entries: number
-  /** Of the last entry, or of the checkpoint if no entry follows it. */
+  /** Index and chain hash of the last entry, or of the checkpoint if no entry follows it. */
   readonly index: Index
   readonly chain: ChainHash
 }

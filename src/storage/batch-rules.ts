@@ -1,12 +1,12 @@
-// The rules that every log store imposes on its writes, whatever it is made of. A breach is a bug of the caller; damage
-// on a disk is found elsewhere (damage.ts).
+// Assertions that every log store implementation applies to its writes. A failure is a bug in the caller, not disk
+// damage (see damage.ts).
 import { assert } from '../base/assert.ts'
 import { asClusterVersion } from '../base/ids.ts'
 import type { ClusterTime, ClusterVersion, Index, Term } from '../base/ids.ts'
 import type { Entry, HardState } from '../raft/entry.ts'
 import type { Installed, Installing, LogBatch } from './log-store.ts'
 
-/** The last entry of a log; if it is empty, the place before its first. */
+/** The last entry of a log, or the log's start if it is empty. */
 export interface LastEntry {
   readonly index: Index
   readonly term: Term
@@ -19,7 +19,7 @@ export function assertEntryFollows(before: LastEntry, entry: Entry): void {
   assert(entry.time >= before.time, () => `entry ${entry.index} has time ${entry.time} after ${before.time}`)
 }
 
-/** Terms never go back, a vote is never changed or withdrawn within its term, and no entry is from a later term. */
+/** Terms never decrease, a vote never changes within its term, and no entry has a term above the current one. */
 export function assertHardStateFollows(before: HardState, after: HardState, lastTerm: Term): void {
   const { currentTerm, votedFor } = after
   assert(currentTerm >= before.currentTerm, () => `the term goes back from ${before.currentTerm} to ${currentTerm}`)
@@ -28,7 +28,7 @@ export function assertHardStateFollows(before: HardState, after: HardState, last
   assert(!isOtherVote, () => `the vote of term ${currentTerm} changes from ${before.votedFor} to ${votedFor}`)
 }
 
-/** Only entries that were durable before this write, and that it keeps, are trimmed: those after `after`, up to `upTo`. */
+/** A trim must end after the log's start (`after`), at an entry that is already durable and is kept (`upTo`). */
 export function assertTrims(trimTo: Index, { after, upTo }: { readonly after: Index; readonly upTo: Index }): void {
   assert(
     after < trimTo && trimTo <= upTo,
@@ -36,7 +36,7 @@ export function assertTrims(trimTo: Index, { after, upTo }: { readonly after: In
   )
 }
 
-/** A snapshot replaces a log only after the log has recorded its install, and an install never takes the log back. */
+/** A snapshot install must first be marked in the log, and must not move the log's start backward. */
 export function assertInstalls(mark: Installing | null, { start }: Installed, startedAt: Index): void {
   assert(
     mark?.index === start.index && mark.term === start.term && mark.generation === start.generation,
@@ -45,7 +45,7 @@ export function assertInstalls(mark: Installing | null, { start }: Installed, st
   assert(start.index >= startedAt, () => `an install at ${start.index} in a log that begins behind ${startedAt}`)
 }
 
-/** A log that holds the last entry of a snapshot holds everything that the snapshot contains (§5.3). */
+/** Entries after a snapshot may be kept only if the log has the snapshot's last entry (§5.3). */
 export function assertKeepsTail(start: Installing, held: LastEntry & { readonly chain: string }): void {
   const isSame = held.index === start.index && held.term === start.term && held.chain === start.chain
   assert(

@@ -1,5 +1,5 @@
-// Small records as readable JSON with a checksum: `crc32` is followed by the checksum of the line before it. Used for
-// files beside the databases. The callers check the shape of what was read.
+// Formats small files as one line of JSON followed by a line with its CRC-32. Used for the files next to the databases.
+// Callers validate the shape of the parsed value.
 import { crc32 } from 'node:zlib'
 import type { ClusterId, DiskId, NodeId } from '../base/ids.ts'
 import { asClusterId, asDiskId, asNodeId } from '../base/ids.ts'

@@ -1,4 +1,4 @@
-// CRC-32C (Castagnoli), the checksum in LevelDB's own files. Node.js only has the other CRC-32.
+// Lookup table for CRC-32C (Castagnoli), the checksum in LevelDB's files. Node.js provides only the IEEE CRC-32.
 
 const table = Uint32Array.from({ length: 256 }, (_, byte) => {
   let rest = byte

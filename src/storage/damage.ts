@@ -1,10 +1,10 @@
-// Why a data folder cannot be used: it contradicts itself (DamagedError and DamagedStateError, in the ports), somebody
-// else has it open (LockedError), or another version of this program wrote it (FormatVersionError). Each message says
-// what was found, where, and what to do. Neither this file nor any caller repairs anything.
+// Errors for an unusable data directory: it is corrupt (DamagedError and DamagedStateError, declared with the store
+// interfaces), in use (LockedError), or written by another version (FormatVersionError). Each message says what was
+// found, where, and what to do. Damage is never repaired.
 import { DamagedError } from './log-store.ts'
 import { DamagedStateError } from './state-store.ts'
 
-/** Another process, or another part of this one, has the folder open. */
+/** Another process, or another store in this process, has the directory open. */
 export class LockedError extends Error {
   override readonly name = 'LockedError'
   readonly code = 'locked'
@@ -32,12 +32,12 @@ export function damaged(where: string, found: string, cause?: unknown): DamagedE
   return new DamagedError({ finding: `${where} is damaged: ${found}`, advice }, cause === undefined ? {} : { cause })
 }
 
-/** The same for a folder that holds only checkpoints. */
+/** Creates the error for damage in the state database, which holds only checkpoints. */
 export function damagedState(where: string, found: string): DamagedStateError {
   return toStateDamage(damaged(where, found))
 }
 
-/** Turns damage found in the checkpoints into damage of the state alone; every other error passes unchanged. */
+/** Converts a DamagedError from the state database into a DamagedStateError. Other errors are returned unchanged. */
 export function classifyStateError(error: unknown): unknown {
   if (!(error instanceof DamagedError) || error instanceof DamagedStateError) return error
   return toStateDamage(error)
@@ -50,9 +50,9 @@ function toStateDamage(error: DamagedError): DamagedStateError {
 }
 
 /**
- * The error to report when a database cannot be opened or read. A full disk or a limit that is reached is an outage and
- * passes unchanged, because wiping the folder would not help. Unreadable bytes, missing files and positions beyond the
- * end of a file are damage.
+ * Maps an error from opening or reading a database to the error to report. Unreadable bytes, missing files and offsets
+ * past the end of a file are damage. A full disk or an exhausted resource limit is returned unchanged, because wiping
+ * the directory would not help.
  */
 export function classifyDatabaseError(folder: string, error: unknown): unknown {
   if (error instanceof DamagedError) return error
@@ -69,7 +69,7 @@ export function classifyDatabaseError(folder: string, error: unknown): unknown {
   return error
 }
 
-/** The same for a file of ours that must exist. */
+/** Reports a required file that is missing or unreadable as damage. Other errors are returned unchanged. */
 export function classifyFileError(path: string, error: unknown): unknown {
   if (!(error instanceof Error) || !('code' in error)) return error
   if (error.code === 'ENOENT') return damaged(path, 'it is missing', error)

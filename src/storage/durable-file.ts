@@ -1,9 +1,9 @@
-// Names and small files that survive a power cut. The content and the name of a file become durable separately: the
-// name belongs to the folder, and is only certain to be there once the folder has been synced.
+// Creates files and directories that survive a power failure. A file's content and its directory entry become durable
+// separately: the entry needs an fsync of the parent directory.
 import { mkdir, open, rename } from 'node:fs/promises'
 import { dirname, resolve } from 'node:path'
 
-/** Writes `text` to `path` so that at every moment the file has either all of the old content or all of the new. */
+/** Replaces the file at `path` atomically and durably: it has either the old content or the new. */
 export async function writeDurably(path: string, text: string): Promise<void> {
   const unfinished = `${path}.new`
   const file = await open(unfinished, 'w')
@@ -17,7 +17,7 @@ export async function writeDurably(path: string, text: string): Promise<void> {
   await syncFolder(dirname(path))
 }
 
-/** Creates `folder` and any missing parents. All new names are durable when it returns. */
+/** Creates a directory and any missing parents. All new directory entries are durable when it returns. */
 export async function makeFolder(folder: string): Promise<void> {
   const path = resolve(folder)
   const topmostMade = (await mkdir(path, { recursive: true })) ?? path

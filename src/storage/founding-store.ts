@@ -1,6 +1,6 @@
-// The file `founding` beside the log: what every member stored before the first election (DESIGN 6, Identity). It is
-// written once in the life of a disk. It is kept outside the database on purpose: a damaged database may come up empty,
-// but does not look like a new disk as long as this file exists (identity.ts has the possible combinations).
+// Stores the bootstrap record in the file `founding`, next to the log. Every member writes it once, before the first
+// election (DESIGN 6, Identity). It is deliberately outside the database: a damaged database may open empty, and this
+// file then shows that the disk is not new (startup-checks.ts lists the combinations).
 import { readFileSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
 import { asError, assert } from '../base/assert.ts'
@@ -12,20 +12,20 @@ import { makeFolder, writeDurably } from './durable-file.ts'
 
 export interface FoundingMember {
   readonly id: NodeId
-  /** Of the disk that took part in the founding. */
+  /** The disk with which the member took part in the bootstrap. */
   readonly diskId: DiskId
 }
 
 export interface FoundingRecord {
   readonly clusterId: ClusterId
   readonly members: readonly FoundingMember[]
-  /** The replicated configuration at the start: positive integers by name. */
+  /** The cluster's initial replicated limits: positive integers by name. */
   readonly limits: Readonly<Record<string, number>>
-  /** null: the cluster began with nothing. */
+  /** Null unless the cluster was restored from a backup. */
   readonly restored: Restored | null
 }
 
-/** What a cluster took over from a backup of another: where its counters continue. */
+/** The origin of a cluster restored from a backup, and the values at which its counters resume. */
 export interface Restored {
   readonly from: ClusterId
   /** Identifies the backup. */
@@ -37,7 +37,7 @@ export interface Restored {
 export interface FoundingStore {
   /** The durable record; null if there is none. Throws DamagedError. */
   read(): FoundingRecord | null
-  /** Calls `done` once, later, with null when the record is durable. Allowed once in the life of a disk. */
+  /** Calls `done` once, asynchronously, with null when the record is durable. A disk allows only one such write. */
   write(record: FoundingRecord, done: (error: Error | null) => void): void
 }
 
@@ -47,7 +47,7 @@ export class FoundingFile implements FoundingStore {
   readonly #path: string
   #isWriting = false
 
-  /** `path` is the file itself. Its folder is created when the record is written. */
+  /** `path` names the file. Its directory is created when the record is written. */
   constructor(path: string) {
     this.#path = resolve(path)
   }
@@ -80,7 +80,7 @@ export class FoundingFile implements FoundingStore {
     const members = record.members.map(({ id, diskId }) => ({ id, incarnation: diskId }))
     const text = formatChecked({ version, ...record, members })
     const written = makeFolder(dirname(this.#path)).then(() => writeDurably(this.#path, text))
-    // nextTick takes `done` out of the promise, so whatever it throws is an uncaught exception like any other.
+    // nextTick runs `done` outside the promise chain, so that an error it throws is an ordinary uncaught exception.
     written.then(
       () => process.nextTick(done, null),
       (error: unknown) => process.nextTick(done, asError(error)),
@@ -111,7 +111,7 @@ function toLimits(value: unknown): Readonly<Record<string, number>> | null {
   return limits
 }
 
-/** Undefined if it is neither null nor valid. */
+/** Returns undefined if the value is neither null nor valid. */
 function toRestored(value: unknown): Restored | null | undefined {
   if (value === null) return null
   if (!isObject(value)) return undefined

@@ -1,12 +1,12 @@
-// Finds out at the start whether a disk is new, in a founding, a member's or damaged, from the log and the founding
-// file together (DESIGN 6, Identity). A founding writes the meta record with the ids, then the file, then the meta
-// record again, with `founded`. Any prefix of that, as a crash may leave it, is a legal start (H32); any other
-// combination is a disk that lost something.
+// Startup checks of a data directory. The log and the bootstrap file together show whether the disk is new,
+// bootstrapping, a member's or damaged (DESIGN 6, Identity). Bootstrap writes the meta record with the IDs, then the
+// file, then the meta record again with `bootstrapped` set. A crash may leave any prefix of these writes (H32); any
+// other combination means data loss.
 //
-// The important case is the file without a log. With an empty log the node would pass for a new one, two such nodes out
-// of three would found a second cluster beside the first, and its tokens would start at 1 (H27).
+// The critical case is a bootstrap file with an empty log. If such a node passed as new, two of them out of three would
+// bootstrap a second cluster, whose fencing tokens would restart at 1 (H27).
 //
-// After that, it checks that the state belongs to the log.
+// The remaining checks verify that the state database matches the log.
 import type { Index, Term } from '../base/ids.ts'
 import type { TermSpan } from '../raft/log.ts'
 import { damaged, damagedState } from './damage.ts'
@@ -15,19 +15,19 @@ import type { ChainHash, LogMeta, StoredLog } from './log-store.ts'
 import type { Checkpoint, StoredState } from './state-store.ts'
 
 export type DiskStart =
-  /** Nothing was ever written: the node draws its ids. */
+  /** Nothing was ever written, so the node generates new IDs. */
   | { readonly kind: 'empty' }
-  /** The founding was interrupted and goes on with the same ids. `record` is null until this disk has stored it. */
+  /** Bootstrap was interrupted and resumes with the same IDs. `record` is null until this disk has stored it. */
   | { readonly kind: 'founding'; readonly meta: LogMeta; readonly record: FoundingRecord | null }
   | { readonly kind: 'founded'; readonly meta: LogMeta; readonly record: FoundingRecord }
 
-/** `folder` is only for the message. Throws DamagedError. */
+/** Classifies the disk, or throws DamagedError. `directory` is used only in error messages. */
 export function checkDisk(folder: string, log: StoredLog, record: FoundingRecord | null): DiskStart {
   const { meta, hardState } = log
   const hasVotedOrStored = hardState.currentTerm > 0 || log.lastIndex >= log.firstIndex
   if (meta === null) {
     if (record !== null) throw damaged(folder, 'the founding file is there, but the log beside it is empty')
-    // The log store itself refuses a hard state or entries without a meta record.
+    // The log store has already rejected a hard state or entries without a meta record.
     return { kind: 'empty' }
   }
   if (record === null) {
@@ -37,35 +37,35 @@ export function checkDisk(folder: string, log: StoredLog, record: FoundingRecord
     return { kind: 'founding', meta, record }
   }
   const own = record.members.find((member) => member.id === meta.node)
-  // A disk that comes later records that it is not a voter before it stores the founding of the others.
+  // A disk that joins after bootstrap records that it is not a voter before it copies the bootstrap record.
   const isFounder = own?.diskId === meta.diskId
   if ((own === undefined && meta.voterSince === 0) || (!isFounder && meta.voterSince !== null && !meta.founded)) {
     throw damaged(folder, `the founding file belongs to another disk: this one is ${meta.diskId} of ${meta.node}`)
   }
   if (meta.founded) return { kind: 'founded', meta, record }
-  // A member votes and stores entries only after it has stored that every member has the record.
+  // A member votes and stores entries only after it has persisted that bootstrap is complete.
   if (hasVotedOrStored) throw damaged(folder, 'the log has a term or entries, but says that the cluster is not founded')
   return { kind: 'founding', meta, record }
 }
 
 export type StateStart =
-  /** The state belongs to the log, which holds all entries after its checkpoint. */
+  /** The state matches the log, which holds all entries after the checkpoint. */
   | { readonly kind: 'ok' }
-  /** No checkpoint covers what comes before the start of the log: the node needs a snapshot from another. */
+  /** No checkpoint covers the trimmed part of the log, so the node needs a snapshot from a peer. */
   | { readonly kind: 'noState' }
   /** The snapshot is installed except for the last write to the log. */
   | { readonly kind: 'finishInstall' }
-  /** The snapshot did not arrive completely: its install is cleared from the log, and everything is as before. */
+  /** The snapshot was received only in part. Its install marker is cleared from the log, and nothing else changes. */
   | { readonly kind: 'discardInstall'; readonly hasState: boolean }
 
 /**
- * Checks that log and state belong together (DESIGN 6). A checkpoint is written once the log is durable up to it, and
- * the log is trimmed once the checkpoint is durable. So the state is never ahead of the log, and the start of the log
- * never ahead of the state, except between the writes of an install, which is first recorded in the log. If the state
- * is ahead of the log, the log has lost entries that it had confirmed, and the damage is not in the state alone (H30).
+ * Checks that the log and the state database are consistent (DESIGN 6). A checkpoint is written once the log is durable
+ * up to it, and the log is trimmed once the checkpoint is durable. So the checkpoint always lies between the log's
+ * start and end, except during a snapshot install, which is first marked in the log. A state ahead of the log means
+ * that the log lost acknowledged entries, so the damage is not limited to the state (H30).
  *
- * `folder` is only for the message. Throws DamagedError, or DamagedStateError if the log is intact. That log and state
- * have the same entry at the checkpoint is for `checkChain` to see, because it takes a read.
+ * Throws DamagedError, or DamagedStateError if the log is intact. Comparing the entry at the checkpoint needs a disk
+ * read and is left to `checkChain`.
  */
 export function checkStateAgainstLog(folder: string, log: StoredLog, state: StoredState): StateStart {
   const { installing } = log
@@ -88,7 +88,7 @@ export function checkStateAgainstLog(folder: string, log: StoredLog, state: Stor
   return { kind: 'discardInstall', hasState: goesWithLog(folder, log, checkpoint) }
 }
 
-/** The term of a snapshot is stored before the snapshot becomes the state, though perhaps after the install's mark. */
+/** A snapshot's term is persisted before the snapshot becomes current, though possibly after the install marker. */
 function finishing(folder: string, { hardState: { currentTerm } }: StoredLog, term: Term): StateStart {
   if (term <= currentTerm) return { kind: 'finishInstall' }
   throw damaged(
@@ -97,13 +97,13 @@ function finishing(folder: string, { hardState: { currentTerm } }: StoredLog, te
   )
 }
 
-/** `chain` is that of the log's entry at the checkpoint. Throws DamagedError: nobody can say which of the two is wrong. */
+/** Throws DamagedError if the log's `chain` hash differs from the checkpoint's, since either one could be wrong. */
 export function checkChain(folder: string, checkpoint: Checkpoint, chain: ChainHash): void {
   if (checkpoint.chain === chain) return
   throw damaged(folder, `entry ${checkpoint.index} in the log is not the one that the checkpoint contains`)
 }
 
-/** False if the state lacks what came before the start of the log. */
+/** Checks the checkpoint against the log. Returns false if the log is trimmed and there is no checkpoint. */
 function goesWithLog(folder: string, log: StoredLog, checkpoint: Checkpoint | null): boolean {
   const { start, lastIndex } = log
   if (checkpoint === null) return start.index === 0

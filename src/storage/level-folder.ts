@@ -1,8 +1,8 @@
-// A folder with one LevelDB database: created completely or not at all, opened by one owner, its recovery checked.
+// Manages the directory of one LevelDB database: atomic creation, exclusive opening, and checks of its recovery.
 //
-// If the folder exists, it is a database. We create one under another name and rename it at the end, so that a crash in
-// between leaves nothing that looks like a damaged database. Nor is a damaged database ever taken for a new one, as
-// LevelDB would do: if allowed to create one, it opens a folder without the file CURRENT as empty.
+// A database is created under a temporary name and then renamed, so a crash leaves nothing that looks like a damaged
+// database. An existing directory is never opened with `createIfMissing`, because LevelDB would treat a damaged
+// database without a CURRENT file as new and empty.
 import { statSync } from 'node:fs'
 import { type FileHandle, open, rename, rm, stat } from 'node:fs/promises'
 import { dirname } from 'node:path'
@@ -17,13 +17,13 @@ export type Database = Level<Buffer, Buffer>
 export type Batch = ReturnType<Database['batch']>
 
 export interface DatabaseOptions {
-  /** How much of its own log LevelDB turns into a table at a time. */
+  /** Size of LevelDB's memtable, which is flushed to one table at a time. */
   readonly writeBufferBytes: number
 }
 
 /**
- * The folders open in this process. LevelDB's lock belongs to the process: a second attempt to open a folder from
- * within fails, but drops the lock for everybody.
+ * The directories open in this process. LevelDB's file lock belongs to the process: a second open from the same process
+ * fails, but also releases the lock.
  */
 const claimedFolders = new Set<string>()
 
@@ -36,7 +36,7 @@ export function releaseFolder(folder: string): void {
   claimedFolders.delete(folder)
 }
 
-/** Creates the database if its folder does not exist. `prepare` writes the files that must be there from the start. */
+/** Creates the database if its directory does not exist. `prepare` writes the files that must exist from the start. */
 export async function createDatabase(folder: string, prepare: (newFolder: string) => Promise<void>): Promise<void> {
   if (await exists(folder)) return
   await makeFolder(dirname(folder))
@@ -51,7 +51,7 @@ export async function createDatabase(folder: string, prepare: (newFolder: string
     await rename(unfinished, folder)
     await syncFolder(dirname(folder))
   } catch (error) {
-    // Another process started at the same moment and was first. The lock will decide who gets the folder.
+    // A concurrent process may have created the database first. The file lock decides which process opens it.
     if (!(await exists(folder))) throw classifyDatabaseError(unfinished, error)
   }
 }
@@ -78,7 +78,7 @@ export async function openDatabase(folder: string, options: DatabaseOptions): Pr
   }
   try {
     await checkAfterOpening(folder, before)
-    // LevelDB syncs neither the name of its new log file nor the renaming of CURRENT.
+    // LevelDB syncs neither the directory entry of its new log file nor the rename of CURRENT.
     await syncFolder(folder)
     return database
   } catch (error) {
@@ -101,8 +101,8 @@ function canCompact(database: Database): database is Database & Compacting {
 const garbageBytesMax = 32 * 1024 * 1024
 
 /**
- * Deletes a range of keys and makes sure that their space is freed. LevelDB frees it when it rewrites tables, which it
- * does as others are added: if much is deleted at once and little written afterwards, the disk would stay full.
+ * Deletes a key range and frees its disk space. LevelDB frees space only during compaction, which new writes trigger,
+ * so a large deletion followed by few writes would leave the disk full.
  */
 export async function clearRange(database: Database, { gte, lt }: { gte: Buffer; lt: Buffer }): Promise<void> {
   await database.clear({ gte, lt })
@@ -111,8 +111,8 @@ export async function clearRange(database: Database, { gte, lt }: { gte: Buffer;
 }
 
 /**
- * LevelDB starts a new log file every `writeBufferBytes` and syncs what it writes there, but not the name of the file.
- * We notice that by the modification time of the folder, which takes two microseconds to look up.
+ * Syncs the database directory when LevelDB has created a file. LevelDB starts a new log file every `writeBufferBytes`
+ * and syncs its content, but not its directory entry. We detect this from the directory's mtime, which costs 2 us.
  */
 export class NewFiles {
   readonly #folder: string
@@ -129,7 +129,7 @@ export class NewFiles {
     return new NewFiles(folder, await open(folder, 'r'))
   }
 
-  /** Must be called after a synced write and before it is confirmed. */
+  /** Call this after a synced write, before reporting the write as durable. */
   async sync(): Promise<void> {
     const changedMs = statSync(this.#folder).mtimeMs
     if (changedMs === this.#changedMs) return

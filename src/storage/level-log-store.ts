@@ -1,9 +1,9 @@
-// LogStore on LevelDB: the database `log/` of a node (DESIGN 6). Each write is one synced, chained batch with the
-// entries, the deletes of a truncated tail, the hard state and the meta record, so truncate-and-append, term and vote
-// are atomic. An append reads nothing; only a truncation reads, to find the entry that becomes the last.
+// LogStore on LevelDB: a node's `log/` database (DESIGN 6). Each write is one synced batch with the entries, the
+// deletes of a truncated tail, the hard state and the meta record, so truncate-and-append, term and vote are atomic. An
+// append reads nothing; a truncation reads the entry that becomes the last.
 //
-// What is on disk is verified when the store opens and again when it is read. After a failed write we know nothing
-// about the disk any more: every later call fails, and the process is expected to stop.
+// Data is verified when the store opens and again when it is read. After a failed write the disk's content is unknown:
+// every later call fails, and the process is expected to stop.
 import { resolve } from 'node:path'
 import { asError, assert } from '../base/assert.ts'
 import { asIndex, type ClusterVersion, type Index } from '../base/ids.ts'
@@ -37,8 +37,8 @@ export interface LevelLogOptions {
 const defaults: LevelLogOptions = { writeBufferBytes: 32 * 1024 * 1024, firstIndex: asIndex(1) }
 
 /**
- * Opens the log in `folder`, and creates it and any missing parents if it does not exist. Throws DamagedError,
- * LockedError if another process has it open, or FormatVersionError.
+ * Opens the log, creating its directory and any missing parents if necessary. Throws DamagedError, LockedError if
+ * another process has it open, or FormatVersionError.
  */
 export async function openLevelLogStore(folder: string, options: Partial<LevelLogOptions> = {}): Promise<LogStore> {
   const path = resolve(folder)
@@ -70,17 +70,17 @@ class LevelLogStore implements LogStore {
   readonly #folder: string
   readonly #newFiles: NewFiles
   readonly #database: Database
-  /** What the disk holds when no write is in flight. */
+  /** These three fields mirror the disk while no write is in flight. */
   #tip: Tip
   #records: SingleRecords
   #bytes: LogBytes
-  /** How many batches the file of write-counter.ts has recorded. */
+  /** The batch count in the write counter file (write-counter.ts). */
   readonly #countedBatches: number
-  /** Entries up to here are durable, and stay so whatever happens to the write in flight. */
+  /** Entries up to this index are durable, whatever happens to the write in flight. */
   #readableIndex: Index
   #writing: Promise<void> | null = null
   readonly #reading = new Set<Promise<void>>()
-  /** Trimmed entries are deleted up to here. What happened before the store was opened is not known. */
+  /** Trimmed entries are deleted up to this index. Starts at 0, because earlier deletions may have been lost. */
   #clearedTo = asIndex(0)
   #clearing: Promise<void> | null = null
   #failure: Error | null = null
@@ -123,7 +123,7 @@ class LevelLogStore implements LogStore {
     if (installed?.keepsTail === false) {
       this.#readableIndex = asIndex(Math.min(this.#readableIndex, installed.start.index))
     }
-    // nextTick takes `done` out of the promise, so whatever it throws is an uncaught exception like any other.
+    // nextTick runs `done` outside the promise chain, so that an error it throws is an ordinary uncaught exception.
     this.#writing = this.#commit(batch).then(
       () => {
         this.#writing = null
@@ -200,8 +200,8 @@ class LevelLogStore implements LogStore {
   }
 
   /**
-   * Encodes all entries and passes them to LevelDB before it returns, unless the batch truncates or installs: then it
-   * must first read where the log goes on.
+   * Writes one batch. Entries are encoded and passed to LevelDB synchronously, unless the batch truncates or installs a
+   * snapshot, which first needs a read of the new last entry.
    */
   async #commit(batch: LogBatch): Promise<void> {
     const before = this.#tip
@@ -219,7 +219,7 @@ class LevelLogStore implements LogStore {
     this.#records = records
   }
 
-  /** What a truncation and an install leave of the log. */
+  /** The start and end of the log after the batch's truncation and snapshot install. */
   async #keptBy({ truncateFrom, installed }: LogBatch): Promise<{ start: Tip; end: Tip }> {
     const { start, installing } = this.#records
     let end = this.#tip
@@ -248,7 +248,7 @@ class LevelLogStore implements LogStore {
     return await this.#tipAt(trimTo)
   }
 
-  /** The entry at `index` as the end of a log, read from disk. */
+  /** Reads the index, term, time and chain hash of the entry at `index` from disk. */
   async #tipAt(index: Index): Promise<Tip> {
     if (index === this.#records.start.index) return this.#records.start
     const [last] = await readEntries(this.#folder, this.#database, { from: index, to: index, bytesMax: 0 })
@@ -270,8 +270,8 @@ class LevelLogStore implements LogStore {
   }
 
   /**
-   * Deletes the entries before the start in the background and without a sync: whatever comes back after a crash is
-   * ignored, and deleted when the log is opened. After a failed deletion the database is no longer written to.
+   * Deletes trimmed entries in the background, without a sync. Entries that reappear after a crash are ignored, and
+   * deleted when the log is opened. After a failed deletion the store accepts no more writes.
    */
   #clearTrimmed(): void {
     const { index } = this.#records.start
@@ -294,7 +294,8 @@ class LevelLogStore implements LogStore {
     await Promise.all(this.#reading)
     await this.#clearing
     try {
-      // While we still hold the lock. After a failed write nobody knows what the disk holds.
+      // Update the write counter while we hold the lock, but not after a failed write, when the disk's content is
+      // unknown.
       const { batches, encoded } = this.#records
       const isAhead = this.#failure === null && batches > this.#countedBatches
       if (isAhead) await storeWriteCounter(this.#folder, { batches, record: encoded.hardState })

@@ -1,10 +1,10 @@
-// StateStore on LevelDB: the database `state/` of a node (DESIGN 6). A checkpoint is one synced, chained batch with the
-// changed records and the single record that names the current generation and its checkpoint. A snapshot's records are
-// written beside those of the current generation, each chunk synced, and the flip then writes only that single record.
-// So the flip cannot reach the disk before the records do.
+// StateStore on LevelDB: a node's `state/` database (DESIGN 6). A checkpoint is one synced batch with the changed
+// records and the pointer record, which names the current generation and its checkpoint. A snapshot's records are
+// written under a new generation in synced chunks. Activating it then writes only the pointer record, which therefore
+// cannot reach the disk before the records do.
 //
-// Any damage found here is a DamagedStateError: it does not concern the log. After a failed write we know nothing about
-// the disk any more: every later call fails, and the process is expected to stop.
+// Any damage found here is a DamagedStateError: it does not affect the log. After a failed write the disk's content is
+// unknown: every later call fails, and the process is expected to stop.
 import { rename, rm } from 'node:fs/promises'
 import { dirname, resolve } from 'node:path'
 import { asError, assert } from '../base/assert.ts'
@@ -58,8 +58,8 @@ const chunkBytes = 256 * 1024
 const digestModulus = 2 ** 48
 
 /**
- * Opens the state in `folder`, and creates it and any missing parents if it does not exist. Throws DamagedStateError,
- * LockedError if somebody has it open, or FormatVersionError.
+ * Opens the state database, creating its directory and any missing parents if necessary. Throws DamagedStateError,
+ * LockedError if it is already open, or FormatVersionError.
  */
 export async function openLevelStateStore(folder: string, options: LevelStateOptions): Promise<StateStore> {
   const path = resolve(folder)
@@ -85,7 +85,7 @@ export async function openLevelStateStore(folder: string, options: LevelStateOpt
   }
 }
 
-/** Deletes a state that is damaged or no longer wanted. A crash leaves either all of it or nothing. */
+/** Deletes a damaged or obsolete state database. A crash leaves either all of it or nothing. */
 export async function wipeState(folder: string): Promise<void> {
   const path = resolve(folder)
   claimFolder(path)
@@ -103,13 +103,13 @@ export async function wipeState(folder: string): Promise<void> {
 
 interface Opened {
   readonly current: StoredCurrent
-  /** The record as found; null if there was none. */
+  /** The encoded pointer record; null if there was none. */
   readonly encoded: Buffer | null
   /** The highest generation that has a record. */
   readonly lastGeneration: number
 }
 
-/** Uses iterators, never `get`, which trusts the tables' filters: a damaged filter hides records without an error. */
+/** Uses iterators rather than `get`, which trusts the Bloom filters: a damaged filter silently hides records. */
 async function readOpened(folder: string, database: Database): Promise<Opened> {
   try {
     let encoded: Buffer | null = null
@@ -136,12 +136,12 @@ class LevelStateStore implements StateStore {
   #encoded: Buffer | null
   readonly #countedBatches: number
   #lastGeneration: number
-  /** A checkpoint is being gathered or written. */
+  /** Whether a checkpoint is being collected or written. */
   #isGathering = false
   #isInstalling = false
-  /** While a checkpoint or a flip is being written, views read this snapshot and see none of it. */
+  /** While the pointer record is being written, new views read this LevelDB snapshot, taken before the write. */
   #before: SharedSnapshot | null = null
-  /** All writes, checks and deletions under way. */
+  /** All writes, verifications and deletions in flight. */
   readonly #working = new Set<Promise<void>>()
   #failure: Error | null = null
   #closing: Promise<void> | null = null
@@ -260,7 +260,7 @@ class LevelStateStore implements StateStore {
     return new LevelStateView(generation, checkpoint, { ...this.#source, snapshot })
   }
 
-  /** Runs a write, unless an earlier one failed, then `after`. `done` is called in its own turn. */
+  /** Runs a write unless an earlier one failed, then calls `after`. Calls `done` asynchronously. */
   #work(run: () => Promise<void>, done: (error: Error | null) => void, after: () => void = () => {}): void {
     assert(this.#closing === null, 'a write to a state store that was closed')
     if (this.#failure !== null) {
@@ -279,7 +279,7 @@ class LevelStateStore implements StateStore {
     this.#working.add(working)
   }
 
-  /** Writes the batch together with the record that makes `stored` current. */
+  /** Writes the batch together with the pointer record that makes `stored` current. */
   async #makeCurrent(chained: Batch, stored: StoredState): Promise<void> {
     assert(this.#before === null, 'a checkpoint is written while a snapshot becomes current')
     const current = { ...stored, batches: this.#current.batches + 1 }
@@ -299,7 +299,7 @@ class LevelStateStore implements StateStore {
     await this.#newFiles.sync()
   }
 
-  /** Reads back and checks what was written under a generation. */
+  /** Reads a generation back and compares its record count and digest with the checkpoint. */
   async #verify(generation: number, checkpoint: Checkpoint): Promise<InstallCheck> {
     const { hashRecord } = this.#source.rules
     const view = this.#openView(generation, checkpoint, null)
@@ -318,7 +318,7 @@ class LevelStateStore implements StateStore {
     return count === checkpoint.records && sum === checkpoint.digest ? 'sound' : 'mismatch'
   }
 
-  /** Deletes what nobody reads any more, without a sync: what comes back after a crash is deleted at the next opening. */
+  /** Deletes obsolete records without a sync. Records that reappear after a crash are deleted at the next open. */
   #clear(range: { readonly gte: Buffer; readonly lt: Buffer }): void {
     const clearing = clearRange(this.#source.database, range)
       .catch((error: unknown) => {
@@ -338,7 +338,8 @@ class LevelStateStore implements StateStore {
   async #finish(): Promise<void> {
     await Promise.all(this.#working)
     try {
-      // While we still hold the lock. After a failed write nobody knows what the disk holds.
+      // Update the write counter while we hold the lock, but not after a failed write, when the disk's content is
+      // unknown.
       const { batches } = this.#current
       const isAhead = this.#failure === null && batches > this.#countedBatches
       if (isAhead) await storeWriteCounter(this.#source.folder, { batches, record: this.#encoded })

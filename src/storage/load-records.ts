@@ -1,11 +1,11 @@
-// Reads all records of a checkpoint so that the state can be built from them: in chunks, each in its own turn of the
-// event loop. It counts them, so that a database that lost some does not pass for a smaller state.
+// Loads all records of a checkpoint at startup, one chunk per turn of the event loop. It checks the record count, so
+// that a database that lost records is not mistaken for a smaller state.
 import { damagedState } from './damage.ts'
 import type { RecordBytes, StateView } from './state-store.ts'
 
 const chunkBytes = 256 * 1024
 
-/** Reads `view` to its end and closes it. `where` is only for the message. */
+/** Reads `view` to its end and closes it. `where` is used only in the error message. */
 export function loadRecords(
   where: string,
   view: StateView,

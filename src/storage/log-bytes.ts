@@ -1,6 +1,6 @@
-// How many bytes the entries of a log take, without a number for each. The log is divided into segments of some tens of
-// kilobytes, and a segment that loses part of its entries loses the same part of its bytes. That is exact enough to
-// decide how much log to keep for slow followers.
+// Estimates the size of the log without storing a size per entry. The log is divided into segments of about 64 KiB, and
+// a partly removed segment loses bytes in proportion to its entries. This is accurate enough to decide how much log to
+// keep for slow followers.
 import type { Index } from '../base/ids.ts'
 
 interface Segment {
@@ -10,7 +10,7 @@ interface Segment {
 }
 
 const segmentBytes = 64 * 1024
-/** What an entry takes besides its payload: key, checksum, chain and numbers. */
+/** Storage overhead per entry: key, checksum, chain hash, index, term and time. */
 const overheadBytes = 64
 
 export class LogBytes {
@@ -21,7 +21,7 @@ export class LogBytes {
     return Math.round(this.#total)
   }
 
-  /** Adds the entry after the last. */
+  /** Accounts for an appended entry. */
   add(index: Index, payloadBytes: number): void {
     const bytes = payloadBytes + overheadBytes
     const last = this.#segments.at(-1)

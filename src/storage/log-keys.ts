@@ -1,5 +1,5 @@
-// The keys of the `log/` database: one byte for the kind and, for entries, the index as a big-endian u64, so that
-// LevelDB's byte order is the order of the log. Entries sort before the single records.
+// A key is one byte for the kind and, for entries, the index as a big-endian u64, so LevelDB's byte order is log order.
+// Entries sort before the singleton records.
 import { asIndex, type Index } from '../base/ids.ts'
 import { readUint64, writeUint64 } from './uint64.ts'
 

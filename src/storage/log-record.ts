@@ -1,10 +1,9 @@
-// The values of the `log/` database as bytes: entries and the hard state (the meta record is in meta-record.ts). Every
-// value begins with a CRC-32 over the rest and a version; whatever decodes has the right checksum, version and types.
+// Encodes the keys of the `log/` database, and the values of entries and the hard state (for the other values see
+// singleton-records.ts). Every value starts with a CRC-32 and a format version, both checked on decoding.
 //
-// Entries form a chain: each carries the hash of the one before, and its own hash covers that hash, index, term, time,
-// note and payload, so one hash identifies a whole log. It does not cover the version, so logs of equal entries have
-// equal hashes on every node, whatever version wrote them (a checkpoint sent to another node names its place by such a
-// hash).
+// Entries form a hash chain: each stores the previous entry's hash, and its own hash covers that hash, index, term,
+// time, note and payload. One hash therefore identifies a whole log, and checkpoints use it to name their position. The
+// hash excludes the format version, so equal logs have equal hashes on every node, whichever release wrote them.
 import { hash } from 'node:crypto'
 import { crc32 } from 'node:zlib'
 import { asClusterTime, asIndex, asNodeId, asTerm, type Index } from '../base/ids.ts'
@@ -18,11 +17,11 @@ import { readUint64, writeUint64 } from './uint64.ts'
 /** The hash before the first entry of a cluster. */
 export const chainStart: ChainHash = '0'.repeat(32)
 
-/** Of records in both databases, and therefore of backups, as long as they contain nothing that 0.1.0 does not know. */
+/** Format version of both databases and of backups, for data that 0.1.0 can read. */
 export const formatVersion = 4
 /**
- * Of the records that tell of a cluster version above 1, and of backups that contain them. 0.1.0 refuses them as
- * written by a later version. In format 4 they would look damaged to it, and it would advise to throw the disk away.
+ * Format version of records that mention a cluster version above 1, and of backups that contain them. 0.1.0 rejects it
+ * as too new. In format 4 these records would look damaged to 0.1.0, which would advise discarding the disk.
  */
 export const raisedFormatVersion = 5
 const crcBytes = 4
@@ -30,12 +29,12 @@ const crcBytes = 4
 export const recordHeaderBytes = crcBytes + 1
 const chainBytes = 16
 
-// Both binary records are a chain hash, three numbers and a variable part: note and payload, or checksums and vote.
+// Entries and the hard state share a layout: a chain hash, three numbers, then note and payload or checksums and vote.
 const chainAt = recordHeaderBytes
 const numbersAt = chainAt + chainBytes
 const indexAt = numbersAt
 const termAt = numbersAt + 8
-/** The time of an entry; in the hard state, the count of batches. */
+/** Offset of the third number: an entry's time, or the hard state's batch count. */
 const thirdAt = numbersAt + 16
 const headerBytes = numbersAt + 24
 const metaCrcAt = headerBytes
@@ -47,14 +46,16 @@ export interface StoredEntry {
   readonly chainBefore: ChainHash
 }
 
-/** The hard state as stored. It is in every batch and also says what the log and the other single records were then. */
+/**
+ * The stored hard state. Every batch rewrites it, with the log's end and the checksums of the other singleton records.
+ */
 export interface StoredHardState extends HardState {
   readonly lastIndex: Index
   /** Hash of the entry at `lastIndex`. */
   readonly chain: ChainHash
-  /** How many batches this database has seen; only grows. */
+  /** Number of batches written to this database. Never decreases. */
   readonly batches: number
-  /** Checksums of the newest versions of the two other single records, 0 for none, so that an older copy is noticed. */
+  /** Checksums of the latest meta and peers records (0 if absent), used to detect a stale copy. */
   readonly metaCrc: number
   readonly peersCrc: number
 }
@@ -80,7 +81,7 @@ export function chainOf(value: Buffer): ChainHash {
 export function decodeEntry(where: string, index: Index, value: Buffer): StoredEntry {
   const what = `entry ${index}`
   unseal(where, what, value, headerBytes)
-  // The checksum covers this index, so in effect it covers the key, too.
+  // The checksum covers the stored index, so this comparison also protects the key.
   if (readUint64(value, indexAt) !== index) throw damaged(where, `${what} holds the entry of another index`)
   const decoded = decodeNote(value, headerBytes)
   if (decoded === null) throw damaged(where, `${what} has an unknown note`)
@@ -130,7 +131,7 @@ export function crcOf(sealed: Buffer | null): number {
   return sealed === null ? 0 : sealed.readUInt32BE(0)
 }
 
-/** Fills in version and checksum, which come before everything else. */
+/** Writes the format version and the checksum into the header of `value`. */
 export function seal(value: Buffer, version = formatVersion): Buffer {
   value[crcBytes] = version
   value.writeUInt32BE(crc32(value.subarray(crcBytes)), 0)
@@ -155,7 +156,7 @@ export function sealJson(record: object, version = formatVersion): Buffer {
   return seal(value, version)
 }
 
-/** Throws unless `value` is intact and of this version. Returns no fields if it is not an object. */
+/** Throws unless `value` is intact and of a supported version. Returns `{}` if it is not a JSON object. */
 export function unsealJson(where: string, what: string, value: Buffer): JsonObject {
   unseal(where, what, value, recordHeaderBytes)
   return parseObject(value.toString('utf8', recordHeaderBytes)) ?? {}

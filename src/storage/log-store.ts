@@ -1,43 +1,43 @@
-// The port to the disk that keeps the Raft log. At most one write is in flight, and a write is one atomic, synced
-// batch. Any failure stops the process: nothing here is retried or repaired (DESIGN 6).
+// The storage interface for the Raft log. At most one write is in flight, and a write is one atomic, synced batch. Any
+// failure stops the process: nothing is retried or repaired (DESIGN 6).
 import type { ClusterTime, ClusterVersion, DiskId, Index, NodeId, ProcessEpoch, Term } from '../base/ids.ts'
 import type { Entry, EntryNote, HardState, LogStart } from '../raft/entry.ts'
 import type { TermSpan } from '../raft/log.ts'
 
-/** Identifies a whole log up to one entry: SHA-256 over that entry and the hash before it, cut to 16 bytes, in hexadecimal. */
+/** Identifies a log up to one entry: the first 16 bytes, in hexadecimal, of a SHA-256 over it and the previous hash. */
 export type ChainHash = string
 
-/** Whose disk this is. Kept in the log, so that neither is found without the other. */
+/** The identity of this disk. It is stored in the log database, so that identity and log can only be lost together. */
 export interface LogMeta {
   readonly node: NodeId
   readonly diskId: DiskId
-  /** The newest epoch of its processes; stored before the first message of that process. */
+  /** The latest process epoch on this disk, stored before that process sends its first message. */
   readonly epoch: ProcessEpoch
-  /** Whether every member is known to have stored the founding record. */
+  /** Whether every member is known to have stored the bootstrap record. */
   readonly founded: boolean
   /**
-   * The entry that made this disk a voter. 0 on a disk that took part in the founding; null on one that replaced
-   * another, until it learns that this is committed.
+   * The entry that made this disk a voter. 0 for an initial member's disk; null for a replacement disk until it learns
+   * that the replacement is committed.
    */
   readonly voterSince: Index | null
 }
 
-/** What this disk knows about a peer's, so that we notice a peer that lost what it had confirmed (DESIGN 6). */
+/** The last known state of a peer's disk, used to detect a peer that lost acknowledged data (DESIGN 6). */
 export interface PeerHistory {
   readonly node: NodeId
   readonly diskId: DiskId
   /** The highest epoch seen. */
   readonly epoch: ProcessEpoch
   /**
-   * The newest acknowledgement: the process of `ackEpoch` had the log of `ackTerm` on disk up to `ackIndex`. All 0 if
-   * there is none.
+   * The peer's latest acknowledgment: its process `ackEpoch` had the log of `ackTerm` on disk up to `ackIndex`. All 0
+   * if there is none.
    */
   readonly ackTerm: Term
   readonly ackIndex: Index
   readonly ackEpoch: ProcessEpoch
 }
 
-/** A snapshot that is being installed. The log records this before the records are written under their generation. */
+/** Marks a snapshot install in progress. The log stores it before the snapshot's records are written. */
 export interface Installing {
   readonly index: Index
   readonly term: Term
@@ -51,7 +51,7 @@ export interface NotedEntry {
   readonly note: EntryNote
 }
 
-/** What the store found, and verified, when it was opened. */
+/** The verified content of the log store when it was opened. */
 export interface StoredLog {
   /** Null only in an empty store. */
   readonly meta: LogMeta | null
@@ -70,25 +70,23 @@ export interface StoredLog {
   readonly peers: readonly PeerHistory[]
 }
 
-/** The log as a snapshot leaves it. */
+/** Describes how a completed snapshot install changes the log. */
 export interface Installed {
-  /** The place after which the log begins from now on, as `installing` says. */
+  /** The new start of the log, which must equal the `installing` marker. */
   readonly start: Installing
-  /** Whether the log holds the entry (index, term) of the start and keeps those after it; otherwise all of it is dropped. */
+  /** True: the log has the snapshot's last entry and keeps later ones. False: the whole log is discarded. */
   readonly keepsTail: boolean
   /** The cluster version of the state in the snapshot. */
   readonly version: ClusterVersion
 }
 
-/**
- * One atomic write. First comes the truncation, then the install, the entries and the trim, together with the other records.
- */
+/** One atomic write, applied in this order: truncation, snapshot install, entries, trim. */
 export interface LogBatch {
   readonly meta: LogMeta | null
   readonly hardState: HardState | null
   /** Entries from this index on are dropped. */
   readonly truncateFrom: Index | null
-  /** Contiguous. The first follows what the truncation or the install leaves. */
+  /** Contiguous entries that follow the log's end after the truncation or install. */
   readonly entries: readonly Entry[]
   /**
    * From now on the log begins after this entry, which a checkpoint covers and which must be durable before this write.
@@ -99,36 +97,38 @@ export interface LogBatch {
   readonly installing?: Installing | null
   /** The second of the two writes of an install; clears `installing`. */
   readonly installed: Installed | null
-  /** All of them, if any has changed. */
+  /** The complete list of peers if any has changed; otherwise null. */
   readonly peers: readonly PeerHistory[] | null
 }
 
 export interface LogStore {
   readonly stored: StoredLog
-  /** About how many bytes the entries in the log take, payloads and overhead. */
+  /** Approximate size of the log's entries, including overhead. */
   readonly bytes: number
   /**
-   * The highest cluster version that was ever in this log, in a note or as that of an installed snapshot. It does not
-   * go back when the entry is truncated: what a program may open must not depend on which entries happen to stay.
+   * The highest cluster version that was ever in this log, from an entry or an installed snapshot. Truncation does not
+   * lower it: which releases may open the log must not depend on which entries survive.
    */
   readonly version: ClusterVersion
-  /** Calls `done` once, later, with null when the batch is durable. At most one write may be in flight. */
+  /** Calls `done` once, asynchronously, with null when the batch is durable. At most one write may be in flight. */
   write(batch: LogBatch, done: (error: Error | null) => void): void
   /**
-   * Reads the entries `from..to`, both included, which must be durable. Stops early, but after at least one, when their
-   * payloads exceed `bytesMax`. Calls `done` once, later. A damaged or missing entry is a DamagedError.
+   * Reads the durable entries `from..to`, inclusive. Returns at least one, and stops when their payloads exceed
+   * `bytesMax`. Calls `done` once, asynchronously. A damaged or missing entry is a DamagedError.
    */
   read(
     range: { from: Index; to: Index; bytesMax: number },
     done: (error: Error | null, entries: readonly Entry[]) => void,
   ): void
-  /** The hash of a durable entry, or of the start. Calls `done` once, later; on an error the hash is empty. */
+  /** Reads the chain hash of a durable entry or of the log's start. On an error, `done` gets an empty hash. */
   chainAt(index: Index, done: (error: Error | null, chain: ChainHash) => void): void
-  /** Waits for the write in flight, then frees the folder. */
+  /** Waits for the write in flight, then releases the directory. */
   close(): Promise<void>
 }
 
-/** The disk contradicts itself, so the process must neither vote nor serve. The message says what to do. */
+/**
+ * The data on disk is corrupt or inconsistent, so the node must neither vote nor serve. The message says what to do.
+ */
 export class DamagedError extends Error {
   override readonly name: string = 'DamagedError'
   readonly code = 'damaged'

@@ -1,7 +1,7 @@
-// The two rarely written records of the `log/` database, as JSON after the checksum that every value has: meta (whose
-// disk this is, where its log begins, which snapshot is being installed), and what we know about the disks of the other
-// members. The fields on disk keep their first names: `incarnation` is a disk id, `run` the epoch of a process.
-import { asClusterTime, asClusterVersion, asIndex, asProcessEpoch, asTerm, type ClusterVersion } from '../base/ids.ts'
+// The meta and peers records are rarely written and are stored as JSON. Their fields keep the original names on disk:
+// `incarnation` is a disk ID, `run` a process epoch, `counted` is `voterSince` and `founded` is `bootstrapped`.
+import { asClusterTime, asClusterVersion, asIndex, asProcessEpoch, asTerm } from '../base/ids.ts'
+import type { ClusterVersion } from '../base/ids.ts'
 import { isCount, isObject, type JsonObject, toDiskId, toNodeId } from './checked-json.ts'
 import { damaged } from './damage.ts'
 import { raisedFormatVersion, sealJson, unsealJson } from './log-record.ts'
@@ -10,7 +10,7 @@ import type { Tip } from './read-log.ts'
 
 export interface StoredMeta {
   readonly meta: LogMeta
-  /** The place before the first entry, so that the chain is complete where the log was trimmed. */
+  /** The position before the first entry, which anchors the hash chain of a trimmed log. */
   readonly start: Tip
   readonly installing: Installing | null
   /** The highest cluster version that was ever in this log. */
@@ -38,7 +38,7 @@ export function decodeMeta(where: string, value: Buffer): StoredMeta {
   if (node === null || diskId === null || start === null || installing === undefined || !areSound)
     throw damaged(where, `${what} lacks a field or has one of a wrong type`)
   const voterSince = counted === null ? null : asIndex(counted)
-  const stored = { node, diskId, epoch: asProcessEpoch(epoch), founded, voterSince }
+  const stored: LogMeta = { node, diskId, epoch: asProcessEpoch(epoch), founded, voterSince }
   return { meta: stored, start, installing, version: asClusterVersion(version) }
 }
 
@@ -54,7 +54,7 @@ export function encodePeers(peers: readonly PeerHistory[]): Buffer {
   return sealJson({ peers: rows })
 }
 
-/** Throws DamagedError unless `value` is the record of the peers. */
+/** Throws DamagedError unless `value` is a peers record. */
 export function decodePeers(where: string, value: Buffer): readonly PeerHistory[] {
   const what = 'the record of the peers'
   const rows = unsealJson(where, what, value)['peers']
@@ -94,7 +94,7 @@ export function toTip(value: unknown): Tip | null {
   return { index: asIndex(index), term: asTerm(term), time: asClusterTime(time), chain }
 }
 
-/** Undefined if it is not valid. */
+/** Returns undefined if the value is invalid. */
 function toInstalling(value: unknown): Installing | undefined {
   const tip = toTip(value)
   const generation = isObject(value) ? value['generation'] : null

@@ -1,6 +1,6 @@
-// The note of an entry as bytes, between the numbers of its value and its payload: one byte for the kind, then the
-// texts that belong to the kind, each after a byte with its length, or two bytes with a cluster version. A change
-// of members is a row as on the wire, after two bytes with its length.
+// Encodes an entry's note, which is stored between the entry's header and its payload. A one-byte tag is followed by
+// strings with one-byte length prefixes, or by a two-byte cluster version. A membership change is stored in its wire
+// encoding, with a two-byte length prefix.
 import { membersChanged } from '../codec/configuration.ts'
 import { layoutOfKinds, takeWhole } from '../codec/layout.ts'
 import { FormatError, pack, unpack } from '../codec/packr.ts'
@@ -33,7 +33,7 @@ export function encodeNote(note: EntryNote | undefined): Buffer {
 }
 
 export interface DecodedNote {
-  /** Null if the entry has none. */
+  /** Null if the entry has no note. */
   readonly note: EntryNote | null
   /** Where the payload begins. */
   readonly end: number

@@ -1,6 +1,5 @@
-// Reads entries from the `log/` database, each verified by its checksum and by the entry it must follow. Uses
-// iterators, never `get`: that trusts the filters in LevelDB's tables, and a damaged filter hides a record without an
-// error.
+// Reads entries from the `log/` database and verifies their checksums and hash chain. Uses iterators rather than `get`,
+// which trusts LevelDB's Bloom filters: a damaged filter silently hides a record.
 import { asIndex, type ClusterTime, type Index, type Term } from '../base/ids.ts'
 import type { Entry } from '../raft/entry.ts'
 import { damaged, classifyDatabaseError } from './damage.ts'
@@ -9,7 +8,7 @@ import type { Database } from './level-folder.ts'
 import { chainOf, decodeEntry } from './log-record.ts'
 import type { ChainHash } from './log-store.ts'
 
-/** The end of a log: what the next entry must follow. */
+/** The position and chain hash of a log's last entry, which the next entry must continue. */
 export interface Tip {
   readonly index: Index
   readonly term: Term
@@ -19,11 +18,11 @@ export interface Tip {
 
 export interface FollowedEntry {
   readonly entry: Entry
-  /** This entry as the end of a log. */
+  /** The log's tip after this entry. */
   readonly tip: Tip
 }
 
-/** How much one turn of the event loop reads: a few milliseconds of hashing. A single larger entry is read alone. */
+/** Bytes read per turn of the event loop, a few milliseconds of hashing. A larger entry is read alone. */
 export const chunkBytes = 256 * 1024
 export const chunkEntries = 400
 

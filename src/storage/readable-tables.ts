@@ -1,6 +1,3 @@
-// Reads every table of a database once, in the ordinary way, before LevelDB maps them into memory. A sector that cannot
-// be read is an error here. Behind a mapping it is a SIGBUS, which ends the process without a word, at this start and
-// at each one after it. So a process that such a sector ends while it runs learns the reason when it starts again.
 import { open, readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { classifyFileError } from './damage.ts'
@@ -8,7 +5,11 @@ import { isGone } from './unfinished-write.ts'
 
 const pieceBytes = 1024 * 1024
 
-/** Throws DamagedError if a table cannot be read. */
+/**
+ * Reads every table file with ordinary I/O before LevelDB maps it into memory, and throws DamagedError on a bad sector.
+ * Through a mapping, a bad sector raises SIGBUS and would kill the process without a message at every start. With this
+ * check, the next start reports the cause.
+ */
 export async function readTables(folder: string): Promise<void> {
   const piece = Buffer.allocUnsafe(pieceBytes)
   for (const name of await readdir(folder)) {

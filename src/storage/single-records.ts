@@ -1,6 +1,6 @@
-// The records that the `log/` database has one of: meta (with the start, and the snapshot that is being installed),
-// what we know about the peers, and the hard state. The hard state is in every batch and names the last entry and the
-// checksums of the other two, so if part of a batch is missing, it shows.
+// The singleton records of the `log/` database: meta (disk identity, log start, snapshot install marker), peers, and
+// the hard state. Every batch rewrites the hard state with the last entry and the checksums of the other two records,
+// so a partly lost batch is detected.
 import { assert } from '../base/assert.ts'
 import type { ClusterVersion } from '../base/ids.ts'
 import type { HardState } from '../raft/entry.ts'
@@ -15,7 +15,7 @@ import type { Tip } from './read-log.ts'
 export interface SingleRecords {
   /** Null before the first batch. */
   readonly meta: LogMeta | null
-  /** The place before the first entry. */
+  /** The position before the first entry. */
   readonly start: Tip
   readonly installing: Installing | null
   /** The highest cluster version that was ever in the log. */
@@ -24,7 +24,7 @@ export interface SingleRecords {
   readonly hardState: HardState
   /** How many batches were written since the database was created. */
   readonly batches: number
-  /** As they are on disk; null before the first batch with such a record. */
+  /** The records as stored on disk; each is null until it is first written. */
   readonly encoded: EncodedRecords
 }
 

@@ -1,6 +1,6 @@
-// Keys and values of the `state/` database: one record that names the current generation and its checkpoint, and the
-// records of all generations, each under its generation. The checksum of a value covers key and value, so neither a
-// wrong value nor the right value of another key is accepted.
+// Encodes the keys and values of the `state/` database: one pointer record that names the current generation and its
+// checkpoint, and the state records, prefixed by generation. A value's checksum also covers its key, so a value stored
+// under the wrong key is detected.
 import { crc32 } from 'node:zlib'
 import { asDigest } from '../base/ids.ts'
 import type { Configuration, Member } from '../raft/entry.ts'
@@ -32,7 +32,7 @@ export function generationOf(storedKey: Buffer): number | null {
   return storedKey.length < keyHeaderBytes || storedKey[0] !== recordKind ? null : storedKey.readUInt32BE(1)
 }
 
-/** The key as the caller gave it. Aliases `storedKey`. */
+/** The key without its generation prefix. Aliases `storedKey`. */
 export function innerKey(storedKey: Buffer): Buffer {
   return storedKey.subarray(keyHeaderBytes)
 }
@@ -66,7 +66,7 @@ function checksum(storedKey: Buffer, stored: Buffer): number {
   return crc32(stored.subarray(recordHeaderBytes - 1), crc32(storedKey))
 }
 
-/** What is current, and how often this record was written since the database was created. */
+/** The pointer record: the current generation and checkpoint, and how often the record has been written. */
 export interface StoredCurrent extends StoredState {
   readonly batches: number
 }
@@ -78,7 +78,7 @@ export function encodeCurrent({ batches, generation, checkpoint }: StoredCurrent
   return sealJson({ batches, generation, checkpoint: fields })
 }
 
-/** Throws unless `value` is such a record, intact and of this version. */
+/** Throws unless `value` is an intact pointer record of a supported version. */
 export function decodeCurrent(where: string, value: Buffer): StoredCurrent {
   const what = 'the record of the checkpoint'
   const { batches, generation, checkpoint } = unsealJson(where, what, value)
@@ -89,7 +89,7 @@ export function decodeCurrent(where: string, value: Buffer): StoredCurrent {
   return { batches, generation, checkpoint: decoded }
 }
 
-/** Undefined if it is not valid. */
+/** Returns undefined if the value is invalid. */
 function toCheckpoint(value: unknown): Checkpoint | undefined {
   const place = toTip(value)
   if (!isObject(value) || place === null) return undefined
@@ -99,7 +99,7 @@ function toCheckpoint(value: unknown): Checkpoint | undefined {
   return configuration && { ...place, digest: asDigest(digest), records, oldestBucket, configuration }
 }
 
-/** Addresses and learners are left out while there are none, as Holdfast 0.1.0 wrote it. */
+/** Omits addresses and learners if there are none, which matches the format of Holdfast 0.1.0. */
 function configurationFields(members: Configuration): JsonObject {
   const addresses = members.flatMap(({ id, address }) => (address === null ? [] : [[id, address]]))
   const learners = members.filter(({ isLearner }) => isLearner).map(({ id }) => id)
@@ -110,7 +110,7 @@ function configurationFields(members: Configuration): JsonObject {
   }
 }
 
-/** Undefined if it is not valid. */
+/** Returns undefined if the fields are invalid. */
 function toConfiguration({ incarnations, addresses = {}, learners = [] }: JsonObject): Configuration | undefined {
   if (!isObject(incarnations) || !isObject(addresses) || !Array.isArray(learners)) return undefined
   const members: Member[] = []

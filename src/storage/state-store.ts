@@ -1,8 +1,8 @@
-// The port to the disk that keeps checkpoints of the state machine (DESIGN 6). The records live in memory. A checkpoint
-// writes those that changed as one atomic, synced batch; a snapshot from another node brings all of them under a new
-// generation beside the current one. The store treats records as bytes and does not know their meaning or their digest.
+// The storage interface for state machine checkpoints (DESIGN 6). The live records are in memory. A checkpoint writes
+// the changed ones as one atomic, synced batch. A snapshot from a peer writes all records under a new generation, next
+// to the current one. The store treats records as opaque bytes.
 //
-// Unlike a damaged log, a damaged state costs only itself: the node can wipe it and install a snapshot.
+// Unlike a damaged log, a damaged state is recoverable: the node wipes it and installs a snapshot.
 import type { ClusterTime, Digest, Index, Term } from '../base/ids.ts'
 import type { Configuration } from '../raft/entry.ts'
 import { type ChainHash, DamagedError } from './log-store.ts'
@@ -12,19 +12,19 @@ export interface Checkpoint {
   readonly index: Index
   readonly term: Term
   readonly time: ClusterTime
-  /** Of the entry at `index`. */
+  /** Chain hash of the entry at `index`. */
   readonly chain: ChainHash
   readonly digest: Digest
   /** How many records there are. */
   readonly records: number
-  /** Remembered records of earlier buckets are void, and may still be on disk. */
+  /** Tombstones in earlier buckets have expired, but may still be on disk. */
   readonly oldestBucket: number
   /** The members at `index`. */
   readonly configuration: Configuration
 }
 
 export interface StoredState {
-  /** How many snapshots were installed. */
+  /** Increases with every installed snapshot. */
   readonly generation: number
   /** Null before the first checkpoint. */
   readonly checkpoint: Checkpoint | null
@@ -36,11 +36,11 @@ export interface RecordBytes {
   readonly value: Uint8Array
 }
 
-/** The only things that the store knows about the content of records. Both are implemented in codec/record.ts. */
+/** The two functions that the store needs to interpret records. Both are implemented in codec/record.ts. */
 export interface RecordRules {
-  /** What a record adds to the digest, which is the sum of all modulo 2^48. */
+  /** A record's contribution to the digest, which is the sum of all record hashes modulo 2^48. */
   readonly hashRecord: (record: RecordBytes) => number
-  /** The keys of the records that are void if this is the oldest bucket. */
+  /** The key ranges of the tombstones that have expired, given the oldest live bucket. */
   readonly voidKeys: (oldestBucket: number) => readonly KeyRange[]
 }
 
@@ -49,26 +49,26 @@ export interface KeyRange {
   readonly lt: Uint8Array
 }
 
-/** `mismatch`: what was sent is not what the checkpoint says. That does not mean that anybody's disk is damaged. */
+/** `mismatch`: the received records do not match the checkpoint. This does not imply a damaged disk. */
 export type InstallCheck = 'sound' | 'mismatch'
 
 export interface StateStore {
-  /** The current generation: as found when the store was opened, and after every checkpoint and flip. */
+  /** The current generation and checkpoint, updated by every checkpoint and snapshot install. */
   readonly stored: StoredState
-  /** The generation of the next install: above every one that was ever begun on this disk. */
+  /** The generation for the next install, higher than any that was ever started on this disk. */
   readonly nextGeneration: number
   /**
-   * Reads all records of the current generation except void ones, in chunks of a few milliseconds, each in its own
-   * turn. Damage or a wrong count is a DamagedStateError.
+   * Reads all unexpired records of the current generation, in chunks of a few milliseconds per turn of the event loop.
+   * Damage or a wrong record count is a DamagedStateError.
    */
   load(take: (records: readonly RecordBytes[]) => void, done: (error: Error | null) => void): void
-  /** Gathers a checkpoint, one at a time. Nothing is on disk before `commit`. */
+  /** Starts collecting a checkpoint, one at a time. Nothing is on disk before `commit`. */
   begin(): CheckpointWriter
-  /** The records of the last checkpoint as they are now, whatever is written meanwhile. Null if there is no checkpoint. */
+  /** Opens a consistent view of the last checkpoint, unaffected by later writes. Null if there is no checkpoint. */
   openView(): StateView | null
-  /** Takes the records of another node under their own generation, which must be `nextGeneration`; one at a time. */
+  /** Starts installing a peer's snapshot under `generation`, which must be `nextGeneration`. One install at a time. */
   install(generation: number): StateInstall
-  /** Waits for the write in flight, then frees the folder. What was not committed or flipped is lost. */
+  /** Waits for the write in flight, then releases the directory. Unfinished checkpoints and installs are lost. */
   close(): Promise<void>
 }
 
@@ -76,34 +76,38 @@ export interface StateStore {
 export interface CheckpointWriter {
   put(record: RecordBytes): void
   delete(key: Uint8Array): void
-  /** One synced batch. Calls `done` once, later, with null when it is durable. Any failure stops the process. */
+  /**
+   * Writes one synced batch. Calls `done` once, asynchronously, with null when durable. A failure stops the process.
+   */
   commit(checkpoint: Checkpoint, done: (error: Error | null) => void): void
-  /** Discards what was gathered. */
+  /** Discards the collected changes. */
   abandon(): void
 }
 
 export interface StateView {
   readonly checkpoint: Checkpoint
-  /** The next records except void ones, in the order of their keys; at least one unless none is left. */
+  /** Reads the next unexpired records in key order; at least one unless none is left. */
   read(bytesMax: number, done: (error: Error | null, records: readonly RecordBytes[], isLast: boolean) => void): void
   close(): void
 }
 
 export interface StateInstall {
   readonly generation: number
-  /** A repeated key replaces the earlier record. Calls `done` once, later; the records need not be durable yet. */
+  /**
+   * A repeated key replaces the earlier record. Calls `done` once, asynchronously; the records may not be durable yet.
+   */
   put(records: readonly RecordBytes[], done: (error: Error | null) => void): void
   /**
-   * Reads everything back and compares count and digest. If the result is `sound`, records and checkpoint are durable.
+   * Reads all records back and checks their count and digest. If they are `sound`, records and checkpoint are durable.
    */
   finish(checkpoint: Checkpoint, done: (error: Error | null, verdict: InstallCheck) => void): void
-  /** Makes this generation the current one, after a sound `finish`. The old one is deleted in the background. */
+  /** Makes this generation current, after `finish` reported `sound`. The old one is deleted in the background. */
   flip(done: (error: Error | null) => void): void
-  /** Deletes the generation in the background; calls `done` once, later. */
+  /** Deletes this generation in the background. Calls `done` once, asynchronously. */
   discard(done: (error: Error | null) => void): void
 }
 
-/** Damage in `state/` alone. Log, term and vote are intact, so the node may go on voting while it gets a snapshot. */
+/** Damage in `state/` only. Log, term and vote are intact, so the node may keep voting while it gets a snapshot. */
 export class DamagedStateError extends DamagedError {
   override readonly name = 'DamagedStateError'
 }

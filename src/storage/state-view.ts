@@ -1,6 +1,6 @@
-// Reads one generation of the `state/` database from first to last record, as it was when the reading began, whatever
-// is written meanwhile. It verifies each record by its checksum and leaves void ones out. It reads in chunks of a few
-// milliseconds, each in its own turn of the event loop, and keeps the iterator open in between.
+// A consistent, sequential reader for one generation of the `state/` database, unaffected by concurrent writes. It
+// verifies each record's checksum and skips expired tombstones. It reads a few milliseconds' worth per turn of the
+// event loop, and keeps the iterator open in between.
 import { asError, assert } from '../base/assert.ts'
 import { classifyDatabaseError, classifyStateError } from './damage.ts'
 import type { Database } from './level-folder.ts'
@@ -10,7 +10,7 @@ import type { Checkpoint, RecordBytes, RecordRules, StateView } from './state-st
 const chunkRecords = 1000
 const chunkBytes = 256 * 1024
 
-/** What the database held at one moment. LevelDB keeps it until its last user releases it. */
+/** A reference-counted LevelDB snapshot, closed when its last user releases it. */
 export class SharedSnapshot {
   readonly snapshot: ReturnType<Database['snapshot']>
   #users = 1
@@ -34,7 +34,7 @@ export interface ViewSource {
   readonly folder: string
   readonly database: Database
   readonly rules: RecordRules
-  /** The view releases it when it is closed. Null: the view takes the present moment. */
+  /** Released when the view closes. If null, the view reads the database as it is when the view is created. */
   readonly snapshot: SharedSnapshot | null
 }
 
@@ -90,7 +90,7 @@ export class LevelStateView implements StateView {
     try {
       while (this.#pending.length === 0 && !this.#isAtEnd) {
         const chunk = await (this.#ahead ?? this.#iterator.nextv(chunkRecords))
-        // The database reads the next chunk while we work on this one.
+        // Prefetch the next chunk while this one is processed.
         this.#ahead = chunk.length === 0 ? null : this.#iterator.nextv(chunkRecords)
         this.#ahead?.catch(() => {})
         this.#isAtEnd = chunk.length === 0
@@ -109,7 +109,7 @@ export class LevelStateView implements StateView {
     const records: RecordBytes[] = []
     for (const [storedKey, stored] of chunk) {
       const key = innerKey(storedKey)
-      // It does not matter whether a void record is damaged.
+      // Skip expired tombstones before verifying, since damage to them is harmless.
       if (this.#voidKeys.some(({ gte, lt }) => key.compare(gte) >= 0 && key.compare(lt) < 0)) continue
       records.push({ key, value: decodeRecordValue(this.#folder, storedKey, stored) })
     }

@@ -1,5 +1,5 @@
-// Safe integers as eight big-endian bytes, so that keys sort like their numbers. Written as two 32-bit halves, because
-// a BigInt per number would cost more than the rest of the record.
+// Safe integers are stored as eight big-endian bytes, so that keys sort numerically. They are written as two 32-bit
+// halves, because a BigInt per number would cost more than the rest of the record.
 
 const half = 2 ** 32
 

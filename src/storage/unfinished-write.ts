@@ -1,13 +1,14 @@
-// What a power cut can leave of the last write. A file system may extend a file before all of the data is in it (ext4
-// does so by default). Then LevelDB's own log ends in zeros where the rest of the write should be. LevelDB reports that
-// as a wrong checksum, but says nothing about a log that merely ends too early. Both mean the same: the sync had not
-// returned, or the disk lied about it, and only the other members can tell which.
+// Recognizes torn writes in LevelDB's files after a power failure. A file system may extend a file before its data is
+// written (ext4 does by default), so the write-ahead log ends in zeros. LevelDB reports that as a checksum error, yet
+// silently accepts a log that is merely cut short. Both mean that the sync had not returned or that the disk lied about
+// it, and only the other members can tell which.
 //
-// That concerns every log file, not only the newest. LevelDB does not sync a log when it begins the next one, and its
-// last writes may be deletions, which need no sync. And it concerns the MANIFEST, in which LevelDB would refuse such an
-// end: it acts on what it writes there only after a sync.
+// Any log file can be torn, not only the newest: LevelDB does not sync a log when it starts the next, and its last
+// writes may be unsynced deletions. So can the MANIFEST, which LevelDB then refuses to open, although it acts on
+// MANIFEST writes only after a sync.
 //
-// We must find this out before recovery, which deletes the logs, and remember it: later starts read the same report.
+// We detect torn writes before recovery deletes the logs, and record them in a file, since later starts read the same
+// `LOG`.
 import { open, readdir, readFile, truncate } from 'node:fs/promises'
 import { join } from 'node:path'
 import { formatChecked, parseChecked } from './checked-json.ts'
@@ -15,16 +16,16 @@ import { crc32c } from './crc32c.ts'
 import { classifyFileError } from './damage.ts'
 import { syncFile, writeDurably } from './durable-file.ts'
 
-/** A record is one or more fragments, and no fragment crosses the end of its block. */
+/** Block size of LevelDB's log format. A record consists of fragments, none of which crosses a block boundary. */
 const blockBytes = 32 * 1024
-/** Of a fragment: masked checksum (over type and data), length, type. */
+/** Size of a fragment's header: masked checksum (over type and data), length, type. */
 const headerBytes = 7
-/** The smallest unit that a disk writes as a whole. */
+/** The smallest unit that a disk writes atomically. */
 const sectorBytes = 512
 
 const fileName = 'unfinished'
 
-/** The log files whose last write was found unfinished, at this start or an earlier one. */
+/** Returns the log files that were found to end in a torn write, at this start or an earlier one. */
 export async function findUnfinishedWrites(folder: string): Promise<readonly string[]> {
   const names = await readdir(folder)
   const known = names.includes(fileName) ? await readKnown(folder) : []
@@ -37,8 +38,8 @@ export async function findUnfinishedWrites(folder: string): Promise<readonly str
 }
 
 /**
- * Cuts off a last write to the MANIFEST that was not finished, as LevelDB itself does with those to its log. Returns
- * whether there was one. Only to be called after LevelDB has refused the MANIFEST: then no other process has it open.
+ * Truncates a torn write at the end of the MANIFEST, as LevelDB does for its log, and returns whether there was one.
+ * Call it only after LevelDB has rejected the MANIFEST, which shows that no other process has it open.
  */
 export async function cutUnfinishedManifest(folder: string): Promise<boolean> {
   const name = (await readFile(join(folder, 'CURRENT'), 'latin1')).trim()
@@ -51,7 +52,7 @@ export async function cutUnfinishedManifest(folder: string): Promise<boolean> {
   return true
 }
 
-/** Where the unfinished write at the end of the file begins; null if there is none. Throws DamagedError if it cannot be read. */
+/** Offset of the torn write at the end of the file; null if there is none. Throws DamagedError if unreadable. */
 async function unfinishedAt(path: string): Promise<number | null> {
   try {
     return (await endsInZero(path)) ? unfinishedFrom(await readFile(path)) : null
@@ -61,14 +62,17 @@ async function unfinishedAt(path: string): Promise<number | null> {
   }
 }
 
-/** Another process that has the database open deletes files of it. Whether one is missing is for LevelDB to say. */
+/**
+ * Whether a file has vanished. Another process with the database open may delete files, so LevelDB decides if it
+ * matters.
+ */
 export function isGone(error: unknown): boolean {
   return error instanceof Error && 'code' in error && error.code === 'ENOENT'
 }
 
 /**
- * If `log` is intact up to a record that turns into zeros at the start of a sector, with nothing after that: where that
- * record, or its first broken part, begins.
+ * Returns the offset of the first broken fragment if it turns into zeros at a sector boundary and only zeros follow.
+ * Otherwise returns null.
  */
 export function unfinishedFrom(log: Buffer): number | null {
   let end = log.length
@@ -77,7 +81,7 @@ export function unfinishedFrom(log: Buffer): number | null {
   for (let at = 0; zerosFrom < log.length && at < log.length;) {
     const left = blockBytes - (at % blockBytes)
     const length = left < headerBytes ? left : headerBytes + (at + 6 < log.length ? log.readUInt16LE(at + 4) : 0)
-    // A rest of the block that is too short for a header is left empty.
+    // LevelDB pads the end of a block if it is too short for a header.
     if (left >= headerBytes && (length > left || !isIntact(log.subarray(at, at + length))))
       return at + length > zerosFrom ? at : null
     at += length
@@ -97,7 +101,7 @@ async function readKnown(folder: string): Promise<readonly string[]> {
   return Array.isArray(logs) ? logs.filter((name) => typeof name === 'string') : []
 }
 
-/** A cheap test first: most logs do not end in a zero, and one with a checkpoint in it is long. */
+/** A cheap precheck that avoids reading the whole file: most logs do not end in a zero byte, and some are large. */
 async function endsInZero(path: string): Promise<boolean> {
   const file = await open(path)
   try {

@@ -1,7 +1,6 @@
-// Reads the whole `log/` database once, when it is opened, and verifies it: checksums, no missing index, terms and
-// times that never decrease, the chain, and a hard state that agrees with the last entry and the other single records.
-// It keeps the spans of terms and the notes, not the entries, and reads in chunks, each in its own turn of the event
-// loop. Entries before the start are ignored: they were trimmed and are being deleted.
+// Verifies the whole `log/` database when it is opened: checksums, contiguous indexes, non-decreasing terms and times,
+// the hash chain, and a hard state that matches the last entry and the other singleton records. It reads one chunk per
+// turn of the event loop, and keeps only term spans and notes. Trimmed entries that await deletion are ignored.
 import { asClusterTime, asIndex, asTerm, firstClusterVersion, type Index } from '../base/ids.ts'
 import type { TermSpan } from '../raft/log.ts'
 import { damaged, classifyDatabaseError } from './damage.ts'
@@ -22,7 +21,7 @@ export interface VerifiedLog {
   readonly bytes: LogBytes
 }
 
-/** Throws DamagedError. `firstOfNew` is where the log begins if no meta record says so. */
+/** Throws DamagedError. `firstOfNew` is the log's first index if there is no meta record yet. */
 export async function verifyLog(folder: string, database: Database, firstOfNew: Index): Promise<VerifiedLog> {
   const encoded = await readSingleRecords(folder, database)
   const stored = encoded.meta === null ? null : decodeMeta(folder, encoded.meta)
@@ -40,7 +39,7 @@ export async function verifyLog(folder: string, database: Database, firstOfNew: 
   return { records, ...contents }
 }
 
-/** The hard state is in every batch and has the checksums of the other records as of that batch. */
+/** Checks the hard state, which every batch rewrites, against the last entry and the other records' checksums. */
 function checkAgreement(folder: string, values: EncodedRecords, hardState: StoredHardState, tip: Tip): void {
   if (values.meta !== null && values.hardState === null)
     throw damaged(folder, 'there is a meta record, but no hard state')
@@ -85,7 +84,7 @@ function startOfNew(firstIndex: Index): Tip {
   return { index: asIndex(firstIndex - 1), term: asTerm(0), time: asClusterTime(0), chain: chainStart }
 }
 
-/** Uses iterators, never `get`, which trusts the tables' filters: a damaged filter hides records without an error. */
+/** Uses iterators rather than `get`, which trusts the Bloom filters: a damaged filter silently hides records. */
 async function readSingleRecords(folder: string, database: Database): Promise<EncodedRecords> {
   const found: Record<keyof EncodedRecords, Buffer | null> = { hardState: null, meta: null, peers: null }
   const iterator = database.iterator({ gt: entryKey(asIndex(Number.MAX_SAFE_INTEGER)), fillCache: false })

@@ -1,9 +1,9 @@
-// A file beside LevelDB's own that records what the database held when it was last opened or closed. LevelDB can lose
-// the end of its log without a trace (a length that points beyond the end of the file looks like an interrupted write),
-// fall back to an older list of tables, or come up empty. One record is in every batch and counts them. A database with
-// fewer batches than this file says lost some that were synced; one with the same number must hold the same record.
+// Detects lost writes with a file that records the database's batch count at its last open or close. LevelDB can
+// silently lose the end of its log (a length past the end of the file looks like an interrupted write), fall back to an
+// older MANIFEST, or open empty. Every batch rewrites one record that counts the batches. A lower count than in this
+// file means that synced batches were lost; with an equal count, that record must be identical.
 //
-// If a crash loses what was written since the last opening, only the other members can tell (DESIGN 6).
+// If a crash loses writes made since the last open, only the other members can detect it (DESIGN 6).
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { formatChecked, isCount, parseChecked } from './checked-json.ts'
@@ -14,8 +14,8 @@ export interface WriteCounter {
   /** Batches written since the database was created. */
   readonly batches: number
   /**
-   * The record that is in every batch, as encoded; null only before the first. It covers everything else: the last
-   * entry and the checksums in the log, the checkpoint in the state.
+   * The encoded record that every batch rewrites; null before the first batch. It identifies the rest of the database:
+   * the last entry and checksums for the log, the checkpoint for the state.
    */
   readonly record: Buffer | null
 }
@@ -29,7 +29,7 @@ export async function storeWriteCounter(folder: string, { batches, record }: Wri
   await writeDurably(join(folder, fileName), formatChecked({ version, batches, record: toHex(record) }))
 }
 
-/** The file exists from before the first batch: throws DamagedError if it is missing. */
+/** The file is created with the database, so this throws DamagedError if it is missing. */
 export async function readWriteCounter(folder: string): Promise<WriteCounter> {
   let text: string
   try {
@@ -48,7 +48,7 @@ export async function readWriteCounter(folder: string): Promise<WriteCounter> {
   return { batches, record: record === '' ? null : Buffer.from(record, 'hex') }
 }
 
-/** Throws DamagedError if `found` cannot have grown out of `seen`. */
+/** Throws DamagedError if the database (`found`) is behind the counter file (`seen`) or conflicts with it. */
 export function checkWriteCounter(folder: string, found: WriteCounter, seen: WriteCounter): void {
   if (found.batches < seen.batches) {
     throw damaged(folder, `it holds ${found.batches} batches of writes, but ${seen.batches} had been synced`)

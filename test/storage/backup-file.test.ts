@@ -58,7 +58,7 @@ function make(made: Made = {}): Buffer {
   ])
 }
 
-/** The bytes with a correct checksum, so that only the checks of their contents can refuse them. */
+/** Appends a correct checksum, so that only the content checks can reject the bytes. */
 function sealed(body: Buffer): Buffer {
   return Buffer.concat([body, createHash('sha256').update(body).digest()])
 }
@@ -71,7 +71,7 @@ async function readWhole(bytes: Uint8Array): Promise<BackupPart[]> {
   return parts
 }
 
-t.test('a backup gives back what was written: the header, the records, and the entries with their notes', async (t) => {
+t.test('a backup round-trips its header, records, and entries with their notes', async (t) => {
   const restored = {
     from: asClusterId('d'.repeat(32)),
     sha256: 'b'.repeat(64),
@@ -190,7 +190,7 @@ t.test('a backup is refused if its log does not end where its last part says', a
   t.equal((await withEnd(endOf({}))).length, 2)
 })
 
-t.test('a missing file and a folder are refused for that reason', async (t) => {
+t.test('a missing file and a directory are rejected with the reason', async (t) => {
   await t.rejects(hashBackup(`${path}.missing`), { code: 'backup_damaged', message: /ENOENT/ })
   await t.rejects(hashBackup(temporaryFolder(t)), { code: 'backup_damaged', message: /not a file/ })
 })

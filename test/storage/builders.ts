@@ -1,4 +1,4 @@
-// Small logs for the tests of storage: entries, batches, and the ports' callbacks as promises.
+// Builders for storage tests: entries, batches, and promise wrappers for the stores' callbacks.
 import type { Test } from 'tap'
 import { asClusterId, asClusterTime, asDiskId, asIndex, asNodeId, asProcessEpoch, asTerm } from '../../src/base/ids.ts'
 import type { Entry, HardState, MemberReplaced } from '../../src/raft/entry.ts'

@@ -5,7 +5,7 @@ import { decodeNote, encodeNote } from '../../src/storage/note-record.ts'
 import { decodeCurrent, encodeCurrent } from '../../src/storage/state-record.ts'
 
 const diskId = asDiskId('a'.repeat(32))
-// Names that an object would put in another order, or has already.
+// Member IDs that a JavaScript object would reorder, or already has as properties.
 const configuration: Configuration = [
   { id: asNodeId('10'), diskId, address: '[::1]:7200', isLearner: false },
   { id: asNodeId('9'), diskId, address: 'b:1', isLearner: true },
@@ -13,7 +13,7 @@ const configuration: Configuration = [
   { id: asNodeId('constructor'), diskId, address: null, isLearner: false },
 ]
 
-t.test('a change of members comes back from its note, and from no part of it', async (t) => {
+t.test('a membership change round-trips through its note, and a truncated note is rejected', async (t) => {
   const note = { kind: 'membersChanged', change: 'add', member: asNodeId('9'), configuration } as const
   const bytes = encodeNote(note)
   t.strictSame(decodeNote(Buffer.concat([bytes, Buffer.from('payload')]), 0), { note, end: bytes.length })
@@ -23,12 +23,15 @@ t.test('a change of members comes back from its note, and from no part of it', a
   })
 })
 
-t.test('members come back from a checkpoint with their addresses and votes, whatever they are called', async (t) => {
-  const place = { index: asIndex(5), term: asTerm(1), time: asClusterTime(0), chain: 'b'.repeat(32) }
-  const current = {
-    batches: 1,
-    generation: 0,
-    checkpoint: { ...place, digest: asDigest(0), records: 0, oldestBucket: 0, configuration },
-  }
-  t.strictSame(decodeCurrent('state', encodeCurrent(current)), current)
-})
+t.test(
+  'members round-trip through a checkpoint with their addresses and learner flags, whatever their IDs',
+  async (t) => {
+    const place = { index: asIndex(5), term: asTerm(1), time: asClusterTime(0), chain: 'b'.repeat(32) }
+    const current = {
+      batches: 1,
+      generation: 0,
+      checkpoint: { ...place, digest: asDigest(0), records: 0, oldestBucket: 0, configuration },
+    }
+    t.strictSame(decodeCurrent('state', encodeCurrent(current)), current)
+  },
+)

@@ -1,5 +1,4 @@
-// Crashes at every step of a short history, with every outcome that a crash can have there: on the memory disk, and on
-// LevelDB with its files as a crash leaves them.
+// Crashes at every step of a short write history, with every possible outcome, on the in-memory disk and on LevelDB.
 import { statSync, truncateSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
@@ -14,7 +13,7 @@ import { temporaryFolder } from './temporary-folder.ts'
 /** A memory disk that can hold its writes, so that they never complete. */
 class HeldDisk {
   /**
-   * The random numbers for the next crash: one for the log and then one for the state, if they have a write in flight.
+   * Random numbers for the next crash: one for the log, then one for the state, each only if it has a write in flight.
    */
   chances: number[] = []
   #isHeld = false
@@ -35,9 +34,7 @@ class HeldDisk {
 
   readonly open = (): Promise<OpenDisk> => Promise.resolve({ log: this.#disk.openLog(), state: this.#disk.openState() })
 
-  /**
-   * Calls `begin` and holds its writes. Resolves once so many of them have begun, or if `begin` completes without any.
-   */
+  /** Calls `begin` and holds its writes. Resolves once `writes` of them have started, or if `begin` completes first. */
   async hold(writes: number, begin: () => Promise<unknown>): Promise<void> {
     this.#isHeld = true
     this.#writesIssued = 0
@@ -75,7 +72,7 @@ async function undisturbed(): Promise<Images> {
   return images
 }
 
-/** Each step in flight by itself, and together with the next one if that begins before it completes. */
+/** Lists the crash points: each step in flight alone, and together with the next step if the two overlap. */
 function cutOffs(): CutOff[] {
   return history.flatMap((_, begun) => {
     const alone = { begun, to: begun + 1 }

@@ -1,6 +1,5 @@
-// Opens a log or a state and reports what it found. It runs as a process of its own, because LevelDB may abort on
-// damaged tables, because a lock shows only when a second process tries to open the folder, and because limits on file
-// sizes apply to a whole process.
+// Opens a log or state database and reports what it found. It runs as a separate process, because LevelDB may abort on
+// damaged tables, file locks apply only between processes, and file size limits apply to a whole process.
 import { createHash } from 'node:crypto'
 import { openLevelLogStore } from '../../src/storage/level-log-store.ts'
 import { openLevelStateStore } from '../../src/storage/level-state-store.ts'
@@ -10,7 +9,7 @@ import { load, someRules } from './state-builders.ts'
 
 export interface ProbeRequest {
   readonly folder: string
-  /** What is in the folder; a log by default. */
+  /** Which database the directory holds; a log by default. */
   readonly holds?: 'log' | 'state'
   /**
    * `open` reads everything and closes; `hold` keeps it open; `fill` writes until a write fails; `closeAt` writes up to

@@ -1,6 +1,6 @@
-// Small logs and states, closed or as a crash leaves them, and what may happen when their files are damaged. A refusal
-// is always right, and so is an abort of LevelDB, because that process has neither voted nor served. A disk that opens
-// must have its old contents.
+// Builds small log and state databases, cleanly closed or crashed, and defines the allowed outcomes of damaging their
+// files. An error on opening is always allowed, and so is a LevelDB abort, because the process has neither voted nor
+// served. A database that opens must have its old contents.
 import { join } from 'node:path'
 import { unreachable } from '../../src/base/assert.ts'
 import { asIndex } from '../../src/base/ids.ts'
@@ -24,7 +24,7 @@ export interface KnownDisk {
   readonly earlier: readonly string[]
 }
 
-/** What the damage led to; null if that must not happen. */
+/** Classifies the result of opening a damaged disk; null if the outcome is not allowed. */
 export function outcomeOf(result: ProbeResult, disk: KnownDisk): 'sound' | 'earlier' | 'refused' | 'aborted' | null {
   switch (result.kind) {
     case 'opened':
@@ -99,7 +99,7 @@ export async function smallLogs(folder: string, probe: Probe): Promise<KnownDisk
   return known('log', { crashed, closed: path }, digests)
 }
 
-/** The same for a state with three checkpoints and a snapshot. */
+/** A state database with three checkpoints and a snapshot: once as a crash leaves it, and once closed. */
 export async function smallStates(folder: string, probe: Probe): Promise<KnownDisk[]> {
   const path = join(folder, 'small-state')
   const store = await openLevelStateStore(path, { rules: someRules })

@@ -16,9 +16,7 @@ export async function fillLog(store: LogStore, { from, to }: { from: number; to:
   }
 }
 
-/**
- * Copies the folder to one beside it. The copy of an open log is what a crash leaves, because every write was synced.
- */
+/** Copies a directory to a sibling. A copy of an open log equals its state after a crash, as every write was synced. */
 export function copyOf(folder: string, name: string): string {
   const copy = `${folder}-${name}`
   rmSync(copy, { recursive: true, force: true })
@@ -37,7 +35,7 @@ export function overwrite(path: string, change: (bytes: Buffer) => void): void {
   writeFileSync(path, bytes)
 }
 
-/** The file with the highest number that has this ending. */
+/** The highest-numbered file with this extension. */
 export function newest(folder: string, ending: string): string {
   const name = readdirSync(folder)
     .filter((name) => name.endsWith(ending))

@@ -1,4 +1,4 @@
-// What is synced, and when, if a file replaces another and if folders are created.
+// Tests the order of fsync calls when a file is replaced and when directories are created.
 import { existsSync, mkdirSync, readFileSync } from 'node:fs'
 import { open } from 'node:fs/promises'
 import type { FileHandle } from 'node:fs/promises'
@@ -7,7 +7,7 @@ import t, { type Test } from 'tap'
 import { makeFolder, writeDurably } from '../../src/storage/durable-file.ts'
 import { temporaryFolder } from './temporary-folder.ts'
 
-/** Calls `look` before every sync of a file or folder. */
+/** Calls `onSync` before every sync of a file or directory. */
 async function watchSyncs(t: Test, folder: string, look: () => void): Promise<void> {
   const handle = await open(folder)
   const prototype: FileHandle = Object.getPrototypeOf(handle)
@@ -21,17 +21,20 @@ async function watchSyncs(t: Test, folder: string, look: () => void): Promise<vo
   })
 }
 
-t.test('B123 a small file is synced before it replaces the old one, and its folder is synced afterwards', async (t) => {
-  const folder = temporaryFolder(t)
-  const path = join(folder, 'small')
-  await writeDurably(path, 'old')
-  const seen: string[] = []
-  await watchSyncs(t, folder, () => seen.push(readFileSync(path, 'utf8')))
-  await writeDurably(path, 'new')
-  t.same(seen, ['old', 'new'])
-})
+t.test(
+  'B123 a small file is synced before it replaces the old one, and its directory is synced afterward',
+  async (t) => {
+    const folder = temporaryFolder(t)
+    const path = join(folder, 'small')
+    await writeDurably(path, 'old')
+    const seen: string[] = []
+    await watchSyncs(t, folder, () => seen.push(readFileSync(path, 'utf8')))
+    await writeDurably(path, 'new')
+    t.same(seen, ['old', 'new'])
+  },
+)
 
-t.test('B123 for every new folder, its parent is synced', async (t) => {
+t.test('B123 the parent of every new directory is synced', async (t) => {
   const folder = temporaryFolder(t)
   mkdirSync(join(folder, 'a'))
   let syncs = 0

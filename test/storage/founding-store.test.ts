@@ -57,7 +57,7 @@ for (const [name, newDisk] of adapters) {
     t.same(open().read(), record)
   })
 
-  t.test(`${name}: a cluster can be founded only once`, async (t) => {
+  t.test(`${name}: a cluster can be bootstrapped only once`, async (t) => {
     const open = newDisk(t)
     const founding = open()
     const first = store(founding, someFounding)
@@ -76,7 +76,7 @@ t.test('a write that is cut off leaves no record', async (t) => {
   t.same(new FoundingFile(path).read(), someFounding)
 })
 
-t.test('a founding file with a flipped bit in any byte, or cut off anywhere, is damaged', async (t) => {
+t.test('a bootstrap file with a flipped bit in any byte, or truncated anywhere, is damaged', async (t) => {
   const path = join(temporaryFolder(t), 'founding')
   const founding = new FoundingFile(path)
   await store(founding, someFounding)

@@ -30,7 +30,7 @@ function damagesOf(folder: string, every: number): Damage[] {
 
 const ended = new AbortController()
 
-/** Returns how many damages led to something that must not happen. */
+/** Returns how many corruptions had an outcome that is not allowed. */
 async function fuzz(disk: KnownDisk, probe: Probe, every: number): Promise<number> {
   const counts = new Map<string, number>()
   let wrong = 0

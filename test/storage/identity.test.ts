@@ -1,4 +1,4 @@
-// How a node classifies its disk when it starts, from the log and the founding file (DESIGN 6, Identity).
+// Tests how a node classifies its disk at startup, from the log and the bootstrap file (DESIGN 6, Identity).
 import { join } from 'node:path'
 import t from 'tap'
 import { asClusterTime, asDiskId, asIndex, asNodeId, asTerm } from '../../src/base/ids.ts'
@@ -13,7 +13,7 @@ import { temporaryFolder } from './temporary-folder.ts'
 
 const foundedMeta: LogMeta = { ...someMeta, founded: true }
 
-/** What a start finds after none, one, two and all three writes of a founding. */
+/** The expected classification after zero, one, two and all three bootstrap writes. */
 const legalStarts = [
   { kind: 'empty' },
   { kind: 'founding', meta: someMeta, record: null },
@@ -29,26 +29,23 @@ function foundingWrites(log: LogStore, founding: FoundingStore): (() => Promise<
   ]
 }
 
-t.test(
-  'H32 a process that is killed after any write of a founding continues from there when it starts again',
-  async (t) => {
-    for (const [done, expected] of legalStarts.entries()) {
-      const folder = join(temporaryFolder(t), 'n1')
-      const log = await openLevelLogStore(join(folder, 'log'))
-      const founding = new FoundingFile(join(folder, 'founding'))
-      for (const next of foundingWrites(log, founding).slice(0, done)) await next()
-      const killed = copyOf(folder, 'killed')
-      await log.close()
+t.test('H32 a process that is killed after any bootstrap write resumes from there on restart', async (t) => {
+  for (const [done, expected] of legalStarts.entries()) {
+    const folder = join(temporaryFolder(t), 'n1')
+    const log = await openLevelLogStore(join(folder, 'log'))
+    const founding = new FoundingFile(join(folder, 'founding'))
+    for (const next of foundingWrites(log, founding).slice(0, done)) await next()
+    const killed = copyOf(folder, 'killed')
+    await log.close()
 
-      const found = await openLevelLogStore(join(killed, 'log'))
-      t.same(checkDisk(killed, found.stored, new FoundingFile(join(killed, 'founding')).read()), expected)
-      await found.close()
-    }
-  },
-)
+    const found = await openLevelLogStore(join(killed, 'log'))
+    t.same(checkDisk(killed, found.stored, new FoundingFile(join(killed, 'founding')).read()), expected)
+    await found.close()
+  }
+})
 
 t.test(
-  'H32 a power cut during any write of a founding leaves a legal start, whether that write is kept or not',
+  'H32 a power cut during any bootstrap write leaves a valid disk, whether or not that write survives',
   async (t) => {
     const seen = new Set<string>()
     for (let inFlight = 0; inFlight < 3; inFlight++) {
@@ -72,42 +69,45 @@ t.test(
   },
 )
 
-t.test('H27 a disk that no founding can leave is damaged, above all a founding file beside an empty log', async (t) => {
-  const damages: readonly (readonly [
-    RegExp,
-    { meta: LogMeta | null; term: number; entries: number; record: FoundingRecord | null },
-  ])[] = [
-    [/the log beside it is empty/, { meta: null, term: 0, entries: 0, record: someFounding }],
-    [/founding file is missing/, { meta: someMeta, term: 0, entries: 2, record: null }],
-    [/founding file is missing/, { meta: someMeta, term: 1, entries: 0, record: null }],
-    [/founding file is missing/, { meta: foundedMeta, term: 0, entries: 0, record: null }],
-    [/not founded/, { meta: someMeta, term: 1, entries: 0, record: someFounding }],
-    [/not founded/, { meta: someMeta, term: 0, entries: 2, record: someFounding }],
-    [
-      /belongs to another disk/,
-      { meta: { ...foundedMeta, node: asNodeId('n9') }, term: 1, entries: 1, record: someFounding },
-    ],
-    [
-      /belongs to another disk/,
-      {
-        meta: { ...someMeta, diskId: asDiskId('a'.repeat(32)) },
-        term: 0,
-        entries: 0,
-        record: someFounding,
-      },
-    ],
-  ]
-  for (const [message, { meta, term, entries, record }] of damages) {
-    const stored = storedLog({ meta, term, entries })
-    t.throws(
-      () => checkDisk('n1', stored, record),
-      { name: 'DamagedError', message },
-      JSON.stringify({ meta, term, entries }),
-    )
-  }
-})
+t.test(
+  'H27 a disk that no bootstrap could have produced is damaged, above all a bootstrap file with an empty log',
+  async (t) => {
+    const damages: readonly (readonly [
+      RegExp,
+      { meta: LogMeta | null; term: number; entries: number; record: FoundingRecord | null },
+    ])[] = [
+      [/the log beside it is empty/, { meta: null, term: 0, entries: 0, record: someFounding }],
+      [/founding file is missing/, { meta: someMeta, term: 0, entries: 2, record: null }],
+      [/founding file is missing/, { meta: someMeta, term: 1, entries: 0, record: null }],
+      [/founding file is missing/, { meta: foundedMeta, term: 0, entries: 0, record: null }],
+      [/not founded/, { meta: someMeta, term: 1, entries: 0, record: someFounding }],
+      [/not founded/, { meta: someMeta, term: 0, entries: 2, record: someFounding }],
+      [
+        /belongs to another disk/,
+        { meta: { ...foundedMeta, node: asNodeId('n9') }, term: 1, entries: 1, record: someFounding },
+      ],
+      [
+        /belongs to another disk/,
+        {
+          meta: { ...someMeta, diskId: asDiskId('a'.repeat(32)) },
+          term: 0,
+          entries: 0,
+          record: someFounding,
+        },
+      ],
+    ]
+    for (const [message, { meta, term, entries, record }] of damages) {
+      const stored = storedLog({ meta, term, entries })
+      t.throws(
+        () => checkDisk('n1', stored, record),
+        { name: 'DamagedError', message },
+        JSON.stringify({ meta, term, entries }),
+      )
+    }
+  },
+)
 
-t.test('a disk with a term, entries and a founding record starts as founded', async (t) => {
+t.test('a disk with a term, entries and a bootstrap record starts as bootstrapped', async (t) => {
   const start = checkDisk('n1', storedLog({ meta: foundedMeta, term: 7, entries: 100 }), someFounding)
   t.same(start, { kind: 'founded', meta: foundedMeta, record: someFounding })
 })
@@ -127,16 +127,13 @@ function storedLog({ meta, term, entries }: { meta: LogMeta | null; term: number
   }
 }
 
-t.test(
-  'H28 a disk that replaces a lost one need not be a founder, and continues where its start was interrupted',
-  async (t) => {
-    const diskId = asDiskId('a'.repeat(32))
-    const joining = { ...someMeta, diskId, voterSince: null }
-    t.equal(checkDisk('n1', storedLog({ meta: joining, term: 0, entries: 0 }), null).kind, 'founding')
-    t.equal(checkDisk('n1', storedLog({ meta: joining, term: 0, entries: 0 }), someFounding).kind, 'founding')
-    for (const voterSince of [null, asIndex(0), asIndex(7)]) {
-      const meta = { ...foundedMeta, diskId, voterSince }
-      t.equal(checkDisk('n1', storedLog({ meta, term: 3, entries: 2 }), someFounding).kind, 'founded')
-    }
-  },
-)
+t.test('H28 a replacement disk need not be in the bootstrap record, and resumes an interrupted start', async (t) => {
+  const diskId = asDiskId('a'.repeat(32))
+  const joining = { ...someMeta, diskId, voterSince: null }
+  t.equal(checkDisk('n1', storedLog({ meta: joining, term: 0, entries: 0 }), null).kind, 'founding')
+  t.equal(checkDisk('n1', storedLog({ meta: joining, term: 0, entries: 0 }), someFounding).kind, 'founding')
+  for (const voterSince of [null, asIndex(0), asIndex(7)]) {
+    const meta = { ...foundedMeta, diskId, voterSince }
+    t.equal(checkDisk('n1', storedLog({ meta, term: 3, entries: 2 }), someFounding).kind, 'founded')
+  }
+})

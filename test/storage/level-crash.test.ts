@@ -1,4 +1,4 @@
-// Logs after a crash, intact or damaged; folders that are in use; writes that fail.
+// Tests the LevelDB log store after crashes and damage, with a directory that is in use, and with failing writes.
 import { existsSync, mkdirSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs'
 import { type FileHandle, open } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
@@ -84,8 +84,7 @@ t.test('a flipped bit in a crashed log is damage at every start, even if hard st
   const store = await openLevelLogStore(folder)
   await fillLog(store, { from: 1, to: 60 })
   const { size } = statSync(newest(folder, '.log'))
-  // In the last block of 32 KiB, where LevelDB drops the end of the log together with the hard state that belongs to
-  // it.
+  // Flip bits in the last 32 KiB block, where LevelDB drops the log's tail together with the matching hard state.
   for (const fromEnd of [700, 5_000, 12_000, 20_000]) {
     const crashed = copyOf(folder, 'crashed')
     flip(newest(crashed, '.log'), size - fromEnd, 3)
@@ -239,7 +238,7 @@ t.test('a log that is spread over many tables stays complete', async (t) => {
 })
 
 t.test(
-  'B123 when LevelDB begins a new log file, the folder is synced before a write to that file is confirmed',
+  'B123 when LevelDB starts a new log file, the directory is synced before a write to that file is confirmed',
   async (t) => {
     const folder = join(temporaryFolder(t), 'log')
     const store = await openLevelLogStore(folder, { writeBufferBytes: 64 * 1024 })

@@ -1,5 +1,5 @@
-// Logs and states on LevelDB whose files are damaged on purpose. A closed one opens with exactly its old contents or is
-// refused, whatever was done to its files. `npm test -- fuzz-disk` tries every byte of small ones.
+// Deliberately corrupts LevelDB log and state databases. A cleanly closed one must either open with exactly its old
+// contents or fail to open. `npm test -- fuzz-disk` tries every byte of small ones.
 import { readdirSync, rmSync, statSync, truncateSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
@@ -47,7 +47,7 @@ function* losses(folder: string): Generator<Way> {
   yield ['everything deleted', (copy) => readdirSync(copy).forEach((name) => rmSync(join(copy, name)))]
 }
 
-/** A write that went to another place: what is there has right checksums. LevelDB's log has blocks of 32 KiB. */
+/** Simulates misdirected writes, whose data has valid checksums. LevelDB's log has blocks of 32 KiB. */
 function* strays(folder: string): Generator<Way> {
   for (const name of readdirSync(folder).sort()) {
     if (name.startsWith('LO')) continue

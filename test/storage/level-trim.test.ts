@@ -1,4 +1,4 @@
-// What trims, installs and flips leave in the files of LevelDB, and what a crash may bring back.
+// Tests what trims and snapshot installs leave in LevelDB's files, and deleted data that reappears after a crash.
 import { randomBytes } from 'node:crypto'
 import { readdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
@@ -100,7 +100,7 @@ t.test('H31 an install deletes the entries that contradict the snapshot in the s
   t.equal((await keysIn(crashed)).filter((key) => key.startsWith('65')).length, 0)
 })
 
-t.test('void records and all but the current generation are deleted, even if a crash brings them back', async (t) => {
+t.test('expired tombstones and old generations are deleted, even if a crash brings them back', async (t) => {
   const folder = join(temporaryFolder(t), 'state')
   const store = await openLevelStateStore(folder, rules)
   const old = { 'b\u0001x': '1', 'b\u0005x': '2', a: '3' }
@@ -120,7 +120,7 @@ t.test('void records and all but the current generation are deleted, even if a c
     (await keysIn(folder)).filter((key) => key.startsWith('67')),
     expected.map((key) => key.toString('hex')),
   )
-  // Nothing checks whether records of an old generation and void records are intact.
+  // Records of an old generation and expired tombstones are never verified.
   await inDatabase(folder, async (database) => {
     for (const key of [recordKey(0, Buffer.from('old')), recordKey(1, Buffer.from('b\u0002x'))])
       await database.put(key, Buffer.from('no record of ours'))

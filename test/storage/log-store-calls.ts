@@ -1,4 +1,4 @@
-// Part of the conformance suite: reads, the order of calls and callbacks, and bugs of the caller.
+// Part of the LogStore conformance suite: reads, the order of calls and callbacks, and invalid calls.
 import type { Test } from 'tap'
 import { AssertionFailure } from '../../src/base/assert.ts'
 import { asIndex } from '../../src/base/ids.ts'

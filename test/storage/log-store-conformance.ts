@@ -1,5 +1,5 @@
-// What every implementation of LogStore must do. The test of an adapter passes a function that opens its store. After a
-// close, calling it again opens the same disk.
+// The conformance suite for every LogStore implementation. A test passes a function that opens its store, and that
+// reopens the same disk when it is called again after a close.
 import type { Test } from 'tap'
 import type { NewDisk } from './builders.ts'
 import { testOrderOfCalls, testReading, testRefusals } from './log-store-calls.ts'

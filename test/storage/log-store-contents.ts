@@ -1,4 +1,4 @@
-// Part of the conformance suite: what a store holds after writes, and after it is reopened.
+// Part of the LogStore conformance suite: the store's contents after writes and after reopening.
 import { fc } from '../support/fast-check.ts'
 import type { Test } from 'tap'
 import { asIndex, asProcessEpoch } from '../../src/base/ids.ts'

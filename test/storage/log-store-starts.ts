@@ -1,5 +1,4 @@
-// Part of the conformance suite: logs that are trimmed or replaced by a snapshot, and what is stored beside the
-// entries.
+// Part of the LogStore conformance suite: trims, snapshot installs, entry notes and the peers record.
 import { fc } from '../support/fast-check.ts'
 import { isDeepStrictEqual } from 'node:util'
 import type { Test } from 'tap'
@@ -94,7 +93,7 @@ export function testTrims(t: Test, newDisk: NewDisk): void {
 }
 
 export function testInstalls(t: Test, newDisk: NewDisk): void {
-  t.test('the record of an install stays until it is cleared', async (t) => {
+  t.test('the install marker stays until it is cleared', async (t) => {
     const open = newDisk(t)
     const store = await open()
     await write(store, fiveEntries)
@@ -230,7 +229,7 @@ export function testBesideEntries(t: Test, newDisk: NewDisk): void {
     await trimmed.close()
   })
 
-  t.test('what is known of the peers stays until a write replaces all of it', async (t) => {
+  t.test('the peers record stays until a write replaces all of it', async (t) => {
     const open = newDisk(t)
     const store = await open()
     await write(store, { ...fiveEntries, peers: [somePeer, { ...somePeer, node: someReplacement.member }] })

@@ -1,4 +1,4 @@
-// Part of the conformance suite: which cluster version a log tells of, from the notes of its entries and from snapshots.
+// Part of the LogStore conformance suite: the cluster version that a log reports, from entry notes and snapshots.
 import type { Test } from 'tap'
 import { asClusterVersion, asIndex, firstClusterVersion } from '../../src/base/ids.ts'
 import type { Entry } from '../../src/raft/entry.ts'
@@ -19,7 +19,7 @@ const mark: Installing = { ...someTip, generation: 3 }
 
 export function testVersions(t: Test, newDisk: NewDisk): void {
   t.test(
-    'a log begins at version 1, and has the version of a raise from the write that stores the entry',
+    'a log starts at version 1, and reports an upgraded version as soon as the upgrade entry is stored',
     async (t) => {
       const open = newDisk(t)
       const store = await open()
@@ -35,7 +35,7 @@ export function testVersions(t: Test, newDisk: NewDisk): void {
     },
   )
 
-  t.test('H41 the version stays when the raise is trimmed, and when it is truncated', async (t) => {
+  t.test('H41 the version stays when the upgrade entry is trimmed or truncated', async (t) => {
     for (const change of [{ trimTo: asIndex(2) }, { truncateFrom: asIndex(2) }]) {
       const open = newDisk(t)
       const store = await open()
@@ -53,7 +53,7 @@ export function testVersions(t: Test, newDisk: NewDisk): void {
     }
   })
 
-  t.test('a snapshot brings its version, but never a lower one', async (t) => {
+  t.test('a snapshot install can increase the version but never lowers it', async (t) => {
     for (const [snapshot, after] of [
       [3, 3],
       [1, 2],

@@ -1,4 +1,4 @@
-// What a power cut, or a bad sector, leaves in the files of LevelDB that are not its newest log.
+// Tests torn writes and bad sectors in LevelDB files other than the newest write-ahead log.
 import { readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import t from 'tap'

@@ -1,4 +1,4 @@
-// LevelDB's text file LOG: which lines report damage, and which opening of the database they are from.
+// Tests the parsing of LevelDB's text file LOG: which lines report damage, and which open of the database wrote them.
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'

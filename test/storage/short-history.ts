@@ -1,6 +1,6 @@
-// A short history of a disk, write by write: appends, votes, a replaced tail, checkpoints, trims, and an install with
-// its flip. After a crash at any point of it, everything that was confirmed must be there, and the write in flight
-// completely or not at all. Continuing from there must lead to the same disk as without the crash.
+// A short sequence of disk writes for crash tests: appends, votes, a replaced tail, checkpoints, trims and a snapshot
+// install. After a crash at any point, every confirmed write must be present, and the write in flight completely or not
+// at all. Resuming from there must produce the same disk as a run without the crash.
 import { assert, unreachable } from '../../src/base/assert.ts'
 import { asIndex, firstClusterVersion } from '../../src/base/ids.ts'
 import { checkChain, checkStateAgainstLog } from '../../src/storage/identity.ts'
@@ -16,14 +16,14 @@ export interface OpenDisk {
 
 export interface Step {
   readonly name: string
-  /** What it writes to. A crash during this step affects nothing else. */
+  /** The database that this step writes to. A crash during the step leaves the other one unaffected. */
   readonly lane: 'log' | 'state'
-  /** It begins while the step before it is in flight. */
+  /** This step starts while the previous one is in flight. */
   readonly isTogether?: true
   readonly run: (disk: OpenDisk, life: Life) => Promise<void>
 }
 
-/** What a process remembers between two steps. */
+/** In-memory state that one process keeps between steps. */
 export interface Life {
   install: StateInstall | null
   mark: Installing | null
@@ -142,7 +142,7 @@ export async function imageOf({ log, state }: OpenDisk): Promise<{ log: string; 
   }
 }
 
-/** What is on a disk without crashes: before the first step, and after each one. */
+/** The disk's contents in a run without crashes: before the first step, and after each one. */
 export type Images = readonly { readonly log: string; readonly state: string }[]
 
 /** At the crash, the steps before `begun` were confirmed, and those from `begun` until before `to` were in flight. */
@@ -152,8 +152,8 @@ export interface CutOff {
 }
 
 /**
- * Does what a node does when it starts, and returns the steps that are still to be done. Throws if the disk does not
- * hold what the completed steps wrote.
+ * Performs a node's startup recovery and returns the remaining steps. Throws if the disk lacks a completed step's
+ * write.
  */
 export async function startAgain(
   disk: OpenDisk,
@@ -207,7 +207,7 @@ async function reopened({ log, state }: OpenDisk, open: () => Promise<OpenDisk>)
 async function stepsLeft(disk: OpenDisk, images: Images, { begun, to }: CutOff): Promise<readonly Step[]> {
   const found = await imageOf(disk)
   const isAt = (step: number): boolean => images[step]?.log === found.log && images[step]?.state === found.state
-  // An earlier start had finished or discarded the install before it crashed, too.
+  // An earlier restart had finished or discarded the install before it crashed too.
   const ended = [firstOfInstall, afterInstall].find((step) => isWithinInstall({ begun, to }) && isAt(step))
   if (ended !== undefined) return history.slice(ended)
   const isDone = (lane: Step['lane']): boolean => {

@@ -1,4 +1,4 @@
-// How a node checks that its log and state belong together when it starts (DESIGN 6).
+// Tests the startup check that the log and the state database are consistent (DESIGN 6).
 import t from 'tap'
 import { asClusterTime, asIndex, asTerm } from '../../src/base/ids.ts'
 import { checkChain, checkStateAgainstLog } from '../../src/storage/identity.ts'

@@ -1,5 +1,5 @@
-// Small states for the tests of storage: records without a meaning, checkpoints of them, and the port's callbacks as
-// promises. By the rules below, a key that begins with `b` belongs to the bucket that its second byte names.
+// Builders for StateStore tests: opaque records, their checkpoints, and promise wrappers for the store's callbacks.
+// Under the rules below, a key that starts with `b` belongs to the bucket given by its second byte.
 import type { Test } from 'tap'
 import { crc32 } from 'node:zlib'
 import { asClusterTime, asDigest, asDiskId, asIndex, asNodeId, asTerm } from '../../src/base/ids.ts'
@@ -105,7 +105,7 @@ export function end(install: StateInstall, how: 'flip' | 'discard'): Promise<voi
   })
 }
 
-/** Installs these records, including the flip. */
+/** Installs these records as a snapshot and activates it. */
 export async function installAll(store: StateStore, model: Model, checkpoint: Checkpoint): Promise<void> {
   const install = store.install(store.nextGeneration)
   await put(install, model)

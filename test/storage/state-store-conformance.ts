@@ -1,5 +1,5 @@
-// What every implementation of StateStore must do. The test of an adapter passes a function that opens its store. After
-// a close, calling it again opens the same disk.
+// The conformance suite for every StateStore implementation. A test passes a function that opens its store, and that
+// reopens the same disk when it is called again after a close.
 import { fc } from '../support/fast-check.ts'
 import { isDeepStrictEqual } from 'node:util'
 import type { Test } from 'tap'
@@ -108,7 +108,7 @@ function testCheckpoints(t: Test, newDisk: NewStateDisk): void {
 }
 
 function testVoidRecords(t: Test, newDisk: NewStateDisk): void {
-  t.test('records in buckets before the oldest one are void: they are not loaded, counted or sent', async (t) => {
+  t.test('records in buckets before the oldest one have expired: they are not loaded, counted or sent', async (t) => {
     const open = newDisk(t)
     const store = await open()
     const all = { 'b\u0001x': '1', 'b\u0002x': '2', 'b\u0003x': '3', c: '4' }
@@ -200,7 +200,7 @@ function testInstalls(t: Test, newDisk: NewStateDisk): void {
   const old = new Map(Object.entries({ a: 'old', c: 'old' }))
   const news = new Map(Object.entries({ a: 'new', d: 'new' }))
 
-  t.test('an install becomes current as a whole, by its flip', async (t) => {
+  t.test('an install becomes current atomically when it is activated', async (t) => {
     const open = newDisk(t)
     const store = await open()
     await commit(store, Object.fromEntries(old), checkpointOf(old))
@@ -226,7 +226,7 @@ function testInstalls(t: Test, newDisk: NewStateDisk): void {
     await reopened.close()
   })
 
-  t.test('an install that is not flipped leaves nothing behind, and its generation is not reused', async (t) => {
+  t.test('an install that is not activated leaves nothing behind, and its generation is not reused', async (t) => {
     for (const how of ['closed', 'discarded', 'found wrong'] as const) {
       const open = newDisk(t)
       const store = await open()

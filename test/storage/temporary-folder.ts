@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Test } from 'tap'
 
-/** An empty folder that is deleted when the test ends. */
+/** Creates an empty directory that is deleted when the test ends. */
 export function temporaryFolder(t: Test): string {
   const folder = mkdtempSync(join(tmpdir(), 'holdfast-test-'))
   t.teardown(() => rmSync(folder, { recursive: true, force: true }))

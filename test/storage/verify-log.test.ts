@@ -1,5 +1,4 @@
-// The checks of a log when it is opened, one by one, on databases whose records are all intact but contradict each
-// other.
+// Tests each check made when a log is opened, on databases whose records are individually intact but inconsistent.
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { asClusterTime, asIndex, asNodeId, asTerm, firstClusterVersion } from '../../src/base/ids.ts'
