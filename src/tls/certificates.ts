@@ -1,12 +1,12 @@
-// Certificate, key and authorities as they are read from files: whether they fit together, what they may be used for,
-// and until when. A mistake is found here, with the name of its file, and not by whoever connects.
+// Validates a certificate, its key and the CA bundle: whether they match, their allowed uses, and their validity
+// period. Mistakes are reported on loading, with the file name, rather than as failed connections.
 import { createPrivateKey, X509Certificate } from 'node:crypto'
 import type { KeyObject } from 'node:crypto'
 import { createSecureContext } from 'node:tls'
 import type { SecureContextOptions } from 'node:tls'
 import type { CredentialFiles } from './flags.ts'
 
-/** What the files contain. */
+/** The PEM content of the certificate, key and CA files. */
 export interface CredentialTexts {
   readonly certificate: string
   readonly key: string
@@ -16,13 +16,13 @@ export interface CredentialTexts {
 export interface Credentials {
   /** For `node:tls`. */
   readonly options: SecureContextOptions
-  /** When the first certificate expires that others need to trust this one; in milliseconds since 1970. */
+  /** The earliest expiry in the certificate chain, in milliseconds since 1970. */
   readonly expiresAt: number
-  /** Why nobody would accept the certificate now; null if it is in force. */
+  /** Why the chain is expired or not valid yet; null if it is currently valid. */
   readonly whyNotNow: string | null
 }
 
-/** Files for TLS cannot be used. The message names the file. */
+/** A TLS file cannot be used. The message names the file. */
 export class CredentialsError extends Error {
   override readonly name = 'CredentialsError'
 }
@@ -30,7 +30,7 @@ export class CredentialsError extends Error {
 const serverUse = '1.3.6.1.5.5.7.3.1'
 const clientUse = '1.3.6.1.5.5.7.3.2'
 
-/** `member`: the node that the certificate must name; null if it is for clients. Throws CredentialsError. */
+/** Throws CredentialsError. `member` is the node ID that a peer certificate must name; null for the HTTP port. */
 export function readCredentials(
   files: CredentialFiles,
   texts: CredentialTexts,
@@ -62,18 +62,18 @@ export function readCredentials(
   }
   const begins = Math.max(...chain.map(({ validFrom }) => Date.parse(validFrom)))
   const expiresAt = Math.min(...chain.map(({ validTo }) => Date.parse(validTo)))
-  return { options, expiresAt, whyNotNow: whyNotNow(files.certificate, { begins, expiresAt, nowMs }) }
+  return { options, expiresAt, whyNotNow: checkValidityPeriod(files.certificate, { begins, expiresAt, nowMs }) }
 }
 
-/** Why the certificate does not prove that its owner is this member; null if it does. */
+/** Returns the reason why the certificate does not identify `member`; null if it does. */
 export function objectionTo(certificate: X509Certificate, member: string): string | null {
-  // Of the names in it only whole ones count: a wildcard would speak for all.
+  // Accept only exact subject alternative names: a wildcard would match every member.
   const isNamed = certificate.checkHost(member, { subject: 'never', wildcards: false }) === member
   if (isNamed) return null
   return `the certificate does not name ${member}, but ${certificate.subjectAltName ?? 'nobody'}`
 }
 
-/** Throws CredentialsError if there is none, or one that cannot be read. */
+/** Parses the certificates in a PEM text. Throws CredentialsError if there is none, or if one is malformed. */
 export function certificatesIn(text: string, file: string): X509Certificate[] {
   const parts = text.match(/-----BEGIN (?:TRUSTED )?CERTIFICATE-----[^-]*-----END (?:TRUSTED )?CERTIFICATE-----/g) ?? []
   if (parts.length === 0) throw new CredentialsError(`there is no certificate in ${file}`)
@@ -93,7 +93,7 @@ function keyIn(text: string, file: string): KeyObject {
   }
 }
 
-/** Members dial each other, so each is a client as well. Certificates from elsewhere are often for servers only. */
+/** Checks the extended key usage. Members dial each other and need clientAuth, which external CAs often omit. */
 function checkUse(certificate: X509Certificate, file: string, { isMember }: { isMember: boolean }): void {
   // Without the extension any use is allowed.
   const uses: readonly string[] | undefined = certificate.keyUsage
@@ -108,7 +108,7 @@ function checkUse(certificate: X509Certificate, file: string, { isMember }: { is
     )
 }
 
-/** The certificates that vouch for this one, nearest first, as far as they are there. */
+/** Builds the certificate's issuer chain from `others`, nearest issuer first, as far as possible. */
 function issuersOf(own: X509Certificate, others: readonly X509Certificate[]): X509Certificate[] {
   const found: X509Certificate[] = []
   for (let last = own; ;) {
@@ -119,7 +119,7 @@ function issuersOf(own: X509Certificate, others: readonly X509Certificate[]): X5
   }
 }
 
-function whyNotNow(file: string, times: { begins: number; expiresAt: number; nowMs: number }): string | null {
+function checkValidityPeriod(file: string, times: { begins: number; expiresAt: number; nowMs: number }): string | null {
   const { begins, expiresAt, nowMs } = times
   if (nowMs < begins) return `the certificate in ${file} is valid only from ${new Date(begins).toISOString()} on`
   if (nowMs >= expiresAt) return `the certificate in ${file} expired at ${new Date(expiresAt).toISOString()}`

@@ -1,17 +1,17 @@
-// The flags that give a node's two ports TLS: `http-..` for clients, `peer-..` for the other members.
+// TLS flags for a node's two ports: `--http-*` for clients and `--peer-*` for the other members.
 
-/** Files in PEM. */
+/** Paths of PEM files. */
 export interface CredentialFiles {
-  /** The certificate, followed by those between it and its authority. */
+  /** The certificate, followed by any intermediate certificates. */
   readonly certificate: string
   readonly key: string
-  /** Whom to trust at the other end; null if that needs no certificate. */
+  /** The CA bundle for verifying the remote side; null if that needs no certificate. */
   readonly authorities: string | null
 }
 
 export interface PortTls {
   readonly files: CredentialFiles
-  /** False: whoever comes without TLS is served as well. */
+  /** If false, plaintext connections are served too. */
   readonly isRequired: boolean
 }
 
@@ -46,7 +46,7 @@ export const tlsOptions = [
 
 export type TlsFlag = (typeof tlsOptions)[number]['flag']
 
-/** Null without any of the port's flags. `given`: the value of a flag; `wrong`: makes the error for a mistake. */
+/** Returns null if the port has no TLS flags. `flagValue` looks up a flag; `usageError` creates the error to throw. */
 export function readPortTls(
   port: TlsPortName,
   given: (flag: TlsFlag) => string | null,

@@ -1,5 +1,5 @@
-// Makes authorities and certificates, for `holdfast tls` and for tests. Keys are of the curve P-256, which every system
-// knows and which costs a node little; the key of an authority from elsewhere may be of another kind.
+// Generates CAs and certificates for `holdfast tls` and for tests. Keys use the curve P-256, which is widely supported
+// and cheap for a node. An external CA may have another key type.
 import { createPrivateKey, KeyObject, webcrypto } from 'node:crypto'
 import { isIP } from 'node:net'
 import 'reflect-metadata'
@@ -28,9 +28,9 @@ export interface Validity {
 }
 
 export interface Wanted extends Validity {
-  /** Host names, addresses, or the id of a member. The first one is also the subject. */
+  /** Host names, IP addresses or a member ID. The first is also the subject. */
   readonly names: readonly string[]
-  /** Members need both. */
+  /** Peer certificates need both uses. */
   readonly uses: readonly ('server' | 'client')[]
 }
 
@@ -45,7 +45,7 @@ export async function createAuthority(name: string, { from, until }: Validity): 
     signingAlgorithm: algorithm,
     keys,
     extensions: [
-      // No other authorities below it.
+      // Path length 0: this CA cannot issue intermediate CAs.
       new BasicConstraintsExtension(true, 0, true),
       new KeyUsagesExtension(KeyUsageFlags.keyCertSign | KeyUsageFlags.cRLSign, true),
       await SubjectKeyIdentifierExtension.create(keys.publicKey),
@@ -54,7 +54,7 @@ export async function createAuthority(name: string, { from, until }: Validity): 
   return issued(certificate, keys.privateKey)
 }
 
-/** Throws if the authority's key is not of a kind that signs certificates. */
+/** Issues a certificate signed by the CA. Throws if the CA's key type is unsupported. */
 export async function createCertificate(authority: Issued, wanted: Wanted): Promise<Issued> {
   const { names, uses, from, until } = wanted
   const issuer = new X509Certificate(authority.certificate)

@@ -1,7 +1,7 @@
-// The certificate of a port for as long as the process lives. Its files are read again every second, and what they
-// contain is compared, because Kubernetes and others exchange links and not files. New connections get the new
-// certificate; those that exist stay. Certificate and key are two files, so for a moment they may not fit. Until they
-// do, the old pair stays in use.
+// Reloads a port's TLS certificate without a restart. The files are polled every second and compared by content,
+// because Kubernetes and other tools swap symlinks rather than files. New connections get the new certificate; open
+// ones are unaffected. Certificate and key are separate files and may briefly mismatch, in which case the old pair
+// stays in use.
 import { readFile } from 'node:fs/promises'
 import { CredentialsError, readCredentials } from './certificates.ts'
 import type { Credentials, CredentialTexts } from './certificates.ts'
@@ -9,12 +9,12 @@ import type { CredentialFiles } from './flags.ts'
 
 const lookEveryMs = 1000
 const dayMs = 86_400_000
-/** How long before the end of a certificate its operator is reminded, once a day. */
+/** How long before a certificate expires the daily warnings begin. */
 const noticeMs = 30 * dayMs
 
 export interface KeptCredentialsSetup {
   readonly files: CredentialFiles
-  /** The node that the certificate must name; null if it is for clients. */
+  /** The node ID that a peer certificate must name; null for the HTTP port. */
   readonly member: string | null
   /** Milliseconds since 1970. */
   readonly now: () => number
@@ -24,7 +24,7 @@ export interface KeptCredentialsSetup {
 export class KeptCredentials {
   readonly #setup: KeptCredentialsSetup
   readonly #users: ((credentials: Credentials) => void)[] = []
-  /** In use. */
+  /** The file contents currently in use. */
   #texts: CredentialTexts
   #credentials: Credentials
   #complaint = ''
@@ -36,7 +36,7 @@ export class KeptCredentials {
     this.#texts = texts
     this.#credentials = this.#read(texts)
     const { whyNotNow } = this.#credentials
-    // Whoever connects has a clock of its own, and is the one to judge.
+    // Log an invalid validity period but start anyway, because the remote side checks it against its own clock.
     if (whyNotNow !== null) setup.report('error', `${whyNotNow}: others refuse it`)
     this.#remind()
   }
@@ -65,7 +65,7 @@ export class KeptCredentials {
     this.#timer = null
   }
 
-  /** Takes what the files contain now if it is new and can be used. */
+  /** Reads the files and applies them if they have changed and are valid. */
   async look(): Promise<void> {
     try {
       const texts = await readAll(this.#setup.files)

@@ -1,6 +1,6 @@
-// Sorts the connections to a port that speaks TLS. The first byte tells: a TLS handshake begins with 22, and neither a
-// request nor a frame does. So one port can serve those with and without TLS while a cluster changes over, and later tell
-// the latter what is wrong.
+// Separates TLS from plaintext connections on one port by their first byte: a TLS handshake starts with 22, and neither
+// an HTTP request nor a peer frame does. A port can thus serve both while a cluster migrates to TLS, and afterward give
+// plaintext clients a clear error.
 import { createServer } from 'node:tls'
 import type { Server, TLSSocket } from 'node:tls'
 import type { Socket } from 'node:net'
@@ -14,25 +14,25 @@ const handshakeMs = 5000
 export interface TlsPortSetup {
   readonly name: TlsPortName
   readonly credentials: KeptCredentials
-  /** False: connections without TLS are served, too. */
+  /** If false, plaintext connections are served too. */
   readonly isRequired: boolean
-  /** How long a connection may say nothing at all. */
+  /** How long a new connection may take to send its first byte. */
   readonly silentMs: number
-  /** The most connections that have not shown yet what they are; the oldest gives way to the next. */
+  /** Limit on connections that are unclassified or in the TLS handshake. Beyond it, the oldest is closed. */
   readonly strangersMax: number
 }
 
 export interface TlsPortEvents {
-  /** The handshake is over. If certificates are asked for, the socket says whether the one it got is trusted. */
+  /** The TLS handshake completed. If client certificates are requested, the socket says whether this one is trusted. */
   secure(socket: TLSSocket, raw: Socket): void
-  /** Nothing was read from it. */
+  /** A plaintext connection arrived. None of its data has been consumed. */
   plain(socket: Socket): void
   failed(remote: string, error: Error): void
 }
 
 export class TlsPort {
   readonly setup: TlsPortSetup
-  /** By their remote address. */
+  /** Connections that are unclassified or in the TLS handshake, by remote address. */
   readonly #strangers = new Map<string, Socket>()
   #plain = 0
 
@@ -40,19 +40,19 @@ export class TlsPort {
     this.setup = setup
   }
 
-  /** Open connections without TLS. */
+  /** Number of open plaintext connections. */
   get plainConnections(): number {
     return this.#plain
   }
 
-  /** Returns what to call for each new connection. */
+  /** Returns the handler for new TCP connections. */
   sort(events: TlsPortEvents): (socket: Socket) => void {
     const server = this.#terminate(events)
     return (socket) => {
       this.#meet(socket)
       socket.once('readable', () => {
         const first: Buffer | null = socket.read()
-        // It has ended without a word.
+        // The connection closed without sending any data.
         if (first === null) return void socket.destroy()
         socket.unshift(first)
         socket.setTimeout(0).off('timeout', hangUp)
@@ -69,12 +69,12 @@ export class TlsPort {
     }
   }
 
-  /** Closes the connections that nobody else knows of yet. */
+  /** Closes the connections that have not been passed to an event handler yet. */
   close(): void {
     for (const socket of this.#strangers.values()) socket.destroy()
   }
 
-  /** A server that never listens: it only turns connections into TLS. */
+  /** Creates a TLS server that never listens. It only terminates TLS on the sockets passed to it. */
   #terminate(events: TlsPortEvents): Server {
     const { credentials } = this.setup
     const asks = credentials.current.options.ca !== undefined

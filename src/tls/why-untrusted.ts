@@ -1,4 +1,4 @@
-// What is wrong with the certificate at the other end, in words. OpenSSL only has codes, and texts for those who know it.
+// Translates OpenSSL's certificate verification codes into messages that an operator can act on.
 
 const reasons: Readonly<Record<string, string>> = {
   CERT_HAS_EXPIRED: 'its certificate has expired',

@@ -11,7 +11,7 @@ function read({ certificate, key }: Issued, ca: string | null, member: string | 
   return readCredentials({ ...files, authorities: ca === null ? null : 'ca.pem' }, texts, { member, nowMs: Date.now() })
 }
 
-t.test('a certificate that members or clients would refuse is refused at the start, with the reason', async (t) => {
+t.test('a certificate that peers or clients would reject is rejected at startup, with the reason', async (t) => {
   const [ours, other] = [await authority(), await authority('other')]
   const good = await certificate(ours, ['n1', '127.0.0.1'])
   const ca = ours.certificate
@@ -32,12 +32,12 @@ t.test('a certificate that members or clients would refuse is refused at the sta
   t.doesNotThrow(() => read(good, `${other.certificate}${ca}`), 'the file may hold two authorities')
 })
 
-t.test('a certificate for servers only is enough for clients', async (t) => {
+t.test('a server-only certificate is sufficient for the HTTP port', async (t) => {
   const own = await certificate(await authority(), ['locks.example'], { uses: ['server'] })
   t.equal(read(own, null, null).whyNotNow, null)
 })
 
-t.test('a certificate lasts as long as the authority behind it', async (t) => {
+t.test('a certificate expires no later than its CA', async (t) => {
   const ours = await authority()
   const late = await certificate(ours, ['n1'], days(-1, 2000))
   const { expiresAt } = read(late, ours.certificate)

@@ -3,7 +3,7 @@ import t from 'tap'
 import { authority, certificate, dayMs, days, keep, writeCredentials } from '../support/tls/test-certificates.ts'
 import type { Reported } from '../support/tls/test-certificates.ts'
 
-t.test('a new pair is used once its two files fit, and the old one until then', async (t) => {
+t.test('a new certificate is used once its key file matches, and the old one until then', async (t) => {
   t.testdir()
   const ours = await authority()
   const [first, second] = [await certificate(ours, ['n1']), await certificate(ours, ['n1'])]
@@ -30,7 +30,7 @@ t.test('a new pair is used once its two files fit, and the old one until then', 
   t.match(reports[2], { level: 'info', message: /new certificate .* is in use; it expires at 20/ })
 })
 
-t.test('a certificate that is not valid yet is used from the moment on when it is', async (t) => {
+t.test('a certificate that is not valid yet is used as soon as it becomes valid', async (t) => {
   t.testdir()
   const ours = await authority()
   const files = writeCredentials(t, 'n1', await certificate(ours, ['n1']), ours.certificate)
@@ -45,7 +45,7 @@ t.test('a certificate that is not valid yet is used from the moment on when it i
   t.equal(kept.current.options.cert, next.certificate)
 })
 
-t.test('a month before the end of a certificate its operator is reminded, once a day', async (t) => {
+t.test('a warning is logged daily from a month before a certificate expires', async (t) => {
   t.testdir()
   const ours = await authority()
   const files = writeCredentials(t, 'web', await certificate(ours, ['a.example'], days(-1, 40)))

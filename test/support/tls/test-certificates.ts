@@ -1,4 +1,4 @@
-// Real certificates for tests, in files of the test's own folder.
+// Generates real certificates for tests and writes them to the test's directory.
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Test } from 'tap'
@@ -10,19 +10,19 @@ import { TlsPort } from '../../../src/tls/tls-port.ts'
 
 export const dayMs = 86_400_000
 
-/** From some days ago until in some days. */
+/** A validity period given in days from now; negative values are in the past. */
 export function days(from: number, until: number): { from: Date; until: Date } {
   return { from: new Date(Date.now() + from * dayMs), until: new Date(Date.now() + until * dayMs) }
 }
 
 export const authority = (name = 'test'): Promise<Issued> => createAuthority(name, days(-100, 1000))
 
-/** For a member or server of these names, valid for a year. */
+/** Issues a certificate for these member IDs or host names, valid for a year by default. */
 export function certificate(by: Issued, names: readonly string[], other: Partial<Wanted> = {}): Promise<Issued> {
   return createCertificate(by, { names, uses: ['server', 'client'], ...days(-1, 365), ...other })
 }
 
-/** Writes the files, or writes over them. */
+/** Writes or overwrites the certificate, key and CA files. */
 export function writeCredentials(t: Test, name: string, own: Issued, ca?: string): CredentialFiles {
   const folder = t.testdirName === undefined ? '' : t.testdirName
   const write = (kind: string, text: string): string => {
