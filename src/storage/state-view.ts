@@ -5,7 +5,7 @@ import { asError, assert } from '../base/assert.ts'
 import { classifyDatabaseError, classifyStateError } from './damage.ts'
 import type { Database } from './level-folder.ts'
 import { decodeRecordValue, innerKey, keysOf } from './state-record.ts'
-import type { Checkpoint, RecordBytes, RecordRules, StateView } from './state-store.ts'
+import type { Checkpoint, KeyRange, RecordBytes, RecordRules, StateView } from './state-store.ts'
 
 const chunkRecords = 1000
 const chunkBytes = 256 * 1024
@@ -43,7 +43,7 @@ export class LevelStateView implements StateView {
   readonly #folder: string
   readonly #iterator: ReturnType<typeof iterate>
   readonly #snapshot: SharedSnapshot | null
-  readonly #voidKeys: ReturnType<RecordRules['voidKeys']>
+  readonly #voidKeys: readonly KeyRange[]
   #ahead: Promise<[Buffer, Buffer][]> | null = null
   #pending: readonly RecordBytes[] = []
   #isAtEnd = false
