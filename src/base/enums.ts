@@ -1,24 +1,24 @@
-// Words that stand in several places at once: on disk, in the API, in the client's types and in the reference. Each is
-// defined here, and the rest follows. A number is what the disk stores for its word. So a word keeps its number, a new
-// word takes a new one, and the order of a list means nothing.
+// Enums shared by the disk format, the API, the client's types and the reference docs. Each is defined once, here.
+// Where a value has a number, that number is stored on disk: never change it, and give a new value a new number. The
+// order of a list has no meaning.
 
 /**
- * How a lock can be held. A command in the log contains the word itself.
+ * Lock modes. Commands in the log store the mode as a string.
  *
- * - `exclusive`: by one.
- * - `shared`: by any number who all hold it so.
- * - `permits`: by several who hold no more permits than their limit between them.
+ * - `exclusive`: one holder.
+ * - `shared`: any number of holders, all in this mode.
+ * - `permits`: a semaphore. The holders' permits add up to at most the limit.
  */
 export const modeNumbers = { exclusive: 0, shared: 1, permits: 2 } as const
 export type Mode = keyof typeof modeNumbers
 export const modes: readonly Mode[] = wordsOf(modeNumbers)
 export const defaultMode: Mode = 'exclusive'
 
-/** How others see a lock held: as somebody holds it, or as it rests after a holder. */
+/** The mode that is reported for a holder: a lock mode, or `resting` for a lock in cooldown. */
 export type HolderMode = Mode | 'resting'
 export const holderModes: readonly HolderMode[] = [...modes, 'resting']
 
-/** How a grant ends. */
+/** The reasons why a grant can end. */
 export const grantEndings = {
   released: 0,
   expired: 1,
@@ -31,7 +31,7 @@ export const grantEndings = {
 export type GrantEnding = keyof typeof grantEndings
 export type EndingWithoutRelease = Exclude<GrantEnding, 'released'>
 
-/** How a grant is taken from a session that continues. */
+/** The reasons why a session can lose a grant while the session itself continues. */
 export const takenEndings = {
   released: grantEndings.released,
   broken: grantEndings.broken,
@@ -39,28 +39,28 @@ export const takenEndings = {
 } as const
 export type TakenEnding = keyof typeof takenEndings
 
-/** How a request ends that is never granted: a `DELETE` takes it out of the queue, or comes before it. */
+/** How a request ends without a grant: a `DELETE` removes it from the queue, or arrives before it. */
 export const cancellations = { withdrawn: 4, cancelled_before_arrival: 5 } as const
 export type Cancellation = keyof typeof cancellations
 
 /**
- * How a grant ended:
+ * Why a grant ended:
  *
- * - `released`: by its token, or by withdrawing its request.
+ * - `released`: it was released by its token, or its request was withdrawn.
  * - `expired`: its TTL ran out, or that of its session.
  * - `session_closed`: its session was closed.
  * - `unclaimed`: the client did not fetch it in time.
- * - `broken`: somebody else ended it (`POST /v1/locks/{lock}/break`).
- * - `max_hold`: it was held for its `maxHoldMs`.
+ * - `broken`: another client ended it (`POST /v1/locks/{lock}/break`).
+ * - `max_hold`: it reached its `maxHoldMs`.
  * - `revoked`: it was revoked (`POST /v1/locks/{lock}/revoke`), so it ends at its deadline and cannot be renewed.
- * - `unknown`: it ended too long ago for the store to remember.
+ * - `unknown`: it ended so long ago that the store no longer has the reason.
  *
- * A later version may have other ways.
+ * A later version may add values.
  */
 export type EndedBy = GrantEnding | 'unknown'
 export const waysToEnd: readonly EndedBy[] = [...wordsOf(grantEndings), 'unknown']
 
-/** What can happen to whoever holds a lock, and to whoever waits for it. `held` and `waiting` tell how things stand. */
+/** Event types for the holders and waiters of a lock. `held` and `waiting` describe current state, not a change. */
 export const holderEvents = [
   'granted',
   'changed',
@@ -76,44 +76,44 @@ export const waiterEvents = ['queued', 'left', 'waiting'] as const
 export type HolderEventType = (typeof holderEvents)[number]
 export type WaiterEventType = (typeof waiterEvents)[number]
 
-/** What a holder says of its attempt at a run when it releases the lock. */
+/** The outcome that a holder reports for its attempt at a job run when it releases the lock. */
 export const runOutcomes = ['done', 'failed'] as const
 export type RunOutcome = (typeof runOutcomes)[number]
 
 /**
- * How a run of a job stands:
+ * The state of a job run:
  *
- * - `running`: somebody holds the lock for it.
- * - `done`: a holder has done it.
- * - `failed`: its last attempt failed or was lost; whoever asks next makes another.
- * - `given_up`: the same, and it has no attempts left.
+ * - `running`: a client holds the lock for this run.
+ * - `done`: a holder has completed the run.
+ * - `failed`: the last attempt failed or was lost. The next request starts another attempt.
+ * - `given_up`: the last attempt failed or was lost, and no attempts are left.
  */
 export const runStates = ['running', 'done', 'failed', 'given_up'] as const
 export type RunState = (typeof runStates)[number]
 
-/** What a list of locks can be narrowed to: those that somebody waits for, or those whose holder proclaims a value. */
+/** Filters for a lock listing: locks that have waiters, or locks whose holder proclaims an election value. */
 export const lockKinds = ['contended', 'elections'] as const
 export type LockKind = (typeof lockKinds)[number]
 
-/** What a node can be short of, so that it takes no new work. */
+/** The resources that a node can run short of. During a shortage it accepts no new work. */
 export const shortageNumbers = { disk: 0, memory: 1 } as const
 export type Shortage = keyof typeof shortageNumbers
 
 /**
- * What keeps a waiting request from a lock:
+ * Why a waiting request does not have the lock yet:
  *
- * - `holder`: it is held in a way that leaves no room.
+ * - `holder`: the lock is held in a conflicting mode.
  * - `permits`: too few permits are free.
- * - `rest`: nobody holds it, but it rests after a minimum hold or a lock delay.
- * - `queue`: there would be room, but others came first.
- * - `other_lock`: it is free, but the request wants another lock with it that is not.
+ * - `rest`: the lock is in cooldown after a minimum hold time or a lock delay.
+ * - `queue`: the request is compatible with the holders, but earlier waiters come first.
+ * - `other_lock`: this lock is free, but another lock of the same multi-lock request is not.
  *
- * A later version may have other reasons.
+ * A later version may add values.
  */
 export type WaitsFor = (typeof reasonsToWait)[number]
 export const reasonsToWait = ['holder', 'permits', 'rest', 'queue', 'other_lock'] as const
 
-/** The words of a table of numbers, in its order. */
+/** Returns the keys of a value-to-number table, in declaration order. */
 export function wordsOf<Word extends string>(numbers: Readonly<Record<Word, number>>): readonly Word[] {
   return Object.keys(numbers).filter((key): key is Word => key in numbers)
 }

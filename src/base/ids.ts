@@ -1,42 +1,42 @@
-// Names and numbers that must not be mixed up. A brand exists only at compile time. The functions below are the only
-// casts in the code base. Call them where foreign values have been validated (codec, HTTP schema, storage load), or
-// where arithmetic on a branded number gives a number of the same kind.
+// Branded types for ids and counters, so that the compiler keeps them apart. A brand exists only at compile time. The
+// functions below are the only casts in the codebase. Call them where external input has been validated (codec, HTTP
+// schema, storage load), or on the result of arithmetic on a branded number.
 
 declare const brand: unique symbol
 type Brand<Base, Name extends string> = Base & { readonly [brand]: Name }
 
 /** A member of the cluster, `n1`, `n2`, ...: 1-32 characters of `[A-Za-z0-9._-]`. */
 export type NodeId = Brand<string, 'NodeId'>
-/** The cluster as founded: 32 hexadecimal digits. */
+/** Identifies a cluster from its bootstrap on: 32 hexadecimal digits. */
 export type ClusterId = Brand<string, 'ClusterId'>
-/** One life of a node's disk: 32 hexadecimal digits, drawn when its folder was empty. */
+/** One incarnation of a node's disk: 32 random hexadecimal digits, generated when the data directory is empty. */
 export type DiskId = Brand<string, 'DiskId'>
 /**
- * One life of a node's process. It grows with every start. A new disk begins again, so in commands each disk has a
- * range of its own, above that of the disk before (lockfsm/rules/epochs.ts).
+ * Identifies one run of a node's process, and increases with every start. The count restarts on a new disk, so in
+ * commands each disk has its own range of epochs, above that of the previous disk (lockfsm/rules/admission.ts).
  */
 export type ProcessEpoch = Brand<number, 'ProcessEpoch'>
 
 /** Raft's term; 0 before the first election. */
 export type Term = Brand<number, 'Term'>
-/** Position in the log, from 1; 0 is the place before the first entry. */
+/** Position in the Raft log, from 1. Index 0 comes before the first entry. */
 export type Index = Brand<number, 'Index'>
-/** Number of a disk write that the core requested. It only grows while the process lives. */
+/** Serial number of a disk write that the Raft core requested. It increases for the life of the process. */
 export type WriteNumber = Brand<number, 'WriteNumber'>
 /** Sum of the hashes of all records of a state, modulo 2^48. Equal states have equal digests. */
 export type Digest = Brand<number, 'Digest'>
-/** Whole milliseconds of replicated time, 0 at the founding of the cluster. */
+/** The replicated clock, in whole milliseconds. It is 0 when the cluster is bootstrapped. */
 export type ClusterTime = Brand<number, 'ClusterTime'>
 
 /**
- * Which rules the replicas follow: what `apply` does with a command, and which commands, notes and fields there are. It
- * starts at 1 and is raised by an entry of the log, so that all replicas change at the same place.
+ * Selects the behavior of all replicas: how `apply` executes a command, and which commands, peer messages and fields
+ * exist. It starts at 1 and is upgraded by a log entry, so that all replicas switch at the same log index.
  */
 export type ClusterVersion = Brand<number, 'ClusterVersion'>
 
-/** Fencing token: one store-wide counter from 1, never given twice. */
+/** Fencing token, from one store-wide counter that starts at 1. No token is issued twice. */
 export type Token = Brand<number, 'Token'>
-/** Place in line: one store-wide counter from 1. */
+/** Arrival order of requests and sessions, from one store-wide counter that starts at 1. */
 export type Sequence = Brand<number, 'Sequence'>
 /** 1-512 bytes of UTF-8 without control characters and byte order marks; compared byte by byte. */
 export type LockName = Brand<string, 'LockName'>
@@ -55,7 +55,7 @@ export const asWriteNumber = (value: number): WriteNumber => value as WriteNumbe
 export const asDigest = (value: number): Digest => value as Digest
 export const asClusterTime = (value: number): ClusterTime => value as ClusterTime
 export const asClusterVersion = (value: number): ClusterVersion => value as ClusterVersion
-/** The rules of Holdfast 0.1.0, with which every cluster begins. */
+/** The cluster version of Holdfast 0.1.0. Every cluster starts at this version. */
 export const firstClusterVersion = asClusterVersion(1)
 export const asToken = (value: number): Token => value as Token
 export const asSequence = (value: number): Sequence => value as Sequence

@@ -1,4 +1,3 @@
-// What is true of the jobs in every state between two entries; a part of invariants.ts.
 import { assert } from '../base/assert.ts'
 import { firstHolder } from './rules/runs.ts'
 import { isUnserved } from './rules/backlog.ts'
@@ -8,7 +7,7 @@ import { findRun, isSettled, jobsMax, runsKept } from './state/jobs.ts'
 import type { Job } from './state/jobs.ts'
 import type { LockState, Request } from './state/state.ts'
 
-/** `requests`: all that hold or wait. */
+/** `requests` must contain every holder and waiter in the table. */
 export function checkJobs(state: LockState, requests: readonly Request[]): void {
   const { byName, settled } = state.jobs
   assert(settled.size === 0, 'the queue is served when a run has been settled')

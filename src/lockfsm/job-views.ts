@@ -1,4 +1,3 @@
-// Pure reads of jobs and their runs for the HTTP API, like those of locks and sessions in views.ts.
 import type { LockName } from '../base/ids.ts'
 import { sortedFrom } from './collections/sorted.ts'
 import { owned, tokenOf } from './rules/answers.ts'
@@ -10,9 +9,9 @@ import { isBeforePage } from './views.ts'
 
 export interface JobView {
   readonly job: LockName
-  /** How many requests wait for one of its runs. */
+  /** The number of requests that wait for one of the job's runs. */
   readonly waiting: number
-  /** The one under way, then the others, the last to end first. */
+  /** The run in progress, if any, followed by the ended runs, most recent first. */
   readonly runs: readonly RunView[]
 }
 
@@ -21,13 +20,13 @@ export interface JobSummary extends Omit<JobView, 'runs'> {
   readonly last: RunView | null
 }
 
-/** A job that has never run looks empty, not missing. */
+/** An unknown job is returned with no runs, not as an error. */
 export function viewJob(state: LockState, job: LockName): JobView {
   const { running, ended, waiting } = runsOf(state, job)
   return { job, waiting, runs: [...running, ...ended.map(runView).reverse()] }
 }
 
-/** In byte order of their names. `next` is the `after` of the next page, null on the last. */
+/** Lists jobs in byte order of their names. Pass `next` as `after` for the next page; it is null on the last. */
 export function listJobs(
   state: LockState,
   { prefix, after, limit }: { prefix: string; after: LockName | null; limit: number },
@@ -43,11 +42,11 @@ export function listJobs(
   return { jobs, next: null }
 }
 
-/** An attempt under way hides the one before it. */
+/** While a run is being retried, the attempt in progress replaces the record of the previous attempt. */
 function runsOf(state: LockState, name: LockName) {
   const { runs = [], requestCount = 0 } = state.jobs.byName.get(name) ?? {}
   const running = runUnderWay(state, name)
-  // A holder that has ended is among the requests until it is removed.
+  // `requestCount` includes the holder, even one that has expired but has not been removed yet.
   const waiting = requestCount - ((firstHolder(state, name)?.terms.once ?? null) === null ? 0 : 1)
   if (running === null) return { running: [], ended: runs, waiting }
   return { running: [running], ended: runs.filter((run) => run.name !== running.name), waiting }

@@ -1,6 +1,7 @@
-// The present state as events, for a listener that has missed some. A million locks cannot be read out at one moment, so
-// entries may be applied between any two items. Each item is true when it is taken, and every request that has no event
-// meanwhile is among them. Together with the events of that time they give the exact state.
+// Describes the current holders and waiters as events, to resynchronize a watcher that missed events. A million locks
+// cannot be read at once, so entries may be applied between any two items. Each item is accurate when it is yielded,
+// and every request that has no live event during the scan is included. Combined with those live events, the items give
+// the exact state.
 import type { LockName } from '../base/ids.ts'
 import { isNameBefore, orderedName } from './collections/byte-order.ts'
 import { sortedFrom } from './collections/sorted.ts'
@@ -10,7 +11,7 @@ import { holderFrom, isRest } from './rules/sharing.ts'
 import type { EventFacts } from './state/event.ts'
 import type { Lock, LockState } from './state/state.ts'
 
-/** One lock, or all whose names begin alike. */
+/** One lock, or all locks with a name prefix. */
 export type Selection = { readonly lock: LockName } | { readonly prefix: string }
 
 const locksAtOnce = 256
@@ -19,7 +20,7 @@ export function isSelected(selection: Selection, name: LockName): boolean {
   return 'lock' in selection ? name === selection.lock : name.startsWith(selection.prefix)
 }
 
-/** Unlike the views it includes what is past its deadline, because the event of its end is still to come. */
+/** Unlike the other views, this includes requests past their deadline, because their end events are still to come. */
 export function* presentState(state: LockState, selection: Selection): Generator<EventFacts, void> {
   let locks = locksAfter(state, selection, null)
   while (locks.length > 0) {
@@ -28,7 +29,7 @@ export function* presentState(state: LockState, selection: Selection): Generator
   }
 }
 
-/** The index is searched anew for each few, because it may have changed since the last. */
+/** Returns the next batch of locks. It searches the index again, which may have changed since the last batch. */
 function locksAfter(state: LockState, selection: Selection, last: Lock | null): readonly Lock[] {
   const first = orderedName('lock' in selection ? selection.lock : selection.prefix)
   const isPassed = (lock: Lock): boolean => (last === null ? isNameBefore(lock, first) : !isNameBefore(last, lock))
@@ -40,9 +41,9 @@ function locksAfter(state: LockState, selection: Selection, last: Lock | null): 
   return locks
 }
 
-/** Nothing is copied: a lock can have very many requests, and very many listeners. */
+/** Iterates without copying the holders or the queue, because a lock can have very many requests and watchers. */
 function* requestsFor(state: LockState, lock: Lock): Generator<EventFacts, void> {
-  // Those who come later have events of their own, and may never stop coming.
+  // Skip requests that arrive during the scan. They have live events, and could keep the scan from finishing.
   const { nextToken, nextSequence } = state
   for (let grant = holderFrom(lock, 0); grant !== null; grant = holderFrom(lock, tokenOf(grant) + 1)) {
     if (tokenOf(grant) >= nextToken) break
@@ -52,7 +53,7 @@ function* requestsFor(state: LockState, lock: Lock): Generator<EventFacts, void>
     const wait = lock.queue.at(place)
     if (wait === undefined || wait.sequence >= nextSequence) return
     yield factsOf(state, 'waiting', wait)
-    // The queue may have moved up meanwhile.
+    // Earlier waiters may have left the queue during the yield, so find the position again.
     while (place >= 0 && (lock.queue.at(place)?.sequence ?? Infinity) > wait.sequence) place--
   }
 }

@@ -1,5 +1,5 @@
-// Lists locks, or finds the few of one kind among very many. An index for each kind would cost every acquire something, so
-// a page looks through a bounded stretch of names instead. A page can therefore be short, or empty, and not be the last.
+// Filters for lock listings. An index per filter would slow down every acquire, so a filtered page scans a bounded
+// range of names instead. A page can therefore be short or empty without being the last.
 import type { LockName } from '../base/ids.ts'
 import type { LockKind } from '../base/enums.ts'
 import { sortedFrom } from './collections/sorted.ts'
@@ -17,9 +17,9 @@ const isOfKind: Readonly<Record<LockKind, (state: LockState, lock: Lock) => bool
     holder?.metadata?.startsWith('{"value":') === true && !isRequestOver(holder, time),
 }
 
-/** How many locks one page of a search looks through. */
+/** The most locks that one page of a filtered listing scans. */
 export const searchedMax = 20_000
-/** How many locks whose holders have all ended one page of a list skips. */
+/** The most locks that one page skips because all their holders have ended. */
 const skippedMax = 4_000
 
 interface Page {
@@ -28,13 +28,13 @@ interface Page {
   readonly limit: number
 }
 
-/** `next` is the name after which the list goes on, null at the end. */
+/** A range of lock records. `next` is the name after which the listing continues, or null at the end. */
 interface Stretch {
   readonly rows: readonly Lock[]
   readonly next: LockName | null
 }
 
-/** Records of locks in byte order of their names. */
+/** Returns a range of lock records in byte order of their names. */
 export function stretchOfLocks(state: LockState, { prefix, after, limit }: Page): Stretch {
   const rows: Lock[] = []
   for (const lock of sortedFrom(state.locksByName, isBeforePage(prefix, after))) {
@@ -46,8 +46,8 @@ export function stretchOfLocks(state: LockState, { prefix, after, limit }: Page)
 }
 
 /**
- * Held or awaited locks in byte order of their names. `next` is the `after` of the next page, null on the last.
- * `stretchOf` lets the caller leave out locks that it may not read.
+ * Lists locks that have holders or waiters, in byte order of their names. Pass `next` as `after` for the next page; it
+ * is null on the last. With `rangeOf`, the caller can omit locks that the client may not read.
  */
 export function listLocks(
   state: LockState,

@@ -1,4 +1,3 @@
-// What is true between two entries of the requests that wait for several locks. `invariants.ts` calls it.
 import { assert } from '../base/assert.ts'
 import { awaitedBy, isFreeFor, nextForSeveral, partsOf, severalWaitsFor } from './rules/several.ts'
 import { isBounded } from './rules/work.ts'

@@ -1,5 +1,5 @@
-// Why somebody waits, as reads of the table: who holds the lock, whether they still renew it and how long they can keep
-// it, and who is ahead. None of this is in records or outcomes; it follows from them.
+// Read-only views that explain why a request waits: the lock's holders, whether they still renew, how long they can
+// keep the lock, and the waiters ahead. All of this is computed on demand from the records.
 import type { LockName, RequestId, Sequence, SessionId } from '../base/ids.ts'
 import type { Mode, WaitsFor } from '../base/enums.ts'
 import {
@@ -19,11 +19,13 @@ import type { HolderView, Owned, Share } from './state/outcome.ts'
 import type { Lock, LockState, Request } from './state/state.ts'
 
 interface Prospects {
-  /** Since it was last renewed, or began. Absent if renewals no longer matter: it ends by `endsInMs` before. */
+  /** The time since the grant or its last renewal. Absent if the grant ends at `endsInMs` regardless of renewals. */
   readonly silentMs?: number
-  /** Silent for at most half its TTL. Clients renew after a third. */
+  /** True if the holder renewed within half of its TTL. Clients renew after a third. */
   readonly alive?: boolean
-  /** Until it ends however often it is renewed: by its maximum hold time, a revocation, or the end of a cooldown. */
+  /**
+   * The time until the grant ends regardless of renewals: by maximum hold time, revocation or the end of a cooldown.
+   */
   readonly endsInMs?: number
 }
 
@@ -37,24 +39,24 @@ export interface WaiterView extends Pick<Share, 'permits' | 'limit'>, Owned {
   readonly owner: string | null
   readonly mode: Mode
   readonly waitedMs: number
-  /** Until it gives up, unless it asks again. */
+  /** The time until the wait times out, unless a retry extends it. */
   readonly waitEndsInMs: number
-  /** A call waits for its answer right now. */
+  /** True if a client call is currently waiting for the grant. */
   readonly attended: boolean
   readonly waitsFor: WaitsFor
 }
 
 export interface SeveralWaiterView extends WaiterView {
   readonly locks: readonly LockName[]
-  /** Those that it cannot have now. */
+  /** The requested locks that are currently unavailable. */
   readonly busy: readonly LockName[]
 }
 
-/** A lock that a request cannot have now. */
+/** An unavailable lock that keeps a request waiting. */
 export interface Obstacle {
   readonly lock: LockName
   readonly waitsFor: WaitsFor
-  /** The first ten of each. */
+  /** `holders` and `ahead` each list at most ten. */
   readonly holders: readonly HolderDetails[]
   readonly ahead: readonly WaiterView[]
   readonly aheadCount: number
@@ -63,7 +65,7 @@ export interface Obstacle {
 const waitersMentioned = 10
 const obstaclesMentioned = 10
 
-/** How many holders a read looks at during a backlog, when most may have ended. This is more than one session can have. */
+/** The most holders that a read scans during a backlog, when most may have ended. It exceeds the per-session quota. */
 export const holdersScannedPerRead = 250_000
 
 export function holderDetails(
@@ -85,7 +87,7 @@ function prospectsOf({ time }: LockState, grant: Request): Prospects {
   if (ttlMs === null || deadline === null) return {}
   const lastAt = terms.maxHoldMs === 0 ? null : since + terms.maxHoldMs
   if (isRest(grant) || (session === null && deadline === lastAt)) return { endsInMs: deadline - time }
-  // A renewal with a shorter TTL leaves the deadline where it was.
+  // Clamp at 0, because a renewal with a shorter TTL leaves the deadline unchanged.
   const silentMs = Math.max(0, time - (deadline - ttlMs))
   const alive = silentMs <= ttlMs / 2
   return lastAt === null ? { silentMs, alive } : { silentMs, alive, endsInMs: lastAt - time }
@@ -108,7 +110,7 @@ export function waiterView(state: LockState, lock: Lock, wait: Request): WaiterV
   }
 }
 
-/** The first of those who want this lock together with others. */
+/** Returns the first few multi-lock waiters for this lock. */
 export function severalWaiters(state: LockState, lock: Lock): readonly SeveralWaiterView[] {
   return severalWaitsFor(state, lock)
     .slice(0, waitersMentioned)

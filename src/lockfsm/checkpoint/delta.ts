@@ -1,6 +1,6 @@
-// A delta: the records that changed since the last one, for an incremental checkpoint. It is taken after one entry and
-// read out in slices while `apply` goes on, and still has every record as it was after that entry. There is one delta
-// at a time; later changes belong to the next.
+// Produces deltas for incremental checkpoints: the records that changed since the previous delta. A delta is taken
+// after an entry and read in slices while `apply` continues, yet it shows every record as of that entry. Only one delta
+// is open at a time; later changes belong to the next.
 import { assert } from '../../base/assert.ts'
 import type { Changes, Reading, RecordChange } from '../state/changes.ts'
 import { takeEndedTokensDelta } from '../memory/ended-tokens.ts'
@@ -13,27 +13,27 @@ import { bucketNumbers, memoryOf, oldestBucketAt } from '../memory/remembered.ts
 import type { LockState } from '../state/state.ts'
 
 export interface Delta {
-  /** Remembered records of earlier buckets are void: the state has none of them. */
+  /** Tombstone buckets with lower numbers have been dropped, so their stored records are obsolete. */
   readonly oldestBucket: number
-  /** The next changes, at most `count`; empty once all were taken. No two are of the same record. */
+  /** Returns up to `count` more changes, or none at the end. Each record appears at most once in a delta. */
   take(count: number): readonly RecordChange[]
 }
 
-/** What belongs to the delta besides the records that wait in `reading`. */
+/** The contents of a delta, apart from the changed sessions and requests, which are in `PendingDelta`. */
 interface Noted extends Pick<
   Changes,
   'ended' | 'memories' | 'memoriesOf' | 'forgotten' | 'buckets' | 'runs' | 'forgottenRuns'
 > {
   readonly always: readonly RecordChange[]
-  /** With their lengths: the last one goes on growing while the delta is read out. */
+  /** Release blocks with their lengths when the delta was taken, because the last block keeps growing. */
   readonly blocks: readonly { readonly block: ReleaseBlock; readonly length: number }[]
   readonly endedTokens: EndedTokensDelta
   readonly oldestBucket: number
 }
 
 /**
- * The changes since the last delta, or since the state was made or loaded. Every delta has the counters and the epochs
- * of the nodes.
+ * Returns the changes since the previous delta, or since the state was created or loaded. Every delta includes the
+ * counters and the node epochs.
  */
 export function takeDelta(state: LockState): Delta {
   const { changes } = state
@@ -72,14 +72,14 @@ export function takeDelta(state: LockState): Delta {
   return { oldestBucket: noted.oldestBucket, take }
 }
 
-/** About how many changes a delta taken now would have. */
+/** Estimates the number of changes in a delta taken now. */
 export function changedCount({ changes, endedTokens, nextEnding }: LockState): number {
   const tokens = nextEnding - endedTokens.deltaOrdinal + endedTokens.forgotten.length
   const runs = changes.runs.size + changes.forgottenRuns.length
   return changes.changed.length + changes.ended.length + changes.memoryCount + changes.blocks.length + tokens + runs
 }
 
-/** Everything in the state as it is now is in a checkpoint: the next delta starts from here. */
+/** Resets change tracking, so that the next delta is relative to the current state. */
 export function beginDelta(state: LockState): void {
   const { changes } = state
   changes.bornFrom = state.nextSequence
@@ -108,7 +108,7 @@ function* changesOf(noted: Noted, { waiting, captured }: Reading): Generator<Rec
     waiting[place] = null
     yield { kind: 'put', record: livingRecord(item), owner: item }
   }
-  // Everything has been read out, so this list is complete.
+  // All pending records have been read, so no more can be captured.
   yield* captured
   for (const item of noted.ended) {
     yield { kind: 'remove', record: { kind: item.kind, sequence: item.sequence }, owner: item, was: null }
@@ -125,7 +125,7 @@ function* changesOf(noted: Noted, { waiting, captured }: Reading): Generator<Rec
   }
 }
 
-/** For a dropped bucket there is one change; the records in it get none of their own. */
+/** A dropped bucket is a single change. Its tombstones are not removed one by one. */
 function* memoryChanges(noted: Noted): Generator<RecordChange> {
   const { memories, memoriesOf, blocks, buckets, oldestBucket } = noted
   for (const bucket of buckets) if (bucket < oldestBucket) yield { kind: 'dropBucket', bucket }

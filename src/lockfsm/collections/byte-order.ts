@@ -1,11 +1,11 @@
-// The order of lock names is that of their UTF-8 bytes, which is the order of their code points. JavaScript compares
-// UTF-16 units instead. The two differ where a surrogate (0xD800-0xDFFF, half of a code point above 0xFFFF) meets a
-// unit above the surrogates (0xE000-0xFFFF): the surrogate is the smaller unit but belongs to the greater code point.
+// Compares lock names by their UTF-8 bytes, which equals code point order. JavaScript compares UTF-16 code units
+// instead. The two differ where a surrogate (0xD800-0xDFFF, half of a code point above 0xFFFF) meets a unit above the
+// surrogates (0xE000-0xFFFF): the surrogate is the smaller unit but belongs to the greater code point.
 
-/** A name, and whether plain string comparison will do for it: testing that costs more than comparing, so it is done once. */
+/** A name with a cached flag for whether `<` orders it correctly. Computing the flag costs more than a comparison. */
 export interface OrderedName {
   readonly name: string
-  /** No unit of the name is 0xD800 or above. */
+  /** True if all UTF-16 code units of the name are below 0xD800. */
   readonly plain: boolean
 }
 
@@ -18,7 +18,7 @@ export function isPlain(name: string): boolean {
 }
 
 export function isNameBefore(a: OrderedName, b: OrderedName): boolean {
-  // One plain name is enough: where the two first differ, its unit is below 0xD800, and there both orders agree.
+  // If either name has no code unit from 0xD800 up, UTF-16 order and byte order agree at the first difference.
   return a.plain || b.plain ? a.name < b.name : isBeforeByCodePoints(a.name, b.name)
 }
 
@@ -32,7 +32,7 @@ function isBeforeByCodePoints(a: string, b: string): boolean {
   return a.length < b.length
 }
 
-/** Moves the surrogates above all other units and leaves every other order as it is. */
+/** Maps a code unit to a sort key that puts surrogates above all other units. */
 function rank(unit: number): number {
   return unit >= 0xd800 && unit <= 0xdfff ? unit + 0x2800 : unit
 }

@@ -1,5 +1,5 @@
-// A list from which mostly the first item leaves. Once an array is large, its `shift` moves all the others: 30 us for
-// 20,000 of them. Here the places at the front stay empty until they are half of all, so the cost is constant.
+// A queue with amortized constant-time removal at the front. `Array.shift` moves all remaining items of a large array
+// (30 us for 20,000), so this leaves front slots empty and compacts once they make up half of the array.
 
 export class Fifo<Item extends object> implements Iterable<Item> {
   #items: (Item | undefined)[]
@@ -13,7 +13,7 @@ export class Fifo<Item extends object> implements Iterable<Item> {
     return this.#items.length - this.#start
   }
 
-  /** As of an array: 0 is the first, -1 the last. */
+  /** Like `Array.at`: 0 is the first item, -1 the last. */
   at(place: number): Item | undefined {
     return this.#items.at(place < 0 ? place : this.#start + place)
   }
@@ -22,7 +22,7 @@ export class Fifo<Item extends object> implements Iterable<Item> {
     this.#items.push(item)
   }
 
-  /** There must be an item at this place, counted from the first. */
+  /** Removes the item at this index, which must exist. */
   remove(place: number): void {
     if (place > 0) this.#items.splice(this.#start + place, 1)
     else this.#items[this.#start++] = undefined

@@ -1,12 +1,12 @@
-// An ordered set: a list of sorted chunks. Adding or deleting costs a binary search and a move within one chunk, and
-// iteration can start anywhere. Unlike a Map, it never rehashes all its items at once, and its first item is found in
-// constant time however many were deleted before it.
+// An ordered set, stored as a list of sorted chunks, and a lazily sorted variant. Adding or deleting costs a binary
+// search and a move within one chunk, and iteration can start anywhere. Unlike a Map, it never rehashes all items at
+// once, and it finds its first item in constant time however many were deleted.
 import { assert } from '../../base/assert.ts'
 
 export interface Ordered<Item> {
   /** Must be a total order, and must not change for an item that is in the set. */
   readonly isBefore: (a: Item, b: Item) => boolean
-  /** The chunks, and the items in them, ascend; no chunk is empty. */
+  /** Non-empty chunks in ascending order, each sorted. */
   chunks: Item[][]
   size: number
 }
@@ -21,7 +21,7 @@ export function createOrdered<Item>(isBefore: (a: Item, b: Item) => boolean): Or
 export function addOrdered<Item>(ordered: Ordered<Item>, item: Item): void {
   const { chunks } = ordered
   if (ordered.size === 0) {
-    // Most sets stay this small, and a literal has no spare capacity.
+    // Most sets have one item, and an array literal allocates no spare capacity.
     ordered.chunks = [[item]]
     ordered.size = 1
     return
@@ -58,7 +58,7 @@ export function deleteOrdered<Item>(ordered: Ordered<Item>, item: Item): boolean
 
 const nothing = (): boolean => false
 
-/** The first item for which `isBefore` is false. It must be true only for a prefix of the order. */
+/** Returns the first item for which `isBefore` is false. `isBefore` must be true only for a prefix of the order. */
 export function firstOrdered<Item>(
   { chunks }: Ordered<Item>,
   isBefore: (item: Item) => boolean = nothing,
@@ -67,7 +67,7 @@ export function firstOrdered<Item>(
   return chunk?.[placeIn(chunk, isBefore)] ?? null
 }
 
-/** That item and all after it. The set must not change during the iteration. */
+/** Iterates from the first item for which `isBefore` is false. The set must not change during the iteration. */
 export function* orderedFrom<Item>(
   { chunks }: Ordered<Item>,
   isBefore: (item: Item) => boolean = nothing,
@@ -80,7 +80,7 @@ export function* orderedFrom<Item>(
   }
 }
 
-/** Joins small neighbors, so that the number of chunks shrinks with the number of items. */
+/** Merges two small adjacent chunks, so that the number of chunks shrinks with the number of items. */
 function joinWithNext<Item>(chunks: Item[][], chunkIndex: number): void {
   const chunk = chunks[chunkIndex]
   const next = chunks[chunkIndex + 1]
@@ -89,7 +89,7 @@ function joinWithNext<Item>(chunks: Item[][], chunkIndex: number): void {
   chunks.splice(chunkIndex + 1, 1)
 }
 
-/** Index of the first chunk whose last item is not before; the number of chunks if there is none. */
+/** Binary search for the first chunk whose last item fails `isBefore`. Returns `chunks.length` if there is none. */
 function chunkWith<Item>(chunks: readonly Item[][], isBefore: (item: Item) => boolean): number {
   let low = 0
   let high = chunks.length
@@ -102,7 +102,7 @@ function chunkWith<Item>(chunks: readonly Item[][], isBefore: (item: Item) => bo
   return low
 }
 
-/** Index of the first item in an ascending list that is not before; the list's length if there is none. */
+/** Binary search for the first item that fails `isBefore`. Returns `list.length` if there is none. */
 function placeIn<Item>(list: readonly Item[], isBefore: (item: Item) => boolean): number {
   let low = 0
   let high = list.length

@@ -1,6 +1,5 @@
-// A hash of short texts, used only to spread them: no decision depends on it.
 
-/** 32-bit FNV-1a over the UTF-16 units, mixed so that the low bits are spread as well. */
+/** 32-bit FNV-1a over UTF-16 code units, with the low bits mixed. It only spreads keys: no outcome depends on it. */
 export function hashText(text: string): number {
   let hash = 0x811c9dc5
   for (let index = 0; index < text.length; index += 1) hash = Math.imul(hash ^ text.charCodeAt(index), 0x01000193)

@@ -1,10 +1,10 @@
-// Which buckets of memory may know a request id. Nearly every id that is asked for is new, and looking it up in seven
-// large maps costs more cache misses than the rest of an acquire (2 of 3.6 microseconds at full rate). One byte tells
-// for nearly all of them that no bucket has it. It errs in one direction only: a set bit may belong to another id.
+// A Bloom-style filter that says which tombstone buckets may contain a request id. Nearly every id is new, and looking
+// it up in seven large maps costs more than the rest of an acquire (2 of 3.6 microseconds at full rate, in cache
+// misses). Reading one byte rules out most ids. There are false positives, but no false negatives.
 import type { RequestId } from '../../base/ids.ts'
 import { hashText } from '../collections/text-hash.ts'
 
-/** Indexed by a hash of the id. Each bucket has the bit of its number modulo 8, enough for the seven that are kept. */
+/** One byte per hash slot. A bucket uses the bit of its number modulo 8, which suffices for the seven live buckets. */
 export type RecallFilter = Uint8Array
 
 const slots = 1 << 20
@@ -19,7 +19,7 @@ export function noteId(filter: RecallFilter, requestId: RequestId, bucket: numbe
   filter[slot] = bitsAt(filter, slot) | bitOf(bucket)
 }
 
-/** The buckets that may know the id, as bits. */
+/** Returns a bit mask of the buckets that may contain the id. */
 export function bucketsKnowing(filter: RecallFilter, requestId: RequestId): number {
   return bitsAt(filter, slotOf(requestId))
 }
@@ -28,7 +28,7 @@ export function isAmong(bits: number, bucket: number): boolean {
   return (bits & bitOf(bucket)) !== 0
 }
 
-/** The bucket was dropped; its bit is free for another. */
+/** Clears the bit of a dropped bucket in every slot, so that a later bucket can reuse it. */
 export function clearBucket(filter: RecallFilter, bucket: number): void {
   const others = allBuckets ^ bitOf(bucket)
   for (let slot = 0; slot < slots; slot += 1) filter[slot] = bitsAt(filter, slot) & others

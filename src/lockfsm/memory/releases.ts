@@ -1,13 +1,13 @@
-// Releases in blocks. Nearly everything that is remembered is that a request held a lock and released it. A record for
-// each would cost more than the rest of a checkpoint, so from cluster version 3 on they share records: every release
-// joins the last block of its bucket until that is full. Blocks follow from the log alone, not from the checkpoints that
-// a member made, so all members have the same (S7). They are only for checkpoints; `remembered.ts` answers questions.
+// Packs the tombstones of released grants into blocks for checkpoints. Nearly all tombstones are releases, and one
+// record for each would dominate the cost of a checkpoint. From cluster version 3 on, a release is appended to the last
+// block of its bucket until that is full. Blocks depend only on the log, not on when a member checkpoints, so all
+// members have the same blocks (S7). Lookups use the maps in `tombstones.ts` instead.
 //
-// A block never changes what it has. When a session ends, its requests are forgotten, and stay in their blocks.
+// Blocks are append-only. When a session ends, its tombstones leave the maps but stay in their blocks.
 import { assert } from '../../base/assert.ts'
 import type { LockName, RequestId, SessionId, Token } from '../../base/ids.ts'
 
-/** The releases in the order in which they happened: element i of each list belongs to the same one. */
+/** Releases in chronological order, as parallel arrays: index i of each array describes the same release. */
 export interface Releases {
   readonly tokens: readonly Token[]
   readonly locks: readonly LockName[]
@@ -25,17 +25,17 @@ export interface Release {
 
 export interface ReleaseBlock extends Releases {
   readonly bucket: number
-  /** Counts the blocks of the bucket, from 1. */
+  /** The block's number within its bucket, from 1. */
   readonly number: number
   readonly tokens: Token[]
   readonly locks: LockName[]
   readonly requestIds: RequestId[]
   readonly sessions: (SessionId | null)[]
-  /** What the last checkpoint added to the digest for it; 0 if no checkpoint has it. */
+  /** The block's hash as counted in the last checkpoint's digest; 0 if no checkpoint contains it. */
   digested: number
 }
 
-/** Part of the rules: with another number members would have other records. */
+/** The capacity of a block. It determines the replicated records, so changing it requires a new cluster version. */
 export const blockReleases = 256
 
 /** Adds a release to the last of the bucket's blocks, or to a new one. Returns the block. */
@@ -61,7 +61,7 @@ export function countReleases(blocks: readonly ReleaseBlock[]): number {
   return last === undefined ? 0 : (blocks.length - 1) * blockReleases + last.tokens.length
 }
 
-/** The first `count` releases. A block only grows, so this is how it was when it had as many. */
+/** Copies the first `count` releases. Blocks are append-only, so this equals the block's earlier state. */
 export function firstReleases({ tokens, locks, requestIds, sessions }: Releases, count: number): Releases {
   return {
     tokens: tokens.slice(0, count),

@@ -1,6 +1,6 @@
-// Keeps track of the locks that an entry had no budget to serve, and shields new requests from records that have ended
-// but are not removed yet. Both follow from the records alone, so a replica that loaded a checkpoint agrees with the
-// others.
+// Tracks the locks whose queues an entry had no budget to serve, and keeps new requests from being rejected because of
+// records that have ended but are not removed yet. Both depend only on the records, so a replica that loaded a
+// checkpoint agrees with the others.
 import { addOrdered, deleteOrdered } from '../collections/ordered.ts'
 import { isRequestOver } from '../state/due.ts'
 import type { Refused } from '../state/outcome.ts'
@@ -11,33 +11,33 @@ import { recountSeveral } from './several.ts'
 import { hasRoom, holdersIn } from './sharing.ts'
 import { hasBacklog, isBounded } from './work.ts'
 
-/** The entry could not decide the command within its bounds. Nothing was done, and the node submits it again. */
+/** The result of a command that exceeded the entry's work budget. It had no effect, and the node resubmits it. */
 export const deferred: Refused = refused({ code: 'deferred' })
 
-/** An acquire looks at every holder of a lock that has at most this many. Part of the rules. */
+/** An acquire checks all holders for expiry if there are at most this many. A change needs a new cluster version. */
 const inspectedMax = 64
 
-/** Must be called after every change of the holders, the queue or the runs of a lock. */
+/** Updates the backlog indexes. Call it after every change to a lock's holders, queue or job runs. */
 export function noteLockChange(state: LockState, lock: Lock): void {
   recountSeveral(state, lock)
   if (isUnserved(state, lock)) addOrdered(state.unserved, lock)
   else deleteOrdered(state.unserved, lock)
 }
 
-/** Whether serving the lock would change its queue. This must not depend on the time, which passes unnoticed. */
+/** Whether serving the lock would change its queue. This must not depend on time, or the index would go stale. */
 export function isUnserved(state: LockState, lock: Lock): boolean {
   const next = lock.queue.at(0)
   return next !== undefined && (hasRoom(lock, next.terms) || waitsForSettledRuns(state, lock.name) !== null)
 }
 
-/** The holders of a shared lock that have ended; null if there are too many holders to tell. */
+/** Returns the ended holders of a shared lock or semaphore, or null if it has too many holders to check. */
 export function endedSharers(state: LockState, lock: Lock): readonly Request[] | null {
   if (lock.sharers === null || !isBounded(state) || !hasBacklog(state)) return []
   if (lock.sharers.grants.size > inspectedMax) return null
   return holdersIn(lock).filter((grant) => isRequestOver(grant, state.time))
 }
 
-/** Whether the backlog may be all that keeps a new request from the lock. An exclusive holder must have been settled. */
+/** Whether the lock might be available once the backlog is done. An expired exclusive holder must be removed first. */
 export function mayBeFreed(state: LockState, lock: Lock): boolean {
   if (lock.holder !== null || !isBounded(state) || !hasBacklog(state)) return false
   if (lock.sharers === null || endedSharers(state, lock)?.length !== 0) return true

@@ -1,8 +1,9 @@
-// An operator ends the grants of others, and the next waiters get the lock. A holder learns of it when it next renews, and
-// may work on until then, so it can ask for a lock delay, which starts a cooldown first (rest.ts).
+// Breaking a lock: an operator ends other clients' grants, and the next waiters get the lock. A holder learns of this
+// only at its next renewal and may keep working until then. It can therefore request a lock delay, which puts the lock
+// in cooldown first (cooldown.ts).
 //
-// A lock can have more holders than an entry can remove. The others have ended all the same: a `Break` in the state marks
-// them by their tokens until later entries have removed them.
+// A lock can have more holders than one entry can remove. The remaining grants still end at once: a `Break` in the
+// state marks their tokens as ended until later entries remove them.
 import { asToken } from '../../base/ids.ts'
 import type { BreakLock } from '../state/command.ts'
 import { grantEnding, isRequestOver } from '../state/due.ts'
@@ -19,7 +20,7 @@ import { spend } from './work.ts'
 /** The most grants that one command ends. */
 const brokenMax = 10_000
 
-/** Also ends a rest. */
+/** Breaking a lock that is in cooldown ends the cooldown. */
 export function breakLock(step: Step, { lock, token, reason }: BreakLock): Result {
   const { state } = step
   const grants = token === null ? holdersNow(step, lock) : [heldBy(step, lock, token)].filter((grant) => grant !== null)
@@ -28,7 +29,7 @@ export function breakLock(step: Step, { lock, token, reason }: BreakLock): Resul
   const live = grants.filter((grant) => !isRequestOver(grant, state.time))
   const holders = live.slice(0, holdersMentioned).map((grant) => holderView(state, grant))
   for (const grant of grants) {
-    // The cost of the command covers one grant.
+    // The command's own cost covers one grant. More are charged to the budget.
     if (grants.length > 1 && !spend(step, 1)) {
       addBreak(state, { lock, below: asToken(tokenOf(last ?? grant) + 1), reason })
       break
@@ -40,13 +41,13 @@ export function breakLock(step: Step, { lock, token, reason }: BreakLock): Resul
   return { kind: 'lockBroken', lock, ended: live.length, holders }
 }
 
-/** The first holders that no earlier break has ended, in the order of their tokens. */
+/** Returns the first holders that no earlier break has ended, in token order. */
 function holdersNow(step: Step, name: BreakLock['lock']): readonly Request[] {
   const lock = settleLock(step, name)
   return lock === null ? [] : firstHolders(lock, brokenMax, lock.sharers?.broken?.below)
 }
 
-/** It replaces an earlier break of the same lock, whose grants have lower tokens. */
+/** Records an unfinished break. It replaces any earlier break of the same lock, whose tokens it also covers. */
 function addBreak(state: LockState, added: Break): void {
   state.breaks = [...state.breaks.filter(({ lock }) => lock !== added.lock), added]
   markBroken(state, added)
@@ -57,7 +58,7 @@ export function markBroken({ locks }: LockState, broken: Break): void {
   if (sharers !== null) sharers.broken = broken
 }
 
-/** Removes the grants that breaks have left over. */
+/** Removes broken grants that earlier entries had no budget for. */
 export function continueBreaks(step: Step): void {
   const { state } = step
   for (const broken of state.breaks) {

@@ -1,6 +1,6 @@
-// The limit on memory (DESIGN 10). Every member announces in the log how much it has for the lock table, and the least of
-// that is the limit of all. So all replicas refuse the same commands, and none is sent a state that it cannot hold. Only
-// what makes new records is refused; repeats, renewals and whatever ends something go on.
+// Enforces the memory limit (DESIGN 10). Every member announces in the log how much memory it has for the lock table,
+// and the minimum applies to all. All replicas therefore reject the same commands, and none receives a state too large
+// for it. Only commands that create records are rejected; retries, renewals and releases still succeed.
 import { assert } from '../../base/assert.ts'
 import type { ClusterTime, NodeId } from '../../base/ids.ts'
 import { forgetOldTokens } from '../memory/ended-tokens.ts'
@@ -13,14 +13,16 @@ import { quotaExceeded } from './answers.ts'
 import { isBounded } from './work.ts'
 
 /**
- * Enough for a session or a lock with the longest texts; a last request for several locks may go beyond the limit. A full
- * table refuses small ones, too, or these would starve the others.
+ * The free memory that any new record requires, whatever its size, so that small requests cannot starve large ones. It
+ * fits a session or lock with the longest strings. The last multi-lock request admitted may exceed the limit.
  */
 const roomBytes = 16 * 1024
-/** Ended tokens only explain refusals, and are kept for an hour. They must not keep new work out for so long. */
+/**
+ * The share of the limit that ended tokens may use. They only explain rejections and must not block work for an hour.
+ */
 const endedTokensShare = 1 / 8
 const endedTokensBytesMin = 1024 * 1024
-/** More than an entry can end, so that forgetting keeps up. */
+/** More tokens than one entry can end, so that eviction keeps up. */
 const tokensForgottenMax = 8_000
 
 export function setCapacity(state: LockState, node: NodeId, { memoryBytes, shortage }: Capacity): void {
@@ -31,20 +33,20 @@ export function setCapacity(state: LockState, node: NodeId, { memoryBytes, short
   state.memoryLimit = leastMemory(state)
 }
 
-/** Null while no member has announced any. */
+/** Returns the smallest memory capacity that a member has announced, or null if none has. */
 export function leastMemory({ epochs }: LockState): number | null {
   const announced = [...epochs.values()].flatMap(({ memoryBytes }) => memoryBytes ?? [])
   return announced.length === 0 ? null : Math.min(...announced)
 }
 
-/** The refusal for a command that would make a new record; null if there is room. */
+/** Returns a quota rejection if there is no memory for a new record, and null otherwise. */
 export function memoryQuota(state: LockState): Refused | null {
   const { memoryLimit } = state
   if (memoryLimit === null || usedBytes(state) + roomBytes <= memoryLimit) return null
   return quotaExceeded('memory', memoryLimit)
 }
 
-/** Forgets the ended tokens that are too old or take too much memory. Later entries forget those beyond the bound. */
+/** Evicts ended tokens that are too old or use too much memory. Later entries evict those beyond the per-entry cap. */
 export function forgetEndedTokens(state: LockState): void {
   const { endedTokens, memoryLimit, time } = state
   const bytesMax = memoryLimit === null ? Infinity : Math.max(endedTokensBytesMin, memoryLimit * endedTokensShare)
@@ -52,8 +54,8 @@ export function forgetEndedTokens(state: LockState): void {
 }
 
 /**
- * When a full table gets room by forgetting. Cluster time stands still while nothing is due, so a table that is full of
- * ended requests would stay full.
+ * Returns when a full table next frees memory by dropping tombstones. Cluster time advances only while a deadline is
+ * pending, so without this one a table full of tombstones would stay full.
  */
 export function nextRelief(state: LockState): ClusterTime | null {
   return memoryQuota(state) === null ? null : nextForgetting(state.remembered)

@@ -1,21 +1,21 @@
-// Process epochs across the loss of a node's disk (H24). With a new disk a node begins its epochs and the numbers of
-// its commands again. So the epochs of each disk have a range of their own, above all of the disk before. Commands that
-// were sent with the old disk then have an older epoch, wherever they still wait, and attempts of two disks never have
-// the same id.
 import { asProcessEpoch } from '../../base/ids.ts'
 import type { NodeId, ProcessEpoch } from '../../base/ids.ts'
 import type { NumberedCommand } from '../state/command.ts'
 import type { LockState } from '../state/state.ts'
 
-/** More than one disk ever needs, although each start of the process may skip some thousands. */
+/**
+ * A node restarts its epochs and command numbers when it gets a new disk (H24), so each disk has its own range of
+ * epochs, above that of the previous disk. Delayed commands from the old disk then have an older epoch, and attempt ids
+ * never collide. The range is ample, even though each process start may skip thousands of epochs.
+ */
 const epochsPerDisk = 2 ** 40
 
-/** The epoch that a node puts in its commands. `stored`: the one on its current disk. */
+/** Returns the epoch that a node puts in its commands. `stored` is the epoch counter on its current disk. */
 export function epochOf(state: LockState, node: NodeId, stored: number): ProcessEpoch {
   return asProcessEpoch(rangeOf(state, node) * epochsPerDisk + stored)
 }
 
-/** The command to apply when a node gets another disk, or is removed: nobody waits for attempts of the disk that it had. */
+/** The command to apply when a node's disk is replaced or the node is removed. It drops the old disk's attempts. */
 export function diskReplaced(state: LockState, node: NodeId): NumberedCommand {
   const epoch = asProcessEpoch((rangeOf(state, node) + 1) * epochsPerDisk)
   return { commandId: { node, epoch, number: 0 }, command: { kind: 'nodeStarted' } }

@@ -1,6 +1,6 @@
-// The events of an entry, noted by the rules as things happen. An event is known at every node by its entry and its
-// number there. So which events an entry has, and in what order, is a rule like any other: to change it takes a new
-// cluster version (state/version.ts), or a listener that goes on at another node would miss some (H62).
+// Emits the watch events of an entry. Every node identifies an event by its log entry and its position within that
+// entry. Changing which events an entry emits, or their order, therefore requires a new cluster version
+// (state/version.ts). Otherwise a watcher that resumes on another node would miss events (H62).
 import type { GrantEnding, HolderEventType } from '../../base/enums.ts'
 import type { EventFacts, LockEvent } from '../state/event.ts'
 import type { HolderView } from '../state/outcome.ts'
@@ -31,7 +31,7 @@ export function announceEnd(state: LockState, grant: Request, endedBy: GrantEndi
   state.events.push(factsOf(state, isRest(grant) ? 'rested' : endings[endedBy], grant, endedBy, reason))
 }
 
-/** A wait for several locks joins no queue. */
+/** Multi-lock waiters are in no queue, so they emit no queue events. */
 export function announceWaiter(state: LockState, type: 'queued' | 'left', wait: Request): void {
   if (wait.terms.others === null) state.events.push(factsOf(state, type, wait))
 }

@@ -1,6 +1,3 @@
-// The answer to a command whose outcome this node never saw, because a snapshot replaced the entry that held it (H19).
-// Only an attempt that is still in the set of its request can be answered. Any other may have been granted and
-// withdrawn, been refused, or never have arrived, and the records do not say which.
 import { grantedAll, validForMs } from './answers.ts'
 import type { Acquire, OpenSession, CommandId } from '../state/command.ts'
 import type { Granted, Queued, SessionOpened } from '../state/outcome.ts'
@@ -11,8 +8,10 @@ import { grantedAttemptsOf } from '../state/granted-attempts.ts'
 import { lostPlace } from './several.ts'
 
 /**
- * Null if this attempt is in no set, or its grant or session has ended, even in part. `validForMs` is measured from now,
- * because this node has not seen the entry.
+ * Reconstructs the result of a command whose log entry this node skipped by installing a snapshot (H19). This works
+ * only while the request or session still lists the attempt. Otherwise the records do not say whether it was withdrawn,
+ * was rejected or never arrived, and the result is null. It is also null if the session or any part of the grant has
+ * ended. `validForMs` is measured from now, because the entry's time is unknown.
  */
 export function outcomeAfterSnapshot(
   state: LockState,

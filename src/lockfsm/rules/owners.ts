@@ -1,6 +1,6 @@
-// Who holds is who may release. The table knows no keys and no rights: the node that took a call has judged it, and has
-// written into the command for whom it acts (`Actor`). Here that name is only compared with the name on what the command
-// touches. That cannot be left to the node, whose table may be behind the log.
+// Ownership checks: only the identity that created a session or request, or an operator, may change it. The table knows
+// no keys or permissions. The node that received the call has authorized it and attached an `Actor` to the command. The
+// owner is compared here because that node's table may lag behind the log.
 import { unreachable } from '../../base/assert.ts'
 import type { LockName, RequestId, SessionId, Token } from '../../base/ids.ts'
 import { usedBy } from '../state/accounts.ts'
@@ -16,22 +16,22 @@ import { grantOf } from './sharing.ts'
 import { ownerOfAttempt } from './runs.ts'
 import { scanCost, spend } from './work.ts'
 
-/** Another identity than the actor's that owns what the command touches; null if there is none. */
+/** Returns the identity that owns the command's target if it is not the actor, and null otherwise. */
 export function otherOwner(state: LockState, command: Command, { identity }: Actor): string | null {
   const owner = ownerOfTouched(state, command, identity)
   return owner === identity ? null : owner
 }
 
 /**
- * Must be called before owners are compared. A command that finds a holder past its deadline grants the lock to the
- * next, whose token it may have guessed.
+ * Expires overdue holders of the named locks. Call it before comparing owners: otherwise the command itself could pass
+ * the lock to the next waiter and then act on that grant with a guessed token.
  */
 export function settleNamed(step: Step, command: Command): void {
   if (command.kind === 'releaseAll') for (const { lock } of command.grants) settleLock(step, lock)
   else if ('token' in command && (command.token ?? 0) >= step.state.nextToken) settleLock(step, command.lock)
 }
 
-/** Returns false if the entry has no budget left for comparing the owners of all requests of a session. */
+/** Charges the budget for checking the owner of every request in a session. Returns false if the budget is used up. */
 export function spendOnOwners(step: Step, command: Command): boolean {
   const { kind } = command
   if (kind !== 'closeSession' && kind !== 'revokeSession' && kind !== 'revokeRenewals') return true
@@ -63,9 +63,9 @@ function ownerOfTouched(state: LockState, command: Command, actor: string | null
         command.grants.map((grant) => ownerOfGrant(state, grant)).find((owner) => owner !== null && owner !== actor) ??
         null
       )
-    // Each session is renewed or refused by itself (sessions.ts).
+    // Ownership is checked separately for each renewed session (sessions.ts).
     case 'renewSessions':
-    // These are made only for operators, or by the nodes themselves.
+    // Only operators and the nodes themselves send these commands.
     case 'revokeLock':
     case 'breakLock':
     case 'forgetRuns':
@@ -80,19 +80,19 @@ function ownerOfTouched(state: LockState, command: Command, actor: string | null
   }
 }
 
-// What is past its deadline is nobody's, whether or not it has been removed yet.
+// A record that is past its deadline has no owner, even if it has not been removed yet.
 
 function ownerOfSession({ time }: LockState, session: Session | undefined): string | null {
   return session === undefined || isSessionOver(session, time) ? null : session.identity
 }
 
-/** A session from before there were identities stays nobody's, but what is taken in it later has an owner. */
+/** A session opened before authentication was enabled has no owner, but its later requests do, so check those. */
 function ownerOfClosed(state: LockState, session: Session | undefined, actor: string | null): string | null {
   if (session?.identity !== null || isSessionOver(session, state.time)) return ownerOfSession(state, session)
   let first: string | null = null
   for (const request of session.requests.values()) {
     const owner = ownerOfRequest(state, request)
-    // By name, because a replica that has loaded the requests may have them in another order.
+    // Pick the smallest name, because a replica that loaded a checkpoint may iterate the requests in another order.
     if (owner !== null && owner !== actor && (first === null || owner < first)) first = owner
   }
   return first
@@ -114,12 +114,12 @@ function ownerOfNamed(state: LockState, named: { session: SessionId | null; requ
   return ownerOfRequest(state, requestsOf(state, session).get(named.requestId) ?? null)
 }
 
-/** Whose a new request is. All in a session belong to its owner, also what an operator has added. */
+/** Returns the owner of a new request. The session's owner takes precedence, even if an operator adds the request. */
 export function ownerOfNew(session: Session | null, by: Actor | undefined): string | null {
   return session?.identity ?? by?.identity ?? null
 }
 
-/** The refusal if the actor has no room for `added` more sessions or requests. */
+/** Returns a rejection if `added` more sessions or requests would exceed the actor's quota. */
 export function overLimit(state: LockState, by: Actor | undefined, added = 1): Refused | null {
   if (by === undefined || by.identity === null || by.limit === null) return null
   if (usedBy(state, by.identity) + added <= by.limit) return null

@@ -1,5 +1,5 @@
-// A holder changes its metadata, as a leader does to tell its address. The command may have lain in a buffer for minutes,
-// and must not undo a later one then (H59). So each change has a revision, and only a higher one takes effect.
+// Replaces a holder's metadata, for example to publish an elected leader's address. A command that was delayed for
+// minutes must not undo a later one (H59), so each change has a revision and only a higher one takes effect.
 import { textBytes } from '../memory/costs.ts'
 import { changeRequest } from '../state/changes.ts'
 import type { Proclaim } from '../state/command.ts'

@@ -1,13 +1,11 @@
-// A lock can rest: nobody gets it until a time is over. That is so after a grant with a minimum hold, however it ended,
-// and after one with a lock delay whose holder did not give it back, and may not know yet that it is over. In all else
-// the grant has ended: its token is stale, its request is remembered, its session free. Those who wait go on waiting,
-// and their deadlines run.
+// Cooldown: a period after a grant ends during which the lock is not granted again. It follows a grant with a minimum
+// hold time, however that ended, and a grant with a lock delay whose holder did not release it and may still be
+// working. The grant itself has ended: its token is stale, it has a tombstone, and it no longer belongs to its session.
+// Waiters stay queued and their deadlines keep running. For a shared lock or semaphore, only that grant's share cools
+// down.
 //
-// Who shared the lock, or had permits of it, leaves behind only that share.
-//
-// To the rest of the table a resting lock is held, by a grant that nobody asked for and that no client can name: a
-// request id from a client never has this form. It ends by its deadline, or by its token, which the views show like any
-// other.
+// A cooldown is stored as a placeholder grant, with a request id that clients cannot use. It ends at its deadline, or
+// by its token, which the views show like any other.
 import { asClusterTime, asRequestId } from '../../base/ids.ts'
 import type { ClusterTime } from '../../base/ids.ts'
 import type { GrantEnding } from '../../base/enums.ts'
@@ -19,10 +17,10 @@ import type { LockState, Request } from '../state/state.ts'
 import { heldTerms } from '../state/terms.ts'
 import { enter } from './sharing.ts'
 
-/** What the views show in place of a holder. */
+/** The owner that views report for a cooldown. */
 const restingOwner = 'the lock is resting'
 
-/** Must be called when a grant has ended and left its lock. Returns what holds the lock while it rests. */
+/** Call after a grant has ended and left its lock. Returns the placeholder grant, or null if no cooldown applies. */
 export function letRest(state: LockState, grant: Request, endedBy: GrantEnding): Request | null {
   const { minHoldMs, lockDelayMs } = grant.terms
   const delayMs = isGivenBack(endedBy) ? 0 : lockDelayMs
@@ -37,7 +35,7 @@ export function letRest(state: LockState, grant: Request, endedBy: GrantEnding):
   return rest
 }
 
-/** Whoever released the lock, or closed its session, works no more. */
+/** A holder that released the lock or closed its session has stopped working, so the lock delay does not apply. */
 function isGivenBack(endedBy: GrantEnding): boolean {
   return endedBy === 'released' || endedBy === 'session_closed'
 }

@@ -1,10 +1,9 @@
-// Revocation takes a lock away without breaking a promise (DESIGN 5). The grant keeps the deadline that its holder was
-// last given, and no renewal moves that deadline again. The lock passes on when the holder releases it or at the
-// deadline, so holders never overlap.
+// Revocation takes a lock away safely (DESIGN 5). The grant keeps the last deadline that its holder was given, but
+// cannot be renewed. The lock passes on when the holder releases it or at that deadline, so holders never overlap.
 //
-// A session renewal is a promise for all the locks of the session, unless its client declared that it reads the
-// exceptions in the response (taken-grants.ts). Without that declaration, the only safe way to stop extending one lock is
-// to stop renewing the whole session (H72).
+// A session renewal extends all of the session's locks, unless the client declared that it reads the list of exceptions
+// in the response (taken-grants.ts). Without that declaration, the only safe way to stop extending one lock is to stop
+// renewing the whole session (H72).
 import { changeRequest, changeSession } from '../state/changes.ts'
 import type { OnBehalf, RevokeLock, RevokeRenewals } from '../state/command.ts'
 import { isRequestOver, revocationOf, scheduleRequest } from '../state/due.ts'
@@ -54,7 +53,7 @@ export function revokeRenewals(step: Step, { session: id, reason }: RevokeRenewa
   return done
 }
 
-/** In the order of their tokens. A cooldown has no holder, so there is nothing to revoke. */
+/** Returns the grants to revoke, in token order. Cooldowns are skipped, because they have no holder. */
 function namedGrants(step: Step, { lock: name, token }: RevokeLock): readonly Request[] {
   if (token !== null) {
     const grant = heldBy(step, name, token)
@@ -72,7 +71,7 @@ function namedGrants(step: Step, { lock: name, token }: RevokeLock): readonly Re
   return [...earlier.slice(0, revokedMax), ...fresh].sort((a, b) => tokenOf(a) - tokenOf(b))
 }
 
-/** The sessions that cannot outlive the revocation of these grants, each with the number of the grants that it has. */
+/** Returns the sessions that must be revoked entirely, each with the number of these grants that it holds. */
 function sessionsToRevoke(grants: readonly Request[]): ReadonlyMap<Session, number> {
   const counts = new Map<Session, number>()
   for (const { session } of grants) if (session !== null) counts.set(session, (counts.get(session) ?? 0) + 1)
@@ -99,15 +98,15 @@ function stopRenewals(state: LockState, session: Session, revocation: Revocation
 }
 
 /**
- * The waits of revoked sessions leave their queues, so that other locks are not granted to a client that has to stop. Each
- * of their grants gets its event, as far as the budget allows. The other grants, and a wait that is granted before the
- * cleanup reaches it, are safe without that: they end with their session, whose deadline no longer moves.
+ * Removes the waiters of revoked sessions, so that no more locks go to a client that has to stop, and emits a
+ * revocation event for each of their grants as far as the budget allows. Grants beyond the budget, and waiters that are
+ * granted before the cleanup reaches them, are still safe: they end with the session, whose deadline is now fixed.
  */
 function windDown(step: Step, sessions: Iterable<Session>, revocation: Revocation): void {
   const touched = new Set<Lock>()
   for (const session of sessions) {
     if (session.waiting > 0) cleanUpSession(step, session, touched)
-    // If any budget is left, only grants remain, in the order of their tokens.
+    // If any budget is left, all waiters have been removed, so this visits only grants, in token order.
     for (const grant of session.requests.values()) {
       const isDue = grant.terms.revocation === null && !isRequestOver(grant, step.state.time)
       if (!spend(step, isDue ? 1 : scanCost)) break

@@ -1,6 +1,6 @@
-// The end of a session, when it is closed or expires. It ends in one entry: from then on it is past its deadline, and so
-// are all its requests. The cleanup removes their records, first the waits and then the grants, over as many entries as
-// it needs. The record of the session goes last. These rules use those of locks, which `sessions.ts` does not know.
+// A session ends in one entry, whether it is closed or expires: from then on it and all its requests count as past
+// their deadline. The cleanup then removes the waiters, the grants and finally the session, over as many entries as it
+// needs.
 import { unschedule } from '../collections/deadlines.ts'
 import { removeSorted } from '../collections/sorted.ts'
 import { forgetSession } from '../memory/remembered.ts'
@@ -33,9 +33,9 @@ export function closeSession(step: Step, { kind, session: id, by }: (CloseSessio
 }
 
 /**
- * Continues the cleanup of a session that has ended, or of a revoked one, which loses only its waits. Ends waits in the
- * order of their sequence and adds their locks to `touched`. Returns grants in the order of their tokens: the caller ends
- * them with all others that are due, or queues would be served too early (H6).
+ * Continues the cleanup of an ended session, or of a revoked one, which loses only its waiters. Ends waiters in
+ * sequence order and adds their locks to `touched`. Returns the grants in token order. The caller ends them together
+ * with all other due grants, or queues would be served too early (H6).
  */
 export function cleanUpSession(step: Step, session: Session, touched: Set<Lock>): readonly Request[] {
   const { state } = step
@@ -47,7 +47,7 @@ export function cleanUpSession(step: Step, session: Session, touched: Set<Lock>)
     setBacklog(state, session, session.waiting > 0)
     return []
   }
-  // If any budget is left, only grants remain.
+  // If any budget is left, all waiters have been removed, so only grants remain.
   const grants = affordable(step, session.requests.values())
   for (const { id } of grants) session.requests.delete(id)
   if (session.requests.size > 0) setBacklog(state, session, true)
@@ -65,7 +65,9 @@ function affordable(step: Step, requests: Iterable<Request>): readonly Request[]
   return taken
 }
 
-/** An unfinished cleanup is due now, behind all that was due earlier. A large session therefore delays no other expiry. */
+/**
+ * Schedules an unfinished cleanup for now, behind everything due earlier, so a large session delays no other expiry.
+ */
 function setBacklog(state: LockState, session: Session, hasBacklog: boolean): void {
   changeSession(state, session).cleanupAt = hasBacklog ? state.time : null
   if (hasBacklog) state.cleanups.add(session)

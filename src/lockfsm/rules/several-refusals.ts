@@ -1,5 +1,3 @@
-// Why a request for several locks is refused where one for a single lock would not be: too many wait in this way, or it
-// was granted before and holds only some of its locks now. It is never answered with those (H56).
 import { assert } from '../../base/assert.ts'
 import { asToken } from '../../base/ids.ts'
 import type { LockName, RequestId, Token } from '../../base/ids.ts'
@@ -12,7 +10,7 @@ import { quotaExceeded, refused, tokenOf } from './answers.ts'
 import { endOf } from './grants.ts'
 import { lostPlace, partId, severalLimits, severalWaitsFor } from './several.ts'
 
-/** For a new request that would have to wait for these locks. */
+/** Returns a rejection if another multi-lock waiter for these locks would exceed a quota. */
 export function refusedAsTooMany(state: LockState, names: readonly LockName[]): Refused | null {
   const { severalPerLockMax, severalAwaitedMax } = severalLimits
   if (state.severalWaits.count + names.length > severalAwaitedMax)
@@ -22,7 +20,7 @@ export function refusedAsTooMany(state: LockState, names: readonly LockName[]): 
   return isFull ? quotaExceeded('severalPerLock', severalPerLockMax) : null
 }
 
-/** For the repeat of a request that holds its first lock. */
+/** Rejects the retry of a granted multi-lock request that has lost a lock. A partial grant is never returned (H56). */
 export function refusedAsPartial(state: LockState, request: Request): Refused | null {
   const place = lostPlace(state, request)
   if (place === null) return null
@@ -31,7 +29,7 @@ export function refusedAsPartial(state: LockState, request: Request): Refused | 
   return alreadyReleased(state, request.id, lock, asToken(tokenOf(request) + place + 1))
 }
 
-/** For a request that looks new: its first part may have ended so long ago that only a further one tells of it. */
+/** Rejects a multi-lock retry that looks new because its first part's tombstone expired, if another part is known. */
 export function refusedAsForgotten(
   state: LockState,
   session: Session | null,

@@ -1,10 +1,11 @@
-// Several exclusive locks at once: all or none. While such a request waits it reserves nothing, or it would keep a free
-// lock from the very holder that it waits for (H55). It stands in no queue, and is tried whenever one of its locks is
-// free. Later requests pass it while it cannot have all; it never passes an earlier one in a queue.
+// Multi-lock requests acquire several exclusive locks atomically. A waiting request reserves nothing, because it could
+// otherwise block the very holder that it waits for (H55). It is in no queue, and is reconsidered whenever one of its
+// locks becomes free. Later requests may overtake it while any of its locks is busy, but it never overtakes an earlier
+// queued request.
 //
-// Once granted it has a *part* for each lock: an ordinary grant with a token of its own, which is renewed, released
-// and broken like any other. The request itself is the first part. The ids of the others are made of its id, in a form
-// that no client can name. What concerns the request (a repeat, a withdrawal, a `DELETE`) concerns all parts (H56).
+// Once granted, it has one *part* per lock: an ordinary grant with its own token, which is renewed, released and broken
+// like any other. The request itself is the first part. The other parts have ids derived from its id, in a form that
+// clients cannot use. A retry, withdrawal or `DELETE` of the request applies to all parts (H56).
 import { assert } from '../../base/assert.ts'
 import { asRequestId } from '../../base/ids.ts'
 import type { LockName, RequestId } from '../../base/ids.ts'
@@ -15,12 +16,12 @@ import { requestsOf, takeSequence } from '../state/state.ts'
 import type { Lock, LockState, Request, Session, SeveralWait } from '../state/state.ts'
 import { heldTerms } from '../state/terms.ts'
 
-/** Part of the rules, as are the limits of a state. */
+/** These limits affect the outcome of `apply`, so changing one requires a new cluster version. */
 export const severalLimits = {
   locksPerRequestMax: 64,
-  /** All of them are updated when the lock becomes free or busy. */
+  /** Multi-lock waiters per lock. All of them are updated whenever the lock becomes free or busy. */
   severalPerLockMax: 1_000,
-  /** Locks that such requests wait for, each counted once for every request. */
+  /** The total number of (waiting request, lock) pairs. */
   severalAwaitedMax: 50_000,
 } as const
 
@@ -31,7 +32,7 @@ export function namesOf({ lock, terms: { others } }: Request): readonly LockName
   return others === null ? [lock.name] : [lock.name, ...others]
 }
 
-/** The locks of a request that waits, or whose wait has just ended: their records stay until they are served. */
+/** Returns the locks of a waiter. It also works just after the wait ended, since lock records stay until served. */
 export function awaitedBy(state: LockState, wait: Request): readonly Lock[] {
   if (wait.terms.others === null) return [wait.lock]
   return namesOf(wait).map((name) => {
@@ -45,7 +46,7 @@ export function severalWaitsFor({ severalWaits }: LockState, lock: Lock): readon
   return severalWaits.count === 0 ? noWaits : (severalWaits.byLock.get(lock)?.waits ?? noWaits)
 }
 
-/** Records are loaded in any order, so its sequence need not be the highest. */
+/** Inserts the waiter in sequence order, because a checkpoint may load waiters in any order. */
 export function addSeveralWait({ severalWaits }: LockState, request: Request, locks: readonly Lock[]): void {
   const wait: SeveralWait = { request, locks, busy: 0 }
   for (const lock of locks) {
@@ -75,8 +76,8 @@ export function removeSeveralWait(state: LockState, request: Request): void {
 }
 
 /**
- * Updates the counts of busy locks after this one has changed. Checking all locks of each wait instead would cost 1.5 ms
- * per release when 1,000 requests wait for 48 locks.
+ * Updates each multi-lock waiter's count of busy locks after this lock changed. Rechecking all locks of every waiter
+ * instead would cost 1.5 ms per release when 1,000 requests wait for 48 locks.
  */
 export function recountSeveral({ severalWaits }: LockState, lock: Lock): void {
   const list = severalWaits.count === 0 ? undefined : severalWaits.byLock.get(lock)
@@ -102,14 +103,14 @@ function freeBelow({ holder, sharers, queue }: Lock): number {
   return holder === null && sharers === null ? (queue.at(0)?.sequence ?? Infinity) : 0
 }
 
-/** The earliest request that waits for this lock among others and can have them all now; null if there is none. */
+/** Returns the earliest multi-lock waiter for this lock whose locks are all available, or null. */
 export function nextForSeveral(state: LockState, lock: Lock): Request | null {
   if (state.severalWaits.ready === 0) return null
   const isNext = ({ request, busy }: SeveralWait): boolean => busy === 0 && !isRequestOver(request, state.time)
   return severalWaitsFor(state, lock).find(isNext)?.request ?? null
 }
 
-/** The waits that have no busy lock, in the order of their sequence. */
+/** Returns the multi-lock waiters whose locks are all available, in sequence order. */
 export function readySeveralWaits({ severalWaits }: LockState): readonly SeveralWait[] {
   if (severalWaits.ready === 0) return noWaits
   const ready: SeveralWait[] = []
@@ -118,7 +119,9 @@ export function readySeveralWaits({ severalWaits }: LockState): readonly Several
   return ready.sort((a, b) => a.request.sequence - b.request.sequence)
 }
 
-/** A further part of a request that is about to be granted. `place` is that of its lock among the others. */
+/**
+ * Creates the part for one additional lock of a request that is being granted. `index` is the lock's index in `others`.
+ */
 export function createPart(state: LockState, request: Request, lock: Lock, place: number): Request {
   const part: Request = {
     ...request,
@@ -142,7 +145,7 @@ export function isFurtherPart({ id }: Pick<Request, 'id'>): boolean {
   return id.includes(partMark)
 }
 
-/** The records that a request still has: itself and its further parts, which may outlive it. */
+/** Returns the remaining parts of a request: the request itself and its extra parts, which may outlive it. */
 export function partsOf(state: LockState, session: Session | null, requestId: RequestId): readonly Request[] {
   const requests = requestsOf(state, session)
   const first = requests.get(requestId)
@@ -155,7 +158,7 @@ export function partsOf(state: LockState, session: Session | null, requestId: Re
   return parts
 }
 
-/** The first lock that a granted request has lost, as its place among the others; null while it holds them all. */
+/** Returns the index in `others` of the first lock that a granted request has lost, or null if it holds them all. */
 export function lostPlace(state: LockState, { id, session, terms: { others } }: Request): number | null {
   const place = (others ?? []).findIndex((_, each) => {
     const part = requestsOf(state, session).get(partId(id, each))

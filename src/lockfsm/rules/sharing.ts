@@ -1,11 +1,11 @@
-// Who may hold a lock beside whom. An exclusive holder is alone. Those who share a lock form a group, and so do those
-// who hold permits of it; all of a group hold in the same mode.
+// Manages the holders of a lock and decides which modes are compatible. A lock has one exclusive holder, or a group of
+// holders that are all in shared mode or all hold semaphore permits.
 //
-// Each grant has a token of its own, by which it is released. What a resource compares is the *fence*: the token of an
-// exclusive grant, but one number for all who share a lock at a time, or a reader that came later would shut out the
-// others. The number after a group's fence is never a token. Readers raise a guard's mark to it before they read. From
-// then on no earlier holder can write there, and nobody with the fence itself; the next exclusive holder can. Permits
-// have no fence: several hold them at a time, and nothing tells a former holder from those who hold beside him.
+// Each grant is released by its own token, but a protected resource compares the *fence*. For an exclusive grant that
+// is the token. Concurrent shared holders have one common fence, or a later reader would lock out the earlier ones. The
+// number after a group's fence is never issued as a token. Readers raise the guard's high-water mark to it before they
+// read, which blocks writes by earlier holders and by the group itself, but not by the next exclusive holder.
+// Semaphores have no fence, because no number distinguishes a former holder from a concurrent one.
 import { assert } from '../../base/assert.ts'
 import type { Token } from '../../base/ids.ts'
 import { addOrdered, createOrdered, deleteOrdered, firstOrdered, orderedFrom } from '../collections/ordered.ts'
@@ -16,7 +16,7 @@ import type { Terms } from '../state/terms.ts'
 import type { Step } from './answers.ts'
 import { scanCost, spend } from './work.ts'
 
-/** Whether somebody with these terms could hold the lock now, beside those who do. */
+/** Whether a request with these options is compatible with the lock's current holders. */
 export function hasRoom({ holder, sharers }: Lock, { mode, permits, limit }: Terms): boolean {
   if (holder !== null) return false
   if (sharers === null) return true
@@ -25,13 +25,13 @@ export function hasRoom({ holder, sharers }: Lock, { mode, permits, limit }: Ter
   return mode === 'shared' || (limit === theirs.limit && sharers.permits + permits <= limit)
 }
 
-/** In the order of their tokens; of a shared lock only from token `from` on. They must not change meanwhile. */
+/** Iterates the holders in token order; a group starts at token `from`. The holders must not change meanwhile. */
 export function eachHolder({ holder, sharers }: Lock, from = 0): Iterable<Request> {
   if (sharers !== null) return orderedFrom(sharers.grants, (grant) => tokenOf(grant) < from)
   return holder === null ? [] : [holder]
 }
 
-/** Visits the first `max` holders until `visit` returns false. Reads scan up to 250,000, for which a generator is too slow. */
+/** Visits up to `max` holders until `visit` returns false. A generator is too slow for reads that scan 250,000. */
 export function visitHolders({ holder, sharers }: Lock, max: number, visit: (grant: Request) => boolean): void {
   if (holder !== null) visit(holder)
   let left = max
@@ -55,7 +55,7 @@ export function holderFrom({ holder, sharers }: Lock, token: number): Request | 
   return holder !== null && tokenOf(holder) >= token ? holder : null
 }
 
-/** Whether the grant is the cooldown of a lock (rest.ts). */
+/** Whether the grant is the placeholder for a cooldown (cooldown.ts). */
 export function isRest({ id }: Pick<Request, 'id'>): boolean {
   return id.startsWith('#')
 }
@@ -83,7 +83,7 @@ export function enter(request: Request): void {
 
 const hasLowerToken = (a: Request, b: Request): boolean => tokenOf(a) < tokenOf(b)
 
-/** The grant no longer holds its lock. */
+/** Removes a grant from the holders of its lock. */
 export function leave(grant: Request): void {
   const { lock } = grant
   const { sharers } = lock
@@ -97,33 +97,33 @@ export function leave(grant: Request): void {
   if (sharers.grants.size === 0) lock.sharers = null
 }
 
-/** The grant of this token, if it holds the lock. */
+/** Returns the holder with exactly this token, or null. */
 export function grantOf(lock: Lock, token: Token): Request | null {
   const grant = holderFrom(lock, token)
   return grant?.token === token ? grant : null
 }
 
-/** The fence of a request that comes to share the lock, or of an exclusive holder that lets others in. */
+/** Returns the fence of the lock's shared holders, and allocates one if there are none yet. */
 export function fenceFor(state: LockState, { sharers }: Lock): Token {
   const { fence } = sharers === null ? { fence: null } : sharers.terms
   if (fence !== null) return fence
   const first = takeToken(state)
-  // This is the number that readers raise the mark to.
+  // Reserve fence + 1, the value to which readers raise the guard's high-water mark.
   takeToken(state)
   return first
 }
 
 /**
- * The limit of permits that all who hold the lock or wait for it agree on; null if nobody has permits in mind. Of those
- * who wait the last is asked first, because most queues are all of one kind.
+ * Returns the permit limit that the semaphore's holders and waiters use, or null if there are none. The queue is
+ * scanned from the back, and the last waiter usually matches, because most queues have only one mode.
  */
 export function agreedLimit(step: Step, { sharers, queue }: Lock): number | null | 'deferred' {
-  // Also one past its deadline, which keeps its place until its turn to end, and may leave a rest behind.
+  // Expired holders count too: they keep their permits until they are removed, and may leave a cooldown.
   const held = sharers === null ? null : sharers.terms
   if (held?.mode === 'permits') return held.limit
   const wantsPermits = (wait: Request): boolean =>
     wait.terms.mode === 'permits' && !isRequestOver(wait, step.state.time)
-  // The cost of the command covers a short queue.
+  // The command's own cost covers a short queue. Longer scans are charged to the budget.
   let scanned = 0
   const last = queue.findLast((wait) => wantsPermits(wait) || (++scanned * scanCost > 1 && !spend(step, scanCost)))
   if (last === undefined) return null

@@ -1,6 +1,6 @@
-// Two commands concern waits anywhere in the table: a lost or restarted node takes its attempts out of them, and an
-// identity that lost a permission loses its unattended ones. Both are rare, so no index exists for them. A sweep visits
-// all waits instead, over as many entries as it needs. A new target restarts the sweep that is under way.
+// A sweep scans all waiters in the table, over as many entries as it needs. It removes the attempts of lost or
+// restarted nodes, and the unattended waiters of identities that lost a permission. Both cases are too rare to justify
+// an index. A new target restarts a sweep that is in progress.
 import type { NodeId } from '../../base/ids.ts'
 import { weightOf } from '../state/accounts.ts'
 import type { CommandId, EndWaits } from '../state/command.ts'
@@ -15,7 +15,7 @@ import { scanCost, spend } from './work.ts'
 
 const newSweep: Sweep = { session: 0, sequence: 0, lostNodes: [], identities: [] }
 
-/** No client waits for what the node sent up to that command: these attempts leave the requests that still wait. */
+/** Removes from all waiters the attempts that the node sent up to this command, because their clients are gone. */
 export function leaveOfNode(step: Step, node: NodeId, { epoch, number }: Omit<CommandId, 'node'>): void {
   const { lostNodes, identities } = step.state.sweep ?? newSweep
   const last = { node, epoch, number }
@@ -24,7 +24,7 @@ export function leaveOfNode(step: Step, node: NodeId, { epoch, number }: Omit<Co
   continueSweep(step)
 }
 
-/** No tombstone is kept: a client that was between two calls, and still has the permission, joins the queue again. */
+/** Cancels an identity's unattended waiters. They get no tombstone, so a client that is still permitted can requeue. */
 export function endWaits(step: Step, { identity }: EndWaits): void {
   const { state } = step
   const { lostNodes, identities } = state.sweep ?? newSweep

@@ -1,16 +1,16 @@
-// Tells a session about the grants that were taken from it. Its client renews only the session, so it would otherwise keep
-// working under such a lock. Every renewal reports how many were taken so far (H49). From cluster version 5 on it also
+// Notifies a session of grants that were taken from it. Its client renews only the session, and would otherwise keep
+// working under a lost lock. Every renewal reports the number of lost grants (H49). From cluster version 5 on it also
 // lists the recent ones, so that the client can act on the response alone, even while its event loop is blocked.
 //
-// A grant stays in the list until the deadline that the session had when the grant was taken. By then the client has
-// either received a renewal with the list, or has let its own deadline pass (H73).
+// A grant stays listed until the deadline that the session had when the grant was taken. By then the client has either
+// received the list in a renewal or let its own deadline pass (H73).
 import { changeSession } from '../state/changes.ts'
 import { bytesOf } from '../state/footprint.ts'
 import type { LockState, Request, Session, TakenGrant } from '../state/state.ts'
 import { since } from '../state/version.ts'
 import { tokenOf } from './answers.ts'
 
-/** The longest list. A revoked grant is never dropped to make room, because safety depends on its entry. */
+/** The maximum length of the list. A revoked grant is never evicted from it, because safety depends on its entry. */
 export const takenListedMax = 64
 
 export function tellSession(
@@ -21,9 +21,9 @@ export function tellSession(
 ): void {
   const { session } = grant
   if (session === null) return
-  // A revoked grant was counted when it was revoked.
+  // A revoked grant was already counted as lost when it was revoked.
   if (grant.terms.revocation === null) changeSession(state, session).lost += 1
-  // The client has known of a maximum hold time since the grant.
+  // A maximum hold time needs no notice, because the client has known it since the grant.
   if (state.version < since.revoke || endedBy === 'max_hold') return
   const token = tokenOf(grant)
   const others = (session.taken ?? []).filter((each) => each.token !== token)
@@ -36,7 +36,7 @@ export function hasRoomForRevoked({ taken }: Session, count: number): boolean {
   return (taken?.filter(isRevoked).length ?? 0) + count <= takenListedMax
 }
 
-/** The holder has released a revoked grant, so it needs no further notice. */
+/** Removes a revoked grant from the session's list after its holder has released it. */
 export function forgetRevoked(state: LockState, { session, token }: Request): void {
   if (session === null || session.taken === null) return
   keepTaken(state, session, session.taken, (each) => each.token !== token || !isRevoked(each))

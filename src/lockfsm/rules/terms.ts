@@ -1,4 +1,3 @@
-// On what terms a command asks for a lock, in range for every replica alike, as durations are.
 import type { Mode } from '../../base/enums.ts'
 import type { Request } from '../state/state.ts'
 import { alone, heldTerms } from '../state/terms.ts'
@@ -9,7 +8,7 @@ import { severalLimits } from './several.ts'
 
 const permitsMax = 1_000_000
 const runAttemptsMax = 1_000
-/** Some time in the year 9,892: every language can show it. */
+/** The latest accepted timestamp, in the year 9892, which date types in every language can represent. */
 const momentMax = 25e13
 
 export function termsOf(command: Acquire): HeldTerms {
@@ -58,7 +57,7 @@ function fromOneTo(value: number, max: number): number {
   return value >= 1 ? Math.min(Math.floor(value), max) : 1
 }
 
-/** The mode that was asked for. Only who held alone before has a token below its own fence. */
+/** Returns the mode that was originally requested. A token below the grant's own fence shows that it was downgraded. */
 export function askedMode({ token, terms: { mode, fence } }: Request): Mode {
   return token !== null && fence !== null && token < fence ? 'exclusive' : mode
 }

@@ -1,25 +1,25 @@
-// Bounds the work of one entry (DESIGN 12). Work is counted in units of about one grant or wait that begins or ends, never
-// by a clock, so every replica stops at the same record.
+// Bounds the work of one entry (DESIGN 12). One unit is roughly one grant or waiter that begins or ends. Work is
+// counted rather than timed, so that every replica stops at the same record.
 //
-// A command has a cost that is known from the command alone, and the leader packs entries by that cost. All other work,
-// such as the cleanup of a session or the grants that a release makes possible, is paid from the budget of the current
-// phase of the entry. Work that does not fit stays in the records as a backlog, and the next entry is due at once.
+// Each command has a fixed cost that depends only on the command, and the leader batches entries by that cost. All
+// other work, such as cleaning up a session or granting the lock after a release, is charged to the budget of the
+// entry's current phase. Work that does not fit stays in the records as a backlog, and the next entry is due at once.
 import { firstDue } from '../collections/deadlines.ts'
 import type { Command } from '../state/command.ts'
 import type { LockState } from '../state/state.ts'
 import { since } from '../state/version.ts'
 import type { Step } from './answers.ts'
 
-// These numbers are part of the rules: another value needs another cluster version.
+// Changing the budget or the scan cost requires a new cluster version.
 const phaseWorkMax = 500
-/** The cost of looking at a record without changing it. A power of two, so that sums are exact. */
+/** The cost of reading a record without changing it. It is a power of two, so that floating-point sums are exact. */
 export const scanCost = 1 / 32
 
-/** The most that the commands of one entry may cost, unless it has only one. This is the leader's choice, not a rule. */
+/** The maximum total cost of an entry with several commands. Only the leader applies it, so it is not versioned. */
 export const entryCostMax = 1_000
-/** Of looking up the 64 parts that a request may have. */
+/** The cost of looking up the 64 parts that a multi-lock request may have. */
 const partsCost = 4
-/** Of a command that may rewrite a list, such as the 100 runs of a job. */
+/** The cost of a command that may rewrite a list, such as the 100 runs of a job. */
 const listCost = 32
 
 export function isBounded({ version }: LockState): boolean {
@@ -32,21 +32,21 @@ export function beginPhase(step: Step): void {
   step.workLeft = isBounded(state) ? (state.limits.phaseWorkMax ?? phaseWorkMax) : Infinity
 }
 
-/** Returns false if the budget is used up. The last piece of work may exceed it, so that every phase makes progress. */
+/** Charges the budget, or returns false if it is used up. The last charge may overdraw it, to guarantee progress. */
 export function spend(step: Step, cost: number): boolean {
   if (step.workLeft <= 0) return false
   step.workLeft -= cost
   return true
 }
 
-/** Whether work is due that no entry has done yet. */
+/** Whether any work is overdue, so that another entry is needed at once. */
 export function hasBacklog(state: LockState): boolean {
   const { unserved, severalWaits, sweep, breaks, deadlines, time } = state
   if (unserved.size > 0 || severalWaits.ready > 0 || sweep !== null || breaks.length > 0) return true
   return firstDue(deadlines, time) !== null
 }
 
-/** The work of a command that no budget limits. */
+/** Returns the fixed cost of a command: the part of its work that is not charged to a budget. */
 export function costOf(command: Unstamped<Command>): number {
   switch (command.kind) {
     case 'acquire':

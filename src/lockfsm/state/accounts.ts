@@ -1,29 +1,31 @@
-// How much each identity has in the table. It follows from the records, each of which carries the name of its owner.
+// Accounts for the table's usage: the number of records per identity, for quotas, and the estimated bytes, for the
+// memory limit. Both depend only on the records, so a member that loaded a checkpoint agrees with one that replayed the
+// log.
 import { assert } from '../../base/assert.ts'
 import type { LockState, Request, Session } from './state.ts'
 import { alone, heldTerms } from './terms.ts'
 import type { HeldTerms } from './terms.ts'
 
-/** Exists while its identity has anything. */
+/** The usage of one identity. It exists while the identity owns a session or request. */
 export interface Account {
-  /** Its sessions, and its requests that hold, rest or wait. */
+  /** The number of the identity's sessions, grants, cooldowns and waiters. */
   count: number
-  /** The terms that nearly all its requests share, so that an owner takes no memory either. */
+  /** The default options with this identity, shared by its requests so that recording the owner costs no memory. */
   readonly alone: HeldTerms
 }
 
-/** Whose it is; null if it was taken without an identity. */
+/** Returns the identity that owns the session or request, or null if it has none. */
 export function identityOf(item: Session | Request): string | null {
   return item.kind === 'session' ? item.identity : item.terms.identity
 }
 
-/** These terms, for a request of `identity`. */
+/** Returns the options with `identity` as their owner, reusing the account's shared object if possible. */
 export function ownedTerms({ accounts }: LockState, terms: HeldTerms, identity: string | null): HeldTerms {
   if (identity === null) return terms
   return (terms === alone ? accounts.get(identity)?.alone : undefined) ?? heldTerms(terms, identity)
 }
 
-/** A wait for several locks counts as the grants that it may become. */
+/** Returns the record's weight in quotas and budgets. A multi-lock waiter counts once per lock. */
 export function weightOf(item: Session | Request): number {
   return item.kind === 'request' && item.token === null ? 1 + (item.terms.others?.length ?? 0) : 1
 }
@@ -49,7 +51,7 @@ export function usedBy({ accounts }: LockState, identity: string): number {
   return accounts.get(identity)?.count ?? 0
 }
 
-/** How many sessions and requests were taken without an identity. */
+/** Counts the sessions and requests that were created without an identity. */
 export function ownerless({ accounts, sessions, held, waiting, severalWaits }: LockState): number {
   let count = sessions.size + held + waiting - severalWaits.requests + severalWaits.count
   for (const account of accounts.values()) count -= account.count

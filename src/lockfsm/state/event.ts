@@ -1,6 +1,6 @@
-// What has happened to a lock, as its observers are told. An event is about one request, which its lock and its sequence
-// identify, and has all that is shown of it at that moment. So whoever keeps the last event of each request, and forgets
-// those that have ended, knows who holds and who waits. Renewals are no events.
+// The events that watchers of a lock receive. Each describes one request, identified by lock and sequence number, and
+// contains its full visible state. A watcher that keeps the last event of each live request therefore knows all holders
+// and waiters. Renewals emit no events.
 import type { LockName, Sequence, SessionId, Token } from '../../base/ids.ts'
 import type { GrantEnding, HolderEventType, Mode, WaiterEventType } from '../../base/enums.ts'
 import type { HolderView, Owned, Share } from './outcome.ts'
@@ -11,7 +11,7 @@ export type LockEvent = HolderEvent | WaiterEvent
 export interface HolderEvent {
   readonly type: HolderEventType
   readonly lock: LockName
-  /** After the event. */
+  /** The queue length after the event. */
   readonly queueLength: number
   readonly holder: HolderView
   /** Null unless the grant has ended. */
@@ -36,8 +36,8 @@ interface Waiter extends Owned, Pick<Share, 'permits' | 'limit'> {
 }
 
 /**
- * An event as the rules note it: flat and always of one shape, so that it is cheap to make and to copy. Most events are
- * never asked for, and only the others become a `LockEvent`.
+ * The internal form of an event: flat and always of one shape, so that it is cheap to create and copy. Most events have
+ * no watcher and are never converted to a `LockEvent`.
  */
 export interface EventFacts {
   type: LockEvent['type']
@@ -47,9 +47,9 @@ export interface EventFacts {
   session: SessionId | null
   owner: string | null
   terms: HeldTerms
-  /** For how long the request has held, or waited. */
+  /** How long the request has held the lock, or waited for it. */
   ageMs: number
-  /** Null while it waits, and then the rest means nothing. */
+  /** Null for a waiter, in which case the fields below are unused. */
   token: Token | null
   expiresInMs: number
   metadata: string | null

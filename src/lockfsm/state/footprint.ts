@@ -1,5 +1,4 @@
-// How much memory the lock table counts for what it holds. The count follows from the records alone, so a member that
-// has loaded them has the same as one that lived through the history.
+// Returns the estimated size of the table, which is compared with the memory limit.
 import { costs, textBytes } from '../memory/costs.ts'
 import type { LockState, Request, Session } from './state.ts'
 import { alone, isOrdinary } from './terms.ts'
@@ -11,7 +10,7 @@ export function usedBytes({ livingBytes, waiting, remembered, endedTokens, jobs 
   return livingBytes + waiting * costs.call + jobs.byName.size * costs.job + endedBytes
 }
 
-/** Added to `livingBytes` when it is made or loaded, and subtracted when it ends. */
+/** The estimated size of a record. It is added to `liveBytes` on creation or load, and subtracted at its end. */
 export function bytesOf(item: Session | Request): number {
   if (item.kind === 'session') return sessionBytes(item)
   const texts = textBytes(item.id) + textBytes(item.lock.name) + textBytes(item.owner) + textBytes(item.metadata)
@@ -19,7 +18,7 @@ export function bytesOf(item: Session | Request): number {
   const { others } = item.terms
   if (others === null) return bytes
   const names = others.reduce((sum, name) => sum + costs.otherLock + textBytes(name), 0)
-  // A wait for several locks counts as the grants that it may become, each with one of the names.
+  // A multi-lock waiter counts as the grants that it may become, each with one of the lock names.
   return item.token === null ? (1 + others.length) * bytes + 2 * names : bytes + names
 }
 
@@ -29,12 +28,12 @@ function sessionBytes({ requestId, name, identity, metadata, taken, revocation }
   return costs.session + texts + takenBytes + textBytes(revocation?.reason ?? null)
 }
 
-/** The same for a run of a job. */
+/** The estimated size of a job run's record. */
 export function runBytes({ lock, name, requestId, owner, identity }: RunRecord): number {
   return costs.run + textBytes(lock) + textBytes(name) + textBytes(requestId) + textBytes(owner) + textBytes(identity)
 }
 
-/** Requests that ask for nothing special share their terms, with or without an identity. */
+/** Default options cost nothing, because requests share one object for them, with or without an identity. */
 function termsBytes(terms: HeldTerms): number {
   if (terms === alone || isOrdinary(terms)) return 0
   const { identity, once, revocation } = terms

@@ -1,10 +1,11 @@
-// The attempts that have a grant: they were or will be answered with it, and their nodes have not withdrawn them. They
-// no longer wait, so only their command ids are kept. There is nearly always exactly one, which is stored without a
-// list: a list for each would be an eighth of the memory of a million held locks.
 import type { CommandId } from './command.ts'
 import type { Request } from './state.ts'
 
-/** Never a list of one. */
+/**
+ * The attempts that received or will receive a grant and were not withdrawn. They no longer wait, so only their command
+ * ids are kept. The usual single attempt is stored without an array, because arrays would take an eighth of the memory
+ * of a million held locks.
+ */
 export type GrantedAttempts = CommandId | readonly CommandId[]
 
 export const noGrantedAttempts: readonly CommandId[] = Object.freeze([])
@@ -16,7 +17,7 @@ export function asGrantedAttempts(commandIds: readonly CommandId[]): GrantedAtte
   return bare.length === 1 ? only : bare
 }
 
-/** In order of arrival. */
+/** Returns the granted attempts in order of arrival. */
 export function grantedAttemptsOf({ grantedAttempts }: Pick<Request, 'grantedAttempts'>): readonly CommandId[] {
   return 'node' in grantedAttempts ? [grantedAttempts] : grantedAttempts
 }

@@ -1,8 +1,8 @@
-// A job is a lock that is asked for with `once`, and a run is one name given there. Of each run the last attempt that
-// has ended is a record. It never changes: the next attempt replaces it. An attempt under way is only its grant, so one
-// that nobody learned of leaves nothing behind.
+// Stores jobs and their runs. A job is a lock that is acquired with `once`, and a run is one name given in that option.
+// Each run has an immutable record of its last ended attempt, which the next attempt replaces. An attempt in progress
+// exists only as a grant, so an unclaimed grant leaves no record.
 //
-// Runs are forgotten by their number, not by their age: cluster time stands still while nothing has a deadline (H54).
+// Runs are evicted by count rather than by age, because cluster time stops while no deadline is pending (H54).
 import { assert } from '../../base/assert.ts'
 import type { LockName, RequestId, Sequence, Token } from '../../base/ids.ts'
 import type { GrantEnding } from '../../base/enums.ts'
@@ -13,18 +13,18 @@ import type { Sorted } from '../collections/sorted.ts'
 import { runBytes } from './footprint.ts'
 import type { LockState, Request } from './state.ts'
 
-// Both are part of the rules, like all numbers that `apply` uses: another value needs another cluster version.
+// Like every constant that `apply` uses, these two can change only with a new cluster version.
 export const jobsMax = 10_000
 export const runsKept = 100
 
 export interface RunRecord {
   readonly kind: 'run'
-  /** Taken when the record was made. */
+  /** Allocated when the record was created. */
   readonly sequence: Sequence
   readonly lock: LockName
   readonly name: string
   readonly isDone: boolean
-  /** Counted from 1. The fields below are those of this attempt. */
+  /** The attempt's number, from 1. The fields below describe this attempt. */
   readonly attempt: number
   readonly maxAttempts: number
   readonly requestId: RequestId
@@ -32,17 +32,17 @@ export interface RunRecord {
   readonly token: Token
   readonly identity: string | null
   readonly endedBy: GrantEnding
-  /** Milliseconds since 1970, as in `Once`. */
+  /** Unix time in milliseconds, as in `RunOptions.at`. */
   readonly startedAt: number
   readonly endedAt: number
 }
 
-/** Exists as long as it has a run or a request. */
+/** A job exists while it has a run record or a live request. */
 export interface Job extends OrderedName {
   readonly name: LockName
-  /** Ascending by sequence; no name twice. */
+  /** Sorted by sequence number, with one record per run name. */
   readonly runs: RunRecord[]
-  /** Derived: who holds or waits, by the name of the run, in the order of their sequence. */
+  /** Derived: the holders and waiters by run name, each set in sequence order. */
   readonly requests: Map<string, Set<Request>>
   requestCount: number
 }
@@ -50,7 +50,7 @@ export interface Job extends OrderedName {
 export interface Jobs {
   readonly byName: Map<LockName, Job>
   readonly inOrder: Sorted<Job>
-  /** Derived: how many jobs each identity has. A job belongs to whoever made its last attempt. */
+  /** Derived: the number of jobs per identity. A job belongs to the identity that made its last attempt. */
   readonly owned: Map<string, number>
   /** Before cluster version 5: the run that has just been settled, until its lock is served. Empty between commands. */
   readonly settled: Map<LockName, string>
@@ -64,12 +64,12 @@ export function findRun({ jobs }: LockState, lock: LockName, name: string): RunR
   return jobs.byName.get(lock)?.runs.findLast((run) => run.name === name) ?? null
 }
 
-/** Whether nobody gets the lock for this run any more. */
+/** Whether the run is done or has no attempts left, so that it is never granted again. */
 export function isSettled({ isDone, attempt, maxAttempts }: RunRecord): boolean {
   return isDone || attempt >= maxAttempts
 }
 
-/** The record takes the place of the one with the same name, or, if there is no room, of the oldest. */
+/** Stores a run record. It replaces the record with the same name or, if the job's history is full, the oldest. */
 export function keepRun(state: LockState, run: RunRecord): void {
   const { runs } = jobNamed(state.jobs, run.lock)
   const replaced = findRun(state, run.lock, run.name) ?? runs.at(-runsKept)
@@ -78,7 +78,7 @@ export function keepRun(state: LockState, run: RunRecord): void {
   if (replaced !== undefined) forgetRun(state, replaced)
 }
 
-/** Records are loaded in any order. */
+/** Inserts the record in sequence order, because a checkpoint may load records in any order. */
 export function addRun(state: LockState, run: RunRecord): void {
   const { runs } = jobNamed(state.jobs, run.lock)
   countOwner(state.jobs, runs, -1)
@@ -98,7 +98,7 @@ export function forgetRun(state: LockState, run: RunRecord): void {
   dropIfEmpty(jobs, job)
 }
 
-/** Must be called for every request that comes to hold or to wait. */
+/** Call for every new holder or waiter, to index it by its job run. */
 export function enterJob({ jobs }: LockState, request: Request): void {
   const { once } = request.terms
   if (once === null) return
@@ -107,7 +107,7 @@ export function enterJob({ jobs }: LockState, request: Request): void {
   job.requestCount += 1
 }
 
-/** Must be called for every request that ends. */
+/** Call for every request that ends, to remove it from its job's index. */
 export function leaveJob({ jobs }: LockState, request: Request): void {
   const { once } = request.terms
   if (once === null) return

@@ -1,57 +1,57 @@
-// On what terms a request holds its lock: beside whom, and for how long. Nearly all requests have the same terms, so
-// they share one object, and a held lock takes no memory for them.
+// Lock options: the mode of a request and the limits on its hold time. Nearly all requests use the defaults and share
+// one options object, so that options cost them no memory.
 import type { LockName, Token } from '../../base/ids.ts'
 import { defaultMode } from '../../base/enums.ts'
 import type { Mode } from '../../base/enums.ts'
 
-/** As asked for. Whatever a later version adds has a value here that changes nothing. */
+/** The options that a client requests. An option added in a later version must have a default with no effect. */
 export interface Terms {
   readonly mode: Mode
-  /** How many of `limit` it takes; both are 0 except in mode `permits`. */
+  /** The number of permits to take, out of `limit`. Both are 0 except in mode `permits`. */
   readonly permits: number
   readonly limit: number
-  /** How long its place in the lock is kept from others from the grant on, even if that ends before (rest.ts). */
+  /** How long after the grant the lock stays unavailable to others, even if the grant ends earlier (cooldown.ts). */
   readonly minHoldMs: number
-  /** How long it may be held, counted from the grant, however often it is renewed; 0 for as long as it is renewed. */
+  /** The maximum hold time from the grant, regardless of renewals; 0 for no limit. */
   readonly maxHoldMs: number
-  /** How long its place is kept from others after a holder that did not release it. */
+  /** The length of the cooldown after a grant that its holder did not release. */
   readonly lockDelayMs: number
-  /** The run of a job that it is for (runs.ts); only in mode `exclusive`. */
+  /** The job run that the request is for (runs.ts). Only in mode `exclusive`. */
   readonly once: Once | null
-  /** The locks that it wants at once with its own (several.ts); only in mode `exclusive`, and not for a run. */
+  /** The additional locks of a multi-lock request (multi-lock.ts). Only in mode `exclusive`, and not with `once`. */
   readonly others: readonly LockName[] | null
 }
 
 export interface Once {
   readonly run: string
-  /** If it makes this attempt or a later one, and does not finish, the run is given up. */
+  /** The run is given up if this request fails as attempt number `maxAttempts` or later. */
   readonly maxAttempts: number
-  /** Which attempt at the run it makes; 0 until it holds. */
+  /** The number of this request's attempt at the run; 0 until it is granted. */
   readonly attempt: number
   /**
-   * When it was asked for or, once it holds, granted: milliseconds since 1970 by the clock of the node that was asked.
-   * It is only shown to people, to whom cluster time says nothing. No rule depends on it.
+   * When the lock was requested or, once held, granted, as Unix time in milliseconds on the receiving node's clock. It
+   * is only for display, because cluster time means nothing to people. No decision depends on it.
    */
   readonly at: number
 }
 
 export interface HeldTerms extends Terms {
-  /** What all who share the lock have in common while they do; null unless it is held in mode `shared`. */
+  /** The fencing value that concurrent shared holders have in common; null unless held in mode `shared`. */
   readonly fence: Token | null
-  /** Of its metadata; 0 until its holder changes that (proclaiming.ts). */
+  /** The revision of the grant's metadata; 0 until the holder first proclaims (grants.ts). */
   readonly revision: number
-  /** Whose request it is; null if it was made without an identity. */
+  /** The request's owner; null if it was made without an identity. */
   readonly identity: string | null
-  /** Null unless the grant itself was revoked (revoking.ts). */
+  /** Set if this grant itself was revoked (revoke.ts). */
   readonly revocation: Revocation | null
 }
 
 export interface Revocation {
-  /** For the holder and for observers. */
+  /** Free text that is shown to the holder and to watchers. */
   readonly reason: string | null
 }
 
-/** Those of whoever asks for nothing special. */
+/** The options of a plain exclusive acquire. */
 export const defaultTerms: Terms = Object.freeze({
   mode: defaultMode,
   permits: 0,
@@ -63,7 +63,7 @@ export const defaultTerms: Terms = Object.freeze({
   others: null,
 })
 
-/** The same of a request, which is nearly every one. */
+/** The stored form of the default options, shared by nearly all requests. */
 export const alone: HeldTerms = Object.freeze({
   ...defaultTerms,
   fence: null,
@@ -72,14 +72,14 @@ export const alone: HeldTerms = Object.freeze({
   revocation: null,
 })
 
-/** Whether they are those of `alone`, whoever's they are. */
+/** Whether the options equal the defaults, ignoring the identity. */
 export function isOrdinary(terms: Omit<HeldTerms, 'identity'>): boolean {
   const { mode, minHoldMs, maxHoldMs, lockDelayMs, once, others, fence, revision, revocation } = terms
   const isTimed = minHoldMs > 0 || maxHoldMs > 0 || lockDelayMs > 0 || revocation !== null
   return mode === 'exclusive' && !isTimed && once === null && others === null && fence === null && revision === 0
 }
 
-/** `alone` itself if these terms are no others. */
+/** Builds the stored form of the options. Returns the shared `defaultStoredOptions` if they equal it. */
 export function heldTerms(terms: Omit<HeldTerms, 'identity'>, identity: string | null = null): HeldTerms {
   if (identity === null && isOrdinary(terms)) return alone
   const { mode, permits, limit, minHoldMs, maxHoldMs, lockDelayMs, once, others, fence, revision, revocation } = terms

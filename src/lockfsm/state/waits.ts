@@ -1,9 +1,9 @@
-// An index of all waiting requests, by session and then by sequence. It finds the waits of a session without passing its
-// grants, and lets a search through all waits continue in a later entry (rules/sweep.ts).
+// An index of all waiting requests, ordered by session and then by sequence number. It finds a session's waiters
+// without scanning its grants, and lets a scan of all waiters resume in a later entry (rules/sweep.ts).
 import { addOrdered, deleteOrdered, orderedFrom } from '../collections/ordered.ts'
 import type { LockState, Request, Session } from './state.ts'
 
-/** A position in the index. `session` is the sequence of the session, or 0 without one. */
+/** A position in the index of waiters. `session` is the session's sequence number, or 0 without a session. */
 export interface WaitPosition {
   readonly session: number
   readonly sequence: number
@@ -31,12 +31,12 @@ export function removeWait(state: LockState, wait: Request): void {
   if (wait.session !== null) wait.session.waiting -= 1
 }
 
-/** No wait may begin or end during the iteration. */
+/** Iterates the waiters after a position. No waiter may be added or removed during the iteration. */
 export function waitsAfter(state: LockState, { session, sequence }: WaitPosition): Iterable<Request> {
   return orderedFrom(state.waits, (wait) => (sessionOf(wait) - session || wait.sequence - sequence) <= 0)
 }
 
-/** In the order of their sequence. No wait may begin or end during the iteration. */
+/** Iterates a session's waiters in sequence order. No waiter may be added or removed during the iteration. */
 export function* waitsOf(state: LockState, session: Session): Generator<Request> {
   if (session.waiting === 0) return
   for (const wait of waitsAfter(state, { session: session.sequence, sequence: 0 })) {
