@@ -1,5 +1,5 @@
-// Random histories with a budget of a few records per phase, so that most entries leave a backlog. The table must keep its
-// promises meanwhile, and what has ended must count as ended as if the backlog were done.
+// Random histories with a budget of a few records per phase, so that most entries leave a backlog. The safety
+// guarantees must hold throughout, and ended records must be treated as if the backlog had already removed them.
 import { deepStrictEqual, ok } from 'node:assert'
 import t from 'tap'
 import { fc } from '../support/fast-check.ts'
@@ -87,7 +87,7 @@ function live(entries: readonly WorldEntry[], phaseWorkMax: number): void {
     mirror.follow(lived)
     world.learn(outcomes)
     promises.check(time, entry.commands, outcomes)
-    // Four phases, each of which may overrun by a request for three locks, and two events for a grant with a cooldown.
+    // Four phases, each of which may overrun by a three-lock request, and two events for a grant with a cooldown.
     if (actions.length === 0) ok(lived.events.length <= 4 * 2 * (phaseWorkMax + 3), 'an entry does bounded work')
     if (!hasBacklog(lived)) continue
     for (const kind of backlogsOf(lived)) seen.add(kind)
@@ -100,7 +100,7 @@ function live(entries: readonly WorldEntry[], phaseWorkMax: number): void {
 
 const anyCase = [anyWorld, fc.integer({ min: 1, max: 3 })] as const
 
-t.test('S1 S7 H74 with a backlog the table keeps its promises, and a loaded copy does the same', async (t) => {
+t.test('S1 S7 H74 the guarantees hold during a backlog, and a reloaded copy behaves identically', async (t) => {
   fc.assert(fc.property(...anyCase, live), { numRuns: 40 })
   fc.assert(fc.property(...anyCase, live), { numRuns: 60, seed: 1 })
   t.same(

@@ -1,5 +1,5 @@
-// The kinds of work that an entry can leave to the next. Tests count them, because a history without a backlog proves
-// nothing about backlogs.
+// Classifies the work that an entry can leave for the next one. Tests count each kind, to show that their random
+// histories actually produce backlogs.
 import { firstDue } from '../../src/lockfsm/collections/deadlines.ts'
 import type { LockState } from '../../src/lockfsm/state/state.ts'
 

@@ -1,11 +1,11 @@
-// Histories from docs/HISTORIES.md that need several steps and nodes, played as they happen. Those that concern a
-// single function are among its tests: search for the number.
+// The scenarios from docs/HISTORIES.md that need several steps and nodes. A scenario that concerns a single function is
+// with that function's tests: search for its number.
 import t from 'tap'
 import { Table, openSession } from './table.ts'
 
 const day = 86_400_000
 
-t.test('H10 a late withdrawal does not remove the queue place that a retry has kept', async (t) => {
+t.test('H10 a late withdrawal does not remove the queue position that a retry has kept', async (t) => {
   const table = new Table()
   const session = table.open(day)
   const { token } = table.hold({ ttlMs: day })
@@ -33,7 +33,7 @@ t.test('H10 a late withdrawal does not release the lock that a retry has obtaine
 })
 
 t.test(
-  'H11 a late copy only adds an attempt to the set, so its withdrawal does not end the answered grant',
+  'H11 a delayed duplicate is a separate attempt, so withdrawing it does not end a delivered grant',
   async (t) => {
     for (const kind of ['with a session', 'without'] as const) {
       const table = new Table()
@@ -49,7 +49,7 @@ t.test(
 )
 
 t.test(
-  'H12 an attempt that is lost with its node leaves its request, and is never answered with a later grant',
+  'H12 an attempt that is lost with its node leaves its request, and never receives a later grant',
   async (t) => {
     const table = new Table()
     const session = table.open(day, 'opened', 'A')
@@ -75,7 +75,7 @@ t.test(
 )
 
 t.test(
-  'H13 an attempt that got another answer is withdrawn, so that no client holds a grant without knowing it',
+  'H13 an attempt whose client got a different response is withdrawn, so no client holds a grant unknowingly',
   async (t) => {
     const table = new Table()
     const session = table.open(day)
@@ -96,7 +96,7 @@ t.test(
 )
 
 t.test(
-  'H14 a client that gives up at the moment of its grant has three ways not to hold the lock for days',
+  'H14 a grant whose client gives up just as it is granted is released in each of three ways',
   async (t) => {
     const table = new Table()
     const session = table.open(day)
@@ -113,7 +113,7 @@ t.test(
   },
 )
 
-t.test('H15 a copy that was delayed for minutes is refused, although its request is forgotten', async (t) => {
+t.test('H15 a duplicate that was delayed for minutes is rejected, although its tombstone has expired', async (t) => {
   const table = new Table()
   const session = table.open(day)
   const copy = table.numbered(table.acquireCommand({ session, requestId: 'one', submittedAt: 0 }), 'B')
@@ -124,7 +124,7 @@ t.test('H15 a copy that was delayed for minutes is refused, although its request
   t.equal(table.holder(), null)
 })
 
-t.test('H15 an ended request is remembered for as long as a copy of it may still be accepted', async (t) => {
+t.test('H15 a tombstone is kept for as long as a duplicate of its request may still be accepted', async (t) => {
   for (let releasedAt = 0; releasedAt < 20_000; releasedAt += 1_111) {
     const table = new Table()
     table.at(releasedAt)
@@ -151,7 +151,7 @@ t.test('H23 a client whose connection is reset by a load balancer can use its re
   t.match(table.answer(retry), { kind: 'granted' })
 })
 
-t.test('S4 a request repeated at two nodes at once has one effect', async (t) => {
+t.test('S4 a request retried at two nodes at once takes effect once', async (t) => {
   const table = new Table()
   const command = table.acquireCommand({ requestId: 'one' })
   const outcomes = table.entry(0, [table.numbered(command, 'B'), table.numbered(command, 'C')])

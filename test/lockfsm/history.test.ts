@@ -1,6 +1,6 @@
-// Replicas must apply an entry identically, whichever release they run. Each history file has entries of random commands,
-// and in between the digest of the records that the release had at that point. A change to a rule, a limit, a constant or
-// an encoding changes a digest, and therefore needs a new cluster version (src/lockfsm/state/version.ts).
+// Replicas must apply an entry identically, whichever release they run. Each history file contains entries of random
+// commands, interleaved with the state digests that a past release computed. A change to a rule, limit, constant or
+// encoding changes a digest, and therefore needs a new cluster version (src/lockfsm/state/version.ts).
 import t from 'tap'
 import { createHash } from 'node:crypto'
 import { readFileSync } from 'node:fs'

@@ -1,5 +1,5 @@
-// What an observer knows who has nothing but events. It throws at an event that cannot follow those before it, and can
-// be compared with the lock table itself.
+// A watcher's copy of the holders and waiters, built only from events. It throws on an event that is impossible after
+// the earlier ones, and can be compared with the lock table.
 import { eventOf } from '../../src/lockfsm/rules/events.ts'
 import { holdersIn } from '../../src/lockfsm/rules/sharing.ts'
 import type { LockEvent } from '../../src/lockfsm/state/event.ts'
@@ -23,14 +23,14 @@ const steps: Readonly<Record<LockEvent['type'], readonly [from: readonly Phase[]
   waiting: [[], 'waits'],
 }
 
-/** Those of the last entry. */
+/** The events of the last applied entry. */
 export const eventsOf = (state: LockState): readonly LockEvent[] => state.events.map(eventOf)
 
 export class Mirror {
   readonly #requests = new Map<string, string>()
   #isWhole = true
 
-  /** Knows the state from the start. */
+  /** Starts from the current state of the table. */
   static of(state: LockState, prefix = ''): Mirror {
     const mirror = new Mirror()
     for (const lock of state.locks.values()) {
@@ -58,13 +58,13 @@ export class Mirror {
     else this.#requests.set(key, 'holder' in event ? holding(event.holder) : to)
   }
 
-  /** Takes the events of the entry that was just applied, which must explain all that it changed. */
+  /** Consumes the events of the entry that was just applied, which must account for all of its changes. */
   follow(state: LockState): void {
     for (const event of eventsOf(state)) this.take(event)
     this.check(state)
   }
 
-  /** Throws unless it knows exactly who holds and who waits. */
+  /** Throws unless the mirror has exactly the table's holders and waiters. */
   check(state: LockState, prefix = ''): void {
     const truth = Mirror.of(state, prefix).#requests
     for (const key of [...truth.keys(), ...this.#requests.keys()]) {

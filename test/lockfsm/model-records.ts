@@ -1,5 +1,5 @@
-// The records of the model of the lock table, kept in lists, the order in which grants end, and what is said of
-// them.
+// The record types of the reference model (model.ts), with helpers for the order in which grants end and for the
+// expected results.
 
 import type { Mode } from '../../src/base/enums.ts'
 import type { CommandId } from '../../src/lockfsm/state/command.ts'
@@ -40,23 +40,23 @@ export interface ModelRequest {
   isUsed: boolean
   token: number | null
   ttlMs: number
-  /** End of the wait, or of a grant without a session. */
+  /** When the wait times out, or when a sessionless grant expires. */
   until: number
-  /** End of the longest time that it may be held. */
+  /** When the maximum hold time is reached. */
   lastUntil: number
   /** Set when it is revoked: the deadline that it had then. */
   revokedUntil?: number
   /** When the grant began. */
   heldSince: number
   readonly terms: Terms
-  /** Changes when an exclusive holder lets others in. */
+  /** Changes on a downgrade to shared mode. */
   mode: Mode
   fence: number | null
-  /** At its run, once it holds. */
+  /** The number of its attempt at a job run, once it is granted. */
   attempt?: number
-  /** What its holder has proclaimed last. */
+  /** The metadata and revision that the holder last proclaimed. */
   proclaimed?: { readonly revision: number; readonly metadata: string | null }
-  /** How long a wait without a session keeps its place after its last call. */
+  /** How long a sessionless waiter stays queued after its last attempt. */
   keptMs: number
 }
 
@@ -66,18 +66,18 @@ export interface ModelMemory {
   readonly at: number
   readonly how: string
   readonly token: number | null
-  /** null when it is not remembered, as for a request that never held. */
+  /** Null if the lock is unknown, as for a request that was never granted. */
   readonly lock: string | null
 }
 
-/** What is due first ends first. That can be seen in the tokens of locks that rest. */
+/** Orders grants by when they are due. The order is observable through the tokens of cooldowns. */
 export function compareEnds(a: ModelRequest, b: ModelRequest): number {
   const [[timeOfA, ...restOfA], [timeOfB, ...restOfB]] = [endOf(a), endOf(b)]
   if (timeOfA !== timeOfB) return timeOfA - timeOfB
   return (restOfA[0] ?? 0) - (restOfB[0] ?? 0) || (restOfA[1] ?? 0) - (restOfB[1] ?? 0)
 }
 
-/** The time, and in which order what ends at that time does: sessions and requests by sequence, grants of one by token. */
+/** The sort key of a grant's end: time, then the sequence of its session or request, then token. */
 function endOf(grant: ModelRequest): readonly [number, number, number] {
   const { session, sequence, attempts, isUsed, emptySince, token } = grant
   const keptMs = session === null ? grant.keptMs : 30_000
@@ -90,7 +90,7 @@ function endOf(grant: ModelRequest): readonly [number, number, number] {
   return isFirst ? [own, sequence, 0] : [sessionEnd, sessionSequence, token ?? 0]
 }
 
-/** No renewal keeps the grant beyond this. */
+/** The latest time to which renewals can extend the grant. */
 export function lastOf({ lastUntil, revokedUntil = Infinity }: ModelRequest): number {
   return Math.min(lastUntil, revokedUntil)
 }
@@ -133,7 +133,7 @@ export function grantedTo(request: ModelRequest, at: number): Said {
   }
 }
 
-/** Whether the next in line could hold a lock beside those who do. */
+/** Whether the request is compatible with the current holders. */
 export function fits({ mode, terms: { permits, limit } }: ModelRequest, holders: readonly ModelRequest[]): boolean {
   if (holders.length === 0) return true
   if (mode === 'exclusive' || holders.some((holder) => holder.mode !== mode)) return false

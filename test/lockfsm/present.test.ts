@@ -6,7 +6,7 @@ import { eventsOf, Mirror } from './mirror.ts'
 import { Table } from './table.ts'
 import { anyWorld, World } from './world.ts'
 
-t.test('a state that is read out one request per entry is exact with the events of those entries', async (t) => {
+t.test('state events read one per entry, combined with the live events, give the exact state', async (t) => {
   const property = fc.property(anyWorld, (entries) => {
     const [world, table, mirror] = [new World(), new Table(), new Mirror()]
     const begin = () => {

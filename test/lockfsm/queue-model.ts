@@ -1,5 +1,4 @@
-// The part of the model of the lock table (model.ts) that no command asks for: who gets a lock next, and what ends as
-// time passes.
+// The part of the reference model (model.ts) that serves queues and expires records as time passes.
 import { compareEnds, fits, grantedTo, isRevoked, keyOf, lastOf, locksOf, restsUntil } from './model-records.ts'
 import type { ModelAttempt, ModelRequest, ModelSession, Said } from './model-records.ts'
 import { RunModel } from './run-model.ts'
@@ -8,7 +7,7 @@ import { SessionModel } from './session-model.ts'
 export class QueueModel extends SessionModel {
   protected nextToken = 1
   protected readonly runs = new RunModel(() => this.nextSequence++)
-  /** Locks at which something has ended since the queues were served. */
+  /** Locks that lost a holder or waiter since the queues were last served. */
   private touched: string[] = []
   protected requests: ModelRequest[] = []
   protected released: { lock: string; token: number; at: number }[] = []
@@ -60,7 +59,7 @@ export class QueueModel extends SessionModel {
     request.keptMs = keptMs
   }
 
-  /** Which of two waits for several locks goes first depends on the lock at which they are tried. */
+  /** Serves the queues. The order of the locks matters, because it decides between two multi-lock waiters. */
   protected serve(): void {
     for (const lock of new Set([...this.touched.sort(), ...this.requests.flatMap(locksOf).sort()])) {
       for (const wait of this.requests.filter((each) => each.token === null && each.lock === lock)) {
@@ -83,7 +82,7 @@ export class QueueModel extends SessionModel {
     return this.requests.filter((request) => request.lock === lock && request.token !== null)
   }
 
-  /** Each of its locks has room, and nobody has waited longer for that lock alone. */
+  /** Whether each of the request's locks is available and has no earlier single-lock waiter. */
   protected canHold(request: ModelRequest): boolean {
     const earlier = this.requests.filter(
       ({ token, terms, sequence }) => token === null && terms.others === null && sequence < request.sequence,
@@ -112,7 +111,7 @@ export class QueueModel extends SessionModel {
     return { ...grantedTo(request, at), others: request.terms.others === null ? undefined : others }
   }
 
-  /** The request, and its grants of other locks. An id that was forgotten may be used again for a single lock. */
+  /** Returns the request and its extra parts. An id whose tombstone has expired may be reused for a single lock. */
   protected partsOf(session: string | null, requestId: string): readonly ModelRequest[] {
     const [first] = this.find(session, requestId)
     if (first?.terms.others === null) return [first]
@@ -124,7 +123,7 @@ export class QueueModel extends SessionModel {
     request.token = this.nextToken++
     if (request.mode === 'shared') {
       request.fence = other?.fence ?? request.token
-      // No token is the number after a fence.
+      // The number after a fence is never issued as a token.
       if (other === undefined) this.nextToken++
     }
     request.heldSince = this.time
@@ -148,7 +147,7 @@ export class QueueModel extends SessionModel {
     if (mayRest && until > this.time) this.rest(grant, until)
   }
 
-  /** Nobody can name the request of a resting lock. */
+  /** Starts a cooldown, as a placeholder request with an id that clients cannot use. */
   protected rest({ lock, mode, fence, terms }: ModelRequest, until: number): void {
     const held = { token: this.nextToken++, ttlMs: until - this.time, until, heldSince: this.time, lastUntil: Infinity }
     const request = { id: `#${held.token}`, lock, session: null, askedTtlMs: held.ttlMs, sequence: this.nextSequence++ }

@@ -18,18 +18,18 @@ function newest(limits: Partial<Limits>): LockState {
   return Object.assign(createState({ ...defaultLimits, ...limits }), { version: newestClusterVersion })
 }
 
-/** The number of a node's last command is noted whatever the command does. */
+/** Omits each node's last command number, which even a rejected command updates. */
 function contents(state: LockState): string {
   return sortedRecords(state)
     .filter((record) => !record.includes('"nodeEpoch"'))
     .join('\n')
 }
 
-/** What time ends, and what the start of a node ends, is not the doing of the command, so it comes in an entry before. */
+/** Expiry and node restarts are applied in an earlier entry, so that their effects are not blamed on the command. */
 function applyAlone(state: LockState, time: number, numbered: NumberedCommand): readonly Outcome[] {
   const entry = (each: NumberedCommand) => apply(state, { time: asClusterTime(time), commands: [each] })
   const earlier = entry({ commandId: { ...numbered.commandId, number: 0 }, command: { kind: 'nodeStarted' } })
-  // A grant without any TTL, which no gateway lets through, is due as soon as it is made.
+  // A grant with a TTL of 0, which the API rejects, expires as soon as it is created.
   while ((nextDeadline(state) ?? Infinity) <= time) apply(state, { time: asClusterTime(time), commands: [] })
   const before = contents(state)
   const outcomes = entry(numbered)
@@ -42,7 +42,7 @@ function applyAlone(state: LockState, time: number, numbered: NumberedCommand): 
   return [...earlier, ...outcomes]
 }
 
-t.test('a refusal changes nothing, whatever the command and however odd its numbers', async (t) => {
+t.test('a rejected command changes nothing, whatever its kind and however invalid its numbers', async (t) => {
   fc.assert(
     fc.property(anyHistory, anyLimits, (history, limits) => {
       const state = newest(limits)

@@ -1,5 +1,5 @@
-// The part of the model of the lock table (model.ts) that knows runs of jobs: one list of all attempts that were ever
-// made. No history is long enough for a run to be forgotten by itself.
+// The part of the reference model (model.ts) for job runs: one list of all attempts ever made. No test history is long
+// enough for a run to be evicted.
 import type { ForgetRuns } from '../../src/lockfsm/state/command.ts'
 import type { Terms } from '../../src/lockfsm/state/terms.ts'
 import type { ModelRequest, Said } from './model-records.ts'

@@ -1,4 +1,4 @@
-// The part of the model of the lock table (model.ts) that knows sessions and no locks.
+// The part of the reference model (model.ts) for sessions.
 import type { Capacity, CommandId, OpenSession } from '../../src/lockfsm/state/command.ts'
 import { nameOf, valid } from './model-records.ts'
 import type { ModelMemory, ModelRequest, ModelSession, Said } from './model-records.ts'
@@ -8,11 +8,11 @@ export class SessionModel {
   protected nextSequence = 1
   protected sessions: ModelSession[] = []
   protected memories: ModelMemory[] = []
-  /** Nodes that have announced too little memory for anything. The others have more than any history needs. */
+  /** Nodes that have announced too little memory for any record. All other nodes have more than any history needs. */
   private readonly tiny = new Set<string>()
   protected readonly version: number
 
-  /** `version`: the rules of the cluster. */
+  /** `version` is the cluster version to model. */
   constructor(version: number) {
     this.version = version
   }

@@ -1,6 +1,6 @@
-// An entry ends only so much of what is due. What it leaves over is past its deadline and still has its records, and
-// every rule has to reckon with that. Short random histories never get there by themselves. So here a thousand waits of
-// strangers run out just before each entry that moves the time far, with all features and several identities in use.
+// Tests mass expiry. An entry removes a bounded number of expired records, and every rule must cope with those that
+// remain. Short random histories never reach that state, so here a thousand unrelated waiters time out just before each
+// entry that advances the time far, with all features and several identities in use.
 import { deepStrictEqual } from 'node:assert'
 import t from 'tap'
 import { fc } from '../support/fast-check.ts'
@@ -26,12 +26,12 @@ import type { WorldEntry } from './world.ts'
 const stormSize = 1_000
 const day = 86_400_000
 
-/** Operators, so that their commands do what they would without an identity. */
+/** The actors are operators, so that ownership checks do not reject their commands. */
 function withIdentity({ commandId, command }: NumberedCommand): NumberedCommand {
   return { commandId, command: { by: { identity: commandId.node, mayOperate: true, limit: null }, ...command } }
 }
 
-/** Returns after how many entries something was left over. */
+/** Returns the number of entries that left a backlog. */
 function live(entries: readonly WorldEntry[]): number {
   const [world, promises, strangers, lived] = [new World(), new Promises(), new Table(), createState(defaultLimits)]
   let copy = createState(defaultLimits)
@@ -65,7 +65,7 @@ function live(entries: readonly WorldEntry[]): number {
   return leftOver
 }
 
-t.test('S7 while much is overdue the table keeps its promises, and a loaded copy does the same', async (t) => {
+t.test('S7 the guarantees hold during mass expiry, and a reloaded copy behaves identically', async (t) => {
   let leftOver = 0
   fc.assert(
     fc.property(anyWorld, (entries) => void (leftOver += live(entries))),

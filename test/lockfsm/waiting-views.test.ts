@@ -7,7 +7,7 @@ import { lockNamed, sessionNamed, Table } from './table.ts'
 const waitMs = 100_000
 const view = ({ state }: Table, lock = 'x') => viewLock(state, lockNamed(lock))
 
-t.test('a holder is alive until it has been silent for half its TTL', async (t) => {
+t.test('a holder is reported as alive until half its TTL has passed without a renewal', async (t) => {
   const table = new Table()
   const session = table.open(30_000)
   table.hold({ session, maxHoldMs: 60_000 })
@@ -19,7 +19,7 @@ t.test('a holder is alive until it has been silent for half its TTL', async (t) 
   t.match(view(table).holders, [{ silentMs: 0, alive: true, expiresInMs: 30_000, endsInMs: 44_000 }])
 })
 
-t.test('who needs no further renewal is not called silent', async (t) => {
+t.test('a holder that needs no further renewal has no silentMs', async (t) => {
   const table = new Table()
   table.hold({ ttlMs: 30_000, maxHoldMs: 5_000, lockDelayMs: 9_000 })
   table.acquire({ waitMs })
@@ -28,7 +28,7 @@ t.test('who needs no further renewal is not called silent', async (t) => {
   t.match(view(table), { holders: [{ endsInMs: 9_000, alive: undefined }], queue: [{ waitsFor: 'rest' }] })
 })
 
-t.test('each waiter is told what it waits for', async (t) => {
+t.test('each waiter has the reason why it waits', async (t) => {
   const table = new Table()
   const session = table.open()
   table.hold({ limit: 3, permits: 2 })
@@ -43,7 +43,7 @@ t.test('each waiter is told what it waits for', async (t) => {
   ])
 })
 
-t.test('who waits for several locks is shown at each, with those that are in its way', async (t) => {
+t.test('a multi-lock waiter is listed at each of its locks, with the ones that are busy', async (t) => {
   const table = new Table()
   const session = sessionNamed(table.open())
   table.hold({ owner: 'holder' })

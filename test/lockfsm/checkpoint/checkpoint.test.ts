@@ -1,7 +1,6 @@
-// A checkpoint plus the rest of the entries equals a replay of everything, whatever happened, wherever the delta was
-// made, however slowly it was read out while further entries were applied, and in whatever order its records are
-// loaded. One table is replaced by its loaded copy again and again; the reference lives through the whole history. An
-// entry somewhere in it raises the cluster to the newest version.
+// A checkpoint plus the later entries must equal a full replay, for any history, any checkpoint position, any speed of
+// reading the delta and any order of loading its records. One table is repeatedly replaced by its loaded copy, while
+// the reference table applies the whole history. One entry upgrades the cluster to the newest version.
 import { isDeepStrictEqual } from 'node:util'
 import t from 'tap'
 import { fc } from '../../support/fast-check.ts'
@@ -37,7 +36,7 @@ const everyChange = [
   'load',
 ]
 
-/** What to do after an entry: whether to take a delta, how many changes to read out, and whether to reload when that was all. */
+/** The steps after an entry: whether to take a delta, how many changes to read, and whether to reload at its end. */
 const anyPlan = fc.record({
   delta: fc.boolean(),
   slice: fc.oneof({ weight: 6, arbitrary: fc.integer({ min: 1, max: 12 }) }, fc.constant(1_000)),
@@ -52,7 +51,7 @@ type History = typeof anyHistory extends fc.Arbitrary<infer Entries> ? Entries :
 
 /**
  * Plays the history twice, once with reloads. Returns the kinds of changes that the deltas contained. The entry at
- * `raisedAt` raises the version.
+ * `raisedAt` upgrades the cluster version.
  */
 function live(entries: History, limits: Limits, raisedAt: number): ReadonlySet<string> {
   const [world, disk, reference] = [new World(), new Disk(), createState(limits)]

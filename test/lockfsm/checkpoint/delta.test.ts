@@ -38,7 +38,7 @@ t.test('every delta has the counters and node epochs, and nothing else if nothin
   t.equal(changedCount(table.state), 0)
 })
 
-t.test('what began and ended between two deltas leaves only what is remembered of it', async (t) => {
+t.test('a request that began and ended between two deltas leaves only its tombstones', async (t) => {
   const table = new Table()
   table.release(table.hold({ lock: 'y' }).token, { lock: 'y' })
   const session = table.open(day)
@@ -49,7 +49,7 @@ t.test('what began and ended between two deltas leaves only what is remembered o
 })
 
 t.test(
-  'a record that changes before it is read out is in this delta as it was, and in the next as it is',
+  'a record that changes before it is read has its old content in this delta and its new content in the next',
   async (t) => {
     const table = new Table()
     const session = table.open(10_000)
@@ -67,7 +67,7 @@ t.test(
   },
 )
 
-t.test('a record that ends before it is read out is in this delta as it was, and removed by the next', async (t) => {
+t.test('a record that ends before it is read is still in this delta, and is removed by the next', async (t) => {
   const table = new Table()
   const { token } = table.hold()
   const first = takeDelta(table.state)
@@ -82,7 +82,7 @@ t.test('a record that ends before it is read out is in this delta as it was, and
   )
 })
 
-t.test('a call that waits only for a moment still changes a record that is still to be read out', async (t) => {
+t.test('a brief attempt also triggers copy-on-write of a record that the delta has not read yet', async (t) => {
   const table = new Table()
   table.hold({ ttlMs: day })
   const call = table.acquire({ requestId: 'waits', waitMs: day })
@@ -115,7 +115,7 @@ t.test('a delta must be read out completely before the next one is made', async 
   t.same(first.take(5), [], 'nothing is left of the first')
 })
 
-t.test('remembered requests of an ended session are removed one by one, unless no delta ever had them', async (t) => {
+t.test('the tombstones of an ended session are removed individually, unless no delta ever contained them', async (t) => {
   const table = new Table()
   const session = table.open(day)
   table.release(table.hold({ session, requestId: 'early' }).token, { session })
@@ -128,7 +128,7 @@ t.test('remembered requests of an ended session are removed one by one, unless n
   t.match(removed, { owner: null, was: { requestId: 'early', how: 'released', token: 1, bucket: 0, session } })
 })
 
-t.test('of a dropped bucket, a delta removes only what an earlier delta had', async (t) => {
+t.test('a delta drops a tombstone bucket only if an earlier delta contained it', async (t) => {
   const table = new Table()
   const session = table.open(day)
   table.release(table.hold({ session }).token)
@@ -161,7 +161,7 @@ t.test('ended tokens beyond the limit are removed, unless they are newer than th
   ])
 })
 
-t.test('from version 3 on releases share a record, which a delta has as it was', async (t) => {
+t.test('from version 3 on releases share a block record, and a delta contains the block as of its own entry', async (t) => {
   const table = new Table()
   table.state.version = newestClusterVersion
   const session = table.open(day)

@@ -11,7 +11,7 @@ import { shuffled } from '../world.ts'
 
 const day = 86_400_000
 
-/** Loads the records of `table` in an order drawn from `seed`. Returns the state and the number of steps at the end. */
+/** Loads the records of `table`, shuffled by `seed`. Returns the state and the number of steps of `finishLoading`. */
 function load(
   { state }: Table,
   { seed, oldestBucket = 0 }: { seed: number; oldestBucket?: number },
@@ -40,7 +40,7 @@ t.test('H25 queues keep their order, whatever order their records were loaded in
   }
 })
 
-t.test('owners keep the hashes of the checkpoint, and the next delta is empty', async (t) => {
+t.test('loaded objects keep their checkpoint hashes, and the next delta is empty', async (t) => {
   const table = new Table()
   const session = table.open(day)
   table.hold({ session })
@@ -57,7 +57,7 @@ t.test('owners keep the hashes of the checkpoint, and the next delta is empty', 
   t.equal(takeDelta(loaded).take(100).length, 2, 'the counters and the epoch of n1, as always')
 })
 
-t.test('remembered requests in expired buckets are not loaded', async (t) => {
+t.test('tombstones in expired buckets are not loaded', async (t) => {
   const table = new Table()
   table.release(table.hold().token)
   table.at(15_000)

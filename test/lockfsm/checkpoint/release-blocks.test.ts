@@ -1,5 +1,5 @@
-// Releases in blocks: members that made their checkpoints at different entries, or have loaded their state from one,
-// must have the same records, because they compare digests (S7).
+// Members that checkpointed at different entries, or loaded their state from a checkpoint, must have identical release
+// blocks, because they compare digests (S7).
 import t from 'tap'
 import { fc } from '../../support/fast-check.ts'
 import { asClusterTime, asSessionId, asToken } from '../../../src/base/ids.ts'
@@ -23,7 +23,7 @@ class Member {
     this.sinceCheckpoint.push(entry)
   }
 
-  /** Reads out up to `count` changes of the checkpoint under way; begins one if there is none. */
+  /** Reads up to `count` changes of the checkpoint in progress, and starts one if there is none. */
   read(count: number): void {
     if (count === 0) return
     if (!this.disk.isReading) {
@@ -54,7 +54,7 @@ const anyStep = fc.record({
   movedMs: fc.constantFrom(0, 0, 0, 100, 5_000, 30_000, 70_000),
   releases: fc.oneof(fc.nat(3), fc.nat(2 * blockReleases)),
   ofSession: fc.boolean(),
-  /** Whether the session ends afterwards, and another begins. */
+  /** Whether the session then ends and a new one is opened. */
   endsSession: fc.boolean(),
   isRaise: fc.boolean(),
   /** How many changes of a checkpoint each of two members reads out after the entry. */
@@ -109,7 +109,7 @@ t.test('S7 members have the same blocks, whichever checkpoints they made and loa
     }
     for (const bucket of one.state.remembered.buckets) blocks = Math.max(blocks, bucket.blocks.length)
   }
-  // Chance alone does not always fill several blocks within ten seconds.
+  // Random histories do not always fill several blocks within ten seconds.
   const full: Omit<Step, 'reads' | 'restart'> = {
     movedMs: 0,
     releases: 2 * blockReleases,

@@ -36,7 +36,7 @@ t.test('a code point outside the basic plane sorts after every single code unit'
   t.notOk(isBefore('\u{1f512}', '\uffee'))
 })
 
-t.test('a name sorts before its continuations, and not before itself', async (t) => {
+t.test('a name sorts before longer names that start with it, and not before itself', async (t) => {
   for (const name of ['', 'jobs', '\u{1f512}']) {
     t.notOk(isBefore(name, name))
     t.ok(isBefore(name, `${name}/`))

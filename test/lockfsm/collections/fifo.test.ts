@@ -3,7 +3,7 @@ import t from 'tap'
 import { fc } from '../../support/fast-check.ts'
 import { Fifo } from '../../../src/lockfsm/collections/fifo.ts'
 
-t.test('it answers like an array, whatever joins and leaves', async (t) => {
+t.test('behaves like an array under random pushes and removals', async (t) => {
   const step = fc.tuple(fc.constantFrom('push', 'push', 'push', 'shift', 'remove', 'sort'), fc.nat(50))
   const isEven = ({ number }: { number: number }): boolean => number % 2 === 0
   fc.assert(

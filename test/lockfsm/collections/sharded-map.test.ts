@@ -2,7 +2,7 @@ import t from 'tap'
 import { fc } from '../../support/fast-check.ts'
 import { ShardedMap } from '../../../src/lockfsm/collections/sharded-map.ts'
 
-t.test('it holds the same as a Map, whatever is set and deleted', async (t) => {
+t.test('behaves like a Map under random sets and deletes', async (t) => {
   const key = fc.oneof(fc.constantFrom('', 'a', 'b', '__proto__'), fc.string({ maxLength: 3 }))
   fc.assert(
     fc.property(fc.array(fc.record({ key, value: fc.option(fc.nat()) }), { maxLength: 300, size: 'max' }), (steps) => {

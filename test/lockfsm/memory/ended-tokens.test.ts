@@ -1,7 +1,7 @@
 import t from 'tap'
 import { Table } from '../table.ts'
 
-t.test('why a token ended is known for an hour, and only for the lock that it was given for', async (t) => {
+t.test('the end reason of a token is kept for an hour, and reported only for the lock that it was issued for', async (t) => {
   const table = new Table()
   const { token } = table.hold({ ttlMs: 1_000 })
   table.at(1_000)
@@ -13,7 +13,7 @@ t.test('why a token ended is known for an hour, and only for the lock that it wa
   t.match(table.release(token), { endedBy: 'unknown' })
 })
 
-t.test('the different ways to end are distinguished', async (t) => {
+t.test('each end reason is reported correctly', async (t) => {
   const table = new Table()
   const closed = table.open()
   const expiring = table.open(5_000)
@@ -33,7 +33,7 @@ t.test('the different ways to end are distinguished', async (t) => {
   t.same(endings, ['session_closed', 'expired', 'expired', 'unclaimed'])
 })
 
-t.test('beyond the limit, the tokens that ended first are forgotten first', async (t) => {
+t.test('beyond the limit, the tokens that ended first are evicted first', async (t) => {
   const table = new Table({ endedTokensMax: 3 })
   // The later a lock was taken here, the earlier it expires, so the order of ends differs from the order of tokens.
   const tokens = Array.from(
@@ -55,7 +55,7 @@ t.test('beyond the limit, the tokens that ended first are forgotten first', asyn
   ])
 })
 
-t.test('with a limit of 0 no token is remembered', async (t) => {
+t.test('with a limit of 0 no ended token is kept', async (t) => {
   const table = new Table({ endedTokensMax: 0 })
   const { token } = table.hold({ ttlMs: 1_000 })
   table.at(1_000)
@@ -63,7 +63,7 @@ t.test('with a limit of 0 no token is remembered', async (t) => {
   t.equal(table.state.endedTokens.byToken.size, 0)
 })
 
-t.test('forgotten tokens also leave the list', async (t) => {
+t.test('evicted tokens are also removed from the ordered list', async (t) => {
   const table = new Table({ endedTokensMax: 10 })
   for (let round = 0; round < 500; round += 1) {
     table.hold({ lock: `l${round}`, ttlMs: 1 })

@@ -30,7 +30,7 @@ t.test('the filter never skips a bucket that has the id, and a cleared bucket is
   t.pass()
 })
 
-t.test('few lookups of unknown ids search a bucket in vain', async (t) => {
+t.test('the filter has few false positives', async (t) => {
   const filter = createFilter()
   for (let index = 0; index < 80_000; index += 1) noteId(filter, asRequestId(`r-0123456789ab${index}`), 1)
   let inVain = 0

@@ -23,7 +23,7 @@ const key = (id: string, session: string | null = null): RequestKey => ({
 })
 const bucketAt = (time: number): number => bucketNumber(asClusterTime(time))
 
-t.test('every way to end is remembered as it was', async (t) => {
+t.test('a tombstone preserves every end reason', async (t) => {
   const remembered = createRemembered()
   const memories: Memory[] = [
     { how: 'released', token: asToken(1) },
@@ -41,7 +41,7 @@ t.test('every way to end is remembered as it was', async (t) => {
   t.equal(recallRequest(remembered, key('r9')), null)
 })
 
-t.test('a remembered request is forgotten after at least 60 s and at most 70 s', async (t) => {
+t.test('a tombstone expires after at least 60 s and at most 70 s', async (t) => {
   for (const endedAt of [0, 1, 9_999, 10_000, 34_567]) {
     const remembered = createRemembered()
     rememberRequest(remembered, bucketAt(endedAt), key('one'), { how: 'withdrawn', token: null })
@@ -59,7 +59,7 @@ t.test('a remembered request is forgotten after at least 60 s and at most 70 s',
   }
 })
 
-t.test("an ended session's requests are forgotten with it, but not that a token was released", async (t) => {
+t.test("an ended session's tombstones are deleted with it, but its released tokens are kept", async (t) => {
   const remembered = createRemembered()
   const released: Memory = { how: 'released', token: asToken(1) }
   rememberReleased(remembered, 0, asToken(1), asLockName('x'))
@@ -79,7 +79,7 @@ t.test("an ended session's requests are forgotten with it, but not that a token 
   t.equal(remembered.count, 0)
 })
 
-t.test('a session is forgotten without reading its requests, unless releases have records of their own', async (t) => {
+t.test("a session's tombstones are dropped without a scan, unless releases are stored as individual records", async (t) => {
   const remembered = createRemembered()
   for (let number = 1; number <= 30; number++) {
     const [token, lock, of, bucket] = [asToken(number), asLockName('x'), key(`r${number}`, 's-1'), number > 10 ? 1 : 0]
@@ -100,7 +100,7 @@ t.test('a session is forgotten without reading its requests, unless releases hav
 })
 
 t.test('lookups find the same with the filter and without it, whatever is added and removed', async (t) => {
-  // More requests than are searched without a filter. Ids are drawn from few, so that many lookups succeed.
+  // Enough requests to enable the filter. The ids come from a small set, so that many lookups succeed.
   fc.assert(
     fc.property(fc.nat(), (seed) => {
       const remembered = createRemembered()
@@ -128,7 +128,7 @@ t.test('lookups find the same with the filter and without it, whatever is added 
   t.pass()
 })
 
-t.test('at ten thousand releases a second, the remembered requests stay within the limit', async (t) => {
+t.test('at ten thousand releases a second, the tombstones stay within their limit', async (t) => {
   const remembered = createRemembered()
   let most = 0
   for (let time = 0; time < 150_000; time += 1_000) {

@@ -46,7 +46,7 @@ t.test('each node has its own numbers', async (t) => {
 })
 
 t.test(
-  'the first command of a new epoch, whatever it is, takes the attempts of earlier epochs out of waits',
+  'any first command of a new epoch removes the attempts of earlier epochs from waiters',
   async (t) => {
     for (const kind of ['nodeStarted', 'renewSessions'] as const) {
       const table = new Table()
@@ -66,7 +66,7 @@ t.test(
 )
 
 t.test(
-  'H15 an acquire or a session opening that was submitted more than 20 s ago is refused as not done',
+  'H15 an acquire or a session opening that was submitted more than 20 s ago is rejected as too old',
   async (t) => {
     const table = new Table()
     table.at(20_001)

@@ -14,7 +14,7 @@ t.test('H3 even with a fast store clock and a slow client clock, no grant ends b
   fc.assert(
     fc.property(time, time, (a, b) => {
       const [carriedAt, deadline] = a < b ? [a, b] : [b, a]
-      // Stamps are rounded down. Cluster time may run 1/1000 fast, and the client's clock 1/1000 slow.
+      // Timestamps are rounded down. Cluster time may run 1/1000 fast, and the client's clock 1/1000 slow.
       const earliestEnd = (deadline - carriedAt - 1) / 1.001
       const clientsLatest = valid(deadline, carriedAt) / 0.999
       if (valid(deadline, carriedAt) > 0 && clientsLatest > earliestEnd) throw new Error(`${carriedAt} to ${deadline}`)
@@ -34,7 +34,7 @@ t.test('a grant that has ended, or nearly, is valid for 0 ms, never less', async
 })
 
 t.test(
-  'H8 each attempt gets the time that is left from its own entry on, however long the request waited',
+  'H8 validForMs is measured from the entry of each attempt, however long the request waited',
   async (t) => {
     const table = new Table()
     const { token } = table.hold({ ttlMs: 100_000 })
@@ -58,7 +58,7 @@ t.test('a grant of a session is valid for as long as the session is at that mome
   t.match(table.acquire({ session, lock: 'y' }).result, { ttlMs: 40_000, validForMs: valid(45_000, 5_000) })
 })
 
-t.test("a caller that stops waiting gets its position and the queue's length at that moment", async (t) => {
+t.test('a poll that times out reports the current queue position and length', async (t) => {
   const table = new Table()
   const session = table.open(80_000_000)
   table.hold({ ttlMs: 80_000_000 })
@@ -80,7 +80,7 @@ t.test("a caller that stops waiting gets its position and the queue's length at 
   )
 })
 
-t.test('a refusal tells who holds the lock, and how many wait without the refused request', async (t) => {
+t.test('a rejection reports the holders, and the queue length without the rejected request', async (t) => {
   const table = new Table()
   table.hold({ ttlMs: 50_000, owner: 'worker-7', metadata: '{"job":1}' })
   table.at(1_000)

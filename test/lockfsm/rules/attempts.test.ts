@@ -1,7 +1,7 @@
 import t from 'tap'
 import { Table } from '../table.ts'
 
-/** A lock that another session holds for a day, and a session that lives as long. */
+/** Creates a lock that another session holds for a day, and a session with the same TTL. */
 function contended(): { table: Table; session: string; token: number } {
   const table = new Table()
   const session = table.open(86_400_000, 'opened', 'n9')
@@ -9,7 +9,7 @@ function contended(): { table: Table; session: string; token: number } {
   return { table, session, token }
 }
 
-t.test("a grant is answered to every attempt in the request's set", async (t) => {
+t.test('a grant is delivered to every attempt of the request', async (t) => {
   const { table, session, token } = contended()
   const calls = ['n1', 'n2', 'n3'].map((node) => table.acquire({ session, requestId: 'one', waitMs: 60_000, node }))
   t.same(
@@ -20,7 +20,7 @@ t.test("a grant is answered to every attempt in the request's set", async (t) =>
   for (const call of calls) t.match(table.answer(call), { kind: 'granted', token: token + 1, requestId: 'one' })
 })
 
-t.test('a repeat of a granted request is answered at once with the same token and its own validForMs', async (t) => {
+t.test('a retry of a granted request returns at once with the same token and its own validForMs', async (t) => {
   const { table } = contended()
   const first = table.hold({ lock: 'y', requestId: 'mine', ttlMs: 30_000 })
   table.at(10_000)
@@ -28,7 +28,7 @@ t.test('a repeat of a granted request is answered at once with the same token an
   t.same(repeat.result, { ...first, validForMs: Math.floor((20_000 * 399) / 400) - 1 })
 })
 
-t.test('a ninth waiting attempt is refused and changes nothing', async (t) => {
+t.test('a ninth waiting attempt is rejected and changes nothing', async (t) => {
   const { table, session, token } = contended()
   const calls = Array.from({ length: 8 }, () => table.acquire({ session, requestId: 'one', waitMs: 1_000 }))
   const ninth = table.acquire({ session, requestId: 'one', waitMs: 9_000 })
@@ -40,7 +40,7 @@ t.test('a ninth waiting attempt is refused and changes nothing', async (t) => {
 })
 
 t.test(
-  'S4 every repeat is answered with the grant, however many there were, and the last cannot lose it',
+  'S4 any number of retries get the grant, and withdrawing the earlier attempts does not end it',
   async (t) => {
     for (const ttlMs of [undefined, 40_000]) {
       const { table, session, token } = contended()
@@ -56,7 +56,7 @@ t.test(
 )
 
 t.test(
-  'an attempt leaves exactly at the end of its pollMs, and the request keeps its place in the queue',
+  'an attempt leaves exactly at the end of its pollMs, and the request keeps its queue position',
   async (t) => {
     const { table, session, token } = contended()
     const call = table.acquire({ session, requestId: 'one', waitMs: 60_000, pollMs: 5_000 })
@@ -70,7 +70,7 @@ t.test(
   },
 )
 
-t.test('if the wait and the poll end together, the answer is wait_timeout', async (t) => {
+t.test('if the wait and the poll time out together, the result is wait_timeout', async (t) => {
   for (const at of [5_000, 7_000]) {
     const { table, session } = contended()
     const call = table.acquire({ session, waitMs: 5_000, pollMs: 5_000 })
@@ -105,7 +105,7 @@ t.test('a wait ends at the latest deadline of its attempts', async (t) => {
 })
 
 t.test(
-  'a repeat that does not wait leaves at once, but restarts the time until the request is reclaimed',
+  'a retry that does not wait returns at once, but restarts the reclaim timer',
   async (t) => {
     const { table } = contended()
     const first = table.acquire({ requestId: 'one', waitMs: 50_000 })
@@ -119,7 +119,7 @@ t.test(
   },
 )
 
-t.test('with a session, a repeat that does not wait for the lock still uses its pollMs', async (t) => {
+t.test('with a session, a retry that does not wait for the lock still uses its pollMs', async (t) => {
   const { table, session } = contended()
   table.acquire({ session, requestId: 'one', waitMs: 50_000 })
   const repeat = table.acquire({ session, requestId: 'one', waitMs: 0, pollMs: 2_000 })
@@ -128,7 +128,7 @@ t.test('with a session, a repeat that does not wait for the lock still uses its 
   t.match(table.answer(repeat), { kind: 'stillWaiting' })
 })
 
-t.test('a call with a session and a pollMs of 0 joins the queue and is told so at once', async (t) => {
+t.test('an acquire with a session and a pollMs of 0 is queued and returns at once', async (t) => {
   const { table, session } = contended()
   t.match(table.acquire({ session, requestId: 'one', waitMs: 50_000, pollMs: 0 }).result, {
     kind: 'stillWaiting',
@@ -137,7 +137,7 @@ t.test('a call with a session and a pollMs of 0 joins the queue and is told so a
   t.same(table.queue(), ['one'])
 })
 
-t.test('nodeLost takes the attempts of that epoch and of older ones out of waits, and answers them', async (t) => {
+t.test('nodeLost removes the attempts of that epoch and older ones from waiters, and emits their results', async (t) => {
   const { table, session } = contended()
   const withSession = table.acquire({ session, requestId: 'kept', waitMs: 50_000, node: 'n2' })
   const without = table.acquire({ requestId: 'lost', waitMs: 50_000, node: 'n2' })
@@ -174,7 +174,7 @@ t.test('B104 a nodeLost that is applied late removes nothing that its node sent 
 
 t.test('nodeLost removes the attempts of earlier epochs, whatever their numbers', async (t) => {
   const { table } = contended()
-  // From an epoch of which no command has been applied here yet.
+  // The nodeLost names an epoch from which no command has been applied yet.
   table.acquire({ lock: 'z', node: 'n2' })
   const call = table.acquire({ requestId: 'old-life', waitMs: 50_000, node: 'n2' })
   table.nodeLost('n2', 2, { number: 1 })
@@ -192,7 +192,7 @@ t.test('a lost node keeps the grants that it was given', async (t) => {
 })
 
 t.test(
-  'without a session, a request that no client waits for ends 2 s after its last attempt, and is forgotten',
+  'an unattended sessionless waiter is reclaimed 2 s after its last attempt, and leaves no tombstone',
   async (t) => {
     const { table, token } = contended()
     const call = table.acquire({ requestId: 'one', waitMs: 50_000 })
@@ -222,7 +222,7 @@ t.test('without a session, a grant ends as unclaimed 2 s after its last attempt 
   })
 })
 
-t.test('a grant that arrives within those 2 s is given back at their end, not later', async (t) => {
+t.test('a grant made within those 2 s does not restart the reclaim timer', async (t) => {
   const { table, token } = contended()
   const call = table.acquire({ requestId: 'one', waitMs: 50_000 })
   table.withdraw(call, 'one')
@@ -234,7 +234,7 @@ t.test('a grant that arrives within those 2 s is given back at their end, not la
 })
 
 t.test(
-  'with a session, a request that no client waits for stays in the queue, and its grant is kept for 30 s',
+  'with a session, an unattended waiter stays queued, and its grant is kept for 30 s',
   async (t) => {
     const { table, session, token } = contended()
     const call = table.acquire({ session, requestId: 'one', waitMs: 86_400_000 })
@@ -254,7 +254,7 @@ t.test(
   },
 )
 
-t.test('a repeat within the 30 s fetches the grant and keeps it', async (t) => {
+t.test('a retry within the 30 s fetches the grant and keeps it', async (t) => {
   const { table, session, token } = contended()
   const call = table.acquire({ session, requestId: 'one', waitMs: 86_400_000 })
   table.withdraw(call, 'one', { session })
@@ -282,7 +282,7 @@ t.test('a withdrawal that names another epoch, number, node or request has no ef
   t.not(table.holder('y'), null)
 })
 
-t.test('a grant that was renewed by token is known to a client, so it is not given back', async (t) => {
+t.test('a grant that was renewed by token is claimed, so it is never reclaimed', async (t) => {
   const { table } = contended()
   const call = table.acquire({ lock: 'y', requestId: 'one', ttlMs: 60_000 })
   const token = table.holder('y') ?? 0

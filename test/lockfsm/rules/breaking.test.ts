@@ -14,7 +14,7 @@ function breakLock(table: Table, token: number | null = null, reason = 'stuck'):
   }).result
 }
 
-t.test('whoever breaks a lock ends all its holders, and the next in line gets it', async (t) => {
+t.test('breaking a lock ends all its grants, and the next waiter gets it', async (t) => {
   const table = new Table()
   const holders = [1, 2].map(() => table.hold({ mode: 'shared', ttlMs: day }))
   const next = table.acquire({ waitMs: day, ttlMs: day })
@@ -25,7 +25,7 @@ t.test('whoever breaks a lock ends all its holders, and the next in line gets it
     t.match(table.renewGrant(token), { code: 'token_stale', endedBy: 'broken', reason: 'stuck' })
 })
 
-t.test('H49 a session that goes on learns with each renewal how many of its locks were taken from it', async (t) => {
+t.test('H49 each renewal of a surviving session reports how many of its locks were taken', async (t) => {
   const table = new Table()
   const session = table.open(day)
   const hold = (lock: string) => table.hold({ lock, session, maxHoldMs: lock === 'z' ? 1_000 : 0 })
@@ -54,7 +54,7 @@ t.test('one of several holders can be ended', async (t) => {
 })
 
 t.test(
-  'a lock that is broken rests as after any holder that did not release it; breaking it again ends that',
+  'breaking a lock starts its lock delay, and breaking it again ends the cooldown',
   async (t) => {
     const table = new Table()
     table.hold({ lockDelayMs: 15_000, ttlMs: day })

@@ -11,7 +11,7 @@ function announce(table: Table, memoryBytes: number, node = 'n1'): void {
   table.send({ kind: 'nodeCapacity', memoryBytes, shortage: null }, node)
 }
 
-t.test('the limit is the least that a member has announced, until it says otherwise or its disk is gone', async (t) => {
+t.test('the memory limit is the smallest announced capacity, until that member announces another or loses its disk', async (t) => {
   const table = new Table()
   t.equal(table.state.memoryLimit, null)
   announce(table, 50_000, 'n2')
@@ -41,7 +41,7 @@ t.test('sessions with large metadata fill the table up to its limit, and closing
   t.match(open('another'), { kind: 'sessionOpened' })
 })
 
-t.test('a full table refuses what is new, while repeats, renewals, releases, queues and expiry go on', async (t) => {
+t.test('a full table rejects new records, while retries, renewals, releases, queues and expiry continue', async (t) => {
   const table = new Table()
   const session = table.open()
   const { token } = table.hold({ requestId: 'first' })
@@ -64,7 +64,7 @@ t.test('a full table refuses what is new, while repeats, renewals, releases, que
   t.same([usedBytes(table.state), nextDeadline(table.state)], [0, null])
 })
 
-t.test('H25 a table that is loaded counts as much as the one that was saved', async (t) => {
+t.test('H25 a loaded table reports the same memory usage as the original', async (t) => {
   const table = new Table()
   table.downgrade(table.hold({ session: table.open(), owner: 'somebody' }).token)
   table.acquire({ waitMs: 9000, metadata: '"größer"' })
@@ -76,7 +76,7 @@ t.test('H25 a table that is loaded counts as much as the one that was saved', as
   t.equal(usedBytes(table.state), before)
 })
 
-t.test('ended tokens take at most an eighth of the limit, and the oldest go first', async (t) => {
+t.test('ended tokens take at most an eighth of the limit, and the oldest are evicted first', async (t) => {
   const table = new Table()
   announce(table, 10_000_000)
   const acquires = Array.from({ length: 2000 }, (_, number) =>

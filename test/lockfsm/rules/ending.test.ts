@@ -5,7 +5,7 @@ import { Table } from '../table.ts'
 
 const day = 86_400_000
 
-/** The records of ended requests and tokens. */
+/** The tombstone and ended-token records. */
 function memoryOf(table: Table): readonly string[] {
   const kinds: StateRecord['kind'][] = ['rememberedRequest', 'rememberedOpening', 'releasedToken', 'endedToken']
   return [...toRecords(table.state)]
@@ -14,14 +14,14 @@ function memoryOf(table: Table): readonly string[] {
     .sort()
 }
 
-t.test('a released request is remembered by its id and by its token, and fills one place of the limit', async (t) => {
+t.test('a released request has tombstones by id and by token, which count once toward the limit', async (t) => {
   const table = new Table()
   table.release(table.hold().token)
   t.same(memoryOf(table), ['releasedToken', 'rememberedRequest released'])
   t.equal(table.state.remembered.count, 1)
 })
 
-t.test('an expired grant is remembered by its id and, for longer, by its token', async (t) => {
+t.test('an expired grant has a tombstone by id, and a longer-lived record by token', async (t) => {
   const table = new Table()
   table.hold({ ttlMs: 1_000 })
   table.at(1_000)
@@ -30,7 +30,7 @@ t.test('an expired grant is remembered by its id and, for longer, by its token',
   t.same(memoryOf(table), ['endedToken'])
 })
 
-t.test('nothing is remembered of a wait that timed out or was withdrawn', async (t) => {
+t.test('a waiter that timed out or was withdrawn leaves no tombstone', async (t) => {
   const table = new Table()
   table.hold({ ttlMs: day })
   table.acquire({ waitMs: 1_000 })
@@ -40,7 +40,7 @@ t.test('nothing is remembered of a wait that timed out or was withdrawn', async 
   t.equal(table.state.waiting, 0)
 })
 
-t.test('an ended session leaves its opening, its released tokens, and why its other tokens ended', async (t) => {
+t.test('an ended session leaves tombstones for its opening and released tokens, and the end reasons of its other tokens', async (t) => {
   const table = new Table()
   const session = table.open(day)
   table.release(table.hold({ lock: 'a', session }).token, { lock: 'a' })

@@ -5,7 +5,7 @@ import { eventsOf } from '../mirror.ts'
 
 const typesIn = ({ state }: Table) => state.events.map(({ type }) => type)
 
-t.test('an entry has the events of what it did, in that order', async (t) => {
+t.test('an entry emits the events of its changes in order', async (t) => {
   const table = new Table()
   const { token } = table.hold({ owner: 'first', metadata: '{"a":1}' })
   t.match(eventsOf(table.state), [
@@ -23,7 +23,7 @@ t.test('an entry has the events of what it did, in that order', async (t) => {
   ])
 })
 
-t.test('an event shows a holder as a refusal does', async (t) => {
+t.test('an event describes a holder as a rejection does', async (t) => {
   for (const terms of [{}, { mode: 'shared' }, { limit: 3, maxHoldMs: 500 }, { once: 'monday' }] as const) {
     const table = new Table()
     table.hold({ session: table.open(), owner: 'me', metadata: '{}', ...terms })
@@ -33,7 +33,7 @@ t.test('an event shows a holder as a refusal does', async (t) => {
   }
 })
 
-t.test('refusals, repeats and renewals are no events', async (t) => {
+t.test('rejections, retries and renewals emit no events', async (t) => {
   const table = new Table()
   const { token, requestId } = table.hold()
   for (const act of [
@@ -47,7 +47,7 @@ t.test('refusals, repeats and renewals are no events', async (t) => {
   }
 })
 
-t.test('the end of a grant says how it came, and a rest is not taken for a holder', async (t) => {
+t.test('an end event has the end reason, and a cooldown is not reported as a holder', async (t) => {
   const table = new Table()
   const { token } = table.hold({ lockDelayMs: 1000 })
   table.send({ kind: 'breakLock', lock: lockNamed('x'), token: asToken(token), reason: 'it hangs' })
@@ -63,7 +63,7 @@ t.test('the end of a grant says how it came, and a rest is not taken for a holde
   t.match(eventsOf(table.state), [{ type: 'released', endedBy: 'session_closed', holder: { session } }])
 })
 
-t.test('a holder that lets others in has changed before they are granted the lock', async (t) => {
+t.test('the event of a downgrade precedes the grants to shared waiters', async (t) => {
   const table = new Table()
   const { token } = table.hold()
   table.acquire({ mode: 'shared', waitMs: 1000 })

@@ -44,7 +44,7 @@ t.test('nextDeadline is the earliest time at which something is due, and an entr
   t.equal(nextDeadline(table.state), null)
 })
 
-t.test('remembered requests and ended tokens have no deadline', async (t) => {
+t.test('tombstones and ended tokens have no deadline', async (t) => {
   const table = new Table()
   table.release(table.hold().token)
   table.hold({ ttlMs: 1_000 })
@@ -244,7 +244,7 @@ t.test(
   },
 )
 
-t.test('a command for such a lock finds it granted to the next', async (t) => {
+t.test('a command on a lock whose holder has expired finds it granted to the next waiter', async (t) => {
   const table = new Table()
   table.entry(
     0,
@@ -261,7 +261,7 @@ t.test('a command for such a lock finds it granted to the next', async (t) => {
 })
 
 t.test(
-  'deleting a wait touches its lock: a holder past its deadline loses it, and the next waiter gets it',
+  'canceling a waiter also ends an expired holder of its lock, and the next waiter gets it',
   async (t) => {
     const table = new Table()
     table.entry(
@@ -286,7 +286,7 @@ t.test(
 )
 
 t.test(
-  'a repeat finds its request granted even if the holder past its deadline has not been removed yet',
+  'a retry finds its request granted even if the expired holder has not been removed yet',
   async (t) => {
     const table = new Table()
     table.entry(
@@ -304,7 +304,7 @@ t.test(
   },
 )
 
-t.test('a call past its pollMs is not answered with a grant, even if it has not been removed yet', async (t) => {
+t.test('an attempt past its pollMs does not receive a grant, even if it has not been removed yet', async (t) => {
   const table = new Table()
   const session = table.open(day)
   table.entry(
@@ -329,7 +329,7 @@ t.test('a session that is due ends its waits, even those that are due themselves
   t.match(table.answer(polls), { code: 'session_ended' })
 })
 
-t.test('a grant that is given back while its session ends, ends only once', async (t) => {
+t.test('a grant that is reclaimed as its session ends is ended only once', async (t) => {
   const table = new Table()
   const session = table.open(30_000)
   const call = table.acquire({ session, requestId: 'one' })
@@ -363,7 +363,7 @@ function requestOf(opening: NumberedCommand | undefined): RequestId {
 }
 
 t.test(
-  'B109 of 2,500 calls due at once an entry answers 1,000, whether their wait or their poll is over',
+  'B109 of 2,500 attempts due at once an entry ends 1,000, whether their wait or their poll timed out',
   async (t) => {
     for (const over of [{ waitMs: 1_000 }, { waitMs: day, pollMs: 1_000 }]) {
       const table = new Table()

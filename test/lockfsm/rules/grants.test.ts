@@ -16,7 +16,7 @@ t.test('B116 only the exact token of the current holder releases or renews a loc
   t.equal(table.holder(), null)
 })
 
-t.test('B106 a renewal that comes after the end in the log is refused', async (t) => {
+t.test("B106 a renewal that follows the grant's expiry in the log is rejected", async (t) => {
   const table = new Table()
   const { token } = table.hold({ ttlMs: 1_000 })
   const session = table.open(1_000)
@@ -66,7 +66,7 @@ t.test(
   },
 )
 
-t.test('a repeated release is confirmed again for at least 60 s, even if the session is closed', async (t) => {
+t.test('a retried release succeeds again for at least 60 s, even if the session is closed', async (t) => {
   const table = new Table()
   table.at(9_999)
   const session = table.open()

@@ -4,7 +4,7 @@ import { Table } from '../table.ts'
 
 const day = 86_400_000
 
-t.test('a grant with a longest hold ends although its session lives, or its holder renews it', async (t) => {
+t.test('a grant ends at its maximum hold time, even if its session is alive or its holder renews it', async (t) => {
   const table = new Table()
   const session = table.open(day)
   const { validForMs } = table.hold({ session, maxHoldMs: 10_000 })
@@ -20,7 +20,7 @@ t.test('a grant with a longest hold ends although its session lives, or its hold
   t.match(table.renewGrant(own.token, { lock: 'y' }), { code: 'token_stale', endedBy: 'max_hold' })
 })
 
-t.test('a lock rests after a holder that did not release it, as long as that holder asked for', async (t) => {
+t.test('a grant that ends without a release puts its lock in cooldown for its lock delay', async (t) => {
   for (const end of ['expire', 'release', 'close', 'revoke'] as const) {
     const meanwhile = end === 'expire' || end === 'revoke' ? 'queued' : 'granted'
     const table = new Table()

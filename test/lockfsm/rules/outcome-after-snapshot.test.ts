@@ -6,7 +6,7 @@ import type { LockState } from '../../../src/lockfsm/state/state.ts'
 import { openSession, Table } from '../table.ts'
 import type { Sent } from '../table.ts'
 
-/** What the state tells the command of `sent`, or undefined if that command cannot be answered from a state. */
+/** Reconstructs the result of `sent` from the state. Undefined if its kind of command does not support that. */
 function told(state: LockState, { commandId }: Pick<Sent, 'commandId'>, command: Command) {
   return command.kind === 'acquire' || command.kind === 'openSession'
     ? outcomeAfterSnapshot(state, commandId, command)
@@ -14,7 +14,7 @@ function told(state: LockState, { commandId }: Pick<Sent, 'commandId'>, command:
 }
 
 t.test(
-  "H19 an attempt in the set of a grant is answered with the grant, valid from the snapshot's time on",
+  "H19 an attempt that a grant lists gets the grant, valid from the snapshot's time",
   async (t) => {
     const table = new Table()
     const command = table.acquireCommand({ requestId: 'alone', ttlMs: 30_000 })
@@ -30,7 +30,7 @@ t.test(
   },
 )
 
-t.test('H19 an attempt in the set of a wait is queued, with or without a session', async (t) => {
+t.test('H19 an attempt that a waiter lists is queued, with or without a session', async (t) => {
   const table = new Table()
   table.hold()
   const session = table.open()
@@ -44,7 +44,7 @@ t.test('H19 an attempt in the set of a wait is queued, with or without a session
 })
 
 t.test(
-  'H19 an attempt in no set has an unknown outcome: it may have been granted and withdrawn, or never applied',
+  'H19 an unlisted attempt has an unknown outcome: it may have been granted and withdrawn, or never applied',
   async (t) => {
     const table = new Table()
     const command = table.acquireCommand({ requestId: 'r' })
@@ -63,7 +63,7 @@ t.test(
 )
 
 t.test(
-  'H19 the outcome is unknown for a request that has ended, that never was, or whose session has ended',
+  'H19 the outcome is unknown for a request that has ended, never existed, or whose session has ended',
   async (t) => {
     const table = new Table()
     const [ended, never] = [table.acquireCommand({ requestId: 'ended' }), table.acquireCommand({ requestId: 'never' })]
@@ -93,7 +93,7 @@ t.test('H19 the same id names two different requests, one in a session and one w
   t.equal(told(table.state, first, within), null)
 })
 
-t.test('H19 a session opening is answered with its session as long as its attempt is in the set', async (t) => {
+t.test('H19 a session opening gets its session as long as the session lists its attempt', async (t) => {
   const table = new Table()
   const command = openSession({ requestId: 'opens', ttlMs: 30_000, submittedAt: 0 })
   const sent = table.send(command)

@@ -8,7 +8,7 @@ const notOwner = { kind: 'refused', code: 'not_owner', ownedBy: 'ann' }
 const contentOf = ({ state }: Table) => [...toRecords(state)].filter(({ kind }) => kind !== 'nodeEpoch')
 
 for (const other of ['bob', null]) {
-  t.test(`${other ?? 'a caller without identity'} changes nothing of what another identity owns`, async (t) => {
+  t.test(`${other ?? 'a caller without identity'} cannot change records that another identity owns`, async (t) => {
     const table = new Table().as('ann')
     const session = table.open(30_000, 'opening')
     const { token } = table.hold({ requestId: 'holds' })
@@ -33,7 +33,7 @@ for (const other of ['bob', null]) {
   })
 }
 
-t.test('who may operate ends what others own, and the outcome says whose it was', async (t) => {
+t.test('an operator can end records of other identities, and the result names the owner', async (t) => {
   const table = new Table().as('ann')
   const session = table.open()
   const { token } = table.hold()
@@ -44,7 +44,7 @@ t.test('who may operate ends what others own, and the outcome says whose it was'
   t.same(table.close(session), { kind: 'done', ownedBy: 'ann' })
 })
 
-t.test('what was taken without an identity is renewed and released with or without one', async (t) => {
+t.test('a record without an owner can be renewed and released with or without an identity', async (t) => {
   const table = new Table()
   const { token } = table.hold()
   t.equal(table.as('ann').renewGrant(token).kind, 'grantRenewed')
@@ -54,7 +54,7 @@ t.test('what was taken without an identity is renewed and released with or witho
   t.equal(ownerless(table.state), 0)
 })
 
-t.test('one limit counts sessions, locks, waits and resting locks, and refuses only what is new', async (t) => {
+t.test("an identity's quota counts sessions, grants, waiters and cooldowns, and rejects only new records", async (t) => {
   const table = new Table().as('ann', { limit: 4 })
   const session = table.open()
   const { token } = table.hold({ requestId: 'holds' })
@@ -71,7 +71,7 @@ t.test('one limit counts sessions, locks, waits and resting locks, and refuses o
   t.equal(table.acquire({ lock: 'y' }).result.kind, 'granted')
 })
 
-t.test('after a revocation the waits without a call end; grants and the waits of others stay', async (t) => {
+t.test("endWaits cancels the identity's unattended waiters, but not its grants or other identities' waiters", async (t) => {
   const table = new Table().as('ann')
   const session = table.open()
   const { token } = table.hold()
@@ -87,12 +87,12 @@ t.test('after a revocation the waits without a call end; grants and the waits of
   )
 })
 
-t.test('a grant has its owner also if the very command that names its token brings it about', async (t) => {
+t.test('ownership is checked even if the command that names a token causes that grant', async (t) => {
   const table = new Table()
   const actor = (identity: string) => ({ identity, limit: null, mayOperate: false })
   const { lock } = table.hold({ ttlMs: 1_000 })
   table.send({ by: actor('billing'), ...table.acquireCommand({ waitMs: 5_000 }) })
-  // So much is due before the holder that the entry leaves it over.
+  // So many records are due before the holder that the entry does not remove it.
   table.hold({ lock: 'busy' })
   table.entry(
     0,
@@ -104,7 +104,7 @@ t.test('a grant has its owner also if the very command that names its token brin
   t.equal(table.holder(), token)
 })
 
-t.test('closing a session that nobody owns does not end what an identity has taken in it', async (t) => {
+t.test('closing an ownerless session does not end grants that an identity acquired in it', async (t) => {
   const table = new Table()
   const session = table.open()
   table.hold({ lock: 'old', session })
@@ -115,7 +115,7 @@ t.test('closing a session that nobody owns does not end what an identity has tak
 })
 
 for (const way of ['release', 'releaseAll', 'cancel', 'close'] as const) {
-  t.test(`${way} by another identity takes the lock away: its delay follows, and its session is told`, async (t) => {
+  t.test(`${way} by another identity starts the lock delay and notifies the holder's session`, async (t) => {
     for (const identity of ['ann', 'bob']) {
       const table = new Table().as('ann')
       const session = asSessionId(table.open())

@@ -9,7 +9,7 @@ const proclaim = (table: Table, token: number, metadata: string, revision: numbe
   table.send({ kind: 'proclaim', lock, token: asToken(token), metadata, revision }).result
 const shown = ({ state }: Table) => viewLock(state, lock).holders.map(({ metadata }) => metadata)
 
-t.test('a holder changes its own metadata, which a repeat of its acquire does not undo', async (t) => {
+t.test('a holder changes its own metadata, and a retry of its acquire does not undo that', async (t) => {
   const table = new Table()
   const asked = { mode: 'shared', metadata: 'old' } as const
   const { token, requestId } = table.hold(asked)
@@ -20,7 +20,7 @@ t.test('a holder changes its own metadata, which a repeat of its acquire does no
   t.same(shown(table), ['new', 'old'])
 })
 
-t.test('H59 a late copy does not bring back an earlier value, and a repeat is no second change', async (t) => {
+t.test('H59 a delayed proclaim does not restore an earlier value, and a retry is idempotent', async (t) => {
   const table = new Table()
   const { token } = table.hold()
   proclaim(table, token, 'first', 1)
@@ -32,14 +32,14 @@ t.test('H59 a late copy does not bring back an earlier value, and a repeat is no
   t.same([eventsOf(table.state), shown(table)], [[], ['second']])
 })
 
-t.test('after the highest revision there is no next', async (t) => {
+t.test('a proclaim after the highest possible revision is rejected', async (t) => {
   const table = new Table()
   const { token } = table.hold()
   proclaim(table, token, 'last', Number.MAX_SAFE_INTEGER)
   t.match(proclaim(table, token, 'beyond'), { code: 'revision_stale' })
 })
 
-t.test('neither a former holder nor the token of a rest proclaims anything', async (t) => {
+t.test('neither a former holder nor the token of a cooldown can proclaim', async (t) => {
   const table = new Table()
   const { token } = table.hold({ ttlMs: 1000, lockDelayMs: 1000 })
   table.at(1000)

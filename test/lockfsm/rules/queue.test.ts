@@ -54,7 +54,7 @@ t.test('H26 a waiter is served as soon as the one ahead of it leaves, not only a
   table.hold({ ttlMs: 5_000 })
   const ahead = table.acquire({ requestId: 'ahead', waitMs: 5_000 })
   const behind = table.acquire({ requestId: 'behind', waitMs: 50_000 })
-  // The grant ends and the wait ahead times out in one entry. Nobody releases anything afterwards.
+  // The grant expires and the first waiter times out in the same entry. No release follows.
   table.at(5_000)
   t.match(table.answer(ahead), { code: 'wait_timeout', holders: [], queueLength: 1 })
   t.match(table.answer(behind), { kind: 'granted' })

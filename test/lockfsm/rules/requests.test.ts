@@ -4,7 +4,7 @@ import type { Sent } from '../table.ts'
 
 const day = 86_400_000
 
-t.test('a free lock is granted at once, and the answer is complete', async (t) => {
+t.test('a free lock is granted at once, with all result fields', async (t) => {
   const table = new Table()
   t.same(table.acquire({ lock: 'x', requestId: 'one', ttlMs: 10_000 }).result, {
     kind: 'granted',
@@ -21,7 +21,7 @@ t.test('a free lock is granted at once, and the answer is complete', async (t) =
   t.match(table.acquire({ lock: 'y', session }).result, { token: 2, session, sequence: 3, ttlMs: 20_000 })
 })
 
-t.test('a repeated id with another lock or TTL is a mismatch, and the answer names the field', async (t) => {
+t.test('a retry with another lock or TTL is a mismatch, and the rejection names the field', async (t) => {
   const table = new Table()
   table.hold({ lock: 'x', requestId: 'one', ttlMs: 10_000 })
   const mismatch = (field: string) => ({ kind: 'refused', code: 'request_mismatch', requestId: 'one', field })
@@ -52,7 +52,7 @@ t.test('owner and metadata are those of the attempt that created the request', a
   t.match(table.acquire().result, { holders: [{ owner: 'first', metadata: '1' }] })
 })
 
-t.test('a released request is remembered with its token, and a repeat is not granted again', async (t) => {
+t.test('a released request has a tombstone with its token, and a retry is not granted again', async (t) => {
   const table = new Table()
   const session = table.open(day)
   const { token } = table.hold({ session, requestId: 'one' })
@@ -70,7 +70,7 @@ t.test('a released request is remembered with its token, and a repeat is not gra
   t.match(table.acquire({ session, requestId: 'one' }).result, { kind: 'granted' })
 })
 
-t.test('a refusal is not remembered: the same id may try again', async (t) => {
+t.test('a rejection leaves no tombstone, so the same id may try again', async (t) => {
   const table = new Table()
   const { token } = table.hold()
   t.match(table.acquire({ requestId: 'one' }).result, { code: 'lock_held' })
@@ -81,7 +81,7 @@ t.test('a refusal is not remembered: the same id may try again', async (t) => {
   t.match(table.acquire({ requestId: 'one' }).result, { kind: 'granted' })
 })
 
-t.test('DELETE of a wait withdraws it and tells all its attempts; late copies are refused', async (t) => {
+t.test('DELETE of a waiter withdraws it and rejects all its attempts and delayed duplicates', async (t) => {
   const table = new Table()
   const session = table.open(day)
   table.hold({ ttlMs: day })
@@ -108,7 +108,7 @@ t.test('DELETE of a grant releases it and grants the lock to the next', async (t
   t.match(table.release(token), { kind: 'released' })
 })
 
-t.test('H15 after DELETE of a request that never arrived, the request is refused when it does arrive', async (t) => {
+t.test('H15 after DELETE of a request that has not arrived, the request is rejected when it arrives', async (t) => {
   const table = new Table()
   t.same(table.cancel('one'), { kind: 'requestCancelled', state: 'none' })
   t.match(table.acquire({ requestId: 'one' }).result, { code: 'request_cancelled' })
@@ -117,7 +117,7 @@ t.test('H15 after DELETE of a request that never arrived, the request is refused
   t.match(table.acquire({ requestId: 'one' }).result, { code: 'request_cancelled' })
 })
 
-t.test('DELETE of an expired request answers none, and does not change how it ended', async (t) => {
+t.test('DELETE of an expired request returns none, and does not change its end reason', async (t) => {
   const table = new Table()
   table.hold({ requestId: 'one', ttlMs: 1_000 })
   table.at(1_000)
@@ -149,7 +149,7 @@ t.test('within a session, too, the id of a released grant is a mismatch on anoth
   const table = new Table()
   const session = table.open(day)
   table.release(table.hold({ session, requestId: 'one' }).token)
-  // The records of the id and of the token are forgotten at the same time.
+  // The tombstones for the id and for the token expire at the same time.
   for (const time of [0, 59_999]) {
     table.at(time)
     t.match(table.acquire({ session, lock: 'y', requestId: 'one' }).result, { code: 'request_mismatch', field: 'lock' })
@@ -159,7 +159,7 @@ t.test('within a session, too, the id of a released grant is a mismatch on anoth
   t.match(table.acquire({ session, lock: 'y', requestId: 'one' }).result, { kind: 'granted' })
 })
 
-t.test('the lock of an expired grant is known for as long as its token is remembered', async (t) => {
+t.test('the lock of an expired grant is known for as long as its token is retained', async (t) => {
   const table = new Table({ endedTokensMax: 1 })
   for (const requestId of ['one', 'two']) {
     table.hold({ requestId, ttlMs: 1_000 })
@@ -169,7 +169,7 @@ t.test('the lock of an expired grant is known for as long as its token is rememb
   t.match(table.acquire({ lock: 'y', requestId: 'one', ttlMs: 1_000 }).result, { code: 'already_released', token: 1 })
 })
 
-t.test('the lock of a request that was withdrawn, or deleted before it arrived, is not remembered', async (t) => {
+t.test('the tombstone of a request that was withdrawn, or deleted before it arrived, has no lock', async (t) => {
   const table = new Table()
   table.hold({ ttlMs: day })
   table.acquire({ requestId: 'waited', waitMs: day })
@@ -193,7 +193,7 @@ t.test('DELETE that names another lock is a mismatch and ends nothing', async (t
   t.equal(table.holder(), token)
 })
 
-t.test('DELETE with an ended session answers none; with an unknown session it is refused', async (t) => {
+t.test('DELETE with an ended session returns none; with an unknown session it is rejected', async (t) => {
   const table = new Table()
   const session = table.open()
   table.close(session)
@@ -222,7 +222,7 @@ t.test('the requests of a session, the requests without one, and the waiters of 
   t.equal(table.state.nextSequence, 7, 'a refused request takes no number')
 })
 
-t.test('locks that rest are limited, also those that a session has held', async (t) => {
+t.test('cooldowns count toward the sessionless quota, even after a grant with a session', async (t) => {
   const table = new Table({ sessionlessMax: 2 })
   const session = table.open()
   for (const lock of ['a', 'b']) {
@@ -233,7 +233,7 @@ t.test('locks that rest are limited, also those that a session has held', async 
   t.match(table.acquire({ lock: 'c', session }).result, { kind: 'granted' }, 'this one will not rest')
 })
 
-t.test('when too much is remembered, acquires are refused, and commands that end something still work', async (t) => {
+t.test('at the tombstone limit acquires are rejected, but commands that end records still work', async (t) => {
   const table = new Table({ rememberedMax: 2 })
   const session = table.open()
   const held = ['a', 'b', 'c'].map((lock) => table.hold({ lock, session }))

@@ -24,7 +24,7 @@ class RevokingTable extends Table {
     return this.send({ kind: 'breakLock', lock: asLockName(lock), token: null, reason: 'now' }).result
   }
 
-  /** A session of 30 s whose client has declared support. */
+  /** Opens a session with a TTL of 30 s and `supportsRevoke`. */
   openSupporting(): string {
     const { time, nextSequence } = this.state
     this.send(openSession({ requestId: `open-${nextSequence}`, submittedAt: time, supportsRevoke: true }))
@@ -141,7 +141,7 @@ t.test(
   },
 )
 
-t.test('H72 a session that has declared support is renewed without the revoked grant, and is told so', async (t) => {
+t.test('H72 a session that has declared support is renewed without the revoked grant, and the renewal lists it', async (t) => {
   const table = new RevokingTable()
   const session = table.openSupporting()
   const { token } = table.hold({ session, requestId: 'first' })

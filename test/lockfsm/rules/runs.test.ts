@@ -17,13 +17,13 @@ const forget = (table: Table, run: string | null) => table.send({ kind: 'forgetR
 const finish = (table: Table, run: string) => table.release(table.hold({ once: run }).token)
 const runs = (table: Table) => viewJob(table.state, lock).runs
 
-/** In one entry. */
+/** Sends `count` acquires in one entry. */
 function askAll(table: Table, count: number, options: (index: number) => AcquireOptions): void {
   const commands = Array.from({ length: count }, (_, index) => table.numbered(table.acquireCommand(options(index))))
   table.entry(null, commands)
 }
 
-t.test('H51 the others wait until the run is done, and then hear when and by whom', async (t) => {
+t.test('H51 standbys wait until the run is done, and then learn when and by whom', async (t) => {
   const table = new Table()
   const { token, requestId } = table.hold({ once, owner: 'a', askedAt: 1_000_000 })
   const first = table.acquire(waiting)
@@ -40,7 +40,7 @@ t.test('H51 the others wait until the run is done, and then hear when and by who
   t.match(runs(table), [{ state: 'running', startedAt: 2_005_000 }, run])
 })
 
-t.test('H53 a run that fails or is lost goes to the next in line, until it has no attempts left', async (t) => {
+t.test('H53 a run that fails or is lost goes to the next waiter, until it has no attempts left', async (t) => {
   const table = new Table()
   table.hold({ once })
   const [second, third, fourth] = [table.acquire(waiting), table.acquire(waiting), table.acquire(waiting)]
@@ -57,7 +57,7 @@ t.test('H53 a run that fails or is lost goes to the next in line, until it has n
   t.match(table.hold({ once }), { attempt: 1 })
 })
 
-t.test('a grant that nobody learned of, or that was taken back, is no attempt', async (t) => {
+t.test('an unclaimed or canceled grant does not count as an attempt', async (t) => {
   const table = new Table()
   table.cancel(table.hold({ once }).requestId)
   table.withdraw(table.acquire({ once, requestId: 'gone' }), 'gone')
@@ -82,7 +82,7 @@ t.test('H50 "done" counts after the lock was lost, until the next attempt is gra
   t.match(table.answer(third), { code: 'already_done', run: { attempt: 2, endedBy: 'expired' } })
 })
 
-t.test('who has said "failed" cannot say "done" afterwards', async (t) => {
+t.test('a holder that reported "failed" cannot report "done" afterwards', async (t) => {
   const table = new Table()
   const { token } = table.hold({ once })
   fail(table)
@@ -98,7 +98,7 @@ t.test('H52 names of runs have no order, and belong to their job', async (t) => 
   t.equal(table.hold().run, undefined, 'without `once` it is a lock like any other')
 })
 
-t.test('a repeat of the acquire that did the run learns that it was this one', async (t) => {
+t.test('a retry of the acquire that completed the run gets its own request id in the rejection', async (t) => {
   const table = new Table()
   const { token, requestId } = table.hold({ once })
   t.match(table.acquire({ once, requestId, askedAt: 9 }).result, { token, attempt: 1 })
@@ -110,7 +110,7 @@ t.test('a repeat of the acquire that did the run learns that it was this one', a
   t.match(table.acquire({ once, requestId }).result, { code: 'already_done', run: { requestId } })
 })
 
-t.test('a holder that lets others in is still at its run', async (t) => {
+t.test('a holder that downgrades is still executing its run', async (t) => {
   const table = new Table()
   const { token } = table.hold({ once, minHoldMs: 1_000 })
   table.downgrade(token)
@@ -135,7 +135,7 @@ t.test('H54 the last runs of a job are kept for ever, and make no entry due', as
   t.same(listJobs(table.state, { prefix: '', after: null, limit: 1 }), { jobs: [], next: null })
 })
 
-t.test('a job too many is refused; no other is forgotten for it', async (t) => {
+t.test('a job beyond the limit is rejected, and no other job is evicted for it', async (t) => {
   const table = new Table()
   finish(table, once)
   askAll(table, jobsMax - 1, (index) => ({ lock: `job-${index}`, once }))
@@ -145,7 +145,7 @@ t.test('a job too many is refused; no other is forgotten for it', async (t) => {
   t.match(table.hold({ lock: 'y', once }), { attempt: 1 })
 })
 
-t.test('an entry answers only so many who waited for a run; none of the others gets it', async (t) => {
+t.test('an entry rejects a bounded number of waiters for a settled run, and none of the others is granted', async (t) => {
   const table = new Table()
   const { token } = table.hold({ once })
   askAll(table, 2_500, () => waiting)
@@ -158,7 +158,7 @@ t.test('an entry answers only so many who waited for a run; none of the others g
   t.match(table.answer(other), { kind: 'granted' })
 })
 
-t.test('a repeat that finds the last attempt past its deadline ends it, and is told so', async (t) => {
+t.test('a retry that finds the last attempt expired ends it, and learns that no attempts are left', async (t) => {
   const table = new Table()
   askAll(table, 10_000, (index) => ({ lock: `due-first-${index}`, ttlMs: 1_000 }))
   table.hold({ once, maxAttempts: 1, ttlMs: 1_000 })

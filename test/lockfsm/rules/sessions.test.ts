@@ -16,7 +16,7 @@ t.test("a session's id is made from its sequence number", async (t) => {
   t.equal(table.open(), 's-3', 'requests and sessions share one counter')
 })
 
-t.test('a repeated opening returns the same session, with the time that it has left', async (t) => {
+t.test('a retried opening returns the same session, with its remaining time', async (t) => {
   const table = new Table()
   const session = table.open(10_000, 'one')
   table.at(4_000)
@@ -30,7 +30,7 @@ t.test('a repeated opening returns the same session, with the time that it has l
   t.equal(table.state.sessions.size, 1)
 })
 
-t.test('a repeated opening id with another TTL is a mismatch, even if renewals have changed the TTL', async (t) => {
+t.test('a retried opening with another TTL is a mismatch, even if renewals have changed the TTL', async (t) => {
   const table = new Table()
   const session = table.open(10_000, 'one')
   const again = (ttlMs: number) => table.send(openSession({ requestId: 'one', ttlMs, submittedAt: 0 })).result
@@ -47,7 +47,7 @@ t.test('openings and acquires have separate id spaces', async (t) => {
 })
 
 t.test(
-  'a repeated opening whose session has ended is refused while that is remembered, then opens a new one',
+  'a retried opening of an ended session is rejected until its tombstone expires, then opens a new one',
   async (t) => {
     const table = new Table()
     table.at(5_000)
@@ -81,7 +81,7 @@ t.test('a session whose opening no client waits for ends as unclaimed after 2 s'
   })
 })
 
-t.test('a repeat within the 2 s keeps the request', async (t) => {
+t.test('a retry within the 2 s keeps the request', async (t) => {
   const table = new Table()
   const first = table.send(openSession({ requestId: 'one', submittedAt: 0 }))
   table.withdraw(first, 'one', { of: 'openSession' })
@@ -108,7 +108,7 @@ t.test('a session that was used by its id is never ended as unclaimed', async (t
   }
 })
 
-t.test('S4 every repeat of an opening is answered with the session, and the last cannot lose it', async (t) => {
+t.test('S4 any number of retried openings get the session, and withdrawing the earlier attempts does not end it', async (t) => {
   const table = new Table()
   const calls = Array.from({ length: 12 }, () => table.send(openSession({ requestId: 'one', submittedAt: 0 })))
   for (const { result } of calls) t.match(result, { kind: 'sessionOpened', session: 's-1' })
@@ -117,7 +117,7 @@ t.test('S4 every repeat of an opening is answered with the session, and the last
   t.equal(table.state.sessions.size, 1)
 })
 
-t.test('renewals are answered one by one, in the order of the command', async (t) => {
+t.test('each renewal in a batch gets its own result, in order', async (t) => {
   const table = new Table()
   const a = table.open(10_000)
   const b = table.open(20_000)
@@ -178,7 +178,7 @@ t.test("a session's grants end in the order of their tokens, not of their reques
 })
 
 t.test(
-  'B98 an ended session and one that never existed are told apart without memory; neither changes anything',
+  'B98 an ended session and an unknown one are distinguished without tombstones; neither changes anything',
   async (t) => {
     const table = new Table()
     const session = table.open(1_000)

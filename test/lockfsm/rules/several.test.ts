@@ -22,7 +22,7 @@ function releaseAll(table: Table, first: Granted, session: string | null = null)
   return table.send({ kind: 'releaseAll', grants, session: session === null ? null : sessionNamed(session) }).result
 }
 
-t.test('several locks are granted all or none, each with a token of its own', async (t) => {
+t.test('a multi-lock is granted atomically, with one token per lock', async (t) => {
   const table = new Table()
   const { token } = table.hold({ lock: 'b' })
   t.match(table.acquire(pair).result, { code: 'lock_held', lock: 'b', holders: [{ token }] })
@@ -37,7 +37,7 @@ t.test('several locks are granted all or none, each with a token of its own', as
   t.same(holders(table), [null, 3], 'they can be released one by one')
 })
 
-t.test('H55 a wait for several locks reserves none: the holder of one gets the other', async (t) => {
+t.test('H55 a multi-lock waiter reserves nothing: the holder of one lock can get the other', async (t) => {
   const table = new Table()
   const b = table.hold({ lock: 'b' })
   const both = table.acquire({ ...pair, ...waiting })
@@ -50,7 +50,7 @@ t.test('H55 a wait for several locks reserves none: the holder of one gets the o
   t.match(table.answer(both), { kind: 'granted', token: 3, others: [{ token: 4 }] })
 })
 
-t.test('L2 it goes before those who came later if it can, and never before those who came earlier', async (t) => {
+t.test('L2 a multi-lock waiter precedes later waiters if it can, and never overtakes earlier ones', async (t) => {
   const table = new Table()
   const first = table.hold({ ...pair, requestId: 'first' })
   const waits = [{ lock: 'b' }, pair, { lock: 'b' }].map((asked) => table.acquire({ ...asked, ...waiting }))
@@ -61,7 +61,7 @@ t.test('L2 it goes before those who came later if it can, and never before those
   t.same(answers(), ['granted', 'granted', 'queued'])
 })
 
-t.test('locks that are released together are all free before anybody is served', async (t) => {
+t.test('locks that are released together are all free before any queue is served', async (t) => {
   const table = new Table()
   const first = table.hold({ ...pair, requestId: 'first' })
   const [both] = [pair, { lock: 'a' }, { lock: 'b' }].map((asked) => table.acquire({ ...asked, ...waiting }))
@@ -75,7 +75,7 @@ t.test('locks that are released together are all free before anybody is served',
   t.match(releaseAll(table, first), { released: [{ repeated: true }, { repeated: true }] })
 })
 
-t.test('readers and a rest keep it waiting; its own rules of holding are those of each lock', async (t) => {
+t.test('a multi-lock waits for readers and cooldowns, and its hold options apply to each lock', async (t) => {
   const table = new Table()
   const reader = table.hold({ lock: 'b', mode: 'shared', minHoldMs: 1_000 })
   const both = table.acquire({ ...pair, ...waiting, maxHoldMs: 2_000, lockDelayMs: 500 })
@@ -89,7 +89,7 @@ t.test('readers and a rest keep it waiting; its own rules of holding are those o
   t.same(holders(table), [null, null])
 })
 
-t.test('however the wait ends, nothing is left of it', async (t) => {
+t.test('a multi-lock waiter leaves no records, however its wait ends', async (t) => {
   const ends = {
     wait_timeout: (table: Table) => table.at(1_000),
     request_cancelled: (table: Table, session: string) => table.cancel('pair', { lock: 'a', session }),
@@ -106,7 +106,7 @@ t.test('however the wait ends, nothing is left of it', async (t) => {
   }
 })
 
-t.test('H6 it is not granted after its deadline, although an entry ends only so many waits', async (t) => {
+t.test('H6 an expired multi-lock waiter is not granted, even if the entry has not removed it yet', async (t) => {
   const table = new Table()
   table.hold({ lock: 'b', ttlMs: 1_000 })
   table.hold({ ttlMs: day })
@@ -120,7 +120,7 @@ t.test('H6 it is not granted after its deadline, although an entry ends only so 
   t.match(table.answer(both), { code: 'wait_timeout' })
 })
 
-t.test('H56 a repeat is not answered with some of its locks, and a DELETE gives back what is left', async (t) => {
+t.test('H56 a retry never gets a partial grant, and a DELETE releases the remaining locks', async (t) => {
   for (const [token, lock] of [
     [1, 'a'],
     [2, 'b'],
@@ -139,7 +139,7 @@ t.test('H56 a repeat is not answered with some of its locks, and a DELETE gives 
   }
 })
 
-t.test('H10 H13 locks of which nobody learned are all given back, and a repeat keeps them all', async (t) => {
+t.test('H10 H13 all locks of an unclaimed multi-lock are reclaimed, and a retry keeps them all', async (t) => {
   const table = new Table()
   table.withdraw(table.acquire(pair), 'pair')
   const repeat = table.acquire(pair)
@@ -150,7 +150,7 @@ t.test('H10 H13 locks of which nobody learned are all given back, and a repeat k
   t.same(holders(table), [null, null])
 })
 
-t.test('H56 a withdrawal gives back the other locks also when the first has ended', async (t) => {
+t.test('H56 a withdrawal releases the other locks even if the first has ended', async (t) => {
   const table = new Table()
   const attempt = table.acquire(pair)
   table.release(1, { lock: 'a' })
@@ -159,14 +159,14 @@ t.test('H56 a withdrawal gives back the other locks also when the first has ende
   t.same(holders(table), [null, null])
 })
 
-t.test('each of its locks counts for the quotas', async (t) => {
+t.test('each lock of a multi-lock counts toward the quotas', async (t) => {
   const table = new Table({ perSessionMax: 2, sessionlessMax: 2 })
   const three = { ...pair, others: ['b', 'c'] }
   t.match(table.acquire(three).result, { code: 'quota_exceeded', limit: 'sessionless' })
   t.match(table.acquire({ ...three, session: table.open() }).result, { code: 'quota_exceeded', limit: 'perSession' })
 })
 
-t.test('only so many wait for several locks, at one lock and in all', async (t) => {
+t.test('multi-lock waiters are limited per lock and in total', async (t) => {
   for (const [limit, others, fitting] of [
     ['severalPerLock', 1, 1_000],
     ['severalAwaited', 63, 781],
@@ -193,7 +193,7 @@ t.test('the records of the largest request with the longest id can be stored', a
   )
 })
 
-t.test('all its locks are of one owner, and count for its limit from the beginning of the wait', async (t) => {
+t.test('all locks of a multi-lock have one owner, and count toward its quota while the request waits', async (t) => {
   const table = new Table()
   const as = (identity: string, command: Command, mayOperate = false) =>
     table.send({ by: { identity, mayOperate, limit: 2 }, ...command }).result

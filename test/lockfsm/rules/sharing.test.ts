@@ -11,7 +11,7 @@ const times = <Item>(length: number, make: (place: number) => Item): readonly It
   Array.from({ length }, (_, place) => make(place))
 const fenceOf = ({ fence }: Granted): number => fence ?? NaN
 
-t.test('any number share a lock, and nobody holds it alone meanwhile', async (t) => {
+t.test('any number of readers share a lock, and exclude writers', async (t) => {
   const table = new Table()
   const [first, second] = [table.hold(shared), table.hold(shared)]
   t.match(table.acquire().result, { code: 'lock_held', holders: [{ mode: 'shared' }, { mode: 'shared' }] })
@@ -23,7 +23,7 @@ t.test('any number share a lock, and nobody holds it alone meanwhile', async (t)
   t.match(table.acquire(shared).result, { code: 'lock_held' })
 })
 
-t.test('a waiting writer is not overtaken, and the readers behind it come together', async (t) => {
+t.test('a waiting writer is not overtaken, and the readers behind it are granted together', async (t) => {
   const table = new Table()
   const reader = table.hold(shared)
   const writer = table.acquire({ waitMs: day })
@@ -54,7 +54,7 @@ t.test('H42 when a waiting writer leaves, the readers behind it join the one tha
   }
 })
 
-t.test('H43 an entry grants a shared lock to a thousand who wait, and the next entry is due at once', async (t) => {
+t.test('H43 an entry grants a shared lock to a thousand waiters, and the next entry is due at once', async (t) => {
   const table = new Table()
   const { token } = table.hold({ ttlMs: day })
   const session = table.open(day)
@@ -90,7 +90,7 @@ t.test('permits are held up to their limit, first come first served', async (t) 
   t.match(table.answer(single), { kind: 'granted' })
 })
 
-t.test('all who want permits agree on their limit, also those who only wait', async (t) => {
+t.test('all holders and waiters of a semaphore must use the same limit', async (t) => {
   const table = new Table()
   const { token } = table.hold({ ttlMs: day })
   table.acquire({ limit: 3, requestId: 'first', waitMs: day })
@@ -104,7 +104,7 @@ t.test('all who want permits agree on their limit, also those who only wait', as
   t.match(table.acquire({ limit: 4 }).result, { kind: 'granted', limit: 4 }, 'the next ones may agree on another')
 })
 
-t.test('H44 all who share a lock have one fence, and the next holder a higher token', async (t) => {
+t.test('H44 concurrent readers have one fence, and the next holder has a higher token', async (t) => {
   const table = new Table()
   const [first, second] = [table.hold(shared), table.hold(shared)]
   t.equal(fenceOf(first), first.token)
@@ -118,7 +118,7 @@ t.test('H44 all who share a lock have one fence, and the next holder a higher to
   t.ok(fenceOf(table.hold(shared)) > third.token)
 })
 
-t.test('H44 no token is the number after a fence, to which readers raise a guard', async (t) => {
+t.test('H44 the number after a fence, to which readers raise a guard, is never a token', async (t) => {
   const table = new Table()
   const reader = table.hold(shared)
   t.ok(table.hold({ lock: 'y' }).token > fenceOf(reader) + 1)
@@ -127,7 +127,7 @@ t.test('H44 no token is the number after a fence, to which readers raise a guard
   t.ok(downgraded.kind === 'downgraded' && table.hold({ lock: 'w' }).token > downgraded.fence + 1)
 })
 
-t.test('H45 an exclusive holder lets others in, with a new fence and its old token', async (t) => {
+t.test('H45 a downgraded holder keeps its token and gets a new fence', async (t) => {
   const table = new Table()
   const writer = table.hold({ requestId: 'writer', minHoldMs: 10, ttlMs: day })
   const readers = [1, 2].map(() => table.acquire({ ...shared, waitMs: day }))
@@ -145,7 +145,7 @@ t.test('H45 an exclusive holder lets others in, with a new fence and its old tok
   t.match(table.release(writer.token), { kind: 'released' })
 })
 
-t.test('only an exclusive holder can let others in', async (t) => {
+t.test('only an exclusive holder can downgrade', async (t) => {
   const table = new Table()
   const { token } = table.hold({ limit: 2 })
   t.match(table.downgrade(token), { code: 'not_exclusive' })
@@ -154,7 +154,7 @@ t.test('only an exclusive holder can let others in', async (t) => {
   t.match(table.downgrade(token), { code: 'token_stale', endedBy: 'released' })
 })
 
-t.test('H48 a reader that asks again behind a waiting writer waits for itself', async (t) => {
+t.test('H48 a reader that acquires again behind a waiting writer blocks on its own grant', async (t) => {
   const table = new Table()
   const session = table.open(day)
   table.hold({ mode: 'shared', session })
@@ -166,7 +166,7 @@ t.test('H48 a reader that asks again behind a waiting writer waits for itself', 
   t.match(table.answer(again), { kind: 'granted' }, 'until the writer gives up')
 })
 
-t.test('a minimum hold keeps the place of its holder, and no other', async (t) => {
+t.test("a minimum hold time reserves only its own holder's share of the lock", async (t) => {
   const table = new Table()
   const { token } = table.hold({ limit: 2, minHoldMs: 10_000 })
   table.release(token)
@@ -184,7 +184,7 @@ t.test('a minimum hold keeps the place of its holder, and no other', async (t) =
   t.match(table.acquire({ lock: 'y' }).result, { code: 'lock_held' })
 })
 
-t.test('a repeat on other terms is refused', async (t) => {
+t.test('a retry with different options is rejected', async (t) => {
   const table = new Table()
   const asked: AcquireOptions = { requestId: 'one', limit: 3, permits: 2 }
   table.hold(asked)
@@ -194,7 +194,7 @@ t.test('a repeat on other terms is refused', async (t) => {
   t.match(table.acquire(asked).result, { kind: 'granted' })
 })
 
-t.test('who is past its deadline while others are ended first has lost its share all the same', async (t) => {
+t.test('an expired shared holder has lost its share even if the entry has not removed it yet', async (t) => {
   const table = new Table()
   const session = table.open(1_000)
   const locks = times(10_000, (place) => table.numbered(table.acquireCommand({ lock: `l${place}`, session })))

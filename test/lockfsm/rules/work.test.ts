@@ -1,4 +1,4 @@
-// Each kind of work that can exceed an entry, with a budget of ten records per phase.
+// Tests each kind of work that can exceed an entry's budget, with a budget of ten records per phase.
 import t from 'tap'
 import type { Test } from 'tap'
 import { asToken } from '../../../src/base/ids.ts'
@@ -211,7 +211,7 @@ t.test('H12 the attempts of a lost node leave in bounded entries, and none is gr
   t.equal(table.answer(later).kind, 'queued')
 })
 
-t.test('an identity loses its waits in bounded entries, except those that it makes afterwards', async (t) => {
+t.test("an identity's waiters are canceled in bounded entries, except those created afterwards", async (t) => {
   const table = bounded().as('ann')
   const session = table.open()
   table.hold()
@@ -242,7 +242,7 @@ t.test('a break ends all holders at once, and removes them in bounded entries', 
   t.match(table.renew(session), { renewals: [{ lost: 100 }] })
 })
 
-t.test('commands whose cost they do not name are deferred once the budget is used up', async (t) => {
+t.test('commands with a variable cost are deferred once the budget is used up', async (t) => {
   const table = bounded()
   const others = times(budget, (place) => `o${place}`)
   const session = sessionNamed(table.open())
@@ -286,7 +286,7 @@ t.test('H39 the budgets of cluster version 5 are 500 records per phase and 8,000
   t.equal(table.state.endedTokens.byToken.size, 1000)
 })
 
-t.test('the slices of a large session list what it had at the first', async (t) => {
+t.test('the slices of a large session list its requests as of the first slice', async (t) => {
   const table = bounded(null)
   const session = table.open()
   acquireAll(table, 10_001, (place) => ({ lock: `l${place}`, session }))
@@ -305,7 +305,7 @@ t.test('the slices of a large session list what it had at the first', async (t) 
   ])
 })
 
-t.test('a list skips only so many ended locks, and its next page goes on from there', async (t) => {
+t.test('a listing skips a bounded number of ended locks, and its next page continues from there', async (t) => {
   const table = bounded()
   const session = table.open()
   acquireAll(table, 5100, (place) => ({ lock: `l${place}`, session }))

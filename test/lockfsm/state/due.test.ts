@@ -37,7 +37,7 @@ t.test('a session ends at its deadline or when it is closed, whichever is earlie
   t.equal(sessionDue(session), 10_000)
 })
 
-t.test('a wait is due when it or one of its calls ends, but is over only at its own end', async (t) => {
+t.test('a waiter is due when it or one of its polls times out, but has ended only at its own deadline', async (t) => {
   const table = new Table()
   const session = table.open(day)
   table.hold({ ttlMs: day })
@@ -53,7 +53,7 @@ t.test('a wait is due when it or one of its calls ends, but is over only at its 
 })
 
 t.test(
-  "a session's grant has its own deadline only while no client waits for it, and ends with the session",
+  "a session's grant has its own deadline only while it is unattended, and ends with the session",
   async (t) => {
     const table = new Table()
     const session = table.open(40_000)

@@ -141,7 +141,7 @@ t.test('B105 whether a renewal or the end comes first is decided by the log, als
   }
 })
 
-t.test('without counters loading fails, because a token could be given twice', async (t) => {
+t.test('loading fails without the counters, because a token could be issued twice', async (t) => {
   const records = [...toRecords(full().state)].filter(({ kind }) => kind !== 'counters')
   t.throws(() => fromRecords(records, defaultLimits), /counters/)
 })
