@@ -4,8 +4,7 @@ import { isUnserved } from './rules/backlog.ts'
 import { isBounded } from './rules/work.ts'
 import { isRequestOver } from './state/due.ts'
 import { findRun, isSettled, jobsMax, runsKept } from './state/jobs.ts'
-import type { Job } from './state/jobs.ts'
-import type { LockState, Request } from './state/state.ts'
+import type { Job, LockState, Request } from './state/state.ts'
 
 /** `requests` must contain every holder and waiter in the table. */
 export function checkJobs(state: LockState, requests: readonly Request[]): void {
@@ -29,7 +28,7 @@ export function checkJobs(state: LockState, requests: readonly Request[]): void 
     const run = findRun(state, lock.name, terms.once.run)
     if (run === null) continue
     const isLeaving = isRequestOver(request, state.time) || (isBounded(state) && isUnserved(state, lock))
-    if (isSettled(run)) assert(token === null && isLeaving, 'nobody gets a settled run')
+    if (isSettled(run)) assert(token === null && isLeaving, 'a settled run is not granted')
     else assert(token === null || terms.once.attempt === run.attempt + 1, 'attempts are counted one by one')
   }
   assert(unseen === 0, 'the requests of a job live')
@@ -41,7 +40,7 @@ function checkJob({ changes, nextSequence }: LockState, { name, runs, requestCou
   assert(new Set(runs.map((run) => run.name)).size === runs.length, 'a run has one record')
   runs.forEach((run, place) => {
     assert(run.lock === name, 'a run is found by its job')
-    assert(run.sequence < (runs[place + 1]?.sequence ?? nextSequence), 'runs stand in the order of their ends')
+    assert(run.sequence < (runs[place + 1]?.sequence ?? nextSequence), 'runs are sorted by sequence number')
     assert(changes.runs.has(run) === run.sequence >= changes.bornFrom, 'a run is noted until the next delta')
   })
 }

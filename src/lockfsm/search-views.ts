@@ -1,5 +1,3 @@
-// Filters for lock listings. An index per filter would slow down every acquire, so a filtered page scans a bounded
-// range of names instead. A page can therefore be short or empty without being the last.
 import type { LockName } from '../base/ids.ts'
 import type { LockKind } from '../base/enums.ts'
 import { sortedFrom } from './collections/sorted.ts'
@@ -11,6 +9,10 @@ import { isBeforePage, summaryOf } from './views.ts'
 import type { LockSummary } from './views.ts'
 import { holdersScannedPerRead } from './waiting-views.ts'
 
+/**
+ * Filters for lock listings. An index per filter would slow down every acquire, so a filtered page scans a bounded
+ * range of names instead. A page can therefore be short or empty without being the last.
+ */
 const isOfKind: Readonly<Record<LockKind, (state: LockState, lock: Lock) => boolean>> = {
   contended: (state, lock) => lock.queue.length > 0 || severalWaitsFor(state, lock).length > 0,
   elections: ({ time }, { holder }) =>

@@ -9,21 +9,21 @@ export function checkSeveralWaits(state: LockState, requests: readonly Request[]
   let awaited = 0
   for (const wait of requests) {
     if (wait.token !== null || wait.terms.others === null) continue
-    assert(partsOf(state, wait.session, wait.id).length === 1, 'who waits for several locks holds none of them')
+    assert(partsOf(state, wait.session, wait.id).length === 1, 'a multi-lock waiter holds none of its locks')
     for (const lock of awaitedBy(state, wait)) {
       const isListed = severalWaitsFor(state, lock).some(({ request }) => request === wait)
-      assert(isListed, 'who waits for several locks is listed under each')
+      assert(isListed, 'a multi-lock waiter is listed under each of its locks')
       awaited += 1
     }
   }
-  assert(count === awaited && listed.length === awaited, 'whoever is listed waits')
+  assert(count === awaited && listed.length === awaited, 'every listed multi-lock request is waiting')
   for (const { request, locks, busy } of new Set(listed))
     assert(busy === locks.filter((lock) => !isFreeFor(lock, request.sequence)).length, 'busy locks are counted')
   assert(ready === new Set(listed.filter(({ busy }) => busy === 0)).size, 'waits without a busy lock are counted')
   for (const [lock, { waits }] of byLock) {
     const isInOrder = waits.every(({ request }, place) => (waits[place - 1]?.request.sequence ?? 0) < request.sequence)
-    assert(waits.length > 0 && isInOrder, 'waits for several locks stand in the order of their sequence numbers')
+    assert(waits.length > 0 && isInOrder, 'multi-lock waiters are sorted by sequence number')
     const isServed = isBounded(state) || nextForSeveral(state, lock) === null
-    assert(isServed, 'nobody waits for several locks that are all free, except in the backlog')
+    assert(isServed, 'a multi-lock waiter has a busy lock, unless it is in the backlog')
   }
 }

@@ -32,47 +32,41 @@ t.test('H10 a late withdrawal does not release the lock that a retry has obtaine
   }
 })
 
-t.test(
-  'H11 a delayed duplicate is a separate attempt, so withdrawing it does not end a delivered grant',
-  async (t) => {
-    for (const kind of ['with a session', 'without'] as const) {
-      const table = new Table()
-      const session = kind === 'without' ? {} : { session: table.open(day) }
-      const answered = table.acquire({ ...session, ttlMs: day, requestId: 'one', node: 'C' })
-      const straggler = table.acquire({ ...session, ttlMs: day, requestId: 'one', node: 'B' })
-      t.match(straggler.result, { kind: 'granted' })
-      table.withdraw(straggler, 'one', session)
-      table.at(1_000_000)
-      t.match(answered.result, { kind: 'granted', token: table.holder() }, kind)
-    }
-  },
-)
-
-t.test(
-  'H12 an attempt that is lost with its node leaves its request, and never receives a later grant',
-  async (t) => {
+t.test('H11 a delayed duplicate is a separate attempt, so withdrawing it does not end a delivered grant', async (t) => {
+  for (const kind of ['with a session', 'without'] as const) {
     const table = new Table()
-    const session = table.open(day, 'opened', 'A')
-    const { token } = table.hold({ ttlMs: day, node: 'A' })
-    const cut = table.acquire({ session, requestId: 'one', waitMs: day, pollMs: 200_000, node: 'B' })
-    const cutToo = table.acquire({ requestId: 'two', waitMs: 200_000, node: 'B' })
-    table.at(11_000)
-    table.nodeLost('B', 1, { by: 'A' })
-    table.release(token)
-    t.same(
-      table.answers(cut).map(({ kind }) => kind),
-      ['queued', 'stillWaiting'],
-    )
-    t.same(
-      table.answers(cutToo).map(({ kind }) => kind),
-      ['queued', 'detached'],
-    )
-    t.equal(table.holder(), token + 1, 'the session keeps the place, and the grant waits 30 s for a repeat')
-    t.match(table.acquire({ session, requestId: 'one', node: 'B' }).result, { kind: 'granted', token: token + 1 })
+    const session = kind === 'without' ? {} : { session: table.open(day) }
+    const answered = table.acquire({ ...session, ttlMs: day, requestId: 'one', node: 'C' })
+    const straggler = table.acquire({ ...session, ttlMs: day, requestId: 'one', node: 'B' })
+    t.match(straggler.result, { kind: 'granted' })
+    table.withdraw(straggler, 'one', session)
     table.at(1_000_000)
-    t.equal(table.holder(), token + 1)
-  },
-)
+    t.match(answered.result, { kind: 'granted', token: table.holder() }, kind)
+  }
+})
+
+t.test('H12 an attempt that is lost with its node leaves its request, and never receives a later grant', async (t) => {
+  const table = new Table()
+  const session = table.open(day, 'opened', 'A')
+  const { token } = table.hold({ ttlMs: day, node: 'A' })
+  const cut = table.acquire({ session, requestId: 'one', waitMs: day, pollMs: 200_000, node: 'B' })
+  const cutToo = table.acquire({ requestId: 'two', waitMs: 200_000, node: 'B' })
+  table.at(11_000)
+  table.nodeLost('B', 1, { by: 'A' })
+  table.release(token)
+  t.same(
+    table.answers(cut).map(({ kind }) => kind),
+    ['queued', 'stillWaiting'],
+  )
+  t.same(
+    table.answers(cutToo).map(({ kind }) => kind),
+    ['queued', 'detached'],
+  )
+  t.equal(table.holder(), token + 1, 'the session keeps the place, and the grant waits 30 s for a repeat')
+  t.match(table.acquire({ session, requestId: 'one', node: 'B' }).result, { kind: 'granted', token: token + 1 })
+  table.at(1_000_000)
+  t.equal(table.holder(), token + 1)
+})
 
 t.test(
   'H13 an attempt whose client got a different response is withdrawn, so no client holds a grant unknowingly',
@@ -95,23 +89,20 @@ t.test(
   },
 )
 
-t.test(
-  'H14 a grant whose client gives up just as it is granted is released in each of three ways',
-  async (t) => {
-    const table = new Table()
-    const session = table.open(day)
-    const withdrawn = table.acquire({ session, lock: 'a', requestId: 'withdrawn' })
-    table.withdraw(withdrawn, 'withdrawn', { session })
-    table.acquire({ session, lock: 'b', requestId: 'deleted' })
-    t.match(table.cancel('deleted', { lock: 'b', session }), { state: 'released' })
-    const polled = table.hold({ lock: 'c', ttlMs: day })
-    table.acquire({ session, lock: 'c', requestId: 'polled', waitMs: day, pollMs: 1_000 })
-    table.at(1_000)
-    table.release(polled.token, { lock: 'c' })
-    table.at(31_000)
-    t.same([table.holder('a'), table.holder('b'), table.holder('c')], [null, null, null])
-  },
-)
+t.test('H14 a grant whose client gives up just as it is granted is released in each of three ways', async (t) => {
+  const table = new Table()
+  const session = table.open(day)
+  const withdrawn = table.acquire({ session, lock: 'a', requestId: 'withdrawn' })
+  table.withdraw(withdrawn, 'withdrawn', { session })
+  table.acquire({ session, lock: 'b', requestId: 'deleted' })
+  t.match(table.cancel('deleted', { lock: 'b', session }), { state: 'released' })
+  const polled = table.hold({ lock: 'c', ttlMs: day })
+  table.acquire({ session, lock: 'c', requestId: 'polled', waitMs: day, pollMs: 1_000 })
+  table.at(1_000)
+  table.release(polled.token, { lock: 'c' })
+  table.at(31_000)
+  t.same([table.holder('a'), table.holder('b'), table.holder('c')], [null, null, null])
+})
 
 t.test('H15 a duplicate that was delayed for minutes is rejected, although its tombstone has expired', async (t) => {
   const table = new Table()

@@ -54,7 +54,7 @@ export interface ModelRequest {
   fence: number | null
   /** The number of its attempt at a job run, once it is granted. */
   attempt?: number
-  /** The metadata and revision that the holder last proclaimed. */
+  /** The revision and metadata that the holder last proclaimed. */
   proclaimed?: { readonly revision: number; readonly metadata: string | null }
   /** How long a sessionless waiter stays queued after its last attempt. */
   keptMs: number

@@ -52,9 +52,9 @@ export class RunModel {
     return { kind: 'runsForgotten', forgotten: new Set(gone.map(({ grant }) => nameOf(grant))).size }
   }
 
-  private last(asked: Pick<ModelRequest, 'lock' | 'terms'>): Made | undefined {
+  private last(asked: { lock: string; terms: Terms }): Made | undefined {
     return this.made.findLast(({ grant }) => grant.lock === asked.lock && nameOf(grant) === nameOf(asked))
   }
 }
 
-const nameOf = ({ terms }: Pick<ModelRequest, 'terms'>) => terms.once?.run
+const nameOf = ({ terms }: { terms: Terms }) => terms.once?.run

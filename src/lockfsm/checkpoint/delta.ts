@@ -2,15 +2,14 @@
 // after an entry and read in slices while `apply` continues, yet it shows every record as of that entry. Only one delta
 // is open at a time; later changes belong to the next.
 import { assert } from '../../base/assert.ts'
-import type { Changes, Reading, RecordChange } from '../state/changes.ts'
+import type { Changes, LockState, Reading } from '../state/state.ts'
+import type { EndedTokenRecord, RecordChange } from '../state/record-types.ts'
 import { takeEndedTokensDelta } from '../memory/ended-tokens.ts'
 import type { EndedTokensDelta } from '../memory/ended-tokens.ts'
 import { firstReleases } from '../memory/releases.ts'
 import type { ReleaseBlock } from '../memory/releases.ts'
 import { countersRecord, livingRecord, nodeEpochRecord } from '../state/records.ts'
-import type { EndedTokenRecord } from '../state/records.ts'
 import { bucketNumbers, memoryOf, oldestBucketAt } from '../memory/remembered.ts'
-import type { LockState } from '../state/state.ts'
 
 export interface Delta {
   /** Tombstone buckets with lower numbers have been dropped, so their stored records are obsolete. */

@@ -122,6 +122,6 @@ function chunkAt<Item>(chunks: readonly Item[][], index: number): Item[] {
 
 function itemAt<Item>(chunk: readonly Item[], place: number): Item {
   const item = chunk[place]
-  assert(item !== undefined, 'the place lies inside the chunk')
+  assert(item !== undefined, 'the index lies inside the chunk')
   return item
 }

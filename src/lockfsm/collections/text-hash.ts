@@ -1,4 +1,3 @@
-
 /** 32-bit FNV-1a over UTF-16 code units, with the low bits mixed. It only spreads keys: no outcome depends on it. */
 export function hashText(text: string): number {
   let hash = 0x811c9dc5

@@ -15,7 +15,7 @@ export const costs = {
   /** Each entry in the list of grants that were taken from a session. */
   takenGrant: 80,
   /** The tombstone of a request or session, regardless of the length of its id. */
-  remembered: 280,
+  tombstone: 280,
   endedToken: 200,
   job: 480,
   run: 280,

@@ -1,17 +1,19 @@
-// Replaces a holder's metadata, for example to publish an elected leader's address. A command that was delayed for
-// minutes must not undo a later one (H59), so each change has a revision and only a higher one takes effect.
 import { textBytes } from '../memory/costs.ts'
 import { changeRequest } from '../state/changes.ts'
 import type { Proclaim } from '../state/command.ts'
 import { bytesOf } from '../state/footprint.ts'
 import type { Result } from '../state/outcome.ts'
 import { refused } from './answers.ts'
-import type { Step } from './answers.ts'
+import type { Step } from './work.ts'
 import { memoryQuota } from './capacity.ts'
 import { announceHolder } from './events.ts'
 import { heldBy, stale } from './grants.ts'
 import { isRest } from './sharing.ts'
 
+/**
+ * Replaces a holder's metadata, for example to publish an elected leader's address. A command that was delayed for
+ * minutes must not undo a later one (H59), so each change has a revision and only a higher one takes effect.
+ */
 export function proclaim(step: Step, command: Proclaim): Result {
   const { state } = step
   const { lock, token, metadata } = command

@@ -1,6 +1,3 @@
-// A session ends in one entry, whether it is closed or expires: from then on it and all its requests count as past
-// their deadline. The cleanup then removes the waiters, the grants and finally the session, over as many entries as it
-// needs.
 import { unschedule } from '../collections/deadlines.ts'
 import { removeSorted } from '../collections/sorted.ts'
 import { forgetSession } from '../memory/remembered.ts'
@@ -10,13 +7,18 @@ import type { CloseSession, OnBehalf, RevokeSession } from '../state/command.ts'
 import { isSessionOver, scheduleSession } from '../state/due.ts'
 import type { Lock, LockState, Request, Session } from '../state/state.ts'
 import { waitsOf } from '../state/waits.ts'
-import type { Step } from './answers.ts'
+import type { Step } from './work.ts'
 import { endGrant, endWait, rememberSession } from './ending.ts'
 import { serveAll } from './queue.ts'
 import { liveSession } from './sessions.ts'
 import { awaitedBy } from './several.ts'
 import { spend } from './work.ts'
 
+/**
+ * A session ends in one entry, whether it is closed or expires: from then on it and all its requests count as past
+ * their deadline. The cleanup then removes the waiters, the grants and finally the session, over as many entries as it
+ * needs.
+ */
 export function closeSession(step: Step, { kind, session: id, by }: (CloseSession | RevokeSession) & OnBehalf): void {
   const { state } = step
   const session = liveSession(state, id)

@@ -63,7 +63,7 @@ export function addSeveralWait({ severalWaits }: LockState, request: Request, lo
 export function removeSeveralWait(state: LockState, request: Request): void {
   const { severalWaits } = state
   const wait = severalWaitsFor(state, request.lock).find((each) => each.request === request)
-  assert(wait !== undefined, 'a wait for several locks is listed under each')
+  assert(wait !== undefined, 'a multi-lock waiter is listed under each of its locks')
   for (const lock of wait.locks) {
     const waits = severalWaits.byLock.get(lock)?.waits ?? []
     waits.splice(waits.indexOf(wait), 1)

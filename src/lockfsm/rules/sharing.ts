@@ -13,7 +13,7 @@ import { isRequestOver } from '../state/due.ts'
 import type { Lock, LockState, Request } from '../state/state.ts'
 import { takeToken } from '../state/state.ts'
 import type { Terms } from '../state/terms.ts'
-import type { Step } from './answers.ts'
+import type { Step } from './work.ts'
 import { scanCost, spend } from './work.ts'
 
 /** Whether a request with these options is compatible with the lock's current holders. */

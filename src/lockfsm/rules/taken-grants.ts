@@ -6,7 +6,8 @@
 // received the list in a renewal or let its own deadline pass (H73).
 import { changeSession } from '../state/changes.ts'
 import { bytesOf } from '../state/footprint.ts'
-import type { LockState, Request, Session, TakenGrant } from '../state/state.ts'
+import type { LockState, Request, Session } from '../state/state.ts'
+import type { TakenGrant } from '../state/record-types.ts'
 import { since } from '../state/version.ts'
 import { tokenOf } from './answers.ts'
 

@@ -11,6 +11,7 @@ const runAttemptsMax = 1_000
 /** The latest accepted timestamp, in the year 9892, which date types in every language can represent. */
 const momentMax = 25e13
 
+/** Returns the lock options of an acquire, clamped to their ranges identically on every replica. */
 export function termsOf(command: Acquire): HeldTerms {
   const { mode, permits, limit, minHoldMs, maxHoldMs, lockDelayMs, once } = command
   const others = othersOf(command)

@@ -8,7 +8,19 @@ import { firstDue } from '../collections/deadlines.ts'
 import type { Command } from '../state/command.ts'
 import type { LockState } from '../state/state.ts'
 import { since } from '../state/version.ts'
-import type { Step } from './answers.ts'
+import type { Outcome } from '../state/outcome.ts'
+
+/** The context of applying one entry: the state, the outcomes so far and the remaining budgets. */
+export interface Step {
+  readonly state: LockState
+  readonly outcomes: Outcome[]
+  /** The remaining budget of the current phase. It is unlimited before cluster version 5. */
+  workLeft: number
+  /** Only before cluster version 5: how many more waiters this entry may add to a lock that already has holders. */
+  joinsLeft: number
+  /** Only before cluster version 5: how many more waiters for job runs this entry may end while it serves queues. */
+  dismissalsLeft: number
+}
 
 // Changing the budget or the scan cost requires a new cluster version.
 const phaseWorkMax = 500

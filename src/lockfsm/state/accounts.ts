@@ -6,14 +6,6 @@ import type { LockState, Request, Session } from './state.ts'
 import { alone, heldTerms } from './terms.ts'
 import type { HeldTerms } from './terms.ts'
 
-/** The usage of one identity. It exists while the identity owns a session or request. */
-export interface Account {
-  /** The number of the identity's sessions, grants, cooldowns and waiters. */
-  count: number
-  /** The default options with this identity, shared by its requests so that recording the owner costs no memory. */
-  readonly alone: HeldTerms
-}
-
 /** Returns the identity that owns the session or request, or null if it has none. */
 export function identityOf(item: Session | Request): string | null {
   return item.kind === 'session' ? item.identity : item.terms.identity
@@ -42,7 +34,7 @@ export function countOut({ accounts }: LockState, item: Session | Request): void
   const identity = identityOf(item)
   if (identity === null) return
   const account = accounts.get(identity)
-  assert(account !== undefined, 'whoever has something has an account')
+  assert(account !== undefined, 'the owner of a record has an account')
   account.count -= weightOf(item)
   if (account.count === 0) accounts.delete(identity)
 }

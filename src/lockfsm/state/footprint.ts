@@ -1,12 +1,12 @@
-// Returns the estimated size of the table, which is compared with the memory limit.
 import { costs, textBytes } from '../memory/costs.ts'
 import type { LockState, Request, Session } from './state.ts'
 import { alone, isOrdinary } from './terms.ts'
 import type { HeldTerms } from './terms.ts'
-import type { RunRecord } from './jobs.ts'
+import type { RunRecord } from './record-types.ts'
 
+/** Returns the estimated size of the table, which is compared with the memory limit. */
 export function usedBytes({ livingBytes, waiting, remembered, endedTokens, jobs }: LockState): number {
-  const endedBytes = remembered.count * costs.remembered + remembered.nameBytes + endedTokens.bytes
+  const endedBytes = remembered.count * costs.tombstone + remembered.nameBytes + endedTokens.bytes
   return livingBytes + waiting * costs.call + jobs.byName.size * costs.job + endedBytes
 }
 

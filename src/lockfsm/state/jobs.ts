@@ -4,61 +4,16 @@
 //
 // Runs are evicted by count rather than by age, because cluster time stops while no deadline is pending (H54).
 import { assert } from '../../base/assert.ts'
-import type { LockName, RequestId, Sequence, Token } from '../../base/ids.ts'
-import type { GrantEnding } from '../../base/enums.ts'
-import { isNameBefore, isPlain } from '../collections/byte-order.ts'
-import type { OrderedName } from '../collections/byte-order.ts'
-import { createSorted, insertSorted, removeSorted } from '../collections/sorted.ts'
-import type { Sorted } from '../collections/sorted.ts'
+import type { LockName } from '../../base/ids.ts'
+import { isPlain } from '../collections/byte-order.ts'
+import { insertSorted, removeSorted } from '../collections/sorted.ts'
 import { runBytes } from './footprint.ts'
-import type { LockState, Request } from './state.ts'
+import type { Job, Jobs, LockState, Request } from './state.ts'
+import type { RunRecord } from './record-types.ts'
 
 // Like every constant that `apply` uses, these two can change only with a new cluster version.
 export const jobsMax = 10_000
 export const runsKept = 100
-
-export interface RunRecord {
-  readonly kind: 'run'
-  /** Allocated when the record was created. */
-  readonly sequence: Sequence
-  readonly lock: LockName
-  readonly name: string
-  readonly isDone: boolean
-  /** The attempt's number, from 1. The fields below describe this attempt. */
-  readonly attempt: number
-  readonly maxAttempts: number
-  readonly requestId: RequestId
-  readonly owner: string | null
-  readonly token: Token
-  readonly identity: string | null
-  readonly endedBy: GrantEnding
-  /** Unix time in milliseconds, as in `RunOptions.at`. */
-  readonly startedAt: number
-  readonly endedAt: number
-}
-
-/** A job exists while it has a run record or a live request. */
-export interface Job extends OrderedName {
-  readonly name: LockName
-  /** Sorted by sequence number, with one record per run name. */
-  readonly runs: RunRecord[]
-  /** Derived: the holders and waiters by run name, each set in sequence order. */
-  readonly requests: Map<string, Set<Request>>
-  requestCount: number
-}
-
-export interface Jobs {
-  readonly byName: Map<LockName, Job>
-  readonly inOrder: Sorted<Job>
-  /** Derived: the number of jobs per identity. A job belongs to the identity that made its last attempt. */
-  readonly owned: Map<string, number>
-  /** Before cluster version 5: the run that has just been settled, until its lock is served. Empty between commands. */
-  readonly settled: Map<LockName, string>
-}
-
-export function createJobs(): Jobs {
-  return { byName: new Map(), inOrder: createSorted<Job>(isNameBefore), owned: new Map(), settled: new Map() }
-}
 
 export function findRun({ jobs }: LockState, lock: LockName, name: string): RunRecord | null {
   return jobs.byName.get(lock)?.runs.findLast((run) => run.name === name) ?? null
@@ -113,7 +68,7 @@ export function leaveJob({ jobs }: LockState, request: Request): void {
   if (once === null) return
   const job = jobNamed(jobs, request.lock.name)
   const requests = job.requests.get(once.run)
-  assert(requests !== undefined, 'a job knows who asks for its runs')
+  assert(requests !== undefined, 'a job lists the requests for its runs')
   requests.delete(request)
   if (requests.size === 0) job.requests.delete(once.run)
   job.requestCount -= 1

@@ -2,21 +2,11 @@
 // without scanning its grants, and lets a scan of all waiters resume in a later entry (rules/sweep.ts).
 import { addOrdered, deleteOrdered, orderedFrom } from '../collections/ordered.ts'
 import type { LockState, Request, Session } from './state.ts'
-
-/** A position in the index of waiters. `session` is the session's sequence number, or 0 without a session. */
-export interface WaitPosition {
-  readonly session: number
-  readonly sequence: number
-}
-
-const sessionOf = ({ session }: Request): number => session?.sequence ?? 0
-
-export function isWaitBefore(a: Request, b: Request): boolean {
-  return a.session === b.session ? a.sequence < b.sequence : sessionOf(a) < sessionOf(b)
-}
+import type { WaitPosition } from './record-types.ts'
+import { sessionSequenceOf } from './state.ts'
 
 export function positionOf(wait: Request): WaitPosition {
-  return { session: sessionOf(wait), sequence: wait.sequence }
+  return { session: sessionSequenceOf(wait), sequence: wait.sequence }
 }
 
 export function addWait(state: LockState, wait: Request): void {
@@ -33,7 +23,7 @@ export function removeWait(state: LockState, wait: Request): void {
 
 /** Iterates the waiters after a position. No waiter may be added or removed during the iteration. */
 export function waitsAfter(state: LockState, { session, sequence }: WaitPosition): Iterable<Request> {
-  return orderedFrom(state.waits, (wait) => (sessionOf(wait) - session || wait.sequence - sequence) <= 0)
+  return orderedFrom(state.waits, (wait) => (sessionSequenceOf(wait) - session || wait.sequence - sequence) <= 0)
 }
 
 /** Iterates a session's waiters in sequence order. No waiter may be added or removed during the iteration. */

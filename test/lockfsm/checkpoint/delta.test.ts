@@ -1,9 +1,9 @@
-import t from 'tap'
-import type { RecordChange } from '../../../src/lockfsm/state/changes.ts'
+import type { RecordChange } from '../../../src/lockfsm/state/record-types.ts'
 import { changedCount, takeDelta } from '../../../src/lockfsm/checkpoint/delta.ts'
 import type { Delta } from '../../../src/lockfsm/checkpoint/delta.ts'
 import { newestClusterVersion } from '../../../src/lockfsm/state/version.ts'
 import { Table } from '../table.ts'
+import t from 'tap'
 
 const day = 86_400_000
 
@@ -115,18 +115,21 @@ t.test('a delta must be read out completely before the next one is made', async 
   t.same(first.take(5), [], 'nothing is left of the first')
 })
 
-t.test('the tombstones of an ended session are removed individually, unless no delta ever contained them', async (t) => {
-  const table = new Table()
-  const session = table.open(day)
-  table.release(table.hold({ session, requestId: 'early' }).token, { session })
-  t.same(delta(table), ['put releasedToken', 'put rememberedRequest', 'put session'])
-  table.release(table.hold({ session, requestId: 'late' }).token, { session })
-  table.close(session)
-  const changes = takeAll(takeDelta(table.state))
-  t.same(told(changes), ['put releasedToken', 'put rememberedOpening', 'remove rememberedRequest', 'remove session'])
-  const removed = changes.find((change) => change.kind === 'remove' && change.record.kind === 'rememberedRequest')
-  t.match(removed, { owner: null, was: { requestId: 'early', how: 'released', token: 1, bucket: 0, session } })
-})
+t.test(
+  'the tombstones of an ended session are removed individually, unless no delta ever contained them',
+  async (t) => {
+    const table = new Table()
+    const session = table.open(day)
+    table.release(table.hold({ session, requestId: 'early' }).token, { session })
+    t.same(delta(table), ['put releasedToken', 'put rememberedRequest', 'put session'])
+    table.release(table.hold({ session, requestId: 'late' }).token, { session })
+    table.close(session)
+    const changes = takeAll(takeDelta(table.state))
+    t.same(told(changes), ['put releasedToken', 'put rememberedOpening', 'remove rememberedRequest', 'remove session'])
+    const removed = changes.find((change) => change.kind === 'remove' && change.record.kind === 'rememberedRequest')
+    t.match(removed, { owner: null, was: { requestId: 'early', how: 'released', token: 1, bucket: 0, session } })
+  },
+)
 
 t.test('a delta drops a tombstone bucket only if an earlier delta contained it', async (t) => {
   const table = new Table()
@@ -161,45 +164,50 @@ t.test('ended tokens beyond the limit are removed, unless they are newer than th
   ])
 })
 
-t.test('from version 3 on releases share a block record, and a delta contains the block as of its own entry', async (t) => {
-  const table = new Table()
-  table.state.version = newestClusterVersion
-  const session = table.open(day)
-  const release = (requestId: string, of: { session?: string } = {}): void => {
-    table.release(table.hold({ requestId, ...of }).token)
-  }
-  const blocks = (changes: readonly RecordChange[]): readonly unknown[] =>
-    changes.flatMap((change) => (change.kind === 'put' && change.record.kind === 'releaseBlock' ? [change.record] : []))
-  release('one')
-  release('two', { session })
-  const first = takeDelta(table.state)
-  release('three')
-  t.same(blocks(takeAll(first)), [
-    {
-      kind: 'releaseBlock',
-      bucket: 0,
-      number: 1,
-      tokens: [1, 2],
-      locks: ['x', 'x'],
-      requestIds: ['one', 'two'],
-      sessions: [null, session],
-    },
-  ])
-  t.same(blocks(takeAll(takeDelta(table.state))), [
-    {
-      kind: 'releaseBlock',
-      bucket: 0,
-      number: 1,
-      tokens: [1, 2, 3],
-      locks: ['x', 'x', 'x'],
-      requestIds: ['one', 'two', 'three'],
-      sessions: [null, session, null],
-    },
-  ])
-  t.same(delta(table), [], 'a block that has not grown is not written again')
-  table.close(session)
-  t.same(delta(table), ['put rememberedOpening', 'remove session'], 'nothing of it is removed from the block')
-  table.at(10_000)
-  release('four')
-  t.match(blocks(takeAll(takeDelta(table.state))), [{ bucket: 1, number: 1, tokens: [4] }])
-})
+t.test(
+  'from version 3 on releases share a block record, and a delta contains the block as of its own entry',
+  async (t) => {
+    const table = new Table()
+    table.state.version = newestClusterVersion
+    const session = table.open(day)
+    const release = (requestId: string, of: { session?: string } = {}): void => {
+      table.release(table.hold({ requestId, ...of }).token)
+    }
+    const blocks = (changes: readonly RecordChange[]): readonly unknown[] =>
+      changes.flatMap((change) =>
+        change.kind === 'put' && change.record.kind === 'releaseBlock' ? [change.record] : [],
+      )
+    release('one')
+    release('two', { session })
+    const first = takeDelta(table.state)
+    release('three')
+    t.same(blocks(takeAll(first)), [
+      {
+        kind: 'releaseBlock',
+        bucket: 0,
+        number: 1,
+        tokens: [1, 2],
+        locks: ['x', 'x'],
+        requestIds: ['one', 'two'],
+        sessions: [null, session],
+      },
+    ])
+    t.same(blocks(takeAll(takeDelta(table.state))), [
+      {
+        kind: 'releaseBlock',
+        bucket: 0,
+        number: 1,
+        tokens: [1, 2, 3],
+        locks: ['x', 'x', 'x'],
+        requestIds: ['one', 'two', 'three'],
+        sessions: [null, session, null],
+      },
+    ])
+    t.same(delta(table), [], 'a block that has not grown is not written again')
+    table.close(session)
+    t.same(delta(table), ['put rememberedOpening', 'remove session'], 'nothing of it is removed from the block')
+    table.at(10_000)
+    release('four')
+    t.match(blocks(takeAll(takeDelta(table.state))), [{ bucket: 1, number: 1, tokens: [4] }])
+  },
+)

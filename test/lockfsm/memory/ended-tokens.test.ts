@@ -1,17 +1,20 @@
 import t from 'tap'
 import { Table } from '../table.ts'
 
-t.test('the end reason of a token is kept for an hour, and reported only for the lock that it was issued for', async (t) => {
-  const table = new Table()
-  const { token } = table.hold({ ttlMs: 1_000 })
-  table.at(1_000)
-  t.match(table.release(token), { code: 'token_stale', endedBy: 'expired' })
-  t.match(table.release(token, { lock: 'y' }), { code: 'token_stale', endedBy: 'unknown' })
-  table.at(3_600_999)
-  t.match(table.release(token), { endedBy: 'expired' })
-  table.at(3_601_000)
-  t.match(table.release(token), { endedBy: 'unknown' })
-})
+t.test(
+  'the end reason of a token is kept for an hour, and reported only for the lock that it was issued for',
+  async (t) => {
+    const table = new Table()
+    const { token } = table.hold({ ttlMs: 1_000 })
+    table.at(1_000)
+    t.match(table.release(token), { code: 'token_stale', endedBy: 'expired' })
+    t.match(table.release(token, { lock: 'y' }), { code: 'token_stale', endedBy: 'unknown' })
+    table.at(3_600_999)
+    t.match(table.release(token), { endedBy: 'expired' })
+    table.at(3_601_000)
+    t.match(table.release(token), { endedBy: 'unknown' })
+  },
+)
 
 t.test('each end reason is reported correctly', async (t) => {
   const table = new Table()

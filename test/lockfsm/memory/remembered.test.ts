@@ -79,25 +79,33 @@ t.test("an ended session's tombstones are deleted with it, but its released toke
   t.equal(remembered.count, 0)
 })
 
-t.test("a session's tombstones are dropped without a scan, unless releases are stored as individual records", async (t) => {
-  const remembered = createRemembered()
-  for (let number = 1; number <= 30; number++) {
-    const [token, lock, of, bucket] = [asToken(number), asLockName('x'), key(`r${number}`, 's-1'), number > 10 ? 1 : 0]
-    if (number > 25) rememberRequest(remembered, bucket, of, { how: 'expired', token })
-    else {
-      rememberReleased(remembered, bucket, token, lock)
-      if (number > 6) putInBlock(remembered, bucket, { token, lock, ...of })
-      else rememberRequest(remembered, bucket, of, { how: 'released', token })
+t.test(
+  "a session's tombstones are dropped without a scan, unless releases are stored as individual records",
+  async (t) => {
+    const remembered = createRemembered()
+    for (let number = 1; number <= 30; number++) {
+      const [token, lock, of, bucket] = [
+        asToken(number),
+        asLockName('x'),
+        key(`r${number}`, 's-1'),
+        number > 10 ? 1 : 0,
+      ]
+      if (number > 25) rememberRequest(remembered, bucket, of, { how: 'expired', token })
+      else {
+        rememberReleased(remembered, bucket, token, lock)
+        if (number > 6) putInBlock(remembered, bucket, { token, lock, ...of })
+        else rememberRequest(remembered, bucket, of, { how: 'released', token })
+      }
     }
-  }
-  const { bySession = [], inBlocksBySession = [] } = remembered.buckets[1] ?? {}
-  for (const [, requests] of [...bySession, ...inBlocksBySession])
-    Object.assign(requests, { values: null, entries: null, [Symbol.iterator]: null })
-  const ownRecords = forgetSession(remembered, asSessionId('s-1')).map(({ requests }) => requests.size)
-  t.same(ownRecords, [6, 5])
-  t.equal(remembered.count, 25, 'the released tokens stay')
-  t.equal(recallRequest(remembered, key('r20', 's-1')), null)
-})
+    const { bySession = [], inBlocksBySession = [] } = remembered.buckets[1] ?? {}
+    for (const [, requests] of [...bySession, ...inBlocksBySession])
+      Object.assign(requests, { values: null, entries: null, [Symbol.iterator]: null })
+    const ownRecords = forgetSession(remembered, asSessionId('s-1')).map(({ requests }) => requests.size)
+    t.same(ownRecords, [6, 5])
+    t.equal(remembered.count, 25, 'the released tokens stay')
+    t.equal(recallRequest(remembered, key('r20', 's-1')), null)
+  },
+)
 
 t.test('lookups find the same with the filter and without it, whatever is added and removed', async (t) => {
   // Enough requests to enable the filter. The ids come from a small set, so that many lookups succeed.

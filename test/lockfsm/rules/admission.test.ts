@@ -45,25 +45,22 @@ t.test('each node has its own numbers', async (t) => {
   t.not(table.holder('b'), null)
 })
 
-t.test(
-  'any first command of a new epoch removes the attempts of earlier epochs from waiters',
-  async (t) => {
-    for (const kind of ['nodeStarted', 'renewSessions'] as const) {
-      const table = new Table()
-      table.hold({ node: 'n2' })
-      const session = table.open()
-      table.acquire({ session, waitMs: 100_000, requestId: 'kept', node: 'n1' })
-      table.acquire({ waitMs: 100_000, requestId: 'given-back', node: 'n1' })
-      table.restart('n1')
-      table.send(kind === 'nodeStarted' ? { kind } : { kind, renewals: [] }, 'n1')
-      t.same(table.queue(), ['kept', 'given-back'])
-      table.at(1_999)
-      t.same(table.queue(), ['kept', 'given-back'])
-      table.at(2_000)
-      t.same(table.queue(), ['kept'], kind)
-    }
-  },
-)
+t.test('any first command of a new epoch removes the attempts of earlier epochs from waiters', async (t) => {
+  for (const kind of ['nodeStarted', 'renewSessions'] as const) {
+    const table = new Table()
+    table.hold({ node: 'n2' })
+    const session = table.open()
+    table.acquire({ session, waitMs: 100_000, requestId: 'kept', node: 'n1' })
+    table.acquire({ waitMs: 100_000, requestId: 'given-back', node: 'n1' })
+    table.restart('n1')
+    table.send(kind === 'nodeStarted' ? { kind } : { kind, renewals: [] }, 'n1')
+    t.same(table.queue(), ['kept', 'given-back'])
+    table.at(1_999)
+    t.same(table.queue(), ['kept', 'given-back'])
+    table.at(2_000)
+    t.same(table.queue(), ['kept'], kind)
+  }
+})
 
 t.test(
   'H15 an acquire or a session opening that was submitted more than 20 s ago is rejected as too old',

@@ -33,21 +33,18 @@ t.test('a grant that has ended, or nearly, is valid for 0 ms, never less', async
     t.equal(valid(deadline, carriedAt), 0)
 })
 
-t.test(
-  'H8 validForMs is measured from the entry of each attempt, however long the request waited',
-  async (t) => {
-    const table = new Table()
-    const { token } = table.hold({ ttlMs: 100_000 })
-    const early = table.acquire({ requestId: 'waits', ttlMs: 30_000, waitMs: 90_000 })
-    table.at(50_000)
-    const later = table.acquire({ requestId: 'waits', ttlMs: 30_000, waitMs: 40_000, node: 'n2' })
-    table.at(60_000)
-    table.release(token)
-    const until = 60_000 + 30_000
-    t.match(table.answer(early), { kind: 'granted', ttlMs: 30_000, validForMs: valid(until, 0) })
-    t.match(table.answer(later), { kind: 'granted', ttlMs: 30_000, validForMs: valid(until, 50_000) })
-  },
-)
+t.test('H8 validForMs is measured from the entry of each attempt, however long the request waited', async (t) => {
+  const table = new Table()
+  const { token } = table.hold({ ttlMs: 100_000 })
+  const early = table.acquire({ requestId: 'waits', ttlMs: 30_000, waitMs: 90_000 })
+  table.at(50_000)
+  const later = table.acquire({ requestId: 'waits', ttlMs: 30_000, waitMs: 40_000, node: 'n2' })
+  table.at(60_000)
+  table.release(token)
+  const until = 60_000 + 30_000
+  t.match(table.answer(early), { kind: 'granted', ttlMs: 30_000, validForMs: valid(until, 0) })
+  t.match(table.answer(later), { kind: 'granted', ttlMs: 30_000, validForMs: valid(until, 50_000) })
+})
 
 t.test('a grant of a session is valid for as long as the session is at that moment', async (t) => {
   const table = new Table()

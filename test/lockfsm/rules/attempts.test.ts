@@ -39,36 +39,30 @@ t.test('a ninth waiting attempt is rejected and changes nothing', async (t) => {
   table.release(token)
 })
 
-t.test(
-  'S4 any number of retries get the grant, and withdrawing the earlier attempts does not end it',
-  async (t) => {
-    for (const ttlMs of [undefined, 40_000]) {
-      const { table, session, token } = contended()
-      table.release(token)
-      const request = { requestId: 'one', ...(ttlMs === undefined ? { session } : { ttlMs }) }
-      const calls = Array.from({ length: 12 }, () => table.acquire(request))
-      for (const { result } of calls) t.match(result, { kind: 'granted', token: token + 1 })
-      for (const call of calls.slice(0, -1)) table.withdraw(call, 'one', ttlMs === undefined ? { session } : {})
-      table.at(39_999)
-      t.equal(table.holder(), token + 1)
-    }
-  },
-)
-
-t.test(
-  'an attempt leaves exactly at the end of its pollMs, and the request keeps its queue position',
-  async (t) => {
+t.test('S4 any number of retries get the grant, and withdrawing the earlier attempts does not end it', async (t) => {
+  for (const ttlMs of [undefined, 40_000]) {
     const { table, session, token } = contended()
-    const call = table.acquire({ session, requestId: 'one', waitMs: 60_000, pollMs: 5_000 })
-    t.same(table.at(4_999), [])
-    table.at(5_000)
-    t.match(table.answer(call), { kind: 'stillWaiting', position: 1 })
-    t.same(table.queue(), ['one'])
     table.release(token)
-    t.same(table.answers(call).length, 2, 'it has had its answer, so it is not told of the grant')
-    t.match(table.acquire({ session, requestId: 'one', waitMs: 60_000 }).result, { kind: 'granted' })
-  },
-)
+    const request = { requestId: 'one', ...(ttlMs === undefined ? { session } : { ttlMs }) }
+    const calls = Array.from({ length: 12 }, () => table.acquire(request))
+    for (const { result } of calls) t.match(result, { kind: 'granted', token: token + 1 })
+    for (const call of calls.slice(0, -1)) table.withdraw(call, 'one', ttlMs === undefined ? { session } : {})
+    table.at(39_999)
+    t.equal(table.holder(), token + 1)
+  }
+})
+
+t.test('an attempt leaves exactly at the end of its pollMs, and the request keeps its queue position', async (t) => {
+  const { table, session, token } = contended()
+  const call = table.acquire({ session, requestId: 'one', waitMs: 60_000, pollMs: 5_000 })
+  t.same(table.at(4_999), [])
+  table.at(5_000)
+  t.match(table.answer(call), { kind: 'stillWaiting', position: 1 })
+  t.same(table.queue(), ['one'])
+  table.release(token)
+  t.same(table.answers(call).length, 2, 'it has had its answer, so it is not told of the grant')
+  t.match(table.acquire({ session, requestId: 'one', waitMs: 60_000 }).result, { kind: 'granted' })
+})
 
 t.test('if the wait and the poll time out together, the result is wait_timeout', async (t) => {
   for (const at of [5_000, 7_000]) {
@@ -104,20 +98,17 @@ t.test('a wait ends at the latest deadline of its attempts', async (t) => {
   t.same(table.queue(), [])
 })
 
-t.test(
-  'a retry that does not wait returns at once, but restarts the reclaim timer',
-  async (t) => {
-    const { table } = contended()
-    const first = table.acquire({ requestId: 'one', waitMs: 50_000 })
-    table.withdraw(first, 'one')
-    table.at(1_500)
-    t.same(table.acquire({ requestId: 'one', waitMs: 0 }).result, { kind: 'detached', requestId: 'one' })
-    table.at(3_499)
-    t.same(table.queue(), ['one'])
-    table.at(3_500)
-    t.same(table.queue(), [])
-  },
-)
+t.test('a retry that does not wait returns at once, but restarts the reclaim timer', async (t) => {
+  const { table } = contended()
+  const first = table.acquire({ requestId: 'one', waitMs: 50_000 })
+  table.withdraw(first, 'one')
+  table.at(1_500)
+  t.same(table.acquire({ requestId: 'one', waitMs: 0 }).result, { kind: 'detached', requestId: 'one' })
+  table.at(3_499)
+  t.same(table.queue(), ['one'])
+  table.at(3_500)
+  t.same(table.queue(), [])
+})
 
 t.test('with a session, a retry that does not wait for the lock still uses its pollMs', async (t) => {
   const { table, session } = contended()
@@ -137,18 +128,21 @@ t.test('an acquire with a session and a pollMs of 0 is queued and returns at onc
   t.same(table.queue(), ['one'])
 })
 
-t.test('nodeLost removes the attempts of that epoch and older ones from waiters, and emits their results', async (t) => {
-  const { table, session } = contended()
-  const withSession = table.acquire({ session, requestId: 'kept', waitMs: 50_000, node: 'n2' })
-  const without = table.acquire({ requestId: 'lost', waitMs: 50_000, node: 'n2' })
-  const other = table.acquire({ requestId: 'other', waitMs: 50_000, node: 'n3' })
-  table.nodeLost('n2', 1)
-  t.match(table.answer(withSession), { kind: 'stillWaiting', position: 1, queueLength: 3 })
-  t.same(table.answer(without), { kind: 'detached', requestId: 'lost' })
-  t.equal(table.answer(other).kind, 'queued')
-  table.at(2_000)
-  t.same(table.queue(), ['kept', 'other'])
-})
+t.test(
+  'nodeLost removes the attempts of that epoch and older ones from waiters, and emits their results',
+  async (t) => {
+    const { table, session } = contended()
+    const withSession = table.acquire({ session, requestId: 'kept', waitMs: 50_000, node: 'n2' })
+    const without = table.acquire({ requestId: 'lost', waitMs: 50_000, node: 'n2' })
+    const other = table.acquire({ requestId: 'other', waitMs: 50_000, node: 'n3' })
+    table.nodeLost('n2', 1)
+    t.match(table.answer(withSession), { kind: 'stillWaiting', position: 1, queueLength: 3 })
+    t.same(table.answer(without), { kind: 'detached', requestId: 'lost' })
+    t.equal(table.answer(other).kind, 'queued')
+    table.at(2_000)
+    t.same(table.queue(), ['kept', 'other'])
+  },
+)
 
 t.test('B104 a nodeLost for an earlier epoch does not affect a later one', async (t) => {
   const { table } = contended()
@@ -233,26 +227,23 @@ t.test('a grant made within those 2 s does not restart the reclaim timer', async
   t.equal(table.holder(), null)
 })
 
-t.test(
-  'with a session, an unattended waiter stays queued, and its grant is kept for 30 s',
-  async (t) => {
-    const { table, session, token } = contended()
-    const call = table.acquire({ session, requestId: 'one', waitMs: 86_400_000 })
-    table.withdraw(call, 'one', { session })
-    table.at(1_000_000)
-    t.same(table.queue(), ['one'])
-    table.release(token)
-    table.at(1_029_999)
-    t.equal(table.holder(), token + 1)
-    table.at(1_030_000)
-    t.equal(table.holder(), null)
-    t.match(table.acquire({ session, requestId: 'one' }).result, {
-      code: 'already_released',
-      endedBy: 'unclaimed',
-      token: token + 1,
-    })
-  },
-)
+t.test('with a session, an unattended waiter stays queued, and its grant is kept for 30 s', async (t) => {
+  const { table, session, token } = contended()
+  const call = table.acquire({ session, requestId: 'one', waitMs: 86_400_000 })
+  table.withdraw(call, 'one', { session })
+  table.at(1_000_000)
+  t.same(table.queue(), ['one'])
+  table.release(token)
+  table.at(1_029_999)
+  t.equal(table.holder(), token + 1)
+  table.at(1_030_000)
+  t.equal(table.holder(), null)
+  t.match(table.acquire({ session, requestId: 'one' }).result, {
+    code: 'already_released',
+    endedBy: 'unclaimed',
+    token: token + 1,
+  })
+})
 
 t.test('a retry within the 30 s fetches the grant and keeps it', async (t) => {
   const { table, session, token } = contended()

@@ -53,16 +53,13 @@ t.test('one of several holders can be ended', async (t) => {
   t.match(breakLock(table, first.token), { code: 'token_stale', endedBy: 'broken' })
 })
 
-t.test(
-  'breaking a lock starts its lock delay, and breaking it again ends the cooldown',
-  async (t) => {
-    const table = new Table()
-    table.hold({ lockDelayMs: 15_000, ttlMs: day })
-    const next = table.acquire({ waitMs: day })
-    breakLock(table)
-    t.match(table.answer(next), { kind: 'queued' })
-    t.match(breakLock(table), { holders: [{ mode: 'resting' }] })
-    t.match(table.answer(next), { kind: 'granted' })
-    t.match(breakLock(new Table()), { holders: [] }, 'a free lock has nobody to end')
-  },
-)
+t.test('breaking a lock starts its lock delay, and breaking it again ends the cooldown', async (t) => {
+  const table = new Table()
+  table.hold({ lockDelayMs: 15_000, ttlMs: day })
+  const next = table.acquire({ waitMs: day })
+  breakLock(table)
+  t.match(table.answer(next), { kind: 'queued' })
+  t.match(breakLock(table), { holders: [{ mode: 'resting' }] })
+  t.match(table.answer(next), { kind: 'granted' })
+  t.match(breakLock(new Table()), { holders: [] }, 'a free lock has nobody to end')
+})

@@ -11,21 +11,24 @@ function announce(table: Table, memoryBytes: number, node = 'n1'): void {
   table.send({ kind: 'nodeCapacity', memoryBytes, shortage: null }, node)
 }
 
-t.test('the memory limit is the smallest announced capacity, until that member announces another or loses its disk', async (t) => {
-  const table = new Table()
-  t.equal(table.state.memoryLimit, null)
-  announce(table, 50_000, 'n2')
-  announce(table, 90_000, 'n1')
-  announce(table, 70_000, 'n3')
-  table.restart('n2')
-  table.send({ kind: 'nodeStarted' }, 'n2')
-  table.reload()
-  t.equal(table.state.memoryLimit, 50_000)
-  announce(table, 99_000, 'n2')
-  t.equal(table.state.memoryLimit, 70_000)
-  table.entry(null, [diskReplaced(table.state, asNodeId('n3'))])
-  t.equal(table.state.memoryLimit, 90_000)
-})
+t.test(
+  'the memory limit is the smallest announced capacity, until that member announces another or loses its disk',
+  async (t) => {
+    const table = new Table()
+    t.equal(table.state.memoryLimit, null)
+    announce(table, 50_000, 'n2')
+    announce(table, 90_000, 'n1')
+    announce(table, 70_000, 'n3')
+    table.restart('n2')
+    table.send({ kind: 'nodeStarted' }, 'n2')
+    table.reload()
+    t.equal(table.state.memoryLimit, 50_000)
+    announce(table, 99_000, 'n2')
+    t.equal(table.state.memoryLimit, 70_000)
+    table.entry(null, [diskReplaced(table.state, asNodeId('n3'))])
+    t.equal(table.state.memoryLimit, 90_000)
+  },
+)
 
 t.test('sessions with large metadata fill the table up to its limit, and closing one makes room', async (t) => {
   const table = new Table()

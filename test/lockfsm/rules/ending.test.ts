@@ -1,7 +1,7 @@
-import t from 'tap'
-import type { StateRecord } from '../../../src/lockfsm/state/records.ts'
+import type { StateRecord } from '../../../src/lockfsm/state/record-types.ts'
 import { toRecords } from '../../../src/lockfsm/state/records.ts'
 import { Table } from '../table.ts'
+import t from 'tap'
 
 const day = 86_400_000
 
@@ -40,19 +40,22 @@ t.test('a waiter that timed out or was withdrawn leaves no tombstone', async (t)
   t.equal(table.state.waiting, 0)
 })
 
-t.test('an ended session leaves tombstones for its opening and released tokens, and the end reasons of its other tokens', async (t) => {
-  const table = new Table()
-  const session = table.open(day)
-  table.release(table.hold({ lock: 'a', session }).token, { lock: 'a' })
-  table.withdraw(table.acquire({ lock: 'b', session, requestId: 'b' }), 'b', { session })
-  table.cancel('never', { session })
-  table.at(30_000)
-  table.hold({ lock: 'c', session })
-  t.equal(table.state.remembered.count, 3)
-  table.close(session)
-  t.same(memoryOf(table), ['endedToken', 'endedToken', 'releasedToken', 'rememberedOpening'])
-  t.equal(table.state.remembered.count, 2)
-})
+t.test(
+  'an ended session leaves tombstones for its opening and released tokens, and the end reasons of its other tokens',
+  async (t) => {
+    const table = new Table()
+    const session = table.open(day)
+    table.release(table.hold({ lock: 'a', session }).token, { lock: 'a' })
+    table.withdraw(table.acquire({ lock: 'b', session, requestId: 'b' }), 'b', { session })
+    table.cancel('never', { session })
+    table.at(30_000)
+    table.hold({ lock: 'c', session })
+    t.equal(table.state.remembered.count, 3)
+    table.close(session)
+    t.same(memoryOf(table), ['endedToken', 'endedToken', 'releasedToken', 'rememberedOpening'])
+    t.equal(table.state.remembered.count, 2)
+  },
+)
 
 t.test('an ended request is no longer in the heap, in its session or among the locks', async (t) => {
   const table = new Table()

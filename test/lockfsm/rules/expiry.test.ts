@@ -244,7 +244,7 @@ t.test(
   },
 )
 
-t.test('a command on a lock whose holder has expired finds it granted to the next waiter', async (t) => {
+t.test('a command on a free lock with expired waiters finds it granted to the next live waiter', async (t) => {
   const table = new Table()
   table.entry(
     0,
@@ -260,49 +260,43 @@ t.test('a command on a lock whose holder has expired finds it granted to the nex
   t.match(outcomes.at(-1)?.result, { code: 'lock_held', holders: [{ token: 10_001 }], queueLength: 0 })
 })
 
-t.test(
-  'canceling a waiter also ends an expired holder of its lock, and the next waiter gets it',
-  async (t) => {
-    const table = new Table()
-    table.entry(
-      0,
-      Array.from({ length: 10_000 }, (_, index) =>
-        table.numbered(table.acquireCommand({ lock: `l${index}`, ttlMs: 1_000 })),
-      ),
-    )
-    table.hold({ lock: 'late', ttlMs: 1_000 })
-    table.acquire({ lock: 'late', requestId: 'cancelled', waitMs: 50_000 })
-    const next = table.acquire({ lock: 'late', waitMs: 50_000 })
-    const cancel = {
-      kind: 'cancelRequest' as const,
-      lock: lockNamed('late'),
-      session: null,
-      requestId: asRequestId('cancelled'),
-    }
-    const outcomes = table.entry(1_000, [table.numbered(cancel)])
-    t.match(outcomes.at(-1)?.result, { kind: 'requestCancelled', state: 'withdrawn' })
-    t.match(table.answer(next), { kind: 'granted' })
-  },
-)
+t.test('canceling a waiter also ends an expired holder of its lock, and the next waiter gets it', async (t) => {
+  const table = new Table()
+  table.entry(
+    0,
+    Array.from({ length: 10_000 }, (_, index) =>
+      table.numbered(table.acquireCommand({ lock: `l${index}`, ttlMs: 1_000 })),
+    ),
+  )
+  table.hold({ lock: 'late', ttlMs: 1_000 })
+  table.acquire({ lock: 'late', requestId: 'cancelled', waitMs: 50_000 })
+  const next = table.acquire({ lock: 'late', waitMs: 50_000 })
+  const cancel = {
+    kind: 'cancelRequest' as const,
+    lock: lockNamed('late'),
+    session: null,
+    requestId: asRequestId('cancelled'),
+  }
+  const outcomes = table.entry(1_000, [table.numbered(cancel)])
+  t.match(outcomes.at(-1)?.result, { kind: 'requestCancelled', state: 'withdrawn' })
+  t.match(table.answer(next), { kind: 'granted' })
+})
 
-t.test(
-  'a retry finds its request granted even if the expired holder has not been removed yet',
-  async (t) => {
-    const table = new Table()
-    table.entry(
-      0,
-      Array.from({ length: 10_000 }, (_, index) =>
-        table.numbered(table.acquireCommand({ lock: `l${index}`, ttlMs: 1_000 })),
-      ),
-    )
-    table.hold({ lock: 'late', ttlMs: 1_000 })
-    const first = table.acquire({ lock: 'late', requestId: 'waits', waitMs: 50_000 })
-    const repeat = table.numbered(table.acquireCommand({ lock: 'late', requestId: 'waits', waitMs: 0 }))
-    const outcomes = table.entry(1_000, [repeat])
-    t.match(outcomes.at(-1), { to: repeat.commandId, result: { kind: 'granted', token: 10_002 } })
-    t.match(table.answer(first), { kind: 'granted', token: 10_002 })
-  },
-)
+t.test('a retry finds its request granted even if the expired holder has not been removed yet', async (t) => {
+  const table = new Table()
+  table.entry(
+    0,
+    Array.from({ length: 10_000 }, (_, index) =>
+      table.numbered(table.acquireCommand({ lock: `l${index}`, ttlMs: 1_000 })),
+    ),
+  )
+  table.hold({ lock: 'late', ttlMs: 1_000 })
+  const first = table.acquire({ lock: 'late', requestId: 'waits', waitMs: 50_000 })
+  const repeat = table.numbered(table.acquireCommand({ lock: 'late', requestId: 'waits', waitMs: 0 }))
+  const outcomes = table.entry(1_000, [repeat])
+  t.match(outcomes.at(-1), { to: repeat.commandId, result: { kind: 'granted', token: 10_002 } })
+  t.match(table.answer(first), { kind: 'granted', token: 10_002 })
+})
 
 t.test('an attempt past its pollMs does not receive a grant, even if it has not been removed yet', async (t) => {
   const table = new Table()

@@ -13,22 +13,19 @@ function told(state: LockState, { commandId }: Pick<Sent, 'commandId'>, command:
     : undefined
 }
 
-t.test(
-  "H19 an attempt that a grant lists gets the grant, valid from the snapshot's time",
-  async (t) => {
-    const table = new Table()
-    const command = table.acquireCommand({ requestId: 'alone', ttlMs: 30_000 })
-    const sent = table.send(command)
-    table.at(10_000)
-    t.match(told(table.state, sent, command), {
-      kind: 'granted',
-      requestId: 'alone',
-      token: table.holder(),
-      session: null,
-    })
-    t.match(told(table.state, sent, command), { validForMs: Math.floor((20_000 * 399) / 400) - 1 })
-  },
-)
+t.test("H19 an attempt that a grant lists gets the grant, valid from the snapshot's time", async (t) => {
+  const table = new Table()
+  const command = table.acquireCommand({ requestId: 'alone', ttlMs: 30_000 })
+  const sent = table.send(command)
+  table.at(10_000)
+  t.match(told(table.state, sent, command), {
+    kind: 'granted',
+    requestId: 'alone',
+    token: table.holder(),
+    session: null,
+  })
+  t.match(told(table.state, sent, command), { validForMs: Math.floor((20_000 * 399) / 400) - 1 })
+})
 
 t.test('H19 an attempt that a waiter lists is queued, with or without a session', async (t) => {
   const table = new Table()

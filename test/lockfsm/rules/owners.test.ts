@@ -54,38 +54,44 @@ t.test('a record without an owner can be renewed and released with or without an
   t.equal(ownerless(table.state), 0)
 })
 
-t.test("an identity's quota counts sessions, grants, waiters and cooldowns, and rejects only new records", async (t) => {
-  const table = new Table().as('ann', { limit: 4 })
-  const session = table.open()
-  const { token } = table.hold({ requestId: 'holds' })
-  table.acquire({ session, waitMs: 9000 })
-  table.release(table.hold({ lock: 'rests', minHoldMs: 9000 }).token, { lock: 'rests' })
-  table.reload()
-  const refusal = { kind: 'refused', code: 'quota_exceeded', limit: 'identity', max: 4, identity: 'ann' }
-  t.same(table.acquire({ lock: 'y' }).result, refusal)
-  t.same(table.send(openSession({ ttlMs: 1000, requestId: 'more', submittedAt: 0 })).result, refusal)
-  t.equal(table.hold({ requestId: 'holds' }).token, token)
-  t.equal(table.renewGrant(token).kind, 'grantRenewed')
-  t.equal(table.as('bob', { limit: 1 }).acquire({ lock: 'z' }).result.kind, 'granted')
-  table.as('ann', { limit: 4 }).release(token)
-  t.equal(table.acquire({ lock: 'y' }).result.kind, 'granted')
-})
+t.test(
+  "an identity's quota counts sessions, grants, waiters and cooldowns, and rejects only new records",
+  async (t) => {
+    const table = new Table().as('ann', { limit: 4 })
+    const session = table.open()
+    const { token } = table.hold({ requestId: 'holds' })
+    table.acquire({ session, waitMs: 9000 })
+    table.release(table.hold({ lock: 'rests', minHoldMs: 9000 }).token, { lock: 'rests' })
+    table.reload()
+    const refusal = { kind: 'refused', code: 'quota_exceeded', limit: 'identity', max: 4, identity: 'ann' }
+    t.same(table.acquire({ lock: 'y' }).result, refusal)
+    t.same(table.send(openSession({ ttlMs: 1000, requestId: 'more', submittedAt: 0 })).result, refusal)
+    t.equal(table.hold({ requestId: 'holds' }).token, token)
+    t.equal(table.renewGrant(token).kind, 'grantRenewed')
+    t.equal(table.as('bob', { limit: 1 }).acquire({ lock: 'z' }).result.kind, 'granted')
+    table.as('ann', { limit: 4 }).release(token)
+    t.equal(table.acquire({ lock: 'y' }).result.kind, 'granted')
+  },
+)
 
-t.test("endWaits cancels the identity's unattended waiters, but not its grants or other identities' waiters", async (t) => {
-  const table = new Table().as('ann')
-  const session = table.open()
-  const { token } = table.hold()
-  table.acquire({ session, requestId: 'left', waitMs: 9000, pollMs: 0 })
-  table.acquire({ session, requestId: 'attended', waitMs: 9000 })
-  table.as('bob').acquire({ session: table.open(), requestId: 'of bob', waitMs: 9000, pollMs: 0 })
-  table.send({ kind: 'endWaits', identity: 'ann' })
-  const { holders, queue } = viewLock(table.state, asLockName('x'))
-  t.match(holders, [{ token, identity: 'ann' }])
-  t.same(
-    queue.map(({ requestId }) => requestId),
-    ['attended', 'of bob'],
-  )
-})
+t.test(
+  "endWaits cancels the identity's unattended waiters, but not its grants or other identities' waiters",
+  async (t) => {
+    const table = new Table().as('ann')
+    const session = table.open()
+    const { token } = table.hold()
+    table.acquire({ session, requestId: 'left', waitMs: 9000, pollMs: 0 })
+    table.acquire({ session, requestId: 'attended', waitMs: 9000 })
+    table.as('bob').acquire({ session: table.open(), requestId: 'of bob', waitMs: 9000, pollMs: 0 })
+    table.send({ kind: 'endWaits', identity: 'ann' })
+    const { holders, queue } = viewLock(table.state, asLockName('x'))
+    t.match(holders, [{ token, identity: 'ann' }])
+    t.same(
+      queue.map(({ requestId }) => requestId),
+      ['attended', 'of bob'],
+    )
+  },
+)
 
 t.test('ownership is checked even if the command that names a token causes that grant', async (t) => {
   const table = new Table()

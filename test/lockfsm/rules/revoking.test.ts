@@ -141,26 +141,29 @@ t.test(
   },
 )
 
-t.test('H72 a session that has declared support is renewed without the revoked grant, and the renewal lists it', async (t) => {
-  const table = new RevokingTable()
-  const session = table.openSupporting()
-  const { token } = table.hold({ session, requestId: 'first' })
-  const other = table.hold({ lock: 'y', session })
-  t.match(table.revoke(), { sessionCount: 0 })
-  for (const time of [10_000, 29_999]) {
-    table.at(time)
-    table.reload()
-    t.has(table.renewal(session), {
-      validForMs: 29_924,
-      lost: 1,
-      taken: [{ token, endedBy: 'revoked', reason: 'stuck' }],
-    })
-  }
-  t.match(table.hold({ session, requestId: 'first' }), { validForMs: 0 }, 'a retry promises no more')
-  table.at(30_000)
-  t.same([table.holder('x'), table.holder('y')], [null, other.token])
-  t.match(table.renewal(session), { lost: 1, taken: undefined })
-})
+t.test(
+  'H72 a session that has declared support is renewed without the revoked grant, and the renewal lists it',
+  async (t) => {
+    const table = new RevokingTable()
+    const session = table.openSupporting()
+    const { token } = table.hold({ session, requestId: 'first' })
+    const other = table.hold({ lock: 'y', session })
+    t.match(table.revoke(), { sessionCount: 0 })
+    for (const time of [10_000, 29_999]) {
+      table.at(time)
+      table.reload()
+      t.has(table.renewal(session), {
+        validForMs: 29_924,
+        lost: 1,
+        taken: [{ token, endedBy: 'revoked', reason: 'stuck' }],
+      })
+    }
+    t.match(table.hold({ session, requestId: 'first' }), { validForMs: 0 }, 'a retry promises no more')
+    table.at(30_000)
+    t.same([table.holder('x'), table.holder('y')], [null, other.token])
+    t.match(table.renewal(session), { lost: 1, taken: undefined })
+  },
+)
 
 t.test(
   'a renewal lists a grant until its holder releases it, and says when a break follows the revocation',

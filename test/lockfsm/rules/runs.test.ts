@@ -145,18 +145,21 @@ t.test('a job beyond the limit is rejected, and no other job is evicted for it',
   t.match(table.hold({ lock: 'y', once }), { attempt: 1 })
 })
 
-t.test('an entry rejects a bounded number of waiters for a settled run, and none of the others is granted', async (t) => {
-  const table = new Table()
-  const { token } = table.hold({ once })
-  askAll(table, 2_500, () => waiting)
-  const other = table.acquire({ waitMs: day })
-  table.release(token)
-  table.reload()
-  t.same([table.queue().length, table.holder(), nextDeadline(table.state)], [1_501, null, 0])
-  const told = [table.at(0), table.at(0)].map((all) => all.filter(({ result }) => 'run' in result).length)
-  t.same(told, [1_000, 500])
-  t.match(table.answer(other), { kind: 'granted' })
-})
+t.test(
+  'an entry rejects a bounded number of waiters for a settled run, and none of the others is granted',
+  async (t) => {
+    const table = new Table()
+    const { token } = table.hold({ once })
+    askAll(table, 2_500, () => waiting)
+    const other = table.acquire({ waitMs: day })
+    table.release(token)
+    table.reload()
+    t.same([table.queue().length, table.holder(), nextDeadline(table.state)], [1_501, null, 0])
+    const told = [table.at(0), table.at(0)].map((all) => all.filter(({ result }) => 'run' in result).length)
+    t.same(told, [1_000, 500])
+    t.match(table.answer(other), { kind: 'granted' })
+  },
+)
 
 t.test('a retry that finds the last attempt expired ends it, and learns that no attempts are left', async (t) => {
   const table = new Table()

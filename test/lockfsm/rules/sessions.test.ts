@@ -108,14 +108,17 @@ t.test('a session that was used by its id is never ended as unclaimed', async (t
   }
 })
 
-t.test('S4 any number of retried openings get the session, and withdrawing the earlier attempts does not end it', async (t) => {
-  const table = new Table()
-  const calls = Array.from({ length: 12 }, () => table.send(openSession({ requestId: 'one', submittedAt: 0 })))
-  for (const { result } of calls) t.match(result, { kind: 'sessionOpened', session: 's-1' })
-  for (const call of calls.slice(0, -1)) table.withdraw(call, 'one', { of: 'openSession' })
-  table.at(29_999)
-  t.equal(table.state.sessions.size, 1)
-})
+t.test(
+  'S4 any number of retried openings get the session, and withdrawing the earlier attempts does not end it',
+  async (t) => {
+    const table = new Table()
+    const calls = Array.from({ length: 12 }, () => table.send(openSession({ requestId: 'one', submittedAt: 0 })))
+    for (const { result } of calls) t.match(result, { kind: 'sessionOpened', session: 's-1' })
+    for (const call of calls.slice(0, -1)) table.withdraw(call, 'one', { of: 'openSession' })
+    table.at(29_999)
+    t.equal(table.state.sessions.size, 1)
+  },
+)
 
 t.test('each renewal in a batch gets its own result, in order', async (t) => {
   const table = new Table()

@@ -52,26 +52,23 @@ t.test('a waiter is due when it or one of its polls times out, but has ended onl
   )
 })
 
-t.test(
-  "a session's grant has its own deadline only while it is unattended, and ends with the session",
-  async (t) => {
-    const table = new Table()
-    const session = table.open(40_000)
-    const call = table.acquire({ session, requestId: 'one' })
-    const grant = requestOf(table, session, 'one')
-    t.equal(requestDue(grant), null)
-    table.withdraw(call, 'one', { session })
-    t.equal(requestDue(grant), 30_000)
-    t.same(
-      [29_999, 30_000].map((time) => isRequestOver(grant, at(time))),
-      [false, true],
-    )
-    t.equal(grantEnding(grant, at(30_000)), 'unclaimed')
-    t.equal(grantEnding(grant, at(40_000)), 'expired', 'its session has')
-    changeRequest(table.state, grant).reclaimAt = null
-    t.same(
-      [39_999, 40_000].map((time) => isRequestOver(grant, at(time))),
-      [false, true],
-    )
-  },
-)
+t.test("a session's grant has its own deadline only while it is unattended, and ends with the session", async (t) => {
+  const table = new Table()
+  const session = table.open(40_000)
+  const call = table.acquire({ session, requestId: 'one' })
+  const grant = requestOf(table, session, 'one')
+  t.equal(requestDue(grant), null)
+  table.withdraw(call, 'one', { session })
+  t.equal(requestDue(grant), 30_000)
+  t.same(
+    [29_999, 30_000].map((time) => isRequestOver(grant, at(time))),
+    [false, true],
+  )
+  t.equal(grantEnding(grant, at(30_000)), 'unclaimed')
+  t.equal(grantEnding(grant, at(40_000)), 'expired', 'its session has')
+  changeRequest(table.state, grant).reclaimAt = null
+  t.same(
+    [39_999, 40_000].map((time) => isRequestOver(grant, at(time))),
+    [false, true],
+  )
+})
