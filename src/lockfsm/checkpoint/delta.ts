@@ -21,7 +21,7 @@ export interface Delta {
 /** The contents of a delta, apart from the changed sessions and requests, which are in `PendingDelta`. */
 interface Noted extends Pick<
   Changes,
-  'ended' | 'memories' | 'memoriesOf' | 'forgotten' | 'buckets' | 'runs' | 'forgottenRuns'
+  'ended' | 'tombstoneList' | 'tombstonesBySession' | 'forgotten' | 'buckets' | 'runs' | 'forgottenRuns'
 > {
   readonly always: readonly RecordChange[]
   /** Release blocks with their lengths when the delta was taken, because the last block keeps growing. */
@@ -37,13 +37,13 @@ interface Noted extends Pick<
 export function takeDelta(state: LockState): Delta {
   const { changes } = state
   assert(changes.reading === null, 'a delta is read out completely before the next is taken')
-  const { changed, ended, memories, memoriesOf, forgotten, buckets, runs, forgottenRuns } = changes
+  const { changed, ended, tombstoneList, tombstonesBySession, forgotten, buckets, runs, forgottenRuns } = changes
   const noted: Noted = {
     always: [...ownedByState(state)],
     blocks: changes.blocks.map((block) => ({ block, length: block.tokens.length })),
     ended,
-    memories,
-    memoriesOf,
+    tombstoneList,
+    tombstonesBySession,
     forgotten,
     buckets,
     runs,
@@ -84,8 +84,8 @@ export function beginDelta(state: LockState): void {
   changes.bornFrom = state.nextSequence
   changes.changed = []
   changes.ended = []
-  changes.memories = []
-  changes.memoriesOf = new Map()
+  changes.tombstoneList = []
+  changes.tombstonesBySession = new Map()
   changes.forgotten = []
   changes.memoryCount = 0
   changes.blocks = []
@@ -126,9 +126,9 @@ function* changesOf(noted: Noted, { waiting, captured }: Reading): Generator<Rec
 
 /** A dropped bucket is a single change. Its tombstones are not removed one by one. */
 function* memoryChanges(noted: Noted): Generator<RecordChange> {
-  const { memories, memoriesOf, blocks, buckets, oldestBucket } = noted
+  const { tombstoneList, tombstonesBySession, blocks, buckets, oldestBucket } = noted
   for (const bucket of buckets) if (bucket < oldestBucket) yield { kind: 'dropBucket', bucket }
-  for (const list of [memories, ...memoriesOf.values()]) {
+  for (const list of [tombstoneList, ...tombstonesBySession.values()]) {
     for (const record of list) if (record.bucket >= oldestBucket) yield { kind: 'put', record, owner: null }
   }
   for (const { block, length } of blocks) {
@@ -140,7 +140,7 @@ function* memoryChanges(noted: Noted): Generator<RecordChange> {
       owner: block,
     }
   }
-  for (const { memories: forgotten, isNew } of noted.forgotten) {
+  for (const { tombstoneList: forgotten, isNew } of noted.forgotten) {
     const { session, bucket, requests } = forgotten
     if (bucket < oldestBucket) continue
     for (const [requestId, memory] of requests) {
