@@ -33,7 +33,7 @@ function withIdentity({ commandId, command }: NumberedCommand): NumberedCommand 
 
 /** Returns the number of entries that left a backlog. */
 function live(entries: readonly WorldEntry[]): number {
-  const [world, promises, strangers, lived] = [new World(), new Promises(), new Table(), createState(defaultLimits)]
+  const [world, promises, bystanders, lived] = [new World(), new Promises(), new Table(), createState(defaultLimits)]
   let copy = createState(defaultLimits)
   let leftOver = 0
   const mirror = new Mirror()
@@ -44,7 +44,7 @@ function live(entries: readonly WorldEntry[]): number {
     return outcomes.filter(({ to }) => to.node !== 'n9')
   }
   const stranger = () =>
-    strangers.numbered(strangers.acquireCommand({ waitMs: 1, pollMs: 0, ttlMs: day, submittedAt: day }), 'n9')
+    bystanders.numbered(bystanders.acquireCommand({ waitMs: 1, pollMs: 0, ttlMs: day, submittedAt: day }), 'n9')
   step({ time: lived.time, version, commands: [stranger()] })
   for (const [place, { movedMs, actions, reload }] of entries.entries()) {
     const time = asClusterTime(lived.time + movedMs)

@@ -66,6 +66,6 @@ function restOf(state: LockState, { lock, terms }: Request, until: ClusterTime):
     claimed: true,
     heapPosition: null,
     digested: 0,
-    changedPlace: 0,
+    changedIndex: 0,
   }
 }

@@ -73,7 +73,7 @@ t.test('S7 sessions and requests are restored with every field, even those that 
 
 /** All live records, without the fields that are rebuilt at every load. */
 function living({ sessions, sessionless }: LockState): readonly object[] {
-  const derived = new Set(['requests', 'heapPosition', 'digested', 'changedPlace'])
+  const derived = new Set(['requests', 'heapPosition', 'digested', 'changedIndex'])
   const ofSessions = [...sessions.values()].flatMap((session) => [session, ...session.requests.values()])
   return [...ofSessions, ...sessionless.values()].map((item) => {
     const names = item.kind === 'request' ? { lock: item.lock.name, session: item.session?.id ?? null } : {}
