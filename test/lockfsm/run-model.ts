@@ -1,5 +1,5 @@
-// The part of the model of the lock table (model.ts) that knows runs of jobs: one list of all attempts that were ever
-// made. No history is long enough for a run to be forgotten by itself.
+// The part of the reference model (model.ts) for job runs: one list of all attempts ever made. No test history is long
+// enough for a run to be evicted.
 import type { ForgetRuns } from '../../src/lockfsm/state/command.ts'
 import type { Terms } from '../../src/lockfsm/state/terms.ts'
 import type { ModelRequest, Said } from './model-records.ts'
@@ -52,9 +52,9 @@ export class RunModel {
     return { kind: 'runsForgotten', forgotten: new Set(gone.map(({ grant }) => nameOf(grant))).size }
   }
 
-  private last(asked: Pick<ModelRequest, 'lock' | 'terms'>): Made | undefined {
+  private last(asked: { lock: string; terms: Terms }): Made | undefined {
     return this.made.findLast(({ grant }) => grant.lock === asked.lock && nameOf(grant) === nameOf(asked))
   }
 }
 
-const nameOf = ({ terms }: Pick<ModelRequest, 'terms'>) => terms.once?.run
+const nameOf = ({ terms }: { terms: Terms }) => terms.once?.run

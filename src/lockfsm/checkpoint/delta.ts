@@ -1,50 +1,49 @@
-// A delta: the records that changed since the last one, for an incremental checkpoint. It is taken after one entry and
-// read out in slices while `apply` goes on, and still has every record as it was after that entry. There is one delta
-// at a time; later changes belong to the next.
+// Produces deltas for incremental checkpoints: the records that changed since the previous delta. A delta is taken
+// after an entry and read in slices while `apply` continues, yet it shows every record as of that entry. Only one delta
+// is open at a time; later changes belong to the next.
 import { assert } from '../../base/assert.ts'
-import type { Changes, Reading, RecordChange } from '../state/changes.ts'
+import type { Changes, LockState, Reading } from '../state/state.ts'
+import type { EndedTokenRecord, RecordChange } from '../state/record-types.ts'
 import { takeEndedTokensDelta } from '../memory/ended-tokens.ts'
 import type { EndedTokensDelta } from '../memory/ended-tokens.ts'
 import { firstReleases } from '../memory/releases.ts'
 import type { ReleaseBlock } from '../memory/releases.ts'
 import { countersRecord, livingRecord, nodeEpochRecord } from '../state/records.ts'
-import type { EndedTokenRecord } from '../state/records.ts'
 import { bucketNumbers, memoryOf, oldestBucketAt } from '../memory/remembered.ts'
-import type { LockState } from '../state/state.ts'
 
 export interface Delta {
-  /** Remembered records of earlier buckets are void: the state has none of them. */
+  /** Tombstone buckets with lower numbers have been dropped, so their stored records are obsolete. */
   readonly oldestBucket: number
-  /** The next changes, at most `count`; empty once all were taken. No two are of the same record. */
+  /** Returns up to `count` more changes, or none at the end. Each record appears at most once in a delta. */
   take(count: number): readonly RecordChange[]
 }
 
-/** What belongs to the delta besides the records that wait in `reading`. */
+/** The contents of a delta, apart from the changed sessions and requests, which are in `PendingDelta`. */
 interface Noted extends Pick<
   Changes,
-  'ended' | 'memories' | 'memoriesOf' | 'forgotten' | 'buckets' | 'runs' | 'forgottenRuns'
+  'ended' | 'tombstoneList' | 'tombstonesBySession' | 'forgotten' | 'buckets' | 'runs' | 'forgottenRuns'
 > {
   readonly always: readonly RecordChange[]
-  /** With their lengths: the last one goes on growing while the delta is read out. */
+  /** Release blocks with their lengths when the delta was taken, because the last block keeps growing. */
   readonly blocks: readonly { readonly block: ReleaseBlock; readonly length: number }[]
   readonly endedTokens: EndedTokensDelta
   readonly oldestBucket: number
 }
 
 /**
- * The changes since the last delta, or since the state was made or loaded. Every delta has the counters and the epochs
- * of the nodes.
+ * Returns the changes since the previous delta, or since the state was created or loaded. Every delta includes the
+ * counters and the node epochs.
  */
 export function takeDelta(state: LockState): Delta {
   const { changes } = state
   assert(changes.reading === null, 'a delta is read out completely before the next is taken')
-  const { changed, ended, memories, memoriesOf, forgotten, buckets, runs, forgottenRuns } = changes
+  const { changed, ended, tombstoneList, tombstonesBySession, forgotten, buckets, runs, forgottenRuns } = changes
   const noted: Noted = {
     always: [...ownedByState(state)],
     blocks: changes.blocks.map((block) => ({ block, length: block.tokens.length })),
     ended,
-    memories,
-    memoriesOf,
+    tombstoneList,
+    tombstonesBySession,
     forgotten,
     buckets,
     runs,
@@ -72,21 +71,21 @@ export function takeDelta(state: LockState): Delta {
   return { oldestBucket: noted.oldestBucket, take }
 }
 
-/** About how many changes a delta taken now would have. */
+/** Estimates the number of changes in a delta taken now. */
 export function changedCount({ changes, endedTokens, nextEnding }: LockState): number {
   const tokens = nextEnding - endedTokens.deltaOrdinal + endedTokens.forgotten.length
   const runs = changes.runs.size + changes.forgottenRuns.length
   return changes.changed.length + changes.ended.length + changes.memoryCount + changes.blocks.length + tokens + runs
 }
 
-/** Everything in the state as it is now is in a checkpoint: the next delta starts from here. */
+/** Resets change tracking, so that the next delta is relative to the current state. */
 export function beginDelta(state: LockState): void {
   const { changes } = state
   changes.bornFrom = state.nextSequence
   changes.changed = []
   changes.ended = []
-  changes.memories = []
-  changes.memoriesOf = new Map()
+  changes.tombstoneList = []
+  changes.tombstonesBySession = new Map()
   changes.forgotten = []
   changes.memoryCount = 0
   changes.blocks = []
@@ -108,7 +107,7 @@ function* changesOf(noted: Noted, { waiting, captured }: Reading): Generator<Rec
     waiting[place] = null
     yield { kind: 'put', record: livingRecord(item), owner: item }
   }
-  // Everything has been read out, so this list is complete.
+  // All pending records have been read, so no more can be captured.
   yield* captured
   for (const item of noted.ended) {
     yield { kind: 'remove', record: { kind: item.kind, sequence: item.sequence }, owner: item, was: null }
@@ -125,11 +124,11 @@ function* changesOf(noted: Noted, { waiting, captured }: Reading): Generator<Rec
   }
 }
 
-/** For a dropped bucket there is one change; the records in it get none of their own. */
+/** A dropped bucket is a single change. Its tombstones are not removed one by one. */
 function* memoryChanges(noted: Noted): Generator<RecordChange> {
-  const { memories, memoriesOf, blocks, buckets, oldestBucket } = noted
+  const { tombstoneList, tombstonesBySession, blocks, buckets, oldestBucket } = noted
   for (const bucket of buckets) if (bucket < oldestBucket) yield { kind: 'dropBucket', bucket }
-  for (const list of [memories, ...memoriesOf.values()]) {
+  for (const list of [tombstoneList, ...tombstonesBySession.values()]) {
     for (const record of list) if (record.bucket >= oldestBucket) yield { kind: 'put', record, owner: null }
   }
   for (const { block, length } of blocks) {
@@ -141,7 +140,7 @@ function* memoryChanges(noted: Noted): Generator<RecordChange> {
       owner: block,
     }
   }
-  for (const { memories: forgotten, isNew } of noted.forgotten) {
+  for (const { tombstoneList: forgotten, isNew } of noted.forgotten) {
     const { session, bucket, requests } = forgotten
     if (bucket < oldestBucket) continue
     for (const [requestId, memory] of requests) {

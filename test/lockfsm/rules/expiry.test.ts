@@ -44,7 +44,7 @@ t.test('nextDeadline is the earliest time at which something is due, and an entr
   t.equal(nextDeadline(table.state), null)
 })
 
-t.test('remembered requests and ended tokens have no deadline', async (t) => {
+t.test('tombstones and ended tokens have no deadline', async (t) => {
   const table = new Table()
   table.release(table.hold().token)
   table.hold({ ttlMs: 1_000 })
@@ -244,7 +244,7 @@ t.test(
   },
 )
 
-t.test('a command for such a lock finds it granted to the next', async (t) => {
+t.test('a command on a free lock with expired waiters finds it granted to the next live waiter', async (t) => {
   const table = new Table()
   table.entry(
     0,
@@ -260,51 +260,45 @@ t.test('a command for such a lock finds it granted to the next', async (t) => {
   t.match(outcomes.at(-1)?.result, { code: 'lock_held', holders: [{ token: 10_001 }], queueLength: 0 })
 })
 
-t.test(
-  'deleting a wait touches its lock: a holder past its deadline loses it, and the next waiter gets it',
-  async (t) => {
-    const table = new Table()
-    table.entry(
-      0,
-      Array.from({ length: 10_000 }, (_, index) =>
-        table.numbered(table.acquireCommand({ lock: `l${index}`, ttlMs: 1_000 })),
-      ),
-    )
-    table.hold({ lock: 'late', ttlMs: 1_000 })
-    table.acquire({ lock: 'late', requestId: 'cancelled', waitMs: 50_000 })
-    const next = table.acquire({ lock: 'late', waitMs: 50_000 })
-    const cancel = {
-      kind: 'cancelRequest' as const,
-      lock: lockNamed('late'),
-      session: null,
-      requestId: asRequestId('cancelled'),
-    }
-    const outcomes = table.entry(1_000, [table.numbered(cancel)])
-    t.match(outcomes.at(-1)?.result, { kind: 'requestCancelled', state: 'withdrawn' })
-    t.match(table.answer(next), { kind: 'granted' })
-  },
-)
+t.test('canceling a waiter also ends an expired holder of its lock, and the next waiter gets it', async (t) => {
+  const table = new Table()
+  table.entry(
+    0,
+    Array.from({ length: 10_000 }, (_, index) =>
+      table.numbered(table.acquireCommand({ lock: `l${index}`, ttlMs: 1_000 })),
+    ),
+  )
+  table.hold({ lock: 'late', ttlMs: 1_000 })
+  table.acquire({ lock: 'late', requestId: 'cancelled', waitMs: 50_000 })
+  const next = table.acquire({ lock: 'late', waitMs: 50_000 })
+  const cancel = {
+    kind: 'cancelRequest' as const,
+    lock: lockNamed('late'),
+    session: null,
+    requestId: asRequestId('cancelled'),
+  }
+  const outcomes = table.entry(1_000, [table.numbered(cancel)])
+  t.match(outcomes.at(-1)?.result, { kind: 'requestCancelled', state: 'withdrawn' })
+  t.match(table.answer(next), { kind: 'granted' })
+})
 
-t.test(
-  'a repeat finds its request granted even if the holder past its deadline has not been removed yet',
-  async (t) => {
-    const table = new Table()
-    table.entry(
-      0,
-      Array.from({ length: 10_000 }, (_, index) =>
-        table.numbered(table.acquireCommand({ lock: `l${index}`, ttlMs: 1_000 })),
-      ),
-    )
-    table.hold({ lock: 'late', ttlMs: 1_000 })
-    const first = table.acquire({ lock: 'late', requestId: 'waits', waitMs: 50_000 })
-    const repeat = table.numbered(table.acquireCommand({ lock: 'late', requestId: 'waits', waitMs: 0 }))
-    const outcomes = table.entry(1_000, [repeat])
-    t.match(outcomes.at(-1), { to: repeat.commandId, result: { kind: 'granted', token: 10_002 } })
-    t.match(table.answer(first), { kind: 'granted', token: 10_002 })
-  },
-)
+t.test('a retry finds its request granted even if the expired holder has not been removed yet', async (t) => {
+  const table = new Table()
+  table.entry(
+    0,
+    Array.from({ length: 10_000 }, (_, index) =>
+      table.numbered(table.acquireCommand({ lock: `l${index}`, ttlMs: 1_000 })),
+    ),
+  )
+  table.hold({ lock: 'late', ttlMs: 1_000 })
+  const first = table.acquire({ lock: 'late', requestId: 'waits', waitMs: 50_000 })
+  const repeat = table.numbered(table.acquireCommand({ lock: 'late', requestId: 'waits', waitMs: 0 }))
+  const outcomes = table.entry(1_000, [repeat])
+  t.match(outcomes.at(-1), { to: repeat.commandId, result: { kind: 'granted', token: 10_002 } })
+  t.match(table.answer(first), { kind: 'granted', token: 10_002 })
+})
 
-t.test('a call past its pollMs is not answered with a grant, even if it has not been removed yet', async (t) => {
+t.test('an attempt past its pollMs does not receive a grant, even if it has not been removed yet', async (t) => {
   const table = new Table()
   const session = table.open(day)
   table.entry(
@@ -329,7 +323,7 @@ t.test('a session that is due ends its waits, even those that are due themselves
   t.match(table.answer(polls), { code: 'session_ended' })
 })
 
-t.test('a grant that is given back while its session ends, ends only once', async (t) => {
+t.test('a grant that is reclaimed as its session ends is ended only once', async (t) => {
   const table = new Table()
   const session = table.open(30_000)
   const call = table.acquire({ session, requestId: 'one' })
@@ -363,7 +357,7 @@ function requestOf(opening: NumberedCommand | undefined): RequestId {
 }
 
 t.test(
-  'B109 of 2,500 calls due at once an entry answers 1,000, whether their wait or their poll is over',
+  'B109 of 2,500 attempts due at once an entry ends 1,000, whether their wait or their poll timed out',
   async (t) => {
     for (const over of [{ waitMs: 1_000 }, { waitMs: day, pollMs: 1_000 }]) {
       const table = new Table()
