@@ -1,11 +1,12 @@
-// Addresses as operators write them, and as the log has them: `host:port`, with an IPv6 host in brackets.
+// Parses and formats network addresses as they appear in flags and in the Raft log: `host:port`, with an IPv6 host in
+// brackets.
 
 export interface Address {
   readonly host: string
   readonly port: number
 }
 
-/** Null if the text is no address. */
+/** Parses `host:port`. Returns null if the text is not a valid address. */
 export function readAddress(text: string): Address | null {
   const match = /^(?:\[([0-9A-Fa-f:.]{2,45})\]|([^:[\]\s\p{Cc}/=,]{1,254})):(\d{1,5})$/u.exec(text)
   const host = match?.[1] ?? match?.[2]
@@ -17,7 +18,7 @@ export function addressText({ host, port }: Address): string {
   return `${host.includes(':') ? `[${host}]` : host}:${port}`
 }
 
-/** Whether it means all interfaces. One can listen there, but from another machine it leads nowhere. */
+/** Whether the host means all interfaces. A server can listen on such an address, but other machines cannot dial it. */
 export function isWildcard({ host }: Address): boolean {
   return host === '0.0.0.0' || host === '::'
 }

@@ -1,4 +1,6 @@
-/** Thrown when the program contradicts itself: that is a bug, never a refusal or an outage. The shell stops the process. */
+/**
+ * Thrown when an invariant is violated. It always means a bug, never a rejection or an outage, and stops the process.
+ */
 export class AssertionFailure extends Error {
   override readonly name = 'AssertionFailure'
 }
@@ -11,12 +13,12 @@ export function assert(condition: boolean, message: string | (() => string)): as
   if (!condition) throw new AssertionFailure(typeof message === 'string' ? message : message())
 }
 
-/** Ends an exhaustive switch: a new kind must fail to compile wherever it is not handled. */
+/** For the default case of an exhaustive switch, so that an unhandled case is a compile error. */
 export function unreachable(value: never): never {
   throw new AssertionFailure(`unreachable: ${JSON.stringify(value)}`)
 }
 
-/** Anything may be thrown; this makes an Error of it. */
+/** Converts a caught value, which may be of any type, to an Error. */
 export function asError(caught: unknown): Error {
   return caught instanceof Error ? caught : new Error(String(caught))
 }

@@ -1,4 +1,4 @@
-// Splits a stream of bytes into lines of text. Both ends of a connection for many calls read with it.
+// Splits a byte stream into lines of UTF-8 text. Used by both ends of a multiplexed connection.
 import { isUtf8 } from 'node:buffer'
 
 const newLine = 0x0a
@@ -9,16 +9,16 @@ export class LineError extends Error {
 
 export class LineReader {
   readonly #bytesMax: number
-  /** The beginning of a line whose end has not come. */
+  /** Chunks of the current line, whose newline has not arrived yet. */
   #rest: Uint8Array[] = []
   #restBytes = 0
 
-  /** Longer lines are refused. */
+  /** Lines longer than `bytesMax` cause a LineError. */
   constructor(bytesMax: number) {
     this.#bytesMax = bytesMax
   }
 
-  /** Returns the lines that have become complete. Throws LineError; nothing can be read after that. */
+  /** Returns the lines that `chunk` completes. After it throws a LineError, the reader must not be used again. */
   take(chunk: Uint8Array): readonly string[] {
     const end = chunk.lastIndexOf(newLine)
     const begun = chunk.subarray(end + 1)
@@ -31,10 +31,10 @@ export class LineReader {
     this.#rest = []
     this.#restBytes = 0
     this.#keep(begun)
-    // Decoding would replace invalid UTF-8, and could make two different texts equal.
+    // Decoding would replace invalid UTF-8 sequences, so two different inputs could become the same string.
     if (!isUtf8(whole)) throw new LineError('not valid UTF-8')
     const lines = textOf(whole).split('\n')
-    // A text has at most as many characters as bytes, and a third of them at least.
+    // Measure individual lines only if together they exceed the limit.
     if (whole.length > this.#bytesMax && lines.some((line) => Buffer.byteLength(line) > this.#bytesMax)) this.#tooLong()
     return lines
   }

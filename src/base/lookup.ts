@@ -1,17 +1,19 @@
-// Resolves the names of nodes, for their peers and clients. If a name server does not answer, a lookup takes 5 s or
-// more, which is longer than a dial may take. So the lookup goes on when its dial is given up, and the next dial finds
-// the answer. Otherwise no node could be found by name while the first of two name servers is down.
+// Resolves the host names of nodes for peers and clients, with a short-lived cache. If a name server is down, a lookup
+// takes 5 s or more, which exceeds the dial timeout. The lookup therefore continues after the dial times out, and the
+// next dial uses its result. Otherwise no name could be resolved while the first of two name servers is down.
 import type { LookupAddress } from 'node:dns'
 import { lookup } from 'node:dns/promises'
 import type { LookupFunction } from 'node:net'
 import { callbackify } from 'node:util'
 
-/** Longer than the pause before the next dial, and short enough to follow a member that has moved. */
+/** How long a result is cached: longer than the redial delay, but short enough to notice that a member has moved. */
 const keptMs = 5000
 
 const askSystem = (name: string): Promise<LookupAddress[]> => lookup(name, { all: true })
 
-/** For `connect`, which must ask for all addresses. Each name has at most one lookup under way. */
+/**
+ * Returns a `lookup` function for `net.connect`, which must request all addresses. Runs one lookup per name at a time.
+ */
 export function createLookup(ask = askSystem): LookupFunction {
   const answers = new Map<string, Promise<LookupAddress[]>>()
   const begin = (name: string): Promise<LookupAddress[]> => {
@@ -26,8 +28,8 @@ export function createLookup(ask = askSystem): LookupFunction {
 }
 
 /**
- * A name may stand for several addresses, and a server listens at one of them: the one that the system names first. For
- * `localhost` it is the one of IPv4, which stands in everybody's settings.
+ * Resolves a host name to the one address that a server should listen on: the first that the resolver returns. For
+ * `localhost` it prefers IPv4, because client configurations usually say 127.0.0.1.
  */
 export async function addressToListenAt(
   { host, port }: { readonly host: string; readonly port: number },

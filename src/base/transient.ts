@@ -1,8 +1,8 @@
-// A map and a set for things that come and go by the thousand, such as calls under way. V8 copies the entries of a Map
-// into a new table again and again. If the Map is old, so are all these tables, and until the next full collection they
-// keep alive whatever was in them. These collections move to a new Map before theirs gets old.
+// A Map and a Set for short-lived entries with high turnover, such as in-flight requests. V8 repeatedly rehashes a Map
+// into new backing tables. Once the Map is in the old generation, so are those tables, and they keep deleted entries
+// alive until the next full garbage collection. These collections switch to a new Map before theirs is promoted.
 
-/** Copying costs at most one entry for each that was deleted. */
+/** The Map is copied after this many deletions, or after as many as it has entries, so the amortized cost is O(1). */
 const deletionsMin = 256
 
 export class TransientMap<Key, Value> {
@@ -31,7 +31,7 @@ export class TransientMap<Key, Value> {
     this.#deletions = 0
   }
 
-  /** Those that are there now, in the order of insertion, unless they are deleted before their turn. */
+  /** Iterates over a snapshot in insertion order, skipping entries that are deleted during the iteration. */
   *[Symbol.iterator](): Generator<[Key, Value]> {
     for (const entry of [...this.#entries]) if (this.#entries.has(entry[0])) yield entry
   }

@@ -1,14 +1,14 @@
-// Ids that a clone of this process does not repeat. A machine may be resumed twice from one snapshot with its memory.
-// Both copies then have the same generator of random numbers, and `randomUUID` gives the same ids in both. The kernel's
-// generator is reseeded if the hypervisor announces the copy (vmgenid), so the ids come from there.
+// Generates ids that stay unique even if this process is cloned. When a VM is resumed twice from one memory snapshot,
+// both copies have the same random generator state, and `randomUUID` returns the same ids in both. The kernel reseeds
+// its generator if the hypervisor signals the clone (vmgenid), so the ids are read from /dev/urandom.
 import { randomUUID } from 'node:crypto'
 import { openSync, readSync } from 'node:fs'
 
-/** Stays open, because opening it costs ten times as much as reading. Null where there is none. */
+/** Kept open, because opening /dev/urandom costs ten times as much as reading it. Null if it is unavailable. */
 let kernel: number | null | undefined
 const bytes = Buffer.alloc(16)
 
-/** 32 or 36 characters of 0-9 a-f and -. */
+/** Returns 32 hex digits, or a 36-character UUID if /dev/urandom is unavailable. */
 export function uniqueId(): string {
   if (kernel === undefined) kernel = open()
   return kernel !== null && readSync(kernel, bytes, 0, bytes.length, null) === bytes.length
@@ -16,7 +16,7 @@ export function uniqueId(): string {
     : randomUUID()
 }
 
-/** Some systems have no such file, and Node.js's permission model may refuse it. */
+/** Returns null if the system has no /dev/urandom or the Node.js permission model denies access. */
 function open(): number | null {
   try {
     return openSync('/dev/urandom', 'r')

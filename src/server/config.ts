@@ -1,4 +1,5 @@
-// Every tunable of a node with its default, unit and limits, read from flags or, where a flag is absent, the environment.
+// Reads and validates a node's configuration from flags or, where a flag is absent, from environment variables. Also
+// builds the startup warning about insecure settings.
 import { parseArgs } from 'node:util'
 import { readAccessFlags } from '../access/flags.ts'
 import type { AccessFlags } from '../access/flags.ts'
@@ -13,37 +14,37 @@ import type { LogFormat, LogLevel } from './flags.ts'
 
 export interface Config {
   readonly id: NodeId
-  /** Addresses at which the members reach each other, ascending by id. */
+  /** The members' peer addresses, sorted by id. */
   readonly members: ReadonlyMap<NodeId, Address>
-  /** Addresses of members of the cluster to join. With none, `members` found one. */
+  /** Peer addresses of the cluster to join. If empty, `members` bootstrap a new cluster. */
   readonly join: readonly Address[]
   /** Where this node listens for peers; by default its own address in `members`. */
   readonly peerListen: Address
   /** Where this node listens for clients. */
   readonly http: Address
-  /** The address under which clients and other nodes reach that. */
+  /** The URL that this node advertises to clients and other nodes. */
   readonly httpUrl: string
-  /** Where else web pages may come from that change something. */
+  /** Additional origins from which browsers may send state-changing requests. */
   readonly allowedOrigins: readonly string[]
-  /** For clients; null without TLS. */
+  /** TLS settings of the client port, or null for plaintext. */
   readonly httpTls: PortTls | null
-  /** For the other members; null without TLS. */
+  /** TLS settings of the peer port, or null for plaintext. */
   readonly peerTls: PortTls | null
-  /** Null: everybody may do everything. */
+  /** Access control settings. If null, every request is allowed. */
   readonly access: AccessFlags | null
-  /** For the record of acts; null: stdout. */
+  /** The path of the audit log, or null for stdout. */
   readonly auditFile: string | null
   readonly dataFolder: string
   readonly heartbeatMs: number
   readonly electionTimeoutMinMs: number
   readonly electionTimeoutMaxMs: number
-  /** New work is refused while less disk space than this is free; 0: never. */
+  /** New work is rejected while less disk space is free. 0 disables the check. */
   readonly diskLowBytes: number
-  /** How much memory the lock table may count; null for as much as the process has. */
+  /** The lock table's memory budget, or null for the largest that the process supports. */
   readonly memoryBytes: number | null
-  /** How long after the last member came with a newer program the cluster begins to use what is new. */
+  /** How long after the last member starts a newer release the cluster version is upgraded. */
   readonly finalizeAfterMs: number
-  /** The backup to found the cluster from. */
+  /** The path of the backup to bootstrap the cluster from. */
   readonly restore: string | null
   readonly neverFound: boolean
   readonly compaction: CompactionSizes
@@ -51,7 +52,7 @@ export interface Config {
   readonly logFormat: LogFormat
 }
 
-/** When checkpoints are made, and how much of the log is kept behind them. */
+/** The thresholds that trigger a checkpoint, and how much of the log before it is retained. */
 export interface CompactionSizes {
   readonly entries: number
   readonly records: number
@@ -62,17 +63,17 @@ export interface CompactionSizes {
 
 const nodeIdPattern = /^[A-Za-z0-9._-]{1,32}$/
 
-/** A flag or variable is missing or makes no sense. */
+/** A flag or environment variable is missing or invalid. */
 export class ConfigError extends Error {
   override readonly name = 'ConfigError'
   readonly code = 'config'
 }
 
-/** Reads flags and, where they are absent, variables. Throws ConfigError naming the flag. */
+/** Flags take precedence over environment variables. Throws a ConfigError that names the offending flag. */
 export function readConfig(args: readonly string[], environment: Readonly<Record<string, string | undefined>>): Config {
   const flags = parseFlags(args)
-  // An empty variable counts as none: docker compose passes on what is not set as empty. Files from Windows leave a
-  // carriage return at the end.
+  // Treat an empty variable as unset, because Docker Compose passes unset variables as empty. Trimming removes the
+  // carriage return that env files from Windows leave.
   const variable = (name: string): string | undefined => environment[name]?.trim() || undefined
   const text = (flag: string, byDefault?: string): string => {
     const option = options.find((known) => known.flag === flag)
@@ -106,7 +107,7 @@ export function readConfig(args: readonly string[], environment: Readonly<Record
     access: readAccessFlags(given, wrong, { arePeersProven: peerTls?.isRequired === true || isAlone }),
     auditFile: given('audit-file'),
     http,
-    httpUrl: parseUrl('http-url', text('http-url', `${scheme}://${addressText(seenByOthers(http, own))}`)),
+    httpUrl: parseUrl('http-url', text('http-url', `${scheme}://${addressText(advertisedAddress(http, own))}`)),
     allowedOrigins: (flags['allow-origins'] ?? variable('HOLDFAST_ALLOW_ORIGINS') ?? '')
       .split(',')
       .filter((part) => part.trim() !== '')
@@ -140,7 +141,7 @@ export function readConfig(args: readonly string[], environment: Readonly<Record
   }
 }
 
-/** Who this node is, and how it finds the others. `text` reads a flag that is required, `given` one that is not. */
+/** Reads this node's id and the peer addresses. `text` reads a required flag, and `given` an optional one. */
 function readMembers(
   text: (flag: string) => string,
   given: (flag: string) => string | null,
@@ -160,7 +161,7 @@ function readMembers(
   return { id, own, members: members.set(id, own), join }
 }
 
-/** A part of `--join`. It may have an id in front, as in `--members`. */
+/** Parses one address of `--join`. It may have an `id=` prefix, as in `--members`. */
 function parseContact(part: string): Address {
   if (/^\s*https?:\/\//.test(part))
     throw new ConfigError(
@@ -195,8 +196,8 @@ function parseMembers(text: string): ReadonlyMap<NodeId, Address> {
   return members
 }
 
-/** An address that means all interfaces leads nowhere from another machine, so we take the host that the peers use. */
-function seenByOthers(http: Address, own: Address): Address {
+/** The HTTP address to advertise. Other machines cannot dial a wildcard address, so the peer host replaces it. */
+function advertisedAddress(http: Address, own: Address): Address {
   return isWildcard(http) ? { host: own.host, port: http.port } : http
 }
 
@@ -217,7 +218,7 @@ function parseCount(flag: string, text: string, min: number, max: number): numbe
   return value
 }
 
-/** Parsed and written again, because it will stand in a header. */
+/** Validates and normalizes a URL, so that it is safe to use in an HTTP header. */
 function parseUrl(flag: string, text: string): string {
   const url = URL.canParse(text) ? new URL(text) : null
   if (url === null || !/^https?:$/.test(url.protocol))
@@ -225,7 +226,7 @@ function parseUrl(flag: string, text: string): string {
   return url.href.replace(/\/$/, '')
 }
 
-/** Shows control characters, which would hide the rest of the message. */
+/** Quotes a value and escapes control characters, which could hide the rest of the error message. */
 function quoted(text: string): string {
   return JSON.stringify(text)
 }

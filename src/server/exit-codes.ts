@@ -1,7 +1,7 @@
-// The exit codes of a process and their reasons. Scripts and supervisors can tell from them whether a restart helps.
+// The server's exit codes and their meanings. Scripts and supervisors use them to decide whether a restart can help.
 import type { Failure } from '../node/host/host.ts'
 
-/** Why a process ended, other than by an orderly stop, which has code 0. */
+/** Why the process exited. A graceful shutdown, with exit code 0, is not listed. */
 export type Ending =
   | Failure['code']
   | 'bug'

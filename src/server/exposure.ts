@@ -1,10 +1,11 @@
-// What a node that listens beyond loopback leaves open, as the one line that its operator reads at the start.
 import { isLoopback } from './config.ts'
 import type { Config } from './config.ts'
 
 type Exposed = Pick<Config, 'id' | 'http' | 'peerListen' | 'httpTls' | 'peerTls' | 'access'>
 
-/** Null if nothing is open, or only to this machine. */
+/**
+ * The startup warning for a node that listens beyond loopback without TLS or access control. Null if none is needed.
+ */
 export function exposureOf({ id, http, peerListen, httpTls, peerTls, access }: Exposed): string | null {
   const open: (readonly [what: string, remedy: string])[] = []
   if (!isLoopback(peerListen) && peerTls?.isRequired !== true) {

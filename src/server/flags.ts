@@ -7,13 +7,13 @@ export const logLevels = ['error', 'warn', 'info', 'debug', 'silent'] as const
 export type LogFormat = (typeof logFormats)[number]
 export const logFormats = ['json', 'json-words', 'text'] as const
 
-/** One line of the table in docs/reference.md. */
+/** One flag, as listed in the reference documentation. */
 export interface Option {
   readonly flag: string
   readonly variable: string
   readonly meaning: string
   readonly byDefault: string
-  /** The flag alone means `true`. */
+  /** A boolean flag, which means `true` when given without a value. */
   readonly isSwitch?: true
 }
 
@@ -156,7 +156,7 @@ export const options: readonly Option[] = [
   },
 ]
 
-/** What --help prints. */
+/** The text that `--help` prints. */
 export function usage(): string {
   const lines = options.map(
     ({ flag, variable, meaning, byDefault }) => `  --${flag}  (${variable})\n      ${meaning}; default: ${byDefault}`,

@@ -1,14 +1,15 @@
-// How many clients a node accepts. Each takes one of the files that the process may have open. If LevelDB cannot open
-// one for a write the node ends; its clients would go to another node, and end that.
-
-/** For the standard streams, the links to peers, and the files that LevelDB always has open. */
+/** File descriptors reserved for the standard streams, peer links, and the files that LevelDB always has open. */
 const reserved = 64
-/** LevelDB uses a fifth of the rest for its tables. */
+/** The share of file descriptors for clients. LevelDB uses a fifth of the rest for its tables. */
 const clientsShare = 3 / 4
 
-/** Null if the system does not tell. Must be called before anything listens: the report would look its address up. */
+/**
+ * The most client connections to accept, or null if the file descriptor limit is unknown. If clients used up all
+ * descriptors, a LevelDB write would fail and stop the node, and the clients would then do the same to the next node.
+ * Call before any socket listens, because the process report does a DNS lookup for each socket.
+ */
 export function connectionsMax(): number | null {
-  // Node.js raised the limit as far as it could when it started, and reports it nowhere else.
+  // Node.js raises the soft limit at startup, and exposes it only in the process report.
   const report: { readonly userLimits?: { readonly open_files?: { readonly soft?: unknown } } } =
     process.report.getReport()
   const filesMax = report.userLimits?.open_files?.soft

@@ -1,11 +1,12 @@
-// Tells systemd when the node is ready, so that with `Type=notify` a restart of one host after the other waits for
-// each. Node.js has no datagram sockets of the local kind, so systemd's own program sends the message. The unit
-// therefore needs `NotifyAccess=all` (systemd.service(5)).
 import { execFile } from 'node:child_process'
 
 const lookAgainMs = 100
 
-/** Does nothing unless systemd waits for a message. `failed` is called with the reason if it cannot be sent. */
+/**
+ * Notifies systemd when the node is ready, so that a rolling restart with `Type=notify` waits for each node. Does
+ * nothing outside such a unit, and calls `failed` if the notification cannot be sent. Node.js has no Unix datagram
+ * sockets, so this runs `systemd-notify`, which requires `NotifyAccess=all` (systemd.service(5)).
+ */
 export function tellWhenReady(isReady: () => boolean, failed: (error: Error) => void): void {
   if (process.env['NOTIFY_SOCKET'] === undefined) return
   const timer = setInterval(() => {

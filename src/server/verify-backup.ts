@@ -1,5 +1,5 @@
-// Does with a backup everything that `--restore` does, except to found a cluster: checks the file, loads its records and
-// applies its entries. `holdfast verify-backup` loads this into its process.
+// Verifies a backup by doing everything that `--restore` does except the bootstrap: checks the file, loads its records
+// and applies its entries. `holdfast verify-backup` imports this module.
 import { defaultLimits } from '../lockfsm/state/state.ts'
 import { restore, restoreJump } from '../node/membership/restore.ts'
 import { hashBackup, readBackup } from '../storage/backup-file.ts'
@@ -8,9 +8,9 @@ import type { BackupPart } from '../storage/backup-format.ts'
 export interface VerifiedBackup {
   readonly sha256: string
   readonly clusterId: string
-  /** The last log entry in it. */
+  /** The index of the last log entry in the backup. */
   readonly index: number
-  /** All tokens that had been given by then are lower. */
+  /** All tokens issued before the backup are lower than this. */
   readonly nextToken: number
 }
 

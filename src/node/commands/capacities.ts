@@ -1,7 +1,7 @@
-// What this node has to work with, and what follows from it (DESIGN 10). It announces in the log how much memory it has
-// for the lock table, and what it is short of, whenever the table says something else. So every member knows it of every
-// other, and a leader that is short can hand over to one that is not. Only if there is none does it refuse new work for
-// everybody.
+// Publishes this node's memory budget for the lock table, and any disk or memory shortage, through the Raft log
+// whenever they differ from the replicated values (DESIGN 10). Every member thus knows the capacity of the others, and
+// a leader with a shortage can transfer leadership to a member without one. Only if there is no such member does the
+// leader reject new work for the whole cluster.
 import type { NodeId } from '../../base/ids.ts'
 import { unknownCapacity } from '../../lockfsm/state/command.ts'
 import type { LockState } from '../../lockfsm/state/state.ts'
@@ -13,9 +13,11 @@ import type { FreeSpace } from '../host/free-space.ts'
 import type { Host } from '../host/host.ts'
 import type { Submitter } from './submission.ts'
 
-/** A transfer that is not taken holds up renewals for an election timeout, so it is not tried again at once. */
+/** Minimum time between leadership transfers, because a failed transfer blocks renewals for an election timeout. */
 const handOverEveryMs = 5000
-/** For so long a leader that is short takes the work of others out of its reserve, so that they notice no hand-over. */
+/**
+ * How long a leader with a shortage still accepts forwarded work, so that a leadership transfer causes no rejections.
+ */
 const graceMs = 1000
 
 export interface CapacitiesParts {
@@ -54,13 +56,13 @@ export class Capacities {
     core.step({ kind: 'transferLeadership', to, now })
   }
 
-  /** For lack of what this leader refuses the new work of all nodes. */
-  get refusingFor(): Shortage | null {
+  /** The shortage for which this leader currently rejects new work from all nodes, or null. */
+  get blockingShortage(): Shortage | null {
     const { core, space } = this.#parts
     return core.raft.now >= this.#refusingFrom ? space.shortage : null
   }
 
-  /** One at a time, so that the last one in the log is the newest. */
+  /** Submits a changed capacity. Only one such command is in flight at a time, so the last in the log is the newest. */
   #announce(): void {
     if (this.#isAnnouncing) return
     const { self, lock, space, commands } = this.#parts
@@ -77,7 +79,7 @@ export class Capacities {
     })
   }
 
-  /** To whom we can hand over now: a voter that answers, whose disk keeps up, and that is short of nothing. */
+  /** Picks the target of a leadership transfer: a voter that is responsive, caught up and has no shortage. */
   #successor({ progress, transfer, termStart }: Leader): NodeId | null {
     const { core, lock } = this.#parts
     const { now, commitIndex, appliedIndex, options, voters } = core.raft

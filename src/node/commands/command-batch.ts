@@ -1,16 +1,13 @@
-// Commands on their way to the leader. All commands that leave a node in one turn are one batch, however many frames
-// that takes.
-
-/** Commands sent together. Refusals refer to the batch by its number. */
+/** The commands that a node sends to the leader in one turn, in one or more frames. Rejections refer to `batch`. */
 export interface CommandBatch {
   readonly batch: number
   readonly commands: readonly Uint8Array[]
 }
 
-/** The bytes of commands in one frame. */
+/** Approximate limit on the command bytes in one frame. */
 const partBytesMax = 256 * 1024
 
-/** Splits a batch into parts that fit into a frame each. */
+/** Splits a batch into parts that each fit into one frame. */
 export function inParts({ batch, commands }: CommandBatch): readonly CommandBatch[] {
   const parts: CommandBatch[] = []
   for (let start = 0; start < commands.length;) {

@@ -1,7 +1,8 @@
-// This node's commands on their way to the log (DESIGN 5, "every command once"). A command gets its number when it is
-// first sent, and keeps it. On every new route to a leader the unanswered commands are sent again, unchanged and in
-// order, before any new one. This node learns their results from the entries that it applies. A command is certainly
-// not done if a later number was applied, or if every copy was refused by the leader that got it (H18).
+// Numbers this node's commands, sends them to the leader and tracks them until their results are known (DESIGN 5,
+// "every command once"). A command gets its number when it is first sent. When the route (the leader, or the link to
+// it) changes, pending commands are resent unchanged and in order, before any new ones. Results come from the entries
+// that this node applies. A command has definitely failed if a later number was applied, or if every copy was rejected
+// by the leader that received it (H18).
 import { assert } from '../../base/assert.ts'
 import { encodeCommand } from '../../codec/command.ts'
 import type { NotDoneCode } from '../../codec/frame.ts'
@@ -16,30 +17,30 @@ import { OwnCommand } from './own-command.ts'
 import type { Submission, Submitted, Submitter, UnstampedCommand } from './submission.ts'
 
 /**
- * How many bytes of commands may be on a route without a known result; the rest has to wait. This is far less than a
- * link's queue may hold (main.ts). Otherwise, what is sent at once over a new route would close that very link.
+ * Flow control: the most command bytes in flight on the current route. It must be far below a link's send queue limit
+ * (main.ts), or resending everything over a new link would overflow the queue and close that link.
  */
 const windowBytes = 4 * 1024 * 1024
 
 interface OpenBatch extends CommandBatch {
   readonly commands: Uint8Array[]
   readonly arrived: Arrived[]
-  /** The `batches` of its commands that are in no other. */
+  /** `[batch]`, shared as the `batches` array of all commands that were sent only in this batch. */
   readonly alone: readonly number[]
 }
 
-/** If this node leads, its intake takes `arrived`, and nothing is decoded. */
+/** A batch ready to send. If this node is the leader, its intake reads `infos` and need not decode the commands. */
 export type OwnBatch = Readonly<OpenBatch>
 
 export interface CommandOutboxParts {
   readonly node: NodeId
-  /** Must be known before the first command is sent. */
+  /** This process's epoch, which must be known before the first command is sent. */
   epoch(): ProcessEpoch
-  /** The cluster time that this node has applied. */
+  /** The cluster time of the last entry that this node applied. */
   clusterTime(): ClusterTime
   /**
-   * Batches are numbered from here on. It must be far from the numbers of this node's earlier processes: a refusal
-   * names only a batch and not the process, and one that belongs to an earlier process must not be taken for ours.
+   * Batch numbers start after this value. It must be far from those used by earlier processes of this node: a rejection
+   * identifies only the batch, so one meant for an earlier process could be mistaken for ours.
    */
   readonly lastBatch: number
 }
@@ -50,15 +51,15 @@ export class CommandOutbox implements Submitter {
   #lastBatch: number
   /** Commands without a number, in the order of submission. */
   #unsent: OwnCommand[] = []
-  /** How many of those were taken back. */
+  /** How many commands in `#unsent` are canceled. */
   #takenBack = 0
   /** Numbered commands without a result, in ascending order. */
   #sent: OwnCommand[] = []
   /** Commands applied as `queued`, whose outcome comes in a later entry. */
   readonly #queued = new Map<number, OwnCommand>()
-  /** No command before this position in `#sent` still has to be sent over the current route. */
+  /** Index into `#sent`. Commands before it do not need to be sent over the current route. */
   #position = 0
-  /** Bytes of the commands that were sent over it. */
+  /** Bytes of pending commands that were sent over the current route. */
   #bytesOnRoute = 0
 
   constructor(parts: CommandOutboxParts) {
@@ -72,15 +73,15 @@ export class CommandOutbox implements Submitter {
     return command
   }
 
-  /** To be called when the leader has changed or the link to it is new: everything unanswered must be sent again (H20). */
+  /** Call when the leader changes or the link to it is reestablished. All pending commands will be resent (H20). */
   routeChanged(): void {
     for (const command of this.#sent) this.#leaveRoute(command)
     this.#position = 0
   }
 
   /**
-   * What to send now over the current route, in the order of numbers, as far as the window allows; null if there is
-   * nothing. Commands that have to be sent again come before new ones.
+   * Returns the next commands to send, in numbered order and up to the flow control window, or null if there are none.
+   * Resent commands come before new ones.
    */
   nextBatch(ready: boolean): OwnBatch | null {
     if (this.#position === this.#sent.length && this.#unsent.length === 0) return null
@@ -97,12 +98,12 @@ export class CommandOutbox implements Submitter {
   }
 
   /**
-   * To be called when a leader did not append these `numbers` of a batch. Commands with no other batch left are
-   * certainly not done. Nothing is known of the others, so they are sent again before anything new. A node that does
-   * not lead has not accepted the commands behind them either, so those are also sent again. A leader without room may
-   * have accepted them, and copies would only add to its load.
+   * Call when a leader has rejected these `numbers` of a batch. A command has definitely failed once all its copies are
+   * rejected. Otherwise its fate is unknown, and it is resent before any new command. After `no_leader`, later commands
+   * are resent too, because that node accepted none of them. An overloaded leader may have accepted the later ones, and
+   * resending them would only add load.
    *
-   * Returns whether the next batch should wait, because it would be refused, too.
+   * Returns true if the sender should back off, because the next batch would be rejected too.
    */
   refused(batch: number, code: NotDoneCode, numbers: readonly number[]): boolean {
     const refused = new Set(numbers)
@@ -113,11 +114,11 @@ export class CommandOutbox implements Submitter {
       command.batches = command.batches.filter((other) => other !== batch)
       const isLast = command.batches.length === 0
       if (isLast) hopeless.add(command)
-      // Otherwise a later copy is under way, and this refusal belongs to an earlier route.
+      // Ignore a rejection from an earlier route: a newer copy is in flight.
       if (command.onRoute !== batch) continue
       this.#leaveRoute(command)
       if (!isLast) again = Math.min(again, position)
-      // If there is no room even for commands that may use the reserve, there is none for any.
+      // If the leader rejects even commands that may use its reserve, it would reject any command.
       shouldWait ||= code === 'no_leader' || !isLast || !takesRoom(command.submission.command)
     }
     if (code === 'no_leader') for (const command of this.#sent.slice(again)) this.#leaveRoute(command)
@@ -127,7 +128,7 @@ export class CommandOutbox implements Submitter {
     return shouldWait
   }
 
-  /** To be called when an outcome for a command of this process has been applied at `index`. */
+  /** Call when the entry at `index` has produced an outcome for a command of this process. */
   applied({ to, result }: Outcome, index: Index): void {
     const waiting = this.#queued.get(to.number)
     if (waiting !== undefined) {
@@ -147,9 +148,9 @@ export class CommandOutbox implements Submitter {
   }
 
   /**
-   * To be called when a snapshot was installed whose state has applied our commands up to `number`. Nothing is
-   * concluded from that number (H19). `resultIn` returns the result of an unanswered command according to the new
-   * state; null if that does not show it.
+   * Call after installing a snapshot that covers this node's commands up to `number`. That number does not prove that
+   * each of them was applied (H19). `resultIn` derives a pending command's result from the new state, and returns null
+   * if the state does not reveal it.
    */
   installed(
     number: number,
@@ -173,9 +174,9 @@ export class CommandOutbox implements Submitter {
   }
 
   /**
-   * To be called when the epoch of these commands has ended. The lock table ignores any of them that arrives later, and
-   * we have seen the outcome of those already applied. Queued ones lost their attempts when the epoch ended, so their
-   * result is unknown.
+   * Call when this process's epoch has ended. Pending commands have definitely failed: the lock table ignores late
+   * arrivals, and the outcomes of applied ones are already known. Queued acquires lost their attempts with the epoch,
+   * so their result is unknown.
    */
   epochEnded(): void {
     for (const { submission } of this.#takeUpTo(this.#lastNumber))
@@ -190,7 +191,7 @@ export class CommandOutbox implements Submitter {
     this.#queued.delete(number)
   }
 
-  /** The number of commands without a result, for metrics and for stopping. */
+  /** The number of commands without a result. Used for metrics and during shutdown. */
   get size(): number {
     return this.#unsent.length - this.#takenBack + this.#sent.length + this.#queued.size
   }
@@ -208,8 +209,8 @@ export class CommandOutbox implements Submitter {
       }
       command.number = ++this.#lastNumber
       const commandId = { node, epoch, number: command.number }
-      // The command has not left before, so it is stamped now; later copies have the same bytes (H15). When it was
-      // submitted this node may still have been catching up, and its cluster time would have been long past.
+      // Stamp the command on its first send; resent copies have the same bytes (H15). A stamp taken at submission could
+      // be far in the past, because this node may still have been catching up.
       command.bytes = encodeCommand({ commandId, command: stamped(command.submission.command, submittedAt) })
       this.#sent.push(command)
       this.#put(command, batch)
@@ -219,7 +220,7 @@ export class CommandOutbox implements Submitter {
     this.#position = this.#sent.length
   }
 
-  /** While nothing can be sent, nothing else removes them. */
+  /** Compacts `#unsent` once more than half is canceled. Otherwise it would keep growing while there is no leader. */
   readonly #onTakenBack = (): void => {
     if (++this.#takenBack * 2 <= this.#unsent.length) return
     this.#unsent = this.#unsent.filter(({ isTakenBack }) => !isTakenBack)
@@ -242,7 +243,7 @@ export class CommandOutbox implements Submitter {
     this.#bytesOnRoute -= command.bytes.length
   }
 
-  /** Removes and returns the sent command with this number. Those before it will never be applied. */
+  /** Removes and returns the sent command with this number. Fails earlier ones, which can no longer be applied. */
   #takeApplied(number: number): OwnCommand | undefined {
     if ((this.#sent[0]?.number ?? Infinity) < number)
       for (const { submission } of this.#takeUpTo(number - 1))
@@ -282,7 +283,7 @@ export class CommandOutbox implements Submitter {
   }
 }
 
-/** In place: a copy of an acquire takes longer than encoding it. */
+/** Adds `submittedAt` in place, because copying an acquire command takes longer than encoding it. */
 function stamped(command: UnstampedCommand, submittedAt: ClusterTime): Command {
   return command.kind === 'acquire' || command.kind === 'openSession'
     ? Object.assign(command, { submittedAt })

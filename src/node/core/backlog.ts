@@ -1,11 +1,11 @@
-// Entries that a follower knows to be committed, and has not applied yet. The leader waits for the disk of a follower, and
-// mostly nobody for its lock table. So it applies them when it has acknowledged what it was writing, and many at a time,
-// which takes less of a processor than one by one.
+// Buffers the committed entries that a follower has not applied yet. The leader waits for a follower's disk, but
+// usually nothing waits for its lock table. So a follower acknowledges its write first and applies entries later in
+// bulk, which uses less CPU than applying them one by one.
 import type { Entry } from '../../raft/entry.ts'
 
-/** So old a backlog is applied after the next write. */
+/** Once the oldest buffered entry is this old, the buffer is applied when the next write completes. */
 const ripeMs = 20
-/** It waits no longer than this for a moment without a write. */
+/** At this age the buffer is applied even if a write is in flight. */
 const ageMaxMs = 100
 const bytesMax = 64 * 1024
 
@@ -32,7 +32,10 @@ export class Backlog {
     return now - this.#since >= ripeMs
   }
 
-  /** A note changes what the node itself does: its members, its version, its checkpoints. */
+  /**
+   * Whether applying can be deferred further. Entries with a note cannot wait: they change members, version or
+   * checkpoints.
+   */
   canWait(now: number): boolean {
     return !this.#hasNote && this.#bytes < bytesMax && now - this.#since < ageMaxMs
   }

@@ -1,5 +1,5 @@
-// The Raft core, together with its disk, the messages that wait for a write, and the entries that have to be read back.
-// Effects are carried out in order, and all those of one step before the next input.
+// Drives the pure Raft core: feeds it inputs and executes its effects, which include disk writes, log reads and
+// messages that must wait for a write. All effects of one step are executed in order before the next input.
 import { unreachable } from '../../base/assert.ts'
 import type { NotDoneCode } from '../../codec/frame.ts'
 import { asIndex, asWriteNumber } from '../../base/ids.ts'
@@ -42,11 +42,11 @@ export interface RaftDriverEvents {
   ignoreSnapshot(effect: IgnoreSnapshot): void
   storeVoterSince(by: Index): void
   replacementRefused(refusal: RefuseReplacement): void
-  /** Whether a turn has something to do as soon as the disk is idle. */
+  /** Whether there is work to do as soon as the disk becomes idle. */
   isDiskAwaited(): boolean
-  /** Whether anybody at this node waits for what committed entries bring. */
+  /** Whether a caller on this node is waiting for committed entries to be applied. */
   isTableAwaited(): boolean
-  /** Something arrived, so a turn is due. */
+  /** Schedules a turn, because an input has arrived. */
   wake(): void
 }
 
@@ -58,10 +58,10 @@ export class RaftDriver {
   readonly #host: Host
   readonly #store: LogStore
   readonly #events: RaftDriverEvents
-  /** Messages that wait for a write, in order. */
+  /** Messages that may be sent only after a write is durable, in order. */
   #held: Send[] = []
   #inbox: WithoutNow<Input>[] = []
-  /** Writes up to here are durable. The core learns of it in the next turn. */
+  /** The last durable write. The Raft core may not learn of it until the next turn. */
   #durableWrite = asWriteNumber(0)
   #refusal: Extract<NotDoneCode, 'no_leader' | 'overloaded'> | null = null
   #changeRefusal: RefuseChange['reason'] | null = null
@@ -77,7 +77,7 @@ export class RaftDriver {
     this.sender = new ThriftySender(parts.raft, ({ to, voter, message }) => parts.events.send(to, voter, message))
   }
 
-  /** Puts an input into the inbox. It gets the time of the next turn. */
+  /** Queues an input for the next turn, which timestamps it. */
   receive(input: WithoutNow<Input>): void {
     this.#inbox.push(input)
     if (input.kind === 'message' && isLateAcknowledgement(this.raft, input.message, input.from)) return
@@ -85,9 +85,10 @@ export class RaftDriver {
   }
 
   /**
-   * To be called when every write up to `writeNumber` is durable. Sends the messages that waited for it, then tells the
-   * core: a follower at once, because the leader waits for its acknowledgement. No time passes with that, as the clock
-   * may only be read after the sockets. A leader learns it in a turn, which nobody has to wake if the write can wait.
+   * Call when all writes up to `writeNumber` are durable. Sends the messages that waited for them, then notifies the
+   * core. A follower does so immediately, because the leader is waiting for its acknowledgment; it reuses the old time,
+   * since the clock may be read only after polling the sockets. A leader is notified in its next turn, which is
+   * scheduled only if something depends on this write.
    */
   durable(writeNumber: WriteNumber): void {
     this.#durableWrite = writeNumber
@@ -95,7 +96,7 @@ export class RaftDriver {
     this.#held = this.#held.filter(({ after }) => after === null || after > writeNumber)
     for (const send of ready) this.sender.send(send)
     const { role, now } = this.raft
-    // Completions must come in order, so not before one that is in the inbox.
+    // Completions must stay in order, so take the shortcut only if the inbox cannot contain an earlier one.
     if (role.kind === 'follower' && this.#inbox.length === 0) {
       this.step({ kind: 'persisted', writeNumber, now })
       if (this.#backlog.isRipe(now)) this.#events.wake()
@@ -106,9 +107,9 @@ export class RaftDriver {
     if (!canWait) this.#events.wake()
   }
 
-  /** Steps through everything in the inbox. A follower begins to write new entries before it applies old ones. */
+  /** Processes all queued inputs. A follower starts writing new entries before it applies committed ones. */
   drain(now: number): void {
-    // Inputs that arrive meanwhile belong to the next turn, which reads the clock after them.
+    // Inputs that arrive during this loop belong to the next turn, which reads the clock after their arrival.
     const inputs = this.#inbox
     this.#inbox = []
     this.#isDraining = true
@@ -123,16 +124,16 @@ export class RaftDriver {
     for (const effect of step(this.raft, input)) this.#carryOut(effect)
   }
 
-  /** Appends one entry. Returns why not; null if it was appended. */
+  /** Appends one entry. Returns null on success, or the reason for the rejection. */
   propose(payload: Uint8Array, now: number, note: CheckpointRequest | VersionRaised | null = null): NotDoneCode | null {
     this.#refusal = null
-    // intake.ts has already checked the room for each command, so only the reserve limits this.
+    // The intake has already checked the headroom for each command, so the entry may use the reserve.
     this.step({ kind: 'propose', payload, note, exempt: true, now })
     if (this.#refusal === null) this.commits.proposed(this.raft.log.lastIndex, now)
     return this.#refusal
   }
 
-  /** Appends a change of members. Returns why not; null if it was appended. */
+  /** Appends a membership change. Returns null on success, or the reason for the rejection. */
   changeMembers(input: Omit<ChangeMembers, 'kind'>, now: number): RefuseChange['reason'] | null {
     this.#changeRefusal = null
     this.step({ kind: 'changeMembers', now, ...input })
@@ -151,8 +152,8 @@ export class RaftDriver {
       case 'persist':
         return this.disk.persist(effect)
       case 'send':
-        // A write may have completed before the core learns of it in the next turn. A message that needs only such a
-        // write can leave at once.
+        // The write that a message depends on may be durable although the core does not know yet. Send such a message
+        // immediately.
         if (effect.after === null || effect.after <= this.#durableWrite) this.sender.send(effect)
         else this.#held.push(effect)
         return
@@ -165,7 +166,8 @@ export class RaftDriver {
       case 'refuseRead':
         return this.#events.readRefused(effect.id)
       case 'refuseProposal':
-        // During a transfer the next leader will take the commands, or we will afterwards.
+        // A leadership transfer also counts as `no_leader`: the next leader accepts the commands, or this one does
+        // afterwards.
         this.#refusal = effect.reason === 'overloaded' ? 'overloaded' : 'no_leader'
         return
       case 'refuseChange':
@@ -206,12 +208,15 @@ export class RaftDriver {
   }
 }
 
-/** Nearly all inputs are messages. Copying known fields costs a fifth of copying unknown ones. */
+/**
+ * Adds `now` to an input. Nearly all inputs are messages, and copying their fields by name is five times faster than a
+ * spread.
+ */
 function timed(input: WithoutNow<Input>, now: number): Input {
   if (input.kind !== 'message') return { now, ...input }
   const { kind, from, voter, message } = input
   return { kind, from, voter, message, now }
 }
 
-/** `Omit` that keeps a union a union. */
+/** Omits `now` from each member of a union. A plain `Omit` would collapse the union. */
 type WithoutNow<T> = T extends unknown ? Omit<T, 'now'> : never

@@ -1,18 +1,19 @@
-// The part of a log entry that the lock table applies: the commands in its payload, and the notes that change the
-// table. A replica, a restore and the simulator's checks all use this, so they get the same state from the same log.
+// Converts a Raft log entry to the lock table's input: the commands in its payload, and the effect of its note.
+// Replicas, restore and the simulator's checks all use this function, so they derive the same state from the same log.
 import { decodePayload } from '../../codec/command.ts'
 import type { TableEntry } from '../../lockfsm/apply.ts'
 import { diskReplaced } from '../../lockfsm/rules/epochs.ts'
 import type { LockState } from '../../lockfsm/state/state.ts'
 import type { Entry } from '../../raft/entry.ts'
 
-/** The next entry for `lock`, which has applied all entries before it. */
+/** Converts the next entry to apply. `lock` must have applied all earlier entries. */
 export function tableEntry(lock: LockState, { time, payload, note }: Entry): TableEntry {
   switch (note?.kind) {
     case 'memberReplaced':
       return { time, commands: [diskReplaced(lock, note.member)] }
     case 'membersChanged':
-      // The record of its epochs stays, so that a later member of that name repeats none of its attempts (H24).
+      // A removed member's epoch record is kept, so that a later member with the same id cannot reuse its attempt ids
+      // (H24).
       return { time, commands: note.change === 'remove' ? [diskReplaced(lock, note.member)] : [] }
     case 'versionRaised':
       return { time, commands: decodePayload(payload), version: note.version }

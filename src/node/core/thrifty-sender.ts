@@ -1,9 +1,10 @@
-// Sends the messages of the core, and is thrifty with them (Moraru et al., EPaxos, 6.2). A commit needs only a majority,
-// but every append costs its receiver a wake-up, a write and an answer. So while entries follow each other closely, the
-// members that the last commit did not need get many in one append. To the core that is a slower network.
+// Sends Raft messages using the thrifty optimization (Moraru et al., EPaxos, 6.2). A commit needs only a quorum, but
+// each AppendEntries costs its receiver a wake-up, a write and a response. So under load, appends to spare voters
+// (those that the last commit did not need) are delayed and coalesced. To the Raft core this looks like a slower
+// network.
 //
-// Now and then all are sent an entry at once, so the fastest are needed again. If one of those stalls, the others get
-// what was held back after a few milliseconds, and take its place.
+// Periodically all voters get an entry without delay, so that the fastest form the quorum again. If one of them stalls,
+// the spare voters get their delayed entries after a few milliseconds and take its place.
 import type { NodeId } from '../../base/ids.ts'
 import type { Send } from '../../raft/effect.ts'
 import type { Entry } from '../../raft/entry.ts'
@@ -11,14 +12,14 @@ import { entryBytes } from '../../raft/log.ts'
 import type { AppendEntries } from '../../raft/message.ts'
 import type { RaftState } from '../../raft/state.ts'
 
-/** An entry is sent at once to a member that was sent none at once for this long. */
+/** Each member gets an undelayed append at least this often. */
 const bundleMs = 50
-/** What was held back is sent when nothing was committed for this long. */
+/** Delayed appends are sent when the commit index has not advanced for this long. */
 const patienceMs = 4
-/** A member whose clients waited for one of so many last entries will have more that do. */
+/** Appends to a member are not delayed if its clients waited for one of this many most recent entries. */
 const awaitedEntries = 64
 
-/** Appends that follow each other without a gap. */
+/** Consecutive appends that will be sent as one. */
 interface Bundle {
   readonly first: AppendEntries
   readonly voter: Send['voter']
@@ -30,7 +31,7 @@ interface Bundle {
 interface Recipient {
   held: Bundle | null
   sentAt: number
-  /** Of the last append. A new round is a heartbeat, or confirms reads. */
+  /** The heartbeat round of the last append sent. A new round is never delayed: it is a heartbeat or confirms reads. */
   round: number
   isSpare: boolean
 }
@@ -48,12 +49,12 @@ export class ThriftySender {
     this.#send = send
   }
 
-  /** When `turn` has something to do; Infinity if nothing is held back. */
+  /** When `turn` must run next, or Infinity if no appends are delayed. */
   get dueAt(): number {
     return this.#dueAt
   }
 
-  /** Messages to one member keep their order. */
+  /** Sends or delays a message. Messages to the same member stay in order. */
   send(send: Addressed): void {
     const { to, voter, message } = send
     const recipient = this.#recipients.get(to)
@@ -72,13 +73,13 @@ export class ThriftySender {
     this.#send(send)
   }
 
-  /** To be called when the commit index has moved. */
+  /** Call when the commit index advances. */
   committed(): void {
     const { role, commitIndex, voters, now } = this.#raft
     if (role.kind !== 'leader') return
     if (this.#dueAt < Infinity) this.#dueAt = now + patienceMs
     for (const [member, { voterMatchIndex }] of role.progress) {
-      // A learner has to show how well it keeps up.
+      // Appends to learners are never delayed, because their promotion depends on how well they keep up.
       const isSpare = voterMatchIndex < commitIndex && voters.includes(member)
       const recipient = this.#recipients.get(member)
       if (recipient === undefined) this.#recipients.set(member, { held: null, sentAt: -Infinity, round: 0, isSpare })
@@ -100,7 +101,7 @@ export class ThriftySender {
     if (!isSpare || now - sentAt >= bundleMs || role.kind !== 'leader' || role.transfer !== null) return false
     if (append.entries.length === 0 || append.round !== round) return false
     if (held !== null && !continues(held, append)) return false
-    // No append grows beyond what the core would make, and the core does not run out of room for appends under way.
+    // Keep a bundle within the core's size limit for an append, and well below its limit on in-flight appends.
     const bytes = append.entries.reduce((sum, entry) => sum + entryBytes(entry), held?.bytes ?? 0)
     if (bytes > options.appendBytesMax || 2 * (held?.entries.length ?? 0) >= options.inflightMessagesMax) return false
     const progress = role.progress.get(to)
@@ -114,7 +115,7 @@ export class ThriftySender {
     const { kind, term, prevLogIndex, prevLogTerm, round } = first
     recipient.held = null
     const { role, currentTerm } = this.#raft
-    // Only a leader sends appends, and only to its members.
+    // Drop the bundle if this node is no longer leader in that term, or the recipient is no longer a member.
     if (role.kind !== 'leader' || term !== currentTerm || !role.progress.has(to)) return
     this.#send({ to, voter, message: { kind, term, prevLogIndex, prevLogTerm, entries, leaderCommit, round } })
   }

@@ -1,16 +1,15 @@
-// Many deadlines, nearly all of which are cancelled before they come, because calls are answered long before they time
-// out. They are kept in buckets of 50 ms, so adding and cancelling cost next to nothing, and expiry only costs
-// something for the deadlines that are due.
+// A timer queue for many deadlines, nearly all of which are canceled because requests complete long before they time
+// out. Deadlines are grouped in 50 ms buckets, so adding and canceling are O(1), and expiry visits only due buckets.
 //
-// A cancelled deadline stays in its bucket but lets go of its item. We do not delete items from a Set instead: they
-// would remain in the hash tables that the Set has outgrown. Those tables get old, and so keep everything that a call
-// refers to from being collected young.
+// A canceled deadline stays in its bucket but drops the reference to its item. Deleting items from a Set instead would
+// leave them in the Set's discarded hash tables. Those reach V8's old generation and would keep each request's objects
+// from being collected young.
 
 const bucketMs = 50
 
-/** A deadline, which can be cancelled. */
+/** A handle for canceling a deadline. */
 export interface Deadline<Item> {
-  /** Null once it was cancelled or has passed. */
+  /** Null once the deadline is canceled or has expired. */
   item: Item | null
 }
 
@@ -18,10 +17,10 @@ export class Deadlines<Item> {
   readonly #buckets = new Map<number, Deadline<Item>[]>()
   #lastLook = -Infinity
 
-  /** `at`: in monotonic milliseconds, in the future. The deadline comes due up to 50 ms later. */
+  /** Schedules `item` for the future monotonic time `at`, in milliseconds. It may expire up to 50 ms late. */
   add(item: Item, at: number): Deadline<Item> {
     const deadline = { item }
-    // The first bucket that does not come due before `at`.
+    // Round up, so that the deadline never expires early.
     const bucket = Math.ceil(at / bucketMs)
     const deadlines = this.#buckets.get(bucket)
     if (deadlines === undefined) this.#buckets.set(bucket, [deadline])
@@ -29,7 +28,7 @@ export class Deadlines<Item> {
     return deadline
   }
 
-  /** Removes and returns what is due at `now`: earlier buckets first, and each in the order of adding. */
+  /** Removes and returns the items that are due at `now`, ordered by bucket and then by insertion. */
   takeDue(now: number): readonly Item[] {
     if (this.#buckets.size === 0) return []
     const current = Math.floor(now / bucketMs)
@@ -38,7 +37,7 @@ export class Deadlines<Item> {
     return this.#take([...this.#buckets.keys()].filter((bucket) => bucket <= current))
   }
 
-  /** Removes and returns everything, in the same order. */
+  /** Removes and returns all items, ordered by bucket and then by insertion. */
   takeAll(): readonly Item[] {
     return this.#take([...this.#buckets.keys()])
   }
@@ -56,7 +55,6 @@ export class Deadlines<Item> {
   }
 }
 
-/** Cancels a deadline. */
 export function cancel(deadline: Deadline<unknown> | null): void {
   if (deadline !== null) deadline.item = null
 }

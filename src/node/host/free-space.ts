@@ -1,26 +1,24 @@
-// Whether a node is short of disk space or of memory. A write that finds the disk full ends the process
-// (disk-writer.ts), and so does a full heap. So calls that create a request or a session are refused before that, but
-// never those that make room. The reserves are for what still goes on: releases, renewals and expiry in the log, a
-// checkpoint, and LevelDB, which writes a new table before it deletes the old one.
+// Monitors whether a node is low on disk space or memory. A full disk (core/disk-writer.ts) or a full heap stops the
+// process, so below a threshold the node rejects calls that create a request or a session, but never those that free
+// space. The reserve is for the work that continues: logging releases, renewals and expiry, checkpoints, and LevelDB
+// compaction, which writes a new table before it deletes the old one.
 //
-// A follower cannot refuse what others have committed, so it goes on appending. What a leader does is in
-// commands/capacities.ts.
+// A follower cannot reject committed entries, so it keeps appending. For the leader, see commands/capacity-reporter.ts.
 import type { Shortage } from '../../base/enums.ts'
 import type { Host } from './host.ts'
 import { Reserve } from './reserve.ts'
 import type { Volume } from './reserve.ts'
 
-/** The memory of a process. */
 export interface Memory extends Volume {
-  /** How much of it the lock table may count. */
+  /** The memory budget of the lock table, in bytes. */
   tableBytes(): number
 }
 
 export interface FreeSpaceParts {
   readonly host: Host
-  /** The file system with the data. */
+  /** The file system that holds the data directory. */
   readonly volume: Volume
-  /** Absent for a node that does not have its process to itself. */
+  /** Omitted if the node shares its process with others, as in the simulator. */
   readonly memory?: Memory
 }
 

@@ -1,13 +1,13 @@
-// How long something took, each time: calls, commits, writes. Observing is no more than an addition in an array, so that
-// it can be done for everything; a histogram is made of it only when somebody asks (http/latency.ts).
+// A fixed-bucket latency histogram for calls, commits and writes. Recording a sample only increments an array element,
+// so every operation can be measured. The buckets are converted to a metric only when metrics are requested.
 
-/** Upper bounds in seconds. */
+/** Upper bounds of the buckets, in seconds. */
 export const latencyBounds: readonly number[] = [
   0.0005, 0.001, 0.002, 0.004, 0.008, 0.016, 0.032, 0.064, 0.125, 0.25, 0.5, 1, 2, 4, 8, 30, 120, 600,
 ]
 
 export class Latency {
-  /** By bucket, not cumulative. The last one is for everything above the last bound. */
+  /** Samples per bucket, not cumulative. The last bucket counts those above the highest bound. */
   readonly counts = new Float64Array(latencyBounds.length + 1)
   sumS = 0
 

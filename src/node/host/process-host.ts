@@ -1,5 +1,5 @@
-// The host of a real process: the monotonic clock, timers and random numbers of Node.js, and the file system with the
-// data.
+// The production implementation of Host and Volume, using the monotonic clock, timers, random numbers and file system
+// of Node.js.
 import { randomBytes } from 'node:crypto'
 import { statfs } from 'node:fs'
 import type { Volume } from './reserve.ts'
@@ -13,7 +13,7 @@ export function createProcessHost(reporter: { report(report: Report): void; fata
       const timer = setTimeout(fire, delayMs)
       return { cancel: () => clearTimeout(timer) }
     },
-    // The check phase comes after the poll phase, so the sockets have been read by then.
+    // setImmediate runs in libuv's check phase, after the poll phase has read the sockets.
     defer: (run) => {
       setImmediate(run)
     },
@@ -24,7 +24,7 @@ export function createProcessHost(reporter: { report(report: Report): void; fata
   }
 }
 
-/** The file system of `folder`, which must exist by the first check. */
+/** Reports the free space on the file system of `directory`, which must exist before the first poll. */
 export function createVolume(folder: string): Volume {
   return {
     freeBytes: (done) =>

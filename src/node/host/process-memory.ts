@@ -1,39 +1,42 @@
-// The memory of a real process: how much of it the lock table may have, and how much is free. Three things can run out:
-// the heap of V8, the limit of a container, and the machine.
+// Computes the lock table's memory budget and measures the free memory of the process. It considers three limits: the
+// V8 heap, the container and the machine.
 import { freemem, totalmem } from 'node:os'
 import { getHeapStatistics, setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import type { Memory } from './free-space.ts'
 
 const mebibyte = 2 ** 20
-/** The program, the end of the log, calls in progress and young garbage. */
+/** Heap needed apart from the lock table: code, the log tail, in-flight calls and short-lived garbage. */
 const besideTableBytes = 128 * mebibyte
 const tableBytesMin = 8 * mebibyte
-/** Beyond this share of its limit V8 does little else than collect, and soon gives up. */
+/** Above this fraction of its heap limit, V8 spends most of its time collecting garbage and soon aborts. */
 const usableHeapShare = 0.85
-/** The young generation of Node.js 20 and 22, which the other constants allow for. Later versions have up to 192 MiB. */
+/**
+ * The young generation size of Node.js 20 and 22, which the other constants assume. Later versions use up to 192 MiB.
+ */
 const usualYoungBytes = 48 * mebibyte
 const collectBelowBytes = 40 * mebibyte
 const collectEveryMs = 30_000
 
 /**
- * A third of what the heap has for it: a node that installs a snapshot has the table twice, and collecting needs room.
- * A heap may be allowed more than there is, and LevelDB and the buffers of sockets are outside of it.
+ * The lock table's budget is a third of the available heap: a snapshot install holds two copies of the table, and
+ * garbage collection needs headroom. The heap is capped at 60% of the machine's memory, because its limit may exceed
+ * that memory, and LevelDB and socket buffers live outside it.
  */
 export function tableBytesFor({ heapBytes, machineBytes }: { heapBytes: number; machineBytes: number }): number {
   const share = (Math.min(heapBytes, machineBytes * 0.6) - besideTableBytes) / 3
   return Math.max(tableBytesMin, Math.floor(share / mebibyte) * mebibyte)
 }
 
-/** The most that the lock table can have in this process. */
+/** The largest lock table budget that this process can support. */
 export function tableBytesMax(): number {
   return tableBytesFor({ heapBytes: heapLimits().totalBytes, machineBytes: machineBytes() })
 }
 
 /**
- * The limit of V8's old generation. A process runs out of memory when that is full, but V8 reports only the limit of
- * the whole heap. By default the young generation is a small share of it, and is not subtracted here. With these flags
- * it can be most of it. `flags` are the options of Node.js in one text, in which a later one overrides an earlier one.
+ * The size limit of V8's old generation. The process runs out of memory when that is full, but V8 reports only the
+ * limit of the whole heap. By default the young generation is small and is ignored here, but these flags can make it
+ * most of the heap. `flags` holds all Node.js options in one string; later ones override earlier ones.
  */
 export function oldGenerationBytes(flags: string, sizes: { heapBytes: number; machineBytes: number }): number {
   const valueOf = (name: string): number => {
@@ -56,13 +59,13 @@ export function createMemory(tableBytes: number): Memory {
   return {
     tableBytes: () => tableBytes,
     freeBytes: (done) => {
-      // It may be garbage, which a node that refuses work would not collect by itself.
+      // The heap may be full of garbage, and a node that rejects work allocates too little to trigger a collection.
       if (freeHeapBytes() < collectBelowBytes && performance.now() - collectedAt >= collectEveryMs) {
         collectGarbage()
-        // Only a collection that has not helped is not repeated soon.
+        // Rate-limit forced collections only if this one freed too little.
         if (freeHeapBytes() < 1.5 * collectBelowBytes) collectedAt = performance.now()
       }
-      // Only Linux counts as free what caches would give back.
+      // Only on Linux does freemem() count reclaimable caches as free.
       const ofMachine = process.platform === 'linux' ? freemem() : Infinity
       const free = Math.min(freeHeapBytes(), machineBytes() - process.memoryUsage.rss(), ofMachine)
       setImmediate(done, null, Math.max(0, free))
@@ -70,7 +73,7 @@ export function createMemory(tableBytes: number): Memory {
   }
 }
 
-/** `totalBytes` leaves out what the young generation has beyond its usual size, because no lasting data fits there. */
+/** `totalBytes` excludes young generation space beyond the usual size, because long-lived data cannot use it. */
 function heapLimits(): { readonly oldBytes: number; readonly totalBytes: number } {
   const heapBytes = getHeapStatistics().heap_size_limit
   const flags = [process.env['NODE_OPTIONS'] ?? '', ...process.execArgv].join(' ')
@@ -78,7 +81,9 @@ function heapLimits(): { readonly oldBytes: number; readonly totalBytes: number 
   return { oldBytes, totalBytes: Math.min(heapBytes, oldBytes + usualYoungBytes) }
 }
 
-/** Without a container's limit Node.js says 0, or a huge number. */
+/**
+ * The memory of the machine or container. Without a container limit, constrainedMemory() returns 0 or a huge number.
+ */
 function machineBytes(): number {
   return Math.min(totalmem(), process.constrainedMemory() || Infinity)
 }

@@ -1,26 +1,27 @@
-// Watches how much is free of a disk or of memory, and says when that is less than a reserve. It is checked once a
-// second, not for every call.
 import type { Host, Timer } from './host.ts'
 
-/** Something that fills up: the file system that holds the data folder, or memory. */
+/** A resource that can fill up: the file system that holds the data directory, or memory. */
 export interface Volume {
-  /** Calls `done` once, later, with the number of bytes that this process may still use. */
+  /** Calls `done` once, asynchronously, with the number of bytes still available to this process. */
   freeBytes(done: (error: Error | null, bytes: number) => void): void
 }
 
 const pollMs = 1000
-/** Work is accepted again only when this much more is free, so that a table that comes and goes does not cause flapping. */
+/**
+ * Hysteresis: the low state ends only this far above the threshold, so that temporary LevelDB tables cause no flapping.
+ */
 const marginShare = 1 / 4
 
 export interface ReserveParts {
   readonly host: Host
-  /** For the log. */
+  /** The name of the resource in log messages. */
   readonly name: 'disk space' | 'memory'
   readonly volume: Volume
-  /** It is low below this; with 0 it never is. */
+  /** The resource is low when fewer bytes are free. 0 disables the check. */
   readonly lowBytes: number
 }
 
+/** Polls the free space of a disk or of memory, and reports when it falls below a threshold. */
 export class Reserve {
   readonly #name: string
   readonly #host: Host
@@ -29,7 +30,7 @@ export class Reserve {
   #timer: Timer | null = null
   #isStopped = false
   #isUnreadable = false
-  /** As of the last check; null while it is unknown. */
+  /** The result of the last poll, or null if none has succeeded yet. */
   freeBytes: number | null = null
   isLow = false
 
@@ -40,7 +41,7 @@ export class Reserve {
     this.#lowBytes = parts.lowBytes
   }
 
-  /** Checks now, and then regularly. */
+  /** Polls now, and then once a second. */
   start(): void {
     this.#volume.freeBytes((error, bytes) => {
       if (this.#isStopped) return
@@ -77,7 +78,7 @@ export class Reserve {
       })
   }
 
-  /** The last known value stays valid: an error is no reason to begin refusing, nor to stop. */
+  /** Logs a failed poll once and keeps the last known state. An error neither starts nor ends rejections. */
   #cannotAsk(error: Error): void {
     if (!this.#isUnreadable)
       this.#host.report({ level: 'warn', message: `cannot read the free ${this.#name}: ${error.message}` })

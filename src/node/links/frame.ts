@@ -1,7 +1,7 @@
-// Frames on a stream of bytes: length (u32, big-endian), CRC-32 of the body (u32), body. Writing copies frames into
-// buffers for the socket; reading cuts them out of the chunks that arrive. A length over the limit is refused before
-// any of the body is stored, and memory grows with the bytes received, not with the length claimed. A length of zero is
-// refused, too, because a stream of zeros would be an endless series of valid frames.
+// Frames messages on a byte stream: length (u32, big-endian), CRC-32 of the body (u32), body. The writer copies frames
+// into socket buffers, and the reader extracts them from incoming chunks. A length over the limit is rejected before
+// any of the body is buffered, and memory grows with the bytes received, not with the declared length. Length zero is
+// rejected too, because a stream of zeros would otherwise parse as endless valid frames.
 import { crc32 } from 'node:zlib'
 import { assert } from '../../base/assert.ts'
 
@@ -10,7 +10,10 @@ const slabBytes = 64 * 1024
 /** Larger frames get their own buffer instead of the rest of a slab. */
 const slabFrameBytesMax = slabBytes / 4
 
-/** Collects frames for one write. Buffers are not reused after `take`, because they may stay in the socket's queue for long. */
+/**
+ * Collects frames for one socket write. Buffers are not reused after `take`, because the socket may still have them
+ * queued.
+ */
 export class FrameWriter {
   #slab = Buffer.alloc(0)
   #begin = 0
@@ -71,7 +74,7 @@ export class FrameReader {
   #headerFill = 0
   /** Length and checksum of the frame whose header is complete; null between frames. */
   #expected: { readonly length: number; readonly crc: number } | null = null
-  /** The part of its body that came in earlier chunks. */
+  /** The bytes of the current frame's body that arrived in earlier chunks. */
   #body = Buffer.alloc(0)
   #bodyFill = 0
 
@@ -80,9 +83,9 @@ export class FrameReader {
   }
 
   /**
-   * Calls `onFrame` for every frame that `chunk` completes, as long as it returns true. Frames stay valid: they are
-   * part of the chunk, or have their own buffer. Returns what is wrong with the bytes, or null. After an error, do not
-   * call it again.
+   * Calls `onFrame` for each frame that `chunk` completes, until it returns false. Frames may be retained: each is a
+   * slice of the chunk or has its own buffer. Returns an error message if the stream is malformed, otherwise null. Do
+   * not call it again after an error.
    */
   read(chunk: Buffer, onFrame: (frame: Buffer) => boolean): string | null {
     let offset = 0

@@ -1,5 +1,5 @@
-// Asks whoever listens at an address who it is, over a link of its own. A new node finds its cluster this way, and a
-// member makes sure of an address before it goes into the log.
+// Asks the node at an address to describe itself, over a one-off link. A joining node uses this to find its cluster,
+// and a member uses it to verify an address before the address is written to the log.
 import { encodeFrame } from '../../codec/frame.ts'
 import type { Description } from '../../codec/member-frame.ts'
 import type { Host } from '../host/host.ts'
@@ -10,7 +10,7 @@ const answerMs = 2000
 
 export type InquiryResult = Description | { readonly kind: 'noAnswer'; readonly why: string }
 
-/** Calls `done` once, later. */
+/** Sends an inquiry, and calls `done` once, asynchronously. */
 export function inquire(host: Host, wire: Wire, to: Destination, done: (result: InquiryResult) => void): void {
   let isDone = false
   const end = (result: InquiryResult): void => {

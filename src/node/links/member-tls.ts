@@ -1,8 +1,8 @@
-// TLS on the links between members. Each end has a certificate of an authority that only members use, and it must name
-// the member: for the dialled one that is checked here, for the one that dials when it has introduced itself.
+// Mutual TLS for peer links. Each end presents a certificate that names the member and is signed by a CA used only for
+// members. The dialed node's name is checked here, and the dialing node's name after its handshake.
 //
-// While a cluster changes over (`--peer-tls accept`) no link fails for want of TLS. If a dial with TLS comes to nothing,
-// the next one goes without, and the log says why. After that link, TLS is tried again.
+// While a cluster migrates to TLS (`--peer-tls accept`), no link fails for lack of TLS. If a TLS dial fails, the reason
+// is logged and the next dial uses plaintext. The dial after that tries TLS again.
 import { X509Certificate } from 'node:crypto'
 import { connect } from 'node:net'
 import type { Socket, TcpNetConnectOpts } from 'node:net'
@@ -20,14 +20,14 @@ export interface MemberTlsSetup {
   report(report: Report): void
 }
 
-/** `objectionTo` is absent without TLS. */
+/** Receives an accepted socket. `checkCertificate` is omitted for plaintext connections. */
 export type AcceptedSocket = (socket: Socket, objectionTo?: Link['objectionTo']) => void
 
 export class MemberTls {
   readonly #setup: MemberTlsSetup
-  /** Addresses to which the next dial goes without TLS. */
+  /** Addresses for which the next dial uses plaintext. */
   readonly #plainNext = new Set<string>()
-  /** What was last reported of each member or remote host. */
+  /** The last warning logged for each member or remote host. */
   readonly #reported = new Map<string, string>()
 
   constructor(setup: MemberTlsSetup) {
@@ -44,12 +44,12 @@ export class MemberTls {
       const objection = node === null ? null : objectionTo(new X509Certificate(raw), node)
       return objection === null ? undefined : new Error(objection)
     }
-    // The default would give way to NODE_TLS_REJECT_UNAUTHORIZED.
+    // Set `rejectUnauthorized` explicitly, so that NODE_TLS_REJECT_UNAUTHORIZED cannot turn verification off.
     const socket = connectTls({ ...options, ca, cert, key, checkServerIdentity, rejectUnauthorized: true })
     return { socket, isSecure: true }
   }
 
-  /** A dialled link with TLS has closed before anything was heard over it. */
+  /** Call when an outbound TLS link closes before receiving any data. Falls back to plaintext if that is allowed. */
   failed({ node, address }: Destination, { why, detail }: LinkClosed): void {
     if (this.#setup.port.setup.isRequired || why === 'refused' || why === 'local') return
     this.#plainNext.add(address)
@@ -57,7 +57,7 @@ export class MemberTls {
     this.#report(peer, `there is no link with TLS to ${peer}, so the next goes without`, detail)
   }
 
-  /** Returns what to call for each new connection. */
+  /** Returns a connection listener that tells TLS from plaintext and passes permitted connections to `accept`. */
   sort(accept: AcceptedSocket): (socket: Socket) => void {
     const refuse = (remote: string, why: string): void =>
       this.#report(remote.replace(/:\d+$/, ''), 'refused a link', `${remote}: ${why}`)
@@ -77,11 +77,11 @@ export class MemberTls {
     })
   }
 
-  /** Members dial several times a second, and say the same each time. */
+  /** Logs a warning unless it repeats the last one for this peer. Members redial several times a second. */
   #report(about: string, message: string, detail: string): void {
     const text = detail.replace(/:\d+/, '')
     if (this.#reported.get(about) === text) return
-    // Anybody can connect, from any number of addresses.
+    // Bound the map, because connections can come from any number of addresses.
     if (this.#reported.size > 100) this.#reported.clear()
     this.#reported.set(about, text)
     this.#setup.report({ level: 'warn', message, details: { detail } })

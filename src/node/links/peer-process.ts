@@ -1,23 +1,25 @@
-// What a node knows of the present process of another member, to notice when a whole machine went back to a snapshot
-// with its memory.
+// Describes the log position that a peer's current process has reported, in order to detect that its VM was rolled back
+// to a memory snapshot.
 import type { Introduction, LogEnd } from '../../codec/introduction.ts'
 import { asIndex, asTerm } from '../../base/ids.ts'
 import type { DiskId, ProcessEpoch } from '../../base/ids.ts'
 
-/** How far a process has said to be: its log had at least this entry in this term. */
+/** A peer's process, with the highest term that it reported and the last log index that it had in that term. */
 export interface PeerProcess extends LogEnd {
   readonly diskId: DiskId
   readonly epoch: ProcessEpoch
-  /** Whether it says with every link where its log ends. 0.1.0 does not. */
+  /** Whether the peer reports the end of its log in every handshake. Release 0.1.0 does not. */
   readonly tells: boolean
-  /** It has denied an entry that it had acknowledged. */
+  /** Whether the peer has reported as missing an entry that it had acknowledged. */
   readonly hasDenied: boolean
 }
 
-/** What a process has before the cluster is founded. */
+/** The log position of a process before the cluster is bootstrapped. */
 export const unfounded: LogEnd = { term: asTerm(0), lastIndex: asIndex(0) }
 
-/** Whether the process that introduces itself is the one that we know, at an earlier time. */
+/**
+ * Whether the handshake comes from the known process, but shows an earlier state than that process already reported.
+ */
 export function hasGoneBack({ diskId, epoch, founding, now }: Introduction, process: PeerProcess): boolean {
   if (diskId !== process.diskId || epoch !== process.epoch) return false
   if (process.hasDenied) return true
@@ -25,7 +27,9 @@ export function hasGoneBack({ diskId, epoch, founding, now }: Introduction, proc
   return end !== null && isBehind(end, process)
 }
 
-/** With a higher term a peer may have rightly truncated what it had in a lower one (H31). */
+/**
+ * Whether `end` is older than `known`. A shorter log in a higher term is not: it may have been validly truncated (H31).
+ */
 export function isBehind(end: LogEnd, known: LogEnd): boolean {
   return end.term < known.term || (end.term === known.term && end.lastIndex < known.lastIndex)
 }

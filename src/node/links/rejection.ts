@@ -1,4 +1,3 @@
-// Why a link is refused, in words for the logs at both of its ends.
 import type { RejectReason } from '../../codec/frame.ts'
 import type { Introduction } from '../../codec/introduction.ts'
 import type { ClusterVersion } from '../../base/ids.ts'
@@ -8,12 +7,13 @@ import type { PeerProcess } from './peer-process.ts'
 export interface Meeting {
   readonly ours: Introduction
   readonly theirs: Introduction
-  /** What their process had said before. */
+  /** The log position that the peer's process reported before this handshake. */
   readonly process: PeerProcess | null
-  /** The cluster version that our log tells of. */
+  /** The cluster version recorded in the local log. */
   readonly version: ClusterVersion
 }
 
+/** Describes why a handshake was rejected, for the logs at both ends of the link. */
 export function explainRejection(reason: RejectReason, { ours, theirs, process, version }: Meeting): string {
   const { node, diskId, founding, program } = theirs
   switch (reason) {

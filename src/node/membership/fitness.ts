@@ -1,4 +1,5 @@
-// Whether the node that answers at an address is the one that an operator means to add or to move there.
+// Checks that the node at an address is the one that an operator intends to add or move there, and that it can take
+// part.
 import type { Description } from '../../codec/member-frame.ts'
 import type { ClusterId, ClusterVersion, DiskId, NodeId } from '../../base/ids.ts'
 
@@ -14,7 +15,7 @@ export interface ExpectedNode {
 
 const startAnew = 'start it with an empty data folder and --join'
 
-/** What is wrong with it, as the rest of a sentence that begins with the node; null if nothing is. */
+/** Describes the problem as the predicate of a sentence whose subject is the node. Returns null if there is none. */
 export function whyUnfit(found: Description, expected: ExpectedNode): string | null {
   const { member, diskId, clusterId, version, neededBytes } = expected
   const { node, record, joins, knows, memoryBytes } = found

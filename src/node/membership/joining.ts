@@ -1,6 +1,6 @@
-// What a node does that was started with `--join`: it asks members who the members are, until a committed entry names
-// its own disk. Until then it stores nothing of the cluster, so a wrong address leaves no trace. A node that belongs to
-// a cluster already asks only to learn where the others are, and for as long as it does not know that of all.
+// Implements `--join`: polls members for the cluster configuration until a committed entry lists this node's disk.
+// Until then the node stores nothing about the cluster, so a wrong address has no lasting effect. A node that is
+// already a member polls only to learn the addresses of the others, until it knows them all.
 import type { Description } from '../../codec/member-frame.ts'
 import type { ClusterId, DiskId, Index, NodeId } from '../../base/ids.ts'
 import { memberIn } from '../../raft/configuration.ts'
@@ -15,29 +15,32 @@ const askAgainMs = { waiting: 200, member: 2000 }
 export interface JoiningParts {
   readonly self: NodeId
   readonly diskId: DiskId
-  /** Our own peer address, and those given to `--join`. */
+  /** This node's peer address, and the addresses given to `--join`. */
   readonly address: string
   readonly join: readonly string[]
   /** The cluster that this disk belongs to; null if it is new. */
   readonly clusterId: ClusterId | null
-  /** Whether this disk has ever been a voter's. */
+  /** Whether this disk has ever been a voter. */
   readonly isVoter: boolean
   readonly host: Host
-  readonly roster: Pick<Roster, 'heardOf' | 'fillIn' | 'withoutAddress'>
+  readonly roster: Pick<Roster, 'setReportedMembers' | 'fillInAddresses' | 'withoutAddress'>
   inquire(to: Destination, done: (result: InquiryResult) => void): void
-  /** Whether a leader has found this node. */
+  /** Whether a leader has contacted this node. */
   hasLeader(): boolean
-  /** Called once. `since`: a committed entry as of which our disk is a member's; null if the answer names none. */
+  /**
+   * Called once, when the cluster is found. `since` is a committed index at which this disk is a member, or null if it
+   * is not listed.
+   */
   found(record: FoundingRecord, since: Index | null): void
 }
 
 export class Joining {
   readonly #parts: JoiningParts
-  /** The addresses that are being asked: those of the flag, and those of the members named there. */
+  /** The addresses being polled: those from `--join`, and those of the members that they list. */
   readonly #contacts = new Set<string>()
   readonly #reported = new Set<string>()
   #clusterId: ClusterId | null
-  /** Of the answers so far. Members that lag behind it tell of the past. */
+  /** The highest commit index in any response. Responses with a lower one are stale and are ignored. */
   #newestIndex = 0
   #isDone = false
 
@@ -46,7 +49,7 @@ export class Joining {
     this.#clusterId = parts.clusterId
   }
 
-  /** The cluster that has answered first; null until one has. No other can add this node. */
+  /** The first cluster that responded, or null. No other cluster can add this node. */
   get clusterId(): ClusterId | null {
     return this.#clusterId
   }
@@ -84,13 +87,13 @@ export class Joining {
     if (record === null) return this.#report('warn', `--join: the node at ${from} belongs to no cluster yet`)
     this.#clusterId ??= record.clusterId
     if (record.clusterId !== this.#clusterId) return this.#reportOtherCluster(from, record.clusterId)
-    if (this.#isDone) return roster.fillIn(configuration)
+    if (this.#isDone) return roster.fillInAddresses(configuration)
     if (configuration.length === 0 || index < this.#newestIndex) return
     this.#newestIndex = index
     const own = memberIn(configuration, self)
     if (own?.diskId === diskId || clusterId !== null) {
       this.#isDone = true
-      roster.heardOf(configuration)
+      roster.setReportedMembers(configuration)
       return this.#parts.found(record, own?.diskId === diskId ? index : null)
     }
     for (const member of configuration) if (member.id !== self && member.address !== null) this.#contact(member.address)

@@ -1,11 +1,10 @@
-// What this node remembers about the disks of the other members (DESIGN 6): the highest epoch seen of each, and the
-// newest entry that each acknowledged to us as the leader. A disk can lose its newest writes without any trace that it
-// could notice itself. Its peers notice, because it comes back with less than it had confirmed. Changes are stored with
-// the next write that happens anyway.
+// Detects peers that have lost data (DESIGN 6). For each peer's disk, this node stores the highest epoch seen and the
+// last entry that the peer acknowledged while this node was leader. A disk that loses its latest writes cannot detect
+// that itself, but its peers see it return with less than it acknowledged. Changes are stored with the next log write.
 //
-// A whole machine can go back, too, to a snapshot with its memory. Its process notices nothing and goes on with the
-// log, the term and the votes of then. So we also remember what the present process has said of its log, and compare it
-// with what it says when a link begins: the reversal has broken all links.
+// A VM can also be rolled back to a memory snapshot, after which its process continues with an old log, term and vote.
+// So this node also tracks the log position that each peer's current process has reported. A rollback breaks all links,
+// and the position is checked at the next handshake.
 import type { RejectReason } from '../../codec/frame.ts'
 import type { Introduction } from '../../codec/introduction.ts'
 import { asIndex, asProcessEpoch, asTerm } from '../../base/ids.ts'
@@ -30,15 +29,15 @@ export class PeerHistories {
     }
   }
 
-  /** What the present process of a peer has said so far; null if nothing. */
+  /** The log position that a peer's current process has reported so far, or null. */
   processOf(node: NodeId): PeerProcess | null {
     const process = this.#processes.get(node)
     return process === undefined ? null : { ...process }
   }
 
   /**
-   * Whether a peer with this introduction has lost data; null if we do not know of any loss. `process`: what we knew of
-   * it before it introduced itself. Later messages may have arrived before the introduction, on another link.
+   * Returns a rejection reason if the handshake shows that the peer has lost data, otherwise null. `process` must be
+   * captured before the handshake, because newer messages may overtake the handshake on the other link.
    */
   refusalOf(peer: Introduction, process: PeerProcess | null): Loss | null {
     const { node, diskId, epoch, disk } = peer
@@ -46,33 +45,34 @@ export class PeerHistories {
     const known = this.#peers.get(node)
     if (known === undefined || known.diskId !== diskId) return null
     if (epoch < known.epoch) return 'old_run'
-    // That is the disk at the start of the peer's process, so it lacks what the same process confirmed later.
+    // `disk` is the log position at the peer's startup, so it cannot include entries that the same process
+    // acknowledged.
     if (epoch <= known.ackEpoch) return null
     return isBehind(disk, { term: known.ackTerm, lastIndex: known.ackIndex }) ? 'lost_data' : null
   }
 
-  /** `tells`: whether the peer said where its log ends. */
-  met(node: NodeId, diskId: DiskId, epoch: ProcessEpoch, tells = true): void {
+  /** Records a peer's accepted handshake. `hasLogEnd` is whether the handshake included the end of its log. */
+  met(node: NodeId, diskId: DiskId, epoch: ProcessEpoch, hasLogEnd = true): void {
     const process = this.#processes.get(node)
-    // What it said before the founding, when nobody tells, may arrive last, on another link.
-    if (process?.diskId === diskId && process.epoch === epoch) process.tells ||= tells
+    // Handshakes from before the bootstrap never include the log end, and one may arrive late on the other link.
+    if (process?.diskId === diskId && process.epoch === epoch) process.tells ||= hasLogEnd
     const known = this.#peers.get(node)
     if (known?.diskId === diskId && known.epoch >= epoch) return
     const ack =
       known?.diskId === diskId ? known : { ackTerm: asTerm(0), ackIndex: asIndex(0), ackEpoch: asProcessEpoch(0) }
     const { ackTerm, ackIndex, ackEpoch } = ack
     this.#peers.set(node, { node, diskId, epoch, ackTerm, ackIndex, ackEpoch })
-    this.#processes.set(node, { diskId, epoch, ...unfounded, tells, hasDenied: false })
+    this.#processes.set(node, { diskId, epoch, ...unfounded, tells: hasLogEnd, hasDenied: false })
     this.#hasChanges = true
   }
 
   /**
-   * To be called for every message of the core that a peer sends. Returns false if the peer has gone back in time: then
-   * its links must be closed, so that it introduces itself again and is refused.
+   * Call for every Raft message from a peer. Returns false if the peer was rolled back. Its links must then be closed,
+   * so that its next handshake is rejected.
    */
   heard(node: NodeId, message: Message): boolean {
     const process = this.#processes.get(node)
-    // Pre-votes may name a term that the sender has not entered.
+    // Pre-vote messages may carry a term that the sender has not entered.
     if (process === undefined || message.kind === 'preVote' || message.kind === 'preVoteResponse') return true
     const { term } = message
     if (message.kind === 'appendAccepted') this.#acknowledged(node, term, message.matchIndex)
@@ -80,14 +80,16 @@ export class PeerHistories {
     const lastIndex = endIn(message)
     if (term > process.term) Object.assign(process, { term, lastIndex })
     else if (lastIndex > process.lastIndex) process.lastIndex = lastIndex
-    // A link keeps its order, so this is no older answer. If a peer says where its log ends, only that is compared.
+    // Links preserve order, so this rejection is not stale. Peers that report their log end are checked at the
+    // handshake instead.
     if (message.kind === 'appendRejected' && !process.tells && message.rejectedIndex <= process.lastIndex)
-      // If it has acknowledged nothing to us in this term, it may only tell us that our own term is over.
+      // If the peer acknowledged nothing to this node in this term, the rejection may only mean that our term is
+      // outdated.
       process.hasDenied ||= this.#peers.get(node)?.ackTerm === term
     return !process.hasDenied
   }
 
-  /** The peer's latest known process has the log of `term` on disk up to `index`. */
+  /** Records that the peer's latest process has stored the log up to `index` in `term`. */
   #acknowledged(node: NodeId, term: Term, index: Index): void {
     const known = this.#peers.get(node)
     if (known === undefined) return
@@ -98,7 +100,7 @@ export class PeerHistories {
     this.#hasChanges = true
   }
 
-  /** The records for the next batch; null if the disk has them already. */
+  /** Returns the histories to store with the next write, or null if they are unchanged. */
   takeChanges(): readonly PeerHistory[] | null {
     if (!this.#hasChanges) return null
     this.#hasChanges = false
@@ -107,8 +109,8 @@ export class PeerHistories {
 }
 
 /**
- * An entry that the sender keeps for as long as the term lasts: a leader never truncates, and a follower not what it
- * has in common with the leader.
+ * The highest index that the sender must keep for the rest of the term. A leader never truncates its log, and a
+ * follower never truncates entries that match the leader's.
  */
 function endIn(message: Message): Index {
   if (message.kind === 'appendAccepted') return message.matchIndex

@@ -1,9 +1,9 @@
-// Which program each member runs, and when the cluster can use what all of them know (DESIGN 9). A raise closes the way
-// back, because the program before cannot store it. So the leader waits until every member has run a newer program for
-// some time, or until an operator says so.
+// Tracks the release that each member runs, and decides when the cluster version can be upgraded (DESIGN 9). An upgrade
+// prevents rollback, because older releases cannot store the new version. So the leader waits until every member has
+// run a newer release for some time, or until an operator finalizes the upgrade.
 //
-// A member that is out of reach may come back with the program before. The leader does not raise without it; only an
-// operator knows that it is gone for good.
+// An unreachable member may return with the older release, so it blocks the automatic upgrade. Only an operator can
+// declare it permanently gone.
 import type { Introduction, Program } from '../../codec/introduction.ts'
 import type { ClusterVersion, DiskId, NodeId } from '../../base/ids.ts'
 import { asClusterVersion } from '../../base/ids.ts'
@@ -11,18 +11,20 @@ import { asClusterVersion } from '../../base/ids.ts'
 export interface ProgramsSetup {
   readonly self: NodeId
   readonly program: Program
-  /** How long after the last member came with a newer program the leader raises the version. */
+  /**
+   * How long the leader waits, after the last member starts a newer release, before it upgrades the cluster version.
+   */
   readonly finalizeAfterMs: number
 }
 
 export interface ProgramsParts {
   now(): number
-  /** All present members, learners included. */
+  /** All current members, including learners. */
   members(): readonly NodeId[]
   isConnected(member: NodeId): boolean
 }
 
-/** Why the version cannot be raised now: the first member that lacks it, and its program, if that is known. */
+/** A member that blocks a version upgrade, and its release if known. */
 export interface MissingProgram {
   readonly member: NodeId
   readonly program: Program | null
@@ -33,9 +35,9 @@ export class Programs {
   readonly #setup: ProgramsSetup
   readonly #parts: ProgramsParts
   readonly #known = new Map<NodeId, Program>()
-  /** The disk with which each other member has told its program. */
+  /** The disk id that each peer had when it reported its release. */
   readonly #disks = new Map<NodeId, DiskId>()
-  /** When a member was last found to run another program than before, or for the first time. */
+  /** When a member last reported a different release, or reported one for the first time. */
   #changedAt: number
   /** Whether this process took part in the bootstrap, and so has seen every release that the cluster has run. */
   #isNewCluster = false
@@ -50,14 +52,14 @@ export class Programs {
     this.#known.set(setup.self, setup.program)
   }
 
-  /** To be called when this process has taken part in the founding of the cluster. */
+  /** Call when this process has taken part in bootstrapping the cluster. */
   founded(): void {
     this.#isNewCluster = true
   }
 
   /**
-   * To be called when a member has introduced itself. Before it belongs to the cluster it says nothing of its program. What
-   * it ran with a disk that is lost says nothing either: the new one may be started with the program before.
+   * Records the release in a peer's handshake. A peer that is not bootstrapped yet reports none. If it has a new disk,
+   * its previous release is forgotten, because the replacement may run an older one.
    */
   met({ node, diskId, founding, program }: Introduction): void {
     if (!founding.founded) {
@@ -72,20 +74,20 @@ export class Programs {
     if (program.knows < this.#lowestSeen) this.#lowestSeen = program.knows
   }
 
-  /** The program of a member; null if it has not introduced itself since this process began. */
+  /** A member's release, or null if it has sent no handshake since this process started. */
   of(member: NodeId): Program | null {
     return this.#known.get(member) ?? null
   }
 
-  /** The newest version that all members know, except for those in `without`; the cluster can have it. */
+  /** The highest cluster version that all members support, ignoring those in `without`. */
   common(without: readonly NodeId[] = []): ClusterVersion {
     const members = this.#parts.members().filter((member) => !without.includes(member))
     return asClusterVersion(Math.min(...members.map((member) => this.of(member)?.knows ?? 1)))
   }
 
   /**
-   * The first member that stands against a version above `current`; null if there is none. A member in `without` is
-   * gone, so it must not be connected.
+   * Returns the first member that blocks an upgrade beyond `current`, or null. Members in `without` are declared gone,
+   * so they block it only if they are connected.
    */
   missing(current: ClusterVersion, without: readonly NodeId[]): MissingProgram | null {
     for (const member of this.#parts.members()) {
@@ -96,21 +98,26 @@ export class Programs {
     return null
   }
 
-  /** The version to which the leader raises the cluster now; null if it has to wait, or there is nothing newer. */
-  due(current: ClusterVersion): ClusterVersion | null {
+  /** The version that the leader should upgrade to now, or null if it must wait or there is no newer one. */
+  dueUpgrade(current: ClusterVersion): ClusterVersion | null {
     const version = this.common()
     if (version <= current || this.missing(current, []) !== null) return null
     if (this.#parts.now() - this.#changedAt >= this.#setup.finalizeAfterMs) return version
-    // A new cluster need not wait for a version that prevents no rollback.
+    // A new cluster skips the waiting period for a version that all releases it has run support.
     return this.isFirstRaiseAhead(current) ? this.#lowestSeen : null
   }
 
-  /** A new cluster serves for a moment with the first version, until its members have told each other their programs. */
+  /**
+   * Whether a new cluster has yet to leave version 1, at which it runs until its members have reported their releases.
+   */
   isFirstRaiseAhead(current: ClusterVersion): boolean {
     return this.#isNewCluster && this.#lowestSeen > current
   }
 
-  /** How long the way back stays open; null if nothing newer is known to all, or a member is missing. */
+  /**
+   * Time until the automatic upgrade, after which rollback is impossible. Null if no upgrade is pending or a member
+   * blocks it.
+   */
   dueInMs(current: ClusterVersion): number | null {
     if (this.common() <= current || this.missing(current, []) !== null) return null
     return Math.max(0, Math.ceil(this.#changedAt + this.#setup.finalizeAfterMs - this.#parts.now()))

@@ -1,6 +1,3 @@
-// When a learner becomes a voter (thesis §4.2.1). The leader notes its commit index, and looks an election timeout
-// later whether the learner has stored that much. One that has, several times in a row and without losing contact,
-// keeps up and will not hold up commits. One that comes and goes is never promoted (B96).
 import type { Index, NodeId } from '../../base/ids.ts'
 import type { Member } from '../../raft/entry.ts'
 import type { Progress } from '../../raft/progress.ts'
@@ -9,17 +6,22 @@ import type { RaftState } from '../../raft/state.ts'
 const roundsNeeded = 2
 
 interface Round {
-  /** How many rounds in a row the learner has passed before this one. */
+  /** How many consecutive rounds the learner passed before this one. */
   readonly passed: number
   readonly target: Index
   readonly endsAt: number
 }
 
+/**
+ * Decides when a learner becomes a voter (thesis §4.2.1). In each round the leader notes its commit index, and checks
+ * one election timeout later whether the learner has reached it. A learner that passes consecutive rounds without
+ * losing contact will not delay commits. One that keeps disconnecting is never promoted (B96).
+ */
 export class Promotions {
-  /** By what the leader knows of the learner, which begins anew with every term and every disk. */
+  /** Keyed by the learner's Progress object, so that the rounds restart with each new term or disk. */
   readonly #rounds = new WeakMap<Progress, Round>()
 
-  /** To be called in every turn. Returns a learner to promote now. `isWell`: whether a member answers. */
+  /** Returns a learner that is ready for promotion, or null. Call in every turn. */
   due(raft: RaftState, now: number, isWell: (member: NodeId) => boolean): Member | null {
     const { role, configuration, voters } = raft
     if (role.kind !== 'leader' || voters.length === configuration.length) return null

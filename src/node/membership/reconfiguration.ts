@@ -1,7 +1,7 @@
-// What the leader does about members: it promotes learners, and appends the changes that operators ask for. The core
-// refuses what is unsafe (raft/member-changes.ts). Here is what is safe but unwise: changes after which the voters that
-// answer are no majority, or a scarcer one than they need be. Only answers that come after the request count: a
-// host that has just lost power was heard a moment ago.
+// Membership changes on the leader: promotes learners and appends the changes that operators request. The Raft core
+// rejects unsafe changes (raft/member-changes.ts). This file also rejects safe changes that endanger availability:
+// those that leave the responsive voters without a quorum, or with less margin than necessary. A voter counts as
+// responsive only if it responds after the request, because a host that just lost power was still heard recently.
 import type { ChangeRefused, ChangeRequest } from '../../codec/member-frame.ts'
 import type { Index, NodeId } from '../../base/ids.ts'
 import type { RefuseChange } from '../../raft/effect.ts'
@@ -14,13 +14,13 @@ import type { RaftDriver } from '../core/raft-driver.ts'
 import { Promotions } from './promotions.ts'
 import type { Roster } from './roster.ts'
 
-/** How long voters have to answer, once a heartbeat has asked them. */
+/** How long voters have to respond to a heartbeat. */
 const answerMs = 400
 
 export interface ReconfigurationParts {
   readonly core: RaftDriver
   readonly roster: Pick<Roster, 'committed'>
-  /** Whether there is a link to the member, and it needs no snapshot. */
+  /** Whether the member is connected and needs no snapshot. */
   isAvailable(member: NodeId): boolean
   refuse(to: NodeId, refusal: ChangeRefused): void
 }
@@ -28,7 +28,10 @@ export interface ReconfigurationParts {
 interface Pending {
   readonly from: NodeId
   readonly request: ChangeRequest
-  /** The newest heartbeat round and the commit index when it came. Voters must get beyond the one, and up to the other. */
+  /**
+   * The heartbeat round and commit index when the request arrived. Voters must acknowledge a later round and that
+   * index.
+   */
   readonly round: number
   readonly commitIndex: Index
   readonly until: number
@@ -63,7 +66,7 @@ export class Reconfiguration {
     if (learner !== null) this.#append({ kind: 'promote', member: learner.id, diskId: learner.diskId }, now)
   }
 
-  /** Appends the change or refuses it. Returns false if voters may still answer. */
+  /** Appends or rejects the change. Returns false to keep waiting for voters to respond. */
   #decide({ from, request, round, commitIndex, until }: Pending, now: number): boolean {
     const { raft } = this.#parts.core
     const { id, change, isForced } = request
@@ -96,7 +99,7 @@ function whyUnwise(
   { kind, member }: MemberChange,
   silent: readonly NodeId[],
 ): ChangeRefused['reason'] | null {
-  // Beside a dead voter a new one only raises the majority: three of four must answer, where two of three would do.
+  // Adding a voter while one is down only raises the quorum: three of four must respond instead of two of three.
   if (kind === 'add' && silent.length > 0) return 'removeFirst'
   if (kind !== 'remove' || !voters.includes(member)) return null
   const left = voters.filter((voter) => voter !== member)

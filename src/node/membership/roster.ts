@@ -1,6 +1,6 @@
-// Who the members are and where, for everybody outside the core. The log says it (raft/configuration.ts). Flags, and
-// what a member answered to `--join`, stand in only where it does not: before the founding, without a state, and for
-// addresses until the members first change.
+// Provides the cluster's members and their addresses to code outside the Raft core. The log is authoritative
+// (raft/configuration.ts). Flags and `--join` responses fill in only where it has no information: before the bootstrap,
+// while this node has no state, and for addresses until the first membership change.
 import type { Introduction } from '../../codec/introduction.ts'
 import type { DiskId, Index, NodeId } from '../../base/ids.ts'
 import { committedConfiguration, isChanging, memberIn, outgoingConfiguration } from '../../raft/configuration.ts'
@@ -11,18 +11,18 @@ import type { PeerRoster } from '../links/peers.ts'
 
 export interface RosterSetup {
   readonly self: NodeId
-  /** Those who found the cluster, including this node; none if it joins one. */
+  /** The initial members, including this node. Empty if this node joins an existing cluster. */
   readonly members: readonly NodeId[]
   /** Peer addresses from the flags, including that of this node. */
   readonly addresses: ReadonlyMap<NodeId, string>
 }
 
 export interface ListedMember extends Omit<Member, 'diskId'> {
-  /** Its current disk as far as this node knows the commits; null if it does not know. */
+  /** The member's disk id as of the local commit index, or null if unknown. */
   readonly diskId: DiskId | null
 }
 
-/** What the links were last derived from. */
+/** The cached result of `linked`, with the inputs from which it was computed. */
 interface Linked {
   readonly configuration: Configuration
   readonly isChanging: boolean
@@ -36,19 +36,19 @@ export class Roster implements PeerRoster {
   #hearsay: Configuration = []
   #linked: Linked | null = null
 
-  /** `raft`: null until this node is a replica. */
+  /** `raft` returns null until this node is a replica. */
   constructor(setup: RosterSetup, raft: () => RaftState | null) {
     this.#setup = setup
     this.#raft = raft
   }
 
-  /** To be called with the members as another node of this cluster has described them. */
-  heardOf(configuration: Configuration): void {
+  /** Stores the configuration that a member reported in response to `--join`. */
+  setReportedMembers(configuration: Configuration): void {
     this.#hearsay = configuration
   }
 
-  /** Takes from a later description only the addresses that were missing: its node may lag behind. */
-  fillIn(configuration: Configuration): void {
+  /** Takes only missing addresses from a later response, because the responding node may be lagging. */
+  fillInAddresses(configuration: Configuration): void {
     this.#hearsay = this.#hearsay.map((member) => ({
       ...member,
       address: member.address ?? memberIn(configuration, member.id)?.address ?? null,
@@ -60,12 +60,12 @@ export class Roster implements PeerRoster {
     return this.#setup.addresses.get(this.#setup.self) ?? null
   }
 
-  /** The members that this node cannot dial. */
+  /** The members for which no address is known. */
   withoutAddress(): readonly NodeId[] {
     return this.ids().filter((id) => this.addressesOf(id).length === 0)
   }
 
-  /** Of all members, ascending. */
+  /** The ids of all members, in ascending order. */
   ids(): readonly NodeId[] {
     const raft = this.#raft()
     if (raft?.hasState === true) return raft.members
@@ -83,7 +83,7 @@ export class Roster implements PeerRoster {
     }))
   }
 
-  /** The members as of our commit index, with their addresses; none if we do not know them. */
+  /** The members as of the local commit index, with their addresses. Empty if this node has no state yet. */
   committed(): Configuration {
     const raft = this.#raft()
     if (raft?.hasState !== true) return []
@@ -99,18 +99,25 @@ export class Roster implements PeerRoster {
     return known.filter((address) => typeof address === 'string')
   }
 
-  /** For our introduction. Null until the members first change: so long all know it, and may run Holdfast 0.1.0. */
+  /**
+   * The address for this node's handshake. Null until the first membership change: all peers know it, and may run
+   * 0.1.0.
+   */
   ownAddress(): string | null {
     const raft = this.#raft()
     if (raft === null || raft.configuration.every(({ address }) => address === null)) return null
     const own = memberIn(raft.configuration, raft.self)
     const actual = this.givenAddress
-    // We may be needed to commit our own move, and nobody starts us at the new address before that.
+    // While this node's own move is uncommitted, advertise the old address. The commit may need this node, and it is
+    // restarted at the new address only afterwards.
     const isYetToMove = memberIn(outgoingConfiguration(raft), raft.self)?.address === actual
     return own?.diskId === raft.diskId && !isYetToMove ? own.address : actual
   }
 
-  /** The other members, one whose removal may still be taken back, and a removed leader until it has handed over. */
+  /**
+   * The peers to stay connected to: other members, one whose removal is uncommitted, and a removed leader until it
+   * steps down.
+   */
   linked(): readonly NodeId[] {
     const raft = this.#raft()
     if (raft?.hasState !== true) return this.#others(this.ids())
@@ -128,7 +135,7 @@ export class Roster implements PeerRoster {
     return peers
   }
 
-  /** A node that we do not know was removed if we have come further than the entry that added it. Otherwise it is new. */
+  /** An unknown node was removed if the local commit index has reached the entry that added it. Otherwise it is new. */
   absentAt({ node, memberSince }: Introduction): Index | null {
     const raft = this.#raft()
     if (raft?.hasState !== true || raft.commitIndex < memberSince || this.linked().includes(node)) return null
