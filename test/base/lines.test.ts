@@ -19,7 +19,7 @@ t.test('lines are the same wherever the stream is cut into chunks', async () => 
   )
 })
 
-t.test('a line that is too long is refused before its end, and when it comes whole', async (t) => {
+t.test('an overlong line is rejected, whether it is still incomplete or arrives whole', async (t) => {
   const reader = new LineReader(10)
   t.same(reader.take(Buffer.from('0123456789\n')), ['0123456789'])
   t.throws(() => reader.take(Buffer.from('a\n01234567890\nb\n')), new LineError('a line of more than 10 bytes'))
@@ -29,6 +29,6 @@ t.test('a line that is too long is refused before its end, and when it comes who
   t.throws(() => new LineReader(10).take(Buffer.from('äöüäöü\n')), LineError, 'bytes count, not characters')
 })
 
-t.test('invalid UTF-8 is refused', async (t) => {
+t.test('invalid UTF-8 is rejected', async (t) => {
   t.throws(() => new LineReader(10).take(Buffer.from([0x61, 0xc3, 0x0a])), new LineError('not valid UTF-8'))
 })

@@ -24,7 +24,7 @@ class Names {
   }
 }
 
-t.test('a lookup goes on when its connection is aborted, and later connections use its answer', async (t) => {
+t.test('a lookup continues when its connection is aborted, and later connections use its result', async (t) => {
   const server = createServer((socket) => socket.resume())
   server.listen(0, '127.0.0.1')
   await once(server, 'listening')
@@ -42,7 +42,7 @@ t.test('a lookup goes on when its connection is aborted, and later connections u
   server.close()
 })
 
-t.test('a failed lookup is not remembered', async (t) => {
+t.test('a failed lookup is not cached', async (t) => {
   const names = new Names()
   for (const asked of [1, 2]) {
     const socket = names.dial(1)
@@ -53,7 +53,7 @@ t.test('a failed lookup is not remembered', async (t) => {
   }
 })
 
-t.test('a node with the address localhost listens where the defaults of clients lead', async (t) => {
+t.test('a node configured with localhost prefers to listen on the IPv4 address', async (t) => {
   const both = [
     { address: '::1', family: 6 },
     { address: '127.0.0.1', family: 4 },

@@ -2,7 +2,7 @@ import { fc } from '../support/fast-check.ts'
 import t from 'tap'
 import { TransientMap, TransientSet } from '../../src/base/transient.ts'
 
-t.test('a transient map has what a Map has, in the same order, however often it has moved', async (t) => {
+t.test('a TransientMap has the same entries in the same order as a Map, however often it is copied', async (t) => {
   const steps = fc.sample(fc.tuple(fc.boolean(), fc.nat(40)), { seed: 1, numRuns: 10_000 })
   const [transient, model] = [new TransientMap(), new Map()]
   const differing = steps.findIndex(([isSet, key], step) => {
@@ -19,7 +19,7 @@ t.test('a transient map has what a Map has, in the same order, however often it 
   t.equal(differing, -1)
 })
 
-t.test('what is deleted during an iteration is left out, also when the set moves meanwhile', async (t) => {
+t.test('iteration skips items deleted meanwhile, even if the set is copied during it', async (t) => {
   const numbers = Array.from({ length: 2000 }, (_, number) => number)
   const set = new TransientSet<number>()
   for (const number of numbers) set.add(number)

@@ -22,7 +22,7 @@ t.test('two copies of a process whose random generators are equal make different
   t.not(uniqueId(), uniqueId())
 })
 
-t.test('a program that may not read the random device of the kernel gets ids as well', async (t) => {
+t.test('a process that may not read /dev/urandom still gets ids', async (t) => {
   const module = compiled('src/base/unique-id.js')
   const script = `import { uniqueId } from '${module}'; console.log(uniqueId(), uniqueId())`
   const flags = ['--experimental-permission', `--allow-fs-read=${compiled('.')}/*`, '--input-type=module', '-e', script]

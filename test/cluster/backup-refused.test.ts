@@ -20,7 +20,7 @@ const bytes = Buffer.concat([
 const file = join(folder, 'good.backup')
 writeFileSync(file, bytes)
 
-t.test('a file that is not an intact backup is refused before anything is written', async (t) => {
+t.test('a file that is not an intact backup is rejected before anything is written', async (t) => {
   const flipped = Buffer.from(bytes)
   flipped[bytes.length >> 1] = (flipped[bytes.length >> 1] ?? 0) ^ 4
   const newer = Buffer.from(bytes)
@@ -45,7 +45,7 @@ t.test('a file that is not an intact backup is refused before anything is writte
   t.notOk(existsSync(node.folder), 'no data folder was created')
 })
 
-t.test('members do not found a cluster if not all are given the same backup', async (t) => {
+t.test('members do not bootstrap a cluster unless all are given the same backup', async (t) => {
   const cluster = await ProcessCluster.prepare(t, 3)
   const [with1, with2, without] = cluster.nodes
   if (with1 === undefined || with2 === undefined || without === undefined) throw new Error('three nodes expected')

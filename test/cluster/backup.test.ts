@@ -33,7 +33,7 @@ t.test('a running node writes a backup while it serves other clients', async (t)
 })
 
 t.test('a cluster restored from a backup gives higher tokens, and old sessions and grants have ended', async (t) => {
-  // The old cluster goes on counting. The restored one jumps above those tokens, too.
+  // The old cluster keeps issuing tokens. The restored one must start above those too.
   for (let n = 0; n < 20; n++) lastToken = await acquire(o1, `later-${n}`)
   const young = await ProcessCluster.prepare(t, 3)
   const foundedAt = Date.now()

@@ -1,4 +1,4 @@
-// The complete client, including its thread, with real nodes that are killed while it runs.
+// Tests the complete client, including its renewal thread, against real nodes that are killed while it runs.
 import t from 'tap'
 import { LockClient } from '../../src/client/index.ts'
 import type { ClientOptions } from '../../src/client/index.ts'
@@ -37,7 +37,7 @@ t.test('a lock, a session and a leadership are renewed for as long as they are h
   t.match(await other.leader('kept office'), { token: office.token, value: 7 })
 })
 
-t.test('waits, locks and leaderships survive when the leading node is killed', async (t) => {
+t.test('waiters, locks and leaderships survive when the Raft leader is killed', async (t) => {
   // Long enough for an election on any machine.
   const ttlMs = 60_000
   await using client = create({ ttlMs })
@@ -52,7 +52,7 @@ t.test('waits, locks and leaderships survive when the leading node is killed', a
   await cluster.leader()
   lock.assertHeld()
   await lock.release()
-  // The waits are granted one after the other.
+  // The waiters are granted the lock one after the other.
   const first = await Promise.race(waits)
   t.ok(first.token > lock.token)
   await first.release()

@@ -1,4 +1,4 @@
-// `cluster.sh` as a user runs it: from another folder, with ports and data of its own.
+// Tests `cluster.sh` as a user runs it: from another directory, with its own ports and data.
 import { existsSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
@@ -46,7 +46,7 @@ function pids(): readonly (string | null)[] {
   return files.map((file) => (existsSync(file) ? readFileSync(file, 'utf8') : null))
 }
 
-/** The table of `status`, by node. It cannot name nodes if all are down, so the port identifies them. */
+/** Parses the `status` table by node. Rows are identified by port, because they have no node ids when all are down. */
 async function status(): Promise<ReadonlyMap<string, Readonly<Record<string, string>>>> {
   const { code, out } = await run('status')
   if (code !== 0) throw new Error(`status ended with ${code}`)
@@ -60,7 +60,7 @@ async function status(): Promise<ReadonlyMap<string, Readonly<Record<string, str
   return new Map(records.map((record) => [`n${Number(new URL(record['address'] ?? '').port) - httpBase}`, record]))
 }
 
-// Its nodes are meant to outlive whoever starts them.
+// The script's nodes outlive the process that starts them, so they need explicit cleanup.
 const wipe = whenTestIsGone(`bash '${script}' wipe; rm -rf '${elsewhere}'`, { cwd: elsewhere, env: environment })
 t.teardown(async () => {
   await run('wipe')
@@ -87,11 +87,11 @@ t.test('up starts three nodes, and prints how to take a lock', async (t) => {
   t.match(five.err, /wipe deletes it/)
 })
 
-t.test('status shows every node, also those that are down; kill, stop and start may be repeated', async (t) => {
+t.test('status shows every node, also those that are down; kill, stop and start are idempotent', async (t) => {
   const table = await until('all agree', async () => {
     const table = await status()
     const leaders = [...new Set([...table.values()].map(({ leader = '' }) => leader))]
-    // On a busy machine none of them may answer in time. That is no agreement.
+    // On a busy machine all nodes may time out, which must not count as agreement.
     return leaders.length === 1 && /^n\d$/.test(leaders[0] ?? '') ? table : null
   })
   t.same([...table.keys()], ['n1', 'n2', 'n3'])
@@ -106,7 +106,7 @@ t.test('status shows every node, also those that are down; kill, stop and start 
   )
   t.equal((await run('kill', '1')).code, 0)
   t.same([...(await status()).values()].map(({ role }) => role).slice(0, 2), ['down', 'down'])
-  // `start` does not wait for a majority, which the first node does not have.
+  // `start` does not wait for a quorum, which the first node does not have.
   t.equal((await run('start', '1')).code, 0)
   t.same(
     (await Promise.all([run('start', '2'), run('start', '2'), run('start', '1')])).map(({ code }) => code),
@@ -118,7 +118,7 @@ t.test('status shows every node, also those that are down; kill, stop and start 
 
 t.test('start prints the reason if a node cannot start', async (t) => {
   await run('stop', '3')
-  // If its pid now belongs to another process, that is not taken for the node.
+  // A stale pid file that names another process must not be mistaken for the node.
   writeFileSync(join(folder, 'n3.pid'), String(process.pid))
   t.match((await run('kill', '3')).out, /n3 is down/)
   // The other nodes connect to this port, too.
@@ -134,7 +134,7 @@ t.test('start prints the reason if a node cannot start', async (t) => {
 t.test('restart restarts every node, and no lock is lost meanwhile', async (t) => {
   await run('stop', '2')
   const before = pids()
-  // Long enough for a machine on which other tests run, too: what must not happen is that two nodes are down at once.
+  // The TTL is long enough for a loaded machine. The test checks that two nodes are never down at once.
   await using client = new LockClient({ endpoints: [1, 2, 3].map(url), ttlMs: 30_000 })
   const locks = await Promise.all(Array.from({ length: 50 }, (_, index) => client.acquire(`held/${index}`)))
   let isOver = false
@@ -151,7 +151,7 @@ t.test('restart restarts every node, and no lock is lost meanwhile', async (t) =
   for (const lock of locks) await lock.release()
 })
 
-t.test('restart stops no node that the others could not do without', async (t) => {
+t.test('restart does not stop a node that is needed for quorum', async (t) => {
   await run('stop', '3')
   const before = pids()
   const occupant = createServer((socket) => socket.destroy()).listen(peerBase + 3, '127.0.0.1')
@@ -165,7 +165,7 @@ t.test('restart stops no node that the others could not do without', async (t) =
   t.equal((await run('start', '3')).code, 0)
 })
 
-t.test('start shows that the others refuse a node whose folder is gone, and replace brings it back', async (t) => {
+t.test('start reports that peers reject a node whose data directory is gone, and replace brings it back', async (t) => {
   t.equal((await run('kill', '3')).code, 0)
   rmSync(join(folder, 'n3'), { recursive: true })
   const refused = await run('start', '3')
@@ -176,7 +176,7 @@ t.test('start shows that the others refuse a node whose folder is gone, and repl
   t.equal((await call(`${url(3)}/readyz`, { method: 'GET' })).status, 200)
 })
 
-t.test('remove takes a node out and add brings one in; both may be repeated', async (t) => {
+t.test('remove and add change the membership, and both are idempotent', async (t) => {
   t.match(await run('remove', '1'), { code: 0, out: 'n1 is removed' })
   t.match(await run('remove', '1'), { code: 0, out: 'n1 is not a member' })
   t.same([...(await status()).keys()], ['n2', 'n3'])
@@ -184,13 +184,13 @@ t.test('remove takes a node out and add brings one in; both may be repeated', as
   t.match(await run('add', '1'), { code: 0, out: 'n1 is a member already' })
 })
 
-t.test('add does not call a node a member that was removed by other means', async (t) => {
+t.test('add does not report a node as a member if it was removed by other means', async (t) => {
   t.equal((await holdfast(t, ['members', 'remove', 'n3', '--endpoints', url(2)])).code, 0)
   t.match(await run('add', '3'), { code: 1, err: /n3 was removed from the cluster.*cluster\.sh remove 3/ })
   t.match(await run('remove', '3'), { code: 0, out: 'the data of n3 is deleted' })
 })
 
-t.test('add knows its node before it waits for it, so an interruption leaves no member behind', async (t) => {
+t.test('add records its node before waiting for it, so an interruption leaves no untracked member', async (t) => {
   const adding = new Running(spawnForTest('bash', [script, 'add', '3'], { cwd: elsewhere, env: environment }))
   await until('n3 is a learner', async () => adding.err.includes('is a learner'))
   t.equal(readFileSync(join(folder, 'members'), 'utf8'), '1\n2\n3\n')
@@ -208,7 +208,7 @@ t.test('backup does not overwrite a file, and restore needs a file and does not 
   t.match(await run('restore', `${file}.none`), { code: 1, err: /which file/ })
 })
 
-t.test('unknown commands and nodes are refused', async (t) => {
+t.test('unknown commands and nodes are rejected', async (t) => {
   t.match(await run('frobnicate'), { code: 2, err: /no verb frobnicate/ })
   t.equal((await run()).code, 2)
   t.equal((await run('start', '4')).code, 1)
@@ -217,7 +217,7 @@ t.test('unknown commands and nodes are refused', async (t) => {
   t.match((await run('help')).out, /usage/)
 })
 
-t.test('down stops all nodes, wipe deletes their data, and both may be repeated', async (t) => {
+t.test('down stops all nodes, wipe deletes their data, and both are idempotent', async (t) => {
   t.equal((await run('down')).code, 0)
   t.same(
     [...(await status()).values()].map(({ role }) => role),

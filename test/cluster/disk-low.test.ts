@@ -6,7 +6,7 @@ import { ProcessCluster, until } from '../support/processes/process-cluster.ts'
 const moreThanThereIs = { 'disk-low-bytes': String(1024 ** 5) }
 const figure = 'holdfast_disk_low 1'
 
-t.test('a node with a full disk refuses acquires of its clients, says so, and does not stay leader', async (t) => {
+t.test('a node that is low on disk space rejects acquires, reports why, and gives up leadership', async (t) => {
   const cluster = await ProcessCluster.start(t, 3)
   const [low, other] = await cluster.followers()
   if (low === undefined || other === undefined) throw new Error('two followers expected')

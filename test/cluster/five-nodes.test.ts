@@ -25,7 +25,7 @@ t.test('five nodes serve with two of them killed, not with three, and again once
   t.ok(token > held)
   t.not((await cluster.leader()).id, leader.id)
 
-  // Without a majority nothing is granted, and clients are told so within a few seconds. Stale reads still work.
+  // Without a quorum nothing is granted, and clients get an error within a few seconds. Stale reads still work.
   await third.kill()
   const refused = await call(lockUrl(asked.url, 'five', 'acquire'), { body: {} })
   t.equal(refused.status, 503)

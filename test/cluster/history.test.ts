@@ -1,4 +1,5 @@
-// Clients record what real processes answer while members are killed and paused. The judge of test/chaos checks it.
+// Records client histories against real processes while members are killed and paused, and verifies them with the
+// checker in test/chaos.
 import t from 'tap'
 import { BareClient } from '../chaos/clients/bare-client.ts'
 import type { Told } from '../chaos/clients/records.ts'
@@ -8,10 +9,10 @@ import { createRandom } from '../sim/engine/random.ts'
 import type { Random } from '../sim/engine/random.ts'
 import { ProcessCluster } from '../support/processes/process-cluster.ts'
 
-/** The run goes on until all of this is reached, however slow the machine is. */
+/** The run continues until all these minimums are reached, however slow the machine is. */
 const atLeast = { ms: 8000, grants: 100, faults: 2 }
 
-t.test('S1 S2 S3 S6 a random run with kills and pauses breaks no promise', async (t) => {
+t.test('S1 S2 S3 S6 a random run with kills and pauses violates no guarantee', async (t) => {
   const cluster = await ProcessCluster.start(t, 3)
   const random = createRandom(Math.random())
   const told: Told[] = []

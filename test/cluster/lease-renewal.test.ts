@@ -1,5 +1,5 @@
-// What the client promises its holders, with real processes: a lock is renewed while the event loop of its holder is
-// blocked, and a holder that is cut off has stopped, by itself or by force, before anybody else is granted its lock.
+// Tests the client's lease guarantees with real processes: a lock is renewed while its holder's event loop is blocked,
+// and a partitioned holder has stopped or been killed before another client is granted its lock.
 import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
@@ -60,7 +60,7 @@ class Holder {
     return JSON.parse(value ?? '{}')
   }
 
-  /** Whether it may still run. A zombie does not. */
+  /** Whether the process can still run. A zombie cannot. */
   get isAlive(): boolean {
     try {
       const stat = readFileSync(`/proc/${this.process.pid}/stat`, 'utf8')
@@ -110,7 +110,7 @@ t.test('a process that is blocked and cut off is killed before the lock is grant
   t.ok(token > holder.token)
 })
 
-t.test('with onLost exit, a process that is cut off ends in order and runs its exit handlers', async (t) => {
+t.test('with onLost exit, a process that is cut off exits cleanly and runs its exit handlers', async (t) => {
   // With this TTL there is a second between the loss and the deadline, when the process would be killed.
   const holder = await Holder.start(t, { name: 'exits', ttlMs: 20_000, onLost: 'exit' })
   const exited = once(holder.process, 'exit')
@@ -133,7 +133,7 @@ t.test('with onLost exit, a process that is blocked is killed before the lock is
   t.same(await exited, [null, 'SIGKILL'])
 })
 
-t.test('a process that was stopped past its deadline finds the lock lost at its first look', async (t) => {
+t.test('a process that was paused past its deadline sees the lock as lost at its first check', async (t) => {
   const holder = await Holder.start(t, { name: 'stopped', ttlMs: 2000, onLost: 'abort' })
   holder.process.kill('SIGSTOP')
   const token = await next('stopped')
@@ -150,7 +150,7 @@ t.test('a process that was stopped past its deadline finds the lock lost at its 
   t.ok(token > holder.token)
 })
 
-t.test('a lock or session that was given back is not renewed any more', async (t) => {
+t.test('a released lock or closed session is no longer renewed', async (t) => {
   const proxy = await WatchedProxy.start(t, node.place.httpPort)
   const ttlMs = 6000
   const client = new LockClient({ endpoints: [proxy.url], followLeader: false, ttlMs })

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { ClusterNode, ProcessCluster } from '../support/processes/process-cluster.ts'
 
-t.test('a node goes on when the reader of its log is gone', async (t) => {
+t.test('a node keeps running when the process that reads its log exits', async (t) => {
   const cluster = await ProcessCluster.prepare(t, 1)
   const [{ place }] = cluster.nodes as [ClusterNode]
   // The reader ends after the first line, and more lines follow before the node is ready.

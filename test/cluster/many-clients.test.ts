@@ -1,5 +1,5 @@
-// More connections than a process may have open files, on the client port and on the peer port. LevelDB needs files,
-// too, and a write that cannot open one ends the node.
+// Opens more connections than the file descriptor limit allows, on the client port and on the peer port. LevelDB needs
+// descriptors too, and a write that cannot open a file stops the node.
 import { connect } from 'node:net'
 import type { Socket } from 'node:net'
 import t from 'tap'

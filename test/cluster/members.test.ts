@@ -1,4 +1,4 @@
-// `holdfast members` and `--join` with real processes, and with what operators get wrong.
+// Tests `holdfast members` and `--join` with real processes, including common operator mistakes.
 import { rmSync } from 'node:fs'
 import t from 'tap'
 import { exitCodes } from '../../src/server/exit-codes.ts'
@@ -21,7 +21,7 @@ n3.start(joining(n3, n2))
 await Promise.all([n1.ready(), n2.ready(), logs(n3, /waiting to be added.*holdfast members add n3 127/)])
 const token = tokenIn(await call(lockUrl(n1.url, 'kept', 'acquire'), { body: { ttlMs: 600_000 } }))
 
-t.test('status does not take a node that waits to be added for one in an upgrade', async (t) => {
+t.test('status does not mistake a node that waits to be added for one that is being upgraded', async (t) => {
   t.match(await holdfast(t, ['status', '--endpoints', `${n1.url},${n3.url}`]), { code: 0, err: /^$/ })
 })
 
@@ -37,7 +37,7 @@ t.test('B90 status fails for nodes of two clusters, though each has a leader', a
   })
 })
 
-t.test('commands of operators do nothing at the endpoints of two clusters', async (t) => {
+t.test('operator commands do nothing if the endpoints belong to two clusters', async (t) => {
   const commands = [
     ['transfer'],
     ['replace', 'n1', 'a'.repeat(32)],
@@ -51,7 +51,7 @@ t.test('commands of operators do nothing at the endpoints of two clusters', asyn
   }
 })
 
-t.test('B90 nodes that were founded as two clusters are found out, and not merged', async (t) => {
+t.test('B90 nodes that were bootstrapped as two clusters are detected, and not merged', async (t) => {
   const [listed, founder, joiner] = await Promise.all([
     members('--endpoints', `${n1.url},${n2.url}`),
     add('n2', addressOf(n2)),
@@ -65,7 +65,7 @@ t.test('B90 nodes that were founded as two clusters are found out, and not merge
   await logs(n2, /this node stays in cluster \w+, whose data it has/)
 })
 
-t.test('an address that is none, or where no node answers, is refused with the reason', async (t) => {
+t.test('an invalid address, or one where no node responds, is rejected with the reason', async (t) => {
   for (const address of ['', 'n4', 'http://n4:7200', '0.0.0.0:7200', 'n4:70000', 'n4\u0000:1'])
     t.match(await add('n4', address), { status: 400, body: { field: 'address' } }, JSON.stringify(address))
   const [nobody, http] = await Promise.all([add('n3', addressOf(n3)), add('n2', `127.0.0.1:${n2.place.httpPort}`)])
@@ -105,7 +105,7 @@ t.test('a member moves with its data', async (t) => {
   t.match((await members()).out, new RegExp(`^n3 +(voter|leader) +yes +\\d+ +${address} `, 'm'))
 })
 
-t.test('the founder is removed and ends, also when it is started again; its lock stays held', async (t) => {
+t.test('a removed initial member exits, also after a restart, and the lock that it granted stays held', async (t) => {
   t.match(await members('remove', 'n1'), { code: 0, out: 'n1 is removed. Voters: n2, n3; none of them may fail' })
   t.equal(await n1.exited(), exitCodes.removed.code)
   n1.start(alone(n1))

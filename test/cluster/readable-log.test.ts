@@ -1,10 +1,10 @@
-// What `./cluster.sh logs` shows at a terminal.
+// Tests log output: how `./cluster.sh logs` formats it, and that a node survives a closed pipe.
 import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import t from 'tap'
 import { build, root } from '../support/compiled.ts'
 
-t.test('at a terminal, log lines have names of levels, times as on a clock, and no control characters', async (t) => {
+t.test('on a terminal, log lines have level names, readable times and no control characters', async (t) => {
   build()
   const lines = [
     { level: 30, time: 0, node: 'n1', msg: 'started' },

@@ -1,11 +1,11 @@
-// With `Type=notify` systemd waits until a node says that it is ready. Here a script stands in for `systemd-notify`.
+// With `Type=notify`, systemd waits until a node reports that it is ready. A script stands in for `systemd-notify`.
 import { chmodSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
 import { ProcessCluster, until } from '../support/processes/process-cluster.ts'
 
-t.test('systemd is told once that a node is ready, and not while it has no majority', async (t) => {
+t.test('systemd is notified once when a node is ready, and not while it has no quorum', async (t) => {
   const folder = mkdtempSync(join(tmpdir(), 'holdfast-test-'))
   t.teardown(() => rmSync(folder, { recursive: true, force: true }))
   const told = join(folder, 'told')

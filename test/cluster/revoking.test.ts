@@ -10,7 +10,7 @@ import { ProcessCluster, until } from '../support/processes/process-cluster.ts'
 
 const { url } = (await ProcessCluster.start(t, 1)).node('n1')
 const here = { HOLDFAST_ENDPOINTS: url }
-/** No regular renewal comes during a test, so only a hint can tell a holder. */
+/** The TTL is so long that no renewal happens during a test, so only a renewal hint can notify a holder. */
 const client = new LockClient({ endpoints: [url], ttlMs: 3_600_000 })
 t.teardown(() => client.close())
 
@@ -36,7 +36,7 @@ t.test('a holder with a blocked event loop learns of a revocation or a break, an
 })
 
 t.test(
-  'a hint tells a holder long before its next renewal, and the lock passes on when the work returns',
+  'a hint notifies a holder long before its next renewal, and the lock is released when the work returns',
   async (t) => {
     for (const waitMs of [0, Infinity]) {
       const work = client.withLock('hinted', { waitMs }, ({ signal }) =>
@@ -48,7 +48,7 @@ t.test(
   },
 )
 
-t.test('`holdfast run` gives a revoked command its grace, and then releases the lock', async (t) => {
+t.test('`holdfast run` gives a revoked command its grace period, and then releases the lock', async (t) => {
   const script = 'trap "sleep 0.2; echo cleaned up; exit 0" TERM; echo started; while :; do sleep 0.1; done'
   const run = start(t, ['run', 'deploy', '--ttl', '1h', '--owner', 'build-7', '--', 'sh', '-c', script], here)
   await run.says('started')
@@ -60,7 +60,7 @@ t.test('`holdfast run` gives a revoked command its grace, and then releases the 
   t.match(await holdfast(t, ['revoke', 'deploy'], here), { code: 0, out: 'nobody held deploy\n' })
 })
 
-t.test('`holdfast elect` kills a revoked command after its grace, and campaigns again', async (t) => {
+t.test('`holdfast elect` kills a revoked command after its grace period, and campaigns again', async (t) => {
   const command = ['sh', '-c', 'trap "" TERM; echo leads; while :; do sleep 0.1; done']
   const elect = start(t, ['elect', 'leader', '--ttl', '1h', '--grace', '200ms', '--', ...command], here)
   await elect.says('leads')

@@ -1,5 +1,6 @@
-// Durability with real processes: every lock and token survives when all nodes are killed at once, and when a disk is
-// lost. The node with the new disk is refused, replaced as its last log line says, and catches up by a snapshot.
+// Tests durability with real processes: every lock and token survives when all nodes are killed at once, and when a
+// disk is lost. The node with the new disk is rejected, replaced as its last log line advises, and catches up from a
+// snapshot.
 import { readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
@@ -60,7 +61,7 @@ t.test('S3 every lock and token survives when all nodes are killed at once', asy
   for (const node of cluster.nodes) t.same(await holders(node), tokens)
 })
 
-t.test('H28 a lost disk is replaced as the refusal says, and the new one catches up under load', async (t) => {
+t.test('H28 a lost disk is replaced as the error advises, and the new one catches up under load', async (t) => {
   await n2.kill()
   rmSync(n2.folder, { recursive: true })
   n2.start(often)
@@ -80,7 +81,7 @@ t.test('H28 a lost disk is replaced as the refusal says, and the new one catches
   t.same(await holders(n2), tokens)
 })
 
-t.test('H28 the new disk counts: together with the leader it is a majority', async (t) => {
+t.test('H28 the new disk is a voter: together with the leader it forms a quorum', async (t) => {
   const leader = await cluster.leader()
   const other = leader === n3 ? n1 : n3
   if (leader !== n2) await other.kill()

@@ -1,4 +1,4 @@
-// The orderly stop of a node: every client gets an answer, and leadership is handed over without a timeout.
+// Tests graceful shutdown: every client gets a response, and leadership is transferred without an election timeout.
 import { once } from 'node:events'
 import { connect } from 'node:net'
 import t from 'tap'
@@ -8,7 +8,7 @@ import { ProcessCluster, until } from '../support/processes/process-cluster.ts'
 
 const cluster = await ProcessCluster.start(t, 3)
 
-t.test('a leader that stops hands over leadership, answers its waiting clients and exits with 0', async (t) => {
+t.test('a leader that shuts down transfers leadership, responds to its waiting clients and exits with 0', async (t) => {
   const leader = await cluster.leader()
   const [asked] = await cluster.followers()
   if (asked === undefined) throw new Error('a follower expected')
@@ -31,7 +31,7 @@ t.test('a leader that stops hands over leadership, answers its waiting clients a
   t.match(leader.log, /"msg":"stopping"/)
   t.match(leader.log, /"msg":"stopped"/)
 
-  // The place in the queue stays, and a retry at any node takes it up.
+  // The request keeps its queue position, and a retry at any node resumes it.
   const again = call(lockUrl(asked.url, 'stop', 'acquire'), { body })
   const next = await cluster.leader()
   t.not(next.id, leader.id)
@@ -65,11 +65,11 @@ t.test('idle connections and unfinished requests do not delay a stop', async (t)
 
 t.test('a second signal cuts a slow stop short, with its own exit code', async (t) => {
   const leader = await cluster.leader()
-  // With nobody to hand over to, the leader tries for a while.
+  // With no follower to transfer leadership to, the leader keeps trying for a while.
   for (const node of cluster.nodes) if (node !== leader) node.signal('SIGSTOP')
   leader.signal('SIGTERM')
   await until('it stops', async () => /"msg":"stopping"/.test(leader.log))
-  // A signal that comes at the same moment counts as the same one.
+  // Signals that arrive at almost the same time count as one.
   leader.signal('SIGTERM')
   const insisting = setInterval(() => leader.signal('SIGTERM'), 100)
   t.equal(await leader.exited(), exitCodes.stop_cut_short.code)

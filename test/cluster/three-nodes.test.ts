@@ -37,7 +37,7 @@ t.test('every node accepts acquires and releases, and tokens grow across all nod
   }
 })
 
-t.test('/metrics has figures of the process and its event loop besides those of the node', async (t) => {
+t.test('/metrics includes process and event loop metrics besides those of the node', async (t) => {
   const [node] = cluster.nodes
   const { text } = await call(`${node?.url}/metrics`, { method: 'GET' })
   for (const name of ['process_cpu_seconds_total', 'nodejs_eventloop_lag_p99_seconds', 'holdfast_log_writes_total']) {
@@ -46,7 +46,7 @@ t.test('/metrics has figures of the process and its event loop besides those of 
   t.match(text, /^holdfast_peer_connected\{peer="n2"\} 1$/m)
 })
 
-t.test('waits at other nodes survive when the leader is killed, and are granted in order', async (t) => {
+t.test('waiters at other nodes survive when the leader is killed, and are granted the lock in order', async (t) => {
   const killed = await cluster.leader()
   const [asked, other] = await cluster.followers()
   if (asked === undefined || other === undefined) throw new Error('two followers expected')
@@ -93,7 +93,7 @@ t.test('a paused leader is replaced, and follows when it resumes', async (t) => 
   t.not(leader.id, paused.id)
   paused.signal('SIGCONT')
   await until('it follows', async () => (await paused.view())?.leader === leader.id)
-  // It was granted while its node was paused. The client is told once the node has applied the grant.
+  // The lock was granted while the node was paused. The client gets its response once the node has applied the grant.
   const granted = await atPaused
   t.ok(
     granted.status === 200 ? tokenIn(granted) > before : granted.body['code'] === 'outcome_unknown',
@@ -101,7 +101,7 @@ t.test('a paused leader is replaced, and follows when it resumes', async (t) => 
   )
 })
 
-t.test('any node accepts a request to hand over leadership', async (t) => {
+t.test('any node accepts a request to transfer leadership', async (t) => {
   const [asked, to] = await cluster.followers()
   if (asked === undefined || to === undefined) throw new Error('a follower expected')
   const answer = await until('it is handed over', async () => {
@@ -142,6 +142,6 @@ t.test('a holder that is paused past its TTL loses the lock, and each of its lat
   t.same(await heard(), { lost: 'session_ended' })
   t.same(await heard(), { released: 412, code: 'token_stale', endedBy: 'expired' })
   t.same(await exited, [0, null])
-  // It has taken nothing from the current holder.
+  // The stale release has not affected the current holder.
   t.equal((await call(lockUrl(a.url, 'paused-holder', 'release'), { body: { token } })).status, 200)
 })

@@ -55,13 +55,13 @@ t.test('an environment variable does the same as its flag, and the flag wins', (
 t.test('the advertised URL follows from the listen address unless it is set', (t) => {
   t.equal(readConfig([...least, '--http', '[::1]:7101'], {}).httpUrl, 'http://[::1]:7101')
   t.equal(readConfig([...least, '--http-url', 'https://locks.example.org/'], {}).httpUrl, 'https://locks.example.org')
-  // Normalised, because it is sent in a header.
+  // The URL is normalized, because it is sent in a header.
   t.equal(readConfig([...least, '--http-url', ' http://a.example.org:80/x\n'], {}).httpUrl, 'http://a.example.org/x')
   t.equal(readConfig([...least, '--http-url', 'http://ä.example.org'], {}).httpUrl, 'http://xn--4ca.example.org')
   t.end()
 })
 
-t.test('the addresses of web pages are read as a list of URLs, and an empty one allows none', (t) => {
+t.test('allowed origins are read as a list of URLs, and an empty list allows none', (t) => {
   const read = (text: string) => readConfig(least, { HOLDFAST_ALLOW_ORIGINS: text }).allowedOrigins
   t.same(readConfig(least, {}).allowedOrigins, [])
   t.same(read(''), [])
@@ -86,7 +86,7 @@ t.test('setting the minimum election timeout also moves the maximum', (t) => {
   t.end()
 })
 
-t.test('invalid values are refused with an error that names the flag', (t) => {
+t.test('invalid values are rejected with an error that names the flag', (t) => {
   const cases: readonly (readonly [flag: string, args: readonly string[]])[] = [
     ['--id', least.slice(2)],
     ['--members', least.slice(0, 2)],
@@ -126,7 +126,7 @@ t.test('invalid values are refused with an error that names the flag', (t) => {
   t.end()
 })
 
-t.test('a variable that is empty counts as none, and blanks around a value do not count', (t) => {
+t.test('an empty variable counts as unset, and whitespace around a value is ignored', (t) => {
   const [, id = '', , members = ''] = least
   const given = { HOLDFAST_ID: `${id}\r`, HOLDFAST_MEMBERS: ` ${members}\r\n` }
   const empty = { HOLDFAST_HTTP_URL: '', HOLDFAST_LOG_LEVEL: ' ', HOLDFAST_RESTORE: '', HOLDFAST_ALLOW_ORIGINS: '\r' }
@@ -153,7 +153,7 @@ t.test('an address is printed as it was read', (t) => {
   t.end()
 })
 
-t.test('a port has TLS if it has a certificate, which clients then require unless told otherwise', async (t) => {
+t.test('a certificate turns on TLS for a port, and TLS is required unless configured otherwise', async (t) => {
   const web = ['--http-cert', 'web.pem', '--http-key', 'web.key']
   t.match(readConfig(least, {}), { httpTls: null, peerTls: null })
   t.match(readConfig([...least, ...web], { HOLDFAST_PEER_CERT: 'a', HOLDFAST_PEER_KEY: 'b', HOLDFAST_PEER_CA: 'c' }), {
@@ -161,7 +161,7 @@ t.test('a port has TLS if it has a certificate, which clients then require unles
     peerTls: { files: { certificate: 'a', key: 'b', authorities: 'c' }, isRequired: true },
     httpUrl: 'https://127.0.0.1:7100',
   })
-  // Clients without TLS are still to find the leader.
+  // Plaintext clients must still be able to reach the leader at the advertised URL.
   const accepting = readConfig([...least, ...web, '--http-tls', 'accept'], {})
   t.match(accepting, { httpTls: { isRequired: false }, httpUrl: 'http://127.0.0.1:7100' })
   const wrong: [string[], string][] = [
@@ -186,7 +186,7 @@ t.test('--never-found works alone, with a value and as a variable, and a typo do
   t.throws(() => readConfig(one, { HOLDFAST_NEVER_FOUND: 'ture' }), /--never-found: "ture" is not one of true/)
 })
 
-t.test('a node that joins needs an address of its own, and takes those of members as people write them', async (t) => {
+t.test('a joining node needs its own address, and accepts member addresses in several formats', async (t) => {
   const read = (...args: string[]) => readConfig(['--id', 'n4', ...args], {})
   const { join, peerListen } = read('--peer-address', 'd:4', '--join', 'a:1, n2=b:2,tcp://[::1]:3')
   t.same([...join, peerListen].map(addressText), ['a:1', 'b:2', '[::1]:3', 'd:4'])

@@ -1,4 +1,4 @@
-// The commands of a node from their submission to their result, and samples of commands.
+// A test harness for CommandOutbox, and sample commands.
 import { decodeCommand } from '../../../src/codec/command.ts'
 import {
   asClusterTime,
@@ -36,7 +36,7 @@ export const acquire: Acquire = {
   ...defaultTerms,
 }
 
-/** The commands of one node, and what each of them has learned. */
+/** One node's outbox, with the results reported for each command. */
 export class Bench {
   time = asClusterTime(0)
   readonly commands = new CommandOutbox({ node, epoch: () => epoch, clusterTime: () => this.time, lastBatch: 0 })

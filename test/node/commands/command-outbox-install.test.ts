@@ -1,4 +1,4 @@
-// H19: what a snapshot means for the commands of the node that installs it.
+// ---- snapshot installs (H19)
 import t from 'tap'
 import { asIndex, asLockName, asRequestId, asSequence, asToken } from '../../../src/base/ids.ts'
 import type { Granted } from '../../../src/lockfsm/state/outcome.ts'
@@ -16,7 +16,7 @@ const granted: Granted = {
   validForMs: 1000,
 }
 
-/** Installs a state that has applied our commands up to `number`. `told` is what it says about single commands. */
+/** Installs a snapshot that covers our commands up to `number`. `told` gives the results that its state reveals. */
 function install(bench: Bench, number: number, told: Readonly<Record<number, 'queued' | 'granted'>> = {}): number[] {
   const asked: number[] = []
   bench.commands.installed(number, asIndex(500), (_, own) => {
@@ -28,15 +28,18 @@ function install(bench: Bench, number: number, told: Readonly<Record<number, 'qu
   return asked
 }
 
-t.test('H19 the result of commands that a snapshot skipped is unknown, unless their attempt is in a set', async (t) => {
-  const bench = new Bench()
-  for (let count = 0; count < 4; count++) bench.submit(acquire)
-  bench.send()
-  t.same(install(bench, 3, { 1: 'granted', 2: 'queued' }), [1, 2, 3])
-  t.same(bench.results, [['granted at 500'], ['queued at 500'], ['unknown'], []])
-  bench.apply(2, granted)
-  t.same(bench.results[1], ['queued at 500', 'granted at 20'], 'it learns its outcome like one that was queued here')
-})
+t.test(
+  'H19 the result of a command that a snapshot skipped is unknown, unless the state has its attempt',
+  async (t) => {
+    const bench = new Bench()
+    for (let count = 0; count < 4; count++) bench.submit(acquire)
+    bench.send()
+    t.same(install(bench, 3, { 1: 'granted', 2: 'queued' }), [1, 2, 3])
+    t.same(bench.results, [['granted at 500'], ['queued at 500'], ['unknown'], []])
+    bench.apply(2, granted)
+    t.same(bench.results[1], ['queued at 500', 'granted at 20'], 'it learns its outcome like one that was queued here')
+  },
+)
 
 t.test('H19 a snapshot does not affect commands with later numbers, whose results are still to come', async (t) => {
   const bench = new Bench()
@@ -50,7 +53,7 @@ t.test('H19 a snapshot does not affect commands with later numbers, whose result
   t.same(bench.results.slice(2), [['not done: no_leader'], ['done at 40']])
 })
 
-t.test('H19 after a snapshot, a queued command waits on only if its attempt is still in the set', async (t) => {
+t.test('H19 after a snapshot, a queued command keeps waiting only if the state still has its attempt', async (t) => {
   const bench = new Bench()
   for (let count = 0; count < 3; count++) bench.submit(acquire)
   bench.send()
@@ -82,7 +85,7 @@ t.test('an install does not affect commands that were never sent, and numbers co
   t.equal(unsent.number, 2)
 })
 
-t.test('H24 when an epoch ends, sent commands are not done, and the result of queued ones is unknown', async (t) => {
+t.test('H24 when an epoch ends, sent commands fail, and the result of queued ones is unknown', async (t) => {
   const bench = new Bench()
   for (let count = 0; count < 3; count++) bench.submit(acquire)
   bench.send()

@@ -20,26 +20,23 @@ t.test('commands are numbered when they are first sent, in the order of their su
   t.same(bench.send(), [])
 })
 
-t.test(
-  'H20 over a new route, unanswered commands are sent again, unchanged and in order, before new ones',
-  async (t) => {
-    const bench = new Bench()
-    for (let count = 0; count < 3; count++) bench.submit()
-    const first = bench.commands.nextBatch(true)
-    bench.apply(1)
-    bench.submit()
-    bench.commands.routeChanged()
-    const again = bench.commands.nextBatch(true)
-    t.same(again?.commands.slice(0, 2), first?.commands.slice(1), 'byte for byte')
-    t.same(
-      again?.commands.map((bytes) => decodeCommand(bytes).commandId.number),
-      [2, 3, 4],
-    )
-    t.not(again?.batch, first?.batch, 'in a batch with its own number')
-  },
-)
+t.test('H20 over a new route, pending commands are resent unchanged and in order, before new ones', async (t) => {
+  const bench = new Bench()
+  for (let count = 0; count < 3; count++) bench.submit()
+  const first = bench.commands.nextBatch(true)
+  bench.apply(1)
+  bench.submit()
+  bench.commands.routeChanged()
+  const again = bench.commands.nextBatch(true)
+  t.same(again?.commands.slice(0, 2), first?.commands.slice(1), 'byte for byte')
+  t.same(
+    again?.commands.map((bytes) => decodeCommand(bytes).commandId.number),
+    [2, 3, 4],
+  )
+  t.not(again?.batch, first?.batch, 'in a batch with its own number')
+})
 
-t.test('a command gets its outcome, or is not done when a later number is applied', async (t) => {
+t.test('a command gets its outcome, or fails when a later number is applied', async (t) => {
   const bench = new Bench()
   for (let count = 0; count < 3; count++) bench.submit()
   bench.send()
@@ -72,7 +69,7 @@ t.test('a queued command that will get no outcome can be forgotten, and then tak
   t.equal(bench.commands.size, 0)
 })
 
-t.test('commands that are taken back are freed even if nothing can be sent', async (t) => {
+t.test('canceled commands are freed even if nothing can be sent', async (t) => {
   setFlagsFromString('--expose-gc')
   const collectGarbage: unknown = runInNewContext('gc')
   if (typeof collectGarbage !== 'function') throw new Error('V8 has no gc()')
@@ -87,7 +84,7 @@ t.test('commands that are taken back are freed even if nothing can be sent', asy
   t.equal(submissions.filter((submission) => submission.deref() !== undefined).length, 0)
 })
 
-t.test('a command is certainly not done if its only batch was refused', async (t) => {
+t.test('a command has definitely failed if its only batch was rejected', async (t) => {
   const bench = new Bench()
   bench.submit()
   bench.send()
@@ -96,7 +93,7 @@ t.test('a command is certainly not done if its only batch was refused', async (t
   t.equal(bench.commands.size, 0)
 })
 
-t.test('H18 a command that was sent twice and refused once may have been done', async (t) => {
+t.test('H18 a command that was sent twice and rejected once may have been applied', async (t) => {
   const bench = new Bench()
   bench.submit()
   bench.send()
@@ -110,7 +107,7 @@ t.test('H18 a command that was sent twice and refused once may have been done', 
   t.same(bench.results, [['not done: no_leader']], 'every batch was refused')
 })
 
-t.test('H18 a command that was refused for lack of disk space may have been done by another batch', async (t) => {
+t.test('H18 a command that was rejected for lack of disk space may have been applied from another batch', async (t) => {
   const bench = new Bench()
   bench.submit()
   bench.send()
@@ -122,7 +119,7 @@ t.test('H18 a command that was refused for lack of disk space may have been done
   t.same(bench.results, [['not done: disk_low']])
 })
 
-t.test('H18 a refused command that may be in a log is sent again with all later ones, before new ones', async (t) => {
+t.test('H18 a rejected command that may be in a log is resent with all later ones, before new ones', async (t) => {
   const bench = new Bench()
   for (let count = 0; count < 2; count++) bench.submit()
   bench.send()
@@ -134,7 +131,7 @@ t.test('H18 a refused command that may be in a log is sent again with all later 
   t.same(bench.results, [[], [], []])
 })
 
-t.test('H18 commands that an overloaded leader accepted after a refused one are not sent again with it', async (t) => {
+t.test('H18 commands that an overloaded leader accepted after a rejected one are not resent with it', async (t) => {
   const bench = new Bench()
   for (let count = 0; count < 3; count++) bench.submit(count === 1 ? release : acquire)
   bench.send()
@@ -148,7 +145,7 @@ t.test('H18 commands that an overloaded leader accepted after a refused one are 
   t.same(bench.results, [[], [], [], []])
 })
 
-t.test('H18 a late refusal of an earlier copy causes no new batch', async (t) => {
+t.test('H18 a late rejection of an earlier copy causes no new batch', async (t) => {
   const bench = new Bench()
   for (let count = 0; count < 2; count++) bench.submit()
   bench.send()
@@ -159,7 +156,7 @@ t.test('H18 a late refusal of an earlier copy causes no new batch', async (t) =>
   t.same(bench.results, [[], []])
 })
 
-t.test('after an overload, the next batch waits if it would only be refused again', async (t) => {
+t.test('after an overload, the next batch waits if it would only be rejected again', async (t) => {
   const bench = new Bench()
   bench.submit(acquire)
   bench.submit()
@@ -192,7 +189,7 @@ t.test('commands without a result are limited by a window, and the rest follows 
   t.equal(bench.results.filter(([result]) => result?.startsWith('done')).length, count)
 })
 
-t.test('H20 over a new route, commands are sent again within the window, in order, before new ones', async (t) => {
+t.test('H20 over a new route, commands are resent within the window, in order, before new ones', async (t) => {
   const bench = new Bench()
   for (let made = 0; made < 1500; made++) bench.submit(large)
   const first = bench.send()
@@ -211,7 +208,7 @@ t.test('H20 over a new route, commands are sent again within the window, in orde
   t.equal(bench.send()[0], (again.at(-1) ?? 0) + 1)
 })
 
-t.test('the refusal of one command does not affect the others of its batch', async (t) => {
+t.test('the rejection of one command does not affect the others of its batch', async (t) => {
   const bench = new Bench()
   for (let count = 0; count < 3; count++) bench.submit()
   bench.send()
@@ -223,7 +220,7 @@ t.test('the refusal of one command does not affect the others of its batch', asy
   t.same(bench.results, [['done at 10'], ['not done: overloaded'], ['done at 30']])
 })
 
-t.test('a command can be taken back only if it was never sent', async (t) => {
+t.test('a command can be canceled only if it was never sent', async (t) => {
   const bench = new Bench()
   const [first, second] = [bench.submit(), bench.submit()]
   t.equal(first.takeBack(), true)
@@ -232,7 +229,7 @@ t.test('a command can be taken back only if it was never sent', async (t) => {
   t.equal(second.takeBack(), false)
 })
 
-t.test('an abandoned command is not sent again, but its result is still reported', async (t) => {
+t.test('an abandoned command is not resent, but its result is still reported', async (t) => {
   const bench = new Bench()
   const first = bench.submit()
   bench.submit()
@@ -255,7 +252,7 @@ t.test('a node that is not ready holds back acquires and new sessions, and nothi
   t.same(bench.send(true), [2, 3])
 })
 
-t.test('commands that were sent before are sent again even if the node is not ready', async (t) => {
+t.test('commands that were sent before are resent even if the node is not ready', async (t) => {
   const bench = new Bench()
   bench.submit(acquire)
   bench.send(true)
@@ -263,7 +260,7 @@ t.test('commands that were sent before are sent again even if the node is not re
   t.same(bench.send(false), [1])
 })
 
-t.test('a caller that learns that its command was not done can submit it again at once', async (t) => {
+t.test('a caller whose command failed can submit it again immediately', async (t) => {
   const commands = new CommandOutbox({ node, epoch: () => epoch, clusterTime: () => asClusterTime(0), lastBatch: 0 })
   const submit = (): void => {
     commands.submit({
@@ -284,7 +281,7 @@ t.test('a caller that learns that its command was not done can submit it again a
   )
 })
 
-t.test('20,000 commands are taken back or refused without a noticeable delay', async (t) => {
+t.test('20,000 commands are canceled or rejected without a noticeable delay', async (t) => {
   const bench = new Bench()
   const count = 20_000
   const submit = () =>

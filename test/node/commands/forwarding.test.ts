@@ -47,7 +47,7 @@ class Bench {
         isConnected: (peer) => this.connected.has(peer),
       },
       capacities: {
-        get refusingFor() {
+        get blockingShortage() {
           return isLow() ? 'disk' : null
         },
       },
@@ -126,7 +126,7 @@ t.test('a node that is not ready sends releases, but holds back acquires', async
   t.same(bench.turn(), ['n2: batch 2: 2'])
 })
 
-t.test('a node that does not lead refuses commands at once, and names their batch', async (t) => {
+t.test('a node that does not lead rejects commands at once, and names their batch', async (t) => {
   const bench = new Bench()
   bench.forwarding.receive(n3, { kind: 'forward', batch: 7, commands: [commandOf(n3, 4), commandOf(n3, 5)] })
   t.same(bench.sent, ['n3: refused no_leader of 7: 4,5'])
@@ -144,7 +144,7 @@ t.test('a leader accepts commands from its peers and from itself', async (t) => 
   t.ok(bench.wakes > 0, 'a turn is due, which will pack them')
 })
 
-t.test('a leader that is low on disk space refuses acquires, but accepts releases', async (t) => {
+t.test('a leader that is low on disk space rejects acquires, but accepts releases', async (t) => {
   const bench = new Bench([self])
   bench.isLow = true
   const commands = [commandOf(n3, 4, acquire), commandOf(n3, 5)]
@@ -156,14 +156,14 @@ t.test('a leader that is low on disk space refuses acquires, but accepts release
   t.same(bench.results, ['notDone'], 'its own acquires, too')
 })
 
-t.test('a frame with a command in the name of another node is refused', async (t) => {
+t.test('a frame with a command in the name of another node is rejected', async (t) => {
   const bench = new Bench([self])
   const commands = [commandOf(n2, 4)]
   t.throws(() => bench.forwarding.receive(n3, { kind: 'forward', batch: 7, commands }), FormatError)
   t.equal(bench.forwarding.intake.isEmpty, true)
 })
 
-t.test('a node that was refused sends again after 25 ms, or as soon as there is another leader', async (t) => {
+t.test('a node that was rejected sends again after 25 ms, or as soon as there is another leader', async (t) => {
   const bench = new Bench()
   bench.submit()
   bench.turn()
@@ -186,7 +186,7 @@ t.test('a node that was refused sends again after 25 ms, or as soon as there is 
   t.same(bench.turn(), ['n3: batch 3: 3'])
 })
 
-t.test('H20 over a new route, all unanswered commands are sent again', async (t) => {
+t.test('H20 over a new route, all pending commands are resent', async (t) => {
   const bench = new Bench()
   bench.submit()
   bench.submit()

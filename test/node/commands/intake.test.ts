@@ -58,7 +58,7 @@ t.test('the bytes of commands are copied into the entry unchanged', async (t) =>
   t.same(Buffer.from(intake.pack().payload), Buffer.concat(commands))
 })
 
-t.test('without room, acquires are refused by the number of their batch; releases have a reserve', async (t) => {
+t.test('without headroom, acquires are rejected by batch number, but releases may use the reserve', async (t) => {
   const { intake, refused, packed } = bench()
   const commands = [bytesOf(a, 1, acquire), bytesOf(a, 2, release), bytesOf(a, 3, acquire)]
   intake.take(a, { batch: 4, commands }, { ordinary: 0, exempt: 1000, isDiskLow: false })
@@ -66,7 +66,7 @@ t.test('without room, acquires are refused by the number of their batch; release
   t.same(packed(), ['a2'])
 })
 
-t.test('while disk space is low, acquires are refused and releases are accepted', async (t) => {
+t.test('while disk space is low, acquires are rejected and releases are accepted', async (t) => {
   const { intake, refused, packed } = bench()
   const commands = [bytesOf(a, 1, acquire), bytesOf(a, 2, release), bytesOf(a, 3, acquire)]
   intake.take(a, { batch: 4, commands }, { ...plenty, isDiskLow: true })
@@ -74,7 +74,7 @@ t.test('while disk space is low, acquires are refused and releases are accepted'
   t.same(packed(), ['a2'])
 })
 
-t.test('commands that wait to be packed take up room', async (t) => {
+t.test('commands that wait to be packed use up headroom', async (t) => {
   const { intake, refused } = bench()
   const size = bytesOf(a, 1).length
   const room = { ordinary: 2 * size, exempt: 2 * size, isDiskLow: false }
@@ -84,7 +84,7 @@ t.test('commands that wait to be packed take up room', async (t) => {
   t.same(refused, ['a 2 overloaded 3'])
 })
 
-t.test('when the node no longer leads, all waiting commands are refused, one batch at a time', async (t) => {
+t.test('when the node no longer leads, all waiting commands are rejected, one batch at a time', async (t) => {
   const { intake, refused } = bench()
   intake.take(a, { batch: 1, commands: [bytesOf(a, 1), bytesOf(a, 2)] }, plenty)
   intake.take(b, { batch: 1, commands: [bytesOf(b, 1)] }, plenty)
@@ -95,7 +95,7 @@ t.test('when the node no longer leads, all waiting commands are refused, one bat
   t.equal(intake.bytes, 0)
 })
 
-t.test('if a payload cannot be appended, all commands in it are refused', async (t) => {
+t.test('if a payload cannot be appended, all commands in it are rejected', async (t) => {
   const { intake, refused } = bench()
   intake.take(a, { batch: 1, commands: [bytesOf(a, 1)] }, plenty)
   intake.take(b, { batch: 7, commands: [bytesOf(b, 5)] }, plenty)
@@ -104,7 +104,7 @@ t.test('if a payload cannot be appended, all commands in it are refused', async 
 })
 
 t.test(
-  'invalid bytes, or a command of another node, cause a FormatError, and the whole frame is refused',
+  'invalid bytes, or a command of another node, cause a FormatError, and the whole frame is rejected',
   async (t) => {
     const { intake } = bench()
     t.throws(() => intake.take(a, { batch: 1, commands: [bytesOf(a, 1), bytesOf(b, 2)] }, plenty), FormatError)

@@ -36,13 +36,13 @@ import { defaultTerms } from '../../../src/lockfsm/state/terms.ts'
 const [self, n2, n3] = [asNodeId('n1'), asNodeId('n2'), asNodeId('n3')]
 const lock = asLockName('x')
 
-/** n1, which leads as long as n2 and n3 answer. Its own disk completes no write while it `hangs`. */
+/** The leader n1, with simulated followers n2 and n3. Its own disk completes no write while `hangs` is set. */
 class Bench {
   readonly lock = createState(defaultLimits)
   readonly leaderDuties: LeaderDuties
   /** The indices of the checkpoint requests that were applied. */
   readonly marked: number[] = []
-  /** The version that all members know for long enough, and the entries that have raised the cluster to it. */
+  /** The version that the leader should upgrade to, and the indices of the upgrade entries that were applied. */
   dueVersion: ClusterVersion | null = null
   readonly raisedAt: number[] = []
   /** How many records a checkpoint would write now. */
@@ -58,7 +58,7 @@ class Bench {
   now = 0
   readonly #core: RaftDriver
   #pending: (() => void)[] = []
-  /** How long an answer of n2 or n3 is on its way. */
+  /** The delay of responses from n2 and n3. */
   answersAfterMs = 0
   #answers: { readonly from: NodeId; readonly message: Message; readonly at: number }[] = []
 
@@ -97,7 +97,7 @@ class Bench {
       core: this.#core,
       intake: this.#intake,
       lock: this.lock,
-      programs: { due: () => this.dueVersion },
+      programs: { dueUpgrade: () => this.dueVersion },
       checkpointSchedule: this.marks,
       wake: () => this.wakes++,
       commands: {
@@ -112,7 +112,7 @@ class Bench {
     assert(this.#core.raft.role.kind === 'leader', 'n1 leads')
   }
 
-  /** The answers of n2 and n3, which accept everything unless they are silent. */
+  /** Responds as n2 or n3, which accept everything unless they are silent. */
   #answer(from: NodeId, message: Message): void {
     if (this.silent.has(from)) return
     const { term } = message
@@ -162,7 +162,7 @@ class Bench {
     apply(this.lock, { time: this.lock.time, commands: [{ commandId, command }] })
   }
 
-  /** A command of n2 arrives. */
+  /** Delivers a command from n2. */
   takeIn(): void {
     const bytes = encodeCommand({
       commandId: { node: n2, epoch: asProcessEpoch(1), number: ++this.#lastNumber },
@@ -178,7 +178,7 @@ class Bench {
     )
   }
 
-  /** The newest announcement has been applied. */
+  /** Reports the latest `nodeLost` command as applied. */
   learnDone(): void {
     this.submitted.at(-1)?.settled({ kind: 'outcome', index: asIndex(9), result: { kind: 'done' } })
   }
@@ -233,7 +233,7 @@ t.test('commands are gathered as long as each turn brings more, for at most 1 ms
   t.same([bench.leaderDuties.entries, bench.leaderDuties.commands], [2, 7], 'and so does time')
 })
 
-t.test('a leader for whom gathering never brings more rarely tries it', async (t) => {
+t.test('a leader rarely waits for more commands if waiting never brings any', async (t) => {
   const bench = new Bench()
   /** A command arrives, and then nothing. Returns whether the leader waited for more. */
   const gathers = (): boolean => {
@@ -257,7 +257,7 @@ t.test('a leader for whom gathering never brings more rarely tries it', async (t
   t.ok(gathers(), 'it has brought more, so it is tried again')
 })
 
-t.test('commands wait for the write under way, for at most 5 ms', async (t) => {
+t.test('commands wait for the write in flight, for at most 5 ms', async (t) => {
   const bench = new Bench()
   bench.takeIn()
   bench.turn()
@@ -322,7 +322,7 @@ t.test('a node that returned and is lost again is announced again', async (t) =>
   t.same(bench.lost, ['n2/1/7'])
 })
 
-t.test('an announcement that was not done is repeated, unless a newer one has replaced it', async (t) => {
+t.test('a failed nodeLost command is retried, unless a newer one has replaced it', async (t) => {
   const bench = new Bench()
   bench.applied(n2, 7, release)
   bench.silent.add(n2)
@@ -388,7 +388,7 @@ t.test('a checkpoint is not requested again before the last request has been app
   t.equal(bench.marked.length, 1)
 })
 
-t.test('the version is raised once, also while entries are always on their way', async (t) => {
+t.test('the version is upgraded once, even if entries are always in flight', async (t) => {
   const bench = new Bench()
   bench.answersAfterMs = 40
   bench.takeIn()

@@ -73,7 +73,7 @@ t.test('the first renewal is sent at once, and those of the next 50 ms together'
   t.equal(bench.renewals.wakeAt, Infinity)
 })
 
-t.test('H1 a renewal is answered by the outcome of the command that carried it, and by no other', async (t) => {
+t.test('H1 a renewal gets its result from the command that carried it, and from no other', async (t) => {
   const bench = new Bench()
   bench.renew('s-1', 's-2')
   bench.renewals.flush(0)
@@ -101,7 +101,7 @@ t.test('H1 a command carries only renewals that arrived before it was sent', asy
   t.same(bench.answered, ['s-1', 's-2', 's-3', 's-1'])
 })
 
-t.test('if a command was not done, every call in it learns that', async (t) => {
+t.test('if a batched command fails, every call in it gets the failure', async (t) => {
   const bench = new Bench()
   bench.renew('s-1')
   bench.renew('s-2')
@@ -110,7 +110,7 @@ t.test('if a command was not done, every call in it learns that', async (t) => {
   t.same(bench.answered, ['notDone', 'notDone'])
 })
 
-t.test('a renewal can be taken back only if it was not sent', async (t) => {
+t.test('a renewal can be canceled only if it was not sent', async (t) => {
   const bench = new Bench()
   const [first, second] = [bench.renew('s-1'), bench.renew('s-2')]
   t.equal(first.takeBack(), true)
@@ -131,7 +131,7 @@ t.test('waiting renewals are sent in commands of about 1,000, and no call is spl
   )
 })
 
-t.test('20,000 renewals are taken back without a noticeable delay', async (t) => {
+t.test('20,000 renewals are canceled without a noticeable delay', async (t) => {
   const bench = new Bench()
   const submitted = Array.from({ length: 20_000 }, (_, number) => bench.renew(`s-${number}`))
   const since = performance.now()

@@ -39,7 +39,7 @@ t.test('the withdrawals of a turn are sent together', async (t) => {
   t.equal(bench.sent.length, 1)
 })
 
-t.test('H14 a withdrawal that was not done is repeated until it is', async (t) => {
+t.test('H14 a failed withdrawal is retried until it succeeds', async (t) => {
   const bench = new Bench()
   bench.withdrawals.add(attemptNumber(1))
   bench.withdrawals.flush()

@@ -1,4 +1,4 @@
-// A core for tests of the parts around it. Its memory disk completes everything in the same turn.
+// A RaftDriver for testing the components around it. Its in-memory disk completes all I/O in the same turn.
 import { asClusterTime, asIndex, asNodeId, asProcessEpoch, asTerm } from '../../../src/base/ids.ts'
 import type { NodeId, WriteNumber } from '../../../src/base/ids.ts'
 import { RaftDriver } from '../../../src/node/core/raft-driver.ts'
@@ -18,7 +18,7 @@ export class CoreBench {
   readonly core: RaftDriver
   readonly #pending: (() => void)[] = []
 
-  /** The core is that of n1, which knows no leader yet. */
+  /** Creates the driver of n1, which knows no leader yet. */
   constructor(members: readonly NodeId[], events: Partial<RaftDriverEvents> = {}) {
     const store = new MemoryDisk({ schedule: (_, epoch) => this.#pending.push(epoch), random: () => 0 }).openLog()
     const durable = (writeNumber: WriteNumber) => this.core.durable(writeNumber)

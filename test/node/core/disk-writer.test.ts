@@ -109,7 +109,7 @@ t.test('writes that queue up while one is in flight are merged into the next', a
   t.equal(bench.writer.busy, false)
 })
 
-t.test('the time of each write is counted when it is complete, and shown while it is under way', async (t) => {
+t.test('write latency is recorded on completion, and the elapsed time is visible while in flight', async (t) => {
   const bench = new Bench()
   t.equal(bench.writer.underWayMs, 0)
   bench.writer.persist(write(1))
@@ -173,7 +173,7 @@ t.test('after a stop no write begins and none is reported', async (t) => {
   t.same(bench.durable, [])
 })
 
-/** A log and a hard state that change write by write, as the core makes them. */
+/** A reference model of the log and hard state, to which writes are applied one by one. */
 interface Naive {
   terms: number[]
   hardState: Persist['hardState']
@@ -255,7 +255,7 @@ function install(bench: Bench, writeNumber: number | null, log: string[]): { pre
   return { prepared: (error) => prepared?.(error ?? null) }
 }
 
-t.test('H30 an install is a write of its own: earlier writes are durable before it, and later ones wait', async (t) => {
+t.test('H30 an install is a barrier: earlier writes are durable before it, and later ones wait', async (t) => {
   const bench = new Bench()
   const log: string[] = []
   bench.writer.persist(write(1, { entries: [entry(51, 3)] }))
@@ -319,7 +319,7 @@ t.test('an install does not reach the log if its preparation fails or the node s
   t.same([stopping.failed, stopping.batches.length], [[], 0])
 })
 
-t.test('records are stored with the next write, and begin one at once if none is under way', async (t) => {
+t.test('records are stored with the next write, and begin one at once if none is in flight', async (t) => {
   const bench = new Bench()
   const log: string[] = []
   bench.writer.store({ installing: place }, () => log.push('marked'))
@@ -355,7 +355,7 @@ t.test(
   },
 )
 
-t.test('what is known of the peers is stored with the next write, but does not cause one', async (t) => {
+t.test('peer histories are stored with the next write, but do not cause one', async (t) => {
   const bench = new Bench()
   const witness = { node: asNodeId('n2'), diskId: asDiskId('b'), epoch: asProcessEpoch(2) }
   const peers = [{ ...witness, ackTerm: asTerm(1), ackIndex: asIndex(7), ackEpoch: asProcessEpoch(2) }]
@@ -376,7 +376,7 @@ t.test('what is known of the peers is stored with the next write, but does not c
   t.equal(bench.batches[1]?.peers, null)
 })
 
-t.test('of several trims in one write, the furthest is made', async (t) => {
+t.test('of several trims in one write, the highest index wins', async (t) => {
   const bench = new Bench()
   bench.writer.persist(write(1, { trimTo: asIndex(10) }))
   bench.writer.persist(write(2, { trimTo: asIndex(20), entries: [entry(31, 1)] }))

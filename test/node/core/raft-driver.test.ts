@@ -63,7 +63,7 @@ class Bench {
     this.completeDisk()
   }
 
-  /** Completes what the disk was asked for. */
+  /** Completes the pending disk operations. */
   completeDisk(): void {
     for (const run of this.#pending.splice(0)) run()
   }
@@ -159,14 +159,14 @@ t.test('a follower begins to write new entries before it applies old ones', asyn
   t.same(bench.applied, [1])
 })
 
-/** A follower for whose lock table nobody waits. It has stored `first`. */
+/** A follower with no callers waiting for its lock table. It has stored `first`. */
 function unawaited(first: Entry = entry) {
   const bench = new Bench()
   bench.isTableAwaited = false
   bench.append({ round: 1, entries: [first] })
   bench.turn()
   bench.completeDisk()
-  /** The next entry comes, and commits the last. */
+  /** Delivers the next entry, whose append commits the previous one. */
   const next = (now: number): void => {
     const last = bench.core.raft.log.lastIndex
     const entries = [{ ...entry, index: asIndex(last + 1) }]
@@ -176,44 +176,44 @@ function unawaited(first: Entry = entry) {
   return { bench, next }
 }
 
+t.test('a follower without waiting callers acknowledges first, and applies 20 ms of entries together', async (t) => {
+  const { bench, next } = unawaited()
+  for (const now of [0, 19, 20]) {
+    next(now)
+    const { wakes } = bench
+    bench.completeDisk()
+    t.equal(bench.wakes - wakes, now < 20 ? 0 : 1)
+  }
+  t.same(bench.applied, [])
+  bench.turn(20)
+  t.same(bench.applied, [1, 2, 3])
+})
+
 t.test(
-  'a follower that nobody waits for applies the entries of 20 ms together, after it has acknowledged',
+  'a follower applies deferred entries sooner for a client, a note or many bytes, or if its disk is slow',
   async (t) => {
-    const { bench, next } = unawaited()
-    for (const now of [0, 19, 20]) {
-      next(now)
-      const { wakes } = bench
-      bench.completeDisk()
-      t.equal(bench.wakes - wakes, now < 20 ? 0 : 1)
+    const asked = unawaited()
+    asked.next(0)
+    asked.bench.isTableAwaited = true
+    asked.bench.turn()
+    t.same(asked.bench.applied, [1])
+
+    for (const first of [{ note: { kind: 'checkpoint' } }, { payload: new Uint8Array(64 * 1024) }] as const) {
+      const { bench, next } = unawaited({ ...entry, ...first })
+      next(0)
+      t.same(bench.applied, [1])
     }
-    t.same(bench.applied, [])
-    bench.turn(20)
-    t.same(bench.applied, [1, 2, 3])
+
+    const slow = unawaited()
+    slow.next(0)
+    slow.bench.turn(99)
+    t.same(slow.bench.applied, [])
+    slow.bench.turn(100)
+    t.same(slow.bench.applied, [1])
   },
 )
 
-t.test('it applies them sooner for a client, a note or many bytes, and does not wait for a slow disk', async (t) => {
-  const asked = unawaited()
-  asked.next(0)
-  asked.bench.isTableAwaited = true
-  asked.bench.turn()
-  t.same(asked.bench.applied, [1])
-
-  for (const first of [{ note: { kind: 'checkpoint' } }, { payload: new Uint8Array(64 * 1024) }] as const) {
-    const { bench, next } = unawaited({ ...entry, ...first })
-    next(0)
-    t.same(bench.applied, [1])
-  }
-
-  const slow = unawaited()
-  slow.next(0)
-  slow.bench.turn(99)
-  t.same(slow.bench.applied, [])
-  slow.bench.turn(100)
-  t.same(slow.bench.applied, [1])
-})
-
-t.test('it has applied them before it learns of another term', async (t) => {
+t.test('a follower applies deferred entries before it handles a new term', async (t) => {
   const { bench, next } = unawaited()
   next(0)
   bench.append({ round: 1, term: asTerm(2) })
@@ -256,7 +256,7 @@ t.test('entries that are only on disk are read back before they are applied', as
   t.same(bench.applied, [1, 2, 3])
 })
 
-t.test('an entry that cannot be read back ends the process', async (t) => {
+t.test('an entry that cannot be read back stops the process', async (t) => {
   const host = new ManualHost()
   const disk = new MemoryDisk({ schedule: (_, run) => run(), random: () => 0 })
   const store = disk.openLog()

@@ -1,6 +1,6 @@
-// Events of a core that do nothing. A test replaces those that it needs.
 import type { RaftDriverEvents } from '../../../src/node/core/raft-driver.ts'
 
+/** No-op RaftDriver event handlers. A test overrides those that it needs. */
 export const silentEvents: RaftDriverEvents = {
   send: () => {},
   apply: () => {},

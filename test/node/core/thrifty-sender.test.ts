@@ -15,7 +15,7 @@ import {
   tickAfter,
 } from '../../support/raft/core.ts'
 
-/** A busy leader whose commits are made by n2. It has just sent entry 100 to all. */
+/** A busy leader that commits with acknowledgments from n2. It has just sent entry 100 to all members. */
 function busyLeader(options: Partial<RaftOptions> = {}) {
   const core = startCore({ options: { notifyCommit: 'awaited', ...options } })
   /** The indices in each append to n3. */
@@ -61,7 +61,7 @@ function busyLeader(options: Partial<RaftOptions> = {}) {
   return { core, sender, appends, pass, add, commit, acknowledge }
 }
 
-t.test('a member that commits do not need gets its entries in one append, when they stop coming', async (t) => {
+t.test('a spare voter gets its entries in one append when no more entries arrive', async (t) => {
   const { appends, pass, commit } = busyLeader()
   for (let entries = 0; entries < 3; entries++) {
     commit(1)
@@ -72,7 +72,7 @@ t.test('a member that commits do not need gets its entries in one append, when t
   t.same(appends, [[101, 102, 103]])
 })
 
-t.test('every 50 ms it is sent an entry at once, and is needed again if it is the fastest', async (t) => {
+t.test('a spare voter gets an undelayed entry every 50 ms, and rejoins the quorum if it is the fastest', async (t) => {
   const { appends, pass, add, commit, acknowledge } = busyLeader()
   pass(49)
   commit(2)
@@ -84,17 +84,20 @@ t.test('every 50 ms it is sent an entry at once, and is needed again if it is th
   t.same(appends, [[104]])
 })
 
-t.test('when nothing is committed for 4 ms, it gets what was held back, though entries keep coming', async (t) => {
-  const { core, sender, appends, pass, add, commit } = busyLeader()
-  commit(1)
-  add()
-  t.equal(sender.dueAt, core.now + 4)
-  pass(3)
-  add()
-  t.same(appends, [])
-  pass(1)
-  t.same(appends, [[101, 102, 103]])
-})
+t.test(
+  'a spare voter gets its delayed entries after 4 ms without a commit, even if entries keep arriving',
+  async (t) => {
+    const { core, sender, appends, pass, add, commit } = busyLeader()
+    commit(1)
+    add()
+    t.equal(sender.dueAt, core.now + 4)
+    pass(3)
+    add()
+    t.same(appends, [])
+    pass(1)
+    t.same(appends, [[101, 102, 103]])
+  },
+)
 
 t.test('a member whose clients wait for commits gets every entry at once', async (t) => {
   const { core, appends, commit } = busyLeader()
@@ -103,7 +106,7 @@ t.test('a member whose clients wait for commits gets every entry at once', async
   t.same(appends, [[101], [102]])
 })
 
-t.test('nothing is held back from a member that is to take over', async (t) => {
+t.test('no append is delayed to the target of a leadership transfer', async (t) => {
   const { core, appends, pass } = busyLeader()
   propose(core, 'x')
   give(core, { kind: 'transferLeadership', to: asNodeId('n3') })
@@ -120,7 +123,7 @@ t.test('an append stays within the limits of the core', async (t) => {
   t.same(many.appends, [[101, 102, 103, 104], [105]])
 })
 
-t.test('a leader that was deposed sends nothing that it has held back', async (t) => {
+t.test('a deposed leader drops its delayed appends', async (t) => {
   const { core, appends, pass, commit } = busyLeader()
   commit(2)
   receive(core, 'n2', append({ term: 2 }))

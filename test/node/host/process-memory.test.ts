@@ -6,7 +6,7 @@ import { root } from '../../support/compiled.ts'
 
 const mebibyte = 2 ** 20
 
-t.test('the lock table gets a third of what the heap has for it, and no more than the machine holds', async (t) => {
+t.test('the lock table gets a third of the available heap, limited by the memory of the machine', async (t) => {
   const tableOf = (heap: number, machine: number) =>
     tableBytesFor({ heapBytes: heap * mebibyte, machineBytes: machine * mebibyte }) / mebibyte
   t.same([tableOf(524, 1024), tableOf(4144, 24_576), tableOf(4144, 512), tableOf(100, 1024)], [132, 1338, 59, 8])

@@ -69,7 +69,7 @@ t.test('the free space is read once a second, until the node stops', async (t) =
   t.equal(host.timers, 0)
 })
 
-t.test('an answer that arrives after the stop is ignored', async (t) => {
+t.test('a poll result that arrives after the stop is ignored', async (t) => {
   const host = new ManualHost()
   const answers: (() => void)[] = []
   const space = new Reserve({
@@ -103,7 +103,7 @@ t.test('with a watermark of 0, disk space is never low', async (t) => {
   t.equal(becomes(0), false)
 })
 
-t.test('createVolume reads the free space of a real folder, and fails for a missing one', async (t) => {
+t.test('createVolume reads the free space of a real directory, and fails for a missing one', async (t) => {
   const ask = (folder: string) =>
     new Promise<number | Error>((resolve) => createVolume(folder).freeBytes((error, bytes) => resolve(error ?? bytes)))
   const free = await ask(tmpdir())

@@ -70,7 +70,7 @@ t.test('a flipped bit is detected as garbage, or leaves the frame incomplete', a
   t.ok(garbage > 8 * 14, 'every flipped bit in a body or a checksum is detected')
 })
 
-t.test('a length of zero, or over the limit, is refused as soon as the header is complete', async (t) => {
+t.test('a length of zero, or over the limit, is rejected as soon as the header is complete', async (t) => {
   for (const [length, isRefused] of [
     [0, true],
     [1, false],

@@ -27,7 +27,7 @@ t.test('an established link sends a keepalive every 500 ms, and needs one timer'
   t.equal(link.isClosed, false)
 })
 
-t.test('a link is given up after 2.5 s of silence, at the latest 3 s after the last frame', async (t) => {
+t.test('a link is aborted after 2.5 s of silence, at the latest 3 s after the last frame', async (t) => {
   for (const sinceTick of [0, 1, 250, 499]) {
     const { host, link, watch } = watched()
     watch.established()
@@ -54,7 +54,7 @@ t.test('a link over which a large frame arrives slowly is not silent', async (t)
   t.equal(link.aborted, 'silent')
 })
 
-t.test('a process that was paused does not take the pause for silence of the other end', async (t) => {
+t.test('a process that was paused does not mistake the pause for silence of the other end', async (t) => {
   const { host, link, watch } = watched()
   watch.established()
   host.pass(700)
@@ -66,7 +66,7 @@ t.test('a process that was paused does not take the pause for silence of the oth
   t.equal(link.aborted, 'silent', 'but from then on the other end must send something')
 })
 
-t.test('H5 after a stall, the socket is read before the link is given up', async (t) => {
+t.test('H5 after a stall, the socket is read before the link is aborted', async (t) => {
   const { host, link, watch } = watched()
   watch.established()
   host.pass(2900)
@@ -95,7 +95,7 @@ t.test('one timer serves all links of a node, and ends with the last of them', a
   t.equal(host.timers, 0)
 })
 
-t.test('a handshake that takes longer than 3 s is given up', async (t) => {
+t.test('a handshake that takes longer than 3 s is aborted', async (t) => {
   const { host, link } = watched()
   link.receivedBytes++
   host.pass(3000)
@@ -105,7 +105,7 @@ t.test('a handshake that takes longer than 3 s is given up', async (t) => {
   t.same(link.sent, [], 'nothing is sent before it is done')
 })
 
-t.test('a stopped watch does nothing, even if a check was already deferred', async (t) => {
+t.test('a stopped monitor does nothing, even if a check was already deferred', async (t) => {
   const { host, link, watch } = watched()
   host.time += 4000
   host.fireDue()

@@ -22,7 +22,7 @@ interface OpenWire {
   readonly reports: Report[]
 }
 
-/** A wire that answers each frame with the same, and finds n2 at the port. */
+/** A wire that echoes every frame, and dials n2 at `n2Port`. */
 async function open(t: Test, id: string, tls: Member | null, n2Port = 1): Promise<OpenWire & { accepted: Link[] }> {
   const reports: Report[] = []
   const accepted: Link[] = []
@@ -40,7 +40,7 @@ async function open(t: Test, id: string, tls: Member | null, n2Port = 1): Promis
   return { wire, n2Port, reports, accepted }
 }
 
-/** Dials n2 and sends a frame. Resolves with the answer, or why there was none. */
+/** Dials n2 and sends a frame. Resolves with the response, or with the reason why the link closed. */
 function greet({ wire, n2Port }: OpenWire): Promise<string | LinkClosed> {
   return new Promise((resolve) => {
     const link = wire.dial(
@@ -74,7 +74,7 @@ t.test('members talk over TLS, and each certificate must name its member', async
   })
 })
 
-t.test('whoever has no valid certificate for members gets no link, and the log says why', async (t) => {
+t.test('a node without a valid member certificate gets no link, and the log says why', async (t) => {
   t.testdir()
   const [ours, other] = [await authority(), await authority('other')]
   const both = `${ours.certificate}${other.certificate}`
@@ -90,7 +90,7 @@ t.test('whoever has no valid certificate for members gets no link, and the log s
     t.match(await greet(await open(t, 'n1', n1, second.wire.port)), { why: 'unreachable', detail: refusal })
     t.same(second.accepted, [])
   }
-  // Here the one that is dialled has something to say.
+  // In these cases the dialed node rejects the link and logs why.
   const second = await open(t, 'n2', { own: await certificate(ours, ['n2']), ca: ours.certificate })
   const stranger = { own: await certificate(other, ['n1']), ca: both }
   t.match(await greet(await open(t, 'n1', stranger, second.wire.port)), { why: 'closed' })
@@ -123,7 +123,7 @@ t.test('while TLS is only accepted, members with and without it reach each other
   t.equal(second.accepted[1]?.objectionTo?.(asNodeId('n1')), null)
 })
 
-t.test('strangers who say nothing give way to others, and a closing wire does not wait for them', async (t) => {
+t.test('idle unauthenticated connections are evicted by newer ones, and do not delay closing the wire', async (t) => {
   t.testdir()
   const ours = await authority()
   const second = await open(t, 'n2', { own: await certificate(ours, ['n2']), ca: ours.certificate })

@@ -1,4 +1,4 @@
-// The links of a node to the other members, without the node, and what is heard over them.
+// A test harness that runs Peers over a fake wire and records its callbacks.
 import type { RejectReason } from '../../../src/codec/frame.ts'
 import { FormatError } from '../../../src/codec/packr.ts'
 import { asNodeId, firstClusterVersion } from '../../../src/base/ids.ts'
@@ -44,12 +44,12 @@ export class Bench {
     this.peers.start()
   }
 
-  /** Returns what was heard since the last call. */
+  /** Returns the events recorded since the last call. */
   takeEvents(): string[] {
     return this.heard.splice(0)
   }
 
-  /** Completes the handshake on the link that we dialled to n2. */
+  /** Completes the handshake on the link that we dialed to n2. */
   connect(life: Parameters<typeof introduce>[1] = {}): FakeLink {
     const link = this.wire.newest(n2)
     link.open()

@@ -7,7 +7,7 @@ import { Bench, n2, n3, self } from './peers-bench.ts'
 
 const update: Frame = { kind: 'foundingUpdate', clusterId: null, founded: false }
 
-t.test('every other member is dialled, and gets a hello when the link opens', async (t) => {
+t.test('every other member is dialed, and gets a hello when the link opens', async (t) => {
   const bench = new Bench()
   t.same([...bench.wire.dialled.keys()], [n2, n3])
   const link = bench.wire.newest(n2)
@@ -32,7 +32,7 @@ t.test('nothing is sent before the handshake is done', async (t) => {
   t.equal(bench.peers.httpUrlOf(n2), 'http://n2')
 })
 
-t.test('a peer that answers under another name is refused', async (t) => {
+t.test('a peer that responds with another node id is rejected', async (t) => {
   const bench = new Bench()
   const link = bench.wire.newest(n2)
   link.open()
@@ -42,15 +42,18 @@ t.test('a peer that answers under another name is refused', async (t) => {
   t.equal(bench.peers.isConnected(n2), false)
 })
 
-t.test('a peer that is not one of us is refused on either link, and told why on the one that it dialled', async (t) => {
-  const bench = new Bench()
-  bench.verdict = 'foreign_cluster'
-  t.equal(bench.connect().isClosed, true)
-  const link = bench.beDialled()
-  t.match(link.sent, [{ kind: 'rejected', reason: 'foreign_cluster' }])
-  t.equal(link.isClosed, true)
-  t.same(bench.takeEvents(), [])
-})
+t.test(
+  'a peer of another cluster is rejected on both links, and gets the reason on the one that it dialed',
+  async (t) => {
+    const bench = new Bench()
+    bench.verdict = 'foreign_cluster'
+    t.equal(bench.connect().isClosed, true)
+    const link = bench.beDialled()
+    t.match(link.sent, [{ kind: 'rejected', reason: 'foreign_cluster' }])
+    t.equal(link.isClosed, true)
+    t.same(bench.takeEvents(), [])
+  },
+)
 
 t.test('a peer that wanted to reach another node, or that is not a member, is told so', async (t) => {
   const bench = new Bench()
@@ -61,7 +64,7 @@ t.test('a peer that wanted to reach another node, or that is not a member, is to
   t.match(stranger.sent, [{ kind: 'rejected', reason: 'not_a_member' }])
 })
 
-t.test('a certificate speaks for its member only', async (t) => {
+t.test('a certificate authenticates only the member that it names', async (t) => {
   const bench = new Bench()
   const link = bench.wire.arrive()
   link.objectionTo = (member) => (member === n3 ? null : `it does not name ${member}`)
@@ -70,7 +73,7 @@ t.test('a certificate speaks for its member only', async (t) => {
   t.same(bench.takeEvents(), [])
 })
 
-t.test('a frame is accepted only on the link that the peer dialled, and only after its hello', async (t) => {
+t.test('a frame is accepted only on the link that the peer dialed, and only after its hello', async (t) => {
   const bench = new Bench()
   const early = bench.wire.arrive()
   early.frame(update)
@@ -111,7 +114,7 @@ t.test('a newer link replaces the older one, whose remaining frames are dropped'
   t.same(bench.takeEvents(), ['foundingUpdate from n2'])
 })
 
-t.test('a link that closes after more than half a second is dialled again at once', async (t) => {
+t.test('a link that closes after more than half a second is redialed at once', async (t) => {
   const bench = new Bench()
   const link = bench.connect()
   bench.host.pass(600)
@@ -120,7 +123,7 @@ t.test('a link that closes after more than half a second is dialled again at onc
   t.equal(bench.peers.isConnected(n2), false)
 })
 
-t.test('links that close early are dialled again after pauses that grow to a second', async (t) => {
+t.test('links that close early are redialed after pauses that grow to a second', async (t) => {
   const bench = new Bench()
   const pauses: number[] = []
   for (let count = 0; count < 8; count++) {
@@ -134,7 +137,7 @@ t.test('links that close early are dialled again after pauses that grow to a sec
   t.ok((pauses.at(-1) ?? 0) >= 500 && (pauses.at(-1) ?? 0) <= 1000, String(pauses))
 })
 
-t.test('H34 a closed link proves nothing about the process of the peer, whoever closed it', async (t) => {
+t.test('H34 a closed link proves nothing about the process of the peer, whichever end closed it', async (t) => {
   for (const why of ['closed', 'unreachable', 'garbage', 'local'] as const) {
     const bench = new Bench()
     const link = bench.connect()
@@ -151,7 +154,7 @@ t.test('H34 a closed link proves nothing about the process of the peer, whoever 
   }
 })
 
-t.test('a refused connection proves that the process is gone', async (t) => {
+t.test('a refused connection proves that the process is dead', async (t) => {
   const bench = new Bench()
   const link = bench.connect()
   bench.host.pass(600)
@@ -161,7 +164,7 @@ t.test('a refused connection proves that the process is gone', async (t) => {
   t.same(bench.takeEvents(), ['gone n2'])
 })
 
-t.test('an answer of a later process proves that the one we knew is gone', async (t) => {
+t.test('a handshake from a later process proves that the previous one is dead', async (t) => {
   const bench = new Bench()
   bench.connect({ epoch: 1 }).closed('closed')
   bench.takeEvents()
@@ -180,7 +183,7 @@ t.test('when a later process of a peer dials us, the links of the earlier one ar
   t.same(bench.takeEvents(), ['gone n2', 'met n2 epoch 2'])
 })
 
-t.test('a peer with a new disk is taken for restarted, even if its epoch has the same number', async (t) => {
+t.test('a peer with a new disk counts as restarted, even if its epoch is the same', async (t) => {
   const bench = new Bench()
   bench.connect({ diskId: 'i' }).closed('closed')
   bench.host.pass(100)
@@ -189,13 +192,13 @@ t.test('a peer with a new disk is taken for restarted, even if its epoch has the
   t.same(bench.takeEvents(), ['gone n2', 'met n2 epoch 1', 'connected n2 restarted'])
 })
 
-t.test('an older process that dials us is refused as old_run', async (t) => {
+t.test('an older process that dials us is rejected as old_run', async (t) => {
   const bench = new Bench()
   bench.beDialled({ epoch: 2 })
   t.match(bench.beDialled({ epoch: 1 }).sent, [{ kind: 'rejected', reason: 'old_run' }])
 })
 
-t.test('a late welcome of an older process is refused, and the newer process keeps its links', async (t) => {
+t.test('a late welcome of an older process is rejected, and the newer process keeps its links', async (t) => {
   const bench = new Bench()
   const link = bench.wire.newest(n2)
   link.open()
@@ -207,7 +210,7 @@ t.test('a late welcome of an older process is refused, and the newer process kee
   t.same(bench.takeEvents(), [])
 })
 
-t.test('a peer that rejects us is reported, and dialled again later', async (t) => {
+t.test('a peer that rejects us is reported, and redialed later', async (t) => {
   const bench = new Bench()
   const link = bench.wire.newest(n2)
   link.open()
@@ -219,7 +222,7 @@ t.test('a peer that rejects us is reported, and dialled again later', async (t) 
   t.equal(bench.wire.dialled.get(n2)?.length, 2)
 })
 
-t.test('a handshake that takes longer than 3 s is given up at either end', async (t) => {
+t.test('a handshake that takes longer than 3 s is aborted at either end', async (t) => {
   const bench = new Bench()
   const dialled = bench.wire.newest(n2)
   dialled.open()
@@ -230,21 +233,18 @@ t.test('a handshake that takes longer than 3 s is given up at either end', async
   t.same([dialled.isClosed, accepted.isClosed], [true, true])
 })
 
-t.test(
-  'if the link that a peer dialled is reset, ours is dialled again, as it may have lost commands, too',
-  async (t) => {
-    const bench = new Bench()
-    const dialled = bench.connect()
-    const accepted = bench.beDialled()
-    bench.host.pass(600)
-    accepted.closed('closed')
-    t.equal(dialled.isClosed, true)
-    dialled.closed('local')
-    t.equal(bench.wire.dialled.get(n2)?.length, 2)
-  },
-)
+t.test('if the inbound link is reset, the outbound link is redialed, as it may have lost commands too', async (t) => {
+  const bench = new Bench()
+  const dialled = bench.connect()
+  const accepted = bench.beDialled()
+  bench.host.pass(600)
+  accepted.closed('closed')
+  t.equal(dialled.isClosed, true)
+  dialled.closed('local')
+  t.equal(bench.wire.dialled.get(n2)?.length, 2)
+})
 
-/** Passes `ms` while both ends of `links` send keepalives. */
+/** Advances time by `ms` while both ends of `links` send keepalives. */
 function passAlive(bench: Bench, ms: number, links: readonly FakeLink[]): void {
   for (let passed = 0; passed < ms; passed += 500) {
     bench.host.pass(500)
@@ -252,7 +252,7 @@ function passAlive(bench: Bench, ms: number, links: readonly FakeLink[]): void {
   }
 }
 
-t.test('L3 links that have fallen silent are given up at both ends, and ours is dialled again', async (t) => {
+t.test('L3 links that have fallen silent are aborted at both ends, and ours is redialed', async (t) => {
   const bench = new Bench()
   const [dialled, accepted] = [bench.connect(), bench.beDialled()]
   passAlive(bench, 60_000, [dialled, accepted])
@@ -281,7 +281,7 @@ t.test('any frame keeps a link alive, not only keepalives', async (t) => {
   t.equal(accepted.aborted, null)
 })
 
-t.test('if the link that the peer dialled falls silent, ours stays open', async (t) => {
+t.test('if the inbound link falls silent, the outbound link stays open', async (t) => {
   const bench = new Bench()
   const [dialled, accepted] = [bench.connect(), bench.beDialled()]
   passAlive(bench, 3000, [dialled])
@@ -290,12 +290,12 @@ t.test('if the link that the peer dialled falls silent, ours stays open', async 
   t.equal(dialled.isClosed, false)
 })
 
-t.test('a paused peer is dialled only every few seconds, and reported once', async (t) => {
+t.test('a paused peer is dialed only every few seconds, and reported once', async (t) => {
   const bench = new Bench()
   const link = bench.connect()
   bench.host.pass(3000)
   link.closed('silent')
-  // Its kernel accepts connections, but nobody answers the hello.
+  // The peer's kernel accepts connections, but its process never responds to the hello.
   const before = bench.wire.dialled.get(n2)?.length ?? 0
   for (let passed = 0; passed < 60_000; passed += 50) {
     bench.host.pass(50)
@@ -351,7 +351,7 @@ t.test('of too many links without a hello, the oldest are closed, and those of m
   t.same([member.isClosed, bench.beDialled().isClosed], [false, false], 'another link of a member is accepted')
 })
 
-t.test('a peer that is refused again and again is reported once', async (t) => {
+t.test('a peer that is rejected again and again is reported once', async (t) => {
   const bench = new Bench()
   bench.verdict = 'other_members'
   for (let count = 0; count < 5; count++) {
@@ -362,7 +362,7 @@ t.test('a peer that is refused again and again is reported once', async (t) => {
   t.equal(complaints.length, 1)
 })
 
-t.test('a stop closes all links, and nobody is dialled any more', async (t) => {
+t.test('a stop closes all links and ends redialing', async (t) => {
   const bench = new Bench()
   const [dialled, accepted, stranger] = [bench.connect(), bench.beDialled(), bench.wire.arrive()]
   bench.peers.stop()

@@ -173,7 +173,7 @@ t.test('the frames of one turn are sent in one write, at once by a flush', async
   )
 })
 
-t.test('if nobody listens, the link closes as refused', async (t) => {
+t.test('if nothing listens at the address, the link closes as refused', async (t) => {
   const gone = await createTcpWire({ listen: { host: '127.0.0.1', port: 0 }, ...limits })
   const { port } = gone
   await gone.close()
@@ -187,7 +187,7 @@ t.test('if nobody listens, the link closes as refused', async (t) => {
   t.match(record.detail, /ECONNREFUSED/)
 })
 
-t.test('if nobody answers in time, the link closes as unreachable', async (t) => {
+t.test('if the dial times out, the link closes as unreachable', async (t) => {
   // A stopped process accepts no connections. When its queue is full, the kernel does not answer either.
   const program =
     "require('net').createServer().listen({port: 0, host: '127.0.0.1', backlog: 1}, function () { process.send(this.address().port) })"
@@ -305,7 +305,7 @@ t.test('a burst over the limit does not close the link while the other end reads
   t.same(dialled.record.events, ['open'])
 })
 
-t.test('close sends what is queued; both ends are told once, and nothing arrives afterwards', async (t) => {
+t.test('close sends queued frames, notifies both ends once, and delivers nothing afterwards', async (t) => {
   const { dialled, accepted } = await linkedPair(t)
   for (let frame = 0; frame < 200; frame++) dialled.link.send(Buffer.from(`${frame}`.padEnd(5000)))
   dialled.link.close()
@@ -346,7 +346,7 @@ t.test('a handler that closes its link in the middle of a chunk gets no further 
   t.same(events, ['a', 'closed local'])
 })
 
-t.test('a link that is closed while it is dialled never opens', async (t) => {
+t.test('a link that is closed while it is dialed never opens', async (t) => {
   const accepting = await someWire(t)
   accepting.listen(() => new Record())
   const wire = await wireTo(t, accepting.port)
@@ -392,7 +392,7 @@ t.test('closing the wire closes its links, and frees the port', async (t) => {
   t.same(late.events, ['closed local'])
 })
 
-t.test('connections that arrive before anybody listens are closed', async (t) => {
+t.test('connections that arrive before listen is called are closed', async (t) => {
   const wire = await someWire(t)
   const socket = connect(wire.port, '127.0.0.1')
   await once(socket, 'close')

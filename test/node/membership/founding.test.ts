@@ -52,7 +52,7 @@ function introductionOf(node: NodeId, founding: Founding, diskId = 'first'): Int
   }
 }
 
-/** Why `to` refuses a peer if no disk was ever replaced, so that those of the founding are the current ones. */
+/** The reason why `to` rejects a peer, assuming that no disk has been replaced since the bootstrap. */
 function refusalBy(to: Founding, introduction: Introduction): RejectReason | null {
   const founder = to.record?.members.find(({ id }) => id === introduction.node)
   return to.refusalOf(introduction, founder?.diskId ?? null)
@@ -74,7 +74,7 @@ function raise(): never {
   throw new Error('there is no record')
 }
 
-/** A cluster that was founded without failures. */
+/** A cluster that was bootstrapped without failures. */
 function foundAll(restored: Restorable | null = null): readonly [Founding, Founding, Founding] {
   const [a, b, c] = members.map((id) => foundingOf(id, {}, { locksMax: 1 }, restored))
   if (a === undefined || b === undefined || c === undefined) throw new Error('there are not three members')
@@ -88,10 +88,10 @@ function foundAll(restored: Restorable | null = null): readonly [Founding, Found
   return all
 }
 
-t.test('a cluster is founded when every member has stored the same record', async (t) => {
+t.test('a cluster is bootstrapped when every member has stored the same record', async (t) => {
   const all = foundAll()
   t.same(
-    all.map(({ founded }) => founded),
+    all.map((each) => each.founded),
     [true, true, true],
   )
   const [first] = all
@@ -139,7 +139,7 @@ t.test('it is enough to hear from one member that all have stored the record', a
   t.equal(late.nextStep()?.kind, 'storeFounded')
 })
 
-t.test('a founded member of another cluster does not prove that this cluster is founded', async (t) => {
+t.test('a bootstrapped member of another cluster does not prove that this cluster is bootstrapped', async (t) => {
   const [a] = foundAll()
   const record = a.record
   if (record === null) throw new Error('the cluster is not founded')
@@ -149,13 +149,13 @@ t.test('a founded member of another cluster does not prove that this cluster is 
   t.equal(late.nextStep(), null)
 })
 
-t.test('H27 an empty disk that comes to a founded cluster is a stranger', async (t) => {
+t.test('H27 a bootstrapped cluster rejects a known node id with an empty disk', async (t) => {
   const [a] = foundAll()
   const wiped = foundingOf(n2, { diskId: 'second' })
   t.equal(refusalBy(a, introductionOf(n2, wiped, 'second')), 'stranger')
 })
 
-t.test('H27 an empty disk that was not accepted founds no cluster with members of a founded one', async (t) => {
+t.test('H27 an empty disk that was not accepted does not bootstrap with members of an existing cluster', async (t) => {
   const [a, , c] = foundAll()
   const wiped = foundingOf(n2, { diskId: 'second' })
   wiped.introduced(introductionOf(n1, a))
@@ -185,7 +185,7 @@ t.test('an empty disk that is the current one is accepted, and stores the record
   )
 })
 
-t.test('a disk joins only if it has no record, and if a founded member welcomes it', async (t) => {
+t.test('a disk joins only if it has no record, and if a bootstrapped member welcomes it', async (t) => {
   const [a, b] = foundAll()
   const fresh = foundingOf(n2)
   fresh.welcomedBy(introductionOf(n1, foundingOf(n1, { record: a.record })))
@@ -194,7 +194,7 @@ t.test('a disk joins only if it has no record, and if a founded member welcomes 
   t.equal(b.isJoining, false)
 })
 
-t.test('H28 a founder without the record has lost more than that, and must not be taken for a new disk', async (t) => {
+t.test('H28 an initial member that lost its record has lost data, and is not treated as a new disk', async (t) => {
   const [a] = foundAll()
   const [same, other] = [foundingOf(n2), foundingOf(n2, { diskId: 'second' })]
   t.equal(same.hasForgotten(introductionOf(n1, a)), true)
@@ -204,17 +204,17 @@ t.test('H28 a founder without the record has lost more than that, and must not b
   t.equal(same.hasForgotten(introductionOf(n1, before)), false, 'nobody is known to have stored it yet')
 })
 
-t.test('a member that took part in the founding is a founder, but only with that disk', async (t) => {
+t.test('a node is an initial member only with the disk that took part in the bootstrap', async (t) => {
   const [a] = foundAll()
   t.equal(a.isFounder, true)
   t.equal(foundingOf(n1, { record: a.record, diskId: 'second' }).isFounder, false)
   t.equal(foundingOf(n1).isFounder, false)
 })
 
-t.test('H27 two empty disks of three never found a cluster if the third has the record', async (t) => {
+t.test('H27 two empty disks of three never bootstrap a cluster if the third has the record', async (t) => {
   const [a] = foundAll()
   const [b, c] = [foundingOf(n2, { diskId: 'second' }), foundingOf(n3, { diskId: 'second' })]
-  // That must hold even if the third has not learned yet that the cluster is founded.
+  // That must hold even if the third has not learned yet that the cluster is bootstrapped.
   const survivor = foundingOf(n1, { record: a.record })
   for (const known of [a, survivor]) {
     for (const [self, other, founding] of [
@@ -230,7 +230,7 @@ t.test('H27 two empty disks of three never found a cluster if the third has the 
   t.same([b.founded, c.founded], [false, false])
 })
 
-t.test('a peer is refused if it has another cluster, other members, our own name or an unknown one', async (t) => {
+t.test('a peer is rejected if it has another cluster, other members, our own name or an unknown one', async (t) => {
   const [a] = foundAll()
   const other = foundingOf(n2)
   const view = introductionOf(n2, other)
@@ -272,7 +272,7 @@ t.test('an older handshake or update that arrives late does not undo a newer one
   t.equal(founding.nextStep()?.kind, 'storeFounded')
 })
 
-t.test('an update from a replaced disk is not taken for one of the new disk', async (t) => {
+t.test('an update from a replaced disk is not mistaken for one of the new disk', async (t) => {
   const founding = foundingOf(n1)
   tell(founding, n2, foundingOf(n2))
   tell(founding, n3, foundingOf(n3))
@@ -283,67 +283,64 @@ t.test('an update from a replaced disk is not taken for one of the new disk', as
   t.equal(founding.nextStep(), null, 'the disk that had stored the record is gone')
 })
 
-t.test('an update from a peer that never introduced itself is ignored', async (t) => {
+t.test('an update from a peer that sent no handshake is ignored', async (t) => {
   const founding = foundingOf(n1)
   founding.advanced(n2, { clusterId: asClusterId('c'), founded: true })
   t.equal(founding.nextStep(), null)
 })
 
-t.test(
-  'H32 at most one cluster is founded, whatever is heard in whatever order, with restarts at any moment',
-  async (t) => {
-    const step = fc.oneof(
-      {
-        weight: 3,
-        arbitrary: fc.record({ kind: fc.constant('all tell' as const), to: fc.constant(0), from: fc.constant(0) }),
-      },
-      { weight: 6, arbitrary: fc.record({ kind: fc.constant('tell' as const), to: fc.nat(2), from: fc.nat(2) }) },
-      {
-        weight: 6,
-        arbitrary: fc.record({ kind: fc.constant('pursue' as const), to: fc.nat(2), from: fc.constant(0) }),
-      },
-      {
-        weight: 2,
-        arbitrary: fc.record({ kind: fc.constant('restart' as const), to: fc.nat(2), from: fc.constant(0) }),
-      },
-      { weight: 1, arbitrary: fc.record({ kind: fc.constant('wipe' as const), to: fc.nat(2), from: fc.constant(0) }) },
-    )
-    let foundedOften = 0
-    fc.assert(
-      fc.property(fc.array(step, { maxLength: 80, size: 'max' }), (steps) => {
-        const disks = members.map(() => ({ ...empty }))
-        const foundings = members.map((self, position) => foundingOf(self, disks[position]))
-        const everFounded = new Set<string>()
-        for (const [number, { kind, to, from }] of steps.entries()) {
-          const [self, founding, disk] = [members[to], foundings[to], disks[to]]
-          if (self === undefined || founding === undefined || disk === undefined) continue
-          const say = (listener: Founding, speaker: number) => {
-            const speaking = foundings[speaker]
-            if (speaking === undefined || speaking === listener) return
-            const introduction = introductionOf(members[speaker] ?? n1, speaking, disks[speaker]?.diskId)
-            if (refusalBy(listener, introduction) === null) listener.introduced(introduction)
-          }
-          if (kind === 'tell') say(founding, from)
-          else if (kind === 'all tell')
-            for (const listener of foundings) for (const speaker of [0, 1, 2]) say(listener, speaker)
-          else if (kind === 'pursue') pursue(founding)
-          else if (kind === 'restart' || kind === 'wipe') {
-            // If all disks are wiped, no trace of the cluster is left, and the members may found another.
-            if (kind === 'wipe' && disks.every(({ diskId }, other) => other === to || diskId !== 'first')) continue
-            const { record, founded } = founding
-            disks[to] = kind === 'wipe' ? { ...empty, diskId: `wiped-${number}` } : { ...disk, record, founded }
-            foundings[to] = foundingOf(self, disks[to])
-          }
-          for (const { founded, record } of foundings) if (founded && record !== null) everFounded.add(record.clusterId)
-          if (everFounded.size > 1) throw new Error(`two clusters: ${[...everFounded].join(' ')}`)
+t.test('H32 at most one cluster is bootstrapped, with messages in any order and restarts at any time', async (t) => {
+  const step = fc.oneof(
+    {
+      weight: 3,
+      arbitrary: fc.record({ kind: fc.constant('all tell' as const), to: fc.constant(0), from: fc.constant(0) }),
+    },
+    { weight: 6, arbitrary: fc.record({ kind: fc.constant('tell' as const), to: fc.nat(2), from: fc.nat(2) }) },
+    {
+      weight: 6,
+      arbitrary: fc.record({ kind: fc.constant('pursue' as const), to: fc.nat(2), from: fc.constant(0) }),
+    },
+    {
+      weight: 2,
+      arbitrary: fc.record({ kind: fc.constant('restart' as const), to: fc.nat(2), from: fc.constant(0) }),
+    },
+    { weight: 1, arbitrary: fc.record({ kind: fc.constant('wipe' as const), to: fc.nat(2), from: fc.constant(0) }) },
+  )
+  let foundedOften = 0
+  fc.assert(
+    fc.property(fc.array(step, { maxLength: 80, size: 'max' }), (steps) => {
+      const disks = members.map(() => ({ ...empty }))
+      const foundings = members.map((self, position) => foundingOf(self, disks[position]))
+      const everFounded = new Set<string>()
+      for (const [number, { kind, to, from }] of steps.entries()) {
+        const [self, founding, disk] = [members[to], foundings[to], disks[to]]
+        if (self === undefined || founding === undefined || disk === undefined) continue
+        const say = (listener: Founding, speaker: number) => {
+          const speaking = foundings[speaker]
+          if (speaking === undefined || speaking === listener) return
+          const introduction = introductionOf(members[speaker] ?? n1, speaking, disks[speaker]?.diskId)
+          if (refusalBy(listener, introduction) === null) listener.introduced(introduction)
         }
-        foundedOften += everFounded.size
-      }),
-      { numRuns: 2000 },
-    )
-    t.ok(foundedOften > 30, `clusters are founded at all: ${foundedOften}`)
-  },
-)
+        if (kind === 'tell') say(founding, from)
+        else if (kind === 'all tell')
+          for (const listener of foundings) for (const speaker of [0, 1, 2]) say(listener, speaker)
+        else if (kind === 'pursue') pursue(founding)
+        else if (kind === 'restart' || kind === 'wipe') {
+          // If all disks are wiped, no trace of the cluster is left, and the members may bootstrap another.
+          if (kind === 'wipe' && disks.every(({ diskId }, other) => other === to || diskId !== 'first')) continue
+          const { record, founded } = founding
+          disks[to] = kind === 'wipe' ? { ...empty, diskId: `wiped-${number}` } : { ...disk, record, founded }
+          foundings[to] = foundingOf(self, disks[to])
+        }
+        for (const { founded, record } of foundings) if (founded && record !== null) everFounded.add(record.clusterId)
+        if (everFounded.size > 1) throw new Error(`two clusters: ${[...everFounded].join(' ')}`)
+      }
+      foundedOften += everFounded.size
+    }),
+    { numRuns: 2000 },
+  )
+  t.ok(foundedOften > 30, `clusters are founded at all: ${foundedOften}`)
+})
 
 const restored: Restorable = {
   ahead: null,
@@ -365,7 +362,7 @@ t.test('a restored cluster names the backup in its record, and has an id of its 
   t.not(first.record?.clusterId, another.record?.clusterId)
 })
 
-t.test('members found no cluster together if their backups differ, or if only some have one', async (t) => {
+t.test('members do not bootstrap together if their backups differ, or if only some have one', async (t) => {
   const [with1, with2] = [byBackup(n1, restored), byBackup(n2, { ...restored, sha256: 'b'.repeat(64) })]
   const without = byBackup(n3, null)
   t.equal(refusalBy(with1, introductionOf(n2, with2)), 'other_backup')
@@ -374,7 +371,7 @@ t.test('members found no cluster together if their backups differ, or if only so
   t.equal(refusalBy(with1, introductionOf(n2, byBackup(n2, restored))), null)
 })
 
-t.test('a member that restarts without the backup during the founding is refused', async (t) => {
+t.test('a member that restarts without the backup during the bootstrap is rejected', async (t) => {
   const all = [byBackup(n1, restored), byBackup(n2, restored), byBackup(n3, restored)] as const
   const [a, b, c] = all
   tell(a, n2, b)
@@ -385,7 +382,7 @@ t.test('a member that restarts without the backup during the founding is refused
   t.equal(refusalBy(byBackup(n2, null), introductionOf(n1, a)), 'other_backup')
 })
 
-t.test('once the cluster is founded, restarts and new disks need no backup', async (t) => {
+t.test('once the cluster is bootstrapped, restarts and new disks need no backup', async (t) => {
   const [a, b] = foundAll(restored)
   const again = byBackup(n1, null, { record: a.record, founded: true })
   t.equal(refusalBy(again, introductionOf(n2, b)), null)

@@ -1,4 +1,4 @@
-// Introductions of the members of a founded cluster of three.
+// Builds handshakes for the members of a bootstrapped three-node cluster.
 import { firstProgram, protocolVersion } from '../../../src/codec/introduction.ts'
 import type { Introduction } from '../../../src/codec/introduction.ts'
 import { asClusterId, asDiskId, asIndex, asProcessEpoch, asTerm } from '../../../src/base/ids.ts'

@@ -1,4 +1,4 @@
-// How a new disk joins a founded cluster in place of a lost one: what its node stores, and in which order.
+// Tests how a new disk replaces a lost one in a bootstrapped cluster: what its node stores, and in which order.
 import t from 'tap'
 import { hashRecord, voidKeys } from '../../../src/codec/record.ts'
 import { firstProgram } from '../../../src/codec/introduction.ts'
@@ -28,7 +28,7 @@ const record: FoundingRecord = {
   restored: null,
 }
 
-/** The introduction of a member of the founded cluster. */
+/** The handshake of a member of the bootstrapped cluster. */
 function founded(node: NodeId, of = record): Introduction {
   const introduction = introduce(node)
   return { ...introduction, founding: { ...introduction.founding, record: of, limits: {} } }
@@ -90,14 +90,14 @@ class Bench {
     this.host.settle()
   }
 
-  /** `node` accepts the link that we dialled to it. */
+  /** `node` accepts the link that we dialed to it. */
   welcome(node: NodeId, introduction = founded(node)): void {
     const link = this.wire.newest(node)
     link.open()
     link.frame({ kind: 'welcome', from: introduction })
   }
 
-  /** `node` refuses the link that we dialled to it. */
+  /** `node` rejects the link that we dialed to it. */
   refuse(node: NodeId): void {
     const link = this.wire.newest(node)
     link.open()
@@ -110,7 +110,7 @@ class Bench {
   }
 }
 
-t.test('H28 a new disk stores that it is not a voter before it stores the founding record', async (t) => {
+t.test('H28 a new disk stores that it is not a voter before it stores the bootstrap record', async (t) => {
   const bench = new Bench()
   bench.start()
   t.match(bench.disk.durable(), { meta: { voterSince: 0, founded: false }, founding: null })
@@ -140,7 +140,7 @@ t.test('H28 after a crash at any step, joining continues, and the disk is not a 
   }
 })
 
-t.test('the limits of the founding apply, whatever the new process was configured with', async (t) => {
+t.test('the limits of the bootstrap apply, whatever the new process was configured with', async (t) => {
   const bench = new Bench()
   const node = bench.start()
   bench.welcome(n1)
@@ -148,7 +148,7 @@ t.test('the limits of the founding apply, whatever the new process was configure
   t.equal(node.replica?.lock.limits.sessionsMax, 7)
 })
 
-t.test('H27 a node whose disk nobody accepts ends, and says how to have it accepted', async (t) => {
+t.test('H27 a node whose disk no peer accepts exits with instructions for replacing the member', async (t) => {
   const bench = new Bench()
   bench.start()
   bench.refuse(n1)
@@ -159,7 +159,7 @@ t.test('H27 a node whose disk nobody accepts ends, and says how to have it accep
   t.equal(bench.disk.durable().founding, null)
 })
 
-t.test('a new disk joins even if a member that lags behind refuses it', async (t) => {
+t.test('a new disk joins even if a member that lags behind rejects it', async (t) => {
   const bench = new Bench()
   bench.start()
   bench.refuse(n1)
@@ -169,7 +169,7 @@ t.test('a new disk joins even if a member that lags behind refuses it', async (t
   t.same(bench.host.failures, [])
 })
 
-t.test('a node that was stopped does not fail as a stranger later', async (t) => {
+t.test('a node that was stopped does not fail later because its disk was rejected', async (t) => {
   const bench = new Bench()
   const node = bench.start()
   bench.refuse(n1)
@@ -179,7 +179,7 @@ t.test('a node that was stopped does not fail as a stranger later', async (t) =>
   t.same(bench.host.failures, [])
 })
 
-t.test('H28 a founder that has lost the record ends, because it has lost its votes and entries as well', async (t) => {
+t.test('H28 an initial member that lost its record exits, because it has lost its votes and entries too', async (t) => {
   const bench = new Bench()
   bench.start()
   const { diskId } = bench.disk.durable().meta ?? { diskId: lostDisk }
@@ -208,7 +208,7 @@ t.test('a replaced disk that dials us does not take over the links of the curren
   t.same(counts.kinds, ['welcome'])
   t.match(hello('former').sent, [{ kind: 'rejected', reason: 'replaced' }])
   t.equal(counts.isClosed, false)
-  // We cannot know for certain which disk is newer, so one that is alone is accepted.
+  // The node cannot be sure which disk is newer, so it accepts either if the other is not connected.
   counts.closed('closed')
   const alone = hello('former')
   t.same(alone.kinds, ['welcome'])

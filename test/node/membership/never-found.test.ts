@@ -2,7 +2,7 @@ import t from 'tap'
 import { asDiskId, asNodeId } from '../../../src/base/ids.ts'
 import { Founding } from '../../../src/node/membership/founding.ts'
 
-t.test('H27 an empty disk that must never found a cluster stores no founding record', async (t) => {
+t.test('H27 an empty disk that may never bootstrap a cluster stores no bootstrap record', async (t) => {
   const self = asNodeId('n1')
   const empty = {
     self,

@@ -9,7 +9,7 @@ import type { PeerHistory } from '../../../src/storage/log-store.ts'
 const [n2, n3] = [asNodeId('n2'), asNodeId('n3')]
 const disk = asDiskId('first')
 
-/** The introduction of n2 when it comes back, which says what its disk has. */
+/** The handshake of n2 after a restart, which reports the log position on its disk. */
 function coming({ epoch = 2, term = 5, lastIndex = 100, diskId = 'first' } = {}): Introduction {
   return {
     version: protocolVersion,
@@ -37,7 +37,7 @@ function denied(term: number, index: number): Message {
   return { kind: 'appendRejected', term: asTerm(term), round: 1, rejectedIndex, hintIndex, hintTerm: asTerm(term) }
 }
 
-/** They have met n2 in epoch 1, which acknowledged the log of term 5 up to entry 100. */
+/** Histories in which n2, in epoch 1, has acknowledged the log of term 5 up to entry 100. */
 function histories(): PeerHistories {
   const known = new PeerHistories([])
   known.met(n2, disk, asProcessEpoch(1))
@@ -55,7 +55,7 @@ t.test('a peer that is still in the term but lacks entries that it acknowledged 
   t.equal(histories().refusalOf(coming({ lastIndex: 99 }), null), 'lost_data')
 })
 
-t.test('a peer with a lower term than that of its acknowledgement has lost its hard state', async (t) => {
+t.test('a peer with a lower term than that of its acknowledgment has lost its hard state', async (t) => {
   t.equal(histories().refusalOf(coming({ term: 4, lastIndex: 1000 }), null), 'lost_data')
 })
 
@@ -65,7 +65,7 @@ t.test('H31 a peer with a higher term may have truncated what it acknowledged, a
 })
 
 t.test(
-  'a process is not compared with its own acknowledgements, because it describes its disk at its start',
+  'a process is not compared with its own acknowledgments, because it describes its disk at its start',
   async (t) => {
     t.equal(histories().refusalOf(coming({ epoch: 1, term: 0, lastIndex: 0 }), null), null)
     const known = histories()
@@ -78,7 +78,7 @@ t.test(
   },
 )
 
-t.test('a peer with an older process epoch than one that was met is refused as old_run', async (t) => {
+t.test('a peer with an older process epoch than one already seen is rejected as old_run', async (t) => {
   const known = histories()
   known.met(n2, disk, asProcessEpoch(7))
   t.equal(known.refusalOf(coming({ epoch: 6 }), null), 'old_run')
@@ -96,7 +96,7 @@ t.test('a new disk of the same node is not compared with what the old one acknow
   t.equal(known.refusalOf(coming({ diskId: 'second', epoch: 2, term: 2, lastIndex: 10 }), null), null)
 })
 
-t.test('H31 of two acknowledgements, the one with the higher term is newer, whatever its index', async (t) => {
+t.test('H31 of two acknowledgments, the one with the higher term is newer, whatever its index', async (t) => {
   const known = histories()
   known.heard(n2, accepted(6, 95))
   t.equal(known.refusalOf(coming({ term: 6, lastIndex: 95 }), null), null)
@@ -107,7 +107,7 @@ t.test('H31 of two acknowledgements, the one with the higher term is newer, what
   t.equal(known.refusalOf(coming({ term: 6, lastIndex: 94 }), null), 'lost_data')
 })
 
-t.test('an acknowledgement belongs to the process that was met last', async (t) => {
+t.test('an acknowledgment belongs to the process of the latest handshake', async (t) => {
   const known = histories()
   known.met(n2, disk, asProcessEpoch(2))
   known.heard(n2, accepted(5, 150))
@@ -115,7 +115,7 @@ t.test('an acknowledgement belongs to the process that was met last', async (t) 
   t.equal(known.refusalOf(coming({ epoch: 3, lastIndex: 149 }), null), 'lost_data')
 })
 
-t.test('a process that says where its log ends is not judged by single answers, whatever arrives last', async (t) => {
+t.test('a process that reports its log end is not checked by single responses, in any handshake order', async (t) => {
   const known = histories()
   known.met(n2, disk, asProcessEpoch(2), true)
   known.met(n2, disk, asProcessEpoch(2), false)
@@ -126,7 +126,7 @@ t.test('a process that says where its log ends is not judged by single answers, 
   t.notOk(known.heard(n2, denied(5, 50)), 'another process may have another program')
 })
 
-t.test('acknowledgements of a peer that was never met are ignored', async (t) => {
+t.test('acknowledgments from a peer without a handshake are ignored', async (t) => {
   const known = new PeerHistories([])
   known.heard(n2, accepted(5, 100))
   t.equal(known.takeChanges(), null)
@@ -169,11 +169,14 @@ t.test(
   },
 )
 
-t.test('a member with 0.1.0 that has taken over denies nothing when it rejects a late append of ours', async (t) => {
-  const known = new PeerHistories([])
-  known.met(n2, disk, asProcessEpoch(1), false)
-  known.heard(n2, accepted(5, 100))
-  const place = { prevLogIndex: asIndex(100), prevLogTerm: asTerm(5), leaderCommit: asIndex(100) }
-  known.heard(n2, { kind: 'appendEntries', term: asTerm(6), round: 1, entries: [], ...place })
-  t.ok(known.heard(n2, denied(6, 100)))
-})
+t.test(
+  'a 0.1.0 member that has become leader is not suspected of data loss when it rejects a late append',
+  async (t) => {
+    const known = new PeerHistories([])
+    known.met(n2, disk, asProcessEpoch(1), false)
+    known.heard(n2, accepted(5, 100))
+    const place = { prevLogIndex: asIndex(100), prevLogTerm: asTerm(5), leaderCommit: asIndex(100) }
+    known.heard(n2, { kind: 'appendEntries', term: asTerm(6), round: 1, entries: [], ...place })
+    t.ok(known.heard(n2, denied(6, 100)))
+  },
+)

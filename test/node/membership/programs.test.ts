@@ -1,4 +1,4 @@
-// When the leader may raise the cluster version: the members' programs, and what an operator can say about them.
+// Tests when the leader may upgrade the cluster version, given the members' releases and the operator's overrides.
 import t from 'tap'
 import { firstProgram } from '../../../src/codec/introduction.ts'
 import type { Program } from '../../../src/codec/introduction.ts'
@@ -11,7 +11,7 @@ const [n1, n2, n3] = [asNodeId('n1'), asNodeId('n2'), asNodeId('n3')]
 const newer: Program = { release: '2.0.0', knows: asClusterVersion(2) }
 const waitMs = 600_000
 
-/** What n1, which runs the newer program, knows of n2 and n3. */
+/** The view of n1, which runs the newer release, on n2 and n3. */
 class Bench {
   now = 0
   readonly cutOff = new Set<NodeId>()
@@ -25,42 +25,42 @@ class Bench {
   }
 
   get due(): number | null {
-    return this.programs.due(firstClusterVersion)
+    return this.programs.dueUpgrade(firstClusterVersion)
   }
 }
 
-t.test('the version is due when all members, the last one included, have known it for some time', async (t) => {
-  const bench = new Bench()
-  bench.meet(n2, firstProgram)
-  bench.meet(n3, newer)
-  bench.now = 2 * waitMs
-  t.equal(bench.due, null, 'n2 runs 0.1.0')
-  bench.meet(n2, newer)
-  bench.now += waitMs - 1
-  t.equal(bench.due, null)
-  t.equal(bench.programs.dueInMs(firstClusterVersion), 1)
-  bench.now += 1
-  t.equal(bench.due, 2)
-  t.equal(bench.programs.due(asClusterVersion(2)), null, 'there is nothing newer')
-})
-
 t.test(
-  'a member that goes back to the program before stops the raise, and coming again starts the time anew',
+  'the upgrade is due when all members, including the last, have supported the version for some time',
   async (t) => {
     const bench = new Bench()
-    for (const member of [n2, n3]) bench.meet(member, newer)
-    bench.now = waitMs
-    bench.meet(n3, firstProgram)
-    t.equal(bench.due, null)
-    bench.now += waitMs
+    bench.meet(n2, firstProgram)
     bench.meet(n3, newer)
+    bench.now = 2 * waitMs
+    t.equal(bench.due, null, 'n2 runs 0.1.0')
+    bench.meet(n2, newer)
+    bench.now += waitMs - 1
     t.equal(bench.due, null)
-    bench.now += waitMs
+    t.equal(bench.programs.dueInMs(firstClusterVersion), 1)
+    bench.now += 1
     t.equal(bench.due, 2)
+    t.equal(bench.programs.dueUpgrade(asClusterVersion(2)), null, 'there is nothing newer')
   },
 )
 
-t.test('a member that only restarts does not start the time anew', async (t) => {
+t.test('a member that rolls back blocks the upgrade, and upgrading it again restarts the waiting period', async (t) => {
+  const bench = new Bench()
+  for (const member of [n2, n3]) bench.meet(member, newer)
+  bench.now = waitMs
+  bench.meet(n3, firstProgram)
+  t.equal(bench.due, null)
+  bench.now += waitMs
+  bench.meet(n3, newer)
+  t.equal(bench.due, null)
+  bench.now += waitMs
+  t.equal(bench.due, 2)
+})
+
+t.test('a member that only restarts does not restart the waiting period', async (t) => {
   const bench = new Bench()
   for (const member of [n2, n3]) bench.meet(member, newer)
   bench.now = waitMs
@@ -68,7 +68,7 @@ t.test('a member that only restarts does not start the time anew', async (t) => 
   t.equal(bench.due, 2)
 })
 
-t.test('H40 nothing is raised while a member is out of reach: it may come back with the program before', async (t) => {
+t.test('H40 an unreachable member blocks the upgrade, because it may return with the older release', async (t) => {
   const bench = new Bench()
   for (const member of [n2, n3]) bench.meet(member, newer)
   bench.now = waitMs
@@ -79,7 +79,7 @@ t.test('H40 nothing is raised while a member is out of reach: it may come back w
   t.equal(bench.due, 2)
 })
 
-t.test('a new cluster of newer programs is raised at once, but not after a member was seen with 0.1.0', async (t) => {
+t.test('a new cluster of newer releases is upgraded immediately, unless a member was seen with 0.1.0', async (t) => {
   const [fresh, mixed] = [new Bench(), new Bench()]
   for (const bench of [fresh, mixed]) bench.programs.founded()
   mixed.meet(n3, firstProgram)
@@ -88,14 +88,14 @@ t.test('a new cluster of newer programs is raised at once, but not after a membe
   t.equal(mixed.due, null)
 })
 
-t.test('an introduction from before the founding says nothing about the program', async (t) => {
+t.test('a handshake from before the bootstrap does not report a release', async (t) => {
   const bench = new Bench()
   const unfounded = introduce(n2)
   bench.programs.met({ ...unfounded, founding: { ...unfounded.founding, founded: false } })
   t.equal(bench.programs.of(n2), null)
 })
 
-t.test('a member with a new disk must tell its program again before the version is raised', async (t) => {
+t.test('a member with a new disk must report its release again before the version is upgraded', async (t) => {
   const bench = new Bench()
   for (const member of [n2, n3]) bench.meet(member, newer)
   bench.now = waitMs
@@ -111,7 +111,7 @@ t.test('a member with a new disk must tell its program again before the version 
   t.equal(bench.due, 2)
 })
 
-t.test('an operator can leave out a member that is gone, but none that is there', async (t) => {
+t.test('an operator can exclude a member that is gone, but not one that is connected', async (t) => {
   const bench = new Bench()
   bench.meet(n2, newer)
   bench.meet(n3, firstProgram)
@@ -124,7 +124,7 @@ t.test('an operator can leave out a member that is gone, but none that is there'
   t.equal(bench.programs.common(), 1)
 })
 
-t.test('a cluster that was just founded is about to be raised, unless a member runs an older program', async (t) => {
+t.test('a newly bootstrapped cluster has an upgrade pending, unless a member runs an older release', async (t) => {
   const bench = new Bench()
   t.notOk(bench.programs.isFirstRaiseAhead(firstClusterVersion), 'one that is upgraded waits for minutes')
   bench.programs.founded()

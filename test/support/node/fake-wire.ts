@@ -1,5 +1,5 @@
-// A wire whose other end is the test. The test opens links, delivers data, closes links with a reason, and sees what
-// was sent.
+// A Wire whose other end is the test. The test opens links, delivers data, closes links with a reason, and inspects the
+// frames that were sent.
 import { decodeFrame, encodeFrame } from '../../../src/codec/frame.ts'
 import type { LinkFrame } from '../../../src/codec/frame.ts'
 import { asNodeId } from '../../../src/base/ids.ts'
@@ -31,7 +31,7 @@ export class FakeLink implements Link {
     this.isClosed = true
   }
 
-  /** The node gives the link up. `onClose` follows later, when the test calls `closed` with this reason. */
+  /** The node aborts the link. `onClose` follows later, when the test calls `closed` with this reason. */
   abort(reason: LinkClosed): void {
     this.isClosed = true
     this.aborted ??= reason.why
@@ -66,9 +66,9 @@ export function addressesOf(members: readonly string[]): ReadonlyMap<NodeId, str
 }
 
 export class FakeWire implements Wire {
-  /** Links that the node dialled, by peer, the newest last. */
+  /** Links that the node dialed, by peer, the newest last. */
   readonly dialled = new Map<NodeId, FakeLink[]>()
-  /** All addresses that were dialled, in order. */
+  /** All addresses that were dialed, in order. */
   readonly addresses: string[] = []
   #accept: ((link: Link) => LinkHandlers) | null = null
 
@@ -87,14 +87,14 @@ export class FakeWire implements Wire {
 
   flush(): void {}
 
-  /** The newest link that the node dialled to `peer`. */
+  /** The newest link that the node dialed to `peer`. */
   newest(peer: NodeId): FakeLink {
     const link = this.dialled.get(peer)?.at(-1)
     if (link === undefined) throw new Error(`${peer} was never dialled`)
     return link
   }
 
-  /** Somebody connects to the node. */
+  /** Simulates an inbound connection to the node. */
   arrive(): FakeLink {
     const link = new FakeLink()
     const handlers = this.#accept?.(link)

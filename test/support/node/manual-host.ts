@@ -1,8 +1,8 @@
-// A host whose clock only moves when a test moves it. Timers fire when they are due, deferred work runs when the test
-// says so, and what the node reports is recorded.
+// A Host whose clock moves only when the test advances it. Timers fire when they are due, deferred work runs when the
+// test asks, and log lines are recorded.
 import type { Failure, Host, Report, Timer } from '../../../src/node/host/host.ts'
 
-/** Stands for the end of the process. */
+/** Thrown by `fatal` in place of exiting the process. */
 export class Ended extends Error {
   override readonly name = 'Ended'
 }
@@ -66,7 +66,7 @@ export class ManualHost implements Host {
     for (const { fire } of due) fire()
   }
 
-  /** Lets `ms` pass and fires timers in the order of their due times. */
+  /** Advances the clock by `ms` and fires timers in the order of their due times. */
   pass(ms: number): void {
     const until = this.time + ms
     for (;;) {

@@ -1,5 +1,5 @@
-// A node as a backup sees it: a lock table that keeps changing, a hash-chained log with a trimmed start, and
-// checkpoints. Reads are answered when the test says so.
+// A fake node for backup tests: a lock table that keeps changing, a hash-chained log with a trimmed start, and
+// checkpoints. Reads complete when the test settles the host.
 import { encodeCommand } from '../../../src/codec/command.ts'
 import { encodeRecord, hashRecord } from '../../../src/codec/record.ts'
 import { asClusterTime, asDigest, asIndex, asTerm, firstClusterVersion } from '../../../src/base/ids.ts'
@@ -87,7 +87,7 @@ export class RecordedNode {
     this.start = asIndex(Math.max(this.start, Math.min(covered, held - 1)))
   }
 
-  /** The next piece of the backup, answering its reads as needed; null after the last. */
+  /** Reads the next piece of the backup, completing its pending reads. Returns null after the last piece. */
   pull(backup: Backup): Buffer | null {
     const told: { error: Error | null; piece: Uint8Array | null }[] = []
     backup.read((error, piece) => told.push({ error, piece }))
@@ -98,7 +98,7 @@ export class RecordedNode {
     return said.piece === null ? null : Buffer.from(said.piece)
   }
 
-  /** The whole backup. */
+  /** Reads the whole backup. */
   pullWhole(backup: Backup): Buffer {
     const pieces: Buffer[] = []
     for (let piece = this.pull(backup); piece !== null; piece = this.pull(backup)) pieces.push(piece)
