@@ -1,6 +1,4 @@
-/**
- * Thrown when an invariant is violated. It always means a bug, never a rejection or an outage, and stops the process.
- */
+/** Thrown when an invariant is violated. It means a bug, never a rejection or an outage, and stops the process. */
 export class AssertionFailure extends Error {
   override readonly name = 'AssertionFailure'
 }

@@ -11,9 +11,7 @@ const keptMs = 5000
 
 const askSystem = (name: string): Promise<LookupAddress[]> => lookup(name, { all: true })
 
-/**
- * Returns a `lookup` function for `net.connect`, which must request all addresses. Runs one lookup per name at a time.
- */
+/** A `lookup` function for `net.connect`, which must request all addresses. Runs one lookup per name at a time. */
 export function createLookup(ask = askSystem): LookupFunction {
   const answers = new Map<string, Promise<LookupAddress[]>>()
   const begin = (name: string): Promise<LookupAddress[]> => {

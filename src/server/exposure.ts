@@ -3,9 +3,7 @@ import type { Config } from './config.ts'
 
 type Exposed = Pick<Config, 'id' | 'http' | 'peerListen' | 'httpTls' | 'peerTls' | 'access'>
 
-/**
- * The startup warning for a node that listens beyond loopback without TLS or access control. Null if none is needed.
- */
+/** The startup warning for a node that listens beyond loopback without TLS or access control, or null. */
 export function exposureOf({ id, http, peerListen, httpTls, peerTls, access }: Exposed): string | null {
   const open: (readonly [what: string, remedy: string])[] = []
   if (!isLoopback(peerListen) && peerTls?.isRequired !== true) {

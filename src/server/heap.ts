@@ -16,9 +16,7 @@ export function limitHeapGrowth(): void {
   new PerformanceObserver(planNextCollection).observe({ entryTypes: ['gc'] })
 }
 
-/**
- * V8 reads this flag at the end of a full collection. Those are unpredictable, so it is updated after every collection.
- */
+/** V8 reads this flag after a full collection. Those are unpredictable, so every collection updates it. */
 function planNextCollection(): void {
   const percent = Math.ceil((100 * growthBytes) / getHeapStatistics().used_heap_size)
   setFlagsFromString(`--heap-growing-percent=${percent}`)

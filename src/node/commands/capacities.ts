@@ -15,9 +15,7 @@ import type { Submitter } from './submission.ts'
 
 /** Minimum time between leadership transfers, because a failed transfer blocks renewals for an election timeout. */
 const handOverEveryMs = 5000
-/**
- * How long a leader with a shortage still accepts forwarded work, so that a leadership transfer causes no rejections.
- */
+/** How long a leader with a shortage still accepts forwarded work, to allow time for a leadership transfer. */
 const graceMs = 1000
 
 export interface CapacitiesParts {

@@ -32,10 +32,7 @@ export class Backlog {
     return now - this.#since >= ripeMs
   }
 
-  /**
-   * Whether applying can be deferred further. Entries with a note cannot wait: they change members, version or
-   * checkpoints.
-   */
+  /** Whether applying can wait. Entries with a note cannot, as they change members, version or checkpoints. */
   canWait(now: number): boolean {
     return !this.#hasNote && this.#bytes < bytesMax && now - this.#since < ageMaxMs
   }

@@ -208,10 +208,7 @@ export class RaftDriver {
   }
 }
 
-/**
- * Adds `now` to an input. Nearly all inputs are messages, and copying their fields by name is five times faster than a
- * spread.
- */
+/** Adds `now` to an input. Most inputs are messages, and copying fields by name is 5x faster than a spread. */
 function timed(input: WithoutNow<Input>, now: number): Input {
   if (input.kind !== 'message') return { now, ...input }
   const { kind, from, voter, message } = input

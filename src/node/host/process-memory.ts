@@ -11,9 +11,7 @@ const besideTableBytes = 128 * mebibyte
 const tableBytesMin = 8 * mebibyte
 /** Above this fraction of its heap limit, V8 spends most of its time collecting garbage and soon aborts. */
 const usableHeapShare = 0.85
-/**
- * The young generation size of Node.js 20 and 22, which the other constants assume. Later versions use up to 192 MiB.
- */
+/** The young generation size of Node.js 20 and 22, which the constants here assume. Later it is up to 192 MiB. */
 const usualYoungBytes = 48 * mebibyte
 const collectBelowBytes = 40 * mebibyte
 const collectEveryMs = 30_000
@@ -81,9 +79,7 @@ function heapLimits(): { readonly oldBytes: number; readonly totalBytes: number 
   return { oldBytes, totalBytes: Math.min(heapBytes, oldBytes + usualYoungBytes) }
 }
 
-/**
- * The memory of the machine or container. Without a container limit, constrainedMemory() returns 0 or a huge number.
- */
+/** The memory of the machine or container. Without a limit, constrainedMemory() returns 0 or a huge number. */
 function machineBytes(): number {
   return Math.min(totalmem(), process.constrainedMemory() || Infinity)
 }

@@ -7,9 +7,7 @@ export interface Volume {
 }
 
 const pollMs = 1000
-/**
- * Hysteresis: the low state ends only this far above the threshold, so that temporary LevelDB tables cause no flapping.
- */
+/** The low state ends only this far above the threshold, so that temporary LevelDB tables cause no flapping. */
 const marginShare = 1 / 4
 
 export interface ReserveParts {

@@ -10,10 +10,7 @@ const slabBytes = 64 * 1024
 /** Larger frames get their own buffer instead of the rest of a slab. */
 const slabFrameBytesMax = slabBytes / 4
 
-/**
- * Collects frames for one socket write. Buffers are not reused after `take`, because the socket may still have them
- * queued.
- */
+/** Collects frames for one write. Buffers are not reused after `take`, as the socket may still have them queued. */
 export class FrameWriter {
   #slab = Buffer.alloc(0)
   #begin = 0

@@ -17,9 +17,7 @@ export interface PeerProcess extends LogEnd {
 /** The log position of a process before the cluster is bootstrapped. */
 export const unfounded: LogEnd = { term: asTerm(0), lastIndex: asIndex(0) }
 
-/**
- * Whether the handshake comes from the known process, but shows an earlier state than that process already reported.
- */
+/** Whether the handshake is from the known process, but shows an earlier state than it had already reported. */
 export function hasGoneBack({ diskId, epoch, founding, now }: Introduction, process: PeerProcess): boolean {
   if (diskId !== process.diskId || epoch !== process.epoch) return false
   if (process.hasDenied) return true
@@ -27,9 +25,7 @@ export function hasGoneBack({ diskId, epoch, founding, now }: Introduction, proc
   return end !== null && isBehind(end, process)
 }
 
-/**
- * Whether `end` is older than `known`. A shorter log in a higher term is not: it may have been validly truncated (H31).
- */
+/** Whether `end` is older than `known`. A log in a higher term never is: it may be validly truncated (H31). */
 export function isBehind(end: LogEnd, known: LogEnd): boolean {
   return end.term < known.term || (end.term === known.term && end.lastIndex < known.lastIndex)
 }

@@ -27,10 +27,7 @@ export interface JoiningParts {
   inquire(to: Destination, done: (result: InquiryResult) => void): void
   /** Whether a leader has contacted this node. */
   hasLeader(): boolean
-  /**
-   * Called once, when the cluster is found. `since` is a committed index at which this disk is a member, or null if it
-   * is not listed.
-   */
+  /** Called once. `since` is a committed index at which this disk is a member, or null if it is not listed. */
   found(record: FoundingRecord, since: Index | null): void
 }
 

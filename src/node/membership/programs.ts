@@ -11,9 +11,7 @@ import { asClusterVersion } from '../../base/ids.ts'
 export interface ProgramsSetup {
   readonly self: NodeId
   readonly program: Program
-  /**
-   * How long the leader waits, after the last member starts a newer release, before it upgrades the cluster version.
-   */
+  /** How long after the last member starts a newer release the leader upgrades the cluster version. */
   readonly finalizeAfterMs: number
 }
 
@@ -99,7 +97,7 @@ export class Programs {
   }
 
   /** The version that the leader should upgrade to now, or null if it must wait or there is no newer one. */
-  dueUpgrade(current: ClusterVersion): ClusterVersion | null {
+  due(current: ClusterVersion): ClusterVersion | null {
     const version = this.common()
     if (version <= current || this.missing(current, []) !== null) return null
     if (this.#parts.now() - this.#changedAt >= this.#setup.finalizeAfterMs) return version
@@ -107,17 +105,12 @@ export class Programs {
     return this.isFirstRaiseAhead(current) ? this.#lowestSeen : null
   }
 
-  /**
-   * Whether a new cluster has yet to leave version 1, at which it runs until its members have reported their releases.
-   */
+  /** Whether a new cluster is still at version 1, where it stays until all members report their releases. */
   isFirstRaiseAhead(current: ClusterVersion): boolean {
     return this.#isNewCluster && this.#lowestSeen > current
   }
 
-  /**
-   * Time until the automatic upgrade, after which rollback is impossible. Null if no upgrade is pending or a member
-   * blocks it.
-   */
+  /** Time until the automatic upgrade ends the rollback window. Null if no upgrade is pending or it is blocked. */
   dueInMs(current: ClusterVersion): number | null {
     if (this.common() <= current || this.missing(current, []) !== null) return null
     return Math.max(0, Math.ceil(this.#changedAt + this.#setup.finalizeAfterMs - this.#parts.now()))

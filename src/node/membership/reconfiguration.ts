@@ -28,10 +28,7 @@ export interface ReconfigurationParts {
 interface Pending {
   readonly from: NodeId
   readonly request: ChangeRequest
-  /**
-   * The heartbeat round and commit index when the request arrived. Voters must acknowledge a later round and that
-   * index.
-   */
+  /** The heartbeat round and commit index on arrival. Voters must acknowledge a later round and that index. */
   readonly round: number
   readonly commitIndex: Index
   readonly until: number

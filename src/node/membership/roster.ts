@@ -99,10 +99,7 @@ export class Roster implements PeerRoster {
     return known.filter((address) => typeof address === 'string')
   }
 
-  /**
-   * The address for this node's handshake. Null until the first membership change: all peers know it, and may run
-   * 0.1.0.
-   */
+  /** The address for handshakes. Null until the first membership change: peers know it, and may run 0.1.0. */
   ownAddress(): string | null {
     const raft = this.#raft()
     if (raft === null || raft.configuration.every(({ address }) => address === null)) return null
@@ -114,10 +111,7 @@ export class Roster implements PeerRoster {
     return own?.diskId === raft.diskId && !isYetToMove ? own.address : actual
   }
 
-  /**
-   * The peers to stay connected to: other members, one whose removal is uncommitted, and a removed leader until it
-   * steps down.
-   */
+  /** The peers to link to: other members, one whose removal is uncommitted, and a removed but active leader. */
   linked(): readonly NodeId[] {
     const raft = this.#raft()
     if (raft?.hasState !== true) return this.#others(this.ids())

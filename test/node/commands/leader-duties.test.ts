@@ -97,7 +97,7 @@ class Bench {
       core: this.#core,
       intake: this.#intake,
       lock: this.lock,
-      programs: { dueUpgrade: () => this.dueVersion },
+      programs: { due: () => this.dueVersion },
       checkpointSchedule: this.marks,
       wake: () => this.wakes++,
       commands: {

@@ -25,7 +25,7 @@ class Bench {
   }
 
   get due(): number | null {
-    return this.programs.dueUpgrade(firstClusterVersion)
+    return this.programs.due(firstClusterVersion)
   }
 }
 
@@ -43,7 +43,7 @@ t.test(
     t.equal(bench.programs.dueInMs(firstClusterVersion), 1)
     bench.now += 1
     t.equal(bench.due, 2)
-    t.equal(bench.programs.dueUpgrade(asClusterVersion(2)), null, 'there is nothing newer')
+    t.equal(bench.programs.due(asClusterVersion(2)), null, 'there is nothing newer')
   },
 )
 
