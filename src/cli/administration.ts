@@ -1,4 +1,5 @@
-// `transfer` and `replace`: another leader, and another disk for a member.
+// Cluster administration: `transfer` moves leadership, `replace` gives a member a new disk, and `finalize-upgrade`
+// upgrades the cluster version without waiting for the ten-minute rollback window.
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Command } from 'commander'
 import { processEnvironment } from '../client/environment.ts'
@@ -46,7 +47,9 @@ export function addReplace(program: Command): void {
   })
 }
 
-/** The cluster itself would only say, after a while, that leadership has not changed. */
+/**
+ * Fails early if no reachable voter can take over. The cluster would only report, after a delay, an unchanged leader.
+ */
 async function requireSuccessor(to: string | undefined, flags: ConnectionFlags): Promise<void> {
   await using store = openStore(flags)
   const { self, leader, members } = await store.operations.cluster()
@@ -57,7 +60,7 @@ async function requireSuccessor(to: string | undefined, flags: ConnectionFlags):
   throw new Failure('refused', `${who} that ${printable(self)} reaches. Nothing was done`)
 }
 
-/** Asks for a change of the cluster itself. The usual advice after a failure would be about locks. */
+/** Sends an administrative request, and replaces the default error advice, which is about locks. */
 export async function administer(
   flags: ConnectionFlags,
   path: string,
@@ -76,8 +79,8 @@ export async function administer(
 }
 
 /**
- * Without a leader the call would be repeated until its time is up, and the attempt that is cut off then would leave its
- * outcome unknown.
+ * Waits until the cluster has a leader. Otherwise the request would be retried until its timeout, and the last,
+ * interrupted attempt would leave the outcome unknown.
  */
 async function requireLeader({ endpoints, timeout }: ConnectionFlags): Promise<void> {
   const environment = processEnvironment({ endpoints })

@@ -1,5 +1,5 @@
-// `backup` and `verify-backup`. A file gets its name only when all of it is on disk and its checksum is right, so a
-// backup that fails never takes the place of the one before.
+// `backup` and `verify-backup`. A backup is written to a temporary file, and renamed only after it is synced and its
+// checksum is verified, so a failed backup never overwrites the previous one.
 import { rmSync } from 'node:fs'
 import { open, rename, rm, stat } from 'node:fs/promises'
 import type { FileHandle } from 'node:fs/promises'
@@ -50,7 +50,7 @@ export function addVerifyBackup(program: Command): void {
 async function save(target: string, flags: BackupFlags): Promise<{ file: string; bytes: number; sha256: string }> {
   const file = await fileFor(target)
   const unfinished = `${file}.${process.pid}.unfinished`
-  // It has the metadata and tokens of all locks.
+  // Only the owner may read a backup, because it contains the metadata and tokens of all locks.
   await using handle = await open(unfinished, 'wx+', 0o600)
   removeAtSignal(unfinished)
   try {
@@ -88,7 +88,7 @@ async function fileFor(target: string): Promise<string> {
   const found = await stat(target).catch(() => null)
   if (found?.isDirectory() === true)
     return join(target, `holdfast-${new Date().toISOString().replaceAll(/[-:]|\.\d+/g, '')}.backup`)
-  // Renaming would put a file in the place of a device or a pipe.
+  // Reject devices and pipes: the final rename would replace them with a regular file.
   if (target === '' || target === '-' || found?.isFile() === false)
     throw new Failure('usage', `"${printable(target)}" is no file or folder, and a backup is only saved to one`)
   if ((await stat(dirname(target)).catch(codeOf)) === 'ENOENT')
@@ -96,7 +96,7 @@ async function fileFor(target: string): Promise<string> {
   return target
 }
 
-/** Until the stream ends, or is silent for too long. Returns how many bytes came. */
+/** Copies the stream to the file until it ends or stays idle for `idleMaxMs`. Returns the number of bytes copied. */
 async function copy(stream: ByteStream, file: FileHandle, silentMaxMs: number): Promise<number> {
   for (let bytes = 0; ;) {
     const silence = setTimeout(() => stream.close(), silentMaxMs)

@@ -1,5 +1,5 @@
-// `close-sessions`: ends the sessions that a program has left behind, with all their locks. They are chosen first and
-// closed afterwards, so a program that opens a new session for each that is closed cannot keep the command running.
+// `close-sessions`: closes abandoned sessions and releases their locks. All sessions are selected before any is closed,
+// so a program that replaces each closed session cannot keep the command running forever.
 import { InvalidArgumentError } from 'commander'
 import type { Command } from 'commander'
 import type { Operations } from '../client/calls/operations.ts'
@@ -23,10 +23,10 @@ interface CloseFlags extends ConnectionFlags {
   readonly dryRun: boolean
 }
 
-/** Without the metadata, which may be gigabytes for all of them. */
+/** A session without its metadata, which could add up to gigabytes over all sessions. */
 type Chosen = Pick<SessionSummary, 'session' | 'name' | 'requests'>
 
-/** Enough to fill the entries of the log, and few enough to leave room for everybody else. */
+/** Concurrent requests: enough to fill batched log entries, and few enough not to starve other clients. */
 const callsMax = 64
 
 export function addCloseSessions(program: Command): void {
@@ -54,7 +54,7 @@ export function addCloseSessions(program: Command): void {
   withConnection(command).action(closeSessions)
 }
 
-/** A variable that is not set must not choose every session. */
+/** Rejects an empty filter, so that an unset shell variable does not select every session. */
 function notEmpty(text: string): string {
   if (text === '') throw new InvalidArgumentError('It must not be empty')
   return text
@@ -97,7 +97,7 @@ async function closeByForce(operations: Operations, session: string, { reason }:
   try {
     await operations.closeSession({ session, reason, force: true })
   } catch (error) {
-    // A node of 0.1.0 does not know `force`, and its cluster has no lock delays.
+    // A 0.1.0 node rejects `force`. Its cluster has no lock delays, so retry without the field.
     if (!isHoldfastError(error) || error.code !== 'invalid_request' || error.details.field !== 'force') throw error
     await operations.closeSession({ session, reason })
   }
@@ -137,7 +137,7 @@ async function hasLock(operations: Operations, session: string, prefix: string):
   }
 }
 
-/** Several at a time. After a failure no more are begun, and those under way are awaited. */
+/** Runs `call` concurrently for the sessions. After a failure it starts no more calls and awaits those in flight. */
 async function forEach(sessions: readonly Chosen[], call: (chosen: Chosen) => Promise<void>): Promise<void> {
   const rest = sessions.values()
   const failures: unknown[] = []

@@ -1,5 +1,5 @@
-// `holdfast completion bash|zsh`: completion scripts, made from the definitions of the commands, so they are always up
-// to date. After `--` comes another program's command line, which the shell completes as if it stood alone.
+// `holdfast completion bash|zsh`: generates completion scripts from the command definitions, so they are always up to
+// date. The words after `--` belong to another program, and the shell completes them as a separate command line.
 import { Argument } from 'commander'
 import type { Command } from 'commander'
 import { withExamples } from './flags.ts'
@@ -93,7 +93,7 @@ complete -o default -F _holdfast holdfast
 
 export function zshScript(program: Command): string {
   const verbs = verbsOf(program)
-  // -S: no flags of ours after --.
+  // `-S` makes zsh stop completing our flags after `--`.
   const cases = verbs.map((verb) => `      ${verb.name}) _arguments -s -S ${zshArguments(verb).join(' ')} ;;`)
   return `#compdef holdfast
 # zsh completion of holdfast
@@ -126,7 +126,7 @@ function zshArguments({ flags, choices, runsCommand }: Verb): readonly string[] 
     return quoted(takesValue ? `${long}=[${text}]: :` : `${long}[${text}]`)
   })
   if (choices.length > 0) return [...ofFlags, quoted(`1: :(${choices.join(' ')})`)]
-  // Three colons: what follows is completed as if it stood alone.
+  // With three colons, zsh completes the remaining words as a separate command line.
   return runsCommand ? [...ofFlags, quoted('1: :'), quoted('*:::command:_normal')] : ofFlags
 }
 

@@ -1,5 +1,5 @@
-// `holdfast dev`: a cluster of one node in this process, for a developer's machine. It ends with the program that
-// started it. Its data stays, because whatever checks fencing tokens would refuse a store that begins at 1 again.
+// `holdfast dev`: runs a single-node cluster for development in this process, and exits with its parent process. The
+// data persists, because resources that check fencing tokens would reject tokens that restart at 1.
 import { once } from 'node:events'
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
@@ -19,7 +19,7 @@ interface DevFlags {
 }
 
 const host = '127.0.0.1'
-/** Where the other commands look for a cluster. */
+/** The port that the other commands connect to by default. */
 const usualPort = 7101
 const folder = '.holdfast'
 const usualData = `${folder}/dev`
@@ -51,7 +51,7 @@ async function dev({ port, data }: DevFlags): Promise<never> {
       'usage',
       `port ${port} is in use, perhaps by a cluster that you can use. For another one give this node --port and --data`,
     )
-  // Nobody connects to the port for other members.
+  // A single node has no peers, so any free port will do as its peer port.
   const peers = `${host}:${await portIfFree(0)}`
   if (data === usualData) hideFromGit()
   const node = ['--id', 'dev', '--members', `dev=${peers}`, '--peer-listen', peers, '--data', data]
@@ -59,7 +59,7 @@ async function dev({ port, data }: DevFlags): Promise<never> {
   await startNode([...node, '--http', `${host}:${port}`, '--http-url', url, '--log-level', level])
   while (!(await isReady(url))) await setTimeout(lookEveryMs)
   writeOut(welcome(url, data))
-  // The node ends the process.
+  // Never resolves: the node exits the process when it shuts down.
   return new Promise(() => {})
 }
 
@@ -80,7 +80,7 @@ Control-C stops the node.
 `
 }
 
-/** Returns the port, which for 0 the system chooses; null if it is in use. */
+/** Returns the port if it is free, or null if it is in use. For port 0 the operating system picks a free port. */
 async function portIfFree(port: number): Promise<number | null> {
   const server = createServer().listen(port, host)
   try {
@@ -94,7 +94,7 @@ async function portIfFree(port: number): Promise<number | null> {
   return typeof address === 'object' ? (address?.port ?? null) : null
 }
 
-/** Makes the usual folder for data, with a note to git that nothing in it belongs to the project. */
+/** Creates the default data directory with a .gitignore that excludes all its contents. */
 function hideFromGit(): void {
   if (existsSync(folder)) return
   mkdirSync(folder)

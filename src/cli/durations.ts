@@ -1,8 +1,8 @@
-// Durations as people write and read them: `500ms`, `3s`, `1.5m`, `1h30m`. The program itself uses milliseconds.
+// Parses and formats durations such as `500ms`, `3s`, `1.5m` and `1h30m`. All other code uses milliseconds.
 
 const unitMs: Readonly<Record<string, number>> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 }
 
-/** In whole milliseconds; null if it is not a duration. Only `0` needs no unit. */
+/** Returns whole milliseconds, or null if the text is not a duration. Every value except `0` needs a unit. */
 export function parseDuration(text: string): number | null {
   if (text === '0') return 0
   if (!/^(?:\d+(?:\.\d+)?(?:ms|s|m|h|d))+$/.test(text)) return null
@@ -11,7 +11,7 @@ export function parseDuration(text: string): number | null {
   return Number.isSafeInteger(Math.round(totalMs)) ? Math.round(totalMs) : null
 }
 
-/** Short, for columns: the two largest units, rounded down. */
+/** Formats a duration for a table column, using its two largest units and rounding down. */
 export function durationText(ms: number): string {
   const totalS = Math.floor(ms / 1000)
   if (totalS < 1) return `${Math.max(0, Math.floor(ms))}ms`

@@ -1,6 +1,6 @@
-// The exit codes of the command line. `holdfast run` ends with the code of its command if it can, so its own codes
-// avoid those that commands use: 1, 2, 64-78 (sysexits), up to 101 (curl), 111 (qmail), 124-127 (timeout, xargs,
-// docker, shells), and 128 and above (signals). A node that `holdfast serve` runs has its own codes.
+// The exit codes of the CLI. `holdfast run` passes on the exit code of its command, so its own codes avoid those that
+// commands commonly use: 1, 2, 64-78 (sysexits), up to 101 (curl), 111 (qmail), 124-127 (timeout, xargs, docker,
+// shells), and 128 and above (signals). A node started by `holdfast serve` has its own codes.
 
 export type Ending =
   | 'usage'

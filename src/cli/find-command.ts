@@ -1,6 +1,6 @@
-// Checks that a command can be run, before a lock is taken for it. The rules are those of execvp(3): a name with a
-// slash is a path, and any other is searched for in PATH. A file there that is not executable is skipped, but
-// remembered.
+// Checks that a command is executable before a lock is acquired for it. The lookup follows execvp(3): a name with a
+// slash is a path, and other names are searched for in PATH. A non-executable match is reported only if no executable
+// one follows.
 import { accessSync, closeSync, constants, openSync, readSync, statSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 
@@ -9,13 +9,13 @@ export type Found =
   | { readonly kind: 'no_such_command' }
   | { readonly kind: 'cannot_run' }
 
-/** Linux reads no more of a first line. */
+/** Linux reads at most this many bytes of a shebang line. */
 const interpreterBytesMax = 256
 const defaultPath = '/usr/local/bin:/usr/bin:/bin'
 
 export function findCommand(name: string, path = process.env['PATH'] ?? defaultPath): Found {
   if (name === '') return { kind: 'no_such_command' }
-  // An empty part of PATH means the current folder.
+  // An empty PATH entry means the current directory.
   const candidates = name.includes('/') ? [name] : path.split(delimiter).map((folder) => join(folder || '.', name))
   let found: Found = { kind: 'no_such_command' }
   for (const candidate of candidates) {
@@ -26,7 +26,7 @@ export function findCommand(name: string, path = process.env['PATH'] ?? defaultP
   return found
 }
 
-/** The program that runs a script, as its first line says; null if the file is not a script, or cannot be read. */
+/** Returns the interpreter in the file's shebang line, or null if the file has none or cannot be read. */
 export function interpreterOf(path: string): string | null {
   const start = Buffer.alloc(interpreterBytesMax)
   try {

@@ -1,13 +1,13 @@
-// `holdfast` as PID 1, in a container without an init process. Linux gives that process two duties. It must handle every
-// signal that is to end it, because the kernel drops the others. And it inherits all orphans, which stay zombies until
-// it waits for them. Node.js can only wait for children that it has spawned, so the container image runs tini as PID 1,
-// and in other containers we can only report the zombies.
+// Handles running as PID 1, in a container without an init process. PID 1 must install a handler for every signal that
+// should terminate it, because the kernel drops unhandled ones. It also inherits all orphans, which stay zombies until
+// it reaps them. Node.js can only reap children that it spawned, so our container image runs tini as PID 1, and in
+// other containers we can only warn about zombies.
 import { Processes } from './processes.ts'
 import { endingSignals, signalCode } from './signals.ts'
 
 export const isFirstProcess = process.pid === 1
 
-/** Restores the default action of these signals: without another listener, the process exits. */
+/** As PID 1, emulates the default action of termination signals: the process exits unless it has another listener. */
 export function exitOnSignalsAsFirstProcess(): void {
   if (!isFirstProcess) return
   for (const signal of endingSignals) {
@@ -17,11 +17,11 @@ export function exitOnSignalsAsFirstProcess(): void {
   }
 }
 
-/** Calls `warn` once, when orphans begin to pile up as zombies. */
+/** Calls `warn` once if this process is PID 1 and has inherited orphans that remain zombies. */
 export function warnOfZombies(warn: (message: string) => void): Disposable {
   const processes = isFirstProcess ? Processes.ofThisSystem() : null
   let seen = new Set<number>()
-  // Our own children are zombies too until Node.js has reaped them, so a zombie counts only if it is seen twice.
+  // Our own children are also zombies until Node.js reaps them, so a zombie counts only if two scans in a row see it.
   const look = (): void => {
     const zombies = (processes?.ids() ?? []).filter((pid) => {
       const found = processes?.read(pid)

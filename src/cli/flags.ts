@@ -1,4 +1,4 @@
-// Flags that commands share, and how they are parsed. Mistakes are reported before anything is sent.
+// Flags shared by many commands, and parsers for flag values. Invalid values are reported before any request is sent.
 import { InvalidArgumentError, Option } from 'commander'
 import type { Command } from 'commander'
 import { parseEndpointList } from '../client/shared/endpoint-list.ts'
@@ -15,13 +15,13 @@ export interface ConnectionFlags {
   readonly json: boolean
 }
 
-/** Adds the flags of every command that talks to the cluster. */
+/** Adds `--endpoints`, `--timeout` and `--json`, which every command that contacts the cluster has. */
 export function withConnection(command: Command): Command {
   const endpoints = new Option(
     '--endpoints <list>',
     'addresses of the nodes, separated by commas; with all of them, any one may be down',
   )
-  // An empty variable counts as none: docker compose passes on what is not set as empty.
+  // Treat an empty variable as unset, because docker compose passes unset variables as empty strings.
   if (process.env['HOLDFAST_ENDPOINTS']?.trim() !== '') endpoints.env('HOLDFAST_ENDPOINTS')
   return command
     .addOption(endpoints.default(parseEndpoints(localEndpoints), localEndpoints).argParser(parseEndpoints))
@@ -33,7 +33,7 @@ export function withConnection(command: Command): Command {
     .option('--json', 'prints results and errors as JSON', false)
 }
 
-/** Shows examples before the usage, because most people look for those. */
+/** Prints examples at the top of the command's help, because most readers look for them first. */
 export function withExamples(command: Command, ...examples: readonly string[]): Command {
   return command.addHelpText('before', `${examples.map((example) => `  ${example}`).join('\n')}\n`)
 }
@@ -51,7 +51,7 @@ export function ownerOption(): Option {
   ).argParser(plainText)
 }
 
-/** For `argParser`. If a variable is not set, `--owner $NAME -- ls` would take `--` for the name. */
+/** Parses a text value. Rejects `--`, which `--owner $NAME -- ls` would pass as the value if NAME is unset. */
 export function plainText(text: string): string {
   if (text === '--') throw new InvalidArgumentError('Its value is missing.')
   return text
@@ -61,7 +61,7 @@ export function everyOption(description = 'how often to ask the cluster'): Optio
   return new Option('--every <duration>', description).default(1000, '1s').argParser(duration({ minMs: 100 }))
 }
 
-/** For `argParser`. Returns milliseconds. */
+/** Returns a flag parser that converts a duration within the range to milliseconds. */
 export function duration(range: { readonly minMs?: number; readonly maxMs?: number }): (text: string) => number {
   const { minMs = 0, maxMs = Number.MAX_SAFE_INTEGER } = range
   return (text) => {
@@ -73,7 +73,7 @@ export function duration(range: { readonly minMs?: number; readonly maxMs?: numb
   }
 }
 
-/** Like `duration`, and accepts `forever`. */
+/** Parses a duration, or `forever` as Infinity. */
 export function durationOrForever(text: string): number {
   return text === 'forever' ? Infinity : duration({})(text)
 }

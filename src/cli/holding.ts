@@ -1,4 +1,4 @@
-// Holds that end against the holder's will: the flags that bound them, `revoke` and `break`.
+// `revoke` and `break`: take a lock away from its holders, either safely at their deadline or immediately.
 import { Option } from 'commander'
 import type { Command } from 'commander'
 import { isHoldfastError } from '../client/shared/errors.ts'
@@ -78,7 +78,7 @@ function withHolderFlags(command: Command): Command {
   return withConnection(command)
 }
 
-/** The usual advice for these errors is meant for holders. */
+/** Returns an error handler with advice for operators. The default advice for these errors addresses lock holders. */
 function explain(done: 'revoked' | 'broken', { token }: BreakFlags): (cause: unknown) => never {
   return (cause) => {
     const code = isHoldfastError(cause) ? cause.code : null

@@ -1,4 +1,4 @@
-// Jobs that run once: the flags that ask for a run, and `jobs`, `runs` and `forget`.
+// `jobs`, `runs` and `forget`: inspect and reset run-once jobs, which are locks acquired with `--once`.
 import { Option } from 'commander'
 import type { Command } from 'commander'
 import { runAttemptsMax } from '../client/shared/runs.ts'
@@ -77,7 +77,7 @@ export function addForget(program: Command): void {
 }
 
 async function forget(job: string, run: string | undefined, flags: ConnectionFlags & { all: boolean }): Promise<void> {
-  // A variable that is not set must not mean all.
+  // Require an explicit `--all`, so that an unset shell variable does not forget every run.
   if (flags.all === (run !== undefined)) throw new Failure('usage', 'name one run, or give --all. Nothing was sent')
   await using store = openStore(flags)
   const forgotten = await store.operations.forgetRuns({ job, run })

@@ -1,4 +1,4 @@
-// `ls`, `show` and `sessions`: the current contents of the store.
+// `ls`, `show` and `sessions`: list and inspect the current locks and sessions.
 import { isatty } from 'node:tty'
 import { Option } from 'commander'
 import type { Command } from 'commander'
@@ -18,7 +18,7 @@ interface ListFlags extends ConnectionFlags {
   readonly limit: number
 }
 
-/** On a terminal wider cells are cut, because names may have 512 bytes. Programs need whole names. */
+/** Table cells are truncated on a terminal, because names can be 512 bytes long. Piped output keeps full names. */
 export const cellMax = isatty(1) ? 48 : Infinity
 
 export function addLs(program: Command): void {
@@ -75,7 +75,9 @@ async function ls(prefix: string, flags: ListFlags): Promise<number> {
   return 0
 }
 
-/** Names that differ only in blanks around them or in the Unicode form of a letter. They often come from files. */
+/**
+ * Groups lock names that differ only in surrounding whitespace or Unicode normalization, as names read from files may.
+ */
 export function lookalikes(names: readonly string[]): readonly (readonly string[])[] {
   const alike = new Map<string, string[]>()
   for (const name of names) {
@@ -87,7 +89,7 @@ export function lookalikes(names: readonly string[]): readonly (readonly string[
   return [...alike.values()].filter(({ length }) => length > 1)
 }
 
-/** Shows what the eye does not. */
+/** Quotes a name and escapes its non-ASCII characters, to make invisible differences visible. */
 function spelled(name: string): string {
   return JSON.stringify(name).replaceAll(/[^ -~]/gu, (character) => `\\u{${character.codePointAt(0)?.toString(16)}}`)
 }
@@ -105,7 +107,7 @@ export function lockRow(summary: LockSummary): readonly Cell[] {
   return [lock, holderText(summary), token, durationText(heldMs), `in ${durationText(expiresInMs)}`, queueLength]
 }
 
-/** Who holds a lock beside others, or has permits of it. */
+/** Renders the table of holders for a lock in shared mode or a semaphore. Returns no lines for an exclusive lock. */
 function sharerLines({ holders, holderCount = holders.length }: LockNow): readonly string[] {
   if (holders.every(({ fence, limit }) => fence === undefined && limit === undefined)) return []
   const rows = holders.map((holder) => [
@@ -120,7 +122,7 @@ function sharerLines({ holders, holderCount = holders.length }: LockNow): readon
   return ['', ...tableLines(['HOLDER', 'MODE', 'TOKEN', 'HELD', 'EXPIRES', 'STATE'], rows, { cellMax }), ...rest]
 }
 
-/** The holders, then the queue. */
+/** Renders a lock for `holdfast show`: its holders, then its waiters. */
 export function lockLines(now: LockNow): readonly string[] {
   const { holders } = now
   const state = holders[0] === undefined ? null : holderState(holders[0])
@@ -131,7 +133,7 @@ export function lockLines(now: LockNow): readonly string[] {
   return [...lines, ...waiterLines(now)]
 }
 
-/** Who wants the lock together with others has no place in its queue. */
+/** Renders the table of waiters. Multi-lock waiters are not in the lock's queue, so they have no position. */
 function waiterLines(now: LockNow): readonly string[] {
   const waiters = [...now.queue, ...(now.waitingForSeveral ?? [])]
   if (waiters.length === 0) return []

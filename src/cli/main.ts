@@ -1,6 +1,6 @@
 #!/usr/bin/env node
-// The program `holdfast`: reads its command line, runs one command, and ends with the matching exit code
-// (exit-codes.ts). Any failure is one line on stderr.
+// The entry point of the `holdfast` CLI: parses the command line, runs one command, and exits with the matching code
+// (common/exit-codes.ts). A failure is reported as one line on stderr.
 import { CommanderError } from 'commander'
 import { exitCodes } from './exit-codes.ts'
 import { Failure, failureAsJson, failureOf } from './failures.ts'
@@ -19,13 +19,13 @@ async function main(): Promise<never> {
   process.on('uncaughtException', endAsBug)
   process.on('unhandledRejection', endAsBug)
   try {
-    // Loaded only now, so that a signal that arrives meanwhile has a handler.
+    // Import the commands lazily, so that the signal handlers are already installed while they load.
     const { createProgram } = await import('./program.ts')
     await createProgram().parseAsync()
   } catch (error) {
     end(error)
   }
-  // Idle connections must not delay the end of the process.
+  // Exit explicitly, so that idle connections do not keep the process alive.
   process.exit()
 }
 
@@ -42,12 +42,12 @@ function end(error: unknown): never {
   process.exit(exitCodes[failure.ending].code)
 }
 
-/** The command line was wrong, or asked for help, which has been printed. */
+/** Converts a commander parse error to a usage failure. Exits directly if commander has printed the help. */
 function failureOfReading({ exitCode, message }: CommanderError): Failure {
   if (exitCode === 0) process.exit(0)
-  // Without any command, help was printed.
+  // No command was given, and commander has printed the help.
   if (message === '(outputHelp)') process.exit(exitCodes.usage.code)
-  // An address may contain a password and an argument a key, which must not get into a log.
+  // Redact URL passwords and access keys from the echoed arguments, because the message may end up in a log.
   const [, mistake = '', suggestion = ''] = /^(?:error: )?(.*?)(?:\n\((Did you mean [^\n]*\?)\))?$/s.exec(message) ?? []
   const said = mistake
     .replace(/\.$/, '')
@@ -59,7 +59,7 @@ function failureOfReading({ exitCode, message }: CommanderError): Failure {
   )
 }
 
-/** Prints the stack before the last line. */
+/** Reports an unexpected error with its stack trace, and exits. */
 function endAsBug(error: unknown): never {
   const text = error instanceof Error ? (error.stack ?? error.message) : String(error)
   writeErr(`${text}\nholdfast: this is a bug in holdfast: please report it with the lines above\n`)

@@ -1,4 +1,4 @@
-// `holdfast members`: who the members are, and the commands that add, remove and move one while the cluster works.
+// `holdfast members`: lists the cluster members, and adds, removes or moves one while the cluster keeps serving.
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Command } from 'commander'
 import { processEnvironment } from '../client/environment.ts'
@@ -15,7 +15,7 @@ interface ChangeFlags extends ConnectionFlags {
   readonly force: boolean
 }
 
-/** A living node answers at once. */
+/** The timeout for querying a node. It is short because a healthy node responds immediately. */
 const answerMaxMs = 2000
 const pollMs = 200
 
@@ -47,13 +47,13 @@ export function addMembers(program: Command): void {
     .option('--force', 'although it does not answer there yet', false)
     .action(async (id: string, address: string, flags: ChangeFlags) => {
       const { answer, silent } = await change(flags, `/${encodeURIComponent(id)}/move`, { address: bare(address) })
-      // Unless that was forced, it has answered at its new address.
+      // Without `--force`, the move succeeds only if the member responded at its new address, so it is reachable.
       const still = flags.force ? silent : silent.filter((other) => other !== id)
       report(flags, { answer, silent: still }, `${id} is at ${bare(address)}`)
     })
 }
 
-/** As the default, it is also given the verbs that do not exist. */
+/** Lists the members. As the default subcommand it also receives unknown subcommands, and rejects them. */
 async function list(flags: ConnectionFlags, { args: [verb] }: Command): Promise<void> {
   if (verb !== undefined)
     throw new Failure('usage', `members has no verb ${JSON.stringify(verb)}, only ls, add, remove and move`)
@@ -119,12 +119,12 @@ function remarkIfSmallest(id: string, { members }: ClusterNow, flags: Connection
 
 interface Changed {
   readonly answer: { readonly voters: readonly string[] }
-  /** The members that the leader does not reach. */
+  /** The members that the leader cannot reach. */
   readonly silent: readonly string[]
 }
 
 async function change(flags: ChangeFlags, path: string, body: object): Promise<Changed> {
-  // Otherwise chance would decide which of two clusters is changed.
+  // This also rejects endpoints that span two clusters; otherwise the change could go to either one.
   const view = await bestView(flags)
   const answer = await administer(flags, `/v1/cluster/members${path}`, { force: flags.force, ...body })
   if (namesVoters(answer)) return { answer, silent: silentIn(view) }
@@ -135,7 +135,7 @@ function namesVoters(answer: unknown): answer is Changed['answer'] {
   return typeof answer === 'object' && answer !== null && 'voters' in answer && Array.isArray(answer.voters)
 }
 
-/** Only the leader has links to all. */
+/** Returns the unreachable members. Only the leader connects to all members, so any other node's view yields none. */
 function silentIn(view: ClusterNow | null): readonly string[] {
   if (view === null || view.self !== view.leader) return []
   return view.members.filter(({ reachable }) => !reachable).map(({ id }) => id)
@@ -154,7 +154,10 @@ function marginOf(voters: number, down: readonly string[]): string {
   return `${down.join(', ')} ${down.length === 1 ? 'does' : 'do'} not answer, and ${rest}`
 }
 
-/** The view of the leader, or else of the node that is furthest; null if no member answers. Refuses two clusters. */
+/**
+ * Returns the leader's view of the cluster, or else that of the most up-to-date node, or null if no member responds.
+ * Fails if the nodes belong to different clusters.
+ */
 async function bestView({ endpoints, timeout }: ConnectionFlags): Promise<ClusterNow | null> {
   const environment = processEnvironment({ endpoints })
   const nodes = await askNodes(environment, { endpoints, timeoutMs: Math.min(answerMaxMs, timeout) })
@@ -173,7 +176,7 @@ async function bestView({ endpoints, timeout }: ConnectionFlags): Promise<Cluste
   return views.find(({ self, leader }) => self === leader) ?? views[0] ?? null
 }
 
-/** `GET /v1/cluster` shows peer addresses as URLs. */
+/** Strips the scheme from a peer address, which `GET /v1/cluster` reports as a URL. */
 function bare(address: string): string {
   return address.replace(/^tcp:\/\//, '')
 }

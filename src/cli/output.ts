@@ -1,8 +1,8 @@
-// The output of a command: its result on stdout and remarks on stderr, for people or as JSON. If the reader stops
-// reading (`holdfast ls | head`), the command ends quietly.
+// Writes a command's result to stdout and its remarks (diagnostics) to stderr, as text or JSON. If the reader closes
+// the pipe (`holdfast ls | head`), the command exits silently.
 //
-// It is written synchronously. The streams of Node.js would lose what a pipe does not take before `process.exit`, and
-// they make the pipe non-blocking for every program that shares it, which then fail with EAGAIN.
+// Writes are synchronous. Node.js streams would lose buffered output at `process.exit`, and they make the pipe
+// non-blocking, which causes EAGAIN errors in other programs that share it.
 import { writeSync } from 'node:fs'
 import { constants } from 'node:os'
 
@@ -13,19 +13,19 @@ export class Output {
     this.isJson = json
   }
 
-  /** Prints the result: `value` as one line of JSON, or `lines` for people, which are only made if needed. */
+  /** Prints the result: `value` as one line of JSON with `--json`, or else the text from `lines`. */
   result(value: unknown, lines: () => readonly string[]): void {
     const text = this.isJson ? [JSON.stringify(value)] : lines()
     if (text.length > 0) writeOut(`${text.join('\n')}\n`)
   }
 
-  /** Prints a remark on stderr, also as JSON if the result is. */
+  /** Prints a diagnostic line on stderr, as JSON with `--json`. */
   remark(line: string): void {
     writeErr(this.isJson ? `${JSON.stringify({ remark: line })}\n` : `holdfast: ${line}\n`)
   }
 }
 
-/** If the reader of stdout is gone, ends the process as a broken pipe would. */
+/** Writes to stdout. If the pipe is closed, exits with the code that SIGPIPE would cause. */
 export function writeOut(text: string): void {
   try {
     writeAll(1, text)
@@ -35,12 +35,12 @@ export function writeOut(text: string): void {
   }
 }
 
-/** If nobody reads the remarks (a logger that died), the command under the lock must still go on. */
+/** Writes to stderr and ignores errors, so that a crashed log reader does not stop a command running under a lock. */
 export function writeErr(text: string): void {
   try {
     writeAll(2, text)
   } catch {
-    // There is nobody to tell.
+    // A failure to write to stderr cannot be reported anywhere.
   }
 }
 
@@ -52,7 +52,7 @@ function writeAll(file: number, text: string): void {
     try {
       rest = rest.subarray(writeSync(file, rest))
     } catch (error) {
-      // The pipe is full, and another program has made it non-blocking.
+      // EAGAIN means that the pipe is full and another program has made it non-blocking. Sleep briefly and retry.
       if (!isSystemError(error, 'EAGAIN')) throw error
       Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, retryMs)
     }

@@ -1,5 +1,3 @@
-// Reads lists of the API page by page, as far as needed.
-
 const pageMax = 1000
 
 export interface PageAsked {
@@ -12,7 +10,7 @@ interface Page<Item> {
   readonly cursor: string | null
 }
 
-/** `isCut`: there are more than `limit` items. */
+/** Reads pages of a list until it has `limit` items. `isCut` is true if the list has more items than that. */
 export async function readPages<Item>(
   limit: number,
   read: (asked: PageAsked) => Promise<Page<Item>>,

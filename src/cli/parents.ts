@@ -1,12 +1,12 @@
-// npx passes no signals on: whoever ends `npx holdfast ..` would leave the lock and its command behind. So a program
-// that npx has started ends together with it.
+// Terminates this process when its parent exits. npx does not forward signals, so killing `npx holdfast ..` would
+// otherwise leave the lock held and its command running.
 import { existsSync, readFileSync } from 'node:fs'
 import { isFirstProcess } from './first-process.ts'
 import { endingSignals } from './signals.ts'
 
 const lookEveryMs = 250
 
-/** Ends this process with SIGTERM when the program that started it is gone. */
+/** Sends SIGTERM to this process when its parent process has exited. */
 export function endWithParent(): void {
   if (isFirstProcess) return
   const parents = parentsNow()
@@ -15,7 +15,8 @@ export function endWithParent(): void {
     clearInterval(timer)
     process.kill(process.pid, 'SIGTERM')
   }, lookEveryMs).unref()
-  // Control-C reaches all of us. A second signal would cut an orderly end short.
+  // Control-C signals the parent and this process alike. Stop polling then: a second signal would abort a graceful
+  // shutdown.
   for (const signal of endingSignals) {
     process.on(signal, () => {
       clearInterval(timer)
@@ -26,13 +27,15 @@ export function endWithParent(): void {
   }
 }
 
-/** The same, only if that program is npx. */
+/** Like `exitWithParent`, but only if this process was started by npx. */
 export function endWithNpx(): void {
-  // npm sets this variable also for what the programs start that it has started, so we look at our own parents.
+  // All descendants of npx inherit this variable, so also check that the parent or grandparent is npx.
   if (process.env['npm_command'] === 'exec' && parentsNow().split(' ').some(isNpx)) endWithParent()
 }
 
-/** npm starts programs in a shell, which may outlive it. */
+/**
+ * Returns the parent's pid and, under npm, the grandparent's: npm starts programs in a shell, which may outlive npm.
+ */
 function parentsNow(): string {
   const isInShell = process.env['npm_command'] !== undefined && existsSync('/proc/self/stat')
   return `${process.ppid} ${isInShell ? parentOf(process.ppid) : ''}`
@@ -40,7 +43,7 @@ function parentsNow(): string {
 
 function parentOf(pid: number | string): string {
   const stat = read(`/proc/${pid}/stat`)
-  // The process name, in parentheses, may contain anything.
+  // Skip the process name, which is in parentheses and may itself contain spaces and parentheses.
   return stat.slice(stat.lastIndexOf(')') + 2).split(' ')[1] ?? ''
 }
 

@@ -1,39 +1,41 @@
-// The processes of a command: its process group, and whatever has left that group. One system call signals the whole
-// group, and no fork can escape it. But a shell with job control puts its jobs into other groups, and a daemon leaves
-// its session. On Linux we find those in /proc (processes.ts), by their session and by a mark in the environment that
-// every process inherits. Elsewhere we only know the group. Nobody can find a process that has left the session and
-// cleared its environment.
+// Finds and signals all processes of a supervised command. One system call signals its whole process group, and no fork
+// can escape that. But a shell with job control puts its jobs into other groups, and a daemon leaves its session. On
+// Linux we find those in /proc (procfs.ts), by session id and by a random mark that every process inherits in its
+// environment. Elsewhere only the group is known. A process that leaves the session and clears its environment cannot
+// be found.
 //
-// A process may start another and end before we have looked at it, and that one may do the same. But /proc lists by
-// rising ids, and a child is there before its parent is gone: as long as anything of the command lives, every listing
-// has a process of it. So nothing is left if all that are listed prove to be strangers, or were dead before. One that
-// ends before it was judged proves nothing, and we list again.
+// A process may fork and exit before we inspect it, and its child may do the same. But /proc lists pids in ascending
+// order, and a child exists before its parent exits, so every listing contains a process of the command while any is
+// alive. The command is therefore gone if every listed process is foreign or was already dead. If a process exits
+// before we have classified it, the listing is inconclusive and we list again.
 import { Processes } from './processes.ts'
 import type { Process } from './processes.ts'
 
-/** Has the marks of all runs that a process is part of, the outermost first. */
+/** The environment variable with the marks of all enclosing `holdfast run` invocations, outermost first. */
 export const markVariable = 'HOLDFAST_RUN'
 
-/** Anything shorter might occur in the environment of an unrelated process. */
+/** A mark has 32 hex digits. A shorter one might occur by chance in the environment of an unrelated process. */
 const markPattern = /^[0-9a-f]{32}$/
 
-/** One is not enough, because the ids may start again from the bottom while it is made. */
+/** One listing of /proc is not enough, because pids may wrap around while it is read. */
 const conclusiveListingsMin = 2
 const listingsMax = 10
-/** A stranger may hang between two programs for ever. So many scans in a row that found nothing count as conclusive. */
+/**
+ * A foreign process may hang in `exec` and stay unclassifiable, so this many empty scans in a row count as conclusive.
+ */
 const emptyScansMax = 100
 /** Time between two scans. */
 export const scanEveryMs = 20
 
 export interface Member {
-  /** For `kill`: negative for a whole group. */
+  /** The argument for `kill`: a pid, or a negated process group id. */
   readonly target: number
   readonly group: number
 }
 
 interface Scan {
   readonly members: readonly Member[]
-  /** If it has found nothing, there is nothing. */
+  /** Whether an empty result proves that no process of the command is left. */
   readonly isConclusive: boolean
 }
 
@@ -44,25 +46,29 @@ export function isMark(text: string): boolean {
 export class ProcessTree {
   readonly #mark: string
   readonly #processes: Processes | null
-  /** Id of the command's process, group and session; null before the start, and once it may belong to others. */
+  /** The command's pid, which is also its group and session id. Null before the start and once the id may be reused. */
   #leader: number | null = null
-  /** The same id, for ever. It is the command's group whenever a process of the command is found in it. */
+  /**
+   * The command's group id, never reset. It is safe to signal whenever a process of the command is found in the group.
+   */
   #group: number | null = null
   #leaderIdentity: string | null = null
-  /** The leader may have been reaped. Then only the processes that are left in its session reserve its id. */
+  /**
+   * Whether the session leader may have been reaped. After that, only the rest of its session keeps its pid reserved.
+   */
   #isLeaderReaped = false
   /** The processes that the last scan found. */
   #known: ReadonlyMap<string, Process> = new Map()
   #emptyScans = 0
 
-  /** `mark`: 32 hexadecimal digits, in `markVariable` in the environment of all its processes. */
+  /** `mark` is the 32 hex digits that all of the command's processes inherit in `markVariable`. */
   constructor(mark: string, processes: Processes | null = Processes.ofThisSystem()) {
     if (!isMark(mark)) throw new Error(`"${mark}" marks nothing`)
     this.#mark = mark
     this.#processes = processes
   }
 
-  /** Whether the scans, `scanEveryMs` apart, have shown that nothing of the command runs any more. */
+  /** Whether repeated scans, `scanEveryMs` apart, have shown that all processes of the command have exited. */
   get isGone(): boolean {
     return this.#emptyScans >= emptyScansMax
   }
@@ -73,17 +79,17 @@ export class ProcessTree {
     this.#leaderIdentity = this.#identityOf(leader)
   }
 
-  /** To be called as soon as the leader was reaped, or may have been. */
+  /** Must be called as soon as the command's main process has been reaped, or may have been. */
   leaderReaped(): void {
     if (this.#isLeaderReaped || this.#leader === null) return
     const now = this.#identityOf(this.#leader)
     if (now !== null && now !== this.#leaderIdentity) this.#leader = null
-    // Records the processes in the session. Only they can show later that it is still the same session.
+    // Record the session's processes now. Later scans need them to verify that the session id has not been reused.
     this.scan()
     this.#isLeaderReaped = true
   }
 
-  /** The living processes of the command. */
+  /** Returns the live processes of the command. */
   scan(): readonly Member[] {
     const { members, isConclusive } =
       this.#processes === null ? this.#scanGroup() : this.#scanProcesses(this.#processes)
@@ -92,20 +98,22 @@ export class ProcessTree {
     return members
   }
 
-  /** Sends a signal once to every process that can be found. */
+  /** Sends a signal once to every process of the command that can be found. */
   signal(signal: NodeJS.Signals): void {
     const group = this.signalGroup(signal) ? this.#leader : null
     const others = this.scan().filter((member) => member.group !== group)
     this.signalFound(others, signal)
   }
 
-  /** Signals what a scan has just found, and the command's group as a whole: a process may have handed on since. */
+  /**
+   * Signals the processes from a scan. The command's group is signaled as a whole, in case a process has forked since.
+   */
   signalFound(members: readonly Member[], signal: NodeJS.Signals): void {
     const targets = new Set(members.map(({ target, group }) => (group === this.#group ? -group : target)))
     for (const target of targets) send(target, signal)
   }
 
-  /** Signals the command's group, as a terminal does. False if the leader is gone: then the group may be another's. */
+  /** Signals the command's process group, as a terminal does. Returns false once the group id may have been reused. */
   signalGroup(signal: NodeJS.Signals): boolean {
     if (this.#leader === null || this.#isLeaderReaped) return false
     send(-this.#leader, signal)
@@ -137,15 +145,15 @@ export class ProcessTree {
     }
   }
 
-  /** Null if that cannot be said at this moment. */
+  /** Whether the process belongs to the command, or null if that cannot be determined right now. */
   #isOurs(process: Process, processes: Processes): boolean | null {
     if (process.session === this.#leader || this.#known.has(identityOf(process))) return true
     return process.isDead ? null : (processes.environmentOf(process)?.includes(this.#mark) ?? null)
   }
 
   /**
-   * The system gives the leader's id to another process only when its session is empty. So it is the same session as
-   * long as each scan finds a process in it that the scan before had found.
+   * The kernel reuses the leader's pid only after its session is empty. So the session is still the command's as long
+   * as each scan finds a process in it that the previous scan also found.
    */
   #isSessionOurs(processes: Processes): boolean {
     if (!this.#isLeaderReaped) return true
@@ -169,12 +177,12 @@ export class ProcessTree {
   }
 }
 
-/** Two processes may have the same id, but not the same start time as well. */
+/** Identifies a process by pid and start time, because pids are reused. */
 function identityOf({ pid, startedAt }: Process): string {
   return `${pid} ${startedAt}`
 }
 
-/** False if there is no such process, or we may not signal it. */
+/** Sends a signal. Returns false if the process does not exist or we lack permission to signal it. */
 export function send(target: number, signal: NodeJS.Signals | 0): boolean {
   try {
     process.kill(target, signal)

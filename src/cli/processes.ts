@@ -1,7 +1,7 @@
-// What Linux tells of all processes in /proc (see proc(5)). It is no snapshot: processes start and end while we read.
+// Reads process information from Linux's /proc (see proc(5)). Reads are not atomic: processes start and exit meanwhile.
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 
-/** `PF_EXITING` and `PF_KTHREAD` of the flags in /proc/PID/stat. */
+/** The bits `PF_EXITING` and `PF_KTHREAD` in the flags field of /proc/PID/stat. */
 const exitingFlag = 0x00000004
 const kernelThreadFlag = 0x00200000
 
@@ -9,17 +9,17 @@ export interface Process {
   readonly pid: number
   readonly parent: number
   readonly group: number
-  /** 0 in a container, as of `docker exec`, if the session was begun outside. */
+  /** The session id. It is 0 inside a container if the session started outside it, as with `docker exec`. */
   readonly session: number
-  /** A thread of the kernel, or a program that was started without any variable. */
+  /** True for a kernel thread, and for a program started with an empty environment. */
   readonly hasNoEnvironment: boolean
-  /** In ticks since boot. Together with `pid` it names a process for ever. */
+  /** The start time in clock ticks since boot. Together with `pid` it identifies a process uniquely. */
   readonly startedAt: string
-  /** It is ending, and may have lost its environment already. */
+  /** The process is exiting, and its environment may already be unreadable. */
   readonly isEnding: boolean
-  /** It has ended, but nobody has waited for it yet. */
+  /** The process has exited but has not been reaped yet (a zombie). */
   readonly isDead: boolean
-  /** Its first thread has ended. /proc shows it as dead, though others run. */
+  /** The main thread has exited, so /proc shows the process as a zombie although other threads still run. */
   readonly isWithoutMainThread: boolean
 }
 
@@ -30,20 +30,20 @@ export class Processes {
     this.#folder = folder
   }
 
-  /** Null on systems without such a folder. */
+  /** Returns null on systems without /proc. */
   static ofThisSystem(): Processes | null {
     return existsSync('/proc/self/stat') ? new Processes('/proc') : null
   }
 
-  /** Of all processes but this one. The highest come first: they are mostly the newest, and the first to end. */
+  /** Returns all pids except our own, highest first: those are usually the newest processes and the first to exit. */
   ids(): readonly number[] {
     const ids = readdirSync(this.#folder).map(Number)
     return ids.filter((pid) => Number.isInteger(pid) && pid !== process.pid).sort((a, b) => b - a)
   }
 
   /**
-   * Empty if it has none, or belongs to another user. Null if that cannot be said at this moment: the process is between
-   * two programs, or ends.
+   * Returns the process's environment, which is empty if it has none or belongs to another user. Returns null if it
+   * cannot be read right now, because the process is in `exec` or exiting.
    */
   environmentOf({ pid, hasNoEnvironment, isWithoutMainThread }: Process): string | null {
     if (hasNoEnvironment) return ''
@@ -54,22 +54,22 @@ export class Processes {
         readFileSync(thread === undefined ? `${folder}/environ` : `${folder}/task/${thread}/environ`, 'latin1') || null
       )
     } catch {
-      // The files of a process that ends belong to root.
+      // The /proc files of an exiting process belong to root, so a read error need not mean another user's process.
       return this.read(pid)?.isEnding === false ? '' : null
     }
   }
 
-  /** Null if there is no such process. */
+  /** Returns null if the process does not exist. */
   read(pid: number): Process | null {
     try {
       const stat = readFileSync(`${this.#folder}/${pid}/stat`, 'latin1')
-      // The process name, in parentheses, may contain anything. The state, which follows, is the third field.
+      // Skip the process name, which is in parentheses and may contain any character. The state after it is field 3.
       const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
       const field = (number: number): string => fields[number - 3] ?? ''
       const isZombie = field(3) === 'Z'
       const isWithoutMainThread = isZombie && Number(field(20)) > 1
       const flags = Number(field(9))
-      // `exec` says where the code begins only after it has said where the environment begins and ends.
+      // `exec` sets startcode (field 26) after env_start and env_end (50, 51), so those are valid once it is nonzero.
       const isEmpty = Number(field(26)) > 0 && Number(field(50)) > 0 && field(50) === field(51)
       return {
         pid,

@@ -1,5 +1,3 @@
-// `holdfast proclaim NAME TOKEN VALUE`: a leader, or any holder, changes what others see of it. For commands under
-// `holdfast elect` that know their address only once they run.
 import type { Command } from 'commander'
 import { Proclaimer } from '../client/calls/proclaimer.ts'
 import { openStore } from './connection.ts'

@@ -1,5 +1,4 @@
-// The command line, as commander sees it. Each command is defined in the file that implements it; this file puts them
-// together. Every help text begins with examples.
+// Assembles the commander program from the commands in commands/. Every help text begins with examples.
 import { Command } from 'commander'
 import { addKey } from './access/key.ts'
 import { addTls } from './access/tls.ts'

@@ -1,5 +1,5 @@
-// `holdfast serve`: runs a node of the cluster in this process. Its flags, exit codes and signals are those of
-// src/main.ts, which reads the same command line without the word `serve`.
+// `holdfast serve`: runs a cluster node in this process. Its flags, exit codes and signals are those of src/main.ts,
+// which receives the same arguments without the word `serve`.
 import type { Command } from 'commander'
 import { Failure } from './failures.ts'
 import { withExamples } from './flags.ts'
@@ -7,7 +7,7 @@ import { writeOut } from './output.ts'
 
 const example = `holdfast serve --id n1 --members n1=10.0.0.1:7201,n2=10.0.0.2:7201,n3=10.0.0.3:7201 --http 10.0.0.1:7101`
 
-/** Defined only for the help and for completion. */
+/** Registers `serve` only for help and completion. main.ts runs it without commander. */
 export function addServe(program: Command): void {
   withExamples(program.command('serve'), example)
     .summary('runs a node of the cluster in this process')
@@ -24,7 +24,7 @@ export async function serve(): Promise<void> {
   await startNode(process.argv.slice(3))
 }
 
-/** The server is only loaded here, so other commands start without it. The package `holdfast-client` has none. */
+/** Loads the server lazily, so other commands start without it. The package `holdfast-client` omits the server. */
 export async function startNode(flags: readonly string[]): Promise<void> {
   process.argv.splice(2, Infinity, ...flags)
   try {

@@ -17,7 +17,9 @@ export function alsoOption(): Option {
     .argParser((name: string, before: readonly string[] | undefined) => [...(before ?? []), plainText(name)])
 }
 
-/** It has the name and the token of the first, and is lost with any of them. */
+/**
+ * Presents a multi-lock as one lock, with the name and token of the first. It is lost when any of its locks is lost.
+ */
 export function asOneLock(group: LockGroup): UnderLock['lock'] {
   const [first] = group.locks
   if (first === undefined) throw new Error('a group has a lock')
@@ -31,7 +33,7 @@ export function asOneLock(group: LockGroup): UnderLock['lock'] {
   }
 }
 
-/** Reads `name token name token ..`. */
+/** Parses arguments of the form `name token name token ..`. */
 export function grantsIn([lock, token = '', ...rest]: readonly string[]): readonly NamedGrant[] {
   if (lock === undefined) return []
   if (!/^[1-9]\d*$/.test(token))

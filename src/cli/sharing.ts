@@ -28,20 +28,20 @@ export function shareOf({ shared, limit, permits }: ShareFlags): ShareOptions {
   return { ...(shared === true ? { mode: 'shared' } : {}), limit, permits }
 }
 
-/** The identity comes first, because anybody can give itself any name. */
+/** Names a holder or waiter. The authenticated identity comes first, because a client can choose any owner name. */
 export function whoText({ owner, session, identity }: Pick<Holder, 'owner' | 'session' | 'identity'>): string {
   const name = owner ?? session
   if (identity === undefined) return name ?? 'somebody'
   return name === null ? identity : `${identity} (${name})`
 }
 
-/** The first holder, and how many there are besides. */
+/** Names the first holder of a lock and counts the others. */
 export function holderText({ holders, holderCount = holders.length }: LockSummary): string {
   const first = whoText(holders[0] ?? { owner: null, session: null })
   return holderCount > 1 ? `${first} and ${holderCount - 1} more` : first
 }
 
-/** How a request wants or has its lock. */
+/** Describes the mode of a holder or waiter: exclusive, shared, or a number of semaphore permits. */
 export function modeText({ mode = 'exclusive', permits = 0, limit = 0 }: Mode): string {
   if (limit === 0) return mode
   return permits === 1 ? `1 permit of ${limit}` : `${permits} permits of ${limit}`

@@ -1,6 +1,6 @@
-// Handles the signals that `holdfast` gets. Until a command runs, a signal that means "end" ends the wait for the lock.
-// After that, every signal goes to the command, which decides what it means. Nothing here ends this process: it ends
-// when its command does.
+// Handles the signals sent to `holdfast`. Before a command runs, a termination signal aborts the wait for the lock.
+// Afterwards every signal is forwarded to the command. The handler never exits this process, which exits when its
+// command does.
 import { constants } from 'node:os'
 
 export const endingSignals: readonly NodeJS.Signals[] = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT']
@@ -18,22 +18,22 @@ export class SignalHandler implements Disposable {
     for (const signal of [...endingSignals, ...others]) process.on(signal, this.#listener)
   }
 
-  /** Aborts at the first signal that means "end" and that no receiver got. */
+  /** Aborts at the first termination signal that arrives while no receiver is set. */
   get ended(): AbortSignal {
     return this.#ended.signal
   }
 
-  /** The exit code for that signal; null if there was none. */
+  /** The exit code for the termination signal that aborted `ended`, or null if there was none. */
   get code(): number | null {
     return this.#first === null ? null : signalCode(this.#first)
   }
 
-  /** From now on `receiver` gets all signals. Null ends that. */
+  /** Forwards all later signals to `receiver`. Null stops the forwarding. */
   deliverTo(receiver: SignalReceiver | null): void {
     this.#receiver = receiver
   }
 
-  /** Acts as if this signal had come and there were no receiver. Null is a normal end, without a signal. */
+  /** Aborts `ended` as if this signal had arrived with no receiver set. Null means a normal exit without a signal. */
   end(signal: NodeJS.Signals | null): void {
     if (!this.#ended.signal.aborted) this.#first = signal
     this.#ended.abort()
@@ -50,7 +50,7 @@ export class SignalHandler implements Disposable {
   }
 }
 
-/** The exit code that shells use for the end by a signal. */
+/** Returns the exit code that shells report for a process terminated by this signal. */
 export function signalCode(signal: NodeJS.Signals): number {
   return 128 + constants.signals[signal]
 }

@@ -1,4 +1,5 @@
-// `holdfast status`: a table of all nodes, and whether the cluster works.
+// `holdfast status`: prints a table of all nodes, warns about shortages, pending upgrades and access control problems,
+// and reports in its exit code whether the cluster has a quorum.
 import type { Command } from 'commander'
 import { isRecord, isText } from '../client/calls/shapes.ts'
 import { processEnvironment } from '../client/environment.ts'
@@ -21,7 +22,7 @@ import { Output } from './output.ts'
 import { printable, tableLines } from './table.ts'
 import { durationText } from './durations.ts'
 
-/** A living node answers at once. */
+/** The timeout for querying a node. It is short because a healthy node responds immediately. */
 const answerMaxMs = 2000
 
 export function addStatus(program: Command): void {
@@ -62,7 +63,7 @@ function whyNoLeader(nodes: readonly NodeNow[]): string {
   return `no leader has a majority. ${areAllUp ? 'All nodes run: their logs say more' : 'Start the nodes that are down'}`
 }
 
-/** What a node that is in no cluster says about that. */
+/** Asks a node that has not joined a cluster for the reason, which it reports at /readyz. */
 async function whyOutside(environment: Environment, node: NodeNow, timeoutMs: number): Promise<readonly string[]> {
   if (node.kind === 'silent' || node.view.clusterId !== null) return []
   const answer = await environment
@@ -92,10 +93,12 @@ function shortageRemarks(node: NodeNow): readonly string[] {
   return [printable(`${self} is short of ${shortOf}: acquires and new sessions are refused ${where}`)]
 }
 
-/** How far an upgrade has come, as the node sees it whose program is the newest; null if there is none. */
+/**
+ * Describes the pending version upgrade as the node with the newest release sees it. Returns null if none is pending.
+ */
 function upgradeRemark(nodes: readonly NodeNow[]): string | null {
   const views = nodes.flatMap((node) => (node.kind === 'answered' ? [node.view] : []))
-  // A node that was started again is at an earlier version until a leader has told it what is committed.
+  // Use the highest version, because a restarted node reports an older one until it learns the leader's commit index.
   const reached = Math.max(...views.map(({ version = 1 }) => version))
   const upgrades = views.flatMap(({ leader, upgrade }) =>
     leader !== null && upgrade && upgrade.to > reached ? [upgrade] : [],

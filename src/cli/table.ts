@@ -1,7 +1,7 @@
-// Text in columns, for people. Names are chosen by others, so control characters are shown and not sent to the
+// Formats text tables. Names come from untrusted clients, so control characters are escaped before they reach the
 // terminal.
 
-/** Escapes everything that would move the cursor, ring the bell, change colours or reverse the direction of writing. */
+/** Escapes characters that would move the cursor, ring the bell, change colors or reverse the text direction. */
 export function printable(text: string): string {
   return text.replaceAll(/[\p{Cc}\p{Zl}\p{Zp}\u202a-\u202e\u2066-\u2069\u200e\u200f]/gu, (character) => {
     const code = character.codePointAt(0) ?? 0
@@ -13,7 +13,7 @@ const wide =
   /[\u1100-\u115f\u2e80-\ua4cf\uac00-\ud7a3\uf900-\ufaff\ufe30-\ufe6f\uff00-\uff60\uffe0-\uffe6]|\p{Emoji_Presentation}/u
 const withoutWidth = /\p{Mn}|\p{Me}|\p{Cf}/u
 
-/** Approximate number of columns on a terminal. */
+/** Returns the approximate width of the text in terminal columns. */
 export function widthOf(text: string): number {
   let width = 0
   for (const character of text) {
@@ -22,7 +22,7 @@ export function widthOf(text: string): number {
   return width
 }
 
-/** Cuts the text to at most `widthMax` columns, with an ellipsis for what is missing. */
+/** Truncates the text to at most `widthMax` columns, ending with an ellipsis if it was too long. */
 export function cut(text: string, widthMax: number): string {
   if (widthOf(text) <= widthMax) return text
   let kept = ''
@@ -37,7 +37,7 @@ export function cut(text: string, widthMax: number): string {
 
 export type Cell = string | number | null
 
-/** The header and one line per row, without trailing blanks. Null is shown as `-`. */
+/** Returns the header and one line per row, without trailing spaces. Null cells are shown as `-`. */
 export function tableLines(
   header: readonly string[],
   rows: readonly (readonly Cell[])[],
@@ -45,7 +45,7 @@ export function tableLines(
 ): readonly string[] {
   const texts = rows.map((row) => row.map((cell) => cut(printable(cell === null ? '-' : String(cell)), cellMax)))
   const all = [header, ...texts]
-  // Not `Math.max(...)`, which fails with more than some hundred thousand arguments.
+  // Avoid `Math.max(...)`, which overflows the stack with a few hundred thousand arguments.
   const widths = header.map((_, column) => all.reduce((width, row) => Math.max(width, widthOf(row[column] ?? '')), 0))
   return all.map((row) =>
     row

@@ -1,5 +1,5 @@
-// The screen of `holdfast top`, as text made from a snapshot: the cluster, the locks held for longest, and the longest
-// queues. Pure: the same snapshot gives the same screen.
+// Renders the screen of `holdfast top` as a pure function of a snapshot: the nodes, the longest-held locks and the
+// longest queues.
 import { durationText } from './durations.ts'
 import { leaderOf, nodeHeader, nodeRows } from './nodes.ts'
 import type { NodeNow } from './nodes.ts'
@@ -11,10 +11,10 @@ import { holderState, waiterCount } from './waiting.ts'
 
 export interface Snapshot {
   readonly at: Date
-  /** Monotonic milliseconds, for rates. */
+  /** The monotonic time of the snapshot in milliseconds, used to compute rates. */
   readonly monotonicMs: number
   readonly nodes: readonly NodeNow[]
-  /** The locks that were read; null if the cluster did not answer. */
+  /** The locks that were read, or null if the cluster did not respond. */
   readonly locks: readonly LockSummary[] | null
   /** Whether there are more locks than were read. */
   readonly isCut: boolean
@@ -30,10 +30,10 @@ export interface Line {
   readonly isTitle: boolean
 }
 
-/** On a terminal wider cells are cut. */
+/** The maximum width of a table cell on a terminal. Wider cells are truncated. */
 const cellMaxOnTerminal = 40
 
-/** `before`: the previous snapshot, for rates; null for the first. */
+/** Renders one frame. `before` is the previous snapshot, used to compute rates, or null for the first frame. */
 export function screenOf(now: Snapshot, before: Snapshot | null, size: Size): readonly Line[] {
   const cellMax = size.columns === Infinity ? Infinity : cellMaxOnTerminal
   const nodes = tableLines(nodeHeader, nodeRows(now.nodes), { cellMax })
@@ -42,7 +42,7 @@ export function screenOf(now: Snapshot, before: Snapshot | null, size: Size): re
     lines.push(plain(''), plain('The cluster does not answer, so locks and queues cannot be shown.'))
     return fit(lines, size)
   }
-  // Locks and queues share the rest of the screen, less the titles: half each, or what the other does not need.
+  // The lock and queue tables each get half of the remaining rows, plus any rows that the other table does not need.
   const held = now.locks.filter(({ holders }) => holders.length > 0).sort(byAge)
   const queues = now.locks.filter((lock) => waiterCount(lock) > 0).sort(byLength)
   const roomRows = Math.max(2, size.rows - lines.length - 6)
@@ -71,7 +71,7 @@ function headline(now: Snapshot, before: Snapshot | null): string {
   return parts.join('   ')
 }
 
-/** Counts log entries, each of which may hold many commands. */
+/** Returns the commit rate in log entries per second. One entry may contain many commands. */
 function entriesPerSecond(now: Snapshot, before: Snapshot): number | null {
   const [last, first] = [commitIndex(now), commitIndex(before)]
   const spanMs = now.monotonicMs - before.monotonicMs

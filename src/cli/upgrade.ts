@@ -1,5 +1,3 @@
-// `holdfast finalize-upgrade`: begins to use what a new version brings, without the ten minutes in which every node can
-// still go back.
 import type { Command } from 'commander'
 import { openStore } from './connection.ts'
 import { withConnection, withExamples } from './flags.ts'

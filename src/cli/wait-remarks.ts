@@ -1,5 +1,3 @@
-// Tells somebody at a terminal why a wait takes long: who holds the lock, or that no node answers. Logs and the mails
-// of cron do not get this.
 import { isatty } from 'node:tty'
 import type { LockClient } from '../client/lock-client.ts'
 import { isHoldfastError } from '../client/shared/errors.ts'
@@ -8,10 +6,13 @@ import type { Output } from './output.ts'
 import { printable } from './table.ts'
 import { holderState } from './waiting.ts'
 
-/** Most locks are free, and most answers take less than this. */
+/** How long to wait before explaining a wait. Most locks are free, and most acquires finish sooner than this. */
 const quietMs = 2000
 
-/** Dispose of it when the wait is over. */
+/**
+ * Tells a user at a terminal why an acquire takes long: who holds the lock, or that no node responds. Logs and cron
+ * mail get the message only for a nested `run` on the same lock. Dispose of the result when the wait ends.
+ */
 export function explainWait(
   client: LockClient,
   name: string,

@@ -1,5 +1,5 @@
-// Why somebody waits, in words: whether the holder is alive and how long it can stay, and what is in each waiter's way.
-// Older clusters do not tell; then the cells are empty.
+// Formats locks, holders, waiters and sessions for `ls`, `show`, `sessions` and `top`. Older clusters do not report
+// whether a holder is alive or what blocks a waiter; those cells are then empty.
 import type { Holder } from '../client/shared/errors.ts'
 import type { SeveralWaiter, Waiter } from '../client/shared/types.ts'
 import type { LockSummary } from './connection.ts'
@@ -12,7 +12,7 @@ const reasons = new Map([
   ['queue', 'those ahead'],
 ])
 
-/** In the queue, or beside it for several locks. */
+/** Counts a lock's waiters: those in its queue plus the multi-lock waiters, which are not queued. */
 export function waiterCount({ queueLength, severalCount = 0 }: LockSummary): number {
   return queueLength + severalCount
 }

@@ -1,5 +1,5 @@
-// The pipe from `run` to its watchdog. If a watchdog dies too early, another replaces it and gets every message again.
-// So while the command runs there is always one, except for the moment in which it starts.
+// Starts the watchdog process and sends it messages over a pipe. If the watchdog dies early, a new one is started and
+// the messages are replayed, so the command is unguarded only during that restart.
 import { spawn } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
@@ -10,7 +10,9 @@ import type { Message } from './watchdog-messages.ts'
 import { environmentWithoutKey } from './access/without-key.ts'
 
 const program = fileURLToPath(new URL('watchdog.js', import.meta.url))
-/** It needs about 8 MB of its own. The rest of its apparent memory is the program, shared with `run`. */
+/**
+ * Keeps the watchdog small: it needs about 8 MB of private memory, and shares the Node.js binary's pages with `run`.
+ */
 const flags = ['--max-old-space-size=16', '--v8-pool-size=0']
 const replaceAfterMs = 200
 
@@ -52,7 +54,7 @@ export class WatchdogLink {
     this.#send({ kind: 'deadline', at, remainingMs })
   }
 
-  /** Nothing of the command is left: the watchdog ends. */
+  /** Tells the watchdog to exit, because all processes of the command are gone. */
   done(): void {
     this.#isDone = true
     this.#send({ kind: 'done' })
@@ -80,7 +82,7 @@ export class WatchdogLink {
     }
     started.once('error', replace)
     started.once('exit', replace)
-    // We learn from its exit that it is gone.
+    // Ignore pipe errors: the `exit` event already reports that the watchdog has died.
     started.stdin.on('error', () => {})
     for (const message of this.#sent.values()) started.stdin.write(writeMessage(message))
     return started

@@ -1,17 +1,17 @@
-// The messages from `run` to its watchdog: lines of text on a pipe. If the pipe ends without `done`, `run` was killed.
+// The line-based protocol from `run` to its watchdog. If the pipe closes without a `done` message, `run` was killed.
 import type { Instant } from '../client/shared/clock.ts'
 import { isMark } from './process-tree.ts'
 
 export type Message =
-  /** Every process that will be started has this mark. */
+  /** The mark that every process of the command will have in its environment. */
   | { readonly kind: 'mark'; readonly mark: string }
-  /** The id of the command's process, group and session. */
+  /** The command's pid, which is also its process group id and session id. */
   | { readonly kind: 'leader'; readonly leader: number }
-  /** The command's process has ended, and `run` has waited for it: its id may soon belong to another process. */
+  /** `run` has reaped the command's main process, so its pid may soon be reused. */
   | { readonly kind: 'reaped' }
-  /** At the instant `at`, the lock was certain for `remainingMs`. Replaces earlier deadlines. */
+  /** At the instant `at`, the lock was guaranteed for another `remainingMs`. Replaces earlier deadlines. */
   | { readonly kind: 'deadline'; readonly at: Instant; readonly remainingMs: number }
-  /** Nothing of the command is left. */
+  /** All processes of the command have exited. */
   | { readonly kind: 'done' }
 
 export function writeMessage(message: Message): string {
@@ -28,7 +28,7 @@ export function writeMessage(message: Message): string {
   }
 }
 
-/** Parses a line without its end; null if it is not one of ours. */
+/** Parses a line without its newline. Returns null if it is not a valid message. */
 export function readMessage(line: string): Message | null {
   const [kind, first = '', second = '', third = ''] = line.split(' ')
   if (kind === 'done' || kind === 'reaped') return { kind }

@@ -1,16 +1,16 @@
-// What the guards check of their arguments before they do anything. Whoever writes plain JavaScript has no compiler to
-// notice that an option is misspelt or a value missing, and would find out by the data that is gone.
+// Validates the guards' arguments before any write. In plain JavaScript, a misspelled option or a missing value would
+// otherwise go unnoticed until data was lost.
 import { GuardError } from './errors.ts'
 
 /**
- * A fence may come with the other fields of the object that it was copied from: a lock, or what `fencingOf` returns. No
- * guard uses them.
+ * Options that the guards ignore. They appear when a caller spreads a lock, or the result of `fencingOf`, into the
+ * options.
  */
 const besideFence = ['resource', 'token', 'confirm', 'what', 'name', 'sequence', 'ttlMs', 'minHoldMs', 'mode', 'fence']
 
 /**
- * Checks the options of a guard that takes a fence and these options. Throws `invalid_option`, also for the fields of a
- * lock that others hold as well: it does not protect a write.
+ * Checks the options of a guard that takes a fence plus the options in `own`. Throws `invalid_option`, also for a
+ * shared lock or a semaphore permit, which cannot protect a write.
  */
 export function checkFenceOptions(options: unknown, own: readonly string[]): void {
   checkOptions(options, own, besideFence)
@@ -23,7 +23,7 @@ export function checkFenceOptions(options: unknown, own: readonly string[]): voi
     )
 }
 
-/** Throws `invalid_option` for anything that is no object, and for an option that does not exist. */
+/** Throws `invalid_option` if `options` is not an object or has an unknown option. */
 export function checkOptions(options: unknown, own: readonly string[], ignored: readonly string[] = []): void {
   if (typeof options !== 'object' || options === null) throw invalidOption('options', 'must be an object', options)
   for (const [name, value] of Object.entries(options)) {
@@ -48,7 +48,7 @@ export function invalidOption(name: string, rule: string, value: unknown): Guard
   return new GuardError('invalid_option', `${name}: ${rule}, not ${shown(value)}`)
 }
 
-/** Says what a value is in one line, whatever it is. */
+/** Describes any value in one line, for an error message. */
 export function shown(value: unknown): string {
   if (typeof value === 'string') return `the string ${quoted(value)}`
   if (Array.isArray(value)) return 'an array'
@@ -58,7 +58,7 @@ export function shown(value: unknown): string {
   return typeof name === 'string' && name !== '' && name !== 'Object' ? `an object of class ${name}` : 'an object'
 }
 
-/** Text in quotation marks, with control characters escaped and without its end if it is long. */
+/** Quotes the text, escapes its control characters and truncates it to 80 characters. */
 function quoted(text: string): string {
   return JSON.stringify(text.length > 80 ? `${text.slice(0, 80)}…` : text)
 }

@@ -1,26 +1,27 @@
-// The errors of the guards, as a closed set of literal codes. Errors of what lies behind a guard (PostgreSQL, Redis,
-// the file system, the user's own functions) pass through unchanged. A guard that could not find out whether a token is
-// stale lets nothing through.
+// The guards' error class and error codes. Errors from PostgreSQL, Redis, the file system and the caller's own
+// functions pass through unchanged. Guards fail closed: if a guard cannot check a token, it rejects the operation.
 
 export type GuardErrorCode =
   /** A higher token was seen for this resource: the caller no longer holds the lock and must stop. */
   | 'token_stale'
-  /** A request came without a `Fencing-Token`. */
+  /** The request has no `Fencing-Token` header. */
   | 'token_required'
-  /** Not an integer from 1 to 2^53 - 1, or given twice. */
+  /** The token is not an integer from 1 to 2^53 - 1, or was sent twice. */
   | 'invalid_token'
-  /** An argument other than the token is wrong. Nothing was done. */
+  /** An argument other than the token is invalid. Nothing was done. */
   | 'invalid_option'
-  /** `memoryTokens` is full. It refuses new resources, because forgetting an old one would open it to former holders. */
+  /**
+   * `memoryTokens` is full. It rejects new resources, because evicting one would let its former holders write again.
+   */
   | 'memory_full'
-  /** The value stored as the highest token of this resource is not a token: something else wrote there. */
+  /** The stored highest token of this resource is not a valid token: another program has overwritten it. */
   | 'memory_damaged'
-  /** A statement of the transaction had failed, and the caller's function hid the error: nothing was written. */
+  /** A statement in the transaction failed and the caller's function swallowed the error. Nothing was written. */
   | 'not_committed'
-  /** The caller's function has ended the guarded transaction: what it wrote after that was not guarded. */
+  /** The caller's function ended the guarded transaction itself, so its later writes were not guarded. */
   | 'transaction_ended'
 
-/** The HTTP status for each code, also if the error reaches the framework's own error handler. */
+/** The HTTP status for each error code. It also applies when the error reaches the framework's error handler. */
 export const statuses: Readonly<Record<GuardErrorCode, number>> = {
   token_stale: 412,
   token_required: 428,

@@ -1,10 +1,10 @@
-// The guard as Express middleware. It only needs node:http and `next`, so it also fits Connect, Polka or a plain
-// server. Put it behind authentication: somebody without permission to write must not be able to raise the highest
-// token, because that would lock the holder out.
+// The fencing guard as Express middleware. It needs only node:http and `next`, so it also works with Connect, Polka or
+// a plain server. Install it after authentication: otherwise an unauthorized caller could raise the highest token and
+// lock out the holder.
 import { checkFencing, pass, problemType } from './http-fencing.ts'
 import type { FencingOptions, RequestWithHeaders } from './http-fencing.ts'
 
-/** The part of `ServerResponse` that we use. */
+/** The subset of `ServerResponse` that the middleware uses. */
 export interface ResponseLike {
   statusCode: number
   setHeader(name: string, value: string): unknown
@@ -14,8 +14,8 @@ export interface ResponseLike {
 export type Middleware<Request> = (request: Request, response: ResponseLike, next: (error?: unknown) => void) => void
 
 /**
- * Middleware that lets a request in only if its `Fencing-Token` is not lower than the highest seen for its resource.
- * Any other request is refused with a problem and does not reach the handlers behind. See `fastifyFencing`.
+ * Returns middleware that admits a request only if its `Fencing-Token` is at least the highest seen for its resource.
+ * Other requests get an RFC 9457 problem response and do not reach later handlers. See `fastifyFencing`.
  */
 export function expressFencing<Request extends RequestWithHeaders>(
   options: FencingOptions<Request>,

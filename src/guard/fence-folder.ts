@@ -1,46 +1,50 @@
-// How processes that share nothing but a folder agree on the highest token. There is no lock that a crash could leave
-// behind, and a process that was paused at any point cannot act after a higher token was seen.
+// The protocol by which processes that share only a directory agree on the highest fencing token. It uses no lock that
+// a crash could leave behind, and a process paused at any point cannot act after a higher token has been seen.
 //
-// A *mark* `token-34` says that token 34 was seen. An *attempt* `write-34-..` is what a process needs to act: it acts
-// by renaming or removing its attempt, which works only once, and only while the attempt exists. A process
+// A *mark* file `token-34` records that token 34 was seen. An *attempt* file `write-34-..` permits one action: the
+// process acts by renaming or removing that file, which succeeds at most once, and only while the file exists. A
+// process
 //
 //   1. creates its attempt,
-//   2. creates the mark of its token, and makes it durable,
-//   3. lists the folder: if there is a higher mark, it is stale; otherwise it removes all attempts of lower tokens, and
-//      then all lower marks,
-//   4. acts, if its attempt still exists; if not, a higher token has removed it, and it is stale.
+//   2. creates the mark for its token and syncs it,
+//   3. lists the directory: if there is a higher mark, its token is stale; otherwise it removes all attempts of lower
+//      tokens, and then all lower marks,
+//   4. acts, if its attempt still exists; otherwise a process with a higher token has removed it, and the token is
+//      stale.
 //
-// Could a lower token act after a higher one has passed step 3? If its attempt existed when the higher one listed the
-// folder, the higher one removed it. If it was created later, then the lower token listed the folder after the higher
-// mark was made, and that list shows the mark. A list may miss a mark that is removed while the folder is read. But
-// whoever removes a mark has made a higher one, and has first removed the attempts it saw; and it saw this attempt, or
-// had made its mark before this list began. Marks of ever higher tokens may come and go in this way, but never the
-// highest of them.
+// A lower token cannot act after a higher one has completed step 3. If the lower attempt existed when the higher
+// process listed the directory, that process removed it. If it was created later, the lower process listed the
+// directory after the higher mark was created, and sees that mark. A listing may miss a mark that is removed while the
+// directory is read. But a process that removes a mark has created a higher one and has first removed the attempts it
+// saw; so either it saw the lower attempt, or it created its own mark before this listing began. The argument repeats
+// for ever higher tokens, and the highest mark is never removed.
 import { randomBytes } from 'node:crypto'
 import { dirname, join } from 'node:path'
 import type { Access, Folder } from './folder.ts'
 
 export interface WriteAttempt {
   readonly folder: Folder
-  /** The folder with marks and attempts. It exists, and its own name is durable once it contains a mark. */
+  /**
+   * The directory that holds the marks and attempts. It must exist. Its own entry is durable once it contains a mark.
+   */
   readonly fence: string
   readonly token: number
   readonly content: string | Uint8Array
-  /** The file's owner and permissions; null for the default ones. */
+  /** The owner and permissions for the new file, or null for the defaults. */
   readonly access: Access | null
 }
 
 export type WriteOutcome =
   | { readonly kind: 'acted' }
-  /** `highest` is null if it was being raised at the same moment. */
+  /** `highest` is null if another process was raising the highest token at the same moment. */
   | { readonly kind: 'stale'; readonly highest: number | null }
 
-/** Runs the four steps. `act` consumes the attempt, and returns whether it still existed. */
+/** Runs the four steps of the protocol. `act` consumes the attempt file and returns whether that file still existed. */
 async function attempt(
   { folder, fence, token, content, access }: WriteAttempt,
   act: (attemptPath: string) => Promise<boolean>,
 ): Promise<WriteOutcome> {
-  // A token that is stale from the start should leave no trace.
+  // Check first, so that an already stale token creates no files.
   const before = highestMark(await folder.list(fence))
   if (before !== null && before > token) return { kind: 'stale', highest: before }
   const own = join(fence, `write-${digits(token)}-${randomBytes(8).toString('hex')}`)
@@ -60,25 +64,25 @@ async function attempt(
   return isConsumed ? { kind: 'acted' } : { kind: 'stale', highest: highestMark(await folder.list(fence)) }
 }
 
-/** Acts by durably putting the content at `path`. */
+/** Durably replaces the file at `path` with the content, unless the token is stale. */
 export async function replace(whole: WriteAttempt, path: string): Promise<WriteOutcome> {
   const outcome = await attempt(whole, (own) => whole.folder.rename({ from: own, to: path }))
   if (outcome.kind === 'acted') await whole.folder.sync(dirname(path))
   return outcome
 }
 
-/** Changes nothing but records the token as seen: acting means removing the attempt, if it still exists. */
+/** Records the token as seen without writing any content. The action of step 4 only removes the attempt file. */
 export function see({ folder, fence, token }: Pick<WriteAttempt, 'folder' | 'fence' | 'token'>): Promise<WriteOutcome> {
   return attempt({ folder, fence, token, content: '', access: null }, (own) => folder.remove(own))
 }
 
-/** The highest token that has a mark; null if there is none. */
+/** Returns the highest token that has a mark among these file names, or null if there is no mark. */
 export function highestMark(names: readonly string[]): number | null {
   const tokens = names.map(nameOf).flatMap((name) => (name?.kind === 'token' ? [name.token] : []))
   return tokens.length === 0 ? null : Math.max(...tokens)
 }
 
-/** Attempts go first: as long as an attempt exists, the process that made it must be able to see the marks. */
+/** Removes the files of lower tokens. Attempts go first: a process whose attempt exists must still see the marks. */
 async function removeLower(
   { folder, fence, token }: Pick<WriteAttempt, 'folder' | 'fence' | 'token'>,
   names: readonly string[],
@@ -95,7 +99,7 @@ function digits(token: number): string {
   return String(token).padStart(16, '0')
 }
 
-/** Null for a file that is not ours. */
+/** Parses the name of a mark or attempt file. Returns null for any other file. */
 function nameOf(name: string): { readonly kind: string; readonly token: number } | null {
   const [, kind, token] = /^(token(?=-[0-9]+$)|write)-([0-9]{16})(?:-|$)/.exec(name) ?? []
   return kind === undefined ? null : { kind, token: Number(token) }

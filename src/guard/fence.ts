@@ -1,6 +1,6 @@
-// The question that every guard answers: may this token still act on this resource? A resource is whatever one lock
-// protects, and the user names it. Tokens are only compared within a resource. All guards check names and tokens here,
-// so that what one of them accepts, any other would accept, too.
+// The fencing check common to all guards: whether a token may still act on a resource. A resource is the data that one
+// lock protects, under a name chosen by the user. Tokens are compared only within a resource. All guards validate names
+// and tokens here, so they accept the same values.
 import { shown } from './arguments.ts'
 import { GuardError, staleToken } from './errors.ts'
 
@@ -13,13 +13,13 @@ export interface Fence {
 
 export type Verdict =
   | { readonly kind: 'admitted' }
-  /** `highest` is the higher token that was seen; null if the store cannot name it. */
+  /** `highest` is the higher token that was seen, or null if the store cannot report it. */
   | { readonly kind: 'stale'; readonly highest: number | null }
 
 /**
- * A store that remembers the highest token of each resource. `admit` compares and remembers in one atomic step: a token
- * lower than one admitted before is stale; a higher or equal one (the same holder again) is admitted. It rejects if it
- * cannot find out.
+ * A store of the highest token of each resource. `admit` compares and records the token atomically: a token lower than
+ * one admitted before is stale, and a higher or equal one (the same holder again) is admitted. The promise rejects if
+ * the store cannot be checked.
  */
 export interface HighestTokens {
   admit(fence: Fence): Promise<Verdict>
@@ -43,14 +43,14 @@ export function checkFence(fence: Fence): void {
 /** Throws `invalid_token`. */
 export function checkToken(token: unknown): void {
   if (isToken(token)) return
-  // `holdfast run` hands a token over in a variable of the environment, which is always a string.
+  // `holdfast run` passes the token in an environment variable, so callers often forget to convert it from a string.
   const hint = typeof token === 'string' && parseToken(token) !== null ? ': convert it with Number()' : ''
   throw new GuardError('invalid_token', `a token is an integer from 1 to 2^53 - 1, not ${shown(token)}${hint}`)
 }
 
 /**
- * Asks a store about a token. Only a verdict counts: a store of the user's own that answers with something else has not
- * admitted the token.
+ * Checks a token against a store. Throws if a custom store returns anything but a verdict, so that the guard fails
+ * closed.
  */
 export async function verdictOn(tokens: HighestTokens, fence: Fence): Promise<Verdict> {
   checkFence(fence)
@@ -76,7 +76,7 @@ function isToken(value: unknown): boolean {
   return Number.isSafeInteger(value) && Number(value) >= 1
 }
 
-/** A lone surrogate has no UTF-8 encoding, so two names that differ only in one would become the same. */
+/** Validates a resource name. Lone surrogates are rejected because UTF-8 cannot encode them, so names could collide. */
 function isResource(value: unknown): boolean {
   if (typeof value !== 'string' || value === '') return false
   return !/[\p{Control}\p{Surrogate}]/u.test(value) && Buffer.byteLength(value) <= resourceBytesMax

@@ -1,10 +1,9 @@
-// The guard for files. It replaces a file as a whole, so that a reader finds either the old content or all of the new,
-// and refuses former holders, across all processes of one machine. The highest token is remembered in a folder beside
-// the file: `config.json.fence` for `config.json` (fence-folder.ts). Deleting that folder lets former holders write
-// again.
+// The fencing guard for files. It replaces a file atomically and rejects writes from former holders, across all
+// processes of one machine. The highest token is stored in a directory next to the file: `config.json.fence` for
+// `config.json` (fence-directory.ts). Deleting that directory lets former holders write again.
 //
-// It needs a local POSIX file system. A network file system that shows new names late on other machines, or a folder
-// that cannot be synced, is not enough. Errors of the file system pass through unchanged.
+// The guard requires a local POSIX file system. It is not safe on a network file system that shows new files late on
+// other machines, or where directories cannot be synced. File system errors pass through unchanged.
 import { createHash } from 'node:crypto'
 import { readFile, readlink, realpath } from 'node:fs/promises'
 import { basename, dirname, join, resolve } from 'node:path'
@@ -23,9 +22,9 @@ export interface GuardedFile {
 }
 
 /**
- * Replaces the content of the file, durably once it resolves. Rejects with `token_stale` if a higher token was seen.
- * The new file has the permissions of the old one, and its owner and group, if this process may set them. A symbolic
- * link is followed.
+ * Atomically replaces the file's content, which is durable once this resolves. Rejects with `token_stale` if a higher
+ * token was seen. The new file keeps the permissions of the old one, and also its owner and group if this process may
+ * set them. Symbolic links are followed.
  */
 export async function guardedReplace(file: GuardedFile, content: string | Uint8Array): Promise<void> {
   const given = checked(file)
@@ -39,8 +38,8 @@ export async function guardedReplace(file: GuardedFile, content: string | Uint8A
 }
 
 /**
- * Reads a file that the holder is going to replace with something derived from it; null if there is none. Once this has
- * resolved, no lower token can write the file any more. (Readers that do not write need no guard.)
+ * Reads a file for a read-modify-write, or returns null if it does not exist. Once this resolves, no lower token can
+ * write the file. Readers that do not write need no guard.
  */
 export async function guardedRead(file: GuardedFile): Promise<Buffer | null> {
   const path = await placeOf(checked(file))
@@ -52,8 +51,8 @@ export async function guardedRead(file: GuardedFile): Promise<Buffer | null> {
 }
 
 /**
- * Remembers highest tokens in files, for `fastifyFencing` and `expressFencing`: durably, and shared by all processes of
- * this machine.
+ * Returns a store that keeps the highest tokens in files, for `fastifyFencing` and `expressFencing`. It is durable and
+ * shared by all processes of this machine.
  */
 export function fileTokens(options: { readonly folder: string }): HighestTokens {
   checkOptions(options, ['folder'])
@@ -61,7 +60,7 @@ export function fileTokens(options: { readonly folder: string }): HighestTokens 
   return {
     admit: async (fence): Promise<Verdict> => {
       checkFence(fence)
-      // Resource names may be too long for a file name, or differ only in case.
+      // Hash the resource name, because names may be too long for a file name or differ only in case.
       const name = createHash('sha256').update(fence.resource).digest('hex')
       const place = await fenceOf(join(await realpath(folder), name))
       const outcome = await see({ folder: realFolder, fence: place, token: fence.token })
@@ -70,7 +69,7 @@ export function fileTokens(options: { readonly folder: string }): HighestTokens 
   }
 }
 
-/** Throws `invalid_token` or `invalid_option`. */
+/** Validates the options and returns the path. Throws `invalid_token` or `invalid_option`. */
 function checked(file: GuardedFile): string {
   checkFenceOptions(file, ['path'])
   checkToken(file.token)
@@ -83,22 +82,22 @@ function pathFrom(name: string, path: unknown): string {
   throw invalidOption(name, 'must be a path', path)
 }
 
-/** A file may have many names but has only one guard, beside its real path. */
+/** Resolves symbolic links, so that all names of a file share one fence directory next to its real path. */
 async function placeOf(path: string): Promise<string> {
   try {
     return await realpath(path)
   } catch (error) {
     if (!isFileError(error, 'ENOENT')) throw error
     const folder = await realpath(dirname(path))
-    // A link to a file that does not exist yet: the file is created at the link's target.
+    // For a dangling symbolic link, the file is created at the link's target.
     const target = await readlink(path).catch(() => null)
     return target === null ? join(folder, basename(path)) : placeOf(resolve(folder, target))
   }
 }
 
 /**
- * The folder's own name has to be durable before a mark is made in it. If there is a mark, whoever made it has seen to
- * that.
+ * Creates the file's fence directory if needed and returns its path. The directory's entry must be durable before it
+ * gets a mark; if it already has one, the process that created the mark has synced the entry.
  */
 async function fenceOf(path: string): Promise<string> {
   const fence = `${path}.fence`

@@ -1,37 +1,36 @@
-// The file system operations of the guard for files, each of which POSIX makes atomic. They are a port, so that a test
-// can interleave the steps of any number of processes, with crashes and power cuts, to check the rules of
-// fence-folder.ts. Nothing here knows about tokens.
+// The file system operations of the file guard, each of which is atomic in POSIX. They sit behind an interface so that
+// tests can check the protocol in fence-directory.ts by interleaving many processes with crashes and power failures.
 import { mkdir, open, readdir, rename, rm, stat } from 'node:fs/promises'
 import type { FileHandle } from 'node:fs/promises'
 import { dirname } from 'node:path'
 
-/** Whose a file is, and who may do what with it. */
+/** A file's owner, group and permissions. */
 export interface Access {
   readonly uid: number
   readonly gid: number
-  /** The permissions. */
+  /** The permission bits. */
   readonly mode: number
 }
 
 export interface Folder {
-  /** The names in the folder. A name that is created or removed meanwhile may be missing; all others are there. */
+  /** Lists a directory. Only entries that are created or removed during the listing may be missing. */
   list(folder: string): Promise<readonly string[]>
-  /** Makes sure that a file of this name exists; creates it empty. */
+  /** Creates an empty file unless the file exists. */
   touch(path: string): Promise<void>
-  /** Creates a file with this content and access. The content is durable, but the name is not yet. */
+  /** Creates a file with this content and these permissions. Syncs the content, but not the directory entry. */
   create(path: string, content: string | Uint8Array, access: Access | null): Promise<void>
-  /** False if there was no such file. */
+  /** Returns false if the file did not exist. */
   remove(path: string): Promise<boolean>
-  /** Replaces `to`. False if there is no `from`. */
+  /** Replaces `to`. Returns false if `from` does not exist. */
   rename(names: { readonly from: string; readonly to: string }): Promise<boolean>
-  /** Makes the names in the folder durable. */
+  /** Makes the directory's entries durable. */
   sync(folder: string): Promise<void>
 }
 
 export const realFolder: Folder = {
   list: (folder) => readdir(folder),
   async touch(path) {
-    // An existing one may belong to another user, who does not let us open it.
+    // Do not open an existing file: it may belong to another user and deny us access.
     const file = await open(path, 'wx').catch(unless('EEXIST'))
     await file?.close()
   },
@@ -58,8 +57,9 @@ export const realFolder: Folder = {
 }
 
 /**
- * Creates a folder unless it exists. Whoever may write to the folder around it may also write to this one, whoever of
- * them comes first; but not where users share a folder without touching each other's files, like /tmp.
+ * Creates a directory unless it exists. It gets the owner and permissions of its parent, so that all users who can
+ * write to the parent can use it, no matter which of them created it. Parents with the sticky bit, such as /tmp, are
+ * excepted.
  */
 export async function makeFolder(path: string): Promise<void> {
   const isNew = await mkdir(path).then(() => true, unless('EEXIST'))
@@ -75,26 +75,26 @@ export async function makeFolder(path: string): Promise<void> {
 
 const stickyBit = 0o1000
 
-/** Null if there is no such file. */
+/** Returns null if the file does not exist. */
 export async function accessOf(path: string): Promise<Access | null> {
   const found = await stat(path).catch(unless('ENOENT'))
   return found === null ? null : { uid: found.uid, gid: found.gid, mode: found.mode & 0o7777 }
 }
 
 /**
- * Gives a new file the access of another, as far as this process may: only root gives files away, and others give them
- * to the groups they are in. If the group has to change, it gets no more than everybody has, since it is not the one
- * that was meant.
+ * Sets a new file's owner, group and mode as far as this process is allowed: only root can change the owner, and other
+ * users can only pick one of their own groups. If the group cannot be set, the actual group gets no more permissions
+ * than other users.
  */
 async function giveAccess(file: FileHandle, { uid, gid, mode }: Access): Promise<void> {
   const own = await file.stat()
   const hasGroup = own.gid === gid || (await isAllowed(file.chown(-1, gid)))
   await file.chmod(hasGroup ? mode : mode & (~0o2070 | ((mode & 0o7) << 3)))
-  // The last step, because the new owner's file may be closed to us. The kernel takes the set-user-ID bit away.
+  // Change the owner last, because we may lose access to the file afterwards. The kernel clears the set-user-ID bit.
   if (own.uid !== uid) await isAllowed(file.chown(uid, -1))
 }
 
-/** EINVAL: in a container, a user from outside has no number that could be set. */
+/** Whether a `chown` succeeded. It fails with EINVAL in a container for a user or group that has no mapped id. */
 async function isAllowed(step: Promise<void>): Promise<boolean> {
   return (await step.then(() => true, unless('EPERM', 'EINVAL'))) ?? false
 }
@@ -105,7 +105,7 @@ export function isFileError(error: unknown, ...codes: FileErrorCode[]): boolean 
   return error instanceof Error && 'code' in error && codes.some((code) => code === error.code)
 }
 
-/** For `catch`: null if the step failed for one of these reasons; any other error is thrown. */
+/** Returns a `catch` handler that maps these error codes to null and rethrows all other errors. */
 function unless(...codes: FileErrorCode[]): (error: unknown) => null {
   return (error) => {
     if (isFileError(error, ...codes)) return null

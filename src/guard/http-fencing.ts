@@ -1,9 +1,10 @@
-// Decides by its `Fencing-Token` whether an HTTP service lets a request in; the same for every framework. A stale token
-// is refused with 412, a missing one with 428 (RFC 6585, Precondition Required), and a malformed or repeated one with
-// 400. The refusals are RFC 9457 problems, like those of Holdfast itself.
+// Checks the `Fencing-Token` header of an HTTP request, independently of the framework. A stale token gets 412, a
+// missing one 428 (RFC 6585, Precondition Required), and a malformed or repeated one 400. The error bodies are RFC 9457
+// problems, like those of Holdfast itself.
 //
-// The check happens when a request comes in. That request may still be running when a higher token arrives, so either
-// the write itself has to be guarded where it lands, or the handler calls `fencing.confirm()` right before it.
+// The check runs when the request arrives. A higher token may arrive while the request is still being handled, so
+// either the write must also be guarded in the data store, or the handler must call `fencing.confirm()` right before
+// it.
 import { checkMethods, checkOptions, invalidOption } from './arguments.ts'
 import { GuardError, statuses } from './errors.ts'
 import { assertAdmitted, parseToken, verdictOn } from './fence.ts'
@@ -11,17 +12,20 @@ import type { Fence, HighestTokens } from './fence.ts'
 
 export interface FencingOptions<Request> {
   /**
-   * The resource that the request acts on; null lets the request pass unguarded. You have to decide this for every
-   * request: there is no default for GET, because some GET handlers write.
+   * Returns the resource that the request acts on, or null to leave the request unguarded. GET requests are not exempt
+   * by default, because some GET handlers write.
    */
   readonly resource: (request: Request) => string | null
-  /** Where the highest tokens are remembered. The README.md of this folder says which store to choose. */
+  /** The store of highest tokens. The README.md in this directory says which store to choose. */
   readonly tokens: HighestTokens
 }
 
 /** The fence that a request was admitted with. */
 export interface Fencing extends Fence {
-  /** Checks again, and rejects with `token_stale` if a higher token has come meanwhile. */
+  /**
+   * Checks the token again, and rejects with `token_stale` if a higher token has arrived since the request was
+   * admitted.
+   */
   confirm(): Promise<void>
 }
 
@@ -46,7 +50,7 @@ const headerName = 'fencing-token'
 
 const fencings = new WeakMap<object, Fencing>()
 
-/** Returns the fence that a request was admitted with. Throws if the request did not pass a guard, or passed it unguarded. */
+/** Returns the fence that a request was admitted with. Throws if no guard has checked a token for the request. */
 export function fencingOf(request: object): Fencing {
   const fencing = fencings.get(request)
   if (fencing === undefined) throw new GuardError('invalid_option', 'this request did not pass a guard')
@@ -57,7 +61,9 @@ export interface RequestWithHeaders {
   readonly headers: Readonly<Record<string, string | string[] | undefined>>
 }
 
-/** Throws `invalid_option`, so that a service with a wrong guard does not start. */
+/**
+ * Validates the options of an HTTP guard. Throws `invalid_option`, so that a misconfigured service fails at startup.
+ */
 export function checkFencing(options: unknown): void {
   checkOptions(options, ['resource', 'tokens'])
   const { resource, tokens } = Object(options)
@@ -65,7 +71,7 @@ export function checkFencing(options: unknown): void {
   checkMethods('tokens', tokens, ['admit'])
 }
 
-/** Checks a request. Rejects, so that the request is not let in, if `resource` throws or the tokens cannot be checked. */
+/** Checks a request's token. Fails closed: rejects if `resource` throws or the token store cannot be reached. */
 export async function pass<Request extends RequestWithHeaders>(
   request: Request,
   { resource: resourceOf, tokens }: FencingOptions<Request>,
@@ -75,7 +81,7 @@ export async function pass<Request extends RequestWithHeaders>(
   const header = request.headers[headerName]
   if (header === undefined)
     return refused({ code: 'token_required', detail: 'send the token of the lock you hold as `Fencing-Token`' })
-  // If the header is sent twice, Node.js joins the values with a comma, which is no valid token.
+  // If the header is sent twice, Node.js joins the values with a comma, and the result does not parse as a token.
   const token = typeof header === 'string' ? parseToken(header.trim()) : null
   if (token === null)
     return refused({ code: 'invalid_token', detail: '`Fencing-Token` is one integer from 1 to 2^53 - 1, in decimal' })
@@ -97,7 +103,7 @@ const titles: Readonly<Record<Problem['code'], string>> = {
   invalid_token: 'Invalid fencing token',
 }
 
-/** The problem does not name the resource: that may tell the caller more about the service than it should know. */
+/** Builds the rejection. It omits the resource name, which could reveal internals of the service to the caller. */
 function refused(said: Pick<Problem, 'code' | 'detail' | 'token' | 'highest'>): Passage {
   const { code } = said
   const problem = { type: `urn:holdfast:error:${code}`, title: titles[code], status: statuses[code], ...said }

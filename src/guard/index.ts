@@ -1,5 +1,6 @@
-// The entry point `holdfast/guard`. Three things make a lock safe: the store gives out tokens that only grow, the
-// client tells a holder when to stop, and a guard, where the writes land, refuses the holder that did not stop.
+// The entry point `holdfast/guard`. Safe locking has three parts: the cluster issues increasing fencing tokens, the
+// client notifies a holder when it must stop, and a guard at the protected resource rejects the writes of a holder that
+// did not stop.
 export { fencingOf, problemType } from './http-fencing.ts'
 export type { FencingOptions, Fencing, Problem, RequestWithHeaders } from './http-fencing.ts'
 export { GuardError, isGuardError } from './errors.ts'

@@ -1,21 +1,22 @@
-// Remembers highest tokens in the memory of this process. They are lost when the process ends, and a second process
-// does not see them: after a restart, or behind a load balancer, a stale token is let in. So this is only right for
-// resources that end with the process (its own memory, a device that it alone drives). Everything else needs one of the
-// other stores.
+// A store that keeps the highest tokens in this process's memory. After a restart, or behind a load balancer, it admits
+// stale tokens. It is therefore safe only for resources that live and die with the process, such as its own memory or a
+// device that only it controls. Other resources need a durable store.
 import { checkOptions, invalidOption } from './arguments.ts'
 import { GuardError } from './errors.ts'
 import { checkFence } from './fence.ts'
 import type { Fence, HighestTokens, Verdict } from './fence.ts'
 
 export interface MemoryTokens extends HighestTokens {
-  /** Like `admit`, but synchronous: no higher token can come before what follows in the same turn of the event loop. */
+  /**
+   * A synchronous `admit`: no higher token can be admitted before the code that follows in the same event loop turn.
+   */
   admitNow(fence: Fence): Verdict
 }
 
 /**
- * Remembers highest tokens in the memory of this process: for resources that end with the process, and for tests.
- * Beyond `resourcesMax` resources, new ones are refused with `memory_full`, because forgetting one would let its former
- * holders in.
+ * Returns a store that keeps the highest tokens in memory, for tests and for resources that end with the process.
+ * Beyond `resourcesMax` resources it rejects new ones with `memory_full`, because evicting one would readmit its former
+ * holders.
  */
 export function memoryTokens(options: { resourcesMax?: number } = {}): MemoryTokens {
   checkOptions(options, ['resourcesMax'])

@@ -1,10 +1,9 @@
-// Asks a PostgreSQL connection what it is. Whatever has a `query` method may be one connection, or a pool that sends
-// each query to another one; it may be in a transaction already. The server knows, so we ask the server, and never go
-// by the names of libraries.
+// Inspects the PostgreSQL client that the caller passed in. An object with a `query` method may be a single connection
+// or a pool, and may already be in a transaction. We find out by querying the server, not by recognizing libraries.
 import { GuardError } from './errors.ts'
 import { checkMethods, hasMethod, shown } from './arguments.ts'
 
-/** The part of a `pg` client or pool that we use. What is built on `pg` often has it, too. */
+/** The subset of a `pg` client or pool that the guard uses. Many libraries built on `pg` also provide it. */
 export interface PostgresQueries {
   query(text: string, values?: unknown[]): Promise<unknown>
 }
@@ -16,7 +15,7 @@ export function checkQueries(name: string, queries: unknown): void {
   checkMethods(name, queries, ['query'])
 }
 
-/** The first row of the answer; null if there is none. `pg` answers with `{ rows }`, many others with the rows alone. */
+/** Runs a query and returns its first row, or null. `pg` returns `{ rows }`; many other libraries return an array. */
 export async function askRow(queries: PostgresQueries, text: string, values?: unknown[]): Promise<PostgresRow | null> {
   const answer = await queries.query(text, values)
   const rows: unknown = Array.isArray(answer) ? answer : Object(answer).rows
@@ -25,36 +24,36 @@ export async function askRow(queries: PostgresQueries, text: string, values?: un
 }
 
 /**
- * Marks the transaction that is open, if one is: outside of a transaction the mark is gone after this statement. It
- * also fails if the guard is not installed, as long as there is no transaction of ours to end.
+ * Sets a transaction-local marker, which outlives this statement only inside an open transaction. The statement also
+ * fails if the guard is not installed, before we have opened a transaction that would need a rollback.
  */
 const markOpen = `SELECT set_config('holdfast.open', $1, true), pg_backend_pid() AS backend,
   'holdfast_guard(text, bigint)'::regprocedure::text`
 
-/** True in the transaction that `markTransaction` has marked. It takes the mark as `$1`. */
+/** An SQL condition that is true inside the transaction marked by `markTransaction`. `$1` is the marker. */
 export const isMarkedOpen = "current_setting('holdfast.open', true) IS NOT DISTINCT FROM $1"
 
-/** Marks the transaction that is open on this connection, if one is. */
+/** Marks the open transaction of this connection, if there is one. */
 export async function markTransaction(queries: PostgresQueries, mark: string): Promise<void> {
   await askRow(queries, markOpen, [mark])
 }
 
 /** Like `markTransaction`, but throws `invalid_option` if this is a pool. */
 export async function markConnection(client: PostgresQueries, mark: string): Promise<void> {
-  // A pool of one connection does what that connection does, until it replaces it. It can only be known by what it says
-  // about itself.
+  // A pool of size one behaves like a single connection until it replaces that connection, so only its properties
+  // reveal it.
   if ('totalCount' in client && 'idleCount' in client) throw isPool()
-  // Only a connection knows the process that serves it: the server says so when it is made.
+  // Only a single connection has a backend process id, which the server sends when the connection is established.
   if ('processID' in client && typeof client.processID === 'number') return markTransaction(client, mark)
   const ask = (): Promise<PostgresRow | null> => askRow(client, markOpen, [mark])
-  // A connection answers one query after the other. A pool sends the second one to another connection.
+  // A connection runs concurrent queries in sequence on one backend. A pool sends the second query to another backend.
   const [one, other] = await Promise.all([ask(), ask()])
   if (one?.['backend'] !== other?.['backend'] && (await answersAtOnce(client))) throw isPool()
 }
 
 /**
- * Whether two queries run at the same time. Behind a pooler like PgBouncer, one connection may be served by several
- * processes of the server in turn, but never by two at once.
+ * Whether the client runs two queries concurrently. Behind a pooler such as PgBouncer, one connection may use several
+ * backends in turn, but never two at once.
  */
 async function answersAtOnce(client: PostgresQueries): Promise<boolean> {
   const now = 'extract(epoch FROM clock_timestamp())::float8'
@@ -70,8 +69,8 @@ function isPool(): GuardError {
 }
 
 /**
- * Waits for the end of the session, which the server may bring about at any time. `pg` reports it as an `error` event,
- * which ends the process if nobody listens, and a pool does not listen for the connections it has given out.
+ * Listens for the end of a PostgreSQL session, which the server may terminate at any time. `pg` reports that as an
+ * `error` event, which crashes the process if unhandled, and a pool does not listen on checked-out connections.
  */
 export class SessionWatch {
   readonly #client: unknown
@@ -85,18 +84,18 @@ export class SessionWatch {
     if (hasMethod(client, 'on') && hasMethod(client, 'off')) Object(client).on('error', this.#listener)
   }
 
-  /** Why the session has ended; null if it has not, or if this connection does not tell. */
+  /** The error that ended the session, or null if the session is alive or the client emits no such events. */
   get end(): Error | null {
     return this.#end
   }
 
-  /** A connection whose session has ended may report more than one error, so it keeps the listener. */
+  /** Removes the listener, unless the session has ended: a dead connection may emit further errors. */
   stop(): void {
     if (this.#end === null && hasMethod(this.#client, 'off')) Object(this.#client).off('error', this.#listener)
   }
 }
 
-/** The error of PostgreSQL with this SQLSTATE: the given one, or what caused it, since some libraries wrap them. */
+/** Finds the PostgreSQL error with this SQLSTATE in `error` or its causes, since some libraries wrap errors. */
 export function errorWithState(state: string, error: unknown): Error | null {
   for (let [found, depth] = [error, 0]; found instanceof Error && depth < 5; found = found.cause, depth++) {
     if ('code' in found && found.code === state) return found

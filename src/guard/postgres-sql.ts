@@ -1,12 +1,14 @@
-// The SQL that the guard needs in PostgreSQL (13 or later), as text for any migration tool. It may be run again, even
-// by several clients at once, and needs one transaction (`psql --single-transaction`). The only dollar signs in it are
-// those of function bodies. It can be installed in any schema, which its functions remember.
+// The SQL that installs the guard in PostgreSQL 13 or later, as text for any migration tool. It is idempotent, even
+// when run concurrently, and must run in one transaction (`psql --single-transaction`). Its only dollar signs quote
+// function bodies. It can be installed in any schema, and its functions stay bound to that schema.
 
-/** SQLSTATEs of the guard. Classes that begin with I to Z are free for use. */
+/** The guard's SQLSTATE codes. The SQL standard leaves classes that begin with I to Z to implementations. */
 export const staleTokenState = 'LK412'
 export const invalidTokenState = 'LK400'
 
-/** The SQL to install. It is a function, because the compiler would not copy an SQL file. */
+/**
+ * Returns the installation SQL. It is embedded in code because the compiler would not copy an .sql file to the build.
+ */
 export function postgresGuardSql(): string {
   return `${tokensSql}\n${guardedTablesSql}`
 }

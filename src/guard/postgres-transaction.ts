@@ -1,9 +1,9 @@
-// Guards a transaction of PostgreSQL: one that we open, or one that the user's library has opened. The highest token is
-// compared and remembered in the transaction of the guarded write, so a former holder's write cannot land after a newer
-// holder's, wherever a process was paused. Its SQL is in postgres-sql.ts.
+// Guards a PostgreSQL transaction, opened either by us or by the caller's library. The token is compared and recorded
+// in the same transaction as the write, so a former holder's write cannot commit after a newer holder's, wherever a
+// process pauses. The SQL is in postgres-sql.ts.
 //
-// Nothing is taken for granted of the connection: the server says whether it is one, whether a transaction was open
-// before ours, whether ours is still open when the work is done, and whether it was committed.
+// We ask the server, not the client library, whether the client is a single connection, whether a transaction was
+// already open, whether ours is still open after the work, and whether it committed.
 import { randomUUID } from 'node:crypto'
 import { checkFenceOptions, invalidOption } from './arguments.ts'
 import { GuardError } from './errors.ts'
@@ -23,8 +23,9 @@ import type { PostgresQueries } from './postgres-session.ts'
 
 export interface GuardedTransaction extends Fence {
   /**
-   * The server aborts the transaction after this many milliseconds without a statement, or without our reading what it
-   * sends. Otherwise a former holder that is paused in the middle would block the next one. 0: never. Default: 10,000.
+   * The server aborts the transaction if the client sends no statement, or reads no results, for this many
+   * milliseconds. Otherwise a former holder paused mid-transaction would block the next holder. 0 disables it. Default:
+   * 10,000.
    */
   readonly idleMs?: number | undefined
 }
@@ -32,12 +33,12 @@ export interface GuardedTransaction extends Fence {
 const idleMostMs = 2_147_483_647
 
 /**
- * Runs `work` in a transaction. If a higher token was seen for the resource, it rejects with `token_stale` and does not
- * call `work`. All that `work` does has to go through this client, and `work` must not use BEGIN, COMMIT or ROLLBACK.
+ * Runs `work` in a guarded transaction. If a higher token was seen for the resource, rejects with `token_stale` without
+ * calling `work`. `work` must send all its queries through this client, and must not use BEGIN, COMMIT or ROLLBACK.
  *
- * If `work` rejects, the transaction is rolled back and the error is passed on. After a serialization failure (40001)
- * or a deadlock (40P01), repeat the whole call. If the connection breaks during COMMIT, the outcome is unknown; the
- * same token may try again.
+ * If `work` rejects, the transaction is rolled back and the error is rethrown. After a serialization failure (40001) or
+ * a deadlock (40P01), retry the whole call. If the connection breaks during COMMIT, the outcome is unknown, and the
+ * call may be retried with the same token.
  */
 export async function guardedTransaction<Client extends PostgresQueries, Result>(
   client: Client,
@@ -67,12 +68,12 @@ export async function guardedTransaction<Client extends PostgresQueries, Result>
 }
 
 /**
- * Guards the transaction that is open, for libraries that open and commit their own. Call it in the transaction before
- * everything else, and let its error end the transaction. `queries` is the library's object for the transaction, or a
- * function that runs one statement with `$1` and `$2` in it.
+ * Guards a transaction that is already open, for libraries that manage their own transactions. Call it first in the
+ * transaction, and let its error abort the transaction. `queries` is the library's transaction object, or a function
+ * that runs one statement with parameters such as `$1` and `$2`.
  *
  * Rejects with `token_stale` if a higher token was seen for the resource, and with `invalid_option` if no transaction
- * is open. Unless `idleMs` is given, the server's own time limits apply.
+ * is open. Unless `idleMs` is given, the server's own timeouts apply.
  */
 export async function guardOpenTransaction(
   queries: PostgresQueries | PostgresQueries['query'],
@@ -98,21 +99,21 @@ function checked(options: GuardedTransaction): GuardedTransaction {
   throw invalidOption('idleMs', `must be a number of milliseconds from 0 to ${idleMostMs}`, idleMs)
 }
 
-/** Opens a transaction, guards it, and returns its number. */
+/** Opens a transaction, checks the token in it, and returns the transaction id. */
 async function begin(client: PostgresQueries, fence: Fence, idleMs: number): Promise<string> {
   const mark = randomUUID()
   await markConnection(client, mark).catch((error: unknown) => {
     throw errorWithState(failedTransactionState, error) !== null ? alreadyOpen(error) : error
   })
   await client.query('BEGIN')
-  // A mark that outlived its statement was made in a transaction of the caller. Another guarded transaction may also
-  // have begun at the same moment, through another object for the same connection.
+  // If the marker outlived its statement, the caller already had a transaction open. Another guarded transaction may
+  // also have begun concurrently, through another object that wraps the same connection.
   const onlyIf = `NOT (${isMarkedOpen}) AND coalesce(current_setting('holdfast.guarded', true), '') = ''`
   const transaction = await askGuard(client, { fence, idleMs, mark, onlyIf }).catch(async (error: unknown) => {
     await rollBack(client)
     throw error
   })
-  // Then our BEGIN was no more than a warning, and the transaction is not ours to end.
+  // A transaction was already open, so our BEGIN only caused a warning. It is not ours, so do not roll it back.
   if (transaction === null) throw alreadyOpen()
   return transaction
 }
@@ -130,15 +131,15 @@ interface Asked {
   readonly fence: Fence
   readonly idleMs: number | undefined
   readonly mark: string
-  /** A condition in SQL. If it is false, nothing happens. */
+  /** An SQL condition. If it is false, the guard function is not called. */
   readonly onlyIf: string
 }
 
-/** Calls the guard, and returns the number of the transaction; null if the condition does not hold. */
+/** Calls `holdfast_guard` and returns the transaction id, or null if `onlyIf` is false. */
 async function askGuard(queries: PostgresQueries, { fence, idleMs, mark, onlyIf }: Asked): Promise<string | null> {
   const { resource, token } = fence
-  // A holder that is paused while results arrive is not idle for the server, which waits for it to read them. The
-  // second setting ends that, too.
+  // If the holder pauses while results are in transit, the server is blocked on sending and does not count the session
+  // as idle. `tcp_user_timeout` covers that case.
   const limits = ['idle_in_transaction_session_timeout', 'tcp_user_timeout'].map(
     (name) => `set_config('${name}', $4, true)`,
   )
@@ -176,7 +177,10 @@ async function commit(client: PostgresQueries, fence: Fence, transaction: string
   if (!(await isCommitted(client, await client.query('COMMIT'), transaction))) throw failed()
 }
 
-/** If a statement failed, COMMIT rolls back and succeeds with the command tag ROLLBACK. Not every library passes it on. */
+/**
+ * After a failed statement, COMMIT rolls back and returns the tag ROLLBACK. If the library hides the tag, ask the
+ * server.
+ */
 async function isCommitted(client: PostgresQueries, answer: unknown, transaction: string): Promise<boolean> {
   const command: unknown = Object(answer).command
   if (typeof command === 'string') return command === 'COMMIT'
@@ -184,11 +188,11 @@ async function isCommitted(client: PostgresQueries, answer: unknown, transaction
   return row?.['status'] === 'committed'
 }
 
-/** Swallows errors, because the first error is the one to report. If the connection is broken, its next user finds out. */
+/** Rolls back and ignores errors, so that the original error is reported. A broken connection fails at its next use. */
 async function rollBack(client: PostgresQueries): Promise<void> {
   try {
     await client.query('ROLLBACK')
   } catch {
-    // Without a connection the server rolls back by itself.
+    // If the connection is lost, the server rolls back by itself.
   }
 }

@@ -1,6 +1,6 @@
-// The guard for PostgreSQL outside of transactions: its installation, a store of highest tokens for the HTTP guards,
-// and the errors of its SQL (postgres-sql.ts). Database errors pass through unchanged, except for those with the
-// guard's own SQLSTATEs. postgres-transaction.ts guards transactions.
+// The parts of the PostgreSQL guard that need no transaction: installation, a token store for the HTTP guards, and the
+// mapping of SQL errors (postgres-sql.ts). Only errors with the guard's own SQLSTATEs are converted.
+// postgres-transaction.ts guards transactions.
 import { GuardError, isGuardError, staleToken } from './errors.ts'
 import { checkFence } from './fence.ts'
 import type { Fence, HighestTokens } from './fence.ts'
@@ -8,16 +8,16 @@ import { checkQueries, errorWithState } from './postgres-session.ts'
 import type { PostgresQueries } from './postgres-session.ts'
 import { invalidTokenState, postgresGuardSql, staleTokenState } from './postgres-sql.ts'
 
-/** Creates the guard's table and functions in the first schema of the search path. May be repeated. */
+/** Creates the guard's table and functions in the first schema of the search path. It is idempotent. */
 export async function installPostgresGuard(queries: PostgresQueries): Promise<void> {
   checkQueries('queries', queries)
-  // PostgreSQL runs several statements in one message as one transaction.
+  // PostgreSQL runs multiple statements sent in one query as a single transaction.
   await queries.query(postgresGuardSql())
 }
 
 /**
- * Remembers highest tokens in PostgreSQL, for `fastifyFencing` and `expressFencing`: durably, and shared by all
- * processes. A pool is fine here.
+ * Returns a store that keeps the highest tokens in PostgreSQL, for `fastifyFencing` and `expressFencing`. It is durable
+ * and shared by all processes. `queries` may be a pool.
  */
 export function postgresTokens(queries: PostgresQueries): HighestTokens {
   checkQueries('queries', queries)
@@ -37,7 +37,7 @@ export function postgresTokens(queries: PostgresQueries): HighestTokens {
 }
 
 /**
- * Turns an error of PostgreSQL into the `GuardError` that it stands for; returns any other error unchanged. Useful for
+ * Converts a PostgreSQL error raised by the guard to a `GuardError`, and returns any other error unchanged. Use it for
  * writes that only a trigger guards, and for calls of `holdfast_guard` in your own SQL.
  */
 export function guardErrorOf(error: unknown, fence: Fence): unknown {

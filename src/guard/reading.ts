@@ -1,6 +1,6 @@
-// Reading under a shared lock. Those who share it have one fence, and the store never gives the number after it to
-// anybody. A reader that passes a guard with that number shuts out every earlier holder, and everybody who would write
-// with the fence itself. The other readers pass with the same number, and the next exclusive holder has a higher one.
+// The fields of a lock that `readingToken` needs. All shared holders of a lock have the same `fence`, and the cluster
+// never issues `fence + 1` as a token. A read with `fence + 1` therefore fences off all earlier holders, and any write
+// with `fence` itself, while it admits the other readers and the next exclusive holder.
 import { invalidOption } from './arguments.ts'
 
 export interface ReadingLock {
@@ -10,12 +10,12 @@ export interface ReadingLock {
 }
 
 /**
- * The token with which the holder of this lock reads what a guard protects: in `guardedRead`, for a SELECT or GET, or as
- * `Fencing-Token`. Of an exclusive lock it is the lock's own. Throws `invalid_option` for permits, because no guard can
- * protect what several write at a time.
+ * Returns the token to use for guarded reads under this lock: in `guardedRead`, for a SELECT or GET, or as
+ * `Fencing-Token`. For an exclusive lock it is the lock's own token. Throws `invalid_option` for semaphore permits,
+ * because no guard can protect a resource with concurrent writers.
  */
 export function readingToken({ mode, token, fence }: ReadingLock): number {
-  // A shared lock has no fence while its downgrade is unconfirmed.
+  // A lock that is being downgraded to shared mode has no fence until the cluster confirms the downgrade.
   if (mode === 'exclusive' || (mode === 'shared' && fence === null)) return token
   if (fence === null) throw invalidOption('mode', 'must be `shared` or `exclusive`', mode)
   return fence + 1

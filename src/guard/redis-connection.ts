@@ -1,6 +1,3 @@
-// Runs the guard's script on a connection to Redis. Clients have one of two ways to run a script, and we use the one
-// that the given client has: keys and arguments in one list, as in ioredis, or as options, as in node-redis. Either way
-// the client knows which words are keys, and so finds the right node of a cluster and adds its prefix.
 import { createHash } from 'node:crypto'
 import { hasMethod, invalidOption } from './arguments.ts'
 import { GuardError } from './errors.ts'
@@ -8,7 +5,7 @@ import { guardScript } from './redis-script.ts'
 
 export type RedisWord = string | number | Buffer
 
-/** The part of an `ioredis` client that we use, or of its `Cluster`. */
+/** The subset of an `ioredis` client or `Cluster` that the guard uses. */
 export interface RedisScripts {
   evalsha(sha1: string, keyCount: number, ...keysAndArguments: RedisWord[]): Promise<unknown>
   eval(script: string, keyCount: number, ...keysAndArguments: RedisWord[]): Promise<unknown>
@@ -19,7 +16,7 @@ export interface RedisScriptOptions {
   arguments: (string | Buffer)[]
 }
 
-/** The part of a node-redis client that we use (the package `redis`), or of its pool or cluster. */
+/** The subset of a node-redis client (the package `redis`), pool or cluster that the guard uses. */
 export interface RedisOptionScripts {
   evalSha(sha1: string, options: RedisScriptOptions): Promise<unknown>
   eval(script: string, options: RedisScriptOptions): Promise<unknown>
@@ -36,7 +33,11 @@ export function checkConnection(redis: unknown): void {
 
 const scriptSha1 = createHash('sha1').update(guardScript).digest('hex')
 
-/** A Redis server that was restarted or has failed over does not know the script, so it is sent in full. */
+/**
+ * Runs the script by its hash, and sends it in full if Redis does not know it, as after a restart or failover. ioredis
+ * takes keys and arguments in one list, and node-redis as options. Either way the client knows which are keys, so it
+ * can route the call in a cluster and add its key prefix.
+ */
 export async function runScript(redis: RedisConnection, given: RedisScriptOptions): Promise<readonly unknown[]> {
   let reply: unknown
   try {
@@ -48,7 +49,7 @@ export async function runScript(redis: RedisConnection, given: RedisScriptOption
     reply = await ('evalsha' in redis ? redis.eval(guardScript, ...listed(given)) : redis.eval(guardScript, given))
   }
   if (Array.isArray(reply)) return reply
-  // Only EXEC runs what was sent after MULTI, and nobody would look at the answer.
+  // Inside MULTI, Redis only queues the script until EXEC, so the guard would never see its result.
   if (String(reply) === 'QUEUED') throw inTransaction()
   throw new GuardError('memory_damaged', 'Redis answered the guard’s script with something else than it returns')
 }
@@ -57,7 +58,9 @@ function listed({ keys, arguments: words }: RedisScriptOptions): [keyCount: numb
   return [keys.length, ...keys, ...words]
 }
 
-/** A pipeline or MULTI object has the methods of a client, but they return the object itself. */
+/**
+ * Throws unless the call returned a promise. Pipeline and MULTI objects have a client's methods but return themselves.
+ */
 function sent(answer: Promise<unknown>): Promise<unknown> {
   if (hasMethod(answer, 'then')) return answer
   throw inTransaction()

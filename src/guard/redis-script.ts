@@ -1,12 +1,13 @@
-// The Lua half of the guard for Redis. Redis runs nothing else during a script, so comparing, remembering and writing
-// are one atomic step, and the script's writes reach replicas and the append-only file together.
+// The Lua script of the Redis guard, with the code that encodes its arguments and runs it. Redis runs scripts
+// atomically, so the token check and the guarded writes are one step, and they reach replicas and the append-only file
+// together.
 //
-// Lua numbers are doubles, which are exact only up to 2^53; so no higher number is accepted as a token. The token is
-// stored as the text that was sent, so that it does not depend on how Lua prints numbers.
+// Lua numbers are doubles, exact only up to 2^53, so larger tokens are rejected. The token is stored as the text that
+// was sent, so it does not depend on how Lua formats numbers.
 //
-// KEYS[1] is where the highest token is remembered, ARGV[1] the token. The rest of ARGV is a list of commands: for
-// each, the number of its words, then its words. A word is 0 and the word itself, or the number of one of the KEYS. So
-// the script only touches declared keys, as Redis Cluster, access lists and key prefixes of clients require.
+// KEYS[1] holds the highest token, and ARGV[1] is the caller's token. The rest of ARGV is a list of commands, each
+// encoded as its number of words followed by the words. A word is either 0 followed by a literal, or an index into
+// KEYS. The script thus touches only declared keys, as Redis Cluster, ACLs and client key prefixes require.
 export const guardScript = `
 local function parse(text)
   if type(text) ~= 'string' or not string.match(text, '^[1-9]%d*$') or #text > 16 then return nil end

@@ -1,5 +1,3 @@
-// Turns the commands of a guarded write into what the script reads (redis-script.ts). Only what is text already becomes
-// text: an object would be stored as something that nobody can read back, and the old value would be gone.
 import { invalidOption } from './arguments.ts'
 import type { RedisScriptOptions, RedisWord } from './redis-connection.ts'
 
@@ -9,12 +7,12 @@ export interface RedisKey {
 
 export type RedisCommands = readonly (readonly (RedisWord | RedisKey)[])[]
 
-/** Lua passes a command's words on its stack, which has room for a few thousand. */
+/** The maximum number of words in a command. Lua passes them on its stack, which holds only a few thousand values. */
 const wordsMax = 1000
 
 /**
- * The keys and arguments of the script for these commands, without those of the guard itself. Its first key is the
- * guard's, so the first key here is number 2. Throws `invalid_option`.
+ * Encodes the commands as keys and arguments for the script, excluding the guard's own key and token. The guard's key
+ * is KEYS[1], so the indexes here start at 2. Throws `invalid_option`.
  */
 export function scriptWords(commands: unknown): RedisScriptOptions {
   if (!Array.isArray(commands)) throw invalidOption('commands', 'must be a list of commands', commands)
@@ -26,7 +24,7 @@ export function scriptWords(commands: unknown): RedisScriptOptions {
     const { length } = command
     if (length === 0 || length > wordsMax) throw invalidOption(name, `must have 1 to ${wordsMax} words`, length)
     words.push(String(length))
-    // Unlike `forEach`, this does not skip holes.
+    // Unlike `forEach`, this loop visits the holes of a sparse array, so they are rejected.
     for (const [place, word] of command.entries()) {
       if (isKey(word)) words.push(String(keys.push(keyOf(`${name}[${place}].key`, word.key)) + 1))
       else words.push('0', wordOf(`${name}[${place}]`, word))
@@ -41,7 +39,10 @@ export function keyOf(name: string, key: unknown): string | Buffer {
   throw invalidOption(name, 'must be a string', key)
 }
 
-/** Throws `invalid_option`. */
+/**
+ * Converts a primitive to a Redis argument. Throws `invalid_option` for objects, which would be stored as unreadable
+ * text.
+ */
 export function wordOf(name: string, word: unknown): string | Buffer {
   if (typeof word === 'string' || Buffer.isBuffer(word)) return word
   if (typeof word === 'number' && !Number.isNaN(word)) return String(word)

@@ -1,8 +1,8 @@
-// The guard for Redis. One script compares the token, remembers it and runs the guarded commands, so a former holder's
-// write cannot land after a newer holder's. It is only as durable as your Redis; README.md says which settings it
-// needs.
+// The fencing guard for Redis. One script compares the token, records it and runs the guarded commands, so a former
+// holder's write cannot be applied after a newer holder's. The guard is only as durable as the Redis server; README.md
+// lists the required settings.
 //
-// Redis errors pass through unchanged, except for those of the guard's own script.
+// Redis errors pass through unchanged, except those raised by the guard's script.
 import { checkFenceOptions, invalidOption } from './arguments.ts'
 import { GuardError, staleToken } from './errors.ts'
 import { checkFence } from './fence.ts'
@@ -15,28 +15,28 @@ import type { RedisCommands } from './redis-words.ts'
 export interface GuardedSet extends Fence {
   readonly key: string
   readonly value: RedisWord
-  /** Time to live of the value. The remembered token does not expire. */
+  /** The TTL of the value. The recorded token does not expire. */
   readonly ttlMs?: number | undefined
 }
 
 export interface GuardedCommands extends Fence {
   /**
-   * Commands as for `redis-cli`, each a list of words, with every key marked as one: `['INCRBY', { key: 'stock' }, 5]`.
-   * In Redis Cluster all keys have to contain `hashTag(resource)`.
+   * Commands as for `redis-cli`, each a list of words with its keys marked: `['INCRBY', { key: 'stock' }, 5]`. In Redis
+   * Cluster, all keys must contain `hashTag(resource)`.
    */
   readonly commands: RedisCommands
 }
 
 /**
- * The hash tag of a resource. Keys with the same tag are in the same slot of Redis Cluster, which scripts require: name
- * them `${hashTag(resource)}:state`, for example. Braces in the resource's name would end the tag early, so they are
- * encoded.
+ * Returns the hash tag of a resource. Keys with the same tag share a Redis Cluster slot, as scripts require: name them
+ * `${hashTag(resource)}:state`, for example. Braces in the resource name are escaped, because they would end the tag
+ * early.
  */
 export function hashTag(resource: string): string {
   return `{${resource.replace(/[%{}]/g, (sign) => `%${sign.charCodeAt(0).toString(16).toUpperCase()}`)}}`
 }
 
-/** The key that remembers the highest token of a resource. It does not expire, and nothing else may write to it. */
+/** Returns the key that stores a resource's highest token. It does not expire, and only the guard may write to it. */
 export function guardKey(resource: string): string {
   return `holdfast:guard:${hashTag(resource)}`
 }
@@ -54,9 +54,9 @@ export async function guardedSet(redis: RedisConnection, options: GuardedSet): P
 }
 
 /**
- * Runs the commands atomically and returns their replies. Rejects with `token_stale`, and runs none, if a higher token
- * was seen for the resource. If a command fails, those before it have had their effect and those after it are not run.
- * A retry by the Redis client runs the commands again under the same token, so prefer commands that may be repeated.
+ * Runs the commands atomically and returns their replies. If a higher token was seen for the resource, runs none and
+ * rejects with `token_stale`. If a command fails, earlier ones stay applied and later ones do not run. A retry by the
+ * Redis client runs the commands again with the same token, so prefer idempotent commands.
  */
 export async function guardedCommands(redis: RedisConnection, guarded: GuardedCommands): Promise<unknown[]> {
   checkConnection(redis)
@@ -68,7 +68,7 @@ export async function guardedCommands(redis: RedisConnection, guarded: GuardedCo
   throw staleToken({ resource, token, highest: verdict.highest })
 }
 
-/** Remembers highest tokens in Redis, for `fastifyFencing` and `expressFencing`: shared by all processes. */
+/** Returns a store that keeps the highest tokens in Redis, shared by all processes, for the HTTP guards. */
 export function redisTokens(redis: RedisConnection): HighestTokens {
   checkConnection(redis)
   return {
@@ -89,7 +89,7 @@ async function run(redis: RedisConnection, { resource, token }: Fence, given: Re
   const [first, ...replies] = await runScript(redis, whole).catch((error: unknown) => {
     throw guardErrorOf(error, { resource, token })
   })
-  // Some clients can be set to answer with Buffers.
+  // Some clients can be configured to return Buffers instead of strings.
   const kind = String(first)
   if (kind === 'admitted') return { verdict: { kind }, replies }
   if (kind === 'stale') return { verdict: { kind, highest: Number(String(replies[0])) }, replies: [] }

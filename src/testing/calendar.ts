@@ -1,5 +1,5 @@
-// The wall clock of a test cluster, by which schedules are due and runs are dated. It runs with the cluster's time, and
-// a test can set it, because a night of virtual time would still take many heartbeats.
+// The wall clock of a test cluster, used for schedules and run timestamps. It advances with the cluster's time. Tests
+// can also set it, because simulating a whole night of heartbeats would be slow.
 import type { Time } from './time.ts'
 
 export class Calendar {
@@ -11,7 +11,7 @@ export class Calendar {
     this.set(date)
   }
 
-  /** Milliseconds since 1970. */
+  /** Milliseconds since the Unix epoch. */
   now(): number {
     return this.#time.now() + this.#aheadMs
   }

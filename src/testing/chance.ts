@@ -1,11 +1,10 @@
-// Randomness for a test cluster: from the system, or, for virtual time, from a generator with the same numbers in every
-// run.
+// Random numbers for a test cluster: from the system on real time, or from a seeded generator on virtual time.
 import { randomBytes } from 'node:crypto'
 
 export interface Chance {
-  /** From 0 (included) to 1 (excluded). */
+  /** Returns a number from 0 (inclusive) to 1 (exclusive). */
   random(): number
-  /** 32 hexadecimal digits. */
+  /** Returns 32 random hexadecimal digits. */
   randomId(): string
 }
 
@@ -14,7 +13,7 @@ export const systemChance: Chance = {
   randomId: () => randomBytes(16).toString('hex'),
 }
 
-/** splitmix32: small, and good enough for election timeouts and unique ids. */
+/** Creates a splitmix32 generator, which is small and good enough for election timeouts and unique ids. */
 export function createSeededChance(seed: number): Chance {
   let state = seed | 0
   const next = (): number => {

@@ -1,8 +1,7 @@
-// Asks the cluster who holds a lock, and ends a hold without its holder.
 import type { Holder } from './held-leases.ts'
 import type { Members } from './members.ts'
 
-/** If `token` is given, the holder must have it. Rejects if there is no such holder. */
+/** Returns the holder of a lock, or the one with `token` if given. Rejects if there is no such holder. */
 export async function readHolder(
   members: Members,
   { lock, token }: { readonly lock: string; readonly token: number | null },
@@ -17,21 +16,21 @@ export async function readHolder(
   return { lock, ...holder }
 }
 
-/** May be repeated, and succeeds if the hold has ended meanwhile. */
+/** Releases the holder's lock, or closes its session. It is idempotent, and succeeds if the grant has already ended. */
 export async function endHold(members: Members, { lock, token, session }: Holder): Promise<void> {
   const { status, body } =
     session === null
       ? await members.ask({
           method: 'POST',
           url: `/v1/locks/${encodeURIComponent(lock)}/release`,
-          // A run whose holder has lost the lock is not done.
+          // With `once`, the run must not count as done when its holder loses the lock.
           payload: { token, outcome: 'failed' },
         })
       : await members.ask({ method: 'DELETE', url: `/v1/sessions/${encodeURIComponent(session)}` })
   if (![200, 204, 412].includes(status)) throw unexpected(status, body)
 }
 
-/** Revokes or breaks this grant alone, as an operator does. It may be repeated, too. */
+/** Revokes or breaks only this grant, as an operator would. It is idempotent. */
 export async function takeAway(
   members: Members,
   { lock, token }: Holder,

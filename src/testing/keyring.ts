@@ -1,18 +1,18 @@
-// The identities of a test cluster, each with one key. All nodes judge by the same access file, which is only in memory.
+// The identities of a test cluster, each with one access key. All nodes share one in-memory access file.
 import { checkAccessFile } from '../access/access-file.ts'
 import type { AccessFile, IdentityEntry } from '../access/access-file.ts'
 import { Access } from '../access/access.ts'
 import { createKey } from '../access/keys.ts'
 import type { TestIdentity } from './test-identity.ts'
 
-/** For what the kit itself asks of the nodes. */
+/** The administrator identity that `TestCluster` uses for its own requests. */
 const kit = 'holdfast:testing'
 
 export class Keyring {
   readonly access: Access
   readonly #identities = new Map<string, { readonly key: string; entry: IdentityEntry }>()
 
-  /** Throws if the rights make no sense. */
+  /** Throws if an identity's permissions are invalid. */
   constructor(identities: Readonly<Record<string, TestIdentity>>, now: () => number) {
     for (const [name, rights] of Object.entries({ ...identities, [kit]: { administer: true } })) {
       const { key, ...hashed } = createKey()

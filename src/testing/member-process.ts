@@ -1,5 +1,5 @@
-// One run of a member, which its node takes for a process. After its end nothing of it happens any more, whatever was
-// under way.
+// A simulated process of a test cluster member, which implements the node's `Host`. After it ends, none of its pending
+// timers or callbacks run.
 import type { NodeId } from '../base/ids.ts'
 import type { Failure, Host, Timer } from '../node/host/host.ts'
 import type { Chance } from './chance.ts'
@@ -41,7 +41,7 @@ export class MemberProcess implements Host {
     this.arrive(run)
   }
 
-  /** Runs something that has arrived: a frame, or the answer of a disk. */
+  /** Schedules the handler for an incoming event, such as a network frame or a completed disk operation. */
   arrive(run: () => void): void {
     this.#time.soon(() => {
       if (this.isAlive) run()
@@ -57,10 +57,10 @@ export class MemberProcess implements Host {
   }
 
   report(): void {
-    // The log of a node is for operators, and would only clutter the output of a test.
+    // Discard the node's log, which would only clutter the test output.
   }
 
-  /** The disks and the network here do not fail, so this is a bug. It must not look as if the node had been stopped. */
+  /** Throws, so that the test fails visibly: the in-memory disk and network never fail, so a fatal error is a bug. */
   fatal({ code, message, advice }: Failure): void {
     throw new Error(`a node of the test cluster cannot go on: ${code}: ${message}. ${advice}`)
   }

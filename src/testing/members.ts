@@ -1,5 +1,5 @@
-// The members of a test cluster as a whole: founding the cluster, finding and replacing the leader, and calling the
-// API. Nothing here knows about clients.
+// The server side of a test cluster: bootstraps the members, finds and replaces the leader, and calls the HTTP API to
+// look up or end a lock's grant.
 import type { InjectOptions } from 'fastify'
 import { asNodeId } from '../base/ids.ts'
 import type { NodeId } from '../base/ids.ts'
@@ -53,7 +53,7 @@ export class Members {
     this.keyring = parts.keyring
   }
 
-  /** Founds a cluster. Resolves when every member is ready. */
+  /** Bootstraps a cluster. Resolves when every member is ready. */
   static async found(setup: MembersSetup): Promise<Members> {
     const { nodes, raft, time, chance, wallClock, keyring, tls } = setup
     const network = new MemoryNetwork({ isCut: (a, b) => setup.isCut(a, b) })
@@ -63,7 +63,8 @@ export class Members {
     )
     const members = new Members({ network, all: await Promise.all(created), time, keyring })
     for (const member of members.all) member.start()
-    // Building a server blocks the process for a moment. Left to the first call, that would use up the TTL of its lock.
+    // Build the HTTP servers now: that blocks the event loop, and during the first request it would consume the lock's
+    // TTL.
     if (setup.isRealTime === true) await Promise.all(members.all.map((member) => member.open()))
     await members.ready()
     const isRaised = ({ node }: Member): boolean => node?.replica?.lock.version === newestClusterVersion
@@ -76,7 +77,7 @@ export class Members {
     return this.#time.until(() => this.all.every(({ isReady }) => isReady), 'every node is ready')
   }
 
-  /** The leader of the latest term that any member leads; null while there is none. */
+  /** The leader with the highest term, or null if no member is a leader. */
   get leader(): Member | null {
     let leader: Member | null = null
     for (const member of this.all) if ((member.leads ?? -1) > (leader?.leads ?? -1)) leader = member
@@ -87,22 +88,22 @@ export class Members {
     return this.all.find((member) => member.httpUrl === httpUrl) ?? null
   }
 
-  /** Kills the leader, waits until another node leads, and restarts the killed one on its disk. */
+  /** Kills the leader, waits for a new one, and restarts the killed node from its disk. */
   async replaceLeader(): Promise<void> {
     const killed = await this.#presentLeader()
     await killed.kill()
     const survives = (): boolean => this.leader?.isReady === true
-    // In a cluster of one member nobody is left to take over.
+    // A single-node cluster has no other node to take over.
     if (this.all.length > 1) await this.#time.until(survives, 'another node leads')
     killed.start()
     await this.#time.until(() => killed.isReady, `${killed.id} is back`)
   }
 
-  /** Makes the leader hand over to another node. It stays alive. */
+  /** Transfers leadership to another node without stopping the leader. */
   async handOver(): Promise<void> {
     if (this.all.length === 1) throw new Error('a cluster of one node has nobody to hand over to')
     const former = await this.#presentLeader()
-    // A hand-over may fail, because the leader is busy or the others are behind.
+    // Retry, because a transfer can fail if the leader is busy or the followers lag.
     while (this.leader === former) {
       const { status, body } = await this.ask({ method: 'POST', url: '/v1/cluster/transfer' })
       if (status !== 200 && status !== 503) throw new Error(`no hand-over: ${status} ${JSON.stringify(body)}`)
@@ -111,7 +112,7 @@ export class Members {
     }
   }
 
-  /** Sends a request to the leader. Repeats it until a leader answers; virtual time passes meanwhile. */
+  /** Sends a request to the leader and retries until a leader responds. Virtual time advances meanwhile. */
   async ask({ method, url, payload }: Asked): Promise<Answered> {
     const options: InjectOptions = payload === undefined ? { method, url } : { method, url, payload }
     if (this.keyring !== undefined) options.headers = { authorization: `Bearer ${this.keyring.ownKey}` }
@@ -139,7 +140,7 @@ export class Members {
   }
 }
 
-/** All requests made here may be repeated. */
+/** Every request sent by this file is idempotent, so a 503 can always be retried. */
 function mayRepeat({ status }: Answered): boolean {
   return status === 503
 }

@@ -1,17 +1,19 @@
-// The device below the stores of the memory disk. It decides when a write or read happens, and whether at all. A crash
-// keeps a prefix of the unconfirmed writes. Log and state each have their own device, so what a crash keeps of one is
-// independent of the other.
+// The simulated block device under the stores of `MemoryDisk`. It decides when, and whether, each read and write
+// completes. A crash preserves a prefix of the unsynced writes. The log and the state store have separate devices, so
+// they lose writes independently.
 
 export interface Device {
   read(run: () => void): void
-  /** Calls `makeDurable` before `done`, or at a crash, or never. */
+  /**
+   * Calls `makeDurable` before a successful `done`. If the device crashes first, it may or may not call `makeDurable`.
+   */
   write(makeDurable: () => void, done: (error: Error | null) => void): void
 }
 
 export interface DeviceTiming {
-  /** Runs `run` when an operation that begins now is done, unless the process has ended by then. */
+  /** Calls `run` when an operation that starts now completes, unless the process has ended by then. */
   after(what: 'read' | 'write', run: () => void): void
-  /** The error of the next write to complete; null if it succeeds. */
+  /** Returns the error for the next write to complete, or null if it succeeds. */
   nextFailure(): Error | null
 }
 
@@ -21,7 +23,7 @@ interface UnsyncedWrite {
 
 export class MemoryDevice implements Device {
   readonly #timing: DeviceTiming
-  /** In the order in which they began. */
+  /** The writes in flight, in the order in which they started. */
   #unsynced: UnsyncedWrite[] = []
 
   constructor(timing: DeviceTiming) {
@@ -45,7 +47,7 @@ export class MemoryDevice implements Device {
     })
   }
 
-  /** Keeps a prefix of the unconfirmed writes, as long as `random` says. */
+  /** Makes a prefix of the unsynced writes durable, with its length chosen by `random`, and drops the rest. */
   crash(random: () => number): void {
     const unsynced = this.#unsynced.splice(0)
     if (unsynced.length === 0) return

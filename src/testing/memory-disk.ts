@@ -1,10 +1,9 @@
-// A disk in memory for the testing kit, the simulator and unit tests. It implements the storage ports, and the faults
-// of disks. Durable data and data that was only written are kept apart. A crash keeps any prefix of the latter, each
-// write whole or not at all, as LevelDB does, and independently for the log and the state.
+// An in-memory disk with fault injection, for `TestCluster`, the simulator and unit tests. It implements the storage
+// ports, and tracks durable data separately from unsynced writes. A crash preserves a random prefix of the unsynced
+// writes, each applied atomically as in LevelDB, and independently for the log and the state store.
 //
-// The owner drives everything: time passes when it runs what was passed to `schedule`, and randomness comes from
-// `random`. Writes and reads use no promises. Payloads are copied when they are written, so a caller may reuse its
-// buffer, as with a real disk.
+// The caller controls time through `schedule` and randomness through `random`. Reads and writes use no promises.
+// Payloads are copied on write, so a caller may reuse its buffer, as with a real disk.
 import { assert, unreachable } from '../base/assert.ts'
 import { asIndex, type Index } from '../base/ids.ts'
 import type { Entry, HardState, LogStart } from '../raft/entry.ts'
@@ -20,18 +19,18 @@ import { MemoryStateStore, StateImage } from './memory-state.ts'
 export interface MemoryDiskOptions {
   /** Runs `run` once, `delayMs` from now, and never before `schedule` has returned. */
   readonly schedule: (delayMs: number, run: () => void) => void
-  /** From 0 (included) to 1 (excluded). */
+  /** Returns a number from 0 (inclusive) to 1 (exclusive). */
   readonly random: () => number
-  /** How long a synced write takes, drawn evenly from this range. */
+  /** The latency of a synced write, drawn uniformly from this range. */
   readonly writeMs?: readonly [least: number, most: number]
   readonly readMs?: readonly [least: number, most: number]
   /** The first index of an empty log. */
   readonly firstIndex?: Index
-  /** How the state store hashes records and finds void ones. By default none is void. */
+  /** How the state store hashes records and identifies void (expired) ones. By default no record is void. */
   readonly rules?: RecordRules
 }
 
-/** What a power cut at this moment would leave. This is a live view that changes with the disk. */
+/** The data that would survive a power failure now. It is a live view that changes with the disk. */
 export interface DurableDisk {
   readonly meta: LogMeta | null
   readonly hardState: HardState
@@ -42,21 +41,21 @@ export interface DurableDisk {
   readonly lastIndex: Index
   readonly founding: FoundingRecord | null
   readonly state: StoredState
-  /** Whether the log has the mark of a snapshot that is being installed. */
+  /** Whether the log records that a snapshot installation is in progress. */
   readonly isInstalling: boolean
   entryAt(index: Index): Entry | null
 }
 
-/** A synced record in which a bit flips. */
+/** Selects the synced record in which to flip a bit. */
 export type FlippedBit =
   | { readonly kind: 'hardState' | 'meta' | 'founding' | 'checkpoint' }
   | { readonly kind: 'entry'; readonly index: Index }
-  /** The record at this position among those of the current generation. */
+  /** The state record at this position in the current generation. */
   | { readonly kind: 'record'; readonly place: number }
 
 /**
- * What a stall affects. Log and state are separate databases, so one may wait for its compaction while the other goes
- * on. Reads may also stall alone.
+ * The operations that a stall blocks. The log and the state store are separate databases, so one can stall in
+ * compaction while the other continues. Reads can also stall on their own.
  */
 export type Stalled = 'all' | 'log' | 'state' | 'read'
 
@@ -74,7 +73,7 @@ export class MemoryDisk {
   #state = new StateImage()
   readonly #logDevice: MemoryDevice
   readonly #stateDevice: MemoryDevice
-  /** Counts crashes. Whatever was scheduled before a crash never happens. */
+  /** The number of crashes so far. Callbacks scheduled before the latest crash are dropped. */
   #life = 0
   #stalled: Stalled | null = null
   #held: (() => void)[] = []
@@ -156,7 +155,7 @@ export class MemoryDisk {
     }
   }
 
-  /** From now on no such operation completes until `resume`, even if the process crashes meanwhile. */
+  /** Blocks the selected operations until `resume` is called. The stall persists across a crash. */
   stall(what: Stalled = 'all'): void {
     this.#stalled = what
   }
@@ -166,17 +165,17 @@ export class MemoryDisk {
     for (const run of this.#held.splice(0)) this.#afterDelay([0, 0], run, [])
   }
 
-  /** From now on every operation takes `factor` times as long. 1 is the normal speed. */
+  /** Multiplies the latency of all later operations by `factor`. 1 restores the normal speed. */
   slow(factor: number): void {
     this.#slowness = factor
   }
 
-  /** The next write to complete fails with `error`. Whether its data reached the disk only shows after a crash. */
+  /** Fails the next write with `error`. Its data may still turn out to be durable after a crash. */
   failNextWrite(error: Error): void {
     this.#nextFailure = error
   }
 
-  /** From now on every write fails until `free` is called. */
+  /** Simulates a full disk: every write fails until `free` is called. */
   fill(): void {
     this.#isFull = true
   }
@@ -206,7 +205,7 @@ export class MemoryDisk {
     }
   }
 
-  /** Silently loses the newest synced batches. Returns how many there were to lose. */
+  /** Silently discards the newest synced batches. Returns how many were discarded. */
   loseTail(what: 'log' | 'state', batches: number): number {
     const open = what === 'log' ? this.#openLog : this.#openState
     assert(open === null || open.isReleased, 'a disk loses its tail while nobody has it open')
@@ -220,9 +219,8 @@ export class MemoryDisk {
   }
 
   /**
-   * Ends the process, or cuts the power. A random prefix of the unconfirmed writes to the log reaches the disk, and
-   * another of those to the state. Callbacks from before the crash never come. Afterwards the stores can be opened
-   * again.
+   * Simulates a process crash or power failure. For the log and the state store separately, a random prefix of the
+   * unsynced writes becomes durable. Pending callbacks are dropped, and the stores can be opened again.
    */
   crash(): void {
     this.#life++
@@ -240,7 +238,7 @@ export class MemoryDisk {
     return this.#isFull ? new Error('ENOSPC: no space left on device') : failure
   }
 
-  /** `parts`: the operation is held back while one of these is stalled. */
+  /** Runs `run` after a random delay in the range, or holds it back while one of `parts` is stalled. */
   #afterDelay([least, most]: readonly [number, number], run: () => void, parts: readonly string[]): void {
     const life = this.#life
     const delayMs = (least === most ? least : least + this.#options.random() * (most - least)) * this.#slowness

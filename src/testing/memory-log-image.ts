@@ -1,6 +1,6 @@
-// The durable part of the log on the memory disk. Recent batches can be undone, newest first, as if the disk had lost
-// its tail. Entries and single records can be damaged, which is detected when the log is opened or read, as by a
-// checksum.
+// The durable contents of the Raft log on a `MemoryDisk`. Recent batches can be undone, newest first, to simulate a
+// lost tail. Entries and metadata records can be marked as corrupt, which shows as a checksum error when the log is
+// opened or read.
 import { assert } from '../base/assert.ts'
 import { asClusterTime, asIndex, asTerm, firstClusterVersion, type ClusterVersion, type Index } from '../base/ids.ts'
 import type { Entry, HardState } from '../raft/entry.ts'
@@ -34,11 +34,11 @@ const batchesRemembered = 64
 export class LogImage {
   #records: LogRecords
   readonly #rows: Row[] = []
-  /** Whether the checksum is wrong. Every batch writes the hard state, and so repairs it. */
+  /** Whether the hard state has a wrong checksum. Every batch rewrites the hard state, which clears this flag. */
   #isHardStateDamaged = false
   #isMetaDamaged = false
   readonly #undo: (() => void)[] = []
-  /** Size of the log, roughly as a real store counts it. */
+  /** The size of the log, approximately as a real store counts it. */
   bytes = 0
 
   constructor(firstIndex: Index) {
@@ -63,13 +63,13 @@ export class LogImage {
     return this.#rowAt(index)?.entry ?? null
   }
 
-  /** The position and chain hash at `index`, which may be the start; null if it is not in the log. */
+  /** Returns the position and chain hash at `index`, which may be the log's start, or null if it is outside the log. */
   tipAt(index: Index): Tip | null {
     const { start } = this.#records
     return index === start.index ? start : (this.#rowAt(index)?.tip ?? null)
   }
 
-  /** Makes a batch durable. It was checked when it was written. */
+  /** Makes a batch durable. The log store has already validated it. */
   apply(batch: LogBatch): void {
     const records = this.#records
     const undo: (() => void)[] = []
@@ -109,14 +109,14 @@ export class LogImage {
     if (this.#undo.length > batchesRemembered) this.#undo.shift()
   }
 
-  /** Undoes the newest batches, as far as they are remembered. Returns how many. */
+  /** Undoes the newest batches, as far as the undo history reaches. Returns how many were undone. */
   loseTail(batches: number): number {
     const lost = this.#undo.splice(Math.max(0, this.#undo.length - batches)).reverse()
     for (const takeBack of lost) takeBack()
     return lost.length
   }
 
-  /** Returns false if there is nothing to damage. */
+  /** Marks a record or entry as corrupt. Returns false if it does not exist. */
   damage(what: 'hardState' | 'meta' | Index): boolean {
     const { meta } = this.#records
     if (typeof what === 'number') {
@@ -169,7 +169,7 @@ export class LogImage {
     return this.#rows[index - this.firstIndex] ?? null
   }
 
-  /** Like `splice`, which takes its items as arguments and so cannot take too many at once. */
+  /** Like `splice`, but appends in a loop, because spreading a large batch into arguments would overflow the stack. */
   #replace(at: number, count: number, rows: readonly Row[]): readonly Row[] {
     const removed = this.#rows.splice(at, count)
     if (at === this.#rows.length) for (const row of rows) this.#rows.push(row)

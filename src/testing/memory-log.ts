@@ -1,5 +1,5 @@
-// The log store of the memory disk. It enforces the rules that every log store enforces, and passes its writes to the
-// device, which decides when they become durable, and whether at all.
+// The `LogStore` of a `MemoryDisk`. It asserts the same preconditions as the real log store, and passes writes to the
+// simulated device, which decides when and whether they become durable.
 import { assert } from '../base/assert.ts'
 import { asIndex, type ClusterVersion, type Index } from '../base/ids.ts'
 import type { Entry } from '../raft/entry.ts'
@@ -17,14 +17,14 @@ import { logName, type LogImage } from './memory-log-image.ts'
 
 export class MemoryLogStore implements LogStore {
   readonly stored: StoredLog
-  /** Closed, with no write in flight. */
+  /** True once the store is closed and no write is in flight. */
   isReleased = false
   readonly #image: LogImage
   readonly #device: Device
   #isClosed = false
   #isWriting = false
   #failure: Error | null = null
-  /** Entries up to here remain, whatever happens to the write in flight. */
+  /** The last index that stays in the log whether or not the write in flight succeeds. */
   #readableIndex: Index
   #afterWrite: (() => void)[] = []
 
@@ -125,7 +125,7 @@ export class MemoryLogStore implements LogStore {
     })
   }
 
-  /** Returns the index of the last existing entry that remains. */
+  /** Validates a batch, and returns the index of the last existing entry that it keeps. */
   #check(batch: LogBatch): Index {
     const { lastIndex, records } = this.#image
     const { truncateFrom, installed, trimTo } = batch

@@ -1,5 +1,6 @@
-// The checkpoints on the memory disk: their durable part, and the state store over it. As on LevelDB, each record
-// belongs to a generation. Void records and generations that nobody needs remain until the store is next opened.
+// The `StateStore` of a `MemoryDisk`, and the durable checkpoints under it. As in the LevelDB store, each record
+// belongs to a generation. Void (expired) records and obsolete generations are deleted only when the store is next
+// opened.
 import { assert } from '../base/assert.ts'
 import { asDigest } from '../base/ids.ts'
 import { damagedState } from '../storage/damage.ts'
@@ -26,7 +27,7 @@ interface Row {
   isDamaged: boolean
 }
 
-/** By key. Keys are Latin-1 strings, which sort like their bytes. */
+/** Records by key. The keys are Latin-1 strings, which sort in byte order. */
 type Rows = Map<string, Row>
 
 export class StateImage {
@@ -35,7 +36,7 @@ export class StateImage {
   readonly #generations = new Map<number, Rows>()
   readonly #undo: (() => void)[] = []
 
-  /** The highest generation that has left a trace. */
+  /** The highest generation that is current or has records on the disk. */
   get lastGeneration(): number {
     return Math.max(this.stored.generation, ...this.#generations.keys())
   }
@@ -48,7 +49,7 @@ export class StateImage {
     return rows
   }
 
-  /** Applies a batch. Null deletes a record. */
+  /** Applies a batch. A null value in `changes` deletes the record. */
   apply(generation: number, changes: ReadonlyMap<string, RecordBytes | null>, stored: StoredState | null): void {
     const rows = this.rowsOf(generation)
     const before = new Map([...changes.keys()].map((key) => [key, rows.get(key)]))
@@ -71,21 +72,21 @@ export class StateImage {
     if (this.#undo.length > batchesRemembered) this.#undo.shift()
   }
 
-  /** Undoes the newest batches, as far as they are remembered. Returns how many. */
+  /** Undoes the newest batches, as far as the undo history reaches. Returns how many were undone. */
   loseTail(batches: number): number {
     const lost = this.#undo.splice(Math.max(0, this.#undo.length - batches)).reverse()
     for (const takeBack of lost) takeBack()
     return lost.length
   }
 
-  /** Damages the record at this position in the current generation. Returns whether there is one. */
+  /** Marks the record at this position in the current generation as corrupt. Returns false if it does not exist. */
   damageRecord(place: number): boolean {
     const row = [...this.rowsOf(this.stored.generation).values()][place]
     if (row !== undefined) row.isDamaged = true
     return row !== undefined
   }
 
-  /** Deletes what opening a store deletes. */
+  /** Deletes obsolete generations and void records, as opening the real store does. */
   clean(rules: RecordRules): void {
     for (const generation of this.#generations.keys()) {
       if (generation !== this.stored.generation) this.#generations.delete(generation)
@@ -96,7 +97,7 @@ export class StateImage {
 }
 
 export class MemoryStateStore implements StateStore {
-  /** Closed, with no write in flight. */
+  /** True once the store is closed and no write is in flight. */
   isReleased = false
   readonly #image: StateImage
   readonly #device: Device
@@ -256,7 +257,7 @@ export class MemoryStateStore implements StateStore {
     })
   }
 
-  /** A fixed list in key order, without the void ones. */
+  /** Returns a snapshot of the generation's records in key order, without the void ones. */
   #rowsOf(generation: number, checkpoint: Checkpoint): Row[] {
     return [...this.#image.rowsOf(generation)]
       .filter(([key]) => !isVoid(key, checkpoint, this.#rules))

@@ -1,5 +1,4 @@
-// Who cannot reach whom. A partition names one side, which cannot communicate with everybody else until it heals. There
-// may be several at once.
+// The active network partitions. Each cuts one set of parties off from all the others until it heals.
 export class Partitions<Party> {
   readonly #sides = new Set<ReadonlySet<Party>>()
 
@@ -11,7 +10,7 @@ export class Partitions<Party> {
     return [...this.#sides].some((side) => side.has(a) !== side.has(b))
   }
 
-  /** Returns a function that heals the partition. */
+  /** Cuts `members` off from all other parties. Returns a function that heals the partition. */
   cut(members: Iterable<Party>): () => void {
     const side = new Set(members)
     this.#sides.add(side)

@@ -1,6 +1,5 @@
-// A connection without a network: whatever is written into one end is read at the other. Node.js speaks HTTP over it as
-// over a socket. It takes no time, so requests are answered while virtual time stands still. Every movement calls
-// `stir`, because promises may resolve because of it.
+// One end of an in-memory duplex connection, which Node.js can use for HTTP like a socket. Transfers take no virtual
+// time. Each one calls `noteActivity`, because it may resolve promises.
 import { Duplex } from 'node:stream'
 
 export class PipeEnd extends Duplex {
@@ -20,7 +19,7 @@ export class PipeEnd extends Duplex {
   }
 
   override _read(): void {
-    // The other end pushes without backpressure: requests and answers are small, and somebody always reads them.
+    // The other end pushes without backpressure, because requests and responses are small and are always read.
   }
 
   override _write(chunk: Buffer, _encoding: BufferEncoding, done: (error?: Error | null) => void): void {
@@ -35,7 +34,7 @@ export class PipeEnd extends Duplex {
     process.nextTick(done)
   }
 
-  /** The other end sees a reset, unless this end had finished in an orderly way. */
+  /** The other end sees ECONNRESET, unless this end had already finished writing. */
   override _destroy(error: Error | null, done: (error?: Error | null) => void): void {
     this.#stir()
     const other = this.#other

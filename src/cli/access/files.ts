@@ -1,9 +1,9 @@
-// Files that nodes read while commands write them. They are replaced whole, so no node reads half of one.
+// Reads and atomically replaces the access file and the TLS files, so that a running node never reads a partial file.
 import * as fs from 'node:fs'
 import { dirname } from 'node:path'
 import { Failure } from '../failures.ts'
 
-/** Null if there is no such file. */
+/** Returns null if the file does not exist. */
 export function readText(file: string): string | null {
   try {
     return fs.readFileSync(file, 'utf8')
@@ -14,8 +14,9 @@ export function readText(file: string): string | null {
 }
 
 /**
- * Gives the file what `make` returns. Nobody else replaces it meanwhile, so a key that is added cannot undo a revocation.
- * `mode` is for a new file; an old one keeps its own, and its owner, or the node could not read it any more.
+ * Replaces the file with the text that `make` returns. Concurrent replacements are rejected, so adding a key cannot
+ * undo a revocation. `mode` applies to a new file only: an existing file keeps its mode and owner, so that the node can
+ * still read it.
  */
 export function replaceFile(named: string, mode: number, make: () => string): void {
   try {
@@ -49,7 +50,7 @@ function replace(file: string, mode: number, make: () => string): void {
   }
 }
 
-/** Anything but an error of the system is thrown again. */
+/** Returns the code of a system error, and rethrows any other error. */
 function codeOf(error: unknown): string {
   if (error instanceof Error && 'code' in error) return String(error.code)
   throw error

@@ -1,5 +1,5 @@
-// `holdfast key`: makes, lists, revokes and removes access keys. It changes the access file and asks no node, so there is no
-// first key to be had from a cluster, and nobody can lock himself out.
+// `holdfast key`: creates, lists, revokes and removes access keys. It edits the access file and contacts no node, so a
+// cluster needs no way to hand out a first key, and operators cannot lock themselves out.
 import { Option } from 'commander'
 import type { Command } from 'commander'
 import { AccessFileError, checkAccessFile, limitDefault, parseAccessFile } from '../../access/access-file.ts'
@@ -94,7 +94,7 @@ function changeKeys(
   done: string,
   into: (entry: KeyEntry) => readonly KeyEntry[],
 ): void {
-  // Whoever has found a key where it should not be will paste all of it.
+  // Accept a full key as well as its id: a user who finds a leaked key will paste all of it.
   const which = hashKey(named.trim())?.id ?? named
   const changed: { identity: string; id: string }[] = []
   change(flags.file, { mayBeNew: false }, (identities) => {
@@ -136,7 +136,7 @@ function rightsText(entry: IdentityEntry): string {
 }
 
 function change(file: string, how: { readonly mayBeNew: boolean }, edit: (identities: Identities) => void): void {
-  // It has no secret, and the node may run as another user.
+  // The access file is world-readable, because it holds no secrets and the node may run as another user.
   replaceFile(file, 0o644, () => {
     const before = read(file, how)
     const identities = new Map(Object.entries(before.identities))

@@ -1,8 +1,7 @@
-// What `holdfast status` says of access: why nodes would not talk to it, and which of them judge differently.
 import type { NodeNow } from '../nodes.ts'
 import { printable } from '../table.ts'
 
-/** From this cluster version on, locks and sessions have owners. */
+/** The first cluster version in which locks and sessions have owners. */
 const ownersSince = 4
 
 export function accessRemarks(nodes: readonly NodeNow[]): readonly string[] {
@@ -23,7 +22,7 @@ export function accessRemarks(nodes: readonly NodeNow[]): readonly string[] {
   ].map(printable)
 }
 
-/** One text for each thing that is said: `n1, n2: what`. */
+/** Groups the nodes by message and returns one text per message: `n1, n2: message`. */
 function grouped(said: readonly (readonly [who: string, what: string])[]): readonly string[] {
   const groups = new Map<string, Set<string>>()
   for (const [who, what] of said) groups.set(what, (groups.get(what) ?? new Set<string>()).add(who))

@@ -1,4 +1,4 @@
-// `holdfast tls`: makes an authority, and certificates that serve both ports of a node.
+// `holdfast tls`: creates a certificate authority (CA), and node certificates for both the client and the peer port.
 import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { isIP } from 'node:net'
@@ -12,7 +12,7 @@ import { Output } from '../output.ts'
 import { readText, replaceFile } from './files.ts'
 
 const dayMs = 86_400_000
-/** A certificate is also valid on a machine whose clock is this much behind. */
+/** Certificates are backdated by this much, so that a machine with a slow clock accepts them. */
 const backdatedMs = 3_600_000
 
 interface TlsFlags {
@@ -53,7 +53,8 @@ async function makeAuthority(flags: TlsFlags): Promise<void> {
   if (Object.values(filesOf(flags, 'ca')).some((file) => existsSync(file)))
     throw new Failure('usage', `there is an authority in ${flags.dir} already. For a new one, name another --dir`)
   const { createAuthority } = await loadIssuing()
-  // While one replaces another both are trusted, and they are told apart by their names.
+  // The name includes the time, because the old and the new CA are both trusted during a rotation and must differ in
+  // name.
   write(flags, 'ca', await createAuthority(`Holdfast authority ${new Date().toISOString()}`, validity(flags)))
 }
 
@@ -79,7 +80,7 @@ function readAuthority(flags: TlsFlags): issue.Issued {
       'usage',
       `there is no ${certificate === null ? files.certificate : files.key}. \`holdfast tls ca\` makes an authority`,
     )
-  // The file may have two, while one replaces the other.
+  // During a CA rotation the file holds two certificates. Use the one that matches the private key.
   const own = certificate
     .split(/(?=-----BEGIN)/)
     .map(parsed)
@@ -91,7 +92,7 @@ function readAuthority(flags: TlsFlags): issue.Issued {
   return { certificate: own.toString(), key }
 }
 
-/** The names of the certificate that is renewed; null if there is none. */
+/** Returns the subject alternative names of the certificate being renewed, or null if there is no certificate. */
 function namesIn(file: string): readonly string[] | null {
   const names = parsed(readText(file) ?? '')?.subjectAltName?.matchAll(/(?:DNS|IP Address):([^,]+)/g)
   return names === undefined ? null : [...names].map(([, name = '']) => name)
@@ -145,7 +146,7 @@ function moreHosts(text: string, before: readonly string[] = []): readonly strin
   return [...before, ...hosts]
 }
 
-/** Only loaded here, so other commands start without it. The package `holdfast-client` does not have it. */
+/** Loads the certificate code lazily, so other commands start without it. The package `holdfast-client` omits it. */
 function loadIssuing(): Promise<typeof issue> {
   return import('../../tls/issue.ts').catch((error: NodeJS.ErrnoException) => {
     if (error.code !== 'ERR_MODULE_NOT_FOUND') throw error

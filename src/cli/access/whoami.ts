@@ -1,4 +1,4 @@
-// `holdfast whoami`: whom the cluster takes this program for, and what it may do.
+// `holdfast whoami`: shows the identity that the caller authenticates as, and its permissions.
 import type { Command } from 'commander'
 import type { Static } from 'typebox'
 import { rightNames } from '../../access/rights.ts'

@@ -1,4 +1,4 @@
-// The environment for processes that a command starts. They work under a lock, and have no need of the right to take others.
+// Returns the environment for child processes, without the access key: they need no permission to acquire other locks.
 
 export function environmentWithoutKey(): NodeJS.ProcessEnv {
   const { HOLDFAST_KEY: _key, HOLDFAST_KEY_FILE: _file, ...rest } = process.env
