@@ -12,9 +12,9 @@ import { openStore } from './connection.ts'
 import { Failure, failureOf } from './failures.ts'
 import { withConnection, withExamples } from './flags.ts'
 import type { ConnectionFlags } from './flags.ts'
-import { bytesText, requireOneCluster } from './nodes.ts'
+import { requireOneCluster } from './nodes.ts'
 import { Output } from './output.ts'
-import { printable } from './table.ts'
+import { bytesText, printable } from './table.ts'
 
 interface BackupFlags extends ConnectionFlags {
   readonly stale: boolean

@@ -5,7 +5,6 @@ import type { Command } from 'commander'
 import type { Operations } from '../client/calls/operations.ts'
 import { isHoldfastError } from '../client/shared/errors.ts'
 import { openStore } from './connection.ts'
-import type { SessionSummary } from './connection.ts'
 import { Failure, failureOf } from './failures.ts'
 import { withConnection, withExamples } from './flags.ts'
 import type { ConnectionFlags } from './flags.ts'
@@ -13,6 +12,7 @@ import { requireOneCluster } from './nodes.ts'
 import { Output } from './output.ts'
 import { readPages } from './pages.ts'
 import { tableLines } from './table.ts'
+import type { SessionSummary } from './waiting.ts'
 
 interface CloseFlags extends ConnectionFlags {
   readonly owner?: string

@@ -97,3 +97,18 @@ function parseEndpoints(text: string): readonly string[] {
     throw new InvalidArgumentError(error.message.replace(/^endpoints: (.)/, (_, first: string) => first.toUpperCase()))
   }
 }
+
+export function limitOption(): Option {
+  return new Option('--limit <count>', 'how many to list at most').default(1000).argParser(count({ min: 1 }))
+}
+
+export function graceOption(): Option {
+  return new Option(
+    '--grace <duration>',
+    'time from SIGTERM to SIGKILL when the lock cannot be kept (default: 5s, or a third of --ttl if that is less)',
+  ).argParser(duration({ minMs: 0 }))
+}
+
+export function pollOption(): Option {
+  return everyOption('how often to ask nodes of 0.1.0, which send no events')
+}

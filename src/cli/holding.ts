@@ -1,41 +1,18 @@
 // `revoke` and `break`: take a lock away from its holders, either safely at their deadline or immediately.
-import { Option } from 'commander'
 import type { Command } from 'commander'
 import { isHoldfastError } from '../client/shared/errors.ts'
-import { lockDelayMaxMs } from '../client/shared/holding.ts'
-import type { Broken, HoldingOptions, Revoked } from '../client/shared/holding.ts'
-import { ttlMaxMs, ttlMinMs } from '../client/shared/options.ts'
+import type { Broken, Revoked } from '../client/shared/holding.ts'
 import { openStore } from './connection.ts'
 import { durationText } from './durations.ts'
 import { Failure } from './failures.ts'
-import { count, duration, plainText, withConnection, withExamples } from './flags.ts'
+import { count, plainText, withConnection, withExamples } from './flags.ts'
 import type { ConnectionFlags } from './flags.ts'
 import { Output } from './output.ts'
 import { printable } from './table.ts'
 
-export interface HoldingFlags {
-  readonly maxHold?: number
-  readonly lockDelay?: number
-}
-
 interface BreakFlags extends ConnectionFlags {
   readonly reason?: string
   readonly token?: number
-}
-
-export function holdingOptions(): readonly Option[] {
-  return [
-    new Option('--max-hold <duration>', 'loses the lock after this long, however often it is renewed').argParser(
-      duration({ minMs: ttlMinMs, maxMs: ttlMaxMs }),
-    ),
-    new Option('--lock-delay <duration>', 'if the lock ends without a release, nobody gets it for this long').argParser(
-      duration({ maxMs: lockDelayMaxMs }),
-    ),
-  ]
-}
-
-export function holdingOf({ maxHold, lockDelay }: HoldingFlags): HoldingOptions {
-  return { maxHoldMs: maxHold, lockDelayMs: lockDelay }
 }
 
 export function addRevoke(program: Command): void {

@@ -1,35 +1,15 @@
 // `jobs`, `runs` and `forget`: inspect and reset run-once jobs, which are locks acquired with `--once`.
-import { Option } from 'commander'
 import type { Command } from 'commander'
-import { runAttemptsMax } from '../client/shared/runs.ts'
-import type { RunInfo, RunOptions } from '../client/shared/runs.ts'
+import type { RunInfo } from '../client/shared/runs.ts'
 import { openStore } from './connection.ts'
 import { durationText } from './durations.ts'
 import { Failure } from './failures.ts'
-import { count, plainText, withConnection, withExamples } from './flags.ts'
+import { limitOption, withConnection, withExamples } from './flags.ts'
 import type { ConnectionFlags } from './flags.ts'
-import { cellMax, limitOption } from './lists.ts'
 import { Output } from './output.ts'
 import { readPages } from './pages.ts'
-import { printable, tableLines } from './table.ts'
+import { cellMax, printable, tableLines } from './table.ts'
 import type { Cell } from './table.ts'
-
-export function onceOptions(): readonly Option[] {
-  return [
-    new Option('--once <run>', 'name of a run, such as a date: of all who give it, only one has to succeed')
-      .conflicts(['shared', 'limit'])
-      .argParser(plainText),
-    new Option('--max-attempts <count>', 'with --once: gives the run up after so many attempts (default: 3)').argParser(
-      count({ min: 1, max: runAttemptsMax }),
-    ),
-  ]
-}
-
-export function runOf({ once, maxAttempts }: RunOptions): RunOptions {
-  if (once === undefined && maxAttempts !== undefined)
-    throw new Failure('usage', '--max-attempts makes sense only with --once. Nothing was sent')
-  return { once, maxAttempts }
-}
 
 export function addJobs(program: Command): void {
   const command = withExamples(program.command('jobs'), 'holdfast jobs', 'holdfast jobs billing/ --json')

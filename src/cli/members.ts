@@ -2,14 +2,14 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Command } from 'commander'
 import { processEnvironment } from '../client/environment.ts'
+import type { ClusterNow } from '../client/calls/answers.ts'
 import { administer } from './administration.ts'
-import type { ClusterNow } from './connection.ts'
 import { Failure } from './failures.ts'
 import { durationOrForever, withConnection, withExamples } from './flags.ts'
 import type { ConnectionFlags } from './flags.ts'
-import { askNodes, bytesText, checkAdmitted, checkOneCluster } from './nodes.ts'
+import { askNodes, checkAdmitted, checkOneCluster } from './nodes.ts'
 import { Output } from './output.ts'
-import { printable, tableLines } from './table.ts'
+import { bytesText, printable, tableLines } from './table.ts'
 
 interface ChangeFlags extends ConnectionFlags {
   readonly force: boolean

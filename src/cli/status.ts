@@ -5,22 +5,15 @@ import { isRecord, isText } from '../client/calls/shapes.ts'
 import { processEnvironment } from '../client/environment.ts'
 import type { Environment } from '../client/renewal/environment.ts'
 import { accessRemarks } from './access/remarks.ts'
+import { durationText } from './durations.ts'
 import { Failure } from './failures.ts'
 import { withConnection, withExamples } from './flags.ts'
 import type { ConnectionFlags } from './flags.ts'
-import {
-  askNodes,
-  checkAdmitted,
-  checkOneCluster,
-  bytesText,
-  leaderOf,
-  nodeHeader,
-  nodeRows,
-  type NodeNow,
-} from './nodes.ts'
+import { leaderOf, nodeHeader, nodeRows } from './node-status.ts'
+import type { NodeNow } from './node-status.ts'
+import { askNodes, checkAdmitted, checkOneCluster } from './nodes.ts'
 import { Output } from './output.ts'
-import { printable, tableLines } from './table.ts'
-import { durationText } from './durations.ts'
+import { bytesText, printable, tableLines } from './table.ts'
 
 /** The timeout for querying a node. It is short because a healthy node responds immediately. */
 const answerMaxMs = 2000

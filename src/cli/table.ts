@@ -1,5 +1,6 @@
 // Formats text tables. Names come from untrusted clients, so control characters are escaped before they reach the
 // terminal.
+import { isatty } from 'node:tty'
 
 /** Escapes characters that would move the cursor, ring the bell, change colors or reverse the text direction. */
 export function printable(text: string): string {
@@ -57,4 +58,13 @@ export function tableLines(
 
 function pad(text: string, width: number): string {
   return text + ' '.repeat(Math.max(0, width - widthOf(text)))
+}
+
+/** Table cells are truncated on a terminal, because names can be 512 bytes long. Piped output keeps full names. */
+export const cellMax = isatty(1) ? 48 : Infinity
+
+export function bytesText(bytes: number): string {
+  if (bytes < 1024) return `${bytes} B`
+  const kib = bytes / 1024
+  return kib < 1024 ? `${kib.toFixed(1)} KiB` : `${(kib / 1024).toFixed(1)} MiB`
 }

@@ -1,13 +1,12 @@
 // Renders the screen of `holdfast top` as a pure function of a snapshot: the nodes, the longest-held locks and the
 // longest queues.
 import { durationText } from './durations.ts'
-import { leaderOf, nodeHeader, nodeRows } from './nodes.ts'
-import type { NodeNow } from './nodes.ts'
-import type { LockSummary } from './connection.ts'
+import { leaderOf, nodeHeader, nodeRows } from './node-status.ts'
+import type { NodeNow } from './node-status.ts'
 import { cut, tableLines } from './table.ts'
 import type { Cell } from './table.ts'
-import { holderText } from './sharing.ts'
-import { holderState, waiterCount } from './waiting.ts'
+import { holderState, holderText, waiterCount } from './waiting.ts'
+import type { LockSummary } from './waiting.ts'
 
 export interface Snapshot {
   readonly at: Date

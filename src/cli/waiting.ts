@@ -2,8 +2,13 @@
 // whether a holder is alive or what blocks a waiter; those cells are then empty.
 import type { Holder } from '../client/shared/errors.ts'
 import type { SeveralWaiter, Waiter } from '../client/shared/types.ts'
-import type { LockSummary } from './connection.ts'
+import type { LockNow, LocksNow, SessionNow, SessionsNow } from '../client/calls/answers.ts'
 import { durationText } from './durations.ts'
+import { cellMax, tableLines } from './table.ts'
+import type { Cell } from './table.ts'
+
+export type LockSummary = LocksNow['locks'][number]
+export type SessionSummary = SessionsNow['sessions'][number]
 
 const reasons = new Map([
   ['holder', 'the holder'],
@@ -26,13 +31,126 @@ export function holderState({ mode, alive, silentMs = 0, expiresInMs, endsInMs, 
   return `alive, ${end ?? `renewed ${durationText(silentMs)} ago`}`
 }
 
-export function waitsForText(waiter: Waiter | SeveralWaiter): string | null {
+function waitsForText(waiter: Waiter | SeveralWaiter): string | null {
   if ('busy' in waiter) return waiter.busy.length === 0 ? 'another lock' : waiter.busy.join(', ')
   const { waitsFor } = waiter
   return waitsFor === undefined ? null : (reasons.get(waitsFor) ?? waitsFor)
 }
 
-export function givesUpText({ waitEndsInMs, attended }: Waiter): string | null {
+function givesUpText({ waitEndsInMs, attended }: Waiter): string | null {
   if (waitEndsInMs === undefined) return null
   return `in ${durationText(waitEndsInMs)}${attended === false ? ' (not connected)' : ''}`
+}
+
+/** Names a holder or waiter. The authenticated identity comes first, because a client can choose any owner name. */
+function whoText({ owner, session, identity }: Pick<Holder, 'owner' | 'session' | 'identity'>): string {
+  const name = owner ?? session
+  if (identity === undefined) return name ?? 'somebody'
+  return name === null ? identity : `${identity} (${name})`
+}
+
+/** Names the first holder of a lock and counts the others. */
+export function holderText({ holders, holderCount = holders.length }: LockSummary): string {
+  const first = whoText(holders[0] ?? { owner: null, session: null })
+  return holderCount > 1 ? `${first} and ${holderCount - 1} more` : first
+}
+
+interface Mode {
+  readonly mode?: string | undefined
+  readonly permits?: number | undefined
+  readonly limit?: number | undefined
+}
+
+/** Describes the mode of a holder or waiter: exclusive, shared, or a number of semaphore permits. */
+function modeText({ mode = 'exclusive', permits = 0, limit = 0 }: Mode): string {
+  if (limit === 0) return mode
+  return permits === 1 ? `1 permit of ${limit}` : `${permits} permits of ${limit}`
+}
+
+export const lockHeader = ['LOCK', 'HOLDER', 'TOKEN', 'HELD', 'EXPIRES', 'IN LINE']
+
+export function lockRow(summary: LockSummary): readonly Cell[] {
+  const {
+    lock,
+    holders: [holder],
+  } = summary
+  const queueLength = waiterCount(summary)
+  if (holder === undefined) return [lock, null, null, null, null, queueLength]
+  const { token, heldMs, expiresInMs } = holder
+  return [lock, holderText(summary), token, durationText(heldMs), `in ${durationText(expiresInMs)}`, queueLength]
+}
+
+/** Renders the table of holders for a lock in shared mode or a semaphore. Returns no lines for an exclusive lock. */
+function sharerLines({ holders, holderCount = holders.length }: LockNow): readonly string[] {
+  if (holders.every(({ fence, limit }) => fence === undefined && limit === undefined)) return []
+  const rows = holders.map((holder) => [
+    whoText(holder),
+    modeText(holder),
+    holder.token,
+    durationText(holder.heldMs),
+    `in ${durationText(holder.expiresInMs)}`,
+    holderState(holder),
+  ])
+  const rest = holderCount > holders.length ? [`and ${holderCount - holders.length} more`] : []
+  return ['', ...tableLines(['HOLDER', 'MODE', 'TOKEN', 'HELD', 'EXPIRES', 'STATE'], rows, { cellMax }), ...rest]
+}
+
+/** Renders a lock for `holdfast show`: its holders, then its waiters. */
+export function lockLines(now: LockNow): readonly string[] {
+  const { holders } = now
+  const state = holders[0] === undefined ? null : holderState(holders[0])
+  const lines = [...tableLines([...lockHeader, 'STATE'], [[...lockRow(now), state]]), ...sharerLines(now)]
+  const metadata = holders[0]?.metadata ?? null
+  if (holders.length === 0) lines.push('', 'free')
+  if (metadata !== null) lines.push('', ...tableLines(['METADATA'], [[JSON.stringify(metadata)]]))
+  return [...lines, ...waiterLines(now)]
+}
+
+/** Renders the table of waiters. Multi-lock waiters are not in the lock's queue, so they have no position. */
+function waiterLines(now: LockNow): readonly string[] {
+  const waiters = [...now.queue, ...(now.waitingForSeveral ?? [])]
+  if (waiters.length === 0) return []
+  const rows = waiters.map((waiter) => [
+    'locks' in waiter ? null : waiter.position,
+    whoText(waiter),
+    'locks' in waiter ? 'with others' : modeText(waiter),
+    waiter.sequence,
+    durationText(waiter.waitedMs),
+    givesUpText(waiter),
+    waitsForText(waiter),
+  ])
+  const header = ['PLACE', 'WAITER', 'MODE', 'SEQUENCE', 'WAITED', 'GIVES UP', 'WAITS FOR']
+  const more = waiterCount(now) - waiters.length
+  return ['', ...tableLines(header, rows, { cellMax }), ...(more > 0 ? [`and ${more} more`] : [])]
+}
+
+export const sessionHeader = ['SESSION', 'NAME', 'TTL', 'EXPIRES', 'REQUESTS']
+
+export function sessionRow({
+  session,
+  name,
+  identity,
+  ttlMs,
+  expiresInMs,
+  requests,
+  revoked,
+}: SessionSummary): readonly Cell[] {
+  const who = identity === undefined ? name : whoText({ owner: name, session: null, identity })
+  return [
+    session,
+    who,
+    durationText(ttlMs),
+    `in ${durationText(expiresInMs)}${revoked === true ? ' (revoked)' : ''}`,
+    requests,
+  ]
+}
+
+export function sessionLines({ holds, waits, ...facts }: SessionNow): readonly string[] {
+  const lines = [...tableLines(sessionHeader, [sessionRow({ ...facts, requests: holds.length + waits.length })])]
+  if (facts.metadata !== null) lines.push('', ...tableLines(['METADATA'], [[JSON.stringify(facts.metadata)]]))
+  const held = holds.map(({ lock, token }) => [lock, token])
+  if (held.length > 0) lines.push('', ...tableLines(['HOLDS', 'TOKEN'], held, { cellMax }))
+  const awaited = waits.map(({ lock, position, sequence }) => [lock, position, sequence])
+  if (awaited.length > 0) lines.push('', ...tableLines(['AWAITS', 'PLACE', 'SEQUENCE'], awaited, { cellMax }))
+  return lines
 }

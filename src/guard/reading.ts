@@ -1,8 +1,10 @@
-// The fields of a lock that `readingToken` needs. All shared holders of a lock have the same `fence`, and the cluster
-// never issues `fence + 1` as a token. A read with `fence + 1` therefore fences off all earlier holders, and any write
-// with `fence` itself, while it admits the other readers and the next exclusive holder.
 import { invalidOption } from './arguments.ts'
 
+/**
+ * The fields of a lock that `readingToken` needs. All shared holders of a lock have the same `fence`, and the cluster
+ * never issues `fence + 1` as a token. A read with `fence + 1` therefore fences off all earlier holders, and any write
+ * with `fence` itself, while it admits the other readers and the next exclusive holder.
+ */
 export interface ReadingLock {
   readonly mode: string
   readonly token: number

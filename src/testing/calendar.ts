@@ -1,7 +1,9 @@
-// The wall clock of a test cluster, used for schedules and run timestamps. It advances with the cluster's time. Tests
-// can also set it, because simulating a whole night of heartbeats would be slow.
 import type { Time } from './time.ts'
 
+/**
+ * The wall clock of a test cluster, used for schedules and run timestamps. It advances with the cluster's time. Tests
+ * can also set it, because simulating a whole night of heartbeats would be slow.
+ */
 export class Calendar {
   readonly #time: Pick<Time, 'now'>
   #aheadMs = 0

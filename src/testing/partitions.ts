@@ -1,4 +1,4 @@
-// The active network partitions. Each cuts one set of parties off from all the others until it heals.
+/** The active network partitions. Each cuts one set of parties off from all the others until it heals. */
 export class Partitions<Party> {
   readonly #sides = new Set<ReadonlySet<Party>>()
 

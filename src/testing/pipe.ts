@@ -1,7 +1,9 @@
-// One end of an in-memory duplex connection, which Node.js can use for HTTP like a socket. Transfers take no virtual
-// time. Each one calls `noteActivity`, because it may resolve promises.
 import { Duplex } from 'node:stream'
 
+/**
+ * One end of an in-memory duplex connection, which Node.js can use for HTTP like a socket. Transfers take no virtual
+ * time. Each one calls `noteActivity`, because it may resolve promises.
+ */
 export class PipeEnd extends Duplex {
   readonly #stir: () => void
   #other: PipeEnd | null = null

@@ -1,34 +1,37 @@
-// `holdfast key` and `holdfast tls`, which need no cluster, and what `status` says of access.
+// Tests `holdfast key` and `holdfast tls`, which need no cluster, and the access control warnings of `status`.
 import t from 'tap'
 import { X509Certificate } from 'node:crypto'
 import { chmodSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { accessRemarks } from '../../src/cli/access/remarks.ts'
-import type { NodeNow } from '../../src/cli/nodes.ts'
+import type { NodeNow } from '../../src/cli/node-status.ts'
 import { keep } from '../support/tls/test-certificates.ts'
 import { holdfast, temporaryFolder } from './command-line.ts'
 
-t.test('keys are shown once, rights add up, and a mistake leaves the file as it was', async (t) => {
-  const file = join(temporaryFolder(t), 'access.json')
-  const key = (words: string) => holdfast(t, ['key', ...words.split(' ')], { HOLDFAST_ACCESS_FILE: file })
-  const first = await key('add --hold a/ ann')
-  t.match(first.out, /^hf_[0-9a-f]{12}_[0-9a-f]{64}\n$/)
-  chmodSync(file, 0o640)
-  await key('add ann --hold b --limit 7')
-  const revoked = await key(`revoke ${first.out}`)
-  const written = readFileSync(file, 'utf8')
-  t.notMatch(written + first.err + revoked.out, first.out.slice(16, 40))
-  t.equal(statSync(file).mode & 0o777, 0o640)
-  t.match((await key('ls')).out, /\nann +\w{12} \(revoked\) .* 7 +hold a\/ b\nann +\w{12} +\d{4}-/)
-  t.match(await key('add anne'), { code: 112, err: /does not have this identity yet/ })
-  t.match(await key('add ann --hold c/*'), { code: 112, out: /^$/, err: /is no pattern/ })
-  writeFileSync(`${file}.new`, '')
-  t.match(await key('remove ann'), { code: 112, err: /another command is changing it/ })
-  t.equal(readFileSync(file, 'utf8'), written)
-})
+t.test(
+  'a key is printed only once, permissions accumulate, and an error leaves the access file unchanged',
+  async (t) => {
+    const file = join(temporaryFolder(t), 'access.json')
+    const key = (words: string) => holdfast(t, ['key', ...words.split(' ')], { HOLDFAST_ACCESS_FILE: file })
+    const first = await key('add --hold a/ ann')
+    t.match(first.out, /^hf_[0-9a-f]{12}_[0-9a-f]{64}\n$/)
+    chmodSync(file, 0o640)
+    await key('add ann --hold b --limit 7')
+    const revoked = await key(`revoke ${first.out}`)
+    const written = readFileSync(file, 'utf8')
+    t.notMatch(written + first.err + revoked.out, first.out.slice(16, 40))
+    t.equal(statSync(file).mode & 0o777, 0o640)
+    t.match((await key('ls')).out, /\nann +\w{12} \(revoked\) .* 7 +hold a\/ b\nann +\w{12} +\d{4}-/)
+    t.match(await key('add anne'), { code: 112, err: /does not have this identity yet/ })
+    t.match(await key('add ann --hold c/*'), { code: 112, out: /^$/, err: /is no pattern/ })
+    writeFileSync(`${file}.new`, '')
+    t.match(await key('remove ann'), { code: 112, err: /another command is changing it/ })
+    t.equal(readFileSync(file, 'utf8'), written)
+  },
+)
 
 t.test(
-  'a certificate serves a member and keeps its hosts when it is renewed; an authority is never replaced',
+  'a node certificate is valid for its member and keeps its hosts on renewal; an existing CA is never overwritten',
   async (t) => {
     const dir = temporaryFolder(t)
     const tls = (words: string) => holdfast(t, ['tls', ...words.split(' '), '--dir', dir])

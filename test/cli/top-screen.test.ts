@@ -1,7 +1,8 @@
-// The screen of `holdfast top` from snapshots.
+// Tests how `holdfast top` renders snapshots.
 import t from 'tap'
-import type { ClusterNow, LockSummary } from '../../src/cli/connection.ts'
-import type { NodeNow } from '../../src/cli/nodes.ts'
+import type { ClusterNow } from '../../src/client/calls/answers.ts'
+import type { LockSummary } from '../../src/cli/waiting.ts'
+import type { NodeNow } from '../../src/cli/node-status.ts'
 import { widthOf } from '../../src/cli/table.ts'
 import { screenOf } from '../../src/cli/top-screen.ts'
 import type { Size, Snapshot } from '../../src/cli/top-screen.ts'
@@ -82,7 +83,7 @@ orphan  1        -       -      -     -`,
   )
 })
 
-t.test('a leader that reaches no majority is not shown as leader', async (t) => {
+t.test('a leader without a quorum is not shown as leader', async (t) => {
   const alone: readonly NodeNow[] = [
     {
       kind: 'answered',

@@ -1,6 +1,5 @@
 import t from 'tap'
-import { lockLines } from '../../src/cli/lists.ts'
-import { holderState } from '../../src/cli/waiting.ts'
+import { holderState, lockLines } from '../../src/cli/waiting.ts'
 
 const holder = {
   session: null,
@@ -13,14 +12,17 @@ const holder = {
   metadata: null,
 } as const
 
-t.test('a holder is alive, silent or bound to end; of an older cluster nothing is claimed', async (t) => {
-  t.equal(holderState({ ...holder, alive: true, silentMs: 2_000 }), 'alive, renewed 2.0s ago')
-  t.equal(holderState({ ...holder, alive: true, silentMs: 2_000, endsInMs: 40_000 }), 'alive, ends within 40s')
-  t.equal(holderState({ ...holder, alive: false, silentMs: 20_000 }), 'silent for 20s, expires in 10s')
-  t.equal(holderState(holder), null)
-})
+t.test(
+  'a holder is shown as alive, silent or time-limited, and has no state if an older cluster reports none',
+  async (t) => {
+    t.equal(holderState({ ...holder, alive: true, silentMs: 2_000 }), 'alive, renewed 2.0s ago')
+    t.equal(holderState({ ...holder, alive: true, silentMs: 2_000, endsInMs: 40_000 }), 'alive, ends within 40s')
+    t.equal(holderState({ ...holder, alive: false, silentMs: 20_000 }), 'silent for 20s, expires in 10s')
+    t.equal(holderState(holder), null)
+  },
+)
 
-t.test('show says of each waiter what it waits for, and how long', async (t) => {
+t.test('show prints what each waiter waits for, and for how long', async (t) => {
   const waiter = { position: 1, sequence: 8, session: null, owner: 'deploy', waitedMs: 12_000, waitEndsInMs: 48_000 }
   const queue = [{ ...waiter, waitsFor: 'holder', attended: false } as const]
   const waitingForSeveral = [{ ...waiter, locks: ['x', 'y', 'z'], busy: ['x', 'z'] }]

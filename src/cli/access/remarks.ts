@@ -1,4 +1,4 @@
-import type { NodeNow } from '../nodes.ts'
+import type { NodeNow } from '../node-status.ts'
 import { printable } from '../table.ts'
 
 /** The first cluster version in which locks and sessions have owners. */

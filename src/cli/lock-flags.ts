@@ -1,0 +1,81 @@
+// The lock flags that `run` and `acquire` share, and their conversion to client options: maximum hold time, lock delay,
+// multi-lock, shared mode, semaphore permits and run-once jobs.
+import { Option } from 'commander'
+import { permitsMax, ttlMaxMs, ttlMinMs } from '../client/shared/options.ts'
+import { lockDelayMaxMs } from '../client/shared/holding.ts'
+import type { HoldingOptions } from '../client/shared/holding.ts'
+import type { ShareOptions } from '../client/shared/types.ts'
+import { runAttemptsMax } from '../client/shared/runs.ts'
+import type { RunOptions } from '../client/shared/runs.ts'
+import { Failure } from './failures.ts'
+import { count, duration, plainText } from './flags.ts'
+
+export interface HoldingFlags {
+  readonly maxHold?: number
+  readonly lockDelay?: number
+}
+
+export interface SeveralFlags {
+  readonly also?: readonly string[]
+}
+
+export interface ShareFlags {
+  readonly shared?: true
+  readonly limit?: number
+  readonly permits?: number
+}
+
+export function holdingOptions(): readonly Option[] {
+  return [
+    new Option('--max-hold <duration>', 'loses the lock after this long, however often it is renewed').argParser(
+      duration({ minMs: ttlMinMs, maxMs: ttlMaxMs }),
+    ),
+    new Option('--lock-delay <duration>', 'if the lock ends without a release, nobody gets it for this long').argParser(
+      duration({ maxMs: lockDelayMaxMs }),
+    ),
+  ]
+}
+
+export function holdingOf({ maxHold, lockDelay }: HoldingFlags): HoldingOptions {
+  return { maxHoldMs: maxHold, lockDelayMs: lockDelay }
+}
+
+export function alsoOption(): Option {
+  return new Option('--also <name>', 'another lock to take in the same step, all or none; may be repeated')
+    .conflicts(['shared', 'limit', 'permits', 'once'])
+    .argParser((name: string, before: readonly string[] | undefined) => [...(before ?? []), plainText(name)])
+}
+
+export function shareOptions(): readonly Option[] {
+  return [
+    new Option('--shared', 'holds the lock beside others who use --shared, as readers do').conflicts('limit'),
+    new Option(
+      '--limit <count>',
+      'holds the lock beside others, up to so many; all must use the same number',
+    ).argParser(count({ min: 1, max: permitsMax })),
+    new Option('--permits <count>', 'counts as so many of --limit (default: 1)').argParser(
+      count({ min: 1, max: permitsMax }),
+    ),
+  ]
+}
+
+export function shareOf({ shared, limit, permits }: ShareFlags): ShareOptions {
+  return { ...(shared === true ? { mode: 'shared' } : {}), limit, permits }
+}
+
+export function onceOptions(): readonly Option[] {
+  return [
+    new Option('--once <run>', 'name of a run, such as a date: of all who give it, only one has to succeed')
+      .conflicts(['shared', 'limit'])
+      .argParser(plainText),
+    new Option('--max-attempts <count>', 'with --once: gives the run up after so many attempts (default: 3)').argParser(
+      count({ min: 1, max: runAttemptsMax }),
+    ),
+  ]
+}
+
+export function runOf({ once, maxAttempts }: RunOptions): RunOptions {
+  if (once === undefined && maxAttempts !== undefined)
+    throw new Failure('usage', '--max-attempts makes sense only with --once. Nothing was sent')
+  return { once, maxAttempts }
+}
