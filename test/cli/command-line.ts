@@ -1,4 +1,4 @@
-// Runs the command line as a user does: real processes, their output, exit codes and leftovers.
+// Helpers that run the CLI as a real process and inspect its output, exit code and leftover processes.
 import type { ChildProcess } from 'node:child_process'
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -30,7 +30,7 @@ export class Running {
     this.pid = child.pid ?? -1
     child.stdout?.on('data', (text: Buffer) => (this.out += text.toString()))
     child.stderr?.on('data', (text: Buffer) => (this.err += text.toString()))
-    // `exit`, not `close`: a process that it left behind may keep its output open.
+    // Wait for `exit`, not `close`: a leftover child process may keep the output pipes open.
     this.ended = new Promise((resolve) =>
       child.once('exit', (code, signal) => setImmediate(() => resolve({ code, signal, out: this.out, err: this.err }))),
     )
@@ -40,7 +40,7 @@ export class Running {
     this.#child.kill(signal)
   }
 
-  /** Stops reading its stderr, as when a logger has died. */
+  /** Closes the read end of the process's stderr, as a crashed log reader would. */
   closeErr(): void {
     this.#child.stderr?.destroy()
   }
@@ -91,7 +91,7 @@ function statOf(pid: number): string | null {
   }
 }
 
-/** The watchdog among the children of a `run`. */
+/** Returns the pid of the watchdog that is a child of this `run` process, or null. */
 export function watchdogOf(run: number): number | null {
   for (const name of readdirSync('/proc')) {
     const pid = Number(name)
@@ -117,7 +117,7 @@ export function pidIn(file: string): Promise<number> {
   })
 }
 
-/** Resolves when all are dead, with the time on the clock of `performance.now`. */
+/** Resolves with the `performance.now` time at which all these processes were found dead. */
 export async function deathOf(pids: readonly number[]): Promise<number> {
   await until(`${pids.join(', ')} are dead`, async () => !pids.some(isAlive))
   return performance.now()
@@ -125,9 +125,9 @@ export async function deathOf(pids: readonly number[]): Promise<number> {
 
 export interface Grant {
   readonly token: number
-  /** When the answer arrived, on the clock of `performance.now`. */
+  /** The `performance.now` time at which the grant arrived. */
   readonly at: number
-  /** Those of the given processes that were alive at that moment. */
+  /** The given processes that were still alive at that time. */
   readonly living: readonly number[]
 }
 

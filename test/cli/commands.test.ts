@@ -1,4 +1,4 @@
-// The commands that show the state of the store and those for scripts, against a real cluster.
+// Tests the inspection and scripting commands against a real cluster.
 import { execFile } from 'node:child_process'
 import { once } from 'node:events'
 import { createServer } from 'node:http'
@@ -46,7 +46,7 @@ t.test('acquire and renew --json print the deadline, on the clock since boot', a
   })
 })
 
-t.test('several hold a lock with --shared or --limit, and show says how', async (t) => {
+t.test('multiple clients hold a lock with --shared or --limit, and show prints their modes', async (t) => {
   const readers = [1, 2].map(() => holdfast(t, ['acquire', 'read', '--shared', '--json'], here))
   const [one, other] = (await Promise.all(readers)).map(({ out }) => JSON.parse(out))
   t.match(other, { mode: 'shared', fence: one.fence })
@@ -118,7 +118,7 @@ t.test('ls, show and sessions print locks, holders, waiters and sessions', async
   await call(`${url}/v1/sessions/${String(session)}`, { method: 'DELETE' })
 })
 
-t.test('ls says which names look alike, as when the same file name comes from two systems', async (t) => {
+t.test('ls warns about names that differ only in whitespace or Unicode normalization', async (t) => {
   const names = ['caf\u00e9', 'cafe\u0301', 'report', 'report ', 'other'].map((name) => `alike/${name}`)
   for (const name of names) tokenIn(await call(lockUrl(url, name, 'acquire'), { body: { ttlMs: 60_000 } }))
   const { err } = await holdfast(t, ['ls', 'alike/'], here)
@@ -128,7 +128,7 @@ t.test('ls says which names look alike, as when the same file name comes from tw
   ])
 })
 
-t.test('a program that reads the output gets all of it, with whole names', async (t) => {
+t.test('piped output is complete and has untruncated names', async (t) => {
   const names = Array.from({ length: 300 }, (_, index) => `pipe/${'x'.repeat(400)}/${index}`)
   const tokens = new Map<string, number>()
   for (const name of names)
@@ -155,7 +155,7 @@ t.test('watch prints every change of the holder until it is interrupted', async 
   t.equal((await watch.ended).code, 130)
 })
 
-t.test('watch prints the events of all locks with a prefix, among them what a holder proclaims', async (t) => {
+t.test('watch --prefix prints the events of all matching locks, including proclaimed values', async (t) => {
   const token = tokenIn(await call(lockUrl(url, 'a b/1', 'acquire'), { body: { owner: 'me', ttlMs: 60_000 } }))
   const watch = start(t, ['watch', '--prefix', 'a b/'], here)
   await watch.says(/reset\n.*held +a b\/1 {2}me .*\n.*synced\n/)
@@ -178,7 +178,7 @@ t.test('elect runs the command while it is leader, and watchers see the value of
   await until('the second candidate waits', async () => (await waitersOf(url, 'boss')) === 1)
   first.signal('SIGTERM')
   t.equal((await first.ended).code, 143)
-  // Its input is empty, so the command ends by itself with its own exit code, and the candidacy ends with it.
+  // The command's stdin is empty, so it exits by itself, and `elect` exits with the same code.
   t.match(await second.ended, { code: 4, out: /in office \d+/, err: /elected leader of boss/ })
   await watch.says(/http:\/\/one\n.*http:\/\/two\n.*no leader\n/)
   watch.signal('SIGTERM')
@@ -186,7 +186,7 @@ t.test('elect runs the command while it is leader, and watchers see the value of
   t.ok(await isFree(url, 'boss'))
 })
 
-t.test('a command continues under its lock when nobody reads the stderr of holdfast', async (t) => {
+t.test('a command keeps running under its lock when the stderr of holdfast is closed', async (t) => {
   const unheard = start(t, ['elect', 'unheard', '--', 'bash', '-c', 'echo in office; sleep 0.3; echo done'], here)
   unheard.closeErr()
   t.match(await unheard.ended, { code: 0, out: /in office\ndone/ })
@@ -204,7 +204,7 @@ t.test('top prints held locks and queues, frame after frame', async (t) => {
   t.match(JSON.parse(json.out), { nodes: [{}, {}, {}], isCut: false })
 })
 
-t.test('top that is ended while it asks does not say that the cluster is silent', async (t) => {
+t.test('top does not report an unresponsive cluster when it is terminated during a request', async (t) => {
   const silent = createServer().listen(0, '127.0.0.1')
   t.teardown(() => silent.close())
   await once(silent, 'listening')
@@ -217,9 +217,9 @@ t.test('top that is ended while it asks does not say that the cluster is silent'
 
 t.test('on a terminal, top uses the alternate screen and leaves it at the end', async (t) => {
   const command = `${process.execPath} ${program} top --every 100ms`
-  // With colors, even if the environment of the test turns them off.
+  // Enable colors, even if the test's environment disables them.
   const { NO_COLOR: _plain, ...env } = process.env
-  // `script` gives it a terminal, and passes on the keys.
+  // `script` provides a pseudo-terminal and forwards the keystrokes.
   const pty = spawnForTest('script', ['-qec', command, '/dev/null'], { env: { ...env, ...here, TERM: 'xterm' } })
   let out = ''
   pty.stdout.on('data', (text: Buffer) => (out += text.toString()))
@@ -233,12 +233,15 @@ t.test('on a terminal, top uses the alternate screen and leaves it at the end', 
   t.ok(out.trimEnd().endsWith('\u001b[?1049l'))
 })
 
-t.test('finalize-upgrade lets a cluster use what its nodes know, and says which version it has', async (t) => {
-  t.match(await holdfast(t, ['finalize-upgrade'], here), {
-    code: 0,
-    out: new RegExp(`^the cluster has version ${newestClusterVersion}\n$`),
-  })
-})
+t.test(
+  'finalize-upgrade upgrades the cluster to the newest version that its nodes support, and prints it',
+  async (t) => {
+    t.match(await holdfast(t, ['finalize-upgrade'], here), {
+      code: 0,
+      out: new RegExp(`^the cluster has version ${newestClusterVersion}\n$`),
+    })
+  },
+)
 
 t.test('status shows all members, including those that are down or not among the endpoints', async (t) => {
   const [follower] = await cluster.followers()

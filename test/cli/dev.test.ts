@@ -1,4 +1,4 @@
-// `holdfast dev`, started as developers do: alone, by another program, and by npm.
+// Tests `holdfast dev` when started directly, by another program, and by npm.
 import { execFileSync } from 'node:child_process'
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -25,7 +25,7 @@ t.test('dev runs one node and prints a command that takes the first lock', async
   t.match(await node.ended, { code: 0, err: '' })
 })
 
-t.test('after a restart of dev its tokens go on growing, and git sees nothing of its data', async (t) => {
+t.test('tokens keep increasing after a restart of dev, and git ignores its data directory', async (t) => {
   const port = await freePort()
   const folder = temporaryFolder(t)
   const tokens: number[] = []
@@ -46,12 +46,12 @@ t.test('dev ends with the program that started it', async (t) => {
   await endsWithParent(t, `"$0" "$@" & echo $!; wait`, {})
 })
 
-t.test('dev ends with an npm that is killed, though the shell between them lives on', async (t) => {
+t.test('dev exits when npm is killed, even if the shell between them survives', async (t) => {
   if (!existsSync('/proc/self/stat')) t.pass('other systems do not tell about the parents of other processes')
   else await endsWithParent(t, `sh -c '"$0" "$@" & echo $!; wait' "$0" "$@" & wait`, { npm_command: 'exec' })
 })
 
-/** `script` starts the program given by its arguments, and prints its process id. */
+/** Checks that `dev` exits with its parent. `script` starts the program in its arguments and prints its pid. */
 async function endsWithParent(t: Test, script: string, more: Readonly<Record<string, string>>): Promise<void> {
   const { npm_command: _npm, ...env } = process.env
   const words = [process.execPath, program, 'dev', '--port', String(await freePort()), '--data', temporaryFolder(t)]

@@ -1,4 +1,4 @@
-// When a command gets SIGTERM and SIGKILL, and the messages to the watchdog.
+// Tests when a supervised command gets SIGTERM and SIGKILL, and the encoding of watchdog messages.
 import { fc } from '../support/fast-check.ts'
 import t from 'tap'
 import { defaultGraceMs, dueNow, graceMaxMs } from '../../src/cli/due.ts'
@@ -40,7 +40,7 @@ t.test('the default grace period is five seconds, or a third of a short TTL', as
   for (const ttlMs of [1000, 3000, 30_000]) t.ok(defaultGraceMs(ttlMs) <= graceMaxMs(ttlMs))
 })
 
-t.test('every message to the watchdog is read as it was written', async (t) => {
+t.test('every watchdog message survives a round trip', async (t) => {
   const at = fc.record({
     monotonicMs: fc.double({ min: 0, max: 1e12, noNaN: true }),
     sinceBootMs: fc.option(fc.integer({ min: 0 })),

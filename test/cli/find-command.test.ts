@@ -14,7 +14,7 @@ function file(place: string, name: string, mode: number): void {
   chmodSync(join(place, name), mode)
 }
 
-t.test('a command is looked up in PATH, where folders and files that are not executable do not count', async (t) => {
+t.test('a PATH lookup skips directories and non-executable files', async (t) => {
   file(first, 'both', 0o644)
   file(second, 'both', 0o755)
   t.equal(findCommand('both', path).kind, 'found')

@@ -1,4 +1,4 @@
-// The command line as PID 1 of a real PID namespace, and under the entry point of the container image.
+// Tests the CLI as PID 1 of a real PID namespace, and under the entry point of the container image.
 import { execFile, spawnSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'

@@ -1,4 +1,4 @@
-// Several locks, longest holds, broken locks and the reasons of a wait, on the command line.
+// Tests multi-locks, maximum hold times, lock delays and `break` through the CLI.
 import t from 'tap'
 import { call } from '../support/processes/http-client.ts'
 import { ProcessCluster, until } from '../support/processes/process-cluster.ts'
@@ -7,7 +7,7 @@ import { holdfast, isFree, start } from './command-line.ts'
 const { url } = (await ProcessCluster.start(t, 1)).node('n1')
 const here = { HOLDFAST_ENDPOINTS: url }
 
-t.test('a command waits for several locks, runs under all, and is ended when one is broken', async (t) => {
+t.test('run --also waits for all its locks, and its command is terminated when one of them is broken', async (t) => {
   const taken = await holdfast(t, ['acquire', 'b', '--also', 'c', '--ttl', '10m', '--owner', 'script'], here)
   const [b = '', c = ''] = taken.out.split('\n')
   const command = ['sh', '-c', 'echo "got $HOLDFAST_TOKENS"; exec sleep 600']
@@ -27,14 +27,14 @@ t.test('a command waits for several locks, runs under all, and is ended when one
   t.ok(await isFree(url, 'a'))
 })
 
-t.test('a command is killed at its longest hold, and the lock rests for its delay', async (t) => {
+t.test('a command is killed at its maximum hold time, and the lock enters cooldown for its lock delay', async (t) => {
   const flags = ['--max-hold', '3s', '--lock-delay', '10m']
   const ended = await holdfast(t, ['run', 'slow', ...flags, '--', 'sh', '-c', 'trap "" TERM; sleep 600'], here)
   t.match(ended, { code: 114, err: 'slow was lost (--max-hold is over)' })
   await until('it rests', async () => (await holdfast(t, ['show', 'slow'], here)).out.includes('rests for'))
 })
 
-t.test('a lock rests for its delay when an operator closes the session of its holder', async (t) => {
+t.test('a lock enters cooldown for its lock delay when an operator closes the session of its holder', async (t) => {
   const { session } = (await call(`${url}/v1/sessions`, { body: { ttlMs: 600_000 } })).body
   await call(`${url}/v1/locks/printer/acquire`, { body: { session, lockDelayMs: 600_000 } })
   t.match(await holdfast(t, ['close-sessions', String(session)], here), { code: 0 })

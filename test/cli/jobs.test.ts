@@ -1,4 +1,4 @@
-// `holdfast run --once` on several machines, and the commands that show and forget runs.
+// Tests `holdfast run --once` with competing processes, and the commands that list and forget runs.
 import t from 'tap'
 import { TestCluster } from '../../src/testing/index.ts'
 import { until } from '../support/processes/process-cluster.ts'
@@ -19,7 +19,7 @@ const once = (script: string, ...more: readonly string[]) => [
   script,
 ]
 
-t.test('when the command fails the next machine runs it, and the last has nothing to do or to say', async (t) => {
+t.test('when the command fails the next waiter retries it, and the last waiter exits silently with 0', async (t) => {
   const first = start(t, once('echo begun; exec sleep 600', 'backup'), here)
   await first.says('begun')
   const others = [1, 2].map(() => holdfast(t, once('echo "$HOLDFAST_ONCE $HOLDFAST_ATTEMPT"', 'backup'), here))
@@ -30,16 +30,19 @@ t.test('when the command fails the next machine runs it, and the last has nothin
   t.match((await holdfast(t, ['jobs'], here)).out, /^backup +a day +done +2 of 3 /m)
 })
 
-t.test('a run that was given up is an error until it is forgotten, also with a minimum hold', async (t) => {
-  const failing = once('exit 7', '--max-attempts', '1', '--min-hold', '1ms', 'report')
-  t.match(await holdfast(t, failing, here), { code: 7 })
-  t.match(await holdfast(t, failing, here), { code: 117, err: /given up after attempt 1.*holdfast forget/ })
-  t.match(await holdfast(t, ['forget', 'report'], here), { code: 112 })
-  t.match(await holdfast(t, ['forget', 'report', 'a day'], here), { code: 0 })
-  const { out: token } = await holdfast(t, ['acquire', '--once', 'a day', 'report'], here)
-  await holdfast(t, ['release', '--failed', 'report', token.trim()], here)
-  t.match((await holdfast(t, ['runs', 'report'], here)).out, /^a day +failed +1 of 3 /m)
-})
+t.test(
+  'a run that has exhausted its attempts is an error until it is forgotten, also with a minimum hold',
+  async (t) => {
+    const failing = once('exit 7', '--max-attempts', '1', '--min-hold', '1ms', 'report')
+    t.match(await holdfast(t, failing, here), { code: 7 })
+    t.match(await holdfast(t, failing, here), { code: 117, err: /given up after attempt 1.*holdfast forget/ })
+    t.match(await holdfast(t, ['forget', 'report'], here), { code: 112 })
+    t.match(await holdfast(t, ['forget', 'report', 'a day'], here), { code: 0 })
+    const { out: token } = await holdfast(t, ['acquire', '--once', 'a day', 'report'], here)
+    await holdfast(t, ['release', '--failed', 'report', token.trim()], here)
+    t.match((await holdfast(t, ['runs', 'report'], here)).out, /^a day +failed +1 of 3 /m)
+  },
+)
 
 t.test('if the name of the run is missing because a variable is not set, nothing starts', async (t) => {
   for (const name of [[''], []])

@@ -1,6 +1,7 @@
-// `holdfast run` when the lock cannot be kept: run is killed, stopped or cut off, or somebody else releases the lock.
-// In each case the command and all its descendants are dead before the next waiter holds the lock. The commands here
-// are hard to kill: one process ignores all signals that it can, one has left the process group, and one the session.
+// Tests `holdfast run` when it cannot keep the lock: `run` is killed, suspended or partitioned, or another client
+// releases the lock. The command and all its descendants must be dead before the next waiter holds the lock. The
+// commands are hard to kill: one process ignores every signal it can, one has left the process group, and one has left
+// the session.
 import { execFileSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -27,20 +28,20 @@ import type { Grant, Running } from './command-line.ts'
 const cluster = await ProcessCluster.start(t, 1)
 const node = cluster.node('n1')
 const { url } = node
-// Most of them wait for deadlines on the clock of the machine, so they wait together.
+// Run the tests concurrently, because most of them wait for real-time deadlines.
 t.jobs = 4
 const waiting = { buffered: true }
 
 interface Scene {
   readonly run: Running
-  /** The command, the process in another group, the process in another session. */
+  /** The pids of the command, its child in another process group, and its child in another session. */
   readonly pids: readonly number[]
   readonly next: Promise<Grant>
   readonly wire: FaultProxy
   readonly folder: string
 }
 
-/** Runs such a command under the lock, while somebody else waits for the lock. */
+/** Runs a hard-to-kill command under the lock, with another client waiting for that lock. */
 async function scene(t: Test, lock: string, flags: readonly string[] = []): Promise<Scene> {
   const folder = temporaryFolder(t)
   const files = ['command', 'job', 'daemon'].map((name) => join(folder, name))
@@ -52,7 +53,8 @@ async function scene(t: Test, lock: string, flags: readonly string[] = []): Prom
     trap 'echo terminated >> ${join(folder, 'terminated')}' TERM; trap '' INT HUP QUIT
     echo $$ > ${command}; while :; do sleep 0.05; done`
   const wire = await wireTo(t, node)
-  // The deadline is a twentieth of the TTL before the next grant. A busy machine must not delay `run` for longer.
+  // The deadline precedes the next grant by a twentieth of the TTL. The TTL is long, so that margin survives a busy
+  // machine.
   const asked = ['run', '--ttl', '10s', ...flags, lock, '--', 'bash', '-c', script]
   const run = start(t, asked, { HOLDFAST_ENDPOINTS: wire.url })
   const pids = await Promise.all(files.map(pidIn))
@@ -71,7 +73,7 @@ t.test(
     const { run, pids, next } = await scene(t, 'killed', ['--ttl', '60s'])
     t.same(pids.map(isAlive), [true, true, true])
     run.signal('SIGKILL')
-    // The lock lasts for almost another minute. A watchdog that waited for its end would fail here.
+    // The lock stays held for almost another minute, so a watchdog that waited for its expiry would fail here.
     await deathOf(pids)
     t.equal(await waitersOf(url, 'killed'), 1)
     await call(lockUrl(url, 'killed', 'release'), { body: { token: await tokenOf('killed') } })
@@ -122,7 +124,7 @@ t.test(
 t.test('if run is cut off, it kills the command itself when its watchdog hangs', waiting, async (t) => {
   const { run, next, wire } = await scene(t, 'alone')
   const watchdog = watchdogOf(run.pid) ?? 0
-  // Stopped, not killed: a dead one is replaced.
+  // Suspend the watchdog instead of killing it, because a dead watchdog is replaced.
   process.kill(watchdog, 'SIGSTOP')
   t.teardown(() => isAlive(watchdog) && process.kill(watchdog, 'SIGKILL'))
   await wire.close()
@@ -132,15 +134,19 @@ t.test('if run is cut off, it kills the command itself when its watchdog hangs',
   await deathOf([watchdog])
 })
 
-t.test('a command may end in order within the grace period, and run still reports the loss', waiting, async (t) => {
-  const wire = await wireTo(t, node)
-  const script = `trap 'echo last words; exit 0' TERM; echo started; while :; do sleep 0.05; done`
-  const run = start(t, ['run', '--ttl', '3s', 'heeds', '--', 'sh', '-c', script], { HOLDFAST_ENDPOINTS: wire.url })
-  await run.says('started')
-  await wire.close()
-  const { code, out } = await run.ended
-  t.same([code, out], [114, 'started\nlast words\n'])
-})
+t.test(
+  'a command may exit cleanly within the grace period, and run still reports the lock loss',
+  waiting,
+  async (t) => {
+    const wire = await wireTo(t, node)
+    const script = `trap 'echo last words; exit 0' TERM; echo started; while :; do sleep 0.05; done`
+    const run = start(t, ['run', '--ttl', '3s', 'heeds', '--', 'sh', '-c', script], { HOLDFAST_ENDPOINTS: wire.url })
+    await run.says('started')
+    await wire.close()
+    const { code, out } = await run.ended
+    t.same([code, out], [114, 'started\nlast words\n'])
+  },
+)
 
 t.test('if the nodes hang, run kills the command by the local clock', waiting, async (t) => {
   const other = await ProcessCluster.start(t, 1)
@@ -153,7 +159,7 @@ t.test('if the nodes hang, run kills the command by the local clock', waiting, a
   t.notOk(isAlive(Number(/started (\d+)/.exec(run.out)?.[1])))
 })
 
-t.test('if somebody else releases the lock, run ends the command at its next renewal', waiting, async (t) => {
+t.test('if another client releases the lock, run terminates the command at its next renewal', waiting, async (t) => {
   const { run, pids, next } = await scene(t, 'overruled')
   await call(lockUrl(url, 'overruled', 'release'), { body: { token: await tokenOf('overruled') } })
   await next
@@ -224,7 +230,7 @@ t.test('if run is nested and the outer one is killed, the inner one and its comm
   const run = start(t, ['run', '--ttl', '60s', 'outer', '--', ...inner, ...command], { HOLDFAST_ENDPOINTS: url })
   const pid = await pidIn(file)
   const innerRun = await pidIn(parent)
-  // The outer watchdog alone has to find the inner command.
+  // Suspend the inner watchdog, so that the outer one has to find the inner command by itself.
   const watchdog = watchdogOf(innerRun) ?? 0
   process.kill(watchdog, 'SIGSTOP')
   t.teardown(() => isAlive(watchdog) && process.kill(watchdog, 'SIGKILL'))
@@ -233,7 +239,7 @@ t.test('if run is nested and the outer one is killed, the inner one and its comm
   t.pass('both are dead')
 })
 
-/** A connection to the node that the test can cut. */
+/** Returns a proxy to the node, which the test can close to simulate a partition. */
 async function wireTo(t: Test, { place: { httpPort } }: ClusterNode): Promise<FaultProxy> {
   const wire = await FaultProxy.to({ host: '127.0.0.1', port: httpPort })
   t.teardown(() => wire.close())

@@ -1,5 +1,5 @@
-// The command line at a cluster of a later version, which says words that this version does not know. A server plays
-// that cluster. The exit codes are what scripts rely on.
+// Tests the CLI against a mock of a later server version, which sends unknown enum values. Scripts rely on the exit
+// codes.
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import t from 'tap'
@@ -15,7 +15,9 @@ function problem(status: number, code: string, more: object = {}): Answer {
   return { status, body: { type: `urn:holdfast:error:${code}`, title: code, status, code, detail: 'it says', ...more } }
 }
 
-/** Starts the server, and returns the environment that leads a command to it. `answers` are by the end of the path. */
+/**
+ * Starts the mock and returns the environment that points the CLI at it. Responses are keyed by the last path segment.
+ */
 async function cluster(t: Test, answers: Readonly<Record<string, Answer | ((request: object) => Answer)>>) {
   const server = createServer((request, response) => {
     let text = ''
@@ -74,12 +76,12 @@ t.test('a lock that is held in another mode is held: exit code 113', async (t) =
   t.match(await holdfast(t, ['show', 'x'], there), { code: 0, out: /reader/ })
 })
 
-t.test('a refusal with a new code is a refusal: exit code 117', async (t) => {
+t.test('an unknown 4xx error code is a rejection: exit code 117', async (t) => {
   const there = await cluster(t, { acquire: problem(409, 'lock_closed') })
   t.match(await holdfast(t, ['acquire', 'x', '--json'], there), { code: 117, err: /"code":"lock_closed"/ })
 })
 
-t.test('a new error of the servers is an outage, after which the outcome is unknown: exit code 116', async (t) => {
+t.test('an unknown 5xx error code is an outage with an unknown outcome: exit code 116', async (t) => {
   const there = await cluster(t, { release: problem(503, 'moving') })
   t.match(await holdfast(t, ['release', 'x', '5', '--timeout', '1s'], there), { code: 116, err: /moving/ })
 })

@@ -1,4 +1,4 @@
-// The commands for operators, against a real cluster.
+// Tests the administration commands against a real cluster.
 import { once } from 'node:events'
 import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
@@ -18,13 +18,13 @@ async function open(name: string, lock?: string): Promise<string> {
   return String(session)
 }
 
-t.test('transfer lets the named member lead, and refuses a stranger', async (t) => {
+t.test('transfer makes the named member the leader, and rejects a non-member', async (t) => {
   const [{ id } = { id: '' }] = await cluster.followers()
   t.match(await holdfast(t, ['transfer', id], here), { code: 0, out: `${id} leads\n` })
   t.match(await holdfast(t, ['transfer', 'n9'], here), { code: 112, err: /n9 is not a member/ })
 })
 
-t.test('close-sessions closes those that meet all conditions, and none without a condition', async (t) => {
+t.test('close-sessions closes the sessions that match all filters, and requires at least one filter', async (t) => {
   const first = await open('web:1', 'jobs/a')
   await Promise.all([open('web:2', 'other'), open('web:10'), open('db:1', 'jobs/b'), open('db:10')])
   const close = (...args: string[]) => holdfast(t, ['close-sessions', ...args], here)
@@ -51,7 +51,7 @@ t.test('backup saves a file that verify-backup accepts, until a bit of it change
   t.match(await holdfast(t, ['backup', '/nowhere/today'], here), { code: 118, err: /there is no folder \/nowhere\n/ })
 })
 
-t.test('a backup that stalls or is interrupted leaves the one before as it is, and nothing else', async (t) => {
+t.test('a backup that stalls or is interrupted keeps the previous backup and leaves no temporary file', async (t) => {
   const port = await freePort()
   const stalling = createServer((_, answer) =>
     answer.writeHead(200, { 'content-type': 'application/octet-stream' }).write(Buffer.alloc(100)),
@@ -70,7 +70,7 @@ t.test('a backup that stalls or is interrupted leaves the one before as it is, a
   t.same([readdirSync(folder), readFileSync(file, 'utf8')], [['backup'], 'the one before'])
 })
 
-t.test('a node that refuses for lack of connections is not taken for another program, or for a dead one', async (t) => {
+t.test('a node at its connection limit is reported as overloaded, not as foreign or down', async (t) => {
   const port = await freePort()
   const full = createServer((_, answer) =>
     answer
@@ -87,7 +87,7 @@ t.test('a node that refuses for lack of connections is not taken for another pro
 t.test('status and top find the quorum through a follower if the advertised URLs lead elsewhere', async (t) => {
   const hidden = await ProcessCluster.prepare(t, 3)
   const foreign = (await ProcessCluster.start(t, 1)).node('n1')
-  // As behind a port forward: nothing listens at two of the URLs, and the third belongs to another cluster.
+  // Simulate a port forward: two of the advertised URLs have no listener, and the third belongs to another cluster.
   for (const node of hidden.nodes)
     node.start({ 'http-url': node.id === 'n3' ? foreign.url : `http://127.0.0.1:${await freePort()}` })
   await Promise.all(hidden.nodes.map((node) => node.ready()))
@@ -104,41 +104,47 @@ t.test('status and top find the quorum through a follower if the advertised URLs
   t.match(await holdfast(t, ['status'], { HOLDFAST_ENDPOINTS: survivor?.url ?? '' }), { code: 115 })
 })
 
-t.test('members names a verb that it does not have', async (t) => {
+t.test('members reports an unknown subcommand by name', async (t) => {
   t.match(await holdfast(t, ['members', 'remvoe', 'n2'], here), { code: 112, err: /no verb "remvoe"/ })
 })
 
-t.test('status lists a node that is down once, whatever name it is asked by, and transfer refuses it', async (t) => {
-  await cluster.node('n3').stop()
-  await cluster.leader()
-  t.match(await holdfast(t, ['transfer', 'n3'], here), { code: 117, err: /n3 is no voter that n[12] reaches/ })
-  const { out } = await holdfast(t, ['status'], {
-    HOLDFAST_ENDPOINTS: here.HOLDFAST_ENDPOINTS.replaceAll('127.0.0.1', 'localhost'),
-  })
-  t.same(
-    out.match(/^\S+ +down/gm)?.map((row) => row.slice(0, 2)),
-    ['n3'],
-  )
-})
-
-t.test('replace works as the refused node prints it, and status shows what that node is short of', async (t) => {
-  const node = cluster.node('n3')
-  await node.stop()
-  rmSync(node.folder, { recursive: true })
-  node.start({ 'never-found': 'true' })
-  await node.exited()
-  const args = /holdfast (replace n3 \w+)/.exec(node.log)?.[1]?.split(' ') ?? []
-  t.match(await holdfast(t, args, here), { code: 0, out: /start it again/ })
-  node.start({ 'never-found': 'true', 'disk-low-bytes': String(1024 ** 5), 'memory-bytes': String(8 * 2 ** 20) })
-  for (const each of cluster.nodes)
-    await until('its limit is known', async () =>
-      JSON.stringify(await each.view()).includes(`"limitBytes":${8 * 2 ** 20}`),
+t.test(
+  'status lists a down node only once even if its endpoint uses another host name, and transfer rejects it',
+  async (t) => {
+    await cluster.node('n3').stop()
+    await cluster.leader()
+    t.match(await holdfast(t, ['transfer', 'n3'], here), { code: 117, err: /n3 is no voter that n[12] reaches/ })
+    const { out } = await holdfast(t, ['status'], {
+      HOLDFAST_ENDPOINTS: here.HOLDFAST_ENDPOINTS.replaceAll('127.0.0.1', 'localhost'),
+    })
+    t.same(
+      out.match(/^\S+ +down/gm)?.map((row) => row.slice(0, 2)),
+      ['n3'],
     )
-  t.match(await holdfast(t, ['status'], here), { code: 0, out: /KiB of 8.0 MiB/, err: /n3 is short of disk/ })
-  t.match((await holdfast(t, ['members'], here)).out, /^n3 .* 8.0 MiB$/m)
-})
+  },
+)
 
-t.test('a removal that leaves no majority says what follows, whether it is refused or forced', async (t) => {
+t.test(
+  'the replace command that a rejected node logs works, and status shows the shortages of that node',
+  async (t) => {
+    const node = cluster.node('n3')
+    await node.stop()
+    rmSync(node.folder, { recursive: true })
+    node.start({ 'never-found': 'true' })
+    await node.exited()
+    const args = /holdfast (replace n3 \w+)/.exec(node.log)?.[1]?.split(' ') ?? []
+    t.match(await holdfast(t, args, here), { code: 0, out: /start it again/ })
+    node.start({ 'never-found': 'true', 'disk-low-bytes': String(1024 ** 5), 'memory-bytes': String(8 * 2 ** 20) })
+    for (const each of cluster.nodes)
+      await until('its limit is known', async () =>
+        JSON.stringify(await each.view()).includes(`"limitBytes":${8 * 2 ** 20}`),
+      )
+    t.match(await holdfast(t, ['status'], here), { code: 0, out: /KiB of 8.0 MiB/, err: /n3 is short of disk/ })
+    t.match((await holdfast(t, ['members'], here)).out, /^n3 .* 8.0 MiB$/m)
+  },
+)
+
+t.test('a removal that would lose quorum explains the consequences, whether it is rejected or forced', async (t) => {
   await cluster.node('n3').stop()
   await cluster.leader()
   const remove = (...flags: string[]) => holdfast(t, ['members', 'remove', 'n2', ...flags], here)
@@ -146,7 +152,7 @@ t.test('a removal that leaves no majority says what follows, whether it is refus
   t.match(await remove('--force'), { code: 116, err: /nothing is granted or renewed until enough of them are back/ })
 })
 
-t.test('without a majority, commands say that, and that nothing was done', async (t) => {
+t.test('without a quorum, commands report that and say that nothing was done', async (t) => {
   await Promise.all(cluster.nodes.map((node) => node.kill()))
   const alone = cluster.node('n1')
   alone.start()

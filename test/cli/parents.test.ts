@@ -1,4 +1,4 @@
-// npx ends without passing signals on. The program that stands for it here looks like it in the list of processes.
+// npx exits without forwarding signals. The fake npx here has the same process title as the real one.
 import t from 'tap'
 import { spawnForTest } from '../support/processes/end-with-test.ts'
 import { ProcessCluster, until } from '../support/processes/process-cluster.ts'

@@ -1,4 +1,4 @@
-// Which processes belong to a command, with a folder in place of /proc.
+// Tests which processes count as part of a command, using a temporary directory as a fake /proc.
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -17,13 +17,13 @@ interface Facts {
   readonly startedAt?: number
   readonly state?: string
   readonly threads?: number
-  /** Of the kernel's `PF_` flags. */
+  /** The kernel's `PF_` flags. */
   readonly flags?: number
-  /** Null between two programs. */
+  /** Null while the process is in `exec`. */
   readonly environment?: string | null
 }
 
-/** A system whose processes the test starts and ends. */
+/** Creates a fake /proc in which the test starts and ends processes. */
 function system(t: Test) {
   const folder = mkdtempSync(join(tmpdir(), 'holdfast-test-'))
   t.teardown(() => rmSync(folder, { recursive: true, force: true }))
@@ -39,7 +39,7 @@ function system(t: Test) {
       writeFileSync(join(home, 'environ'), state === 'Z' ? '' : (environment ?? ''))
       writeFileSync(join(home, 'task', String(pid + 1), 'environ'), environment ?? '')
     },
-    /** As for a process of another user. */
+    /** Makes the process's environment unreadable, like that of another user's process. */
     hide: (pid: number): void => rmSync(join(folder, String(pid), 'environ')),
     end: (pid: number): void => rmSync(join(folder, String(pid)), { recursive: true }),
   }
@@ -69,24 +69,21 @@ t.test('a process in a container has session 0 if it was started from outside', 
   t.same(pidsOf(new ProcessTree(mark, processes)), [102])
 })
 
-t.test(
-  'threads of the kernel are no processes that are still starting, though their environment is empty',
-  async (t) => {
-    const { processes, start } = system(t)
-    start({ pid: 2, session: 0, flags: 0x00208040, environment: null })
-    const tree = new ProcessTree(mark, processes)
-    t.same(pidsOf(tree), [])
-    t.ok(tree.isGone, 'one scan is enough')
-  },
-)
+t.test('kernel threads are not mistaken for starting processes, although their environment is empty', async (t) => {
+  const { processes, start } = system(t)
+  start({ pid: 2, session: 0, flags: 0x00208040, environment: null })
+  const tree = new ProcessTree(mark, processes)
+  t.same(pidsOf(tree), [])
+  t.ok(tree.isGone, 'one scan is enough')
+})
 
-t.test('a process whose first thread has ended is alive as long as others run', async (t) => {
+t.test('a process whose main thread has exited is alive while its other threads run', async (t) => {
   const { processes, start } = system(t)
   start({ pid: 102, session: 102, state: 'Z', threads: 2, environment: `HOLDFAST_RUN=${mark}\0` })
   t.same(pidsOf(new ProcessTree(mark, processes)), [102])
 })
 
-t.test('a process that was found stays known when it writes over its environment', async (t) => {
+t.test('a process that was found stays tracked after it overwrites its environment', async (t) => {
   const { processes, start } = system(t)
   const tree = new ProcessTree(mark, processes)
   start({ pid: 102, session: 102, environment: `HOLDFAST_RUN=${mark}\0` })
@@ -97,7 +94,7 @@ t.test('a process that was found stays known when it writes over its environment
   t.same(pidsOf(tree), [], 'another process with its id')
 })
 
-t.test('a session that has the id of a command which is gone is not taken for its session', async (t) => {
+t.test("a session that reuses the pid of an exited command is not mistaken for the command's session", async (t) => {
   const { processes, start, end } = system(t)
   const tree = new ProcessTree(mark, processes)
   start({ pid: leader, session: leader })
@@ -107,7 +104,7 @@ t.test('a session that has the id of a command which is gone is not taken for it
   end(leader)
   tree.leaderReaped()
   t.same(pidsOf(tree), [101, 102])
-  // Somebody of the session is always there.
+  // Every scan still finds a process of the session that the previous scan found.
   start({ pid: 105, session: leader, startedAt: 7 })
   t.same(pidsOf(tree), [101, 102, 105])
   end(101)
@@ -119,7 +116,7 @@ t.test('a session that has the id of a command which is gone is not taken for it
   t.notOk(tree.signalGroup('SIGWINCH'), 'nor is its group signalled')
 })
 
-t.test('the id of a command may belong to another process at the first look after its end', async (t) => {
+t.test('the pid of a command may already be reused at the first scan after its exit', async (t) => {
   const { processes, start, end } = system(t)
   const tree = new ProcessTree(mark, processes)
   start({ pid: leader, session: leader })
@@ -130,7 +127,7 @@ t.test('the id of a command may belong to another process at the first look afte
   t.same(pidsOf(tree), [])
 })
 
-t.test('one scan shows that nothing is left, beside strangers of all kinds', async (t) => {
+t.test('one scan proves that the command is gone, despite foreign processes of all kinds', async (t) => {
   const { processes, start, hide } = system(t)
   start({ pid: 103, session: 103 })
   start({ pid: 104, session: 104, environment: '' })
@@ -142,7 +139,7 @@ t.test('one scan shows that nothing is left, beside strangers of all kinds', asy
   t.ok(tree.isGone)
 })
 
-/** What becomes of a process of a chain between the listing and the look at it. */
+/** The ways in which a process of a fork chain can exit between the /proc listing and its inspection. */
 const endings: Record<string, (world: ReturnType<typeof system>, pid: number) => void> = {
   'is gone': ({ end }, pid) => end(pid),
   'is dead': ({ start }, pid) => start({ pid, session: 102, state: 'Z', flags: exiting }),
@@ -154,7 +151,7 @@ const endings: Record<string, (world: ReturnType<typeof system>, pid: number) =>
 }
 
 for (const [what, ending] of Object.entries(endings))
-  t.test(`a chain is not taken for ended when each of its processes ${what} before it is looked at`, async (t) => {
+  t.test(`a fork chain is not considered gone when each of its processes ${what} before it is inspected`, async (t) => {
     const world = system(t)
     const { processes, start, end } = world
     const list = processes.ids.bind(processes)
@@ -174,7 +171,7 @@ for (const [what, ending] of Object.entries(endings))
     t.same(found, [200])
   })
 
-t.test('what is left in the group of a command is signalled as a group, which no fork escapes', async (t) => {
+t.test('leftover processes in the group of a command are signaled as a group, so that no fork escapes', async (t) => {
   const { processes, start, end } = system(t)
   const sent = t.capture(process, 'kill', () => true)
   const tree = new ProcessTree(mark, processes)
@@ -193,7 +190,7 @@ t.test('what is left in the group of a command is signalled as a group, which no
   ])
 })
 
-t.test('a process is found that got a low id while the list was made', async (t) => {
+t.test('a process is found that got a low pid while /proc was being listed', async (t) => {
   const { processes, start } = system(t)
   const list = processes.ids.bind(processes)
   processes.ids = () => {
@@ -204,7 +201,7 @@ t.test('a process is found that got a low id while the list was made', async (t)
   t.same(pidsOf(new ProcessTree(mark, processes)), [3])
 })
 
-t.test('a process between two programs may be of the command, but is not waited for without end', async (t) => {
+t.test('a process in exec may belong to the command, but is not waited for indefinitely', async (t) => {
   const { processes, start } = system(t)
   start({ pid: 102, session: 102, environment: null })
   const tree = new ProcessTree(mark, processes)

@@ -1,4 +1,4 @@
-// The parts of the command line that need no cluster: help, refusals, completion, and a node that `serve` runs.
+// Tests the parts of the CLI that need no cluster: help, usage errors, completion and `serve`.
 import { spawnSync } from 'node:child_process'
 import { accessSync, constants, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -68,7 +68,7 @@ t.test('every command that talks to the cluster has --endpoints, --timeout and -
   }
 })
 
-t.test('invalid arguments are refused in one line, before anything is sent', async (t) => {
+t.test('invalid arguments are rejected in one line, before any request is sent', async (t) => {
   const wrong = [
     ['frobnicate'],
     ['run'],
@@ -89,7 +89,7 @@ t.test('invalid arguments are refused in one line, before anything is sent', asy
     ['ls', '--endpoints', 'http://x/path'],
     ['ls', '--endpoints', ','],
     ['completion', 'fish'],
-    // What a shell makes of variables that are not set.
+    // The argument lists that result from unset shell variables.
     ['run', '--', 'ls'],
     ['elect', '--', 'ls'],
     ['elect', 'name', '--'],
@@ -104,7 +104,7 @@ t.test('invalid arguments are refused in one line, before anything is sent', asy
   }
 })
 
-t.test('a refusal shows control characters, and no password', async (t) => {
+t.test('a usage error escapes control characters and redacts passwords', async (t) => {
   const carriageReturn = await holdfast(t, ['ls', '--timeout', '5s\r'])
   t.match(carriageReturn, { code: 112, err: /'5s\\x0d' is invalid/ })
   const { code, err } = await holdfast(t, ['ls', '--endpoints', 'http://me:secret@127.0.0.1:9'])
@@ -121,7 +121,7 @@ t.test('a mistyped command or flag gets a suggestion on the same line', async (t
   )
 })
 
-t.test('an empty HOLDFAST_ENDPOINTS counts as none', async (t) => {
+t.test('an empty HOLDFAST_ENDPOINTS counts as unset', async (t) => {
   t.intercept(process, 'env', { value: { ...process.env, HOLDFAST_ENDPOINTS: '' } })
   const program = createProgram()
   let endpoints: unknown = null

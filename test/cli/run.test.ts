@@ -1,4 +1,4 @@
-// `holdfast run` from its start to the end of its command, while the lock is kept.
+// Tests `holdfast run` from its start to the exit of its command, in the cases where the lock is not lost.
 import { randomBytes } from 'node:crypto'
 import { chmodSync, constants, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -69,16 +69,16 @@ t.test('run takes no lock for a command that does not exist or is not executable
   t.equal(tokenIn(await call(lockUrl(url, 'count-again', 'acquire'), { body: {} })), before + 1)
 })
 
-t.test('if the system cannot start the command, run gives the lock back', async (t) => {
+t.test('if the command cannot be spawned, run releases the lock', async (t) => {
   const odd = join(folder, 'odd')
-  // Its interpreter is there, but not executable.
+  // The script's interpreter exists, but is not executable.
   writeFileSync(odd, `#!${join(folder, 'plain')}\n`)
   chmodSync(odd, 0o755)
   t.match(await holdfast(t, ['run', 'odd', '--', odd], here), { code: 126, err: /was released/ })
   t.ok(await isFree(url, 'odd'))
 })
 
-t.test('run names the interpreter of a script that does not exist, as with Windows line ends', async (t) => {
+t.test('run names the missing interpreter of a script, as with Windows line endings', async (t) => {
   const script = join(folder, 'windows')
   writeFileSync(script, '#!/bin/sh\r\necho hello\r\n')
   chmodSync(script, 0o755)
@@ -88,7 +88,7 @@ t.test('run names the interpreter of a script that does not exist, as with Windo
   })
 })
 
-t.test('a command that takes the lock under which it runs is told that it waits for itself', async (t) => {
+t.test('a nested run on the same lock reports that it would wait for itself', async (t) => {
   const again = [process.execPath, program, 'run', '--wait', '100ms', 'twice', '--', 'echo', 'no']
   t.match(await holdfast(t, ['run', 'twice', '--', ...again], here), { code: 113, out: '', err: /wait for itself/ })
 })
@@ -106,7 +106,7 @@ t.test('a pipe that run shares with other programs stays blocking for them', asy
   await run.ended
 })
 
-t.test('run refuses a command without --, since its flags could be taken for those of run', async (t) => {
+t.test('run rejects a command without --, since its flags could be parsed as those of run', async (t) => {
   t.match(await holdfast(t, ['run', 'dashes', 'echo', 'hello'], here), { code: 112, out: '', err: /follow --/ })
 })
 
@@ -145,7 +145,7 @@ t.test('--min-hold keeps the lock after a short command, but not after a longer 
 t.test('run forwards signals to the command, which decides how to react', async (t) => {
   const names = ['INT', 'TERM', 'HUP', 'QUIT', 'USR1', 'USR2', 'WINCH']
   const traps = names.map((name) => `trap 'echo got-${name}' ${name}`).join('; ')
-  // A trap interrupts `wait`, so it has to be repeated.
+  // A trap interrupts `wait`, so the script calls it in a loop.
   const script = `${traps}; trap 'exit 3' ALRM; sleep 1000 & echo ready $$; while :; do wait; done`
   const run = start(t, ['run', '--ttl', '60s', 'signals', '--', 'bash', '-c', script], here)
   await run.says('ready')
@@ -160,7 +160,7 @@ t.test('run forwards signals to the command, which decides how to react', async 
 
 function onTerminal(t: Test, args: readonly string[], environment = here) {
   const line = [process.execPath, program, ...args].map((word) => `'${word.replaceAll("'", "'\\''")}'`).join(' ')
-  // `exec`, because a shell in between would be interrupted, too, and some shells then exit with a code of their own.
+  // Use `exec`: an intermediate shell would also get the interrupt, and some shells then exit with their own code.
   const terminal = spawnForTest('script', ['-qec', `exec ${line}`, '/dev/null'], {
     env: { ...process.env, ...environment },
   })
@@ -178,7 +178,7 @@ t.test('on a terminal, the command reads the keyboard and gets Ctrl-C', async (t
   t.match(await typist.ended, { code: 9, out: /got it/ })
 })
 
-t.test('on a terminal, run says who holds the lock that it waits for, or that no node answers', async (t) => {
+t.test('on a terminal, run reports who holds the lock that it waits for, or that no node responds', async (t) => {
   const token = tokenIn(await call(lockUrl(url, 'news', 'acquire'), { body: { ttlMs: 60_000, owner: 'the other' } }))
   const { typist } = onTerminal(t, ['run', '--wait', 'forever', 'news', '--', 'echo', 'my turn'])
   await typist.says(`waiting: news is held by the other \\(token ${token}\\)`)
@@ -241,7 +241,7 @@ t.test('processes that a command leaves behind are ended before the lock is free
 })
 
 t.test('a daemon that is still starting when its command ends is ended before the lock is free', async (t) => {
-  // Each process of this chain starts the next one and ends, so that a look at the list of processes easily misses it.
+  // Each process of this chain forks the next one and exits, so a single scan of /proc easily misses the chain.
   const script = `hop() { if (($1 > 0)); then hop $(($1 - 1)) & else exec sleep 1000; fi; }; hop 60`
   const mark = randomBytes(16).toString('hex')
   const command = ['bash', '-c', `setsid bash -c '${script}' >/dev/null 2>&1 &`]
@@ -262,7 +262,7 @@ t.test('the watchdog ends together with run', async (t) => {
   await deathOf([watchdog ?? 0])
 })
 
-t.test('if no node answers, run fails after --timeout and starts nothing', async (t) => {
+t.test('if no node responds, run fails after --timeout and starts nothing', async (t) => {
   const nobody = { HOLDFAST_ENDPOINTS: '127.0.0.1:9' }
   const { code, out, err } = await holdfast(
     t,

@@ -1,4 +1,4 @@
-// The watchdog process alone, told what `holdfast run` tells it.
+// Tests the watchdog process on its own, by sending it the messages of `holdfast run`.
 import type { ChildProcess } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'

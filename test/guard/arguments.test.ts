@@ -1,5 +1,5 @@
-// Wrong arguments are refused before anything is sent or written. Whoever writes plain JavaScript has no compiler to
-// find them, so the tests hand them over as `never`.
+// Invalid arguments must be rejected before anything is sent or written. Plain JavaScript callers have no type checks,
+// so the tests cast their arguments to `never`.
 import t from 'tap'
 import type { Test } from 'tap'
 import { readdirSync } from 'node:fs'
@@ -24,7 +24,7 @@ import { temporaryFolder } from '../storage/temporary-folder.ts'
 
 type Call = (given: never) => unknown
 
-/** Whatever reaches this store has passed the checks. */
+/** A store method that fails the test if it is called, which means that the argument checks let a call through. */
 const reached = (): never => {
   throw new Error('this must not be reached')
 }
@@ -32,14 +32,14 @@ const redis = { eval: reached, evalsha: reached }
 const postgres = { query: reached }
 const fence = { resource: 'cart', token: 34 }
 
-/** Each call with a wrong argument, and what the error says about it. */
+/** Asserts that `call` rejects each invalid argument with the matching error message. */
 async function refuses(t: Test, call: Call, wrong: readonly [given: unknown, says: RegExp][]): Promise<void> {
   for (const [given, message] of wrong) {
     await t.rejects(async () => call(given as never), { name: 'GuardError', code: 'invalid_option', message })
   }
 }
 
-t.test('guardedSet stores text, numbers and bytes only, and knows its options', async (t) => {
+t.test('guardedSet accepts only strings, numbers and Buffers, and validates its options', async (t) => {
   const set = { ...fence, key: 'cart', value: 'x' }
   await refuses(t, (given: object) => guardedSet(redis, { ...set, ...given }), [
     [{ value: { items: 3 } }, /^value: must be a string, a number or a Buffer .*, not an object$/],
@@ -81,21 +81,24 @@ t.test('guardedCommands takes lists of words, with every key as { key }', async 
   ])
 })
 
-t.test('a connection that has not the methods of one is refused, and the error says what it lacks', async (t) => {
-  const lacksScripts = /^redis: must be a client with the methods eval and evalsha/
-  const lacksQuery = /must have the method query, not /
-  const notConnections: readonly unknown[] = [undefined, null, 'redis://127.0.0.1', {}, { query: 1, eval: reached }]
-  const redisWrong = notConnections.map((given): [unknown, RegExp] => [given, lacksScripts])
-  const postgresWrong = notConnections.map((given): [unknown, RegExp] => [given, lacksQuery])
-  await refuses(t, (given) => guardedSet(given, { ...fence, key: 'cart', value: 'x' }), redisWrong)
-  await refuses(t, (given) => redisTokens(given), redisWrong)
-  await refuses(t, (given) => guardedTransaction(given, fence, async () => {}), postgresWrong)
-  await refuses(t, (given) => guardOpenTransaction(given, fence), postgresWrong)
-  await refuses(t, (given) => installPostgresGuard(given), postgresWrong)
-  await refuses(t, (given) => postgresTokens(given), postgresWrong)
-})
+t.test(
+  'an object without the methods of a connection is rejected, and the error names the missing methods',
+  async (t) => {
+    const lacksScripts = /^redis: must be a client with the methods eval and evalsha/
+    const lacksQuery = /must have the method query, not /
+    const notConnections: readonly unknown[] = [undefined, null, 'redis://127.0.0.1', {}, { query: 1, eval: reached }]
+    const redisWrong = notConnections.map((given): [unknown, RegExp] => [given, lacksScripts])
+    const postgresWrong = notConnections.map((given): [unknown, RegExp] => [given, lacksQuery])
+    await refuses(t, (given) => guardedSet(given, { ...fence, key: 'cart', value: 'x' }), redisWrong)
+    await refuses(t, (given) => redisTokens(given), redisWrong)
+    await refuses(t, (given) => guardedTransaction(given, fence, async () => {}), postgresWrong)
+    await refuses(t, (given) => guardOpenTransaction(given, fence), postgresWrong)
+    await refuses(t, (given) => installPostgresGuard(given), postgresWrong)
+    await refuses(t, (given) => postgresTokens(given), postgresWrong)
+  },
+)
 
-t.test('the PostgreSQL guard knows its options', async (t) => {
+t.test('the PostgreSQL guard validates its options', async (t) => {
   const wrong: [unknown, RegExp][] = [
     [{ idle: 5 }, /^"idle": there is no such option; did you mean idleMs\?$/],
     [{ idleMs: -1 }, /^idleMs: must be a number of milliseconds from 0 to 2147483647, not -1$/],
@@ -139,14 +142,14 @@ t.test('a fence may be the lock itself, or what fencingOf returns, with all thei
   t.equal(String(await guardedRead({ path, ...fencing })), 'x')
 })
 
-t.test('a token that came as a string is refused, and the error says how to convert it', async (t) => {
+t.test('a token passed as a string is rejected, and the error says how to convert it', async (t) => {
   const given = { resource: 'cart', token: '34' as never }
   const said = 'a token is an integer from 1 to 2^53 - 1, not the string "34": convert it with Number()'
   await t.rejects(memoryTokens().admit(given), { code: 'invalid_token', message: said })
   await t.rejects(memoryTokens().admit(undefined as never), { code: 'invalid_option', message: /^a fence is/ })
 })
 
-t.test('memoryTokens and the HTTP guards know their options', async (t) => {
+t.test('memoryTokens and the HTTP guards validate their options', async (t) => {
   await refuses(t, (given) => memoryTokens(given), [
     [{ max: 5 }, /^"max": there is no such option$/],
     [{ resourcesMax: '5' }, /^resourcesMax: /],
@@ -163,7 +166,7 @@ t.test('memoryTokens and the HTTP guards know their options', async (t) => {
   }
 })
 
-t.test('a store of one’s own that answers with no verdict admits nobody', async (t) => {
+t.test('a custom store that returns no verdict admits no token', async (t) => {
   for (const answer of [undefined, null, true, false, 'admitted', {}, { kind: 'fine' }]) {
     const store = { admit: async () => answer as never }
     await t.rejects(assertAdmitted(store, fence), { code: 'invalid_option', message: /^tokens: admit must resolve to/ })

@@ -19,11 +19,11 @@ const draws = fc.array(fc.nat(239), { minLength: 30, maxLength: 160 })
 interface Ended {
   readonly task: Task
   readonly outcome: WriteOutcome
-  /** How many writes had landed when it ended. */
+  /** The number of writes that had taken effect when the task ended. */
   readonly landed: number
 }
 
-/** Starts all tasks at once, each in a process of its own. */
+/** Starts all tasks concurrently, each in its own simulated process. */
 function start(disk: ModelDisk, all: readonly Task[]): Ended[] {
   const ended: Ended[] = []
   all.forEach((task, n) => {
@@ -41,7 +41,7 @@ function drawing(numbers: readonly number[]): Draws {
 
 const go = (): 'go' => 'go'
 
-/** Runs one task while no other is under way. */
+/** Runs one task with no other task in progress. */
 async function alone(disk: ModelDisk, task: Task): Promise<WriteOutcome['kind']> {
   const ended = start(disk, [task])
   await disk.run(go)
@@ -57,12 +57,12 @@ t.test('however the steps of several processes interleave, no lower token writes
 
       const landed = disk.landed.map(Number)
       if (landed.some((token, n) => token < (landed[n - 1] ?? 0))) return false
-      // Once a task has acted, no lower token writes any more.
+      // Once a task has acted, no lower token may write.
       const overtaken = ended.filter(
         ({ task, outcome, landed: before }) =>
           outcome.kind === 'acted' && landed.slice(before).some((token) => token < task.token),
       )
-      // Only a higher token causes a refusal, so the highest always acts.
+      // Only a higher token can cause a rejection, so the highest token always acts.
       const highest = Math.max(...all.map(({ token }) => token))
       const refused = ended.filter(({ task, outcome }) => task.token === highest && outcome.kind === 'stale')
       return ended.length === all.length && overtaken.length === 0 && refused.length === 0
@@ -86,7 +86,7 @@ t.test('processes that die between any two steps neither block nor mislead the o
       const lowest = await alone(disk, { kind: 'replace', token: 1 })
       if (Math.max(0, ...acted, ...landed) > 1 && lowest === 'acted') return false
       const next = await alone(disk, { kind: 'replace', token: 5 })
-      // The next higher token removes what the dead processes have left.
+      // The next higher token removes the files that the dead processes left behind.
       return next === 'acted' && disk.names(fencePath).length === 1 && disk.content(guardedPath) === '5'
     }),
     { numRuns: 800 },
@@ -94,7 +94,7 @@ t.test('processes that die between any two steps neither block nor mislead the o
   t.pass()
 })
 
-t.test('after a power cut at any moment, every token that has acted or written is still remembered', async (t) => {
+t.test('after a power failure at any moment, every token that has acted or written is still recorded', async (t) => {
   await fc.assert(
     fc.asyncProperty(tasks, draws, fc.nat(60), async (all, numbers, steps) => {
       let left = steps
@@ -117,33 +117,36 @@ t.test('after a power cut at any moment, every token that has acted or written i
   t.pass()
 })
 
-t.test('a former holder cannot write even if it misses a mark that is deleted while it reads the folder', async (t) => {
-  // A name that comes or goes while the folder is read is not listed.
-  const disk = new ModelDisk(() => 1)
-  const ended = start(disk, [
-    { kind: 'replace', token: 1 },
-    { kind: 'replace', token: 2 },
-    { kind: 'replace', token: 3 },
-  ])
-  const [looking, beginningToLook] = [2, 1]
-  const [attempting, marking, syncing] = [1, 1, 1]
-  await disk.take('p0', looking)
-  await disk.take('p1')
-  t.same(disk.landed, ['2'])
-  await disk.take('p0', attempting + marking + syncing + beginningToLook)
-  await disk.take('p2', looking + attempting + marking + syncing + looking)
-  const clearing = 2
-  await disk.take('p2', clearing)
-  await disk.take('p0')
-  await disk.take('p2')
-  t.same(disk.landed, ['2', '3'])
-  t.same(
-    ended.map(({ outcome }) => outcome.kind),
-    ['acted', 'stale', 'acted'],
-  )
-})
+t.test(
+  'a former holder cannot write even if it misses a mark that is deleted while it lists the directory',
+  async (t) => {
+    // In this model, a file that is created or removed during a listing is never listed.
+    const disk = new ModelDisk(() => 1)
+    const ended = start(disk, [
+      { kind: 'replace', token: 1 },
+      { kind: 'replace', token: 2 },
+      { kind: 'replace', token: 3 },
+    ])
+    const [looking, beginningToLook] = [2, 1]
+    const [attempting, marking, syncing] = [1, 1, 1]
+    await disk.take('p0', looking)
+    await disk.take('p1')
+    t.same(disk.landed, ['2'])
+    await disk.take('p0', attempting + marking + syncing + beginningToLook)
+    await disk.take('p2', looking + attempting + marking + syncing + looking)
+    const clearing = 2
+    await disk.take('p2', clearing)
+    await disk.take('p0')
+    await disk.take('p2')
+    t.same(disk.landed, ['2', '3'])
+    t.same(
+      ended.map(({ outcome }) => outcome.kind),
+      ['acted', 'stale', 'acted'],
+    )
+  },
+)
 
-t.test('a stale token is refused without leaving a trace', async (t) => {
+t.test('a stale token is rejected without creating any file', async (t) => {
   const disk = new ModelDisk(() => 0)
   t.equal(await alone(disk, { kind: 'replace', token: 34 }), 'acted')
   const before = disk.names(fencePath)
@@ -152,7 +155,7 @@ t.test('a stale token is refused without leaving a trace', async (t) => {
   t.equal(disk.content(guardedPath), '34')
 })
 
-t.test('files of others in the fence folder are left alone', async (t) => {
+t.test('unrelated files in the fence directory are left alone', async (t) => {
   const disk = new ModelDisk(() => 0)
   const folder = disk.folder('somebody')
   const foreign = ['README', 'token-', 'token-99', 'write-me', 'token-00000000000000990', 'token-0000000000000099-old']

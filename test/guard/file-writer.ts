@@ -1,5 +1,4 @@
-// A process of files.test.ts. It writes one file again and again, each time under the token on the next line of its
-// input, and prints the result.
+// A child process of files.test.ts. For each token on stdin, it does a guarded write to one file and prints the result.
 import { createInterface } from 'node:readline'
 import { guardedRead, guardedReplace, isGuardError } from '../../src/guard/index.ts'
 

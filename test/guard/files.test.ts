@@ -22,7 +22,7 @@ t.test('fileTokens remembers the highest token of each resource', (t) =>
   keepsHighestTokens(t, fileTokens({ folder: temporaryFolder(t) }), 15),
 )
 
-t.test('the same or a later holder may replace a file, and a former one is refused', async (t) => {
+t.test('the same or a later holder may replace a file, and a former one is rejected', async (t) => {
   const path = join(temporaryFolder(t), 'file')
   await guardedReplace({ path, token: 33 }, 'first')
   t.equal(readFileSync(path, 'utf8'), 'first')
@@ -59,7 +59,7 @@ t.test('a file keeps its permissions, and all its names share one guard', async 
 
 const isRoot = process.getuid?.() === 0
 
-t.test('a file that root replaces stays its owner’s, who may go on writing it', { skip: !isRoot }, async (t) => {
+t.test('a file that root replaces keeps its owner, who can still write it', { skip: !isRoot }, async (t) => {
   const [uid, gid] = [1234, 5678]
   const folder = temporaryFolder(t)
   chownSync(folder, uid, gid)
@@ -74,7 +74,7 @@ t.test('a file that root replaces stays its owner’s, who may go on writing it'
   t.match(statSync(`${path}.fence`), { uid, gid })
   t.equal(statSync(`${path}.fence`).mode & 0o7777, 0o750)
 
-  // With the same token, whose mark is root's, and with a higher one.
+  // Write as the owner, first with the same token, whose mark file belongs to root, then with a higher one.
   process.setegid?.(gid)
   process.seteuid?.(uid)
   try {
@@ -88,29 +88,33 @@ t.test('a file that root replaces stays its owner’s, who may go on writing it'
   t.match(statSync(path), { uid, gid })
 })
 
-t.test('a group that cannot be kept is not replaced by one that may read more', { skip: !isRoot }, async (t) => {
-  const folder = temporaryFolder(t)
-  chownSync(folder, 1234, 1234)
-  const path = join(folder, 'file')
-  writeFileSync(path, 'before')
-  chmodSync(path, 0o664)
-  chownSync(path, 0, 0)
-  const groups = process.getgroups?.() ?? []
-  process.setgroups?.([])
-  process.setegid?.(1234)
-  process.seteuid?.(1234)
-  try {
-    await guardedReplace({ path, token: 34 }, 'after')
-  } finally {
-    process.seteuid?.(0)
-    process.setegid?.(0)
-    process.setgroups?.(groups)
-  }
-  t.match(statSync(path), { uid: 1234, gid: 1234 })
-  t.equal(statSync(path).mode & 0o777, 0o644)
-})
+t.test(
+  'if the group of a file cannot be preserved, the new group gets no extra permissions',
+  { skip: !isRoot },
+  async (t) => {
+    const folder = temporaryFolder(t)
+    chownSync(folder, 1234, 1234)
+    const path = join(folder, 'file')
+    writeFileSync(path, 'before')
+    chmodSync(path, 0o664)
+    chownSync(path, 0, 0)
+    const groups = process.getgroups?.() ?? []
+    process.setgroups?.([])
+    process.setegid?.(1234)
+    process.seteuid?.(1234)
+    try {
+      await guardedReplace({ path, token: 34 }, 'after')
+    } finally {
+      process.seteuid?.(0)
+      process.setegid?.(0)
+      process.setgroups?.(groups)
+    }
+    t.match(statSync(path), { uid: 1234, gid: 1234 })
+    t.equal(statSync(path).mode & 0o777, 0o644)
+  },
+)
 
-t.test('in a folder like /tmp, the guard of a file belongs to whoever made it', async (t) => {
+t.test('in a sticky directory like /tmp, the fence directory is not world-writable', async (t) => {
   const folder = temporaryFolder(t)
   chmodSync(folder, 0o1777)
   await guardedReplace({ path: join(folder, 'file'), token: 34 }, 'x')
@@ -144,7 +148,7 @@ t.test('if many processes write at once, with pauses and kills, none writes afte
   const writers = Array.from({ length: 4 }, () => {
     const child = spawnForTest(process.execPath, [writer, path], { stdio: ['pipe', 'pipe', 'inherit'] })
     t.teardown(() => child.kill('SIGKILL'))
-    // One of them is killed, and is still written to.
+    // Ignore EPIPE: one writer is killed while the test still writes to its stdin.
     child.stdin.on('error', () => {})
     return child
   })

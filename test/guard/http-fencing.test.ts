@@ -1,4 +1,4 @@
-// The Fastify plugin and the Express middleware in the real frameworks: first the common rules, then the differences.
+// Tests the Fastify plugin and the Express middleware in the real frameworks: first common rules, then the differences.
 import t from 'tap'
 import { once } from 'node:events'
 import { createServer, request as httpRequest } from 'node:http'
@@ -44,7 +44,7 @@ async function serveFastify(tokens: HighestTokens): Promise<Served> {
 
 async function serveExpress(tokens: HighestTokens): Promise<Served> {
   const app = express()
-  // Otherwise Express prints errors.
+  // In any other environment Express prints errors to stderr.
   app.set('env', 'test')
   app.use(expressFencing({ tokens, resource: resourceOf }))
   app.post('/free', (_, response) => void response.json({ unguarded: true }))
@@ -87,7 +87,7 @@ function askAt(address: unknown): Ask {
 
 const doors = { fastify: serveFastify, express: serveExpress }
 for (const [name, serve] of Object.entries(doors)) {
-  t.test(`${name}: a stale token is refused with 412 and the highest token of the resource`, async (t) => {
+  t.test(`${name}: a stale token is rejected with 412 and the highest token of the resource`, async (t) => {
     const { ask, close } = await serve(memoryTokens())
     t.teardown(close)
     t.match(await ask({ path: '/a', token: '34' }), { status: 200, body: { resource: 'row /a', token: 34 } })
@@ -101,7 +101,7 @@ for (const [name, serve] of Object.entries(doors)) {
     t.match(await ask({ path: '/b', token: '33' }), { status: 200 })
   })
 
-  t.test(`${name}: a missing token is refused with 428, and a malformed one with 400`, async (t) => {
+  t.test(`${name}: a missing token is rejected with 428, and a malformed one with 400`, async (t) => {
     const { ask, close } = await serve(memoryTokens())
     t.teardown(close)
     t.match(await ask({ path: '/a' }), {
@@ -133,14 +133,14 @@ for (const [name, serve] of Object.entries(doors)) {
     t.equal((await ask({ path: '/broken', token: '1' })).status, 500)
   })
 
-  t.test(`${name}: if the memory for tokens is full, the answer is 503`, async (t) => {
+  t.test(`${name}: if the token store is full, the response is 503`, async (t) => {
     const { ask, close } = await serve(memoryTokens({ resourcesMax: 0 }))
     t.teardown(close)
     t.equal((await ask({ path: '/a', token: '1' })).status, 503)
   })
 }
 
-t.test('confirm() tells an admitted request that a higher token has come since', async (t) => {
+t.test('confirm() rejects if a higher token has arrived since the request was admitted', async (t) => {
   const tokens = memoryTokens()
   const app = fastify()
   await app.register(fastifyFencing({ tokens, resource: () => 'row' }))

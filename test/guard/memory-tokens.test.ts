@@ -4,7 +4,7 @@ import { keepsHighestTokens } from './tokens-conformance.ts'
 
 t.test('memoryTokens remembers the highest token of each resource', (t) => keepsHighestTokens(t, memoryTokens(), 200))
 
-t.test('a full memory refuses new resources and forgets none', async (t) => {
+t.test('a full store rejects new resources and evicts none', async (t) => {
   const tokens = memoryTokens({ resourcesMax: 2 })
   tokens.admitNow({ resource: 'a', token: 5 })
   tokens.admitNow({ resource: 'b', token: 5 })

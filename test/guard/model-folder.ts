@@ -1,10 +1,10 @@
-// A model of a file system. Any number of processes take atomic steps, in an order that the test draws. If a folder
-// changes while it is read, the listing may or may not include the change. A process may die before any of its steps. A
-// power cut keeps or loses each change that was not synced.
+// A model file system in which simulated processes take atomic steps in a random order. A directory listing may or may
+// not include a concurrent change. A process may die before any step. A power failure keeps or loses each unsynced
+// change.
 import { basename, dirname, join } from 'node:path'
 import type { Folder } from '../../src/guard/folder.ts'
 
-/** Random whole numbers from 0 on, drawn by the test; always 0 when they are used up. */
+/** Returns the test's next random non-negative integer, or 0 once they are used up. */
 export type Draws = () => number
 
 interface Change {
@@ -44,7 +44,7 @@ export class ModelDisk {
     return [...this.#files.keys()].filter((path) => dirname(path) === folder).map((path) => basename(path))
   }
 
-  /** The file system for one process. Each of its steps waits until `run` takes it. */
+  /** Returns the file system as one process sees it. Each operation waits until `run` schedules it. */
   folder(process: string): Folder {
     const step = <Result>(take: () => Result): Promise<Result> =>
       new Promise((resolve) => this.#waiting.push({ process, take: () => resolve(take()) }))
@@ -72,12 +72,12 @@ export class ModelDisk {
       const decided = fate()
       if (decided === 'stop') return
       this.#waiting = this.#waiting.filter((one) => one !== step)
-      // A process takes one step at a time, so it never continues without this one.
+      // Dropping the step kills the process, because it waits for this step forever.
       if (decided === 'go') step.take()
     }
   }
 
-  /** Lets one process take this many steps, or all. */
+  /** Runs this many steps of one process, or all of them. */
   async take(process: string, steps = Infinity): Promise<void> {
     for (let taken = 0; taken < steps; taken++) {
       await new Promise((resolve) => setImmediate(resolve))
@@ -88,7 +88,7 @@ export class ModelDisk {
     }
   }
 
-  /** Mostly the same process as before: a few interruptions at the right places find more than many do. */
+  /** Usually picks the same process again: a few well-placed context switches find more bugs than many random ones. */
   #next(last: string): Step | undefined {
     const again = this.#waiting.find(({ process }) => process === last)
     const draw = this.#draws()

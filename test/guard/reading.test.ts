@@ -16,7 +16,7 @@ t.test('H44 a reader that wakes up late cannot write', async (t) => {
   t.match(tokens.admitNow({ resource, token: readingToken(later) }), { kind: 'stale' }, 'the readers are over')
 })
 
-t.test('H45 a late write from before the lock was shared is refused once somebody reads', async (t) => {
+t.test('H45 a late write from before the downgrade to shared mode is rejected after a guarded read', async (t) => {
   const tokens = memoryTokens()
   const downgraded = { mode: 'shared', token: 41, fence: 42 }
   t.same(tokens.admitNow({ resource, token: 41 }), { kind: 'admitted' })
@@ -24,13 +24,13 @@ t.test('H45 a late write from before the lock was shared is refused once somebod
   t.match(tokens.admitNow({ resource, token: 41 }), { kind: 'stale' })
 })
 
-t.test('H46 a writer from before is refused once somebody reads', async (t) => {
+t.test('H46 an earlier writer is rejected after a guarded read', async (t) => {
   const tokens = memoryTokens()
   t.same(tokens.admitNow({ resource, token: readingToken(reader) }), { kind: 'admitted' })
   t.match(tokens.admitNow({ resource, token: 8 }), { kind: 'stale' })
 })
 
-t.test('H47 no guard lets anybody write or read with permits', async (t) => {
+t.test('H47 no guard allows writes or reads with semaphore permits', async (t) => {
   const lock = { mode: 'permits', token: 9, fence: null }
   t.throws(() => readingToken(lock), { code: 'invalid_option', message: /^mode: must be `shared` or `exclusive`/ })
   for (const mode of ['permits', 'shared']) {

@@ -1,11 +1,11 @@
-// The rules for every store of highest tokens. The test of a store calls this.
+// The conformance tests that every store of highest tokens must pass.
 import type { Test } from 'tap'
 import { fc } from '../support/fast-check.ts'
 import type { HighestTokens } from '../../src/guard/index.ts'
 
 const largest = Number.MAX_SAFE_INTEGER
 
-/** `runs`: how many random sequences to try, depending on the speed of the store. */
+/** Runs the conformance tests. `runs` is the number of random sequences to try; slow stores use fewer. */
 export async function keepsHighestTokens(t: Test, tokens: HighestTokens, runs: number): Promise<void> {
   let count = 0
   const fresh = (): string => `resource ${++count} of ${process.pid} {x}%/ü`
@@ -28,7 +28,7 @@ export async function keepsHighestTokens(t: Test, tokens: HighestTokens, runs: n
     t.same(await tokens.admit({ resource, token: largest - 1 }), { kind: 'stale', highest: largest })
   })
 
-  t.test('invalid tokens and resource names are refused and not remembered', async (t) => {
+  t.test('invalid tokens and resource names are rejected and not recorded', async (t) => {
     const resource = fresh()
     for (const token of [0, -1, 1.5, Number.NaN, Infinity, largest + 1]) {
       await t.rejects(tokens.admit({ resource, token }), { code: 'invalid_token' }, String(token))
@@ -63,7 +63,7 @@ export async function keepsHighestTokens(t: Test, tokens: HighestTokens, runs: n
     t.pass()
   })
 
-  t.test('after many concurrent tokens, all lower ones than the highest are refused', async (t) => {
+  t.test('after many concurrent tokens, all but the highest are stale', async (t) => {
     const resource = fresh()
     const order = Array.from({ length: 40 }, (_, n) => ((n * 17) % 40) + 1)
     const verdicts = await Promise.all(order.map((token) => tokens.admit({ resource, token })))

@@ -1,4 +1,4 @@
-// Measures what a guard costs: the same write with and without it, alternating, one at a time, on the loopback. Prints
+// Measures the guards' overhead by alternating guarded and unguarded writes, one at a time, over loopback. Prints
 // medians in microseconds. Run it by hand: node build/test/guards-real/cost.js
 import t from 'tap'
 import { open, rename } from 'node:fs/promises'

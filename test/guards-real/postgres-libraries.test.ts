@@ -1,4 +1,5 @@
-// The guard with what is built on `pg`: it finds out by itself what it was given.
+// Tests the guard with libraries built on `pg`. The guard must detect whether it got a pool, a connection or a
+// transaction.
 import t from 'tap'
 import { CompiledQuery, Kysely, PostgresDialect } from 'kysely'
 import type pg from 'pg'
@@ -26,7 +27,7 @@ const promised = pgPromise()(server.url)
 t.teardown(() => promised.$pool.end())
 const kysely = new Kysely<unknown>({ dialect: new PostgresDialect({ pool: server.pool() }) })
 
-/** The orders that are stored, of which there are none afterwards. */
+/** Returns the ids of the stored orders and empties the table. */
 async function stored(): Promise<number[]> {
   const { rows } = await admin.query<{ id: number }>('SELECT id FROM orders ORDER BY id')
   await admin.query('TRUNCATE orders')
@@ -35,7 +36,7 @@ async function stored(): Promise<number[]> {
 
 const insert = (id: number): string => `INSERT INTO orders VALUES (${id})`
 
-/** One connection as a client sees it through PgBouncer: outside of transactions, any process may serve it. */
+/** Simulates a connection through PgBouncer: outside a transaction, each query may go to a different backend. */
 function throughPooler(backends: readonly pg.Client[]): PostgresQueries {
   let [isOpen, served, last] = [false, 0, Promise.resolve<unknown>(null)]
   return {
@@ -59,7 +60,7 @@ const pools: Readonly<Record<string, PostgresQueries>> = {
   'a pool in a wrapper': { query: (text, values) => pool.query(text, values) },
 }
 for (const [name, given] of Object.entries(pools)) {
-  t.test(`${name} is refused as a pool, and nothing is written or left open`, async (t) => {
+  t.test(`${name} is rejected as a pool, and nothing is written or left open`, async (t) => {
     const work = async (): Promise<boolean> => t.fail('the work must not begin')
     await t.rejects(guardedTransaction(given, { resource: name, token: 1 }, work), {
       code: 'invalid_option',
@@ -119,7 +120,7 @@ for (const [name, connected] of Object.entries(connections)) {
     }),
   )
 
-  t.test(`${name} in a transaction of its user is refused, and the transaction stays the user’s`, (t) =>
+  t.test(`${name} is rejected inside a transaction of the caller, which stays intact`, (t) =>
     connected(async (client) => {
       const fence = { resource: `${name} in use`, token: 34 }
       const refused = { code: 'invalid_option', message: /is in a transaction/ }
@@ -151,16 +152,19 @@ for (const [name, connected] of Object.entries(connections)) {
   )
 }
 
-t.test('of two guarded transactions at once on one connection, one is refused, also behind two objects', async (t) => {
-  const client = await server.connect()
-  const wrapped: PostgresQueries = { query: (text, values) => client.query(text, values) }
-  const by = (given: PostgresQueries, id: number): Promise<unknown> =>
-    guardedTransaction(given, { resource: 'both', token: 34 }, () => given.query(insert(id)))
-  const ends = await Promise.allSettled([by(client, 1), by(wrapped, 2)])
-  t.same(ends.map(({ status }) => status).toSorted(), ['fulfilled', 'rejected'])
-  t.same(await stored(), [ends[0].status === 'fulfilled' ? 1 : 2])
-  t.equal((await client.query('SELECT now() = statement_timestamp() AS free')).rows[0].free, true)
-})
+t.test(
+  'of two concurrent guarded transactions on one connection, one is rejected, even through two wrapper objects',
+  async (t) => {
+    const client = await server.connect()
+    const wrapped: PostgresQueries = { query: (text, values) => client.query(text, values) }
+    const by = (given: PostgresQueries, id: number): Promise<unknown> =>
+      guardedTransaction(given, { resource: 'both', token: 34 }, () => given.query(insert(id)))
+    const ends = await Promise.allSettled([by(client, 1), by(wrapped, 2)])
+    t.same(ends.map(({ status }) => status).toSorted(), ['fulfilled', 'rejected'])
+    t.same(await stored(), [ends[0].status === 'fulfilled' ? 1 : 2])
+    t.equal((await client.query('SELECT now() = statement_timestamp() AS free')).rows[0].free, true)
+  },
+)
 
 for (const [how, answers] of [
   ['a connection that tells the command tag', (result: pg.QueryResult): unknown => result],
@@ -169,7 +173,7 @@ for (const [how, answers] of [
   t.test(`a statement that fails just before COMMIT is noticed with ${how}`, async (t) => {
     const client = await server.connect()
     const query = async (text: string, values?: unknown[]): Promise<unknown> => {
-      // The work has left it running, so it fails when the work has ended.
+      // Simulate a query that the work did not await, and that fails after the work has returned.
       if (text === 'COMMIT') await client.query('SELECT 1 / 0').catch(() => {})
       return answers(await client.query(text, values))
     }
@@ -226,7 +230,7 @@ t.test('guardErrorOf finds the error of the guard in one that wraps it', async (
 })
 
 t.test(
-  'where the guard is not installed, the error of the database says so, and no transaction is ended',
+  'if the guard is not installed, the database error says so, and the transaction of the caller stays open',
   async (t) => {
     const client = await server.connect()
     await client.query('CREATE SCHEMA bare; SET search_path TO bare')
@@ -240,13 +244,16 @@ t.test(
   },
 )
 
-t.test('guardOpenTransaction takes what has a `query` method, and refuses what is in no transaction', async (t) => {
-  const fence = { resource: 'open', token: 34 }
-  const refused = { code: 'invalid_option', message: /no transaction is open/ }
-  await source.transaction((manager) => guardOpenTransaction(manager, fence))
-  await t.rejects(guardOpenTransaction(source, fence), refused)
-  await t.rejects(guardOpenTransaction(promised, fence), refused)
-  await t.rejects(guardOpenTransaction(await server.connect(), fence), refused)
-  const query: PostgresQueries['query'] = (text, values = []) => kysely.executeQuery(CompiledQuery.raw(text, values))
-  await t.rejects(guardOpenTransaction(query, fence), refused)
-})
+t.test(
+  'guardOpenTransaction accepts an object with a `query` method, and rejects one that is not in a transaction',
+  async (t) => {
+    const fence = { resource: 'open', token: 34 }
+    const refused = { code: 'invalid_option', message: /no transaction is open/ }
+    await source.transaction((manager) => guardOpenTransaction(manager, fence))
+    await t.rejects(guardOpenTransaction(source, fence), refused)
+    await t.rejects(guardOpenTransaction(promised, fence), refused)
+    await t.rejects(guardOpenTransaction(await server.connect(), fence), refused)
+    const query: PostgresQueries['query'] = (text, values = []) => kysely.executeQuery(CompiledQuery.raw(text, values))
+    await t.rejects(guardOpenTransaction(query, fence), refused)
+  },
+)

@@ -1,4 +1,4 @@
-// A PostgreSQL server for one test. It does not sync its disk, since no test cuts the power.
+// Starts a PostgreSQL server for one test. It runs with fsync off, since no test simulates a power failure.
 import { execFileSync } from 'node:child_process'
 import { chownSync } from 'node:fs'
 import { join } from 'node:path'
@@ -10,7 +10,7 @@ import { ServerProcess, freePort, serverFolder } from './server-process.ts'
 export interface PostgresServer {
   readonly process: ServerProcess
   readonly url: string
-  /** A connection of its own, closed when the test is over. */
+  /** Opens a new connection, which is closed when the test ends. */
   connect(): Promise<pg.Client>
   pool(): pg.Pool
 }
@@ -30,20 +30,21 @@ export async function startPostgres(t: Test): Promise<PostgresServer> {
     program: postgresProgram('postgres'),
     args: ['-D', data, ...settings.flatMap((setting) => ['-c', setting])],
     folder,
-    // A fast shutdown, which cuts open connections.
+    // SIGINT requests a fast shutdown, which terminates open connections.
     stopSignal: 'SIGINT',
     ...(user === undefined ? {} : { user }),
     isReady: () => answers(place),
   })
   await server.start()
-  // A pool's `end` resolves before its connections have closed, and one that is cut then throws where nobody listens.
+  // Wait for connections to close before stopping the server. A pool's `end` resolves earlier, and a terminated
+  // connection would then throw an unhandled error.
   t.teardown(() => untilUnused(place))
   return {
     process: server,
     url: `postgres://holdfast@127.0.0.1:${port}/postgres`,
     connect: async () => {
       const client = new pg.Client(place)
-      // Emitted if the server stops or ends the session. The test sees that in its queries.
+      // The client emits `error` if the server stops or ends the session. The test sees that failure in its queries.
       client.on('error', () => {})
       await client.connect()
       t.teardown(() => client.end())
@@ -58,7 +59,9 @@ export async function startPostgres(t: Test): Promise<PostgresServer> {
   }
 }
 
-/** Resolves when a session waits for a lock. In a transaction, `observer` would always see the same state. */
+/**
+ * Resolves when a session waits for a lock. `observer` must not be in a transaction, or its view would never change.
+ */
 export async function untilOneWaits(observer: pg.Client): Promise<void> {
   const waiting = "SELECT FROM pg_stat_activity WHERE wait_event_type = 'Lock'"
   while ((await observer.query(waiting)).rowCount === 0) await new Promise((resolve) => setTimeout(resolve, 10))

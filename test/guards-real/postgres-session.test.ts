@@ -1,4 +1,4 @@
-// Sessions that end, or hold others up, in the middle of a guarded transaction.
+// Tests PostgreSQL sessions that end, or block others, in the middle of a guarded transaction.
 import t from 'tap'
 import type pg from 'pg'
 import { guardedTransaction, installPostgresGuard } from '../../src/guard/index.ts'
@@ -19,9 +19,9 @@ async function untilGone(backend: number): Promise<void> {
 }
 
 t.test(
-  'if the server ends the session of a silent transaction, the call rejects and the process goes on',
+  'if the server ends the session of an idle transaction, the call rejects and the process survives',
   async (t) => {
-    // Nobody else listens for errors of a connection that a pool has given out.
+    // A pool has no error listener on a checked-out connection, so the guard's listener is the only one.
     const client = await pool.connect()
     t.equal(client.listenerCount('error'), 0)
     const backend = await backendOf(client)
@@ -44,7 +44,7 @@ t.test('a guarded transaction leaves no listener on its connection', async (t) =
   client.release()
 })
 
-t.test('a holder that is paused while it reads a result does not block the next one for ever', async (t) => {
+t.test('a holder that is paused while it reads a result does not block the next one forever', async (t) => {
   const [paused, next] = [await pool.connect(), await server.connect()]
   const { stream } = (paused as unknown as { connection: { stream: NodeJS.ReadStream } }).connection
   const late = guardedTransaction(paused, { resource: 'reading', token: 33, idleMs: 500 }, async () => {

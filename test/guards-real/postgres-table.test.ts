@@ -1,4 +1,4 @@
-// Tables whose rows a trigger guards.
+// Tests tables whose rows are guarded by a trigger.
 import t from 'tap'
 import { guardErrorOf, installPostgresGuard } from '../../src/guard/index.ts'
 import { startPostgres, untilOneWaits } from './postgres-server.ts'
@@ -25,7 +25,7 @@ t.test('in a guarded table, the token of a row never decreases', async (t) => {
   ])
 })
 
-t.test('a write without a token is refused, even if the row never had one', async (t) => {
+t.test('a write without a token is rejected, even if the row never had one', async (t) => {
   await t.rejects(client.query('UPDATE accounts SET balance = 0 WHERE id = 2'), { code: 'LK400' })
   await t.rejects(client.query('INSERT INTO accounts (id) VALUES (3)'), { code: 'LK400' })
   await t.rejects(client.query('INSERT INTO accounts (id, fencing_token) VALUES (3, 0)'), { code: 'LK400' })
@@ -42,7 +42,7 @@ t.test('if the token is stale for one row, the whole statement fails', async (t)
   t.same(rows, [{ written: 0 }])
 })
 
-t.test('a write that waited for one with a higher token is refused', async (t) => {
+t.test('a write that waited for one with a higher token is rejected', async (t) => {
   const late = await server.connect()
   await client.query('BEGIN')
   await client.query('UPDATE accounts SET fencing_token = 51 WHERE id = 3')
@@ -67,7 +67,7 @@ t.test('other triggers and moves between partitions do not bypass the guard', as
   await t.rejects(client.query('UPDATE accounts SET fencing_token = 99 WHERE id = 1'), { code: 'LK412' })
 })
 
-t.test('holdfast_guard_table may be repeated, and takes any table name', async (t) => {
+t.test('holdfast_guard_table is idempotent, and accepts any table name', async (t) => {
   await client.query("SELECT holdfast_guard_table('parts')")
   await client.query('CREATE SCHEMA "Odd one"; CREATE TABLE "Odd one"."My table" (id int)')
   await client.query(`SELECT holdfast_guard_table('"Odd one"."My table"')`)

@@ -21,7 +21,7 @@ t.test('postgresTokens remembers the highest token of each resource', (t) =>
   keepsHighestTokens(t, postgresTokens(server.pool()), 60),
 )
 
-t.test('a transaction of a former holder is refused before its work begins', async (t) => {
+t.test('a transaction of a former holder is rejected before its work begins', async (t) => {
   const client = await server.connect()
   const by = (token: number, work: () => Promise<unknown>): Promise<unknown> =>
     guardedTransaction(client, { resource: 'row', token }, work)
@@ -58,7 +58,7 @@ t.test('if the work hides a failed query, the transaction is rejected as not_com
   t.same(await journalOf('hidden'), [])
 })
 
-t.test('a second guarded transaction on one connection is refused, because it would end the first', async (t) => {
+t.test('a second guarded transaction on one connection is rejected, because it would end the first', async (t) => {
   const client = await server.connect()
   const by = (resource: string, work: () => Promise<unknown>): Promise<unknown> =>
     guardedTransaction(client, { resource, token: 33 }, work)
@@ -79,7 +79,7 @@ t.test('a second guarded transaction on one connection is refused, because it wo
   t.same(await journalOf('first'), [33, 33])
 })
 
-t.test('a pool is refused, and a connection of the pool is accepted', async (t) => {
+t.test('a pool is rejected, and a connection from the pool is accepted', async (t) => {
   const pool = server.pool()
   const guarded = { resource: 'pool', token: 34 }
   await t.rejects(
@@ -104,7 +104,7 @@ t.test('while the transaction of one holder is open, the next holder waits, and 
   t.same(await journalOf('open'), [33, 34])
 })
 
-t.test('a former holder that waits while the next one writes is refused', async (t) => {
+t.test('a former holder that waits while the next one writes is rejected', async (t) => {
   const [former, next] = [await server.connect(), await server.connect()]
   let late: Promise<unknown> = Promise.resolve()
   await guardedTransaction(next, { resource: 'waits', token: 34 }, async () => {
@@ -141,7 +141,7 @@ for (const level of ['REPEATABLE READ', 'SERIALIZABLE']) {
   }
 }
 
-t.test('a holder that is paused in its transaction does not block the next one for ever', async (t) => {
+t.test('a holder that is paused in its transaction does not block the next one forever', async (t) => {
   const [paused, next] = [await server.connect(), await server.connect()]
   let resume = (): void => {}
   const late = guardedTransaction(paused, { resource: 'paused', token: 33, idleMs: 50 }, async () => {
@@ -191,12 +191,12 @@ t.test('of many concurrent writers, none writes after a higher token, and the hi
   t.same((await admin.query('SELECT token FROM value')).rows, [{ token: '800' }])
 })
 
-t.test('the SQL function itself refuses invalid tokens and resources', async (t) => {
+t.test('the SQL function itself rejects invalid tokens and resources', async (t) => {
   const wrong = ["'r', 0", "'r', -1", "'r', 9007199254740992", "'r', NULL", 'NULL, 1', "'', 1"]
   for (const given of wrong) await t.rejects(admin.query(`SELECT holdfast_guard(${given})`), { code: 'LK400' }, given)
 })
 
-t.test('a remembered token cannot be lowered, not even by a direct UPDATE', async (t) => {
+t.test('a recorded token cannot be lowered, not even by a direct UPDATE', async (t) => {
   await admin.query("SELECT holdfast_guard('down', 34)")
   const down = "UPDATE holdfast_tokens SET fencing_token = 33 WHERE resource = 'down'"
   await t.rejects(admin.query(down), { code: 'LK412' })

@@ -1,9 +1,13 @@
-// The programs of the servers, where Debian installs them. The `guards` suite makes sure that they exist.
+// Locates the PostgreSQL and Redis executables of Debian's packages. The `guards` suite ensures that they are
+// installed.
 import { execFileSync } from 'node:child_process'
 import { existsSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 
-/** A program of the newest PostgreSQL. Debian installs each version in a folder of its own, outside PATH. */
+/**
+ * Returns the path of a program of the newest PostgreSQL. Debian installs each version in its own directory, outside
+ * PATH.
+ */
 export function postgresProgram(name: string): string {
   const root = '/usr/lib/postgresql'
   const versions = existsSync(root)
@@ -17,7 +21,7 @@ export function postgresProgram(name: string): string {
 
 export const redisProgram = 'redis-server'
 
-/** PostgreSQL does not run as root; its package creates a user for it. */
+/** Returns the `postgres` user if the test runs as root, because PostgreSQL refuses to run as root. */
 export function postgresUser(): { uid: number; gid: number } | undefined {
   if (process.getuid?.() !== 0) return undefined
   const id = (flag: string): number => Number(execFileSync('id', [flag, 'postgres'], { encoding: 'utf8' }))

@@ -1,5 +1,5 @@
-// The guard with each client for Redis: ioredis is in redis.test.ts, and node-redis here, with what both may be given
-// that is no connection.
+// Tests the guard with node-redis (redis.test.ts covers ioredis), and with the pipeline and MULTI objects of both
+// clients.
 import t from 'tap'
 import type { Test } from 'tap'
 import { createClient, createClientPool, createCluster } from 'redis'
@@ -64,20 +64,23 @@ t.test('the key prefix of a node-redis client applies to the value and to the to
 })
 
 t.test('a client that answers with Buffers is understood', async (t) => {
-  // Type 36 of the protocol is a string of any bytes.
+  // RESP type 36 (`$`) is a bulk string.
   const buffered = client.withTypeMapping({ 36: Buffer })
   await guardedSet(buffered, { resource: 'buffers', token: 34, key: 'buffers', value: 'x' })
   t.same(await redisTokens(buffered).admit({ resource: 'buffers', token: 33 }), { kind: 'stale', highest: 34 })
 })
 
-t.test('a pipeline or an open MULTI is refused, because nobody would see whether the token is stale', async (t) => {
-  const write = { resource: 'multi', token: 34, key: 'multi', value: 'x' }
-  const refused = { code: 'invalid_option', message: /EXEC/ }
-  const redis = server.connect()
-  const objects: unknown[] = [redis.pipeline(), redis.multi(), client.multi()]
-  for (const given of objects) await t.rejects(guardedSet(given as RedisConnection, write), refused)
-  await redis.multi({ pipeline: false })
-  await t.rejects(guardedSet(redis, write), refused)
-  await redis.discard()
-  t.equal(await observer.exists('multi'), 0)
-})
+t.test(
+  'a pipeline or an open MULTI is rejected, because the guard could not see whether the token is stale',
+  async (t) => {
+    const write = { resource: 'multi', token: 34, key: 'multi', value: 'x' }
+    const refused = { code: 'invalid_option', message: /EXEC/ }
+    const redis = server.connect()
+    const objects: unknown[] = [redis.pipeline(), redis.multi(), client.multi()]
+    for (const given of objects) await t.rejects(guardedSet(given as RedisConnection, write), refused)
+    await redis.multi({ pipeline: false })
+    await t.rejects(guardedSet(redis, write), refused)
+    await redis.discard()
+    t.equal(await observer.exists('multi'), 0)
+  },
+)

@@ -7,7 +7,7 @@ import { ServerProcess, freePort, serverFolder } from './server-process.ts'
 export interface RedisServer {
   readonly process: ServerProcess
   readonly port: number
-  /** A connection of its own, closed when the test is over. */
+  /** Opens a new connection, which is closed when the test ends. */
   connect(options?: { readonly keyPrefix: string }): Redis
   connectCluster(): Cluster
 }

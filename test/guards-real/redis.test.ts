@@ -10,7 +10,7 @@ t.test('redisTokens remembers the highest token of each resource', (t) =>
   keepsHighestTokens(t, redisTokens(server.connect()), 60),
 )
 
-t.test('the same or a later holder may set a value, and a former one is refused', async (t) => {
+t.test('the same or a later holder may set a value, and a former one is rejected', async (t) => {
   const redis = server.connect()
   const fence = { resource: 'set', key: 'set' }
   await guardedSet(redis, { ...fence, token: 33, value: 'first' })
@@ -30,7 +30,7 @@ t.test('a TTL applies only to the value: the token is remembered after the value
   await guardedSet(redis, { resource: 'ttl', token: 34, key: 'ttl', value: 'short', ttlMs: 1 })
   while ((await redis.exists('ttl')) === 1) await new Promise((resolve) => setTimeout(resolve, 5))
   await t.rejects(guardedSet(redis, { resource: 'ttl', token: 33, key: 'ttl', value: 'late' }), { code: 'token_stale' })
-  // If somebody has set a TTL on the token itself, the next write removes it.
+  // If another client has set a TTL on the token's key, the next write removes it.
   await redis.pexpire(guardKey('ttl'), 60_000)
   await guardedSet(redis, { resource: 'ttl', token: 34, key: 'ttl', value: 'again' })
   t.equal(await redis.pttl(guardKey('ttl')), -1)
@@ -71,7 +71,7 @@ t.test('if a command fails, the later ones are not executed, and its error is th
   t.same(await guardedCommands(redis, { resource: 'fails', token: 34, commands: longest }), [0])
 })
 
-t.test('if the remembered token is damaged, every write is refused', async (t) => {
+t.test('if the stored token is corrupt, every write is rejected', async (t) => {
   const redis = server.connect()
   const write = { resource: 'damaged', token: 34, key: 'damaged', value: 'x' }
   for (const found of ['', 'thirty', '034', '-1', '1.5', '9007199254740992', '1e3']) {
@@ -144,7 +144,7 @@ t.test('tokens survive a crash of the server', async (t) => {
   await t.rejects(guardedSet(own.connect(), late), { code: 'token_stale' })
 })
 
-t.test('in Redis Cluster, keys with the hash tag of the resource are guarded, and others are refused', async (t) => {
+t.test('in Redis Cluster, keys with the hash tag of the resource are guarded, and others are rejected', async (t) => {
   const own = await startRedis(t, { isCluster: true })
   const cluster = own.connectCluster()
   for (const resource of ['orders', 'a}b', '}b', '{}', 'a{b}c', '%7D']) {

@@ -1,5 +1,5 @@
-// Runs PostgreSQL and Redis servers for tests: the programs of Debian's packages, on a free port of the loopback, with
-// their data in a folder of their own, stopped by pid. The services of the system are not touched.
+// Runs PostgreSQL and Redis from Debian's packages for tests, each on a free loopback port with its own data directory,
+// and stops them by pid. The system's own services are not touched.
 import { spawn } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
 import { closeSync, mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs'
@@ -9,7 +9,7 @@ import { join } from 'node:path'
 import type { Test } from 'tap'
 import { endWithTest } from '../support/processes/end-with-test.ts'
 
-/** Generous, since the machine may be busy. */
+/** The timeout for starting and stopping a server. It is generous, since the machine may be busy. */
 const patienceMs = 60_000
 
 export interface ServerPlan {
@@ -17,11 +17,11 @@ export interface ServerPlan {
   readonly program: string
   readonly args: readonly string[]
   readonly folder: string
-  /** Asks for an orderly stop. */
+  /** The signal that requests a graceful shutdown. */
   readonly stopSignal: 'SIGINT' | 'SIGTERM'
   /** The user to run it as, if not the one that runs the test. */
   readonly user?: { readonly uid: number; readonly gid: number }
-  /** Whether it answers. */
+  /** Whether the server accepts requests. */
   readonly isReady: () => Promise<boolean>
 }
 
@@ -35,7 +35,7 @@ export class ServerProcess {
     t.teardown(() => this.stop())
   }
 
-  /** Resolves when the server answers. */
+  /** Starts the server and resolves when it accepts requests. */
   async start(): Promise<void> {
     const { name, program, args, folder, user, stopSignal, isReady } = this.#plan
     const logPath = join(folder, `${name}.log`)
@@ -57,7 +57,7 @@ export class ServerProcess {
     }
   }
 
-  /** Like a power cut. */
+  /** Simulates a crash with SIGKILL. */
   async kill(): Promise<void> {
     this.#process?.kill('SIGKILL')
     await this.#exit
@@ -71,7 +71,10 @@ export class ServerProcess {
   }
 }
 
-/** Deleted at the end of the test. Call it before the server is created, so that the server stops first. */
+/**
+ * Creates a directory that is deleted when the test ends. Call it before creating the server, so the server stops
+ * first.
+ */
 export function serverFolder(t: Test): string {
   const folder = mkdtempSync(join(tmpdir(), 'holdfast-guards-'))
   t.teardown(() => rmSync(folder, { recursive: true, force: true }))

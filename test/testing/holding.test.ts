@@ -1,4 +1,4 @@
-// Longest holds, lock delays and broken locks, from the client's side.
+// Tests maximum hold times, lock delays and broken locks through the client.
 import t from 'tap'
 import type { AcquireOptions, LockClient } from '../../src/client/index.ts'
 import { TestCluster } from '../../src/testing/index.ts'
@@ -15,27 +15,30 @@ const ways = {
     (await client.session()).acquire(name, options),
 }
 
-t.test('H58 the holder is told before its longest hold is over, and the lock rests for its delay', async (t) => {
-  for (const [name, take] of Object.entries(ways)) {
-    for (const [ttlMs, maxHoldMs] of [
-      [3_000, 5_000],
-      [60_000, 1_000],
-    ] as const) {
-      await using client = cluster.client({ ttlMs })
-      const { signal } = await take(client, name, { maxHoldMs, lockDelayMs: 1_000 })
-      await cluster.advance(maxHoldMs - 200)
-      t.equal(signal.aborted, false, name)
-      await cluster.advance(190)
-      t.match(signal.reason, { code: 'lock_lost', details: { endedBy: 'max_hold' } }, name)
-      await cluster.advance(900)
-      t.match((await client.inspect(name)).holders, [{ mode: 'resting' }], name)
-      await cluster.advance(300)
-      t.same((await client.inspect(name)).holders, [], name)
+t.test(
+  'H58 the holder is notified before its maximum hold time ends, and the lock enters cooldown for its lock delay',
+  async (t) => {
+    for (const [name, take] of Object.entries(ways)) {
+      for (const [ttlMs, maxHoldMs] of [
+        [3_000, 5_000],
+        [60_000, 1_000],
+      ] as const) {
+        await using client = cluster.client({ ttlMs })
+        const { signal } = await take(client, name, { maxHoldMs, lockDelayMs: 1_000 })
+        await cluster.advance(maxHoldMs - 200)
+        t.equal(signal.aborted, false, name)
+        await cluster.advance(190)
+        t.match(signal.reason, { code: 'lock_lost', details: { endedBy: 'max_hold' } }, name)
+        await cluster.advance(900)
+        t.match((await client.inspect(name)).holders, [{ mode: 'resting' }], name)
+        await cluster.advance(300)
+        t.same((await client.inspect(name)).holders, [], name)
+      }
     }
-  }
-})
+  },
+)
 
-t.test('who adopts a lock is told of its longest hold, too', async (t) => {
+t.test('a client that adopts a lock also observes its maximum hold time', async (t) => {
   await using client = cluster.client({ ttlMs })
   await using taker = cluster.client({ ttlMs: 60_000 })
   const { token } = await taker.acquire('adopted', { maxHoldMs: 8_000 })
@@ -47,18 +50,21 @@ t.test('who adopts a lock is told of its longest hold, too', async (t) => {
   t.match(signal.reason, { code: 'lock_lost', details: { endedBy: 'max_hold' } })
 })
 
-t.test('a longest hold counts from the grant, and ends nobody who has released the lock', async (t) => {
-  await using client = cluster.client({ onLost: 'kill', onProcessEnd: () => t.fail('killed') })
-  const first = await client.acquire('late')
-  const waiting = ways['a session'](client, 'late', { maxHoldMs: 2_000 })
-  await cluster.advance(5_000)
-  await first.release()
-  const lock = await waiting
-  await cluster.advance(1_500)
-  t.doesNotThrow(() => lock.assertHeld())
-  await lock.release()
-  await cluster.advance(3_000)
-})
+t.test(
+  'the maximum hold time counts from the grant, and does not kill a client that has released the lock',
+  async (t) => {
+    await using client = cluster.client({ onLost: 'kill', onProcessEnd: () => t.fail('killed') })
+    const first = await client.acquire('late')
+    const waiting = ways['a session'](client, 'late', { maxHoldMs: 2_000 })
+    await cluster.advance(5_000)
+    await first.release()
+    const lock = await waiting
+    await cluster.advance(1_500)
+    t.doesNotThrow(() => lock.assertHeld())
+    await lock.release()
+    await cluster.advance(3_000)
+  },
+)
 
 t.test('the holder of a broken lock learns why at its next renewal', async (t) => {
   for (const [name, take] of Object.entries(ways)) {
@@ -89,27 +95,30 @@ t.test('onLost ends the process of a lock that is broken or held for too long', 
   }
 })
 
-t.test('H49 a session notices a broken lock although its wait makes up the number, and keeps the others', async (t) => {
-  await using client = cluster.client({ ttlMs })
-  const session = await client.session()
-  const [a, b, c] = [await session.acquire('a'), await session.acquire('b'), await client.acquire('c')]
-  const waiting = session.acquire('c')
-  await cluster.breakLock(a)
-  await cluster.advance(ttlMs / 3 + 100)
-  t.same(
-    [a, b, session].map(({ signal }) => signal.aborted),
-    [true, false, false],
-  )
-  await c.release()
-  await waiting
-})
+t.test(
+  'H49 a session notices a broken lock although a new wait keeps its request count equal, and keeps its other locks',
+  async (t) => {
+    await using client = cluster.client({ ttlMs })
+    const session = await client.session()
+    const [a, b, c] = [await session.acquire('a'), await session.acquire('b'), await client.acquire('c')]
+    const waiting = session.acquire('c')
+    await cluster.breakLock(a)
+    await cluster.advance(ttlMs / 3 + 100)
+    t.same(
+      [a, b, session].map(({ signal }) => signal.aborted),
+      [true, false, false],
+    )
+    await c.release()
+    await waiting
+  },
+)
 
-t.test('work that ends before it has heard of the break fails with the reason', async (t) => {
+t.test('work that finishes before its client has noticed the break fails with the reason', async (t) => {
   const work = cluster.client().withLock('short', ({ lock }) => cluster.breakLock(lock, 'wrong host'))
   await t.rejects(work, { code: 'lock_lost', details: { endedBy: 'broken', reason: 'wrong host' } })
 })
 
-t.test('times and reasons out of range are refused before anything is sent', async (t) => {
+t.test('durations and reasons out of range are rejected before anything is sent', async (t) => {
   const client = cluster.client()
   for (const options of [{ maxHoldMs: 30 }, { maxHoldMs: NaN }, { lockDelayMs: -1 }, { lockDelayMs: 3_600_001 }])
     await t.rejects(client.acquire('a', options), { code: 'invalid_option', message: Object.keys(options)[0] })

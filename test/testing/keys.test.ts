@@ -7,7 +7,7 @@ import { TestCluster } from '../../src/testing/index.ts'
 const identities = { ann: { hold: ['a/'], limit: 5 }, bob: { hold: ['a/'] } }
 
 for (const time of ['real', 'virtual'] as const) {
-  t.test(`on ${time} time a client needs its key, and the kit still makes things happen`, async (t) => {
+  t.test(`on ${time} time a client needs its key, and the test cluster can still inject a lock loss`, async (t) => {
     await using cluster = await TestCluster.start({ time, identities, nodes: 1 })
     const ann = cluster.client({ key: cluster.keyOf('ann') })
     await t.rejects(cluster.client().acquire('a/x'), { code: 'unauthenticated' })
@@ -18,23 +18,26 @@ for (const time of ['real', 'virtual'] as const) {
   })
 }
 
-t.test('the lock of a revoked key lasts as long as its holder was told, who then learns why it ends', async (t) => {
-  await using cluster = await TestCluster.start({ time: 'virtual', identities })
-  const [ann, bob] = [cluster.client({ key: cluster.keyOf('ann') }), cluster.client({ key: cluster.keyOf('bob') })]
-  const lock = await ann.acquire('a/x', { ttlMs: 10_000 })
-  await bob.acquire('a/y')
-  const refused = t.rejects((await ann.session()).acquire('a/y', { waitMs: 60_000 }), { code: 'unauthenticated' })
-  await cluster.failover()
-  await cluster.advance(5000)
-  const toldUntil = cluster.now() + lock.remainingMs()
-  cluster.revokeKey('ann')
-  await cluster.advance(750)
-  await refused
-  t.equal((await bob.inspect('a/y')).queueLength, 0)
-  await cluster.until(bob.acquire('a/x', { waitMs: 15_000 }))
-  t.ok(cluster.now() >= toldUntil)
-  t.match(lock.signal.reason, { code: 'lock_lost', message: /unauthenticated/ })
-})
+t.test(
+  'the lock of a revoked key lasts until its promised deadline, and its holder then learns why it ended',
+  async (t) => {
+    await using cluster = await TestCluster.start({ time: 'virtual', identities })
+    const [ann, bob] = [cluster.client({ key: cluster.keyOf('ann') }), cluster.client({ key: cluster.keyOf('bob') })]
+    const lock = await ann.acquire('a/x', { ttlMs: 10_000 })
+    await bob.acquire('a/y')
+    const refused = t.rejects((await ann.session()).acquire('a/y', { waitMs: 60_000 }), { code: 'unauthenticated' })
+    await cluster.failover()
+    await cluster.advance(5000)
+    const toldUntil = cluster.now() + lock.remainingMs()
+    cluster.revokeKey('ann')
+    await cluster.advance(750)
+    await refused
+    t.equal((await bob.inspect('a/y')).queueLength, 0)
+    await cluster.until(bob.acquire('a/x', { waitMs: 15_000 }))
+    t.ok(cluster.now() >= toldUntil)
+    t.match(lock.signal.reason, { code: 'lock_lost', message: /unauthenticated/ })
+  },
+)
 
 t.test('a watch outlasts a rejected key if the key comes from a file, which may be renewed late', async (t) => {
   const readers = { old: { read: ['*'] }, new: { read: ['*'] }, holder: { hold: ['*'] } }

@@ -14,7 +14,7 @@ t.test('if a node cannot open its server, the error reaches the test process, no
   const parts = { id, members: [id], raft: defaultRaftOptions, time: new RealTime(), chance: systemChance, network }
   const member = await Member.create(parts)
   t.teardown(() => member.remove())
-  // As in a test runner that cannot load what the server needs.
+  // Simulate a test runner that cannot load the server's dependencies.
   member.open = () => Promise.reject(new Error('cannot be loaded here'))
   const listeners = process.listeners('uncaughtException')
   process.removeAllListeners('uncaughtException')

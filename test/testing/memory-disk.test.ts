@@ -24,7 +24,7 @@ testLogStore(t, (_, { firstIndex } = { firstIndex: 1 }) => {
   return () => Promise.resolve(disk.openLog())
 })
 
-/** A disk on which nothing happens before `runAll`. `delays` lists the delays that it has asked for. */
+/** Creates a disk whose operations complete only in `runAll`. `delays` records the delays that it requested. */
 function heldDisk(options: Partial<MemoryDiskOptions> = {}): {
   disk: MemoryDisk
   delays: number[]
@@ -103,22 +103,25 @@ t.test('a crash loses no confirmed write', async (t) => {
   t.pass()
 })
 
-t.test('if log and founding file are both in flight, a crash keeps them in the order of their start', async (t) => {
-  const kept = [0, 0.34, 0.67].map((chance) => {
-    const { disk } = heldDisk({ random: () => chance })
-    disk.openLog().write(firstWrite, () => t.fail('not confirmed'))
-    disk.openFounding().write(someFounding, () => t.fail('not confirmed'))
-    disk.crash()
-    return [disk.durable().lastIndex, disk.durable().founding !== null]
-  })
-  t.same(kept, [
-    [0, false],
-    [3, false],
-    [3, true],
-  ])
-})
+t.test(
+  'if writes to the log and the bootstrap file are both in flight, a crash keeps them in the order of their start',
+  async (t) => {
+    const kept = [0, 0.34, 0.67].map((chance) => {
+      const { disk } = heldDisk({ random: () => chance })
+      disk.openLog().write(firstWrite, () => t.fail('not confirmed'))
+      disk.openFounding().write(someFounding, () => t.fail('not confirmed'))
+      disk.crash()
+      return [disk.durable().lastIndex, disk.durable().founding !== null]
+    })
+    t.same(kept, [
+      [0, false],
+      [3, false],
+      [3, true],
+    ])
+  },
+)
 
-t.test('after a failed write everything is refused, and a crash decides whether that write was kept', async (t) => {
+t.test('after a failed write every operation fails, and a crash decides whether that write was kept', async (t) => {
   for (const [chance, lastIndex] of [
     [0, 0],
     [0.99, 3],

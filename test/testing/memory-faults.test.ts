@@ -1,4 +1,4 @@
-// Every fault that the memory disk can simulate, one by one.
+// Tests each fault that `MemoryDisk` can inject.
 import t from 'tap'
 import { asIndex, firstClusterVersion } from '../../src/base/ids.ts'
 import { DamagedError } from '../../src/storage/log-store.ts'
@@ -7,7 +7,7 @@ import { someBatch, someEntries, someFounding, someHardState, someMeta } from '.
 import { checkpointOf, someRecord, someRules } from '../storage/state-builders.ts'
 import { type FlippedBit, MemoryDisk, type MemoryDiskOptions } from '../../src/testing/memory-disk.ts'
 
-/** A disk on which nothing happens before `runAll`. `delays` lists the delays that it has asked for. */
+/** Creates a disk whose operations complete only in `runAll`. `delays` records the delays that it requested. */
 function heldDisk(options: Partial<MemoryDiskOptions> = {}): {
   disk: MemoryDisk
   delays: number[]
@@ -41,7 +41,9 @@ function commitTo(state: StateStore, index: number, done: (error: Error | null) 
   writer.commit(checkpointOf(model, { index: asIndex(index) }), done)
 }
 
-/** A disk with an entry log, a founding file and a checkpoint, closed by a crash. */
+/**
+ * Creates a disk with log entries, a bootstrap file and a checkpoint, then crashes it so that its stores are closed.
+ */
 function writtenDisk(options: Partial<MemoryDiskOptions> = {}): ReturnType<typeof heldDisk> {
   const held = heldDisk(options)
   held.disk.openLog().write(firstWrite, () => {})
@@ -215,7 +217,7 @@ t.test('loseTail() of the state brings back an earlier checkpoint', async (t) =>
   t.equal(disk.loseTail('state', 9), 1, 'only one was left')
 })
 
-t.test('on a full disk every write to the log and to the state fails, and reads go on', async (t) => {
+t.test('on a full disk every write to the log and to the state fails, and reads still work', async (t) => {
   const { disk, runAll } = writtenDisk()
   const log = disk.openLog()
   const state = disk.openState()
@@ -237,7 +239,7 @@ t.test('on a full disk every write to the log and to the state fails, and reads 
   t.equal(errors.at(-1), 'none')
 })
 
-t.test('after a failed write to the state, everything is refused', async (t) => {
+t.test('after a failed write to the state, every operation fails', async (t) => {
   const { disk, runAll } = writtenDisk()
   const state = disk.openState()
   disk.failNextWrite(new Error('no space left'))

@@ -1,4 +1,5 @@
-// Revocation from the client's side, on virtual time. There are no hints here, so holders find out at their renewals.
+// Tests revocation through the client, on virtual time. Nodes push no hints here, so holders find out at their
+// renewals.
 import { once } from 'node:events'
 import t from 'tap'
 import type { AcquireOptions, LockClient } from '../../src/client/index.ts'
@@ -166,7 +167,7 @@ t.test('`lead` runs its work again after a revocation', async (t) => {
 t.test('a revoked session stops all its work, takes no new locks, and hands over when it is closed', async (t) => {
   await using client = cluster.client({ ttlMs })
   const session = await client.session()
-  // More than a session can give up one by one.
+  // 65 locks are more than a session can have revoked individually, so the whole session is revoked.
   const locks = await Promise.all(Array.from({ length: 65 }, () => session.acquire('many', { mode: 'shared' })))
   const other = await session.acquire('beside')
   t.match(await revoke('many'), { revoked: 65, sessions: [{ session: session.id, requests: 66 }] })

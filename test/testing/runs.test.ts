@@ -1,4 +1,4 @@
-// Runs of jobs from the client's side. Above all, nothing but finished work may say that a run is done.
+// Tests run-once jobs through the client. Above all, only completed work may mark a run as done.
 import t from 'tap'
 import { TestCluster } from '../../src/testing/index.ts'
 
@@ -9,7 +9,7 @@ const once = 'monday'
 const lastRun = async (job: string) => (await client.runs(job))[0]
 const crash = () => Promise.reject(new Error('disk full'))
 
-t.test('the first fails, the second does the run, and the third is told so', async (t) => {
+t.test('the first caller fails, the second completes the run, and the third learns that it is done', async (t) => {
   cluster.setDate('2026-12-24T03:00:00Z')
   const first = t.rejects(client.once('backup', once, crash), { message: 'disk full' })
   const others = ['b', 'c'].map((owner) => client.once('backup', once, ({ run }) => run, { owner }))
@@ -45,41 +45,47 @@ t.test('a run is not done by disposing, closing or losing its lock', async (t) =
   t.match(await lastRun('left'), { state: 'done', attempt: 6 })
 })
 
-t.test('work that returns after it was told to stop has not done its run, unless it says so', async (t) => {
-  const stop = new AbortController()
-  await t.rejects(
-    client.once('halfway', once, () => stop.abort(), { signal: stop.signal }),
-    { code: 'aborted' },
-  )
-  await t.rejects(
-    client.once('halfway', once, () => cluster.loseLock('halfway')),
-    { code: 'lock_lost' },
-  )
-  t.match(await lastRun('halfway'), { state: 'failed', attempt: 2 })
-  const ran = await client.once('halfway', once, async ({ lock }) => {
-    await cluster.loseLock(lock)
-    await lock.release({ outcome: 'done' })
-  })
-  t.match([ran, await lastRun('halfway')], [{ ran: true }, { state: 'done', attempt: 3 }])
-})
+t.test(
+  'work that returns after it was aborted does not complete its run, unless it releases the lock as done',
+  async (t) => {
+    const stop = new AbortController()
+    await t.rejects(
+      client.once('halfway', once, () => stop.abort(), { signal: stop.signal }),
+      { code: 'aborted' },
+    )
+    await t.rejects(
+      client.once('halfway', once, () => cluster.loseLock('halfway')),
+      { code: 'lock_lost' },
+    )
+    t.match(await lastRun('halfway'), { state: 'failed', attempt: 2 })
+    const ran = await client.once('halfway', once, async ({ lock }) => {
+      await cluster.loseLock(lock)
+      await lock.release({ outcome: 'done' })
+    })
+    t.match([ran, await lastRun('halfway')], [{ ran: true }, { state: 'done', attempt: 3 }])
+  },
+)
 
-t.test('nor has work that says so itself, or that takes longer than its longest hold', async (t) => {
-  await t.rejects(
-    client.once('undone', once, ({ lock }) => lock.release({ outcome: 'failed' })),
-    /released it as failed/,
-  )
-  const hanging = client.once(
-    'undone',
-    once,
-    ({ signal }) => new Promise((end) => signal.addEventListener('abort', end)),
-    { maxHoldMs: 5_000 },
-  )
-  await t.rejects(cluster.until(hanging), { code: 'lock_lost' })
-  await cluster.advance(3_000)
-  t.match(await lastRun('undone'), { state: 'failed', attempt: 2 })
-})
+t.test(
+  'work that releases the lock as failed, or exceeds its maximum hold time, does not complete its run',
+  async (t) => {
+    await t.rejects(
+      client.once('undone', once, ({ lock }) => lock.release({ outcome: 'failed' })),
+      /released it as failed/,
+    )
+    const hanging = client.once(
+      'undone',
+      once,
+      ({ signal }) => new Promise((end) => signal.addEventListener('abort', end)),
+      { maxHoldMs: 5_000 },
+    )
+    await t.rejects(cluster.until(hanging), { code: 'lock_lost' })
+    await cluster.advance(3_000)
+    t.match(await lastRun('undone'), { state: 'failed', attempt: 2 })
+  },
+)
 
-t.test('H50 a holder that was paused can still say "done", but not once another is at it', async (t) => {
+t.test('H50 a paused holder can still report "done", but not after another attempt has started', async (t) => {
   const slow = cluster.client({ ttlMs: 1_000 })
   const [alone, overtaken] = [await slow.acquire('late', { once }), await slow.acquire('later', { once })]
   const paused = await cluster.pauseHolder(alone)
@@ -91,7 +97,7 @@ t.test('H50 a holder that was paused can still say "done", but not once another 
   t.match([await lastRun('late'), await lastRun('later')], [{ state: 'done' }, { state: 'running', attempt: 2 }])
 })
 
-t.test('a release that is sent again says what it said at first', async (t) => {
+t.test('a retried release keeps its original outcome', async (t) => {
   const cutOff = cluster.client({ timeoutMs: 500 })
   const session = await cutOff.session()
   const [failed, done] = [await session.acquire('failed', { once }), await cutOff.acquire('done', { once })]
@@ -113,7 +119,7 @@ t.test('a grant that came too late to be used does not finish its run', async (t
   await cluster.advance(10)
   const partition = cluster.partition([slow])
   await first.release({ outcome: 'failed' })
-  // Without it the next attempt would begin at once, and no late word would count.
+  // This holder keeps the next attempt from starting at once, after which a late "done" would be ignored anyway.
   const between = await cluster.until(client.acquire('unused'))
   await partition.heal()
   await cluster.advance(1_000)
@@ -121,7 +127,7 @@ t.test('a grant that came too late to be used does not finish its run', async (t
   t.match((await cluster.until(second)).run, { attempt: 3 })
 })
 
-t.test('odd names and options are refused before anything is sent', async (t) => {
+t.test('invalid run names and options are rejected before anything is sent', async (t) => {
   const refused = { code: 'invalid_option' }
   for (const name of [undefined, '', 'monday\n', ' monday', 'x'.repeat(129), new Date(), 24])
     await t.rejects(client.once('odd', name as string, crash), refused)

@@ -1,4 +1,4 @@
-// Schedules of several clients, with wall clocks that differ and jump.
+// Tests schedules across multiple clients whose wall clocks differ and jump.
 import t from 'tap'
 import type { Test } from 'tap'
 import type { ScheduledWork, ScheduleOptions, When } from '../../src/client/index.ts'
@@ -7,7 +7,7 @@ import { TestCluster } from '../../src/testing/index.ts'
 const cluster = await TestCluster.start({ time: 'virtual', nodes: 1 })
 t.teardown(() => cluster.stop())
 
-/** A job of this test, a second before 23:59 on the 24th. */
+/** Sets up a job named after the test, and sets the date to one second before 23:59 on the 24th. */
 function jobOf(t: Test, when: When = '59 23 * * *') {
   cluster.setDate('2026-12-24T23:58:59Z')
   const begun: string[] = []
@@ -60,7 +60,7 @@ t.test('another machine takes over from one that stops in the middle of a run', 
   t.match(errors, { length: 1, 0: { code: 'lock_lost' } })
 })
 
-t.test('a process that is alone tries again, gives up, and goes on with the next run', async (t) => {
+t.test('a single process retries a failed run, gives up, and continues with the next run', async (t) => {
   const { begun, errors, start } = jobOf(t)
   start({ work: () => Promise.reject(new Error('disk full')), maxAttempts: 2, retryMs: 3_000 })
   await cluster.advance(3_900)
@@ -71,7 +71,7 @@ t.test('a process that is alone tries again, gives up, and goes on with the next
   t.same(begun.slice(1), ['2026-12-24T23:59:00Z 2', '2026-12-25T23:59:00Z 1'])
 })
 
-t.test('H52 a clock that jumps a year ahead and back neither makes up for a year nor rests for one', async (t) => {
+t.test('H52 a clock that jumps a year ahead and back neither catches up on a year of runs nor skips one', async (t) => {
   const { begun, start } = jobOf(t)
   start()
   for (const date of ['2027-12-25T12:00Z', '2026-12-24T23:58:58Z', '2026-12-24T23:58:58Z']) await jumpTo(date)
@@ -105,7 +105,7 @@ t.test('a new schedule catches up only if it is asked to', async (t) => {
   t.same(begun, ['2026-12-23T23:59:00Z 1'])
 })
 
-t.test('stopping lets work finish, ends the wait of who stands by, and begins nothing more', async (t) => {
+t.test('stopping lets running work finish, cancels the wait of a standby, and starts no more runs', async (t) => {
   const { begun, errors, start } = jobOf(t)
   const { work, finish } = slowWork()
   const abort = new AbortController()

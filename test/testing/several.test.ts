@@ -1,4 +1,4 @@
-// Several locks at once, from the client's side.
+// Tests multi-locks through the client.
 import { once } from 'node:events'
 import t from 'tap'
 import { TestCluster } from '../../src/testing/index.ts'
@@ -8,7 +8,7 @@ t.teardown(() => cluster.stop())
 const client = cluster.client({ ttlMs: 3_000 })
 const held = (...names: string[]) => Promise.all(names.map(async (name) => (await client.inspect(name)).holders.length))
 
-t.test('transfers in opposite directions neither overlap nor wait for each other for ever', async (t) => {
+t.test('transfers in opposite directions neither overlap nor deadlock', async (t) => {
   const busy = new Set<string>()
   const transfer = (names: string[]) =>
     client.withLocks(names, async ({ locks, tokens }) => {
@@ -24,43 +24,49 @@ t.test('transfers in opposite directions neither overlap nor wait for each other
   t.same(await held('a', 'b', 'c'), [0, 0, 0])
 })
 
-t.test('they are renewed, and released one by one or together, with a session and without', async (t) => {
-  await using session = await client.session()
-  for (const taker of [client, session]) {
-    const group = await taker.acquireAll(['a', 'b', 'c'])
-    await cluster.advance(5_000)
-    await group.locks[0]?.release()
-    group.assertHeld()
-    t.same(await held('a', 'b', 'c'), [0, 1, 1])
-    await Promise.all([group.release(), group.release()])
-    t.same(await held('a', 'b', 'c'), [0, 0, 0])
-    t.equal(group.remainingMs(), 0)
-    t.throws(() => group.assertHeld(), { code: 'lock_lost' })
-  }
-})
+t.test(
+  'the locks of a multi-lock are renewed, and released singly or together, with and without a session',
+  async (t) => {
+    await using session = await client.session()
+    for (const taker of [client, session]) {
+      const group = await taker.acquireAll(['a', 'b', 'c'])
+      await cluster.advance(5_000)
+      await group.locks[0]?.release()
+      group.assertHeld()
+      t.same(await held('a', 'b', 'c'), [0, 1, 1])
+      await Promise.all([group.release(), group.release()])
+      t.same(await held('a', 'b', 'c'), [0, 0, 0])
+      t.equal(group.remainingMs(), 0)
+      t.throws(() => group.assertHeld(), { code: 'lock_lost' })
+    }
+  },
+)
 
-t.test('a wait names the lock in its way, can be given up, and outlasts polls and a leader', async (t) => {
-  await using patient = cluster.client()
-  const b = await patient.acquire('b')
-  await t.rejects(patient.acquireAll(['a', 'b'], { waitMs: 0 }), {
-    code: 'lock_held',
-    details: { lock: 'b' },
-    message: /holds it itself/,
-  })
-  const stop = new AbortController()
-  const givenUp = t.rejects(patient.acquireAll(['a', 'b'], { signal: stop.signal }), { code: 'aborted' })
-  const waiting = patient.acquireAll(['a', 'b'], { waitMs: Infinity })
-  await cluster.advance(100)
-  stop.abort()
-  await givenUp
-  await cluster.failover()
-  await cluster.advance(260_000)
-  t.match(await cluster.until(client.inspect('a')), { severalCount: 1, waitingForSeveral: [{ busy: ['b'] }] })
-  await b.release()
-  t.ok((await waiting).remainingMs() > 0)
-})
+t.test(
+  'a multi-lock wait names the lock that blocks it, can be aborted, and survives long polls and a failover',
+  async (t) => {
+    await using patient = cluster.client()
+    const b = await patient.acquire('b')
+    await t.rejects(patient.acquireAll(['a', 'b'], { waitMs: 0 }), {
+      code: 'lock_held',
+      details: { lock: 'b' },
+      message: /holds it itself/,
+    })
+    const stop = new AbortController()
+    const givenUp = t.rejects(patient.acquireAll(['a', 'b'], { signal: stop.signal }), { code: 'aborted' })
+    const waiting = patient.acquireAll(['a', 'b'], { waitMs: Infinity })
+    await cluster.advance(100)
+    stop.abort()
+    await givenUp
+    await cluster.failover()
+    await cluster.advance(260_000)
+    t.match(await cluster.until(client.inspect('a')), { severalCount: 1, waitingForSeveral: [{ busy: ['b'] }] })
+    await b.release()
+    t.ok((await waiting).remainingMs() > 0)
+  },
+)
 
-t.test('work fails if one of its locks is taken, noticed or not; the others are held until it ends', async (t) => {
+t.test('work fails if one of its locks is broken, noticed or not; the others are held until it ends', async (t) => {
   for (const isNoticed of [true, false]) {
     const work = client.withLocks(['a', 'b'], async ({ signal }) => {
       await cluster.breakLock('b', 'stuck')
@@ -72,7 +78,7 @@ t.test('work fails if one of its locks is taken, noticed or not; the others are 
   }
 })
 
-t.test('a closing client releases none of them before the work has ended', async (t) => {
+t.test('a closing client releases none of the locks before the work has ended', async (t) => {
   const closing = cluster.client()
   await closing.withLocks(['a', 'b'], async ({ signal }) => {
     void closing.close()
@@ -82,7 +88,7 @@ t.test('a closing client releases none of them before the work has ended', async
   t.same([await closing.close(), await held('a', 'b')], [{ unconfirmed: [] }, [0, 0]])
 })
 
-t.test('a list that is wrong is refused before anything is sent', async (t) => {
+t.test('an invalid list of names is rejected before anything is sent', async (t) => {
   for (const [names, options, message] of [
     ['ab', {}, /an array/],
     [[], {}, /1 to 64 names, not 0/],

@@ -1,4 +1,4 @@
-// Locks held beside others, from the client's side.
+// Tests read-write locks and semaphores through the client.
 import t from 'tap'
 import { readingToken } from '../../src/guard/index.ts'
 import { TestCluster } from '../../src/testing/index.ts'
@@ -19,7 +19,7 @@ t.test('readers share a lock; a writer waits for all of them', async (t) => {
   t.match(lock, { mode: 'exclusive', fence: lock.token })
 })
 
-t.test('a lock is lost by the reader that loses it, and by no other', async (t) => {
+t.test('when one reader loses a shared lock, the other readers keep it', async (t) => {
   await using cluster = await TestCluster.start({ time: 'virtual' })
   const [one, other] = [cluster.client(), cluster.client()]
   const [first, second] = [await one.acquire('a', { mode: 'shared' }), await other.acquire('a', { mode: 'shared' })]
@@ -30,7 +30,7 @@ t.test('a lock is lost by the reader that loses it, and by no other', async (t) 
   first.assertHeld()
 })
 
-t.test('work under permits runs as often at once as there are permits', async (t) => {
+t.test('a semaphore limits concurrent work to its number of permits', async (t) => {
   await using cluster = await TestCluster.start({ time: 'virtual', nodes: 1 })
   const client = cluster.client()
   let [now, most] = [0, 0]
@@ -47,7 +47,7 @@ t.test('work under permits runs as often at once as there are permits', async (t
   )
 })
 
-t.test('a holder that lets others in keeps the lock', async (t) => {
+t.test('a holder that downgrades to shared mode keeps the lock', async (t) => {
   await using cluster = await TestCluster.start({ time: 'virtual', nodes: 1 })
   const client = cluster.client()
   const lock = await client.acquire('a')
@@ -80,7 +80,7 @@ t.test('a lock counts as shared from the moment its downgrade is sent', async (t
   t.same([lock.mode, lock.fence], ['shared', reader.fence], 'a retry gets the fence')
 })
 
-t.test('options that contradict each other are refused before anything is sent', async (t) => {
+t.test('options that contradict each other are rejected before anything is sent', async (t) => {
   await using cluster = await TestCluster.start({ time: 'virtual', nodes: 1 })
   const client = cluster.client()
   for (const [options, message] of [
@@ -94,7 +94,7 @@ t.test('options that contradict each other are refused before anything is sent',
     await t.rejects(client.acquire('a', options as object), { code: 'invalid_option', message })
 })
 
-t.test('a holder that no list shows can be adopted, and lose its lock', async (t) => {
+t.test('a holder beyond the first 100 listed can be adopted, and can lose its lock', async (t) => {
   await using cluster = await TestCluster.start({ time: 'virtual', nodes: 1 })
   const client = cluster.client()
   await Promise.all(Array.from({ length: 100 }, () => client.acquire('a', { mode: 'shared' })))

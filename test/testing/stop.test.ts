@@ -1,4 +1,4 @@
-// A stopped cluster leaves nothing behind that keeps the process alive, and no call that never ends.
+// A stopped cluster must leave no handle that keeps the process alive, and no call that hangs.
 import t from 'tap'
 import { spawnSync } from 'node:child_process'
 import { compiled } from '../support/compiled.ts'
@@ -30,7 +30,7 @@ for (const time of ['real', 'virtual'] as const) {
   })
 }
 
-t.test('after stop() nobody listens at the endpoints', async (t) => {
+t.test('after stop() the endpoints are closed', async (t) => {
   const cluster = await TestCluster.start({ nodes: 1 })
   const [endpoint = ''] = cluster.endpoints
   t.equal((await fetch(`${endpoint}/healthz`)).status, 200)
@@ -38,7 +38,7 @@ t.test('after stop() nobody listens at the endpoints', async (t) => {
   await t.rejects(fetch(`${endpoint}/healthz`))
 })
 
-t.test('a stopped cluster refuses all calls at once', async (t) => {
+t.test('a stopped cluster rejects all calls at once', async (t) => {
   const cluster = await TestCluster.start({ nodes: 1 })
   const client = cluster.client()
   const lock = await client.acquire('held')
@@ -52,7 +52,7 @@ t.test('a stopped cluster refuses all calls at once', async (t) => {
   await t.rejects(client.acquire('held'), { code: 'closed' })
 })
 
-t.test('a cluster of one node refuses a handover at once', async (t) => {
+t.test('a single-node cluster rejects a handover at once', async (t) => {
   await using cluster = await TestCluster.start({ nodes: 1 })
   await t.rejects(cluster.failover({ how: 'handover' }), { message: /nobody to hand over to/ })
   await cluster.failover()

@@ -14,7 +14,7 @@ const identities = { ann: { hold: ['a/'] }, bob: { hold: ['a/'] } }
 
 for (const time of ['real', 'virtual'] as const) {
   t.test(
-    `on ${time} time locks outlast a failover with TLS and keys, and a guard refuses a former holder`,
+    `on ${time} time locks survive a failover with TLS and keys, and a guard rejects a former holder`,
     async (t) => {
       await using cluster = await TestCluster.start({ time, identities, tls: { cert, key } })
       t.ok(cluster.endpoints.every((endpoint) => endpoint.startsWith('https://')))
@@ -36,12 +36,12 @@ for (const time of ['real', 'virtual'] as const) {
   )
 }
 
-t.test("a client of one's own needs the authority", async (t) => {
+t.test('a client created outside the test cluster needs the CA certificate', async (t) => {
   await using cluster = await TestCluster.start({ nodes: 1, tls: { cert: Buffer.from(cert), key } })
   const { endpoints } = cluster
   await using trusting = new LockClient({ endpoints, caFile })
   t.equal((await trusting.acquire('x')).token, 1)
-  // The first handshake takes as long as it needs, and uses up the time limit of the call when it fails.
+  // Use a fake clock, so that the first TLS handshake cannot time out, and its failure uses up the call's timeout.
   const real = processEnvironment({ endpoints })
   const timeoutMs = 60_000
   let monotonicMs = 0
@@ -56,6 +56,6 @@ t.test("a client of one's own needs the authority", async (t) => {
   await t.rejects(doubting.tryAcquire('y'), { code: 'unreachable', message: /certificate/ })
 })
 
-t.test('a certificate without its key is refused', async (t) => {
+t.test('a certificate without its key is rejected', async (t) => {
   await t.rejects(TestCluster.start({ tls: { cert, key: '' } }), { message: 'tls: { cert, key }, both in PEM' })
 })

@@ -1,4 +1,4 @@
-// Every method of the test kit, used as in the test of an application, on real and on virtual time.
+// Tests every method of `TestCluster` as an application's tests would use it, on real and on virtual time.
 import type { Test } from 'tap'
 import type { Lock, LockClient } from '../../src/client/index.ts'
 import { TestCluster } from '../../src/testing/index.ts'
@@ -7,7 +7,7 @@ export function testVerbs(t: Test, time: 'real' | 'virtual'): void {
   t.test(`on ${time} time`, async (t) => {
     const cluster = await TestCluster.start({ time })
     t.teardown(() => cluster.stop())
-    /** What takes a moment of real time takes no time on virtual time. */
+    /** Lets pending requests reach the cluster, which takes a moment on real time and no time on virtual time. */
     const soon = (): Promise<void> => cluster.advance(time === 'real' ? 20 : 0)
     const until = async (isSo: () => boolean): Promise<void> => {
       while (!isSo()) await cluster.advance(20)
@@ -15,7 +15,7 @@ export function testVerbs(t: Test, time: 'real' | 'virtual'): void {
     let names = 0
     const newName = (): string => `lock ${++names}`
 
-    t.test('every node answers the clients of the kit and all others', async (t) => {
+    t.test('every node serves both the clients of the test cluster and external ones', async (t) => {
       t.equal(cluster.endpoints.length, 3)
       t.same(cluster.nodes, ['n1', 'n2', 'n3'])
       t.ok(cluster.nodes.includes(cluster.leader ?? ''))
@@ -71,11 +71,11 @@ export function testVerbs(t: Test, time: 'real' | 'virtual'): void {
       const name = newName()
       const holder = await cluster.client().acquire(name, { ttlMs: 1000 })
       const next = standInLine(cluster.client(), name)
-      // Longer than the TTL, so the lock was renewed.
+      // Advance past the TTL, to show that the lock is renewed.
       await cluster.advance(1500)
       t.notOk(next.isGranted)
       holder.assertHeld()
-      // Taken before the pause: reading `holder.signal` later would check the clock.
+      // Get the signal before the pause: reading `holder.signal` later would check the deadline.
       const { signal } = holder
       const paused = await cluster.pauseHolder(name)
       await until(() => next.isGranted)
@@ -130,7 +130,7 @@ export function testVerbs(t: Test, time: 'real' | 'virtual'): void {
       await (await lonely.acquire(name)).release()
     })
 
-    t.test('partition: the majority goes on without the leader', async (t) => {
+    t.test('partition: the majority continues without the leader', async (t) => {
       const { leader } = cluster
       const partition = cluster.partition([leader ?? ''])
       await until(() => cluster.leader !== leader)
@@ -145,7 +145,7 @@ export function testVerbs(t: Test, time: 'real' | 'virtual'): void {
       t.throws(() => cluster.partition(['n4']), { message: /n4 is no node/ })
     })
 
-    t.test('onLost kill: the client ends, and the test goes on', async (t) => {
+    t.test('onLost kill: the client dies, and the test continues', async (t) => {
       const name = newName()
       const endings: string[] = []
       const client = cluster.client({ onLost: 'kill', onProcessEnd: (how) => endings.push(how) })

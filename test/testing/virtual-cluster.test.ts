@@ -1,9 +1,9 @@
-// The promises of virtual time: it passes only in `advance`, where minutes take a moment. When `advance` resolves, all
-// that was due has happened, in order and the same in every run.
+// Tests the guarantees of virtual time: it passes only in `advance`, which simulates minutes in a moment. When
+// `advance` resolves, everything that was due has happened, in order and deterministically.
 import t from 'tap'
 import { TestCluster } from '../../src/testing/index.ts'
 
-t.test('calls are answered while time stands still', async (t) => {
+t.test('calls complete while time stands still', async (t) => {
   await using cluster = await TestCluster.start({ time: 'virtual' })
   const before = cluster.now()
   const lock = await cluster.client().acquire('a')
@@ -35,7 +35,7 @@ t.test('when advance() resolves, the next waiter has got the lock and done its w
   await cluster.pauseHolder(holder)
   await cluster.advance(29_000)
   t.same(acts, [])
-  // The TTL, and at most a second by which cluster time lags behind.
+  // Advance past the TTL, plus up to one second by which cluster time may lag.
   await cluster.advance(2_500)
   t.same(acts, ['worked with true'])
   await worker
@@ -49,7 +49,7 @@ t.test('a call that is made before advance() is under way when time starts to pa
   let outcome = ''
   client.acquire('a', { waitMs: 5000 }).catch((error: { code: string }) => {
     outcome = error.code
-    // Not only at the end of `advance`.
+    // The timeout must fire at its own time, not only at the end of `advance`.
     t.ok(cluster.now() - begun <= 5100, `heard after ${cluster.now() - begun} ms`)
   })
   await cluster.advance(4000)
@@ -59,7 +59,7 @@ t.test('a call that is made before advance() is under way when time starts to pa
   await holder.release()
 })
 
-t.test('the same test takes the same course in every run', async (t) => {
+t.test('a test on virtual time is deterministic', async (t) => {
   t.same(await course(), await course())
 })
 
@@ -91,7 +91,7 @@ async function course(): Promise<string[]> {
   return events
 }
 
-t.test('a misspelt option is refused, so that no test runs on real time unnoticed', async (t) => {
+t.test('a misspelled option is rejected, so that no test runs on real time unnoticed', async (t) => {
   const wrong: readonly (readonly [given: object, message: RegExp])[] = [
     [{ Time: 'virtual' }, /^"Time": there is no such option/],
     [{ size: 5 }, /^"size": there is no such option/],

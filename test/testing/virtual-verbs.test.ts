@@ -27,6 +27,6 @@ t.test('a lock is renewed however fast time passes', async (t) => {
   t.equal(await cluster.client().tryAcquire('a'), null)
 })
 
-t.test('a cluster of no nodes is refused', async (t) => {
+t.test('an invalid number of nodes is rejected', async (t) => {
   for (const nodes of [0, 2.5, 10]) await t.rejects(TestCluster.start({ nodes }), { message: 'nodes: 1 to 9' })
 })

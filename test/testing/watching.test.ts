@@ -1,4 +1,4 @@
-// Events and the values of leaders, from the client's side.
+// Tests watches and leader values through the client.
 import t from 'tap'
 import type { WatchEvent } from '../../src/client/index.ts'
 import { TestCluster } from '../../src/testing/index.ts'
@@ -48,7 +48,7 @@ t.test(
   },
 )
 
-t.test('an observer sees each leader and each value, and no vacancy where the next was waiting', async (t) => {
+t.test('an observer sees each leader and each value, and no vacancy if a candidate was waiting', async (t) => {
   await using cluster = await TestCluster.start({ time: 'virtual', nodes: 1 })
   const { seen } = collect(cluster.client().observe('boss'))
   await cluster.advance(1)
@@ -71,7 +71,7 @@ t.test('an observer sees each leader and each value, and no vacancy where the ne
   )
 })
 
-t.test('nobody leads while a lock rests', async (t) => {
+t.test('an election has no leader while its lock is in cooldown', async (t) => {
   await using cluster = await TestCluster.start({ time: 'virtual', nodes: 1 })
   const client = cluster.client({ owner: 'me' })
   const { seen } = collect(client.observe('boss'))
@@ -85,7 +85,7 @@ t.test('nobody leads while a lock rests', async (t) => {
   )
 })
 
-t.test('who adopts a lock goes on after the values of the process before', async (t) => {
+t.test('a client that adopts a lock can proclaim after the values of the previous process', async (t) => {
   await using cluster = await TestCluster.start({ time: 'virtual', nodes: 1 })
   const client = cluster.client()
   const lock = await cluster.client().acquire('x')
@@ -99,7 +99,7 @@ t.test('who adopts a lock goes on after the values of the process before', async
 })
 
 t.test(
-  'a watch ends with its loop, its signal or its client, and a later one goes on after its last event',
+  'a watch ends with its loop, its signal or its client, and a later one resumes after its last event',
   async (t) => {
     await using cluster = await TestCluster.start({ nodes: 1 })
     const client = cluster.client()
@@ -123,7 +123,7 @@ t.test(
   },
 )
 
-t.test('a value that waits for the one before it keeps to its own time limit and signal', async (t) => {
+t.test('a proclaim that is queued behind another honors its own timeout and signal', async (t) => {
   await using cluster = await TestCluster.start({ time: 'virtual', nodes: 1 })
   const client = cluster.client()
   const lock = await client.acquire('x', { ttlMs: 60_000 })
