@@ -3,7 +3,7 @@ import { Command } from 'commander'
 import { addKey } from './access/key.ts'
 import { addTls } from './access/tls.ts'
 import { addWhoami } from './access/whoami.ts'
-import { addReplace, addTransfer } from './administration.ts'
+import { addFinalizeUpgrade, addReplace, addTransfer } from './administration.ts'
 import { addBackup, addVerifyBackup } from './backup.ts'
 import { addCloseSessions } from './close-sessions.ts'
 import { addCompletion } from './completion.ts'
@@ -23,7 +23,6 @@ import { addStatus } from './status.ts'
 import { addTop } from './top.ts'
 import { addWatch } from './watch.ts'
 import { ownRelease } from '../base/version.ts'
-import { addFinalizeUpgrade } from './upgrade.ts'
 
 export function createProgram(): Command {
   const program = new Command('holdfast')

@@ -23,7 +23,7 @@ import { dirname, join } from 'node:path'
 import type { Access, Folder } from './folder.ts'
 
 export interface WriteAttempt {
-  readonly folder: Folder
+  readonly fileSystem: Folder
   /**
    * The directory that holds the marks and attempts. It must exist. Its own entry is durable once it contains a mark.
    */
@@ -41,39 +41,43 @@ export type WriteOutcome =
 
 /** Runs the four steps of the protocol. `act` consumes the attempt file and returns whether that file still existed. */
 async function attempt(
-  { folder, fence, token, content, access }: WriteAttempt,
+  { fileSystem, fence, token, content, access }: WriteAttempt,
   act: (attemptPath: string) => Promise<boolean>,
 ): Promise<WriteOutcome> {
   // Check first, so that an already stale token creates no files.
-  const before = highestMark(await folder.list(fence))
+  const before = highestMark(await fileSystem.list(fence))
   if (before !== null && before > token) return { kind: 'stale', highest: before }
   const own = join(fence, `write-${digits(token)}-${randomBytes(8).toString('hex')}`)
   let isConsumed = false
   try {
-    await folder.create(own, content, access)
-    await folder.touch(join(fence, `token-${digits(token)}`))
-    await folder.sync(fence)
-    const names = await folder.list(fence)
+    await fileSystem.create(own, content, access)
+    await fileSystem.touch(join(fence, `token-${digits(token)}`))
+    await fileSystem.sync(fence)
+    const names = await fileSystem.list(fence)
     const highest = highestMark(names)
     if (highest !== null && highest > token) return { kind: 'stale', highest }
-    await removeLower({ folder, fence, token }, names)
+    await removeLower({ fileSystem, fence, token }, names)
     isConsumed = await act(own)
   } finally {
-    if (!isConsumed) await folder.remove(own)
+    if (!isConsumed) await fileSystem.remove(own)
   }
-  return isConsumed ? { kind: 'acted' } : { kind: 'stale', highest: highestMark(await folder.list(fence)) }
+  return isConsumed ? { kind: 'acted' } : { kind: 'stale', highest: highestMark(await fileSystem.list(fence)) }
 }
 
 /** Durably replaces the file at `path` with the content, unless the token is stale. */
 export async function replace(whole: WriteAttempt, path: string): Promise<WriteOutcome> {
-  const outcome = await attempt(whole, (own) => whole.folder.rename({ from: own, to: path }))
-  if (outcome.kind === 'acted') await whole.folder.sync(dirname(path))
+  const outcome = await attempt(whole, (own) => whole.fileSystem.rename({ from: own, to: path }))
+  if (outcome.kind === 'acted') await whole.fileSystem.sync(dirname(path))
   return outcome
 }
 
 /** Records the token as seen without writing any content. The action of step 4 only removes the attempt file. */
-export function see({ folder, fence, token }: Pick<WriteAttempt, 'folder' | 'fence' | 'token'>): Promise<WriteOutcome> {
-  return attempt({ folder, fence, token, content: '', access: null }, (own) => folder.remove(own))
+export function see({
+  fileSystem,
+  fence,
+  token,
+}: Pick<WriteAttempt, 'fileSystem' | 'fence' | 'token'>): Promise<WriteOutcome> {
+  return attempt({ fileSystem, fence, token, content: '', access: null }, (own) => fileSystem.remove(own))
 }
 
 /** Returns the highest token that has a mark among these file names, or null if there is no mark. */
@@ -84,13 +88,13 @@ export function highestMark(names: readonly string[]): number | null {
 
 /** Removes the files of lower tokens. Attempts go first: a process whose attempt exists must still see the marks. */
 async function removeLower(
-  { folder, fence, token }: Pick<WriteAttempt, 'folder' | 'fence' | 'token'>,
+  { fileSystem, fence, token }: Pick<WriteAttempt, 'fileSystem' | 'fence' | 'token'>,
   names: readonly string[],
 ): Promise<void> {
   for (const kind of ['write', 'token']) {
     for (const name of names) {
       const parsed = nameOf(name)
-      if (parsed?.kind === kind && parsed.token < token) await folder.remove(join(fence, name))
+      if (parsed?.kind === kind && parsed.token < token) await fileSystem.remove(join(fence, name))
     }
   }
 }

@@ -33,7 +33,7 @@ export async function guardedReplace(file: GuardedFile, content: string | Uint8A
   }
   const path = await placeOf(given)
   const fence = await fenceOf(path)
-  const whole = { folder: realFolder, fence, token: file.token, content, access: await accessOf(path) }
+  const whole = { fileSystem: realFolder, fence, token: file.token, content, access: await accessOf(path) }
   refuseStale(await replace(whole, path), file)
 }
 
@@ -43,7 +43,7 @@ export async function guardedReplace(file: GuardedFile, content: string | Uint8A
  */
 export async function guardedRead(file: GuardedFile): Promise<Buffer | null> {
   const path = await placeOf(checked(file))
-  refuseStale(await see({ folder: realFolder, fence: await fenceOf(path), token: file.token }), file)
+  refuseStale(await see({ fileSystem: realFolder, fence: await fenceOf(path), token: file.token }), file)
   return await readFile(path).catch((error: unknown) => {
     if (isFileError(error, 'ENOENT')) return null
     throw error
@@ -63,7 +63,7 @@ export function fileTokens(options: { readonly folder: string }): HighestTokens 
       // Hash the resource name, because names may be too long for a file name or differ only in case.
       const name = createHash('sha256').update(fence.resource).digest('hex')
       const place = await fenceOf(join(await realpath(folder), name))
-      const outcome = await see({ folder: realFolder, fence: place, token: fence.token })
+      const outcome = await see({ fileSystem: realFolder, fence: place, token: fence.token })
       return outcome.kind === 'acted' ? { kind: 'admitted' } : outcome
     },
   }

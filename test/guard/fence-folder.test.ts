@@ -27,7 +27,7 @@ interface Ended {
 function start(disk: ModelDisk, all: readonly Task[]): Ended[] {
   const ended: Ended[] = []
   all.forEach((task, n) => {
-    const whole = { folder: disk.folder(`p${n}`), fence: fencePath, token: task.token, content: `${task.token}` }
+    const whole = { fileSystem: disk.folder(`p${n}`), fence: fencePath, token: task.token, content: `${task.token}` }
     const work = task.kind === 'see' ? see(whole) : replace({ ...whole, access: null }, guardedPath)
     void work.then((outcome) => ended.push({ task, outcome, landed: disk.landed.length }))
   })
