@@ -46,10 +46,12 @@ export function addMembers(program: Command): void {
     .description('tells the others the peer address at which a member was started with its data')
     .option('--force', 'although it does not answer there yet', false)
     .action(async (id: string, address: string, flags: ChangeFlags) => {
-      const { answer, silent } = await change(flags, `/${encodeURIComponent(id)}/move`, { address: bare(address) })
+      const { response, unreachable } = await change(flags, `/${encodeURIComponent(id)}/move`, {
+        address: bare(address),
+      })
       // Without `--force`, the move succeeds only if the member responded at its new address, so it is reachable.
-      const still = flags.force ? silent : silent.filter((other) => other !== id)
-      report(flags, { answer, silent: still }, `${id} is at ${bare(address)}`)
+      const still = flags.force ? unreachable : unreachable.filter((other) => other !== id)
+      report(flags, { response, unreachable: still }, `${id} is at ${bare(address)}`)
     })
 }
 
@@ -79,8 +81,8 @@ async function list(flags: ConnectionFlags, { args: [verb] }: Command): Promise<
 async function add(id: string, address: string, flags: ChangeFlags & { readonly wait?: number }): Promise<void> {
   const { wait = 600_000 } = flags
   const changed = await change(flags, '', { id, address: bare(address) })
-  const { answer } = changed
-  if (answer.voters.includes(id)) return report(flags, changed, `${id} is a member already`)
+  const { response } = changed
+  if (response.voters.includes(id)) return report(flags, changed, `${id} is a member already`)
   if (wait === 0) return report(flags, changed, `${id} is a learner, and will vote as soon as it keeps up`)
   new Output(flags).remark(`${id} is a learner: waiting until it keeps up`)
   for (const until = performance.now() + wait; performance.now() < until; await pause(pollMs)) {
@@ -89,7 +91,7 @@ async function add(id: string, address: string, flags: ChangeFlags & { readonly 
     const voters = view.members.filter(({ learner }) => learner !== true).map((member) => member.id)
     if (voters.includes(id)) {
       remarkIfSmallest(id, view, flags)
-      return report(flags, { answer: { ...answer, voters }, silent: silentIn(view) }, `${id} votes`)
+      return report(flags, { response: { ...response, voters }, unreachable: silentIn(view) }, `${id} votes`)
     }
     if (view.self === view.leader && !view.members.some((member) => member.id === id))
       throw new Failure('refused', `${id} was removed again meanwhile`)
@@ -118,21 +120,21 @@ function remarkIfSmallest(id: string, { members }: ClusterNow, flags: Connection
 }
 
 interface Changed {
-  readonly answer: { readonly voters: readonly string[] }
+  readonly response: { readonly voters: readonly string[] }
   /** The members that the leader cannot reach. */
-  readonly silent: readonly string[]
+  readonly unreachable: readonly string[]
 }
 
 async function change(flags: ChangeFlags, path: string, body: object): Promise<Changed> {
   // This also rejects endpoints that span two clusters; otherwise the change could go to either one.
   const view = await bestView(flags)
-  const answer = await administer(flags, `/v1/cluster/members${path}`, { force: flags.force, ...body })
-  if (namesVoters(answer)) return { answer, silent: silentIn(view) }
+  const response = await administer(flags, `/v1/cluster/members${path}`, { force: flags.force, ...body })
+  if (namesVoters(response)) return { response, unreachable: silentIn(view) }
   throw new Failure('outcome_unknown', 'the answer was not that of Holdfast. Check --endpoints')
 }
 
-function namesVoters(answer: unknown): answer is Changed['answer'] {
-  return typeof answer === 'object' && answer !== null && 'voters' in answer && Array.isArray(answer.voters)
+function namesVoters(response: unknown): response is Changed['response'] {
+  return typeof response === 'object' && response !== null && 'voters' in response && Array.isArray(response.voters)
 }
 
 /** Returns the unreachable members. Only the leader connects to all members, so any other node's view yields none. */
@@ -141,10 +143,10 @@ function silentIn(view: ClusterNow | null): readonly string[] {
   return view.members.filter(({ reachable }) => !reachable).map(({ id }) => id)
 }
 
-function report(flags: ConnectionFlags, { answer, silent }: Changed, what: string): void {
-  const { voters } = answer
-  const down = voters.filter((id) => silent.includes(id))
-  new Output(flags).result(answer, () => [`${what}. Voters: ${voters.join(', ')}; ${marginOf(voters.length, down)}`])
+function report(flags: ConnectionFlags, { response, unreachable }: Changed, what: string): void {
+  const { voters } = response
+  const down = voters.filter((id) => unreachable.includes(id))
+  new Output(flags).result(response, () => [`${what}. Voters: ${voters.join(', ')}; ${marginOf(voters.length, down)}`])
 }
 
 function marginOf(voters: number, down: readonly string[]): string {
