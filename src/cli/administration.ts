@@ -1,4 +1,5 @@
-// `transfer` and `replace`: another leader, and another disk for a member.
+// Cluster administration: `transfer` moves leadership, `replace` gives a member a new disk, and `finalize-upgrade`
+// upgrades the cluster version without waiting for the ten-minute rollback window.
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Command } from 'commander'
 import { processEnvironment } from '../client/environment.ts'
@@ -46,7 +47,9 @@ export function addReplace(program: Command): void {
   })
 }
 
-/** The cluster itself would only say, after a while, that leadership has not changed. */
+/**
+ * Fails early if no reachable voter can take over. The cluster would only report, after a delay, an unchanged leader.
+ */
 async function requireSuccessor(to: string | undefined, flags: ConnectionFlags): Promise<void> {
   await using store = openStore(flags)
   const { self, leader, members } = await store.operations.cluster()
@@ -57,7 +60,7 @@ async function requireSuccessor(to: string | undefined, flags: ConnectionFlags):
   throw new Failure('refused', `${who} that ${printable(self)} reaches. Nothing was done`)
 }
 
-/** Asks for a change of the cluster itself. The usual advice after a failure would be about locks. */
+/** Sends an administrative request, and replaces the default error advice, which is about locks. */
 export async function administer(
   flags: ConnectionFlags,
   path: string,
@@ -76,8 +79,8 @@ export async function administer(
 }
 
 /**
- * Without a leader the call would be repeated until its time is up, and the attempt that is cut off then would leave its
- * outcome unknown.
+ * Waits until the cluster has a leader. Otherwise the request would be retried until its timeout, and the last,
+ * interrupted attempt would leave the outcome unknown.
  */
 async function requireLeader({ endpoints, timeout }: ConnectionFlags): Promise<void> {
   const environment = processEnvironment({ endpoints })
@@ -91,4 +94,38 @@ async function requireLeader({ endpoints, timeout }: ConnectionFlags): Promise<v
     'unreachable',
     'no leader has a majority. Nothing was done. Start the voters that are down; if half of them are gone for good, only a backup helps',
   )
+}
+
+interface FinalizeFlags extends ConnectionFlags {
+  readonly without?: readonly string[]
+}
+
+export function addFinalizeUpgrade(program: Command): void {
+  const command = withExamples(
+    program.command('finalize-upgrade'),
+    'holdfast finalize-upgrade               # after the last node was upgraded',
+    'holdfast finalize-upgrade --without n3  # n3 is gone for good',
+  )
+    .summary('ends an upgrade: from then on no node can go back')
+    .description(
+      'Lets the cluster use what its newest programs bring. It does so by itself ten minutes after the last node was upgraded. Until then every node can go back to the version before.',
+    )
+    .option('--without <id...>', 'members that are gone for good, and cannot be upgraded')
+  withConnection(command).action(async (flags: FinalizeFlags) => {
+    await requireOneCluster(flags)
+    await using store = openStore(flags)
+    const body = flags.without === undefined ? {} : { without: flags.without }
+    const answer = await store.operations.post('/v1/cluster/finalize-upgrade', body).catch((error: unknown) => {
+      if (!isHoldfastError(error) || error.code !== 'not_found') throw error
+      throw new Failure('refused', 'the node that answered runs Holdfast 0.1.0: upgrade every node first', {
+        cause: error,
+      })
+    })
+    new Output(flags).result(answer, () => [versionLine(answer)])
+  })
+}
+
+function versionLine(answer: unknown): string {
+  const version = typeof answer === 'object' && answer !== null && 'version' in answer ? answer.version : '?'
+  return `the cluster has version ${String(version)}`
 }

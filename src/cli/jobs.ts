@@ -1,35 +1,15 @@
-// Jobs that run once: the flags that ask for a run, and `jobs`, `runs` and `forget`.
-import { Option } from 'commander'
+// `jobs`, `runs` and `forget`: inspect and reset run-once jobs, which are locks acquired with `--once`.
 import type { Command } from 'commander'
-import { runAttemptsMax } from '../client/shared/runs.ts'
-import type { RunInfo, RunOptions } from '../client/shared/runs.ts'
+import type { RunInfo } from '../client/shared/runs.ts'
 import { openStore } from './connection.ts'
 import { durationText } from './durations.ts'
 import { Failure } from './failures.ts'
-import { count, plainText, withConnection, withExamples } from './flags.ts'
+import { limitOption, withConnection, withExamples } from './flags.ts'
 import type { ConnectionFlags } from './flags.ts'
-import { cellMax, limitOption } from './lists.ts'
 import { Output } from './output.ts'
 import { readPages } from './pages.ts'
-import { printable, tableLines } from './table.ts'
+import { cellMax, printable, tableLines } from './table.ts'
 import type { Cell } from './table.ts'
-
-export function onceOptions(): readonly Option[] {
-  return [
-    new Option('--once <run>', 'name of a run, such as a date: of all who give it, only one has to succeed')
-      .conflicts(['shared', 'limit'])
-      .argParser(plainText),
-    new Option('--max-attempts <count>', 'with --once: gives the run up after so many attempts (default: 3)').argParser(
-      count({ min: 1, max: runAttemptsMax }),
-    ),
-  ]
-}
-
-export function runOf({ once, maxAttempts }: RunOptions): RunOptions {
-  if (once === undefined && maxAttempts !== undefined)
-    throw new Failure('usage', '--max-attempts makes sense only with --once. Nothing was sent')
-  return { once, maxAttempts }
-}
 
 export function addJobs(program: Command): void {
   const command = withExamples(program.command('jobs'), 'holdfast jobs', 'holdfast jobs billing/ --json')
@@ -77,7 +57,7 @@ export function addForget(program: Command): void {
 }
 
 async function forget(job: string, run: string | undefined, flags: ConnectionFlags & { all: boolean }): Promise<void> {
-  // A variable that is not set must not mean all.
+  // Require an explicit `--all`, so that an unset shell variable does not forget every run.
   if (flags.all === (run !== undefined)) throw new Failure('usage', 'name one run, or give --all. Nothing was sent')
   await using store = openStore(flags)
   const forgotten = await store.operations.forgetRuns({ job, run })

@@ -1,21 +1,21 @@
-// `holdfast members`: who the members are, and the commands that add, remove and move one while the cluster works.
+// `holdfast members`: lists the cluster members, and adds, removes or moves one while the cluster keeps serving.
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Command } from 'commander'
 import { processEnvironment } from '../client/environment.ts'
+import type { ClusterNow } from '../client/calls/answers.ts'
 import { administer } from './administration.ts'
-import type { ClusterNow } from './connection.ts'
 import { Failure } from './failures.ts'
 import { durationOrForever, withConnection, withExamples } from './flags.ts'
 import type { ConnectionFlags } from './flags.ts'
-import { askNodes, bytesText, checkAdmitted, checkOneCluster } from './nodes.ts'
+import { askNodes, checkAdmitted, checkOneCluster } from './nodes.ts'
 import { Output } from './output.ts'
-import { printable, tableLines } from './table.ts'
+import { bytesText, printable, tableLines } from './table.ts'
 
 interface ChangeFlags extends ConnectionFlags {
   readonly force: boolean
 }
 
-/** A living node answers at once. */
+/** The timeout for querying a node. It is short because a healthy node responds immediately. */
 const answerMaxMs = 2000
 const pollMs = 200
 
@@ -46,14 +46,16 @@ export function addMembers(program: Command): void {
     .description('tells the others the peer address at which a member was started with its data')
     .option('--force', 'although it does not answer there yet', false)
     .action(async (id: string, address: string, flags: ChangeFlags) => {
-      const { answer, silent } = await change(flags, `/${encodeURIComponent(id)}/move`, { address: bare(address) })
-      // Unless that was forced, it has answered at its new address.
-      const still = flags.force ? silent : silent.filter((other) => other !== id)
-      report(flags, { answer, silent: still }, `${id} is at ${bare(address)}`)
+      const { response, unreachable } = await change(flags, `/${encodeURIComponent(id)}/move`, {
+        address: bare(address),
+      })
+      // Without `--force`, the move succeeds only if the member responded at its new address, so it is reachable.
+      const still = flags.force ? unreachable : unreachable.filter((other) => other !== id)
+      report(flags, { response, unreachable: still }, `${id} is at ${bare(address)}`)
     })
 }
 
-/** As the default, it is also given the verbs that do not exist. */
+/** Lists the members. As the default subcommand it also receives unknown subcommands, and rejects them. */
 async function list(flags: ConnectionFlags, { args: [verb] }: Command): Promise<void> {
   if (verb !== undefined)
     throw new Failure('usage', `members has no verb ${JSON.stringify(verb)}, only ls, add, remove and move`)
@@ -79,8 +81,8 @@ async function list(flags: ConnectionFlags, { args: [verb] }: Command): Promise<
 async function add(id: string, address: string, flags: ChangeFlags & { readonly wait?: number }): Promise<void> {
   const { wait = 600_000 } = flags
   const changed = await change(flags, '', { id, address: bare(address) })
-  const { answer } = changed
-  if (answer.voters.includes(id)) return report(flags, changed, `${id} is a member already`)
+  const { response } = changed
+  if (response.voters.includes(id)) return report(flags, changed, `${id} is a member already`)
   if (wait === 0) return report(flags, changed, `${id} is a learner, and will vote as soon as it keeps up`)
   new Output(flags).remark(`${id} is a learner: waiting until it keeps up`)
   for (const until = performance.now() + wait; performance.now() < until; await pause(pollMs)) {
@@ -89,7 +91,7 @@ async function add(id: string, address: string, flags: ChangeFlags & { readonly 
     const voters = view.members.filter(({ learner }) => learner !== true).map((member) => member.id)
     if (voters.includes(id)) {
       remarkIfSmallest(id, view, flags)
-      return report(flags, { answer: { ...answer, voters }, silent: silentIn(view) }, `${id} votes`)
+      return report(flags, { response: { ...response, voters }, unreachable: silentIn(view) }, `${id} votes`)
     }
     if (view.self === view.leader && !view.members.some((member) => member.id === id))
       throw new Failure('refused', `${id} was removed again meanwhile`)
@@ -118,33 +120,33 @@ function remarkIfSmallest(id: string, { members }: ClusterNow, flags: Connection
 }
 
 interface Changed {
-  readonly answer: { readonly voters: readonly string[] }
-  /** The members that the leader does not reach. */
-  readonly silent: readonly string[]
+  readonly response: { readonly voters: readonly string[] }
+  /** The members that the leader cannot reach. */
+  readonly unreachable: readonly string[]
 }
 
 async function change(flags: ChangeFlags, path: string, body: object): Promise<Changed> {
-  // Otherwise chance would decide which of two clusters is changed.
+  // This also rejects endpoints that span two clusters; otherwise the change could go to either one.
   const view = await bestView(flags)
-  const answer = await administer(flags, `/v1/cluster/members${path}`, { force: flags.force, ...body })
-  if (namesVoters(answer)) return { answer, silent: silentIn(view) }
+  const response = await administer(flags, `/v1/cluster/members${path}`, { force: flags.force, ...body })
+  if (namesVoters(response)) return { response, unreachable: silentIn(view) }
   throw new Failure('outcome_unknown', 'the answer was not that of Holdfast. Check --endpoints')
 }
 
-function namesVoters(answer: unknown): answer is Changed['answer'] {
-  return typeof answer === 'object' && answer !== null && 'voters' in answer && Array.isArray(answer.voters)
+function namesVoters(response: unknown): response is Changed['response'] {
+  return typeof response === 'object' && response !== null && 'voters' in response && Array.isArray(response.voters)
 }
 
-/** Only the leader has links to all. */
+/** Returns the unreachable members. Only the leader connects to all members, so any other node's view yields none. */
 function silentIn(view: ClusterNow | null): readonly string[] {
   if (view === null || view.self !== view.leader) return []
   return view.members.filter(({ reachable }) => !reachable).map(({ id }) => id)
 }
 
-function report(flags: ConnectionFlags, { answer, silent }: Changed, what: string): void {
-  const { voters } = answer
-  const down = voters.filter((id) => silent.includes(id))
-  new Output(flags).result(answer, () => [`${what}. Voters: ${voters.join(', ')}; ${marginOf(voters.length, down)}`])
+function report(flags: ConnectionFlags, { response, unreachable }: Changed, what: string): void {
+  const { voters } = response
+  const down = voters.filter((id) => unreachable.includes(id))
+  new Output(flags).result(response, () => [`${what}. Voters: ${voters.join(', ')}; ${marginOf(voters.length, down)}`])
 }
 
 function marginOf(voters: number, down: readonly string[]): string {
@@ -154,7 +156,10 @@ function marginOf(voters: number, down: readonly string[]): string {
   return `${down.join(', ')} ${down.length === 1 ? 'does' : 'do'} not answer, and ${rest}`
 }
 
-/** The view of the leader, or else of the node that is furthest; null if no member answers. Refuses two clusters. */
+/**
+ * Returns the leader's view of the cluster, or else that of the most up-to-date node, or null if no member responds.
+ * Fails if the nodes belong to different clusters.
+ */
 async function bestView({ endpoints, timeout }: ConnectionFlags): Promise<ClusterNow | null> {
   const environment = processEnvironment({ endpoints })
   const nodes = await askNodes(environment, { endpoints, timeoutMs: Math.min(answerMaxMs, timeout) })
@@ -173,7 +178,7 @@ async function bestView({ endpoints, timeout }: ConnectionFlags): Promise<Cluste
   return views.find(({ self, leader }) => self === leader) ?? views[0] ?? null
 }
 
-/** `GET /v1/cluster` shows peer addresses as URLs. */
+/** Strips the scheme from a peer address, which `GET /v1/cluster` reports as a URL. */
 function bare(address: string): string {
   return address.replace(/^tcp:\/\//, '')
 }

@@ -1,10 +1,9 @@
-// The command line, as commander sees it. Each command is defined in the file that implements it; this file puts them
-// together. Every help text begins with examples.
+// Assembles the commander program from the commands in commands/. Every help text begins with examples.
 import { Command } from 'commander'
 import { addKey } from './access/key.ts'
 import { addTls } from './access/tls.ts'
 import { addWhoami } from './access/whoami.ts'
-import { addReplace, addTransfer } from './administration.ts'
+import { addFinalizeUpgrade, addReplace, addTransfer } from './administration.ts'
 import { addBackup, addVerifyBackup } from './backup.ts'
 import { addCloseSessions } from './close-sessions.ts'
 import { addCompletion } from './completion.ts'
@@ -24,7 +23,6 @@ import { addStatus } from './status.ts'
 import { addTop } from './top.ts'
 import { addWatch } from './watch.ts'
 import { ownRelease } from '../base/version.ts'
-import { addFinalizeUpgrade } from './upgrade.ts'
 
 export function createProgram(): Command {
   const program = new Command('holdfast')

@@ -1,7 +1,9 @@
-// The wall clock of a test cluster, by which schedules are due and runs are dated. It runs with the cluster's time, and
-// a test can set it, because a night of virtual time would still take many heartbeats.
 import type { Time } from './time.ts'
 
+/**
+ * The wall clock of a test cluster, used for schedules and run timestamps. It advances with the cluster's time. Tests
+ * can also set it, because simulating a whole night of heartbeats would be slow.
+ */
 export class Calendar {
   readonly #time: Pick<Time, 'now'>
   #aheadMs = 0
@@ -11,7 +13,7 @@ export class Calendar {
     this.set(date)
   }
 
-  /** Milliseconds since 1970. */
+  /** Milliseconds since the Unix epoch. */
   now(): number {
     return this.#time.now() + this.#aheadMs
   }
