@@ -1,12 +1,10 @@
-// Calls of the API. The console asks only the node that has served it, by addresses relative to the page, and everything
-// that it asks for is open to all programs.
-import { storedKey } from './key.js'
+// HTTP API calls. The console uses only the public API, on the node that served it, with URLs relative to the page.
+import { storedKey } from './access-key.js'
 
-/** An answer was expected within this time. */
-const patienceMs = 10_000
+const timeoutMs = 10_000
 
-/** Why a call has failed: with a `code` of the API, or `unreachable` if no node has answered. */
-export class Failure extends Error {
+/** A failed API call. `code` is the API's error code, or `unreachable` if no node responded. */
+export class ApiError extends Error {
   /** @param {{ code: string, detail: string, reason?: string }} problem */
   constructor({ code, detail, reason }) {
     super(detail)
@@ -15,35 +13,35 @@ export class Failure extends Error {
   }
 }
 
-/** They also name the cluster version whose words, such as the modes of a holder, this console knows. */
+/** Returns the request headers: the access key, and the API version whose enum values this console understands. */
 export function headersFor(key = storedKey()) {
   return { 'holdfast-api': '4', ...(key !== null && { authorization: `Bearer ${key}` }) }
 }
 
 /**
- * Throws a Failure.
+ * Sends a request and returns the JSON response. Throws an ApiError.
  * @param {string} path
  * @param {{ method?: string, body?: object, key?: string, signal?: AbortSignal }} [options]
  * @returns {Promise<any>}
  */
 export async function call(path, { method = 'GET', body, key, signal } = {}) {
-  const answer = await fetch(path, {
+  const response = await fetch(path, {
     method,
     cache: 'no-store',
     headers: { ...headersFor(key), ...(body && { 'content-type': 'application/json' }) },
-    signal: AbortSignal.any([AbortSignal.timeout(patienceMs), ...(signal ? [signal] : [])]),
+    signal: AbortSignal.any([AbortSignal.timeout(timeoutMs), ...(signal ? [signal] : [])]),
     ...(body && { body: JSON.stringify(body) }),
   }).catch(() => null)
-  if (answer === null) throw new Failure({ code: 'unreachable', detail: 'there was no answer' })
-  if (answer.status === 204) return null
-  const content = await answer.json().catch(() => null)
-  if (answer.ok && content !== null) return content
-  if (typeof content?.code === 'string') throw new Failure(content)
-  throw new Failure({ code: 'unreachable', detail: `a proxy answered with status ${answer.status}` })
+  if (response === null) throw new ApiError({ code: 'unreachable', detail: 'there was no answer' })
+  if (response.status === 204) return null
+  const content = await response.json().catch(() => null)
+  if (response.ok && content !== null) return content
+  if (typeof content?.code === 'string') throw new ApiError(content)
+  throw new ApiError({ code: 'unreachable', detail: `a proxy answered with status ${response.status}` })
 }
 
 /**
- * Reads the lock table. Without a leader nobody can prove what is true now; then it is what this node knew last.
+ * Reads from the lock table. Without a leader, falls back to a stale read of the node's local state.
  * @param {string} path
  * @param {Query} query
  * @param {AbortSignal} signal
@@ -52,7 +50,7 @@ export async function read(path, query, signal) {
   try {
     return await call(withQuery(path, query), { signal })
   } catch (failure) {
-    if (!(failure instanceof Failure) || failure.code !== 'no_leader') throw failure
+    if (!(failure instanceof ApiError) || failure.code !== 'no_leader') throw failure
     return call(withQuery(path, { ...query, consistency: 'stale' }), { signal })
   }
 }
@@ -60,7 +58,7 @@ export async function read(path, query, signal) {
 /** @typedef {Record<string, string | number | null>} Query */
 
 /**
- * A path with parameters, each encoded. Those that are null or empty are left out.
+ * Appends URL-encoded query parameters to a path, omitting null and empty values.
  * @param {string} path
  * @param {Query} query
  */

@@ -1,31 +1,32 @@
-// The cluster at a glance: whether it is well, how much it holds, its members, and where somebody waits.
+// The cluster overview page: health, totals, members and contended locks.
 import { html } from './preact.js'
+import { badge, bar, Card, definitionList, empty, loaded, table, Title } from './components.js'
+import { duration, number, pluralize, size } from './format.js'
 import { useLocks } from './lists.js'
 import { lockTable } from './locks-page.js'
-import { badge, bar, Card, empty, facts, loaded, table, Title } from './parts.js'
-import { isWebAddress, votersOf } from './trouble.js'
-import { counted, duration, number, size } from './words.js'
+import { isWebAddress, votersOf } from './outage-banner.js'
 
-/** @import { Cluster, Member } from './answers.d.ts' */
+/** @import { Cluster, Member } from './responses.d.ts' */
 
 const contended = '#/locks?only=contended'
-const nobodyWaits = 'Nobody waits for a lock.'
-/** A busy cluster always has some entries on their way. */
-const entriesUnderWay = 20
+const noWaiters = 'Nobody waits for a lock.'
+/** Replication lag of up to this many entries is normal in a busy cluster and is not reported. */
+const normalLagEntries = 20
 
 /** @param {{ cluster: import('./live.js').Live<Cluster> }} props */
 export function ClusterPage({ cluster: live }) {
-  const known = live.failure === null ? live.answer : null
-  return html`<${Title} text=${known === null ? 'Cluster' : headline(known)}>${known && reserve(known)}<//> ${loaded(
+  const known = live.failure === null ? live.data : null
+  return html`<${Title} text=${known === null ? 'Cluster' : headline(known)}>${known && faultTolerance(known)}<//>
+    ${loaded(
       live,
       (cluster) => html`
-        ${remarks(cluster).map((remark) => html`<p class="notice warn">${remark}</p>`)}
+        ${warnings(cluster).map((warning) => html`<p class="notice warn">${warning}</p>`)}
         <${Totals} ...${cluster} />
         <${Members} cluster=${cluster} />
         <${Card} title="Waited for" note=${html`<a href=${contended}>Show all</a>`}>
-          ${cluster.totals.waiting === 0 ? empty(nobodyWaits) : html`<${Contended} />`}
+          ${cluster.totals.waiting === 0 ? empty(noWaiters) : html`<${Contended} />`}
         <//>
-        ${facts({
+        ${definitionList({
           Term: number(cluster.term),
           'Last entry': number(cluster.commitIndex),
           'Cluster version': cluster.version,
@@ -39,17 +40,19 @@ export function ClusterPage({ cluster: live }) {
 /** @param {Cluster} cluster */
 function headline({ members, leader }) {
   const down = members.filter(({ reachable }) => !reachable).map(({ id }) => id)
-  if (leader === null) return `${members.length - down.length} of ${counted(members.length, 'member')} can be reached`
+  if (leader === null) return `${members.length - down.length} of ${pluralize(members.length, 'member')} can be reached`
   if (down.length > 0) return `${new Intl.ListFormat('en').format(down)} cannot be reached`
   return members.length === 1 ? 'The only member is up' : `All ${members.length} members are up`
 }
 
 /** @param {Cluster} cluster */
-function reserve(cluster) {
+function faultTolerance(cluster) {
   if (cluster.leader === null) return null
   const voters = votersOf(cluster)
   const spare = voters.filter(({ reachable }) => reachable).length - Math.floor(voters.length / 2) - 1
-  return spare > 0 ? badge('good', `survives ${counted(spare, 'failure')}`) : badge('warn', 'the next failure stops it')
+  return spare > 0
+    ? badge('good', `survives ${pluralize(spare, 'failure')}`)
+    : badge('warn', 'the next failure stops it')
 }
 
 /** @param {Cluster} cluster */
@@ -100,17 +103,17 @@ function lagOf(
   const index = id === leader ? leaderCommitIndex : id === self ? appliedIndex : matchIndex
   if (index === null || leader === null) return html`<span class="quiet">not known here</span>`
   const behind = Math.max(0, leaderCommitIndex - index)
-  return reachable && behind <= entriesUnderWay ? 'keeps up' : `${counted(behind, 'entry', 'entries')} behind`
+  return reachable && behind <= normalLagEntries ? 'keeps up' : `${pluralize(behind, 'entry', 'entries')} behind`
 }
 
 function Contended() {
   return loaded(useLocks({ only: 'contended' }, 5), ({ locks }) =>
-    locks.length === 0 ? empty(nobodyWaits) : lockTable(locks),
+    locks.length === 0 ? empty(noWaiters) : lockTable(locks),
   )
 }
 
-/** What an operator should know although there is a leader. @param {Cluster} cluster */
-function remarks({ members, memory, upgrade, digest }) {
+/** Returns warnings about resource pressure, state divergence and pending upgrades. @param {Cluster} cluster */
+function warnings({ members, memory, upgrade, digest }) {
   const all = members.flatMap(({ id, shortOf }) =>
     shortOf ? `${id} is short of ${shortOf}, and takes no new work.` : [],
   )
@@ -118,7 +121,7 @@ function remarks({ members, memory, upgrade, digest }) {
     all.push('The memory for locks is nearly used up. At its limit, new locks and sessions are refused.')
   if (digest !== null && digest.differences > 0)
     all.push(
-      `Members have differed at ${counted(digest.differences, 'checkpoint')}. Those that differ stop: see their logs.`,
+      `Members have differed at ${pluralize(digest.differences, 'checkpoint')}. Those that differ stop: see their logs.`,
     )
   if (upgrade !== null) {
     const final = `it becomes final ${upgrade.finalizedInMs === null ? 'soon' : `in ${duration(upgrade.finalizedInMs)}`}`

@@ -1,15 +1,15 @@
-// Elections: the locks whose holders proclaim a value, as `client.elect` and `holdfast elect` make them do.
+// The elections page: lists locks whose holders proclaim a value with `client.elect` or `holdfast elect`.
 import { html } from './preact.js'
+import { Card, empty, loaded, lockLink, Name, table, Title } from './components.js'
+import { number } from './format.js'
 import { heldFor, holderNames } from './holders.js'
-import { pageIn, Pager, Search, useLocks } from './lists.js'
-import { Card, empty, loaded, lockLink, Name, table, Title } from './parts.js'
-import { number } from './words.js'
+import { pageParams, Pager, Search, useLocks } from './lists.js'
 
-/** @import { LockSummary } from './answers.d.ts' */
+/** @import { LockSummary } from './responses.d.ts' */
 
 /** @param {{ query: URLSearchParams }} props */
 export function ElectionsPage({ query }) {
-  const { prefix, cursor } = pageIn(query)
+  const { prefix, cursor } = pageParams(query)
   const live = useLocks({ prefix, cursor, only: 'elections' })
   const none = prefix
     ? empty('No such election has a leader.')
@@ -17,7 +17,7 @@ export function ElectionsPage({ query }) {
   return html`
     <${Title} text="Elections"><${Search} prefix=${prefix} /><//>
     <${Card}>${loaded(live, ({ locks }) => (locks.length === 0 ? none : electionTable(locks)))}<//>
-    <${Pager} cursor=${cursor} next=${live.answer?.cursor} />
+    <${Pager} cursor=${cursor} next=${live.data?.cursor} />
   `
 }
 

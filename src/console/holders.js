@@ -1,12 +1,12 @@
-// Who holds a lock or waits for it, and how, in a few words.
+// Short descriptions of lock holders and waiters.
 import { html } from './preact.js'
-import { badge, Name } from './parts.js'
-import { counted, duration } from './words.js'
+import { badge, Name } from './components.js'
+import { duration, pluralize } from './format.js'
 
-/** @import { Holder, LockSummary } from './answers.d.ts' */
+/** @import { Holder, LockSummary } from './responses.d.ts' */
 
 /** @param {{ owner: string | null, identity?: string, session?: string | null }} request */
-export function who({ owner, identity, session }) {
+export function ownerName({ owner, identity, session }) {
   const text = owner || identity || session
   return text ? html`<${Name} text=${text} />` : html`<span class="quiet">a caller without a name</span>`
 }
@@ -15,8 +15,9 @@ export function who({ owner, identity, session }) {
 export function holderNames({ holders, holderCount = holders.length }) {
   const [first] = holders
   if (first === undefined || first.mode === 'resting') return html`<span class="quiet">nobody</span>`
-  const others = holderCount > 1 ? html`<span class="quiet"> and ${counted(holderCount - 1, 'other')}</span>` : null
-  return html`${who(first)}${others} ${holders.some(({ alive }) => alive === false) ? badge('bad', 'silent') : null}`
+  const others = holderCount > 1 ? html`<span class="quiet"> and ${pluralize(holderCount - 1, 'other')}</span>` : null
+  return html`${ownerName(first)}${others}
+  ${holders.some(({ alive }) => alive === false) ? badge('bad', 'silent') : null}`
 }
 
 /** @param {LockSummary} lock */
@@ -26,11 +27,11 @@ export function heldFor({ holders: [first] }) {
 
 /** @param {Pick<Holder, 'mode' | 'permits' | 'limit'>} share */
 export function modeText({ mode, permits, limit }) {
-  return mode === 'permits' ? `${permits} of ${counted(limit ?? 0, 'permit')}` : mode
+  return mode === 'permits' ? `${permits} of ${pluralize(limit ?? 0, 'permit')}` : mode
 }
 
 /** @param {Holder} holder */
-export function signOfLife({ alive, silentMs = 0, revoked }) {
+export function livenessBadge({ alive, silentMs = 0, revoked }) {
   if (revoked) return badge('warn', 'revoked')
   if (alive === undefined) return null
   return alive ? badge('good', 'alive') : badge('bad', `silent for ${duration(silentMs)}`)
@@ -43,8 +44,8 @@ export function endText({ expiresInMs, endsInMs = Infinity }) {
   return `in ${duration(expiresInMs)} unless renewed${latest}`
 }
 
-/** How a hold has ended, to follow the name of its holder. */
-export const endings = {
+/** For each end reason, the phrase that is displayed after the holder's name. */
+export const endReasons = {
   released: 'gave it back',
   expired: 'did not renew it in time',
   session_closed: 'lost it when the session was closed',

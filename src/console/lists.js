@@ -1,17 +1,17 @@
-// Searching and paging. The node does both, so a million locks are no more than a hundred.
+// Search and pagination for list pages. The node does both, so the browser loads one page however many locks exist.
 import { html, useLayoutEffect, useRef } from './preact.js'
 import { useLive } from './live.js'
-import { placeWith } from './places.js'
+import { linkWith } from './router.js'
 
-/** @import { Locks } from './answers.d.ts' */
+/** @import { Locks } from './responses.d.ts' */
 
-/** Which part of a list the address asks for. @param {URLSearchParams} query */
-export function pageIn(query) {
+/** Reads the prefix filter and the pagination cursor from the URL. @param {URLSearchParams} query */
+export function pageParams(query) {
   return { prefix: query.get('prefix'), cursor: query.get('cursor') }
 }
 
 /**
- * With `only`, a node looks through so many locks for each call, and it may take several to fill a page.
+ * Loads one page of locks. With `only`, the node scans a limited number per call, so a page may take several calls.
  * @param {import('./api.js').Query} query
  * @returns {import('./live.js').Live<Locks>}
  */
@@ -43,8 +43,8 @@ export function Search({ prefix }) {
     addEventListener('keydown', focus)
     return () => removeEventListener('keydown', focus)
   }, [])
-  // Typing does not fill the browser's history.
-  const search = () => location.replace(placeWith({ prefix: field.current?.value ?? null, cursor: null }))
+  // Replace the URL, so that each keystroke does not add a browser history entry.
+  const search = () => location.replace(linkWith({ prefix: field.current?.value ?? null, cursor: null }))
   return html`<search>
     <input
       type="search"
@@ -64,7 +64,7 @@ export function Search({ prefix }) {
 export function Pager({ cursor, next = null }) {
   if (cursor === null && next === null) return null
   return html`<nav class="pager" aria-label="More" onClick=${() => scrollTo(0, 0)}>
-    ${cursor && html`<a href=${placeWith({ cursor: null })}>First</a>`}
-    ${next && html`<a href=${placeWith({ cursor: next })}>Next</a>`}
+    ${cursor && html`<a href=${linkWith({ cursor: null })}>First</a>`}
+    ${next && html`<a href=${linkWith({ cursor: next })}>Next</a>`}
   </nav>`
 }

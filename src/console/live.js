@@ -1,58 +1,58 @@
-// Keeps what is shown up to date. A page shows only answers of the node, and an event only says that it is time to ask
-// again. So no order of events and answers can leave it wrong. Renewals and totals have no events, so it also asks every
-// two seconds, as long as somebody can see it.
+// Keeps page data up to date. Pages render only API responses, and an event merely triggers a reload, so the order of
+// events and responses cannot corrupt the view. Renewals and totals produce no events, so visible pages also poll every
+// two seconds.
 import { useEffect, useState } from './preact.js'
 import { read } from './api.js'
 
-/** @import { Failure, Query } from './api.js' */
+/** @import { ApiError, Query } from './api.js' */
 
-const everyMs = 2000
-/** The rest after each call, however much happens. */
-const restMs = 200
+const pollIntervalMs = 2000
+/** Minimum pause after each API call, which limits the request rate when events are frequent. */
+const pauseMs = 200
 const changes = new EventTarget()
 
-/** Says that what is shown may have changed. */
+/** Triggers a reload of the data on the page. */
 export function refresh() {
   changes.dispatchEvent(new Event('change'))
 }
 
 /**
- * The newest answer, and why the last call has failed, if it has.
- * @template Answer
- * @typedef {{ answer: Answer | null, failure: Failure | null }} Live
+ * The latest response, and the error of the latest call if it failed.
+ * @template Data
+ * @typedef {{ data: Data | null, failure: ApiError | null }} Live
  */
 
 /** @typedef {(path: string, query?: Query) => Promise<any>} Read */
 
 /**
- * While something new is loaded for the first time, `answer` is null, so that no page shows what belongs to another.
+ * Loads data and keeps it fresh. When `inputs` change, `data` is null until reloaded, to hide the previous page's data.
  * @param {(read: Read) => Promise<unknown>} load
  * @param {readonly unknown[]} inputs what `load` depends on
  * @returns {Live<any>}
  */
 export function useLive(load, inputs, { hasEvents = true } = {}) {
   const subject = JSON.stringify(inputs)
-  const [seen, see] = useState({ subject, answer: null, failure: null })
+  const [state, setState] = useState({ subject, data: null, failure: null })
   useEffect(() => {
     const end = new AbortController()
     /** @type {any} */
-    let answer = null
-    void repeat(end.signal, hasEvents, async (read) => {
+    let data = null
+    void poll(end.signal, hasEvents, async (read) => {
       let failure = null
       try {
-        answer = await load(read)
+        data = await load(read)
       } catch (/** @type {any} */ error) {
         failure = error
-        if (!isOutage(error)) answer = null
+        if (!isOutage(error)) data = null
       }
-      if (!end.signal.aborted) see({ subject, answer, failure })
+      if (!end.signal.aborted) setState({ subject, data, failure })
     })
     return () => end.abort()
   }, [subject])
-  return seen.subject === subject ? seen : { answer: null, failure: null }
+  return state.subject === subject ? state : { data: null, failure: null }
 }
 
-/** Then the last answer is still the best there is. @param {Failure} failure */
+/** Whether an error is a temporary outage, during which the page keeps its last response. @param {ApiError} failure */
 export function isOutage({ code }) {
   return ['unreachable', 'no_leader', 'overloaded'].includes(code)
 }
@@ -62,12 +62,12 @@ export function isOutage({ code }) {
  * @param {boolean} hasEvents
  * @param {(read: Read) => Promise<void>} round
  */
-async function repeat(signal, hasEvents, round) {
+async function poll(signal, hasEvents, round) {
   let wake = () => {}
   if (hasEvents) changes.addEventListener('change', () => wake(), { signal })
   document.addEventListener('visibilitychange', () => wake(), { signal })
   while (!signal.aborted) {
-    // Made before the call, because its answer may be older than a change that we hear of meanwhile.
+    // Subscribe before the call: a change reported during the call may be missing from the response.
     const woken = new Promise((resolve) => (wake = () => resolve(null)))
     let calls = 0
     if (!document.hidden)
@@ -75,7 +75,7 @@ async function repeat(signal, hasEvents, round) {
         calls += 1
         return read(path, query, signal)
       })
-    await Promise.all([sleep(calls * restMs), Promise.race([woken, sleep(everyMs)])])
+    await Promise.all([sleep(calls * pauseMs), Promise.race([woken, sleep(pollIntervalMs)])])
   }
 }
 

@@ -1,19 +1,30 @@
-// One lock: who holds it, since when and until when, and a way to take it from them.
+// The page of one lock: its holders, leases and waiters, with buttons to revoke or break the lock.
 import { html, useState } from './preact.js'
+import { mayOperate } from './access-key.js'
 import { call } from './api.js'
+import {
+  bar,
+  Card,
+  definitionList,
+  empty,
+  loaded,
+  lockLink,
+  Metadata,
+  Name,
+  sessionLink,
+  table,
+  Title,
+} from './components.js'
+import { ConfirmDialog } from './confirm-dialog.js'
+import { duration, number, pluralize } from './format.js'
 import { History } from './history.js'
-import { endText, modeText, signOfLife, who } from './holders.js'
-import { mayOperate } from './key.js'
+import { endText, livenessBadge, modeText, ownerName } from './holders.js'
 import { useLive } from './live.js'
-import { Card, empty, facts, loaded, Metadata, Name, sessionLink, table, Title } from './parts.js'
-import { placeOf } from './places.js'
-import { Question } from './question.js'
-import { Queue, SeveralWaiters } from './queue.js'
-import { duration, number } from './words.js'
+import { linkTo } from './router.js'
 
-/** @import { Caller, Holder, Lock } from './answers.d.ts' */
-/** @typedef {{ how: 'revoke' | 'break', holder: Holder }} Taking */
-/** @typedef {((taking: Taking) => void) | null} OnTake null without the permission */
+/** @import { Caller, Holder, Lock } from './responses.d.ts' */
+/** @typedef {{ how: 'revoke' | 'break', holder: Holder }} HolderAction */
+/** @typedef {((action: HolderAction) => void) | null} OnAction null if the caller lacks the `operate` permission */
 
 /** @param {{ query: URLSearchParams, caller: Caller }} props */
 export function LockPage({ query, caller }) {
@@ -21,16 +32,16 @@ export function LockPage({ query, caller }) {
   const path = `v1/locks/${encodeURIComponent(name)}`
   /** @type {import('./live.js').Live<Lock>} */
   const live = useLive((read) => read(path), [path])
-  // The question stays about this holder, even if the lock passes on while it is open.
-  const [chosen, choose] = useState(/** @type {Taking | null} */ (null))
+  // The confirmation dialog keeps referring to the chosen holder, even if the lock changes hands while it is open.
+  const [chosen, choose] = useState(/** @type {HolderAction | null} */ (null))
   return html`
     <${Title} text=${name} below="Locks" />
     ${loaded(
       live,
       (lock) => html`
-        <${Held} lock=${lock} onTake=${mayOperate(caller, name) ? choose : null} />
+        <${HolderCard} lock=${lock} onAction=${mayOperate(caller, name) ? choose : null} />
         <${Queue} ...${lock} />
-        <${SeveralWaiters} ...${lock} />
+        <${MultiLockWaiters} ...${lock} />
         <${History} path=${path} />
         ${chosen && html`<${chosen.how === 'revoke' ? Revoke : Break} path=${path} lock=${lock} holder=${chosen.holder} onClose=${() => choose(null)} />`}
       `,
@@ -38,21 +49,22 @@ export function LockPage({ query, caller }) {
   `
 }
 
-/** @param {{ lock: Lock, onTake: OnTake }} props */
-function Held({ lock, onTake }) {
+/** @param {{ lock: Lock, onAction: OnAction }} props */
+function HolderCard({ lock, onAction }) {
   const [holder] = lock.holders
   if (holder === undefined) return html`<${Card}>${empty('Nobody holds it.')}<//>`
-  if (holder.mode === 'shared' || holder.mode === 'permits') return html`<${Sharers} lock=${lock} onTake=${onTake} />`
+  if (holder.mode === 'shared' || holder.mode === 'permits')
+    return html`<${SharedHolders} lock=${lock} onAction=${onAction} />`
   if (holder.mode === 'resting')
     return html`<${Card}
       >${empty(`Nobody holds it. It rests for ${duration(holder.expiresInMs)} more before anybody can.`)}<//
     >`
   return html`<${Card}>
     <div class="lead">
-      <p>Held by <b>${who(holder)}</b> for ${duration(holder.heldMs)}</p>
-      ${signOfLife(holder)}${onTake && buttons(holder, onTake, ' this lock')}
+      <p>Held by <b>${ownerName(holder)}</b> for ${duration(holder.heldMs)}</p>
+      ${livenessBadge(holder)}${onAction && buttons(holder, onAction, ' this lock')}
     </div>
-    ${facts({
+    ${definitionList({
       Ends: endText(holder),
       'Last renewed': holder.silentMs === undefined ? null : `${duration(holder.silentMs)} ago`,
       'Revoked because': holder.reason === undefined ? null : html`<${Name} text=${holder.reason} />`,
@@ -60,7 +72,7 @@ function Held({ lock, onTake }) {
       Run:
         holder.run === undefined
           ? null
-          : html`<a href=${placeOf('job', { name: lock.lock })}><${Name} text=${holder.run} /></a>`,
+          : html`<a href=${linkTo('job', { name: lock.lock })}><${Name} text=${holder.run} /></a>`,
       Session: sessionLink(holder.session),
       'Fencing token': holder.token,
     })}
@@ -68,44 +80,44 @@ function Held({ lock, onTake }) {
   <//>`
 }
 
-/** @param {{ lock: Lock, onTake: OnTake }} props */
-function Sharers({ lock: { holders, holderCount: count = holders.length }, onTake }) {
+/** @param {{ lock: Lock, onAction: OnAction }} props */
+function SharedHolders({ lock: { holders, holderCount: count = holders.length }, onAction }) {
   return html`<${Card} title="Shared by ${number(count)}">
     ${table({ label: 'Holders', rows: holders, keyOf: ({ token }) => token, count }, [
-      { title: 'Holder', cell: (holder) => html`<b>${who(holder)}</b> ${signOfLife(holder)}` },
+      { title: 'Holder', cell: (holder) => html`<b>${ownerName(holder)}</b> ${livenessBadge(holder)}` },
       { title: 'Mode', kind: 'minor quiet', cell: modeText },
       { title: 'Held for', cell: ({ heldMs }) => duration(heldMs) },
       { title: 'Ends', kind: 'minor', cell: endText },
       { title: 'Session', kind: 'minor', cell: ({ session }) => sessionLink(session) },
-      ...(onTake === null
+      ...(onAction === null
         ? []
-        : [{ title: 'Actions', kind: 'number', cell: (/** @type {Holder} */ holder) => buttons(holder, onTake) }]),
+        : [{ title: 'Actions', kind: 'number', cell: (/** @type {Holder} */ holder) => buttons(holder, onAction) }]),
     ])}
   <//>`
 }
 
 /**
- * The safe way comes first. A cooldown has no holder to revoke.
+ * Revoke is listed first because it is the safer action. It is hidden during a cooldown, when there is no holder.
  * @param {Holder} holder
- * @param {NonNullable<OnTake>} onTake
+ * @param {NonNullable<OnAction>} onAction
  */
-function buttons(holder, onTake, object = '') {
-  const revoke = html`<button onClick=${() => onTake({ how: 'revoke', holder })}>Revoke${object}</button>`
+function buttons(holder, onAction, object = '') {
+  const revoke = html`<button onClick=${() => onAction({ how: 'revoke', holder })}>Revoke${object}</button>`
   return html`<span class="actions">
     ${holder.revoked || holder.mode === 'resting' ? null : revoke}
-    <button onClick=${() => onTake({ how: 'break', holder })}>Break${object}</button>
+    <button onClick=${() => onAction({ how: 'break', holder })}>Break${object}</button>
   </span>`
 }
 
 /** @param {{ path: string, lock: Lock, holder: Holder, onClose: () => void }} props */
 function Revoke({ path, lock, holder, onClose }) {
   const [next] = lock.queue
-  const act = (/** @type {string} */ reason) =>
+  const action = (/** @type {string} */ reason) =>
     call(`${path}/revoke`, { method: 'POST', body: { token: holder.token, reason } })
-  return html`<${Question} label="Revoke this lock" act=${act} onClose=${onClose}>
-    <p><b>${who(holder)}</b> is told to stop, and can no longer renew <${Name} text=${lock.lock} />.</p>
+  return html`<${ConfirmDialog} label="Revoke this lock" action=${action} onClose=${onClose}>
+    <p><b>${ownerName(holder)}</b> is told to stop, and can no longer renew <${Name} text=${lock.lock} />.</p>
     <p>The lock passes on when it is released, or at its current deadline. Two holders never overlap.</p>
-    ${next && html`<p><b>${who(next)}</b> is next in line.</p>`}
+    ${next && html`<p><b>${ownerName(next)}</b> is next in line.</p>`}
     ${holder.session && html`<p>If an older client opened its session, all locks of that session are revoked.</p>`}
   <//>`
 }
@@ -113,15 +125,53 @@ function Revoke({ path, lock, holder, onClose }) {
 /** @param {{ path: string, lock: Lock, holder: Holder, onClose: () => void }} props */
 function Break({ path, lock, holder, onClose }) {
   const [next] = lock.queue
-  const act = (/** @type {string} */ reason) =>
+  const action = (/** @type {string} */ reason) =>
     call(`${path}/break`, { method: 'POST', body: { token: holder.token, reason } })
-  return html`<${Question} label="Break this lock" act=${act} onClose=${onClose}>
-    <p><b>${who(holder)}</b> loses <${Name} text=${lock.lock} /> at once.</p>
+  return html`<${ConfirmDialog} label="Break this lock" action=${action} onClose=${onClose}>
+    <p><b>${ownerName(holder)}</b> loses <${Name} text=${lock.lock} /> at once.</p>
     ${holder.run && html`<p>Its attempt at the run counts as failed.</p>`}
-    ${next && html`<p><b>${who(next)}</b> is next in line.</p>`}
+    ${next && html`<p><b>${ownerName(next)}</b> is next in line.</p>`}
     <p>
       The holder works on until it finds out, so two may work at once unless the resource checks fencing tokens.
       Revoking the lock avoids that.
     </p>
+  <//>`
+}
+
+const waitReasons = {
+  holder: 'it is held',
+  permits: 'too few permits are free',
+  rest: 'it rests',
+  queue: 'others came first',
+  other_lock: 'another lock is not free',
+}
+
+/** @param {Lock} lock */
+export function Queue({ queue, queueLength }) {
+  if (queue.length === 0) return null
+  const longestMs = Math.max(1, ...queue.map(({ waitedMs }) => waitedMs))
+  return html`<${Card} title="${number(queueLength)} waiting" note="first come, first served">
+    ${table({ label: 'Queue', rows: queue, keyOf: ({ sequence }) => sequence, count: queueLength }, [
+      { title: 'Place', kind: 'place quiet', cell: ({ position }) => number(position) },
+      { title: 'Who', cell: (waiter) => html`<b>${ownerName(waiter)}</b>` },
+      { title: 'Mode', kind: 'minor quiet', cell: modeText },
+      { title: 'Has waited', kind: 'warn', cell: ({ waitedMs }) => [bar(waitedMs / longestMs), duration(waitedMs)] },
+      { title: 'Because', cell: ({ waitsFor }) => waitReasons[waitsFor] },
+      { title: 'Gives up', kind: 'minor', cell: ({ waitEndsInMs }) => `in ${duration(waitEndsInMs)}` },
+      { title: 'Session', kind: 'minor', cell: ({ session }) => sessionLink(session) },
+    ])}
+  <//>`
+}
+
+/** @param {Lock} lock */
+export function MultiLockWaiters({ waitingForSeveral: rows = [], severalCount: count = 0 }) {
+  if (rows.length === 0) return null
+  return html`<${Card} title="${pluralize(count, 'wants', 'want')} it with other locks" note="others may pass them">
+    ${table({ label: 'Waiting for several locks', rows, keyOf: ({ sequence }) => sequence, count }, [
+      { title: 'Who', cell: (waiter) => html`<b>${ownerName(waiter)}</b>` },
+      { title: 'Wants', kind: 'minor', cell: ({ locks }) => pluralize(locks.length, 'lock') },
+      { title: 'Has waited', cell: ({ waitedMs }) => duration(waitedMs) },
+      { title: 'Not free', cell: ({ busy }) => busy.map((lock) => html`<div>${lockLink(lock)}</div>`) },
+    ])}
   <//>`
 }

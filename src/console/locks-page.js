@@ -1,16 +1,16 @@
-// The locks that are held or waited for, by name.
+// The locks page: lists locks that have holders or waiters, sorted by name.
 import { html } from './preact.js'
+import { badge, Card, empty, loaded, lockLink, table, Title } from './components.js'
+import { duration, number } from './format.js'
 import { heldFor, holderNames } from './holders.js'
-import { pageIn, Pager, Search, useLocks } from './lists.js'
-import { badge, Card, empty, loaded, lockLink, table, Title } from './parts.js'
-import { placeWith } from './places.js'
-import { duration, number } from './words.js'
+import { pageParams, Pager, Search, useLocks } from './lists.js'
+import { linkWith } from './router.js'
 
-/** @import { LockSummary } from './answers.d.ts' */
+/** @import { LockSummary } from './responses.d.ts' */
 
 /** @param {{ query: URLSearchParams }} props */
 export function LocksPage({ query }) {
-  const { prefix, cursor } = pageIn(query)
+  const { prefix, cursor } = pageParams(query)
   const only = query.get('only')
   const live = useLocks({ prefix, cursor, only })
   const none =
@@ -20,13 +20,13 @@ export function LocksPage({ query }) {
   return html`
     <${Title} text="Locks">
       <nav class="switch" aria-label="Which locks">
-        <a href=${placeWith({ only: null, cursor: null })} aria-current=${only ? null : 'true'}>All</a>
-        <a href=${placeWith({ only: 'contended', cursor: null })} aria-current=${only ? 'true' : null}>Waited for</a>
+        <a href=${linkWith({ only: null, cursor: null })} aria-current=${only ? null : 'true'}>All</a>
+        <a href=${linkWith({ only: 'contended', cursor: null })} aria-current=${only ? 'true' : null}>Waited for</a>
       </nav>
       <${Search} prefix=${prefix} />
     <//>
     <${Card}>${loaded(live, ({ locks }) => (locks.length === 0 ? none : lockTable(locks)))}<//>
-    <${Pager} cursor=${cursor} next=${live.answer?.cursor} />
+    <${Pager} cursor=${cursor} next=${live.data?.cursor} />
   `
 }
 

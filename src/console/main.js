@@ -1,27 +1,27 @@
-// The console: who is looking, and which page belongs to which address.
+// Entry point of the console: handles sign-in and maps routes to pages.
 import { html, render, useLayoutEffect, useState } from './preact.js'
+import { storedKey, storeKey } from './access-key.js'
 import { ClusterPage } from './cluster-page.js'
 import { ElectionsPage } from './elections-page.js'
 import { useEvents } from './events.js'
-import { Frame, Navigation, Status } from './frame.js'
 import { JobPage } from './job-page.js'
 import { JobsPage } from './jobs-page.js'
-import { storedKey, storeKey } from './key.js'
+import { Layout, Navigation, Status } from './layout.js'
 import { useLive } from './live.js'
 import { LockPage } from './lock-page.js'
 import { LocksPage } from './locks-page.js'
-import { usePlace } from './places.js'
+import { OutageBanner } from './outage-banner.js'
+import { useRoute } from './router.js'
 import { SessionPage } from './session-page.js'
 import { SessionsPage } from './sessions-page.js'
 import { Account, SignIn } from './sign-in.js'
-import { Trouble } from './trouble.js'
 
-/** @import { Caller } from './answers.d.ts' */
+/** @import { Caller } from './responses.d.ts' */
 
 const byName = (/** @type {URLSearchParams} */ query) => ({ lock: query.get('name') })
 const byPrefix = (/** @type {URLSearchParams} */ query) => ({ prefix: query.get('prefix') })
 
-/** Each with the entry of the navigation that it belongs to, and the locks whose events concern it. */
+/** Each route names its component, its navigation entry, and the locks whose events refresh it. */
 const home = { page: '', view: ClusterPage, entry: 'Cluster', locks: byPrefix }
 const pages = [
   { page: 'locks', view: LocksPage, entry: 'Locks', locks: byPrefix },
@@ -35,26 +35,26 @@ const pages = [
 
 function Console() {
   const [key, setKey] = useState(storedKey())
-  const [refusal, setRefusal] = useState(/** @type {Error | null} */ (null))
+  const [rejection, setRejection] = useState(/** @type {Error | null} */ (null))
   const [wantsSignIn, setWantsSignIn] = useState(false)
   /** @type {import('./live.js').Live<Caller>} */
-  const { answer: caller, failure } = useLive((read) => read('v1/access'), [key], { hasEvents: false })
+  const { data: caller, failure } = useLive((read) => read('v1/access'), [key], { hasEvents: false })
   const changeKey = (/** @type {string | null} */ next) => {
     storeKey(next)
     setKey(next)
     setWantsSignIn(false)
-    setRefusal(null)
+    setRejection(null)
   }
-  // A key that was revoked or has expired is forgotten, and with it all that it has shown.
+  // If the access key was revoked or has expired, discard it and all data that was loaded with it.
   useLayoutEffect(() => {
     if (failure?.code !== 'unauthenticated') return
     changeKey(null)
-    setRefusal(failure)
+    setRejection(failure)
   }, [failure])
   const needsKey = caller?.mode === 'require' && caller.identity === null
-  if (refusal !== null || needsKey || wantsSignIn)
-    return html`<${Frame}><${SignIn} refusal=${refusal} needsKey=${needsKey} onKey=${changeKey} /><//>`
-  if (caller === null) return html`<${Frame}><${Trouble} answer=${null} failure=${failure} /><//>`
+  if (rejection !== null || needsKey || wantsSignIn)
+    return html`<${Layout}><${SignIn} rejection=${rejection} needsKey=${needsKey} onKey=${changeKey} /><//>`
+  if (caller === null) return html`<${Layout}><${OutageBanner} data=${null} failure=${failure} /><//>`
   const account = html`<${Account}
     caller=${caller}
     signIn=${() => setWantsSignIn(true)}
@@ -65,15 +65,15 @@ function Console() {
 
 /** @param {{ caller: Caller, account: unknown }} props */
 function Pages({ caller, account }) {
-  const { page, query } = usePlace()
+  const { page, query } = useRoute()
   const { view, entry, locks } = pages.find((known) => known.page === page) ?? home
   const cluster = useLive((read) => read('v1/cluster'), [], { hasEvents: false })
   const isLive = useEvents(locks(query))
   const subject = `${page} ${query.get('name') ?? query.get('id')}`
   const header = html`<${Navigation} current=${entry} />
     <div class="aside"><${Status} ...${cluster} isLive=${isLive} />${account}</div>`
-  return html`<${Frame} header=${header} subject=${subject}>
-    <${Trouble} ...${cluster} />
+  return html`<${Layout} header=${header} subject=${subject}>
+    <${OutageBanner} ...${cluster} />
     <${view} key=${subject} query=${query} cluster=${cluster} caller=${caller} />
   <//>`
 }

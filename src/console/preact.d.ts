@@ -1,4 +1,4 @@
-// What the console uses of preact.js, with types.
+// Type declarations for the parts of preact.js that the console uses.
 export type View = object | string | number | null
 
 export function html(markup: TemplateStringsArray, ...values: readonly unknown[]): View

@@ -1,11 +1,11 @@
-// The open sessions, oldest first.
+// The sessions page: lists open sessions, oldest first.
 import { html } from './preact.js'
+import { bar, Card, empty, loaded, sessionLink, table, Title } from './components.js'
+import { duration, number } from './format.js'
 import { Pager } from './lists.js'
 import { useLive } from './live.js'
-import { bar, Card, empty, loaded, sessionLink, table, Title } from './parts.js'
-import { duration, number } from './words.js'
 
-/** @import { Sessions } from './answers.d.ts' */
+/** @import { Sessions } from './responses.d.ts' */
 
 /** @param {{ query: URLSearchParams }} props */
 export function SessionsPage({ query }) {
@@ -17,7 +17,7 @@ export function SessionsPage({ query }) {
     <${Card}
       >${loaded(live, ({ sessions }) => (sessions.length === 0 ? empty('No session is open.') : sessionTable(sessions)))}<//
     >
-    <${Pager} cursor=${cursor} next=${live.answer?.cursor} />
+    <${Pager} cursor=${cursor} next=${live.data?.cursor} />
   `
 }
 

@@ -1,21 +1,21 @@
-// Asking for a key, and saying whose it is.
+// The sign-in form, and the header element that shows the signed-in identity.
 import { html, useLayoutEffect, useRef, useState } from './preact.js'
 import { call } from './api.js'
-import { Name, Title } from './parts.js'
-import { sentence } from './words.js'
+import { Name, Title } from './components.js'
+import { sentence } from './format.js'
 
-/** @param {{ refusal: Error | null, needsKey: boolean, onKey: (key: string | null) => void }} props */
-export function SignIn({ refusal, needsKey, onKey }) {
+/** @param {{ rejection: Error | null, needsKey: boolean, onKey: (key: string | null) => void }} props */
+export function SignIn({ rejection, needsKey, onKey }) {
   const field = useRef(/** @type {HTMLInputElement | null} */ (null))
   const [failure, fail] = useState(/** @type {Error | null} */ (null))
   useLayoutEffect(() => field.current?.focus(), [])
   const submit = (/** @type {Event} */ event) => {
     event.preventDefault()
-    provenKey(field.current?.value ?? '')
+    verifyKey(field.current?.value ?? '')
       .then(onKey)
       .catch(fail)
   }
-  const why = failure ?? refusal
+  const why = failure ?? rejection
   return html`<form class="card sign-in" onSubmit=${submit}>
     <${Title} text="Sign in" />
     <p class="quiet">The key stays in this tab until you close it. <code>holdfast key add</code> makes one.</p>
@@ -29,15 +29,15 @@ export function SignIn({ refusal, needsKey, onKey }) {
   </form>`
 }
 
-/** Takes it as people copy it from a header or a file of settings. Throws if the node does not. @param {string} typed */
-async function provenKey(typed) {
+/** Strips a pasted `Bearer` or `HOLDFAST_KEY=` prefix. Throws if the node rejects the key. @param {string} typed */
+async function verifyKey(typed) {
   const key = typed.replace(/^\s*(bearer\s|(export\s+)?HOLDFAST_KEY=)/i, '').replaceAll(/[\s"']/g, '')
   if (!/^[!-~]+$/.test(key)) throw new Error('this is not a key: one begins with hf_, followed by digits and letters')
   await call('v1/access', { key })
   return key
 }
 
-/** @param {{ caller: import('./answers.d.ts').Caller, signIn: () => void, signOut: () => void }} props */
+/** @param {{ caller: import('./responses.d.ts').Caller, signIn: () => void, signOut: () => void }} props */
 export function Account({ caller: { mode, identity, rights }, signIn, signOut }) {
   if (mode === 'open') return null
   if (identity === null) return html`<button onClick=${signIn}>Sign in</button>`

@@ -1,18 +1,18 @@
-// Durations, times and numbers as people read them.
+// Formats durations, timestamps, sizes and numbers for display.
 
 const [second, minute, hour, day] = [1000, 60_000, 3_600_000, 86_400_000]
 
 /**
- * With two units where the second still matters.
+ * Formats a duration, with a second unit where it is significant, as in "2 min 5 s".
  * @param {number} ms
  */
 export function duration(ms) {
   if (ms < second) return 'under 1 s'
   if (ms < minute) return `${Math.floor(ms / second)} s`
-  if (ms < 10 * minute) return two(ms, minute, 'min', second, 's')
+  if (ms < 10 * minute) return twoUnits(ms, minute, 'min', second, 's')
   if (ms < hour) return `${Math.floor(ms / minute)} min`
-  if (ms < day) return two(ms, hour, 'h', minute, 'min')
-  return two(ms, day, 'd', hour, 'h')
+  if (ms < day) return twoUnits(ms, hour, 'h', minute, 'min')
+  return twoUnits(ms, day, 'd', hour, 'h')
 }
 
 /**
@@ -22,7 +22,7 @@ export function duration(ms) {
  * @param {number} small
  * @param {string} smallName
  */
-function two(ms, large, largeName, small, smallName) {
+function twoUnits(ms, large, largeName, small, smallName) {
   const rest = Math.floor((ms % large) / small)
   return `${Math.floor(ms / large)} ${largeName}${rest === 0 ? '' : ` ${rest} ${smallName}`}`
 }
@@ -39,7 +39,7 @@ export function number(value) {
  * @param {string} one
  * @param {string} [many]
  */
-export function counted(value, one, many = `${one}s`) {
+export function pluralize(value, one, many = `${one}s`) {
   return `${number(value)} ${value === 1 ? one : many}`
 }
 
@@ -49,14 +49,17 @@ export function size(bytes) {
   return bytes < 2 ** 30 ? `${Math.round(bytes / 2 ** 20)} MiB` : `${(bytes / 2 ** 30).toFixed(1)} GiB`
 }
 
-const moments = new Intl.DateTimeFormat('en-GB', { dateStyle: 'medium', timeStyle: 'long' })
+const timestamps = new Intl.DateTimeFormat('en-GB', { dateStyle: 'medium', timeStyle: 'long' })
 
-/** In the user's time zone, and never as "ago": the clock of the browser may be wrong. @param {string} time RFC 3339 */
-export function moment(time) {
-  return moments.format(new Date(time))
+/**
+ * Formats an absolute local time. A relative time would depend on the browser's clock.
+ * @param {string} time RFC 3339
+ */
+export function timestamp(time) {
+  return timestamps.format(new Date(time))
 }
 
-/** The `detail` of a problem, to stand by itself. @param {string} detail */
+/** Turns the `detail` of an API error into a standalone sentence. @param {string} detail */
 export function sentence(detail) {
   const text = detail.replace(/^nothing was done: /, '')
   return `${text.charAt(0).toUpperCase()}${text.slice(1)}.`

@@ -1,14 +1,14 @@
-// What surrounds every page: the name, the navigation, and which node is asked.
+// The layout shared by all pages: header, navigation and connection status.
 import { html, useLayoutEffect, useRef } from './preact.js'
-import { placeOf } from './places.js'
+import { linkTo } from './router.js'
 
 const entries = { Cluster: '', Locks: 'locks', Elections: 'elections', Jobs: 'jobs', Sessions: 'sessions' }
 
 /** @param {{ header?: unknown, subject?: string, children: unknown }} props */
-export function Frame({ header, subject, children }) {
+export function Layout({ header, subject, children }) {
   const main = useRef(/** @type {HTMLElement | null} */ (null))
   const isFirst = useRef(true)
-  // Whoever uses a screen reader or the keyboard is at the start of the new page.
+  // After navigation, move the focus to the start of the new page for keyboard and screen reader users.
   useLayoutEffect(() => {
     if (isFirst.current !== true) main.current?.focus()
     isFirst.current = false
@@ -28,15 +28,17 @@ export function Frame({ header, subject, children }) {
 export function Navigation({ current }) {
   return html`<nav aria-label="Pages">
     ${Object.entries(entries).map(
-      ([name, to]) => html`<a href=${placeOf(to)} aria-current=${name === current ? 'page' : null}>${name}</a>`,
+      ([name, to]) => html`<a href=${linkTo(to)} aria-current=${name === current ? 'page' : null}>${name}</a>`,
     )}
   </nav>`
 }
 
-/** @param {import('./live.js').Live<import('./answers.d.ts').Cluster> & { isLive: boolean }} props */
-export function Status({ answer, failure, isLive }) {
-  if (answer === null) return null
-  const isWell = failure === null && answer.leader !== null
+/** @param {import('./live.js').Live<import('./responses.d.ts').Cluster> & { isLive: boolean }} props */
+export function Status({ data, failure, isLive }) {
+  if (data === null) return null
+  const isHealthy = failure === null && data.leader !== null
   const pace = isLive ? 'live' : 'every 2 s'
-  return html`<span class=${isWell ? 'dot good' : 'dot bad'}>${answer.self} · ${isWell ? pace : 'out of date'}</span>`
+  return html`<span class=${isHealthy ? 'dot good' : 'dot bad'}
+    >${data.self} · ${isHealthy ? pace : 'out of date'}</span
+  >`
 }

@@ -1,4 +1,4 @@
-// The answers of the API that the console shows.
+// Types of the API responses that the console displays.
 import type { Static } from 'typebox'
 import type { CallerView } from '../http/access/access-api.ts'
 import type * as api from '../api/index.ts'

@@ -1,15 +1,15 @@
-// Parts that several pages have: titles, cards, tables, names and facts.
+// UI components shared by several pages: titles, cards, tables, badges and links.
 import { html } from './preact.js'
-import { placeOf } from './places.js'
-import { number, sentence } from './words.js'
+import { number, sentence } from './format.js'
+import { linkTo } from './router.js'
 
 /** @import { View } from './preact.js' */
 /** @typedef {'good' | 'warn' | 'bad' | 'plain'} Tone */
 
-/** @param {{ text: string, below?: string, children?: unknown }} props `below`: the list that the page belongs to */
+/** @param {{ text: string, below?: string, children?: unknown }} props `below`: the parent list page */
 export function Title({ text, below, children }) {
   document.title = `${text} · Holdfast`
-  return html`${below && html`<a class="above" href=${placeOf(below.toLowerCase())}>${below}</a>`}
+  return html`${below && html`<a class="above" href=${linkTo(below.toLowerCase())}>${below}</a>`}
     <div class="title">
       <h1><${Name} text=${text} /></h1>
       ${children}
@@ -30,10 +30,10 @@ export function Card({ title, note, children }) {
 }
 
 /**
- * A column of the kind `minor` is left out in a narrow window, and one of the kind `number` is aligned to the right.
+ * Renders a table. Columns of kind `minor` are hidden in narrow windows; those of kind `number` are right-aligned.
  * @template Row
  * @param {{ label: string, rows: readonly Row[], keyOf: (row: Row) => unknown, count?: number }} content
- * `count`: how many there are, with those that are not shown
+ * `count`: the total number of rows, including those that are not displayed
  * @param {readonly { title: string, kind?: string, cell: (row: Row) => View }[]} columns
  */
 export function table({ label, rows, keyOf, count = 0 }, columns) {
@@ -58,13 +58,13 @@ export function table({ label, rows, keyOf, count = 0 }, columns) {
 }
 
 /**
- * Shows the answer, or why there is none.
- * @template Answer
- * @param {import('./live.js').Live<Answer>} live
- * @param {(answer: Answer) => View} show
+ * Renders the loaded data, or else a loading indicator or the error.
+ * @template Data
+ * @param {import('./live.js').Live<Data>} live
+ * @param {(data: Data) => View} show
  */
-export function loaded({ answer, failure }, show) {
-  if (answer !== null) return show(answer)
+export function loaded({ data, failure }, show) {
+  if (data !== null) return show(data)
   return failure === null
     ? html`<p class="empty loading">Loading</p>`
     : empty(`This cannot be shown. ${sentence(failure.message)}`)
@@ -72,7 +72,7 @@ export function loaded({ answer, failure }, show) {
 
 /**
  * @param {string} text
- * @param {string} [command] how to get something here
+ * @param {string} [command] a sample command that would fill the empty list
  */
 export function empty(text, command) {
   return html`<p class="empty">${text}${command && html`<code>${command}</code>`}</p>`
@@ -86,19 +86,19 @@ export function badge(tone, text) {
   return html`<span class="badge ${tone}">${text}</span>`
 }
 
-/** Only repeats what a text beside it says. @param {number} share from 0 to 1 */
+/** A decorative progress bar. Adjacent text must state the same value. @param {number} share from 0 to 1 */
 export function bar(share) {
   return html`<span class="bar"><span style=${{ width: `${Math.min(100, 100 * share)}%` }}></span></span>`
 }
 
-/** A text of a user. It stays in one piece, whatever its direction and spaces are. @param {{ text: string }} props */
+/** Renders user-supplied text with its spaces and text direction isolated. @param {{ text: string }} props */
 export function Name({ text }) {
   return html`<bdi>${text}</bdi>`
 }
 
 /** @param {string} name */
 export function lockLink(name, page = 'lock') {
-  return html`<a href=${placeOf(page, { name })}><${Name} text=${name} /></a>`
+  return html`<a href=${linkTo(page, { name })}><${Name} text=${name} /></a>`
 }
 
 /**
@@ -108,11 +108,11 @@ export function lockLink(name, page = 'lock') {
 export function sessionLink(id, name) {
   return id === null
     ? null
-    : html`<a href=${placeOf('session', { id })}><${Name} text=${name?.trim() ? name : id} /></a>`
+    : html`<a href=${linkTo('session', { id })}><${Name} text=${name?.trim() ? name : id} /></a>`
 }
 
-/** Those that are null are left out. @param {Record<string, View>} all */
-export function facts(all) {
+/** Renders a definition list, omitting null values. @param {Record<string, View>} all */
+export function definitionList(all) {
   const known = Object.entries(all).filter(([, value]) => value !== null)
   return html`<dl>
     ${known.map(

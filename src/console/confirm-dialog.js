@@ -1,27 +1,27 @@
-// Ending what belongs to somebody else: with a reason, after a question that names the consequence.
+// The confirmation dialog for revoking, breaking or ending. It explains the consequences and requires a reason.
 import { html, useLayoutEffect, useRef, useState } from './preact.js'
+import { Name } from './components.js'
+import { sentence } from './format.js'
 import { refresh } from './live.js'
-import { Name } from './parts.js'
-import { sentence } from './words.js'
 
-/** @import { Failure } from './api.js' */
+/** @import { ApiError } from './api.js' */
 
 /**
- * It is open for as long as it is shown. `act` may throw a Failure, and must be safe to repeat.
- * @param {{ label: string, children: unknown, act: (reason: string) => Promise<unknown>, onClose: () => void }} props
+ * A modal dialog that is open while it is mounted. `action` may throw an ApiError and must be safe to retry.
+ * @param {{ label: string, children: unknown, action: (reason: string) => Promise<unknown>, onClose: () => void }} props
  */
-export function Question({ label, children, act, onClose }) {
+export function ConfirmDialog({ label, children, action, onClose }) {
   const dialog = useRef(/** @type {HTMLDialogElement | null} */ (null))
   const reason = useRef(/** @type {HTMLInputElement | null} */ (null))
-  const [failure, fail] = useState(/** @type {Failure | null} */ (null))
-  const [isUnderWay, setUnderWay] = useState(false)
+  const [failure, fail] = useState(/** @type {ApiError | null} */ (null))
+  const [isPending, setPending] = useState(false)
   useLayoutEffect(() => dialog.current?.showModal(), [])
   const close = () => dialog.current?.close()
   const confirm = async (/** @type {Event} */ event) => {
     event.preventDefault()
-    setUnderWay(true)
-    await act(reason.current?.value.trim() ?? '').then(close, fail)
-    setUnderWay(false)
+    setPending(true)
+    await action(reason.current?.value.trim() ?? '').then(close, fail)
+    setPending(false)
     refresh()
   }
   const isSettled = failure?.code === 'token_stale'
@@ -33,13 +33,13 @@ export function Question({ label, children, act, onClose }) {
       <p role="alert" class="failure">${failure && outcomeOf(failure)}</p>
       <div class="choice">
         <button type="button" onClick=${close}>${isSettled ? 'Close' : 'Cancel'}</button>
-        <button class="filled bad" disabled=${isUnderWay || isSettled}>${label}</button>
+        <button class="filled bad" disabled=${isPending || isSettled}>${label}</button>
       </div>
     </form>
   </dialog>`
 }
 
-/** @param {Failure} failure */
+/** @param {ApiError} failure */
 function outcomeOf({ code, message, reason }) {
   if (code === 'unreachable' || code === 'outcome_unknown')
     return 'It is not known whether this was done. Trying again is safe.'

@@ -1,0 +1,54 @@
+// The banner shown on every page when the cluster has no leader or the node is unreachable.
+import { html } from './preact.js'
+import { pluralize } from './format.js'
+import { isOutage } from './live.js'
+import { linkWith } from './router.js'
+
+/** @param {import('./live.js').Live<import('./responses.d.ts').Cluster>} props */
+export function OutageBanner({ data, failure }) {
+  return html`<div role="status">
+    ${failure !== null && isOutage(failure) ? unreachableNotice(data, failure) : noLeaderNotice(data)}
+  </div>`
+}
+
+/** @param {import('./responses.d.ts').Cluster | null} cluster */
+function noLeaderNotice(cluster) {
+  if (cluster === null || cluster.leader !== null) return null
+  const { self } = cluster
+  const members = votersOf(cluster)
+  const reachableCount = members.filter(({ reachable }) => reachable).length
+  const hasQuorum = reachableCount * 2 > members.length
+  return html`<section class="notice bad">
+    <h2>There is no leader</h2>
+    <p>
+      ${hasQuorum ? 'The members are electing one, which takes a second. ' : `Only ${reachableCount} of ${pluralize(members.length, 'member')} can be reached from ${self}, and a majority is needed. `}
+      Until then no lock is granted, renewed or released. This is what ${self} knew last.
+    </p>
+  </section>`
+}
+
+/**
+ * @param {import('./responses.d.ts').Cluster | null} cluster
+ * @param {Error} failure
+ */
+function unreachableNotice(cluster, failure) {
+  const others = (cluster?.members ?? []).filter(({ id, httpUrl }) => id !== cluster?.self && isWebAddress(httpUrl))
+  return html`<section class="notice bad">
+    <h2>${cluster?.self ?? 'The node'} does not answer</h2>
+    <p>
+      It is asked again every two seconds (${failure.message}).
+      ${cluster === null ? null : ' What you see is from before.'}${others.length === 0 ? null : ' Other nodes: '}
+      ${others.map(({ id, httpUrl }, i) => html`${i === 0 ? '' : ', '}<a href="${httpUrl}/${linkWith({})}">${id}</a>`)}
+    </p>
+  </section>`
+}
+
+/** @param {string | null} url */
+export function isWebAddress(url) {
+  return url !== null && /^https?:\/\//.test(url)
+}
+
+/** Returns the members that count toward a quorum. @param {import('./responses.d.ts').Cluster} cluster */
+export function votersOf({ members }) {
+  return members.filter(({ learner }) => learner !== true)
+}
