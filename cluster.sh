@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# A local cluster for trying things out. Node N is member nN: clients reach it at 127.0.0.1:7100+N, its peers at 7200+N,
-# and its data is in .holdfast/nN. Every verb can be repeated, and verbs for different nodes can run at the same time. A
-# process gets a signal only if its command line shows that it is the right node; a process id alone is not enough.
+# Manages a local development cluster. Node N is member nN, with HTTP port 7100+N, peer port 7200+N, and its data in
+# .holdfast/nN. Commands are idempotent, and commands for different nodes can run concurrently. Process IDs can be
+# reused, so a process is signaled only if its command line shows that it is the right node.
 set -euo pipefail
 
 usage() {
@@ -30,33 +30,33 @@ TEXT
 say() { printf '%s\n' "$*"; }
 fail() { printf 'cluster.sh: %s\n' "$*" >&2; exit 1; }
 
-# Resolves links and dots, because nodes are found by the paths in their command lines.
-spelled() {
+# Prints the canonical path, because nodes are identified by the paths in their command lines.
+canonical_path() {
   if [[ -d $1 ]]; then (cd "$1" && pwd -P)
   else say "$(cd "$(dirname "$1")" 2>/dev/null && pwd -P || dirname "$1")/$(basename "$1")"; fi
 }
 
-root=$(spelled "$(dirname "${BASH_SOURCE[0]}")")
+root=$(canonical_path "$(dirname "${BASH_SOURCE[0]}")")
 main=$root/build/src/main.js
-folder=${HOLDFAST_FOLDER:-$root/.holdfast}
-[[ $folder == /* ]] || folder=$PWD/$folder
-folder=$(spelled "$folder")
+dir=${HOLDFAST_FOLDER:-$root/.holdfast}
+[[ $dir == /* ]] || dir=$PWD/$dir
+dir=$(canonical_path "$dir")
 
 # ---- settings
 
-# The size of the cluster in the folder (0 if there is none) and its base ports. They are stored when the cluster is
-# made, so later verbs find it whatever the environment says.
+# The cluster's size (0 if there is none) and base ports. They are saved when the cluster is created, so that later
+# commands do not depend on the environment.
 size=0 http_base=${HOLDFAST_HTTP_BASE:-7100} peer_base=${HOLDFAST_PEER_BASE:-7200}
-if [[ -f $folder/cluster ]]; then
-  read -r size http_base peer_base <"$folder/cluster"
+if [[ -f $dir/cluster ]]; then
+  read -r size http_base peer_base <"$dir/cluster"
   [[ ${HOLDFAST_HTTP_BASE:-$http_base} == "$http_base" && ${HOLDFAST_PEER_BASE:-$peer_base} == "$peer_base" ]] ||
-    fail "the cluster in $folder has the base ports $http_base and $peer_base"
+    fail "the cluster in $dir has the base ports $http_base and $peer_base"
 fi
 
-# The numbers of its nodes. Once members were added or removed, the file `members` has them.
+# Reads the node numbers. After a membership change, they come from the file `members`.
 read_nodes() {
   local n
-  if [[ -f $folder/members ]]; then nodes=$(<"$folder/members")
+  if [[ -f $dir/members ]]; then nodes=$(<"$dir/members")
   else nodes=$(for ((n = 1; n <= size; n++)); do say "$n"; done); fi
   size=$(($(wc -w <<<"$nodes")))
 }
@@ -83,46 +83,46 @@ holdfast() { HOLDFAST_ENDPOINTS=$(endpoints) node "$root/build/src/cli/main.js" 
 
 # ---- TLS and keys
 
-# A cluster is secure if it has the file `env`, which is for its user's shell. This script is its administrator.
+# A cluster uses TLS and keys if its directory has the file `env`, which users source. This script uses the admin key.
 read_security() {
   scheme=http
-  if [[ ! -f $folder/env ]]; then
+  if [[ ! -f $dir/env ]]; then
     # The shell may still have the variables of a secure cluster that was wiped.
-    [[ ${HOLDFAST_CA_FILE:-} != "$folder/tls/ca.pem" ]] || unset HOLDFAST_{KEY,CA,ACCESS}_FILE
+    [[ ${HOLDFAST_CA_FILE:-} != "$dir/tls/ca.pem" ]] || unset HOLDFAST_{KEY,CA,ACCESS}_FILE
     return 0
   fi
   scheme=https
   unset HOLDFAST_KEY
-  export HOLDFAST_KEY_FILE=$folder/admin.key HOLDFAST_CA_FILE=$folder/tls/ca.pem NODE_EXTRA_CA_CERTS=$folder/tls/ca.pem
+  export HOLDFAST_KEY_FILE=$dir/admin.key HOLDFAST_CA_FILE=$dir/tls/ca.pem NODE_EXTRA_CA_CERTS=$dir/tls/ca.pem
 }
 read_security
 
 make_secure() {
-  local said
-  [[ -f $folder/tls/ca.pem ]] || holdfast tls ca --dir "$folder/tls" >/dev/null
-  said=$(
+  local output
+  [[ -f $dir/tls/ca.pem ]] || holdfast tls ca --dir "$dir/tls" >/dev/null
+  output=$(
     umask 077
-    holdfast key add admin --administer --file "$folder/access.json" 2>&1 >"$folder/admin.key" &&
-      holdfast key add demo --hold demo/ --file "$folder/access.json" 2>&1 >"$folder/demo.key"
-  ) || fail "$said"
+    holdfast key add admin --administer --file "$dir/access.json" 2>&1 >"$dir/admin.key" &&
+      holdfast key add demo --hold demo/ --file "$dir/access.json" 2>&1 >"$dir/demo.key"
+  ) || fail "$output"
   write_env
   read_security
 }
 
 write_env() {
-  printf 'export %s=%q\n' HOLDFAST_ENDPOINTS "$(scheme=https endpoints)" HOLDFAST_CA_FILE "$folder/tls/ca.pem" \
-    HOLDFAST_KEY_FILE "$folder/demo.key" HOLDFAST_ACCESS_FILE "$folder/access.json" >"$folder/env"
+  printf 'export %s=%q\n' HOLDFAST_ENDPOINTS "$(scheme=https endpoints)" HOLDFAST_CA_FILE "$dir/tls/ca.pem" \
+    HOLDFAST_KEY_FILE "$dir/demo.key" HOLDFAST_ACCESS_FILE "$dir/access.json" >"$dir/env"
 }
 
-# Gives node N, which is started next, its certificate.
+# Exports the TLS and access settings for starting node N, and creates its certificate if needed.
 use_certificate() {
-  local own=$folder/tls/n$1
-  [[ -f $own.pem ]] || holdfast tls cert "n$1" --dir "$folder/tls" >/dev/null
-  export HOLDFAST_{HTTP,PEER}_CERT="$own.pem" HOLDFAST_{HTTP,PEER}_KEY="$own.key" HOLDFAST_PEER_CA="$folder/tls/ca.pem"
-  export HOLDFAST_ACCESS_FILE=$folder/access.json HOLDFAST_AUDIT_FILE=$folder/audit.log
+  local own=$dir/tls/n$1
+  [[ -f $own.pem ]] || holdfast tls cert "n$1" --dir "$dir/tls" >/dev/null
+  export HOLDFAST_{HTTP,PEER}_CERT="$own.pem" HOLDFAST_{HTTP,PEER}_KEY="$own.key" HOLDFAST_PEER_CA="$dir/tls/ca.pem"
+  export HOLDFAST_ACCESS_FILE=$dir/access.json HOLDFAST_AUDIT_FILE=$dir/audit.log
 }
 
-# ---- looking at nodes
+# ---- inspecting nodes
 
 # The command line of a process, arguments separated by spaces; empty if it has ended or is a zombie.
 command_of() {
@@ -133,8 +133,8 @@ command_of() {
 # Prints the process id of node N if it runs.
 pid_of() {
   local pid
-  pid=$(cat "$folder/n$1.pid" 2>/dev/null) || return 1
-  [[ -n $pid && "$(command_of "$pid") " == *" $main --id n$1 "*" --data $folder/n$1 "* ]] || return 1
+  pid=$(cat "$dir/n$1.pid" 2>/dev/null) || return 1
+  [[ -n $pid && "$(command_of "$pid") " == *" $main --id n$1 "*" --data $dir/n$1 "* ]] || return 1
   say "$pid"
 }
 
@@ -142,16 +142,16 @@ is_running() { pid_of "$1" >/dev/null; }
 
 # Prints the status code of GET PATH at PORT, or nothing if there is no response. Bash cannot speak TLS, and starting
 # Node.js is slow, so a secure port is first probed without TLS.
-ask() {
+http_status() {
   local code
-  code=$(ask_plainly "$@")
+  code=$(plain_http_status "$@")
   [[ $scheme == https && -n $code ]] || { say "$code"; return; }
   node -e 'fetch(process.argv[1], { signal: AbortSignal.timeout(2000) })
     .then(({ status }) => status, () => process.argv[2]).then((code) => process.stdout.write(`${code}\n`, () => process.exit()))' \
     "https://127.0.0.1:$1$2" "$code"
 }
 
-ask_plainly() {
+plain_http_status() {
   (
     exec 3<>"/dev/tcp/127.0.0.1/$1" || exit 1
     printf 'GET %s HTTP/1.0\r\n\r\n' "$2" >&3
@@ -161,51 +161,50 @@ ask_plainly() {
 
 # ---- one node
 
-# Runs the remaining arguments while no other verb works on node N. (Some systems have no flock; there, verbs do not
-# wait.)
+# Runs the remaining arguments while holding node N's lock file. On systems without flock, runs them unlocked.
 with_node() {
   local n=$1
   shift
   if command -v flock >/dev/null; then
-    ( flock 9; "$@" "$n" ) 9>"$folder/n$n.lock"
+    ( flock 9; "$@" "$n" ) 9>"$dir/n$n.lock"
   else
     "$@" "$n"
   fi
 }
 
 start_node() {
-  local n=$1 log=$folder/n$1.log port=$((http_base + $1)) pid
+  local n=$1 log=$dir/n$1.log port=$((http_base + $1)) pid
   if is_running "$n"; then
     wait_healthy "$n" "$(pid_of "$n")"
     return
   fi
-  [[ -z $(ask "$port" /healthz) ]] || fail "port $port is in use by another program (set HOLDFAST_HTTP_BASE to use other ports)"
-  mkdir -p "$folder/n$n"
+  [[ -z $(http_status "$port" /healthz) ]] || fail "port $port is in use by another program (set HOLDFAST_HTTP_BASE to use other ports)"
+  mkdir -p "$dir/n$n"
   [[ $scheme == http ]] || use_certificate "$n"
-  local among=(--members "$(members)")
-  # A founder, too: with an empty disk it must not found the cluster a second time.
-  if [[ -f $folder/members ]] || ! is_member "$n"; then
-    among=(--join "$(members)" --peer-address "127.0.0.1:$((peer_base + n))")
+  local membership=(--members "$(members)")
+  # After a membership change, initial members also use --join, so that an empty disk cannot bootstrap a second cluster.
+  if [[ -f $dir/members ]] || ! is_member "$n"; then
+    membership=(--join "$(members)" --peer-address "127.0.0.1:$((peer_base + n))")
   fi
-  # The node must neither keep our lock file open nor end with our terminal.
-  setsid_if_there node "$main" --id "n$n" "${among[@]}" --http "127.0.0.1:$port" \
-    --http-url "$(url "$n")" --peer-listen "127.0.0.1:$((peer_base + n))" --data "$folder/n$n" \
+  # Detach the node from the terminal, and close the lock file descriptor in it.
+  detached node "$main" --id "n$n" "${membership[@]}" --http "127.0.0.1:$port" \
+    --http-url "$(url "$n")" --peer-listen "127.0.0.1:$((peer_base + n))" --data "$dir/n$n" \
     </dev/null >>"$log" 2>&1 9>&- &
   pid=$!
-  say "$pid" >"$folder/n$n.pid"
+  say "$pid" >"$dir/n$n.pid"
   wait_healthy "$n" "$pid"
 }
 
-setsid_if_there() {
+detached() {
   if command -v setsid >/dev/null; then exec setsid "$@"; else exec "$@"; fi
 }
 
 wait_healthy() {
   local n=$1 pid=$2 deadline=$((SECONDS + 60))
-  until [[ $(ask "$((http_base + n))" /healthz) == 200 ]]; do
+  until [[ $(http_status "$((http_base + n))" /healthz) == 200 ]]; do
     if ! kill -0 "$pid" 2>/dev/null; then
-      say "n$n ended while starting; the last lines of $folder/n$n.log:" >&2
-      tail -n 5 "$folder/n$n.log" >&2
+      say "n$n ended while starting; the last lines of $dir/n$n.log:" >&2
+      tail -n 5 "$dir/n$n.log" >&2
       exit 1
     fi
     ((SECONDS < deadline)) || fail "n$n does not answer after 60 s; see ./cluster.sh logs $n"
@@ -229,7 +228,7 @@ signal_node() {
     fi
     sleep 0.05
   done
-  rm -f "$folder/n$n.pid"
+  rm -f "$dir/n$n.pid"
   say "n$n is down"
 }
 stop_node() { signal_node TERM "$1"; }
@@ -266,16 +265,16 @@ build() {
 up() {
   local wanted=${1:-$((size > 0 ? size : 3))} n
   [[ $wanted == [135] || ($wanted == "$size" && $size != 0) ]] || fail 'a local cluster begins with 1, 3 or 5 nodes'
-  ((size == 0 || size == wanted)) || fail "there is a cluster of $size nodes in $folder; ./cluster.sh wipe deletes it"
+  ((size == 0 || size == wanted)) || fail "there is a cluster of $size nodes in $dir; ./cluster.sh wipe deletes it"
   [[ -z $wants_secure || $size == 0 || $scheme == https ]] ||
-    fail "the cluster in $folder has no TLS and no keys; ./cluster.sh wipe deletes it"
+    fail "the cluster in $dir has no TLS and no keys; ./cluster.sh wipe deletes it"
   build
-  mkdir -p "$folder"
-  folder=$(spelled "$folder")
+  mkdir -p "$dir"
+  dir=$(canonical_path "$dir")
   size=$wanted
   read_nodes
   [[ -z $wants_secure || $scheme == https ]] || make_secure
-  say "$size $http_base $peer_base" >"$folder/cluster"
+  say "$size $http_base $peer_base" >"$dir/cluster"
   for_all start_node
   for n in $nodes; do wait_ready "$n"; done
   local serve="$size nodes serve; any of them takes any call"
@@ -284,8 +283,8 @@ up() {
   for n in $nodes; do say "  n$n  $(url "$n")"; done
   say "In a browser, who holds what: $(url "${nodes:0:1}")/"
   if [[ $scheme == https ]]; then
-    say "In $folder, demo.key may hold demo/, admin.key may do everything, and audit.log says who did what. Take a lock:"
-    say "  source $(printf %q "$folder/env") && npx holdfast run demo/hello -- echo hello"
+    say "In $dir, demo.key may hold demo/, admin.key may do everything, and audit.log says who did what. Take a lock:"
+    say "  source $(printf %q "$dir/env") && npx holdfast run demo/hello -- echo hello"
     return
   fi
   say 'Take a lock:'
@@ -294,11 +293,11 @@ up() {
   ((http_base == 7100)) || say "  HOLDFAST_ENDPOINTS=$(url "${nodes:0:1}") npx holdfast run hello -- echo hello"
 }
 
-# Waits until node N is ready, for at most so many seconds; fails at once, and shows why, when it ends.
+# Waits up to $2 seconds until node N is ready. If the node exits, prints the end of its log and fails immediately.
 becomes_ready() {
   local n=$1 deadline=$((SECONDS + $2))
-  until [[ $(ask "$((http_base + n))" /readyz) == 200 ]]; do
-    is_running "$n" || { tail -n 5 "$folder/n$n.log" >&2; fail "n$n ended"; }
+  until [[ $(http_status "$((http_base + n))" /readyz) == 200 ]]; do
+    is_running "$n" || { tail -n 5 "$dir/n$n.log" >&2; fail "n$n ended"; }
     ((SECONDS < deadline)) || return 1
     sleep 0.1
   done
@@ -316,7 +315,7 @@ down() {
 restart() {
   local n leader old=()
   any_running || { up; return; }
-  # The nodes have loaded the program that they run, and go on with it until it is their turn.
+  # Rebuilding is safe here: running nodes have already loaded their code.
   node "$root/scripts/setup.mjs" || fail 'the program could not be built, so no node was restarted'
   leader=$(leader_number)
   for n in $nodes; do
@@ -336,7 +335,7 @@ restart() {
   done
 }
 
-# Waits until a majority is ready without node N. Otherwise nobody could renew a lock while N restarts.
+# Waits until a quorum is ready without node N. Otherwise clients could not renew their locks while N restarts.
 wait_for_others() {
   local other ready running deadline=$((SECONDS + 60))
   while :; do
@@ -344,7 +343,7 @@ wait_for_others() {
     for other in $nodes; do
       [[ $other != "$1" ]] && is_running "$other" || continue
       running=$((running + 1))
-      [[ $(ask "$((http_base + other))" /readyz) != 200 ]] || ready=$((ready + 1))
+      [[ $(http_status "$((http_base + other))" /readyz) != 200 ]] || ready=$((ready + 1))
     done
     ((ready * 2 <= size)) || return 0
     ((running * 2 > size && SECONDS < deadline)) ||
@@ -354,27 +353,27 @@ See ./cluster.sh status. If that does not matter: ./cluster.sh down, then ./clus
   done
 }
 
-# Prints the number of the node that leads; nothing if there is none.
+# Prints the leader's node number, or nothing if there is no leader.
 leader_number() {
   [[ ! $(holdfast status --json 2>/dev/null) =~ ^\{[[:space:]]*\"leader\":\ ?\"n([1-9])\" ]] || say "${BASH_REMATCH[1]}"
 }
 
-# Runs the remaining arguments unless a restart or a change is under way: two at once could stop a majority.
-alone() {
+# Runs the remaining arguments unless a restart or membership change is in progress. Two at once could lose quorum.
+exclusively() {
   command -v flock >/dev/null || { "$@"; return; }
   (
     flock -n 9 || fail 'another restart is under way, or a change of members'
     read_nodes
     "$@"
-  ) 9>"$folder/restart.lock"
+  ) 9>"$dir/restart.lock"
 }
 
-# Succeeds also if the cluster has no quorum: the table is the result.
+# Prints the status table, and succeeds even if the cluster has no quorum.
 status() {
-  if ((size > 0)); then holdfast status || true; else say "no cluster in $folder; ./cluster.sh up starts one"; fi
+  if ((size > 0)); then holdfast status || true; else say "no cluster in $dir; ./cluster.sh up starts one"; fi
 }
 
-# For people; programs get the lines as they are.
+# Formats log lines for a terminal. Piped output is left unchanged.
 readable() {
   if [[ -t 1 ]]; then node "$root/scripts/cluster-logs.mjs"; else cat; fi
 }
@@ -382,13 +381,13 @@ readable() {
 logs() {
   local n
   if [[ -n ${1:-} ]]; then
-    [[ -f $folder/n$1.log ]] || { say "n$1 has no log yet"; return; }
-    tail -n 100 "$folder/n$1.log" | readable
+    [[ -f $dir/n$1.log ]] || { say "n$1 has no log yet"; return; }
+    tail -n 100 "$dir/n$1.log" | readable
     return
   fi
   for n in $nodes; do
     say "==> n$n"
-    [[ ! -f $folder/n$n.log ]] || tail -n 20 "$folder/n$n.log" | readable
+    [[ ! -f $dir/n$n.log ]] || tail -n 20 "$dir/n$n.log" | readable
   done
 }
 
@@ -397,16 +396,16 @@ wipe() {
   local n
   for_all stop_node
   for n in $nodes; do
-    [[ -z $(ask "$((http_base + n))" /healthz) ]] || fail "something still answers at $(url "$n"), so nothing was deleted"
+    [[ -z $(http_status "$((http_base + n))" /healthz) ]] || fail "something still answers at $(url "$n"), so nothing was deleted"
   done
-  for n in $nodes; do rm -rf "$folder/n$n" "$folder/n$n".{log,pid,lock}; done
-  rm -f "$folder/cluster" "$folder/members" "$folder/restart.lock"
-  [[ $scheme == http ]] || rm -rf "$folder"/{env,tls,access.json,admin.key,demo.key,audit.log}
-  rmdir "$folder" 2>/dev/null || true
-  say "no cluster in $folder any more"
+  for n in $nodes; do rm -rf "$dir/n$n" "$dir/n$n".{log,pid,lock}; done
+  rm -f "$dir/cluster" "$dir/members" "$dir/restart.lock"
+  [[ $scheme == http ]] || rm -rf "$dir"/{env,tls,access.json,admin.key,demo.key,audit.log}
+  rmdir "$dir" 2>/dev/null || true
+  say "no cluster in $dir any more"
 }
 
-# Whether the cluster itself counts node N among its members. If no node answers, it may.
+# Whether the cluster lists node N as a member. Assumes that it does if no node responds.
 is_listed() {
   local list
   list=$(holdfast members ls 2>/dev/null) || return 0
@@ -422,12 +421,12 @@ add() {
   fi
   holdfast members ls >/dev/null
   with_node "$n" start_node
-  # Before the cluster knows it, so that an interruption leaves no member of which this script does not know.
-  [[ ! -f $folder/members ]] || before=$nodes
-  printf '%s\n' "$nodes" "$n" | sort >"$folder/members"
+  # Record the member locally first, so that an interruption cannot leave a member that this script does not know.
+  [[ ! -f $dir/members ]] || before=$nodes
+  printf '%s\n' "$nodes" "$n" | sort >"$dir/members"
   holdfast members add "n$n" "127.0.0.1:$((peer_base + n))" || status=$?
   if ((status != 0)) && ! is_listed "$n"; then
-    if [[ -n $before ]]; then say "$before" >"$folder/members"; else rm "$folder/members"; fi
+    if [[ -n $before ]]; then say "$before" >"$dir/members"; else rm "$dir/members"; fi
     discard "$n"
     fail "n$n was not added"
   fi
@@ -440,7 +439,7 @@ remove() {
   local n=$1
   is_member "$n" || { say "n$n is not a member"; return; }
   ! is_listed "$n" || holdfast members remove "n$n" || fail "n$n was not removed"
-  grep -vx "$n" <<<"$nodes" >"$folder/members"
+  grep -vx "$n" <<<"$nodes" >"$dir/members"
   members_changed
   discard "$n"
   say "the data of n$n is deleted"
@@ -453,18 +452,18 @@ members_changed() {
 
 discard() {
   with_node "$1" stop_node >/dev/null
-  rm -rf "$folder/n$1" "$folder/n$1".{log,pid,lock}
+  rm -rf "$dir/n$1" "$dir/n$1".{log,pid,lock}
 }
 
-# A refused node with an empty folder prints the id of its new disk. The other nodes are told that id, then the node
-# starts again.
+# Replaces node N's disk. Started with an empty directory, the node is rejected and prints its new disk ID. This
+# registers that ID with the cluster and restarts the node.
 replace() {
   local n=$1 line deadline=$((SECONDS + 60))
   (with_node "$n" start_node) >/dev/null 2>&1 || true
   while is_running "$n"; do
-    [[ $(ask "$((http_base + n))" /readyz) != 200 ]] || { say "n$n is a member and serves; there is nothing to replace"; return; }
-    # With --join it is not refused, but waits.
-    if [[ -f $folder/members && ! -f $folder/n$n/founding ]]; then
+    [[ $(http_status "$((http_base + n))" /readyz) != 200 ]] || { say "n$n is a member and serves; there is nothing to replace"; return; }
+    # A node started with --join waits instead of being rejected, so remove it and add it again.
+    if [[ -f $dir/members && ! -f $dir/n$n/founding ]]; then
       remove "$n"
       add "$n"
       return
@@ -472,7 +471,7 @@ replace() {
     ((SECONDS < deadline)) || fail "n$n is neither refused nor ready; see ./cluster.sh logs $n"
     sleep 0.1
   done
-  line=$(tail -n 1 "$folder/n$n.log" 2>/dev/null || true)
+  line=$(tail -n 1 "$dir/n$n.log" 2>/dev/null || true)
   [[ $line =~ ^holdfast:\ stranger:.*\"incarnation\":\"([0-9a-f]{32})\" ]] || {
     say "$line" >&2
     fail "n$n was refused for another reason than an empty folder, so it cannot be replaced"
@@ -491,19 +490,19 @@ backup() {
   holdfast backup -- "$file" || exit 1
 }
 
-# Nodes that already have data would refuse the file or ignore it.
+# Starts a new cluster from a backup. Requires empty data directories, or the nodes would reject or ignore the backup.
 restore() {
   local file=${1:-} n
   [[ -f $file ]] || fail "which file? There is no file ${file:-without a name}"
   for n in {1..9}; do
-    [[ -z $(ls -A "$folder/n$n" 2>/dev/null) ]] || fail "there is data in $folder/n$n; ./cluster.sh wipe deletes it"
+    [[ -z $(ls -A "$dir/n$n" 2>/dev/null) ]] || fail "there is data in $dir/n$n; ./cluster.sh wipe deletes it"
   done
-  HOLDFAST_RESTORE=$(spelled "$file")
+  HOLDFAST_RESTORE=$(canonical_path "$file")
   export HOLDFAST_RESTORE
   up "${2:-}"
 }
 
-need_cluster() { ((size > 0)) || fail "no cluster in $folder; ./cluster.sh up starts one"; }
+need_cluster() { ((size > 0)) || fail "no cluster in $dir; ./cluster.sh up starts one"; }
 
 # Prints the number of an existing node.
 node_number() {
@@ -527,7 +526,7 @@ case $verb in
     n=$(node_number "${2:-}")
     build
     with_node "$n" start_node
-    # Who is refused by the others, or finds its disk damaged, answers before it ends.
+    # A healthy node may still exit if its peers reject it or its disk is damaged, so also wait for readiness.
     becomes_ready "$n" 3 || say "n$n is not ready yet: it may lack a majority, or still be catching up"
     say "n$n answers at $(url "$n")"
     ;;
@@ -537,7 +536,7 @@ case $verb in
     ;;
   restart)
     need_cluster
-    alone restart
+    exclusively restart
     ;;
   replace)
     n=$(node_number "${2:-}")
@@ -547,7 +546,7 @@ case $verb in
   add | remove)
     need_cluster
     [[ ${2:-} =~ ^n?([1-9])$ ]] || fail 'which node? 1 to 9'
-    alone "$verb" "${BASH_REMATCH[1]}"
+    exclusively "$verb" "${BASH_REMATCH[1]}"
     ;;
   logs) logs "${2:+$(node_number "$2")}" ;;
   wipe) wipe ;;

@@ -1,5 +1,5 @@
-// What TLS costs, and what keys and rights cost on top of it: pairs through the client at three clusters of the same
-// build, in short turns. Rights cannot be required without TLS, so they are compared with the cluster that has it.
+// Measures the CPU overhead of TLS and of access control, by alternating short bursts of acquire/release pairs between
+// three clusters. Access control requires TLS, so its baseline is the TLS-only cluster.
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -18,9 +18,9 @@ export async function measureAccess(
   gathering: Gathering,
 ): Promise<void> {
   const { tlsFlags, accessFile, caFile, key } = await writeFiles()
-  // Nine nodes and their folders each wait for our exit.
+  // Each of the nine nodes and each data directory registers an exit listener.
   process.setMaxListeners(20)
-  // New processes for each round, because two of the same program differ by more than keys cost.
+  // Start new processes each round: the variance between identical processes exceeds the overhead of access control.
   for (let round = 0; round < rounds; round++) {
     await using plain = await contender([], {})
     await using tls = await contender(tlsFlags, { caFile })
@@ -37,7 +37,7 @@ export async function measureAccess(
   }
 }
 
-/** A warm cluster, and a client of its leader. */
+/** Starts and warms up a cluster, and connects a client to its leader. */
 async function contender(flags: readonly string[], options: { caFile?: string; key?: string }) {
   const cluster = await BenchCluster.start(3, { flags })
   const headers = { authorization: `Bearer ${options.key}` }
@@ -77,6 +77,6 @@ async function writeFiles() {
   const ports = ['http', 'peer'].flatMap((port) => [`--${port}-cert`, cert, `--${port}-key`, privateKey])
   const { key, ...hashed } = createKey()
   const accessFile = write('access', JSON.stringify({ identities: { bench: { hold: ['bench/'], keys: [hashed] } } }))
-  // Only our probes come without TLS.
+  // Plain HTTP stays enabled only for the benchmark's own health checks.
   return { tlsFlags: [...ports, '--peer-ca', caFile, '--http-tls', 'accept'], accessFile, caFile, key }
 }

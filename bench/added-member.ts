@@ -1,5 +1,5 @@
-// A node joins, takes over the state and gets its vote, and is removed again, while the others serve a fixed load.
-// Measures how long that takes and whether clients notice.
+// Measures how long a new node takes to catch up and become a voter, and how adding and removing it affects client
+// latency under a fixed load.
 import type { BenchCluster } from './cluster.ts'
 import { Connection } from './connection.ts'
 import { PacedLoad } from './paced-load.ts'

@@ -1,5 +1,5 @@
-// A Fastify server that only parses a body and answers. It shows what HTTP alone costs on this machine, in the same run
-// as everything else. Runs in a process of its own and prints its port.
+// A minimal Fastify server that only parses a body and responds, as a baseline for the cost of HTTP. It runs in its own
+// process and prints its port.
 import Fastify from 'fastify'
 
 const app = Fastify({ logger: false })

@@ -1,4 +1,4 @@
-// Measures the bare server, with the same clients as the other benchmarks.
+// Measures the baseline Fastify server (bare-server.ts) with the same clients as the other benchmarks.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'

@@ -1,5 +1,5 @@
-// The worst cases of the lock table: how long the longest single entry or read takes when the table is at its limits.
-// Each case fills a new table, and returns the part that is timed.
+// Measures the worst-case time to apply one log entry or serve one read when the lock table is at its limits. Each case
+// fills a new table and returns the function to time.
 import { assert } from '../src/base/assert.ts'
 import { asClusterTime, asLockName, asNodeId, asProcessEpoch, asRequestId, asToken } from '../src/base/ids.ts'
 import type { SessionId } from '../src/base/ids.ts'
@@ -26,7 +26,7 @@ const operator = { identity: 'operator', mayOperate: true, limit: null }
 let named = 0
 const times = <Item>(count: number, make: (place: number) => Item): Item[] =>
   Array.from({ length: count }, (_, place) => make(place))
-/** Neighbors in time are far apart in the index of names. */
+/** Scatters consecutive numbers across the sorted index of lock names. */
 const nameOf = (place: number) => asLockName(`shard/${(place * 7919) % 1_000_003}`)
 
 function acquire(table: TimedTable, fields: Partial<Acquire & Pick<Command, 'by'>> = {}): Command {
@@ -77,7 +77,7 @@ const group = (place: number, size = 64) => ({
   others: times(size - 1, (other) => nameOf(place * size + other + 1)),
 })
 
-/** Sends the commands, and applies entries until no work is left. */
+/** Returns a function that sends the commands and applies entries until no deferred work is left. */
 const sending = (table: TimedTable, commands: readonly Command[]) => () => {
   table.send(commands)
   table.drain()
@@ -244,7 +244,7 @@ const revokeCases: Readonly<Record<string, Case>> = {
   },
 }
 
-/** Each read runs five times. */
+/** Returns a function that times each read five times. */
 const reading = (table: TimedTable, reads: readonly (() => unknown)[]) => () => {
   for (const read of reads) times(5, () => void table.timed(read))
 }

@@ -1,4 +1,4 @@
-// What checkpoints cost: the same load on two clusters, one with default settings and one that makes no checkpoints.
+// Measures checkpoint overhead by running the same load on a default cluster and on one with checkpoints disabled.
 import { BenchCluster } from './cluster.ts'
 import { measurePairs } from './pairs.ts'
 import { addPauses, resetPauses } from './pauses.ts'
@@ -7,7 +7,7 @@ import type { Gathering } from './report.ts'
 const clients = 64
 const never = ['entries', 'records', 'log-bytes'].flatMap((what) => [`--checkpoint-${what}`, String(1e15)])
 
-/** The clusters take turns under load; the first one changes from round to round. */
+/** Loads the two clusters alternately, and swaps their order in each round. */
 export async function measureCheckpointCost(
   options: { rounds: number; loadSeconds: number },
   gathering: Gathering,

@@ -1,6 +1,6 @@
-// What the client costs. First, pairs of acquire and release through the client, which sends them over one connection,
-// compared with the same pairs through a plain `node:http` agent with one for each. Both take turns on one cluster, so
-// that other work on the machine affects them alike. Second, the number of requests that it sends for locks that are merely held, counted by a proxy.
+// Benchmarks the client library. Compares acquire/release pairs over its multiplexed connection with pairs over a plain
+// `node:http` agent that has one connection per caller. Both alternate on one cluster, so that machine noise affects
+// them equally. Also counts the requests that the client sends to keep idle locks renewed.
 import { Agent, createServer, request } from 'node:http'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { randomUUID } from 'node:crypto'
@@ -12,7 +12,7 @@ import type { Gathering } from './report.ts'
 
 export interface ClientLoad {
   readonly rounds: number
-  /** Per load and round. */
+  /** Duration of each load in each round. */
   readonly loadSeconds: number
   isWanted(load: string): boolean
 }
@@ -44,11 +44,11 @@ async function comparePairs(
     const held = await client.acquire(lock)
     await held.release()
   }
-  // Warm up first: code that runs for days is compiled.
+  // Warm up the JIT compiler, as in a long-running process.
   for (const pair of [bare, through]) await run(pair, { cluster, inFlight, forSeconds: 3 })
   for (let round = 0; round < rounds; round++) {
     const [ofBare, ofClient] = [{ ...nothing }, { ...nothing }]
-    // The speed of the machine changes within seconds. Short turns make that affect both alike.
+    // Machine speed varies within seconds, so alternate the two variants in short bursts.
     for (let turn = 0; turn < loadSeconds / turnSeconds; turn++) {
       add(ofBare, await run(bare, { cluster, inFlight, forSeconds: turnSeconds }))
       add(ofClient, await run(through, { cluster, inFlight, forSeconds: turnSeconds }))
@@ -68,7 +68,7 @@ async function comparePairs(
 
 export const turnSeconds = 0.25
 
-/** What a load has done, and the CPU time of this process and of the nodes. */
+/** The pairs that a load completed, its duration, and the CPU time of this process and of the nodes. */
 interface Done {
   pairs: number
   seconds: number
@@ -85,7 +85,7 @@ export function add(sum: Done, more: Readonly<Done>): void {
   sum.nodeCpuMicros += more.nodeCpuMicros
 }
 
-/** Runs pairs for that long, and until the last one has ended. */
+/** Runs acquire/release pairs for `forSeconds`, then waits for those in flight. */
 export async function run(
   pair: Pair,
   { cluster, inFlight, forSeconds }: { cluster: BenchCluster; inFlight: number; forSeconds: number },
@@ -110,7 +110,7 @@ export async function run(
   }
 }
 
-/** Of all nodes, in microseconds. */
+/** Returns the total CPU time of all nodes, in microseconds. */
 function cpuOf({ nodes }: BenchCluster): number {
   return nodes.reduce((sum, { process: { pid } }) => sum + cpuSecondsOf(pid) * 1e6, 0)
 }
@@ -168,7 +168,7 @@ async function countIdle(cluster: BenchCluster, gathering: Gathering): Promise<v
   session.assertHeld()
 }
 
-/** Forwards everything to one node and counts it. */
+/** An HTTP proxy that forwards to one node and counts the requests. */
 class CountingProxy implements AsyncDisposable {
   #count = 0
   readonly #node: Node
@@ -205,7 +205,7 @@ class CountingProxy implements AsyncDisposable {
 
   #pass(asked: IncomingMessage, answer: ServerResponse): void {
     this.#count++
-    // As most proxies do, it passes on no offer to switch protocols.
+    // Drop the HTTP Upgrade headers, as most proxies do.
     const { upgrade: _offer, connection: _options, ...headers } = asked.headers
     const { method, url } = asked
     const sent = request({ ...this.#node.http, method, path: url, headers, agent: this.#agent }, (passed) => {

@@ -1,5 +1,5 @@
-// A cluster of real processes for one benchmark, with free ports, a temporary folder and default settings. Also reads
-// what the nodes cost, from the operating system and from the nodes themselves.
+// Starts a cluster of real processes for one benchmark, with free ports, a temporary directory and default settings.
+// Also reads the nodes' resource usage from /proc and /metrics.
 import { spawn } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
@@ -20,13 +20,13 @@ export interface Node {
 }
 
 export interface Setup {
-  /** For all nodes, in addition to what every node needs. */
+  /** Extra command-line flags for every node. */
   readonly flags: readonly string[]
   /** Whether the nodes load the probe (pause-probe.ts). */
   readonly isProbed: boolean
 }
 
-/** Cumulative since the start of the processes, summed over the nodes. */
+/** Resource usage since the processes started, summed over all nodes. */
 export interface Costs {
   readonly cpuSeconds: number
   readonly logWrites: number
@@ -82,7 +82,7 @@ export class BenchCluster {
   }
 
   /**
-   * Gives a stopped node an empty disk. The node is refused as a stranger until the others are told
+   * Wipes a stopped node's disk and registers the new disk with the cluster, which would otherwise reject the node
    * (docs/operating.md).
    */
   async replaceDisk(node: Node): Promise<void> {
@@ -99,7 +99,7 @@ export class BenchCluster {
     }
   }
 
-  /** Starts a further node, which waits to be added at `address`. It is not among `nodes`: the caller ends it. */
+  /** Starts an extra node that waits to be added at `address`. It is not in `nodes`, so the caller must stop it. */
   async startJoining(): Promise<Node & { readonly address: string }> {
     const id = `n${this.nodes.length + 1}`
     const [peerPort, port = 0] = await freePorts(2)
@@ -158,7 +158,7 @@ export class BenchCluster {
   }
 }
 
-/** Starts a node that will be refused, and reads the id of its disk from its last line. */
+/** Starts a node whose disk the cluster will reject, and reads the disk ID from its error output. */
 async function incarnationOfStranger(arguments_: readonly string[]): Promise<string> {
   const child = spawn(process.execPath, arguments_, { stdio: ['ignore', 'ignore', 'pipe'] })
   const timer = setTimeout(() => child.kill('SIGKILL'), startTimeoutMs)
@@ -198,7 +198,7 @@ export async function freePorts(count: number): Promise<number[]> {
   return ports
 }
 
-/** The status of a GET, or null without an answer. */
+/** Returns the status code of a GET request, or null if there is no response. */
 async function statusOf(address: Address, path: string): Promise<number | null> {
   const connection = new Connection(address)
   try {

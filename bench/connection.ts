@@ -1,6 +1,5 @@
-// A keep-alive HTTP/1.1 connection that costs almost nothing: one request at a time, hand-written headers, and only
-// status and body are read from answers. Clients and servers share two cores, and a client library would use more CPU
-// time than the node it measures.
+// A minimal keep-alive HTTP/1.1 client: it sends one request at a time and parses only status and body. Clients and
+// servers share two cores, and an HTTP library would use more CPU time than the node being measured.
 import { connect } from 'node:net'
 import type { Socket } from 'node:net'
 
@@ -14,7 +13,7 @@ export interface Answer {
   readonly body: string
 }
 
-/** The connection closed before the answer was complete. */
+/** The connection closed before the response was complete. */
 export class Broken extends Error {
   override readonly name = 'Broken'
 }

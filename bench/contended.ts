@@ -1,5 +1,5 @@
-// One lock that everybody wants: waiters block in the queue, and each holder releases at once. Measures how fast the
-// lock changes hands, from sending a release until the next holder has its answer.
+// Measures handoffs of one contended lock: clients wait in the queue, and each holder releases immediately. The latency
+// runs from sending a release until the next holder receives its grant.
 import type { Node } from './cluster.ts'
 import { Connection } from './connection.ts'
 import { seconds } from './pairs.ts'

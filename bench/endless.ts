@@ -1,11 +1,11 @@
-// Minutes of full load, to see whether a node's memory and disk usage stay constant.
+// A soak test: runs full load for minutes to check that a node's memory and disk usage stay constant.
 import { BenchCluster } from './cluster.ts'
 import { diskMiB, residentMemory } from './observed.ts'
 import { measurePairs } from './pairs.ts'
 import type { Gathering } from './report.ts'
 
 const sampleSeconds = 30
-/** Before that, ended requests and the kept part of the log are still accumulating. */
+/** Earlier samples are ignored, because tombstones and retained log entries are still accumulating. */
 const settledSeconds = 120
 
 /** Samples memory and disk usage every half minute. */

@@ -1,5 +1,5 @@
-// How long no lock is granted when the leader is killed (SIGKILL) or hangs (SIGSTOP), as seen by clients of the other
-// nodes: from the signal to the first grant of an acquire that was sent after it.
+// Measures the outage when the leader is killed (SIGKILL) or hangs (SIGSTOP), as seen by clients of the other nodes.
+// The outage lasts from the signal until the first grant of an acquire sent after it.
 import { BenchCluster } from './cluster.ts'
 import type { Node } from './cluster.ts'
 import { Connection } from './connection.ts'

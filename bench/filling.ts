@@ -1,5 +1,4 @@
-// Fills a lock table over HTTP with sessions that last for a day and the locks that they hold. Uses many connections,
-// with one request at a time on each.
+// Fills a lock table over HTTP with day-long sessions and their locks, using many connections in parallel.
 import { Exchanges } from '../src/client/calls/exchanges.ts'
 import { Connection } from './connection.ts'
 import type { Node } from './cluster.ts'
@@ -33,7 +32,7 @@ export function holdLocks(
   })
 }
 
-/** The same over one connection for many calls, where the filling itself is not measured. */
+/** Acquires `count` locks over one multiplexed connection, for benchmarks that do not measure the filling itself. */
 export async function holdLocksQuickly({ http }: Node, sessions: readonly string[], count: number): Promise<void> {
   const exchanges = new Exchanges()
   const endpoint = `http://${http.host}:${http.port}`
@@ -69,12 +68,12 @@ async function inParallel(
   await Promise.all(Array.from({ length: clients }, (_, number) => runOne(number)))
 }
 
-/** Repeats a request until it succeeds. Returns the body of the answer. */
+/** Retries a request until it succeeds, and returns the response body. */
 async function until2xx(connection: Connection, path: string, body: string): Promise<string> {
   for (let trial = 1; ; trial++) {
     const answer = await connection.post(path, body)
     if (answer.status >= 200 && answer.status < 300) return answer.body
-    // The node is overloaded, or the cluster is between two leaders.
+    // Status 503 means that the node is overloaded or an election is in progress.
     if (answer.status !== 503 || trial === 100) throw new Error(`${path}: ${answer.status} ${answer.body}`)
     await seconds(0.1)
   }

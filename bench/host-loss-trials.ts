@@ -1,6 +1,6 @@
-// The trials of host-loss.ts, inside their sandbox. Arguments: a folder, and how many trials. For each trial and kind of
-// caller it adds a line to the file `outages` there: the time from pulling the cable until every such caller has been
-// granted a lock that it asked for afterwards.
+// Runs the trials of host-loss.ts inside the sandbox. Arguments: a directory and the number of trials. For each trial
+// and kind of client, it appends the outage to the file `outages`: the time from disconnecting the leader until every
+// such client has been granted a lock requested afterward.
 import { appendFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { LockClient } from '../src/client/index.ts'
@@ -10,7 +10,7 @@ import { call, lockUrl, tokenIn } from '../test/support/processes/http-client.ts
 import { until } from '../test/support/processes/process-cluster.ts'
 import { seconds } from './pairs.ts'
 
-/** Takes a lock, and resolves to what releases it. */
+/** Acquires a lock and resolves to a function that releases it. */
 type Take = (lock: string) => Promise<() => Promise<unknown>>
 
 const callers = 4
@@ -43,7 +43,7 @@ async function runTrial(trial: number): Promise<void> {
   loss.at = performance.now()
   await Promise.all(loads)
   plugIn()
-  // What was sent meanwhile is repeated by TCP, or its link is dialled anew.
+  // Give TCP time to retransmit lost packets, and the peers time to reconnect.
   await seconds(3)
 }
 

@@ -1,5 +1,5 @@
-// How long no lock is granted when the cable of the leader's host is pulled. Unlike a process that is killed, such a host
-// closes no connection. The hosts are network namespaces, so the trials run in a sandbox (host-loss-trials.ts).
+// Measures the outage when the leader's host drops off the network. Unlike a killed process, a lost host does not close
+// its connections. The hosts are network namespaces, so the trials run in a sandbox (host-loss-trials.ts).
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

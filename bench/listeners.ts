@@ -1,6 +1,6 @@
-// What a thousand listeners cost those who take locks: pairs at C = 64 in turns without listeners, with listeners to the
-// locks of one of the clients, and with listeners to all. Nodes spend only a share of their time on listeners, so the
-// figures also say how much of what happened has reached them.
+// Measures how 1,000 event listeners affect the lock throughput of 64 clients. It alternates between no listeners,
+// listeners on one client's locks, and listeners on all locks. Nodes limit the time they spend on listeners, so it also
+// reports how many events were delivered.
 import { once } from 'node:events'
 import { Worker } from 'node:worker_threads'
 import { BenchCluster } from './cluster.ts'
@@ -39,7 +39,7 @@ export async function measureListeners(
         'events that each listener got': [heard.events / (loadSeconds + load.warmUpSeconds), '/s'],
         'resets of each listener': [heard.resets, ''],
       })
-      // The nodes close the connections.
+      // Give the nodes time to close the connections.
       await seconds(0.5)
     }
   }

@@ -1,4 +1,4 @@
-// The listeners of listeners.ts. They share the machine with the nodes, so all but a few throw away what they read.
+// The worker thread that runs the event listeners of listeners.ts. To save CPU, most listeners discard what they read.
 import { connect } from 'node:net'
 import { parentPort, workerData } from 'node:worker_threads'
 import type { Node } from './cluster.ts'
@@ -9,7 +9,7 @@ export interface Crowd {
   readonly prefix: string
 }
 
-/** Means of those that count. The reset at the start is not among them. */
+/** Averages over the listeners that count events. The initial reset is excluded. */
 export interface Heard {
   readonly events: number
   readonly resets: number
@@ -28,7 +28,7 @@ parentPort?.once('message', () => {
   parentPort?.postMessage(heard)
 })
 
-/** Resolves when the answer has begun. */
+/** Opens an event stream, and resolves when the first bytes of the response arrive. */
 function listen(address: Node['http'], counts: boolean): Promise<void> {
   return new Promise((resolve, reject) => {
     const callback = (bytes: number): boolean => {

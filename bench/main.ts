@@ -1,18 +1,18 @@
-// `npm run bench`: a new cluster per round, every load in every round, medians over the rounds. Options: --rounds N,
+// `npm run bench`: runs every load on a new cluster in each round, and reports the medians. Options: --rounds N,
 // --seconds N (per load), --only SUBSTRING (of a load's name), --json FILE (.bench.json), --compare FILE (an earlier
-// JSON).
+// JSON report).
 // `npm run bench -- failover [--trials N]`: outages after SIGKILL and SIGSTOP of the leader.
-// `npm run bench -- host-loss [--trials N]`: outages after the cable of the leader's host is pulled.
-// `npm run bench -- million [--locks N] [--sessions N] [--minutes N]`: a million held locks; --only held, member,
-// cost or endless.
-// `npm run bench -- client`: what the client costs compared with a plain agent, and for idle locks; --only 16, 64,
-// idle.
-// `npm run bench -- access`: what TLS costs, and keys and rights.
-// `npm run bench -- sessions [--sessions N]`: sessions that are only kept alive, each by a program of its own.
-// `npm run bench -- listeners`: what a thousand listeners to events cost those who take locks.
-// `npm run bench -- bounds [--cluster-version N]`: the longest entry and read of the lock table in its worst cases.
-// `npm run bench -- peers`: the same locks in etcd, ZooKeeper and Redis, in turns; --only 'C = 64', 'one lock' or a
-// system's name.
+// `npm run bench -- host-loss [--trials N]`: outages after the leader's host drops off the network.
+// `npm run bench -- million [--locks N] [--sessions N] [--minutes N]`: a million held locks; --only held, member, cost
+// or endless.
+// `npm run bench -- client`: the client library compared with a plain HTTP agent, and its traffic for idle locks;
+// --only 16, 64, idle.
+// `npm run bench -- access`: the overhead of TLS and access control.
+// `npm run bench -- sessions [--sessions N]`: idle sessions, each renewed separately.
+// `npm run bench -- listeners`: the effect of 1,000 event listeners on lock throughput.
+// `npm run bench -- bounds [--cluster-version N]`: worst-case times of one entry and one read of the lock table.
+// `npm run bench -- peers`: a comparison with etcd, ZooKeeper and Redis; --only 'C = 64', 'one lock' or a system's
+// name.
 import { measureAccess } from './access.ts'
 import { measureBare } from './bare.ts'
 import { measureBounds } from './bounds.ts'
@@ -48,7 +48,7 @@ const { values: options, positionals } = readFlags(import.meta.url, {
   },
 })
 
-// Exiting kills everything that still runs and removes its folders.
+// The exit handlers kill all child processes and remove their directories.
 whenInterrupted(() => process.exit(1))
 
 const gathering = new Gathering()
@@ -80,7 +80,7 @@ async function runRound(seconds: number): Promise<void> {
     })
   }
   await using cluster = await BenchCluster.start(3)
-  // Warm up first. Otherwise the first loads would measure the compiler.
+  // Warm up first, or the first loads would measure JIT compilation.
   await measurePairs(cluster, { nodes: cluster.nodes, clients: 64, seconds: 0.1, warmUpSeconds: 6 })
   const leader = await cluster.leader()
   for (const clients of [1, 16, 64, 256]) {

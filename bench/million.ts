@@ -1,7 +1,7 @@
-// `npm run bench -- million`: what a million held locks cost, and whether checkpoints and snapshots disturb clients.
-// Each part can be run alone with --only. `held` fills one cluster and measures memory, pauses, restarts and a snapshot
-// in it. `member` adds a member to such a cluster. `cost` compares a cluster with checkpoints and one without.
-// `endless` is minutes of full load.
+// `npm run bench -- million`: measures the cost of a million held locks, and the effect of checkpoints and snapshots on
+// clients. Select a part with --only. `held` fills a cluster and measures memory, pauses, restarts and a snapshot
+// transfer. `member` adds a member to a full cluster. `cost` compares clusters with and without checkpoints. `endless`
+// is a soak test.
 import { measureAddedMember } from './added-member.ts'
 import { BenchCluster } from './cluster.ts'
 import { measureCheckpointCost } from './checkpoint-cost.ts'
@@ -18,7 +18,7 @@ const pairsLoad = { clients: 64, warmUpSeconds: 1 }
 export interface MillionOptions {
   readonly locks: number
   readonly sessions: number
-  /** For `endless`. */
+  /** Duration of the `endless` soak test. */
   readonly minutes: number
   /** For `cost`: how long each of the two loads lasts, and how often it is repeated. */
   readonly loadSeconds: number
@@ -77,7 +77,7 @@ function sizesUpTo(locks: number): readonly number[] {
 async function memoryOf({ nodes }: BenchCluster) {
   return Promise.all(
     nodes.map(async (node) => {
-      // Read before the heap is measured, because measuring collects garbage.
+      // Read the resident size first, because measuring the heap forces a garbage collection.
       const resident = residentMemory(node)
       const { heapBytes } = await probe(node, 'memory')
       return { resident, heapBytes: heapBytes ?? NaN }
@@ -85,7 +85,7 @@ async function memoryOf({ nodes }: BenchCluster) {
   )
 }
 
-/** Full load on the full table, long enough for checkpoints. */
+/** Measures event loop pauses under full load on the filled table, for long enough to include checkpoints. */
 async function measurePauses(
   cluster: BenchCluster,
   forSeconds: number,

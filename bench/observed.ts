@@ -1,5 +1,4 @@
-// What a benchmark sees of a node from outside and through its probe: resident memory, disk usage, pauses of its event
-// loop, and single metrics.
+// Reads a node's resident memory, disk usage, event loop pauses and individual metrics.
 import { readFileSync } from 'node:fs'
 import { lstat, readdir } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -15,7 +14,7 @@ export interface ResidentMemory {
   readonly peakMiB: number
 }
 
-/** From Linux; NaN where there is no /proc. */
+/** Reads the node's resident set size from /proc. Values are NaN on systems without /proc. */
 export function residentMemory({ process }: Node): ResidentMemory {
   const read = (field: string): number => {
     try {
@@ -28,7 +27,7 @@ export function residentMemory({ process }: Node): ResidentMemory {
   return { nowMiB: read('VmRSS'), peakMiB: read('VmHWM') }
 }
 
-/** Disk blocks used by everything in the node's folder, as `du` counts. */
+/** Returns the disk space used by the node's data directory, counted in blocks like `du`. */
 export async function diskMiB({ folder }: Node): Promise<number> {
   return (await bytesBelow(folder)) / mebibyte
 }
@@ -47,7 +46,7 @@ async function bytesBelow(folder: string): Promise<number> {
   return each.reduce((sum, bytes) => sum + bytes, 0)
 }
 
-/** Asks the probe in the node. Pauses are those since the last question; `memory` forces a full collection. */
+/** Queries the node's probe for the pauses since the previous query. `memory` also forces a full garbage collection. */
 export function probe({ id, process }: Node, question: 'pauses' | 'memory'): Promise<Probed> {
   return new Promise((resolve, reject) => {
     process.once('message', (answer: unknown) => {

@@ -1,23 +1,23 @@
-// Pairs at a fixed rate, however long the answers take. If all connections are busy, a due pair waits here, and that
-// time counts. (Clients that wait for an answer before they send the next request would hide a stall, because they send
-// nothing while it lasts.)
+// An open-loop load generator: starts acquire/release pairs at a fixed rate, regardless of response times. If all
+// connections are busy, the pair is queued and the wait counts toward its latency. A closed-loop client would hide
+// stalls, because it sends nothing during them (coordinated omission).
 import { Connection } from './connection.ts'
 import type { Node } from './cluster.ts'
 import { percentile } from './statistics.ts'
 
 const connectionsMax = 128
-/** Above that the load is too high; further pairs are left out and counted as failed. */
+/** Maximum number of queued pairs. Further pairs are dropped and counted as failed. */
 const dueMax = 20_000
 const tickMs = 2
 
-/** Results since the last call of `look`. */
+/** Throughput and latency of one measurement interval. */
 export interface Paced {
   readonly pairsPerSecond: number
-  /** From the moment when a pair was due until its release was answered. */
+  /** Latency from a pair's scheduled start until the response to its release. */
   readonly p50Ms: number
   readonly p99Ms: number
   readonly maxMs: number
-  /** Pairs that were left out or did not succeed. */
+  /** Pairs that were dropped or did not succeed. */
   readonly failed: number
 }
 
@@ -27,7 +27,7 @@ export class PacedLoad {
   readonly #connections: readonly Connection[]
   readonly #timer: NodeJS.Timeout
   readonly #beganAt = performance.now()
-  /** When the pairs that wait for a connection were due, oldest first. */
+  /** Scheduled start times of the pairs that wait for a connection, oldest first. */
   readonly #due: number[] = []
   #begun = 0
   #latenciesMs: number[] = []
@@ -45,7 +45,7 @@ export class PacedLoad {
     this.#timer = setInterval(() => this.#tick(), tickMs)
   }
 
-  /** Results since the last look, or since the start. */
+  /** Returns the statistics since the previous call, and resets them. */
   look(): Paced {
     const now = performance.now()
     const latencies = this.#latenciesMs
@@ -87,7 +87,7 @@ export class PacedLoad {
           this.#free.push(free)
           this.#assign()
         },
-        // The connection has closed; the others carry on.
+        // The connection has closed. The load continues on the other connections.
         () => {
           this.#failed++
         },

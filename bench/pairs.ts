@@ -1,12 +1,11 @@
-// Clients that acquire and release as fast as they get answers, each with locks of its own. Measures what a pair costs
-// without contention.
+// Measures uncontended acquire/release pairs with closed-loop clients, each of which uses its own locks.
 import type { BenchCluster, Node } from './cluster.ts'
 import { Connection } from './connection.ts'
 import { percentile } from './statistics.ts'
 
 export interface PairsResult {
   readonly pairsPerSecond: number
-  /** For a pair: acquire and release, both answered. */
+  /** Latency of one acquire plus its release. */
   readonly p50Ms: number
   readonly p99Ms: number
   /** CPU time of all nodes per pair, and of this process, which runs the clients. */
@@ -58,7 +57,7 @@ async function runClient(
   number: number,
   counter: { latenciesMs: number[]; running: boolean; counting: boolean },
 ): Promise<void> {
-  // Realistic names, and enough of them that a client does not simply take the lock again that it just released.
+  // Use realistic names, and enough of them that a client does not reacquire the lock it just released.
   const locks = Array.from({ length: 16 }, (_, lock) => `/v1/locks/bench%2Fclient-${number}%2Fjob-${lock}`)
   for (let round = 0; counter.running; round++) {
     const lock = locks[round % locks.length]

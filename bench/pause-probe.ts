@@ -1,19 +1,18 @@
-// Loaded into nodes (`node --import`) to measure how long their event loops are blocked and how large their heaps are.
-// /metrics shows this in coarser steps; a benchmark needs pauses of a few milliseconds, between two given moments. On a
-// small machine full of clients, an event loop is mostly blocked because other processes have the CPU. So the probe
-// also reports how much of each pause the thread spent computing. It answers when its parent asks, and does not keep
-// the process alive.
+// Preloaded into nodes (`node --import`) to measure event loop pauses and heap size. /metrics is too coarse for pauses
+// of a few milliseconds within a chosen interval. On a small, busy machine most pauses come from other processes using
+// the CPU, so the probe also reports the thread's own CPU time in each pause. It replies to IPC messages from the
+// parent and does not keep the process alive.
 import { closeSync, openSync, readSync } from 'node:fs'
 import { createHistogram } from 'node:perf_hooks'
 
-/** Shorter pauses go unnoticed. */
+/** The sampling interval. Shorter pauses are not detected. */
 const lookEveryMs = 2
 
-/** The answer to any message from the parent. */
+/** The probe's reply to the parent process. */
 export interface Probed {
-  /** Since the last answer. */
+  /** Event loop pauses since the previous reply. */
   readonly pauses: Pauses
-  /** After a full collection if the parent asked for `memory`, otherwise null. */
+  /** Heap size after a full garbage collection if the parent sent `memory`, otherwise null. */
   readonly heapBytes: number | null
 }
 
@@ -21,7 +20,7 @@ export interface Probed {
 export interface Pauses {
   readonly maxMs: number
   readonly p999Ms: number
-  /** The same for the CPU time of the thread between two looks; 0 where the system does not report it. */
+  /** Maximum and 99.9th percentile of the thread's CPU time between two samples; 0 if the OS does not report it. */
   readonly computedMaxMs: number
   readonly computedP999Ms: number
 }
@@ -59,7 +58,7 @@ function look() {
   return { wallMs: performance.now(), computedMs: computedMs() }
 }
 
-/** In whole microseconds; a histogram starts at 1. */
+/** Records a duration in whole microseconds, rounded up to 1 because histograms cannot store 0. */
 function record(histogram: typeof paused, ms: number): void {
   histogram.record(Math.max(1, Math.round(ms * 1000)))
 }
@@ -71,7 +70,7 @@ function computedMs(): number {
   return Number.parseInt(buffer.toString('latin1', 0, length)) / 1e6
 }
 
-/** Exists only on Linux. */
+/** Opens the main thread's scheduler statistics. Returns null on systems other than Linux. */
 function openSchedstat(): number | null {
   try {
     const file = openSync(`/proc/self/task/${process.pid}/schedstat`, 'r')

@@ -1,4 +1,3 @@
-// Collects pauses of event loops from the probes of all nodes and adds them to the figures.
 import type { BenchCluster } from './cluster.ts'
 import { probe } from './observed.ts'
 import type { Probed } from './pause-probe.ts'
@@ -6,12 +5,12 @@ import type { Gathering } from './report.ts'
 
 type Nodes = Pick<BenchCluster, 'nodes'>
 
-/** Starts counting afresh. */
+/** Resets the pause histograms of all nodes. */
 export async function resetPauses(cluster: Nodes): Promise<void> {
   await askAll(cluster)
 }
 
-/** Adds the pauses since the last question. */
+/** Adds each node's event loop pauses since the previous query to the report. */
 export async function addPauses(cluster: Nodes, gathering: Gathering, when: string): Promise<void> {
   for (const { pauses } of await askAll(cluster)) {
     gathering.add(`pauses of the event loops, ${when}, per node`, {

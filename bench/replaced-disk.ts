@@ -1,5 +1,5 @@
-// A follower starts with an empty disk and gets a snapshot from the leader, while the others serve a fixed load.
-// Measures how long that takes and whether clients notice.
+// Measures how long a follower with an empty disk takes to install the leader's snapshot, and how that affects client
+// latency under a fixed load.
 import type { BenchCluster } from './cluster.ts'
 import { metric, probe } from './observed.ts'
 import { PacedLoad } from './paced-load.ts'

@@ -1,10 +1,10 @@
-// Prints the figures of a run as a table, saves them as JSON, and compares them with an earlier run.
+// Prints benchmark results as a table, saves them as JSON, and compares them with an earlier run.
 import { readFileSync, writeFileSync } from 'node:fs'
 import { arch, cpus, totalmem } from 'node:os'
 import { spread } from './statistics.ts'
 import type { Spread } from './statistics.ts'
 
-/** One figure of one load, over all rounds. */
+/** One measurement of one load, summarized over all rounds. */
 export interface Figure {
   readonly load: string
   readonly figure: string
@@ -19,7 +19,7 @@ export interface Report {
   readonly figures: readonly Figure[]
 }
 
-/** Collects values round by round. */
+/** Collects the measured values of all rounds. */
 export class Gathering {
   readonly #values = new Map<string, { load: string; figure: string; unit: string; values: number[] }>()
 
@@ -63,7 +63,7 @@ export function writeReport(file: string, report: Report): void {
   writeFileSync(file, `${JSON.stringify(report, null, 2)}\n`)
 }
 
-/** Throws if the file contains something else. */
+/** Reads a saved report. Throws if the file is not a benchmark report. */
 export function readReport(file: string): Report {
   const found: unknown = JSON.parse(readFileSync(file, 'utf8'))
   if (!isReport(found)) throw new Error(`${file} is not a report of \`npm run bench\``)

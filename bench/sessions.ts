@@ -1,6 +1,6 @@
-// What sessions cost that are only kept alive, each by a program of its own: a call by itself when a third of its TTL has
-// passed. One process has too few file descriptors for a hundred thousand connections, so several sessions take turns on
-// one. Their calls are so far apart that the node still reads and answers each of them alone.
+// Measures the cost of idle sessions that belong to separate programs, each sending its own renewal every third of the
+// TTL. One process lacks the file descriptors for 100,000 connections, so several sessions share one. Their renewals
+// are spaced far enough apart that the node cannot batch them.
 import { connect } from 'node:net'
 import type { Socket } from 'node:net'
 import { BenchCluster, cpuSecondsOf } from './cluster.ts'
@@ -10,7 +10,7 @@ import type { Gathering } from './report.ts'
 
 const ttlMs = 10_000
 const connectionsMax = 10_000
-/** Programs do not all start at once. */
+/** Maximum number of connections that start at the same time. */
 const startingMax = 100
 const switching =
   'GET /v1/calls HTTP/1.1\r\nHost: bench\r\nConnection: Upgrade\r\nUpgrade: holdfast-calls\r\nHoldfast-Api: 2\r\n\r\n'
@@ -37,7 +37,7 @@ export async function measureSessions(
     })
     keepers.push(...(await Promise.all(next)))
   }
-  // A session that was not kept has ended by then.
+  // Wait one TTL, so that any session that is not being renewed has expired.
   await seconds(ttlMs / 1000)
   const leader = await cluster.leader()
   for (let round = 0; round < rounds; round++) {
@@ -59,7 +59,7 @@ function cpuOf({ process }: Node): number {
   return cpuSecondsOf(process.pid)
 }
 
-/** A connection that does nothing but keep its sessions. */
+/** A connection that only renews its sessions. */
 class Keeper {
   readonly #socket: Socket
   readonly #sessions: string[] = []

@@ -10,7 +10,7 @@ export function median(values: readonly number[]): number {
   return percentile(values, 0.5)
 }
 
-/** Median with the lowest and highest value. On a shared machine, a figure without its spread says little. */
+/** The median, minimum and maximum of a measurement. The range shows how noisy the machine was. */
 export interface Spread {
   readonly median: number
   readonly min: number

@@ -1,5 +1,5 @@
-// A lock table in this process whose entries and reads are timed one by one. Commands are encoded and packed into
-// entries by the leader's own intake, and the changes are read out as often as checkpoints would read them.
+// An in-process lock table that times each entry and read. Commands are encoded and batched by the same code as on a
+// leader, and changes are drained as often as checkpoints would drain them.
 import { readFileSync } from 'node:fs'
 import { PerformanceObserver } from 'node:perf_hooks'
 import { setImmediate } from 'node:timers/promises'
@@ -25,12 +25,12 @@ interface Span {
 
 export interface Timings {
   readonly count: number
-  /** Without garbage collection, and without the time in which other processes had the processor. */
+  /** The longest entry or read, excluding garbage collection and time in which other processes had the CPU. */
   readonly longestMs: number
   readonly longestWithGcMs: number
 }
 
-/** Of the main thread alone: the compiler and the garbage collector have threads of their own. */
+/** Returns the CPU time of the main thread only, excluding the JIT compiler and garbage collector threads. */
 function threadCpuMs(): number {
   // This call makes the kernel bring the counter up to date.
   process.cpuUsage()

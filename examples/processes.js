@@ -2,7 +2,7 @@
 import { spawn } from 'node:child_process'
 import { createInterface } from 'node:readline'
 
-/** Starts a program from the example's folder and echoes its output. */
+/** Starts a program from the example's directory and echoes its output. */
 export function startProgram(folder, file, ...args) {
   const child = spawn(process.execPath, [`${folder}/${file}`, ...args], { stdio: ['ignore', 'pipe', 'inherit'] })
   const said = []

@@ -1,6 +1,6 @@
-// `npm run example NAME` runs an example against the cluster in HOLDFAST_ENDPOINTS. Without that variable it starts a
-// cluster in this process and stops it afterwards. The same goes for DATABASE_URL. The examples themselves need not
-// know: they use the package like any other program.
+// `npm run example NAME` runs an example against the cluster in HOLDFAST_ENDPOINTS. If that variable is unset, it
+// starts a temporary in-process cluster; likewise a temporary database for DATABASE_URL. The examples themselves use
+// the package like any other program.
 import { spawn } from 'node:child_process'
 import { existsSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
@@ -15,7 +15,7 @@ if (name === '' || start === undefined) {
 }
 
 const environment = { ...process.env }
-/** Stops what was started here, in reverse order. */
+/** Cleanup functions for the temporary cluster and database. They run in reverse order. */
 const stops = []
 environment.HOLDFAST_ENDPOINTS ??= await startCluster()
 if (name === 'guarded-row') environment.DATABASE_URL ??= await startDatabase()
@@ -31,7 +31,7 @@ async function startCluster() {
   return cluster.endpoints.join(',')
 }
 
-/** Uses Debian's packages, as the tests of the guards do. */
+/** Starts a temporary PostgreSQL server from Debian's packages, as the guard tests do. */
 async function startDatabase() {
   const { startPostgres } = await import('../build/test/guards-real/postgres-server.js')
   try {

@@ -1,5 +1,5 @@
-// Makes the log lines of a node readable, for people at a terminal: names of levels, and times as on a clock. Reads
-// stdin; a line that is not from a node's log stays as it is.
+// Formats a node's JSON log lines from stdin for a terminal, with level names and readable times. Other lines pass
+// through unchanged.
 import { createInterface } from 'node:readline'
 import { printable } from '../build/src/cli/table.js'
 import { formatted } from '../build/src/http/log-formats.js'

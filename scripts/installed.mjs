@@ -1,10 +1,10 @@
-// By a mark in node_modules we know whether the packages of the lock file are installed, and `npm ci` is not needed.
+// A marker file in node_modules records which package-lock.json is installed, so that `npm ci` can be skipped.
 import { createHash } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 
 export const installedMark = 'node_modules/.holdfast-installed'
 
-/** What the mark contains. Hashes rather than file times: a fresh clone gives every file the time of the checkout. */
+/** Returns the marker's content. It is a hash rather than a modification time, which a fresh clone would reset. */
 export function hashOfLock() {
   return createHash('sha256').update(readFileSync('package-lock.json')).digest('hex')
 }

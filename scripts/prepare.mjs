@@ -9,12 +9,13 @@ import { hashOfLock, installedMark } from './installed.mjs'
 
 process.chdir(join(dirname(fileURLToPath(import.meta.url)), '..'))
 const compiler = 'node_modules/typescript/bin/tsc'
-// Every `npx holdfast` in a clone runs this. Building would take seconds, and rewrite files that others are loading.
+// npm also runs `prepare` for every `npx holdfast` in a clone. Skip the build then: it takes seconds and rewrites files
+// that other processes are loading.
 const isOnlyRun = process.env.npm_command === 'exec' && existsSync('build/src/cli/main.js')
 if (existsSync(compiler) && !isOnlyRun) {
   const { status } = spawnSync(process.execPath, [compiler, '-p', 'tsconfig.package.json'], { stdio: ['ignore', 2, 2] })
   if (status !== 0) process.exit(status ?? 1)
   await makeCommonJs()
-  // So that ./cluster.sh up does not install everything again.
+  // Record the installation, so that ./cluster.sh up does not repeat it.
   if (process.env.npm_command === 'ci') writeFileSync(installedMark, hashOfLock())
 }

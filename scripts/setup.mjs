@@ -12,7 +12,7 @@ process.chdir(join(dirname(fileURLToPath(import.meta.url)), '..'))
 
 const program = 'build/src/cli/main.js'
 
-await takeTurn()
+await acquireSetupLock()
 if (!existsSync(installedMark) || readFileSync(installedMark, 'utf8') !== hashOfLock()) {
   say('installing packages (only the first time; this can take minutes)')
   run('npm', ['ci', '--no-audit', '--no-fund', '--loglevel=error'])
@@ -21,14 +21,14 @@ if (!existsSync(installedMark) || readFileSync(installedMark, 'utf8') !== hashOf
 if (!process.argv.includes('--no-compile')) {
   if (!existsSync(program)) say('compiling')
   run('node_modules/.bin/tsc', ['-p', '.'])
-  // Afterwards, because tsc does not write a file again if it believes that it is there.
-  for (const folder of ['src', 'test', 'bench']) removeStaleOutput(folder)
-  // npx makes the program executable only when it first sees this folder, not after every compilation.
+  // Remove stale output after compiling, because incremental tsc does not rewrite a file that it believes exists.
+  for (const directory of ['src', 'test', 'bench']) removeStaleOutput(directory)
+  // npx sets the executable bit only on first use of this directory, not after every compilation.
   chmodSync(program, 0o755)
 }
 
-/** Waits until no other set-up of this clone runs, and keeps others out until this process ends. */
-async function takeTurn() {
+/** Acquires a lock file that excludes other setup runs in this clone until this process exits. */
+async function acquireSetupLock() {
   const clone = createHash('sha256').update(process.cwd()).digest('hex').slice(0, 16)
   const lock = join(tmpdir(), `holdfast-setup-${clone}`)
   for (let attempt = 0; ; attempt++) {
@@ -62,7 +62,7 @@ function isAlive(pid) {
   }
 }
 
-/** npm and tsc print nothing without a terminal, and somebody may be waiting for the first node. */
+/** Prints a progress message, because npm and tsc are silent without a terminal. */
 function say(line) {
   process.stderr.write(`${line}\n`)
 }
@@ -73,12 +73,12 @@ function run(command, args) {
   if (status !== 0) process.exit(status ?? 1)
 }
 
-/** Deletes compiled files and folders whose source is gone, so that deleted tests do not run. */
-function removeStaleOutput(folder) {
+/** Deletes compiled files and directories whose source is gone, so that deleted tests do not run. */
+function removeStaleOutput(directory) {
   // A package being packed may have no tests.
-  if (!existsSync(join('build', folder))) return
-  for (const file of readdirSync(join('build', folder), { recursive: true })) {
-    const source = join(folder, file.replace(/(\.d\.ts|\.js\.map|\.js)$/, '.ts'))
-    if (!existsSync(source)) rmSync(join('build', folder, file), { recursive: true, force: true })
+  if (!existsSync(join('build', directory))) return
+  for (const file of readdirSync(join('build', directory), { recursive: true })) {
+    const source = join(directory, file.replace(/(\.d\.ts|\.js\.map|\.js)$/, '.ts'))
+    if (!existsSync(source)) rmSync(join('build', directory, file), { recursive: true, force: true })
   }
 }

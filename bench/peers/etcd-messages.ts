@@ -1,6 +1,6 @@
 // The Protocol Buffers messages of etcd's v3 API that a lock needs (etcd: api/etcdserverpb/rpc.proto).
 
-/** The condition of a create-if-absent: a key that does not exist has create revision 0. */
+/** Builds a transaction that creates the key if it is absent, that is, if its create revision is 0. */
 export function takeLock(key: string, lease: number): Buffer {
   const isAbsent = [varint(2, compareCreate), bytes(3, key), varint(4, 0)]
   const put = message(2, [bytes(1, key), bytes(2, ''), varint(3, lease)])
@@ -18,12 +18,12 @@ export function grantLease(lease: number, ttlSeconds: number): Buffer {
   return Buffer.concat([varint(1, ttlSeconds), varint(2, lease)])
 }
 
-/** Waits in line for the lock with this name (etcd: server/etcdserver/api/v3lock/v3lockpb/v3lock.proto). */
+/** Builds a request that queues for the named lock (etcd: server/etcdserver/api/v3lock/v3lockpb/v3lock.proto). */
 export function lock(name: string, lease: number): Buffer {
   return Buffer.concat([bytes(1, name), varint(2, lease)])
 }
 
-/** The key of the lock, which follows the header of the answer. */
+/** Extracts the lock's key, which follows the response header. */
 export function lockKeyIn(answer: Buffer): Buffer {
   const headerEnd = 2 + (answer[1] ?? 0)
   if (answer[headerEnd] !== 0x12) throw new Error('etcd: the answer has no key')
@@ -34,7 +34,7 @@ export function unlock(key: Buffer): Buffer {
   return delimited(1, key)
 }
 
-/** Whether the condition of a transaction was true: the field after the header of the answer. */
+/** Whether a transaction's condition was true. The field follows the response header. */
 export function hasSucceeded(answer: Buffer): boolean {
   const headerEnd = 2 + (answer[1] ?? 0)
   return answer[headerEnd] === 0x10 && answer[headerEnd + 1] === 1

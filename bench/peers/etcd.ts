@@ -1,5 +1,5 @@
-// A lock in etcd, taken without contention as etcd's own `concurrency` package does it: a transaction creates a key
-// that belongs to the client's lease, and the key is deleted again. That makes two log entries per pair.
+// The etcd driver. It acquires an uncontended lock as etcd's `concurrency` package does: a transaction creates a key
+// attached to the client's lease, and the release deletes it. Each pair takes two log entries.
 import { join } from 'node:path'
 import type { Address } from '../connection.ts'
 import { freePorts } from '../cluster.ts'
@@ -10,7 +10,7 @@ import { Servers } from './servers.ts'
 import { atLeader, host, locksOfClient, serverOf, spread } from './system.ts'
 import type { Connected, Contender, LockingClient, System } from './system.ts'
 
-/** The default of `concurrency.NewSession`. No turn lasts that long, so nothing has to be renewed. */
+/** The default TTL of `concurrency.NewSession`. No measurement lasts that long, so leases need no renewal. */
 const leaseSeconds = 60
 
 const shared = 'at the leader by 16 connections'
@@ -19,7 +19,7 @@ const connectionsWhenShared = 16
 export const etcd: Contender = {
   name: 'etcd',
   ways: [atLeader, spread, shared],
-  // The name of a waiter is its lease, so each needs one of its own.
+  // etcd identifies a waiter by its lease, so waiters cannot share a connection's lease.
   queueWays: [atLeader, spread],
   needs: { package: 'etcd-server', file: '/usr/bin/etcd' },
   needsWarmUp: false,
@@ -36,7 +36,7 @@ class EtcdCluster implements System {
     this.#addresses = addresses
   }
 
-  /** Default settings, apart from addresses, folder and log level. */
+  /** Starts three etcd servers with default settings, except for addresses, data directory and log level. */
   static async start(): Promise<EtcdCluster> {
     const ports = await freePorts(6)
     const servers = new Servers()
@@ -85,7 +85,7 @@ class EtcdCluster implements System {
     }
   }
 
-  /** Of the write-ahead log, and of the database, which syncs its pages and then the root that refers to them. */
+  /** Counts fsyncs: those of the write-ahead log, plus two per database commit (data pages, then the root). */
   async syncs(): Promise<number> {
     const each = await Promise.all(this.#addresses.map(metricsOf))
     return each
@@ -136,7 +136,7 @@ class EtcdClient implements LockingClient {
     if (!(await this.#transact(requests.giveBack))) throw new Error('etcd: the lock was not ours')
   }
 
-  /** By the lock service of the server: one call that waits, and one to give back. */
+  /** Uses etcd's lock service: one blocking Lock call and one Unlock call. */
   async takeTurn(): Promise<void> {
     const key = lockKeyIn(await this.#connection.call('/v3lockpb.Lock/Lock', this.#waitInLine))
     await this.#connection.call('/v3lockpb.Lock/Unlock', unlock(key))

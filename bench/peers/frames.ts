@@ -1,5 +1,4 @@
-// A socket for protocols whose frames start with a length. Like `Connection`, it costs almost nothing, because a client
-// library would take CPU time from the servers.
+// A minimal socket wrapper for length-prefixed protocols. A full client library would take CPU time from the servers.
 import { connect } from 'node:net'
 import type { Socket } from 'node:net'
 import type { Address } from '../connection.ts'

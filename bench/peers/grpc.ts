@@ -1,12 +1,12 @@
-// Unary gRPC calls over HTTP/2, as far as a benchmark needs them (RFC 9113; gRPC over HTTP/2). Response headers are not
-// decoded; an answer without a message counts as a refusal.
+// A minimal client for unary gRPC calls (RFC 9113; gRPC over HTTP/2). Response headers are not decoded; a response
+// without a message is treated as an error.
 import type { Address } from '../connection.ts'
 import { FramedSocket } from './frames.ts'
 
 const frame = { data: 0, headers: 1, resetStream: 3, settings: 4, ping: 6, goAway: 7, windowUpdate: 8 } as const
 const flag = { ack: 1, endStream: 1, endHeaders: 4 } as const
 const headBytes = 9
-/** Announced once, because it exceeds what a benchmark ever receives on one connection. */
+/** The flow control window is sent only once, because no benchmark receives this much on one connection. */
 const receiveWindow = 2 ** 31 - 1 - 65_535
 
 interface Call {
@@ -64,8 +64,8 @@ export class GrpcConnection {
   }
 
   /**
-   * The server keeps the headers of the first call in its table (RFC 7541). Later calls only refer to them, in six
-   * bytes.
+   * Encodes the request headers. The first call adds them to the server's HPACK dynamic table (RFC 7541), so later
+   * calls need only six bytes.
    */
   #headers(path: string): Buffer {
     if (this.#keptPath === path) return keptHeaders
@@ -105,9 +105,9 @@ export class GrpcConnection {
   }
 }
 
-/** Both are in the static table. */
+/** `:method: POST` and `:scheme: http`, as indexes into the HPACK static table. */
 const methodAndScheme = Buffer.from([0x83, 0x86])
-/** The four headers that the server keeps come after the static table; the oldest has the highest number. */
+/** References to the four headers in the HPACK dynamic table, where the oldest entry has the highest index. */
 const keptHeaders = Buffer.concat([methodAndScheme, Buffer.from([0x80 | 65, 0x80 | 64, 0x80 | 63, 0x80 | 62])])
 
 function text(value: string): Buffer {

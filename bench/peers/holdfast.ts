@@ -1,5 +1,5 @@
-// Holdfast as in the other benchmarks: a lock with a TTL of its own, acquired and released, by plain HTTP or by our
-// client. Two commands per pair.
+// The Holdfast driver. It acquires and releases sessionless locks over plain HTTP or with `LockClient`. Each pair takes
+// two commands.
 import { randomUUID } from 'node:crypto'
 import { LockClient } from '../../src/client/index.ts'
 import { BenchCluster } from '../cluster.ts'
@@ -8,7 +8,7 @@ import { Connection } from '../connection.ts'
 import { atLeader, locksOfClient, serverOf, spread } from './system.ts'
 import type { Connected, Contender, LockingClient, System } from './system.ts'
 
-/** All clients are in one program, and use the client that we ship. */
+/** The connection mode in which all callers share one `LockClient`. */
 const oneProgram = 'by `LockClient`'
 
 export const holdfast: Contender = {
@@ -47,7 +47,7 @@ class HoldfastCluster implements System {
     }
   }
 
-  /** Of the log. */
+  /** Counts the fsyncs of the Raft log. */
   async syncs(): Promise<number> {
     return (await this.#cluster.costs()).logWrites
   }
@@ -77,7 +77,7 @@ function connectProgram(clients: number, { http: { host, port } }: Node): Connec
 class HoldfastClient implements LockingClient {
   readonly #connection: Connection
   readonly #number: number
-  /** Every request has an id, so that it could be repeated. */
+  /** Prefix of the request IDs. Every request has an ID, as it would need for safe retries. */
   readonly #id = randomUUID()
   #pairs = 0
 

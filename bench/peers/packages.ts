@@ -1,4 +1,5 @@
-// Finds out which peers are installed. As root on Debian, installs the missing ones without starting their services.
+// Detects which of the compared systems are installed. As root on Debian, installs the missing ones without starting
+// their services.
 import { spawnSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
@@ -6,7 +7,7 @@ import type { Contender } from './system.ts'
 
 const installer = fileURLToPath(new URL('../../../scripts/system-packages.mjs', import.meta.url))
 
-/** Returns those that can be measured, and prints why the others are left out. */
+/** Returns the systems that can be measured, and prints why the others are skipped. */
 export function installMissing(contenders: readonly Contender[]): readonly Contender[] {
   const missing = new Set(contenders.flatMap(({ needs }) => (needs === null || isThere(needs) ? [] : [needs.package])))
   if (missing.size > 0) spawnSync(process.execPath, [installer, ...missing], { stdio: 'inherit' })

@@ -1,6 +1,6 @@
 // `npm run bench -- peers` compares Holdfast with other lock stores on one machine. Each runs as a cluster on loopback
-// under the same closed-loop clients. They take turns, so that other work on the machine affects all alike.
-// bench/README.md explains what was done to be fair.
+// under the same closed-loop clients. Measurements are interleaved, so that machine noise affects all systems equally.
+// bench/README.md explains how the comparison is kept fair.
 import { cpuSecondsOf } from '../cluster.ts'
 import { seconds } from '../pairs.ts'
 import type { Gathering } from '../report.ts'
@@ -14,14 +14,14 @@ import { zooKeeper } from './zookeeper.ts'
 
 export interface PeersLoad {
   readonly rounds: number
-  /** Per turn, without the first second, in which the load settles. */
+  /** Duration of one measurement, excluding the first second, in which the load settles. */
   readonly turnSeconds: number
   isWanted(load: string): boolean
 }
 
 interface Turn {
   readonly clients: number
-  /** All want the same lock, and wait in line for it. */
+  /** Whether all clients queue for the same lock. */
   readonly isQueue: boolean
   readonly contender: Contender
   readonly way: string

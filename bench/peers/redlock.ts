@@ -1,6 +1,6 @@
-// Redlock as its client libraries do it. A key with a TTL is set at five independent Redis servers, and the lock is
-// granted when three agree. To release it, a script at all five deletes the key if it is still ours. There is no log,
-// no order and no fencing token: Redlock promises less than the other systems here.
+// The Redlock driver, which follows the usual client libraries. It sets a key with a TTL on five independent Redis
+// servers, and holds the lock once three succeed. To release, a script on all five deletes the key if its value still
+// matches. Redlock guarantees less than the other systems: it has no log, no queue order and no fencing token.
 import { createHash } from 'node:crypto'
 import { mkdirSync } from 'node:fs'
 import { connect } from 'node:net'
@@ -17,7 +17,7 @@ const quorum = 3
 const deleteIfOurs = `if redis.call("get",KEYS[1]) == ARGV[1] then return redis.call("del",KEYS[1]) else return 0 end`
 const scriptHash = createHash('sha1').update(deleteIfOurs).digest('hex')
 
-/** `always` syncs before it answers. Most people run `everysec`, where a power cut loses the last second. */
+/** `always` fsyncs before each reply. The more common `everysec` loses the last second of writes on power failure. */
 export const redlocks: readonly Contender[] = (['always', 'everysec'] as const).map((appendfsync) => ({
   name: `Redlock with appendfsync ${appendfsync}`,
   ways: ['by shared connections'],
@@ -53,10 +53,7 @@ class RedlockServers implements System {
     return this.#servers.pids
   }
 
-  /**
-   * The clients of a process share their connections, as with `ioredis`. With a connection for each client, they are
-   * several times slower.
-   */
+  /** All clients share one connection per server, as with `ioredis`. Separate connections are several times slower. */
   async connect(clients: number): Promise<Connected> {
     const connections = this.#ports.map((port) => new RedisConnection(port))
     return {
@@ -67,7 +64,7 @@ class RedlockServers implements System {
     }
   }
 
-  /** Redis does not count them. */
+  /** Redis does not report its number of fsyncs. */
   async syncs(): Promise<number> {
     return NaN
   }
@@ -108,7 +105,7 @@ class RedlockClient implements LockingClient {
     await this.#atMajority(requests.giveBack, ':1')
   }
 
-  /** Asks all servers and waits until a majority has decided. */
+  /** Sends the request to all servers, and waits until a majority has accepted or rejected it. */
   #atMajority(request: string, yes: string): Promise<void> {
     return new Promise((resolve, reject) => {
       let [agreed, refused] = [0, 0]
@@ -125,8 +122,8 @@ class RedlockClient implements LockingClient {
 }
 
 /**
- * Reads one-line answers, the only kind that a lock needs, in the order of the commands. Commands of the same turn of
- * the event loop are sent together.
+ * A pipelined Redis connection that parses only single-line replies, which is all that a lock needs. Commands issued in
+ * the same turn of the event loop are sent together.
  */
 class RedisConnection {
   readonly #socket: Socket

@@ -1,4 +1,4 @@
-// The processes of a peer's cluster and their temporary folder. Both are removed, however the benchmark ends.
+// Manages the server processes and temporary directory of a compared system, and removes both however the run ends.
 import { spawn } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
@@ -28,7 +28,7 @@ export class Servers implements AsyncDisposable {
     this.#processes.push(spawn(program, args, { cwd: this.folder, stdio: ['ignore', 'ignore', 'ignore'] }))
   }
 
-  /** Asks until there is an answer. Throws if one of the processes has ended. */
+  /** Polls until the callback returns a value. Throws if a server process exits or the timeout passes. */
   async until<T>(what: string, ask: () => Promise<T | null>): Promise<T> {
     const deadline = performance.now() + startTimeoutMs
     for (;;) {

@@ -1,27 +1,24 @@
-// The interface to each system in the comparison: a running cluster, and clients that acquire and release locks of
-// their own.
+// The interface that each system in the comparison implements: a running cluster, and clients that acquire and release
+// locks.
 
 export interface Contender {
   readonly name: string
-  /** The ways in which clients can connect, if that matters. The fastest one counts. */
+  /** The supported connection modes. The comparison reports the fastest. */
   readonly ways: readonly string[]
-  /** Those in which clients can also wait in line for one lock. */
+  /** The connection modes in which clients can also queue for one lock. */
   readonly queueWays: readonly string[]
   /** The Debian package to install, and a file that shows that it is installed; null if nothing is needed. */
   readonly needs: { readonly package: string; readonly file: string } | null
-  /** Whether it is compiled at run time, and so must warm up to reach its normal speed. */
+  /** Whether the system is JIT-compiled, and so needs a warm-up to reach its normal speed. */
   readonly needsWarmUp: boolean
   start(): Promise<System>
 }
 
 export interface System extends AsyncDisposable {
-  /** Of all server processes. */
+  /** Process IDs of all servers. */
   readonly pids: readonly number[]
   connect(clients: number, way: string): Promise<Connected>
-  /**
-   * Writes that were synced to disk so far, by all servers together and by their own count; NaN if they do not count
-   * them.
-   */
+  /** Returns the total number of fsyncs that the servers report, or NaN if they do not count them. */
   syncs(): Promise<number>
 }
 
@@ -30,9 +27,9 @@ export interface Connected extends AsyncDisposable {
 }
 
 export interface LockingClient {
-  /** Acquires and releases a lock; throws if either is refused. `turn` selects one of a few locks. */
+  /** Acquires and releases one of the client's own locks, selected by `turn`. Throws if either step fails. */
   pair(turn: number): Promise<void>
-  /** Waits in line for the one lock that all clients want, and gives it back at once. Absent if there is no queue. */
+  /** Queues for the lock shared by all clients and releases it immediately. Absent if the system has no queue. */
   takeTurn?(): Promise<void>
 }
 
@@ -42,10 +39,7 @@ export const host = '127.0.0.1'
 export const atLeader = 'at the leader'
 export const spread = 'spread'
 
-/**
- * The server that a client talks to: the leader, or all servers in turns. In the latter case a single client talks to a
- * follower.
- */
+/** Picks the server for a client: the leader, or round-robin starting with the followers. */
 export function serverOf<Server>(
   number: number,
   way: string,

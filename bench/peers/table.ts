@@ -1,4 +1,4 @@
-// Prints the comparison as a Markdown table. For each system it shows the way with the best median.
+// Formats the comparison as a Markdown table, using each system's connection mode with the best median throughput.
 import type { Figure, Report } from '../report.ts'
 
 const columns = [
@@ -9,7 +9,7 @@ const columns = [
   ['fsyncs per pair, all servers', 'fsyncs/pair'],
 ] as const
 
-/** Loads have names like `C = 64, etcd, at the leader`: clients, system, way. */
+/** Load names have the form `C = 64, etcd, at the leader`: concurrency, system, connection mode. */
 export function tableOf(report: Report): string {
   const fastest = new Map<string, Figure>()
   for (const figure of report.figures.filter((found) => found.figure === 'pairs')) {

@@ -1,10 +1,10 @@
-// A session with ZooKeeper, limited to the packets that a lock needs (zookeeper.jute). A session ends when nothing is
-// sent for the length of its timeout; a benchmark is never silent for that long.
+// A minimal ZooKeeper client with only the packets that a lock needs (zookeeper.jute). It sends no pings, because a
+// benchmark is never idle for as long as the session timeout.
 import type { Address } from '../connection.ts'
 import { FramedSocket } from './frames.ts'
 
 const operation = { create: 1, delete: 2, exists: 3, getChildren: 8, closeSession: -11 } as const
-/** As `CreateMode` numbers them. */
+/** The values of ZooKeeper's `CreateMode`. */
 const modes = { persistent: 0, ephemeral: 1, numbered: 3 } as const
 const allPermissions = 31
 const noNode = -101
@@ -12,14 +12,14 @@ const lengthBytes = 4
 /** After the length come the request's number, a transaction id and an error code. */
 const errorOffset = lengthBytes + 4 + 8
 const bodyOffset = errorOffset + 4
-/** In place of the request's number, in news of a watched node. */
+/** The request number (xid) that marks a frame as a watch notification. */
 const isEvent = -1
 
 export class ZooKeeperConnection {
   readonly #socket: FramedSocket
-  /** Answers come in the order of the requests. */
+  /** Pending requests. Responses arrive in request order. */
   readonly #calls: { resolve(frame: Buffer): void; reject(error: Error): void }[] = []
-  /** By path, who waits until the node has changed. */
+  /** Watch callbacks, keyed by znode path. */
   readonly #watches = new Map<string, () => void>()
   #nextRequest = 1
 
@@ -42,7 +42,7 @@ export class ZooKeeperConnection {
     return connection
   }
 
-  /** These resolve to an error code; 0 is success. */
+  /** `create` and `delete` resolve to ZooKeeper's error code; 0 is success. */
   async create(request: Buffer): Promise<number> {
     return errorIn(await this.#call(operation.create, request))
   }
@@ -51,7 +51,7 @@ export class ZooKeeperConnection {
     return errorIn(await this.#call(operation.delete, request))
   }
 
-  /** Resolves to the path with its number. */
+  /** Creates a sequential ephemeral znode and resolves to its full path. */
   async createNumbered(request: Buffer): Promise<string> {
     const frame = await this.#call(operation.create, request)
     if (errorIn(frame) !== 0) throw new Error(`ZooKeeper: no place in line (${errorIn(frame)})`)
@@ -77,16 +77,16 @@ export class ZooKeeperConnection {
     this.#watches.delete(path)
   }
 
-  /** Also ends the session. Otherwise the servers would keep it until its timeout. */
+  /** Closes the session and the socket. Otherwise the servers would keep the session until it times out. */
   async close(): Promise<void> {
     await this.#call(operation.closeSession, Buffer.alloc(0))
     this.#socket.close()
   }
 
   #onFrame(frame: Buffer): void {
-    // The answer to the handshake has a protocol version there, which is 0.
+    // The handshake response has the protocol version (0) at this offset, so it is treated as an ordinary response.
     if (frame.readInt32BE(lengthBytes) !== isEvent) this.#calls.shift()?.resolve(frame)
-    // Type of the event, state of the connection, path.
+    // A watch notification contains the event type, the connection state and the path.
     else this.#watches.get(textAt(frame, bodyOffset + 8))?.()
   }
 

@@ -1,6 +1,6 @@
-// A lock in ZooKeeper, in the cheapest way: the client creates an ephemeral node, which only one client can do, and
-// deletes it. (Curator's mutex also reads the queue.) Two transactions per pair. For waiting in line there is the
-// recipe of ZooKeeper's documentation: numbered nodes, each of which watches the one before it.
+// The ZooKeeper driver. An uncontended lock uses the cheapest method: create an ephemeral znode, then delete it, in two
+// transactions. (Curator's mutex also reads the queue.) A contended lock uses the recipe from ZooKeeper's
+// documentation: sequential znodes, each watching its predecessor.
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import { join } from 'node:path'
@@ -77,7 +77,7 @@ class ZooKeeperCluster implements System {
     }
   }
 
-  /** Of the transaction log. */
+  /** Counts the fsyncs of the transaction log. */
   async syncs(): Promise<number> {
     const each = await Promise.all(this.#addresses.map(monitor))
     return each
@@ -107,9 +107,7 @@ class ZooKeeperCluster implements System {
   }
 }
 
-/**
- * The settings of ZooKeeper's example, and what three servers on one machine need. Syncing to disk is not turned off.
- */
+/** Returns ZooKeeper's sample configuration, adapted for three servers on one machine. Fsync stays enabled. */
 function settingsOf({ folder, port, members }: { folder: string; port: number; members: readonly string[] }): string[] {
   return [
     ...['tickTime=2000', 'initLimit=10', 'syncLimit=5', `dataDir=${folder}`],

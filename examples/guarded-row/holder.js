@@ -1,6 +1,6 @@
-// Takes the lock of an account and changes its row. If told to pause, it is stopped in between, as on a suspended
-// machine, and continues when somebody else has had the lock for long. Arguments: name, `guarded` or `unguarded`,
-// `pauses` or `hurries`.
+// Acquires an account's lock and updates its row. With `pauses`, the process stops between the two steps, like a
+// suspended machine, and resumes after it has lost the lock. Arguments: name, `guarded` or `unguarded`, `pauses` or
+// `hurries`.
 import pg from 'pg'
 import { LockClient } from 'holdfast/client'
 import { guardedTransaction } from 'holdfast/guard'

@@ -1,6 +1,6 @@
-// A holder is paused between checking its lock and writing. Meanwhile the next holder writes. Without a guard, the
-// paused holder then overwrites what its successor wrote; with the guard, PostgreSQL refuses the write. The database is
-// that of DATABASE_URL.
+// Demonstrates fencing. A holder is paused between checking its lock and writing, and the next holder writes in the
+// meantime. Without a guard, the paused holder overwrites that write; with the guard, PostgreSQL rejects the stale
+// token. Uses the database in DATABASE_URL.
 import assert from 'node:assert/strict'
 import pg from 'pg'
 import { installPostgresGuard } from 'holdfast/guard'
@@ -23,7 +23,7 @@ assert.equal(await play('guarded'), 'quick', 'the paused holder is refused')
 console.log('the paused former holder was refused, and the work of its successor is kept')
 await database.end()
 
-/** Returns who wrote the row last. */
+/** Runs the scenario and returns the name of the last writer. */
 async function play(guard) {
   const paul = startProgram(import.meta.dirname, 'holder.js', 'paul', guard, 'pauses')
   await paul.heard(({ holds }) => holds > 0)

@@ -1,5 +1,5 @@
-// Three workers, one leader. When the leader is killed, another worker leads, with a higher token. When that one
-// resigns, the last worker leads at once.
+// Three workers elect a leader. When the leader is killed, another worker takes over with a higher fencing token. When
+// that worker resigns, the last one takes over immediately.
 import assert from 'node:assert/strict'
 import { LockClient } from 'holdfast/client'
 import { endpoints } from '../endpoints.js'

@@ -1,4 +1,4 @@
-// One of several machines that schedule the same job. Arguments: its name, the job, its time zone, its file.
+// One of several machines that schedule the same job. Arguments: machine name, job name, time zone, report file.
 import { appendFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { LockClient } from 'holdfast/client'
@@ -16,7 +16,7 @@ async function writeReport({ run, token, signal }) {
   say({ finished: run.name })
 }
 
-// Nobody was up last night, so that run is due at once.
+// Last night's run was missed, so the catch-up window makes it due immediately.
 const when = { cron: '30 2 * * *', timeZone }
 const schedule = client.schedule(job, when, writeReport, { catchUpMs: 48 * 3_600_000 })
 

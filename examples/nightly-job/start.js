@@ -1,5 +1,5 @@
-// Four machines schedule one nightly job. The one that gets it is killed at work, the next in line does it, and the
-// others leave it alone.
+// Four machines schedule the same nightly job. The first to run it is killed, the next in the queue completes the run,
+// and the others skip it.
 import assert from 'node:assert/strict'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -10,9 +10,9 @@ import { startProgram } from '../processes.js'
 
 const folder = mkdtempSync(join(tmpdir(), 'holdfast-example-'))
 const report = join(folder, 'reports.txt')
-// A job of its own each time, or a cluster that has seen this example today would rightly run nothing.
+// Use a new job name each time, because a cluster that already completed today's run would skip it.
 const job = `nightly-report/${basename(folder)}`
-// Where it is not 02:30 just now, so that no second run comes due meanwhile.
+// Pick a time zone far from 02:30, so that no second run becomes due during the example.
 const timeZone = new Date().getUTCHours() < 12 ? 'Asia/Tokyo' : 'Europe/Berlin'
 const client = new LockClient({ endpoints })
 const machines = [1, 2, 3, 4].map((number) =>

@@ -1,5 +1,5 @@
-// Six partitions, three workers, one lock per partition. One worker is killed while it works; another is stopped for
-// longer than its locks last. Others continue where they left off, and every item is done exactly once, in order.
+// Three workers share six partitions, with one lock per partition. One worker is killed, and another is paused for
+// longer than its TTL. The remaining worker resumes their work, and every item is processed exactly once, in order.
 import assert from 'node:assert/strict'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'

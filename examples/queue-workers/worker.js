@@ -1,6 +1,6 @@
 // One of several workers that share the partitions of a queue. One session holds all of a worker's locks, so one
-// renewal keeps them all. Progress is stored in a guarded file per partition. It refuses a worker that has lost the
-// partition and does not know it yet. Arguments: name, folder, number of partitions.
+// renewal keeps them all. Progress is stored in a guarded file per partition, which rejects writes from a worker that
+// has lost its lock. Arguments: name, directory, number of partitions.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { LockClient } from 'holdfast/client'
 import { guardedRead, guardedReplace } from 'holdfast/guard'
@@ -8,17 +8,14 @@ import { endpoints } from '../endpoints.js'
 import { say } from '../processes.js'
 
 const itemsPerPartition = 30
-/**
- * What a worker gets after it was stopped for longer than its locks last. Others have continued its work; it starts
- * afresh.
- */
+/** The error codes that a worker sees after a pause longer than its TTL. It then starts over with a new session. */
 const losses = new Set(['lock_lost', 'session_ended', 'token_stale'])
 const [name, folder, count] = process.argv.slice(2)
 const client = new LockClient({ endpoints, ttlMs: 2000, owner: name })
 let session = await client.session()
 
-// Every worker tries every partition, but takes no second one while it works on the first. So the work is spread, and
-// the partitions of a dead worker go to the next one that is free.
+// Every worker tries every partition but holds only one at a time. This spreads the work, and lets any free worker take
+// over the partitions of a dead one.
 const partitions = Array.from({ length: Number(count) }, (_, number) => `partition-${number}`)
 let left = [...partitions]
 while (left.length > 0) {
@@ -47,7 +44,7 @@ async function firstFree(names) {
 async function workThrough(lock) {
   const { name: partition, token, signal } = lock
   const file = { path: `${folder}/${partition}.json`, token }
-  // Reading with our token shuts out all former holders: from here on their writes are refused.
+  // Reading with this fencing token fences off all former holders: their writes are rejected from now on.
   const items = JSON.parse((await guardedRead(file)) ?? '[]')
   const from = items.length
   while (items.length < itemsPerPartition && !signal.aborted) {

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Reads a number, waits, and writes it back plus one. Two of these at once lose a deposit. Argument: the file.
+# Increments the number in a file non-atomically, so concurrent runs lose updates. Argument: the file.
 set -euo pipefail
 balance=$(cat "$1")
 sleep 0.05

@@ -1,5 +1,5 @@
-// The code and the types of `holdfast-client`, with the packages that it uses inside. Names are kept and lines are
-// short, so that stack traces read well.
+// Bundles the code, dependencies and types of `holdfast-client`. Names are preserved and lines kept short for readable
+// stack traces.
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { build } from 'esbuild'
@@ -20,17 +20,18 @@ const bundling = {
   logLevel: 'warning',
 }
 
-export async function bundleClient(folder) {
+export async function bundleClient(directory) {
   await writeWorkerText(join(source, 'client'))
-  const inputs = await bundleModules(join(folder, 'src'))
-  await bundleCommonJs(join(folder, 'cjs'))
-  copyTypes(folder)
-  write(join(folder, 'LICENSES.txt'), licensesOf(inputs))
+  const inputs = await bundleModules(join(directory, 'src'))
+  await bundleCommonJs(join(directory, 'cjs'))
+  copyTypes(directory)
+  write(join(directory, 'LICENSES.txt'), licensesOf(inputs))
 }
 
 /**
- * Returns the files that they were made from. Code finds the watchdog, the renewing thread and package.json relative to
- * its own file. So all of it lies directly in `outdir`, however it is split into chunks, and entry points only lead there.
+ * Bundles the ES modules and returns their input files. The code locates the watchdog, the renewal worker and
+ * package.json relative to its own file, so all chunks go directly into `outdir` and the entry points only re-export
+ * them.
  */
 async function bundleModules(outdir) {
   const entries = {
@@ -53,7 +54,10 @@ async function bundleModules(outdir) {
   return Object.keys(metafile.inputs)
 }
 
-/** Commands load the server with `import()`, and say what to install if it is not found. */
+/**
+ * An esbuild plugin that excludes the server. CLI commands load it with `import()`, and say what to install if it is
+ * missing.
+ */
 function leaveOutServer(bundler) {
   bundler.onResolve({ filter: /^\./ }, ({ kind, path }) =>
     kind === 'dynamic-import' && path !== './program.js'
@@ -62,7 +66,9 @@ function leaveOutServer(bundler) {
   )
 }
 
-/** Commander requires modules of Node.js, and an ES module has no `require`. */
+/**
+ * An esbuild plugin that turns Commander's `require` of Node.js built-ins into imports, because ESM has no `require`.
+ */
 function importBuiltins(bundler) {
   const filter = /^node:/
   bundler.onResolve({ filter }, ({ kind, path }) =>
@@ -73,7 +79,9 @@ function importBuiltins(bundler) {
   }))
 }
 
-/** CommonJS cannot be split into chunks, so one file has both libraries. The renewing thread starts from its text. */
+/**
+ * CommonJS cannot be split into chunks, so one file has both libraries. The renewal worker starts from embedded source.
+ */
 async function bundleCommonJs(outdir) {
   const contents = libraries.map((name) => `export * as ${name} from './${name}/index.js'`).join('\n')
   await build({
@@ -90,11 +98,11 @@ async function bundleCommonJs(outdir) {
   write(join(outdir, 'package.json'), '{ "type": "commonjs" }\n')
 }
 
-/** One set, as CommonJS: ES modules can import that, but not the other way round. */
-function copyTypes(folder) {
-  copyDeclarations(libraries, join(folder, 'cjs'))
+/** Ships one set of type declarations, as CommonJS, because ES modules can import CommonJS but not vice versa. */
+function copyTypes(directory) {
+  copyDeclarations(libraries, join(directory, 'cjs'))
   for (const name of libraries)
-    write(join(folder, 'src', name, 'index.d.ts'), `export * from '../../cjs/${name}/index.js'\n`)
+    write(join(directory, 'src', name, 'index.d.ts'), `export * from '../../cjs/${name}/index.js'\n`)
 }
 
 function write(path, text) {

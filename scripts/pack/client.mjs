@@ -1,5 +1,5 @@
-// Packs the client alone, as `holdfast-client`: what programs import and the command line, without the server and its
-// native addon. It is bundled, to stay below a megabyte; its entry points are where the package `holdfast` has them.
+// Packs `holdfast-client`: the libraries and the CLI, without the server and its native addon. It is bundled to stay
+// below a megabyte, and has the same entry points as the package `holdfast`.
 import { spawnSync } from 'node:child_process'
 import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
@@ -8,7 +8,7 @@ import { bundleClient } from './client-bundle.mjs'
 
 process.chdir(join(dirname(fileURLToPath(import.meta.url)), '../..'))
 
-const folder = 'build/client-package'
+const directory = 'build/client-package'
 
 const readme = `# Holdfast, the client alone
 
@@ -17,12 +17,12 @@ Takes locks of a Holdfast cluster: \`import { LockClient } from 'holdfast-client
 the nodes of the cluster and a kit for tests.
 `
 
-rmSync(folder, { recursive: true, force: true })
-await bundleClient(join(folder, 'build'))
-cpSync('LICENSE', join(folder, 'LICENSE'))
-writeFileSync(join(folder, 'README.md'), readme)
-writeFileSync(join(folder, 'package.json'), `${JSON.stringify(manifest(), null, 2)}\n`)
-const { status } = spawnSync('npm', ['pack', `./${folder}`, ...process.argv.slice(2)], {
+rmSync(directory, { recursive: true, force: true })
+await bundleClient(join(directory, 'build'))
+cpSync('LICENSE', join(directory, 'LICENSE'))
+writeFileSync(join(directory, 'README.md'), readme)
+writeFileSync(join(directory, 'package.json'), `${JSON.stringify(manifest(), null, 2)}\n`)
+const { status } = spawnSync('npm', ['pack', `./${directory}`, ...process.argv.slice(2)], {
   stdio: ['ignore', 'inherit', 'ignore'],
 })
 process.exit(status ?? 1)

@@ -1,6 +1,6 @@
-// Makes a second copy of what programs import, as CommonJS, for those who cannot load ES modules: Jest, and TypeScript
-// in CommonJS projects. Node.js itself never loads it (`module-sync` comes first in package.json), so a process does
-// not get two clients. The copy lies as deep as the original, and so finds the same files beside the sources.
+// Builds a CommonJS copy of the libraries for tools that cannot load ES modules: Jest, and TypeScript in CommonJS
+// projects. Node.js itself never loads it (`module-sync` comes first in package.json), so a process cannot get two
+// copies of the client. The copy is at the same directory depth as the original, so relative paths still resolve.
 import { execFileSync } from 'node:child_process'
 import { cpSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join, relative } from 'node:path'
@@ -9,7 +9,7 @@ import { writeWorkerText } from './worker-text.mjs'
 const source = 'build/src'
 const copy = 'build/cjs'
 const libraries = ['client', 'guard', 'testing']
-/** Started as a thread, so no import leads to it. */
+/** The renewal worker is started as a thread and never imported, so it needs its own entry point. */
 export const renewalWorker = 'client/renewal/renewal-worker.js'
 
 /** Options of esbuild. */

@@ -1,6 +1,5 @@
-// Copies what a node and the command line need to run into a folder, for the container image and the Debian package:
-// the build, and the packages of the lock file as they are installed here. From a shell, in the repository, after a
-// build: `node scripts/pack/copy-program.mjs FOLDER`.
+// Copies the build and its installed production dependencies into a directory, for the container image and the Debian
+// package. Usage, from the repository root after a build: `node scripts/pack/copy-program.mjs DIRECTORY`.
 import { chmodSync, cpSync, existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -10,18 +9,18 @@ const unneeded = [
   /\.(map|[cm]?ts|cc|gyp)$/,
   /^build\/src\/testing$/,
   new RegExp(`/prebuilds/(?!${process.platform}-${process.arch})`),
-  // Of LevelDB's sources only the licences stay.
+  // Exclude LevelDB's sources, except for the license files.
   /\/classic-level\/deps\/.*\.\w+$/,
 ]
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) copyProgram(process.argv[2])
 
-export function copyProgram(folder) {
+export function copyProgram(directory) {
   const { packages } = JSON.parse(readFileSync('package-lock.json', 'utf8'))
   const dependencies = Object.entries(packages)
     .filter(([path, { dev, optional }]) => path !== '' && !dev && (!optional || existsSync(path)))
     .map(([path]) => path)
   const filter = (path) => !unneeded.some((pattern) => pattern.test(path))
-  for (const path of [...own, ...dependencies]) cpSync(path, join(folder, path), { recursive: true, filter })
-  chmodSync(join(folder, 'build/src/cli/main.js'), 0o755)
+  for (const path of [...own, ...dependencies]) cpSync(path, join(directory, path), { recursive: true, filter })
+  chmodSync(join(directory, 'build/src/cli/main.js'), 0o755)
 }

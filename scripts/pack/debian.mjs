@@ -1,5 +1,5 @@
-// Makes the Debian package for this machine's architecture, from the build, deploy/debian and a Node.js, and prints its
-// path. It needs dpkg-deb, but neither root nor a network.
+// Builds the Debian package for this machine's architecture from the build, deploy/debian and a Node.js runtime, and
+// prints its path. Requires dpkg-deb, but neither root nor network access.
 import { execFileSync } from 'node:child_process'
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -34,7 +34,7 @@ try {
 
 function pack({ node, revision, compression, into }) {
   const runtime = findRuntime(node)
-  if (runtime.licence === null)
+  if (runtime.license === null)
     process.stderr.write(`There is no LICENSE beside ${dirname(node)}, so do not pass this package on to others.\n`)
   const version = `${ownRelease}-${revision}`
   const architecture = shell('dpkg --print-architecture').trim()

@@ -1,8 +1,8 @@
-// Puts the program of the client's renewing thread as a text into the compiled client, so that it survives bundlers.
+// Embeds the renewal worker's source as a string in the compiled client, so that it still starts after bundling.
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 
-/** `client`: the compiled folder src/client. */
+/** `client` is the compiled directory of src/client. */
 export async function writeWorkerText(client) {
   const { build } = await import('esbuild')
   const { outputFiles } = await build({

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { run } from './runner.mjs'
 
-/** The other modules mostly run in threads and child processes, which are not recorded. */
+/** The modules in the coverage report. The others mostly run in threads and child processes, which are not recorded. */
 const reported = ['raft', 'lockfsm', 'storage', 'node', 'codec', 'http']
 
 /**

@@ -52,7 +52,7 @@ export function conda(directory, program, packages) {
   }
 }
 
-/** The latest release of a major version. */
+/** Requires the latest Node.js release of the given major version. */
 export function nodejs(major) {
   return conda(`holdfast-node/${major}`, 'node', [`nodejs=${major}`])
 }

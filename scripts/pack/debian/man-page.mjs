@@ -1,4 +1,4 @@
-// holdfast(1), made from the definitions of the commands and settings, so it says what `--help` says.
+// Generates the man page holdfast(1) from the command and setting definitions, so that it matches `--help`.
 import { exitCodes } from '../../../build/src/cli/exit-codes.js'
 import { createProgram } from '../../../build/src/cli/program.js'
 import { options } from '../../../build/src/server/flags.js'
@@ -48,7 +48,7 @@ function commandsOf(parent, path) {
   })
 }
 
-/** What `--help` prints before and after the part that commander makes. */
+/** Returns the custom text that `--help` prints before and after Commander's generated help. */
 function addedHelp(command) {
   let whole = ''
   command.configureOutput({ writeOut: (part) => (whole += part) }).outputHelp()
@@ -70,7 +70,9 @@ function item(term, meaning) {
   return `.TP\n\\fB${text(term)}\\fR\n${text(meaning)}`
 }
 
-/** Keeps roff from taking text for its own commands, and from making dashes and quotes that no shell knows. */
+/**
+ * Escapes text for roff, and prevents typographic dashes and quotes, which would break commands pasted into a shell.
+ */
 function text(plain) {
   const escapes = { '\\': '\\e', '-': '\\-', "'": '\\(aq', '"': '\\(dq', '~': '\\(ti', '`': '' }
   return plain.replaceAll(/[\\'"~`-]/g, (sign) => escapes[sign]).replaceAll(/^\./gm, '\\&.')

@@ -1,14 +1,14 @@
-// The Node.js that the package carries. Debian's own is older than Holdfast needs.
+// Validates and copies the Node.js runtime that the Debian package bundles. Debian's own Node.js is too old.
 import { execFileSync, spawnSync } from 'node:child_process'
 import { cpSync, existsSync, realpathSync } from 'node:fs'
 import { basename, join, resolve } from 'node:path'
 
-/** The oldest that still gets security updates. */
+/** The oldest major version of Node.js that still gets security updates. */
 const majorMin = 22
-/** What the package depends on, and finds on every Debian. */
+/** Shared libraries that every Debian system has, so the package need not bundle them. */
 const systemLibrary = /^(ld-linux.*|lib(c|m|dl|rt|pthread|gcc_s|stdc\+\+))\.so/
 
-/** Looks at the Node.js `program`. Throws, and says why, if it cannot go into a package. */
+/** Inspects the Node.js binary at `program`. Throws with an explanation if it cannot be packaged. */
 export function findRuntime(program) {
   const advice = 'Unpack a release with long-term support from nodejs.org, and name its bin/node with --node'
   const version = spawnSync(resolve(program), ['--version'], { encoding: 'utf8' }).stdout?.trim() ?? ''
@@ -20,16 +20,16 @@ export function findRuntime(program) {
   const libraries = [...execFileSync('ldd', [path], { encoding: 'utf8' }).matchAll(/=> (\/.*) \(/g)].map(([, file]) =>
     resolve(file),
   )
-  // Some builds bring libraries, and look for them beside their own folder.
+  // Some Node.js builds ship their own shared libraries in a sibling `lib` directory.
   const own = libraries.filter((file) => file === join(prefix, 'lib', basename(file)))
   const foreign = libraries.find((file) => !own.includes(file) && !systemLibrary.test(basename(file)))
   if (foreign !== undefined) throw new Error(`${program} needs ${foreign}, which other machines may lack. ${advice}`)
-  const licence = ['LICENSE', 'share/doc/nodejs/copyright'].map((file) => join(prefix, file)).find(existsSync) ?? null
-  return { version, path, libraries: own, licence }
+  const license = ['LICENSE', 'share/doc/nodejs/copyright'].map((file) => join(prefix, file)).find(existsSync) ?? null
+  return { version, path, libraries: own, license }
 }
 
-export function copyRuntime({ path, libraries, licence }, folder) {
-  cpSync(path, join(folder, 'bin/node'))
-  for (const file of libraries) cpSync(realpathSync(file), join(folder, 'lib', basename(file)))
-  if (licence !== null) cpSync(licence, join(folder, 'LICENSE'))
+export function copyRuntime({ path, libraries, license }, directory) {
+  cpSync(path, join(directory, 'bin/node'))
+  for (const file of libraries) cpSync(realpathSync(file), join(directory, 'lib', basename(file)))
+  if (license !== null) cpSync(license, join(directory, 'LICENSE'))
 }

@@ -1,5 +1,5 @@
-// The file of settings: those that everybody needs are explained by hand, and all others follow from the table that the
-// node itself reads, so none is missing.
+// Generates the Debian package's node.conf. The essential settings come from deploy/debian/node.conf; the rest are
+// generated from the node's option table, so that none is missing.
 import { readFileSync } from 'node:fs'
 import { options } from '../../../build/src/server/flags.js'
 
