@@ -1,5 +1,5 @@
-// Faults that hit the holders of locks. The far side is cut off for longer than any of its locks can last. Everything
-// it holds is then granted to others, and no two holders may overlap.
+// Faults that affect lock holders. The far-side clients are partitioned for longer than any of their TTLs, so all their
+// locks are granted to other clients, and the old and new holders must not overlap.
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Fault } from './fault.ts'
 

@@ -1,5 +1,5 @@
-// The clients of a round on both sides: processes with bare and library clients, and a series of commands under
-// `holdfast run`. Killed processes are replaced. Collects everything that the clients record.
+// Runs the client processes of a round, on both the near and the far side: plain HTTP clients, library clients, and a
+// series of `holdfast run` commands. Restarts killed processes and collects all client records.
 import { spawn } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
 import { closeSync, openSync } from 'node:fs'
@@ -24,11 +24,11 @@ const jobLock = 'job'
 export type Side = 'near' | 'far'
 
 export interface ClientsPlan {
-  /** The members' addresses as each side knows them. */
+  /** The member URLs that the clients of each side use. */
   readonly endpoints: Readonly<Record<Side, readonly string[]>>
   readonly folder: string
   readonly random: Random
-  /** What clients have recorded, in the order of arrival; `at` is the time of the event. */
+  /** The clients' records in order of arrival; `at` is the time of the event. */
   readonly told: Told[]
 }
 
@@ -59,11 +59,11 @@ export class ClientProcesses implements AsyncDisposable {
   }
 }
 
-/** What a client runs, one process after the other. */
+/** Describes the processes that a client runs, one after the other. */
 interface Habits {
   readonly name: string
-  /** The arguments of Node.js for the next process. */
-  next(tell: (told: Told) => void): readonly string[]
+  /** Returns the Node.js arguments for the next process. */
+  next(tell: (record: Told) => void): readonly string[]
   /** Exit codes that are allowed before the client is told to finish. */
   readonly mayEndWith: readonly number[]
 }
@@ -129,9 +129,9 @@ export class Client {
   async #live(): Promise<void> {
     try {
       while (!this.#isAsked) {
-        const words = this.#habits.next((told) => this.#told.push(told))
+        const words = this.#habits.next((record) => this.#told.push(record))
         const code = await this.#run(words)
-        // A signal can only come from a fault.
+        // A null exit code means that a signal ended the process, which only an injected fault does.
         const isExcused = code === null || this.#habits.mayEndWith.includes(code) || (this.#isAsked && code === 0)
         if (!isExcused) throw new Error(`${this.name} ended with ${code}`)
       }
@@ -151,8 +151,8 @@ export class Client {
     let isAllOver = false
     child.once('close', () => (isAllOver = true))
     const code = await new Promise<number | null>((resolve) => child.once('exit', resolve))
-    // The pipe closes when no process has it any more. So this also checks that `holdfast run` leaves nothing behind,
-    // even when it is killed.
+    // The pipe closes only after all descendants have exited, so this also checks that `holdfast run` leaves no
+    // orphans, even when it is killed.
     await until(`everything that ${this.name} has started has ended`, async () => isAllOver)
     return code
   }

@@ -1,7 +1,6 @@
-// Clients live on two sides. Near clients reach the members at their own addresses, far ones through a front door (a
-// proxy) for each member. Members give the front door as their address, so a far client that follows the leader stays
-// on its side. The whole far side can be cut off while the near side continues and gets the locks that the far side has
-// lost.
+// Splits the clients into two groups, so that one can be partitioned. Near clients connect to the members directly; far
+// clients connect through one proxy per member. Members advertise the proxy's address, so a far client that follows the
+// leader still goes through a proxy. While the far side is cut off, the near side acquires the locks that it loses.
 import type { ClusterNode } from '../support/processes/process-cluster.ts'
 import { FaultProxy, pass } from '../support/proxies/fault-proxy.ts'
 import type { Manner } from '../support/proxies/fault-proxy.ts'
@@ -18,7 +17,7 @@ export class FarSide implements AsyncDisposable {
     return new FarSide(await Promise.all(doors))
   }
 
-  /** The addresses of the front doors, in the order of the nodes. */
+  /** The proxy URLs, in node order. */
   get urls(): readonly string[] {
     return this.#doors.map(({ url }) => url)
   }

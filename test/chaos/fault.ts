@@ -1,4 +1,4 @@
-// A fault, and what it can act on.
+// The interface of an injectable fault, and the parts of the test cluster that it can act on.
 import type { Random } from '../sim/engine/random.ts'
 import type { ClientProcesses } from './client-processes.ts'
 import type { FarSide } from './far-side.ts'
@@ -10,24 +10,24 @@ export interface Scene {
   readonly network: PeerNetwork
   readonly farSide: FarSide
   readonly clientProcesses: ClientProcesses
-  /** The leader as far as is known, otherwise any member. */
+  /** Returns the last known leader, or a random member if there is none. */
   leader(): Member
 }
 
 export interface Fault {
-  /** What happens, in a few words. Faults are counted by name. */
+  /** A short description. The report counts faults by name. */
   readonly name: string
-  /** Resolves when everything is as it was before. */
+  /** Injects the fault, and resolves once it has been healed. */
   strike(strike: Strike): Promise<void>
 }
 
 export interface Strike extends Scene {
   readonly random: Random
-  /** Adds details for the time line: which member was hit, and how. */
+  /** Adds details to the timeline: which member was affected, and how. */
   tell(text: string): void
 }
 
-/** Picks the leader half of the time, because that hurts most. */
+/** Picks the member to fault: the leader half of the time, because that is most disruptive, otherwise a random one. */
 export function target({ random, leader, members }: Strike): Member {
   return random.chance(0.5) ? leader() : random.pick(members)
 }

@@ -15,7 +15,7 @@ t.test('consecutive grants, and grants of different locks, are no violation', (t
 })
 
 t.test(
-  'S1 a lock granted while an earlier holder still counts on it is a violation, whatever grants lie between',
+  'S1 granting a lock while an earlier holder still relies on it is a violation, even with other grants in between',
   (t) => {
     t.match(violationsIn([good, { ...next, answeredAt: 1.5 }]), [
       /^S1: a was granted to r2 with 2 .* while r1 held it with 1/,
@@ -29,7 +29,7 @@ t.test(
   },
 )
 
-t.test('S1 a client that learns of its grant only after that has ended violates nothing', (t) => {
+t.test('S1 a client that learns of its grant only after it has ended is not a violation', (t) => {
   t.same(violationsIn([{ ...good, answeredAt: 3.5, countedUntil: 2 }, next]), [])
   t.end()
 })
@@ -50,7 +50,7 @@ t.test(
   },
 )
 
-t.test('S3 S5 it is a violation if a holder is told too early that its grant has ended', (t) => {
+t.test('S3 S5 reporting the end of a grant before its lease has expired is a violation', (t) => {
   t.match(violationsIn([{ ...good, lostAs: 'token_stale' }]), [/^S3, S5: a was granted with 1, .* token_stale/])
   t.end()
 })

@@ -1,4 +1,4 @@
-// Checks grants as their clients experienced them for violations of the promises. All times are from one monotonic
+// Checks the grants that clients observed against the safety properties S1 to S5. All times are from one monotonic
 // clock.
 
 /** A request that was granted. */
@@ -6,12 +6,12 @@ export interface Grant {
   readonly lock: string
   readonly token: number
   readonly requestId: string
-  /** When the first attempt was sent, and when the first answer with the grant arrived. */
+  /** When the first attempt was sent, and when the first response with the grant arrived. */
   readonly sentAt: number
   readonly answeredAt: number
-  /** Until then the client could count on the lock: it asked for its end, or had no promise beyond that. */
+  /** The time until which the client relied on the lock: the start of its release or the end of its lease. */
   readonly countedUntil: number
-  /** The reason, if the client was told too early that the grant had ended. */
+  /** The reported reason, if the client was notified that the grant had ended before its lease expired. */
   readonly lostAs: string | null
 }
 
@@ -20,11 +20,11 @@ export function violationsIn(history: readonly Grant[]): readonly string[] {
   return [...overlaps(history), ...grantedTwice(history), ...tokensOutOfOrder(history), ...lostGrants(history)]
 }
 
-/** S1: nobody is told of a later grant of a lock while a client counts on it. */
+/** S1 (mutual exclusion): no client receives a later grant of a lock while an earlier holder still relies on it. */
 function overlaps(history: readonly Grant[]): string[] {
   const found: string[] = []
   for (const lock of new Set(history.map((grant) => grant.lock))) {
-    /** Of the grants with higher tokens, the one that was answered first. */
+    /** Among the grants with higher tokens, the one whose response arrived first. */
     let later: Grant | null = null
     for (const grant of history.filter((each) => each.lock === lock).toSorted((a, b) => b.token - a.token)) {
       if (later !== null && later.token !== grant.token && later.answeredAt < grant.countedUntil)
@@ -38,7 +38,7 @@ function overlaps(history: readonly Grant[]): string[] {
   return found
 }
 
-/** S4: a request has only one grant, however often and wherever it was sent. */
+/** S4: a request is granted at most once, regardless of retries and of the nodes they go to. */
 function grantedTwice(history: readonly Grant[]): string[] {
   const tokens = new Map<string, number>()
   return history.flatMap(({ requestId, token }) => {
@@ -67,7 +67,7 @@ function tokensOutOfOrder(history: readonly Grant[]): string[] {
   return found
 }
 
-/** S3, S5: no holder is told too early that its grant has ended. */
+/** S3, S5: no grant is reported as ended before its lease has expired. */
 function lostGrants(history: readonly Grant[]): string[] {
   return history.flatMap(({ lock, token, lostAs }) =>
     lostAs === null ? [] : [`S3, S5: ${lock} was granted with ${token}, and its holder was told too early: ${lostAs}`],

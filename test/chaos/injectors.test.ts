@@ -4,7 +4,7 @@ import type { Fault, Scene } from './fault.ts'
 import { injectFaults } from './injectors.ts'
 import { Timeline } from './timeline.ts'
 
-// The faults in this test do nothing.
+// The faults in this test are no-ops, so they need no cluster.
 const scene = {} as Scene
 
 interface Asked {
@@ -13,7 +13,7 @@ interface Asked {
   readonly isEnough?: () => boolean
 }
 
-/** The faults in their order, each with its first random number. */
+/** Runs an injector and returns the injected faults in order, each with its first random number. */
 async function injected({ seed = 'a seed', forMs = 0, isEnough = () => true }: Asked): Promise<readonly string[]> {
   const said: string[] = []
   const faults: readonly Fault[] = ['a', 'b', 'c', 'd', 'e'].map((name) => ({
@@ -42,7 +42,7 @@ t.test('the same seed gives the same order of faults, another seed another', asy
   t.notSame(await injected({}), await injected({ seed: 'another' }))
 })
 
-t.test('faults are injected until enough has happened, up to a limit', async (t) => {
+t.test('faults are injected until the round has enough activity, up to a limit', async (t) => {
   let asked = 0
   t.equal((await injected({ isEnough: () => ++asked > 7 })).length, 12)
   t.equal((await injected({ isEnough: () => false })).length, 25)

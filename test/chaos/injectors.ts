@@ -1,13 +1,13 @@
-// Injects faults, one after the other. Several injectors work independently, each with its own kinds of faults in an
-// order that the seed draws. An injector goes through all of them before it draws another order, so every kind occurs
-// in every round, however short it is.
+// Injects faults one after the other. Several injectors run independently, each with its own faults in a seeded random
+// order. An injector goes through all of its faults before reshuffling, so every kind occurs in every round, however
+// short.
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Random } from '../sim/engine/random.ts'
 import type { Fault, Scene } from './fault.ts'
 import type { Timeline } from './timeline.ts'
 
 export interface Injector {
-  /** Its lane in the time line. */
+  /** The name of the injector's lane in the timeline. */
   readonly name: string
   readonly faults: readonly Fault[]
 }
@@ -18,16 +18,18 @@ export interface Injection {
   readonly random: Random
   /** Mean time between two faults of an injector. */
   readonly pauseMs: number
-  /** How long faults are injected at least. */
+  /** The minimum duration of fault injection. */
   readonly forMs: number
-  /** Injection continues until this is true, up to a limit. */
+  /**
+   * Whether the round has had enough activity. Injection continues until this is true, for at most `passesMax` passes.
+   */
   readonly isEnough: () => boolean
 }
 
-/** The limit: after that many times all faults, injection stops even if not enough has happened. */
+/** The maximum number of passes through all faults while waiting for enough activity. */
 const passesMax = 5
 
-/** Resolves when the last fault is over. */
+/** Injects faults, and resolves when the last one has been healed. */
 export async function injectFaults({ name, faults }: Injector, injection: Injection): Promise<void> {
   const { scene, timeline, random, pauseMs, forMs, isEnough } = injection
   for (let passes = 0; ; passes++) {
@@ -37,7 +39,7 @@ export async function injectFaults({ name, faults }: Injector, injection: Inject
       if (isOver()) return
       await pause(draws.exponential(pauseMs))
       const span = timeline.begin(name, fault.name)
-      // Each fault has its own random numbers, so it does not influence the next one.
+      // Each fault gets its own random stream, so that it does not influence the next fault.
       await fault.strike({ ...scene, random: draws.fork(String(turn)), tell: (text) => (span.detail = text) })
       timeline.end(span)
     }

@@ -1,4 +1,4 @@
-// Hand-made histories: correct ones pass, and every kind of violation is found from the clients' records alone.
+// Tests the history checker with scripted histories: correct ones pass, and every kind of violation is detected.
 import t from 'tap'
 import type { ClientRecord, Told } from './clients/records.ts'
 import { breachesIn } from './judge.ts'
@@ -32,13 +32,13 @@ t.test('a lock that is passed on by a release or by expiry is no violation', (t)
   t.end()
 })
 
-t.test('it is a violation if a lock is granted while another client counts on it', (t) => {
+t.test('it is a violation if a lock is granted while another client relies on it', (t) => {
   const second: readonly Step[] = [
     [10, asks('b')],
     [2000, granted('b', 2, 6000)],
   ]
   t.match(breachesIn(told(...first, ...second)), [/^S1: x was granted to b/, /^S6/])
-  // It had asked for the release before. It does not know when that took effect.
+  // No violation: the first holder had already sent its release, which may have taken effect at any time since.
   t.same(breachesIn(told(...first, ...second, [1900, releases(1)])), [])
   t.end()
 })
@@ -65,7 +65,7 @@ t.test('it is a violation if a grant ends too early, unless its client has relea
   t.end()
 })
 
-t.test('reads must fit into one order with all other calls', (t) => {
+t.test('reads must be linearizable with all other calls', (t) => {
   const reads = (holder: number | null): readonly Step[] => [
     [20, { kind: 'reads', call: 'r', lock: 'x' }],
     [30, { kind: 'read', call: 'r', holder }],
@@ -82,7 +82,7 @@ t.test('reads must fit into one order with all other calls', (t) => {
   t.end()
 })
 
-t.test('a refusal needs a holder, which may be a request that never got an answer', (t) => {
+t.test('a rejection requires a holder, which may be a request that never got a response', (t) => {
   const refused: readonly Step[] = [
     [10, asks('b')],
     [20, { kind: 'refused', call: 'b' }],
@@ -93,7 +93,7 @@ t.test('a refusal needs a holder, which may be a request that never got an answe
   t.end()
 })
 
-t.test('an answer that no client should get is a violation by itself', (t) => {
+t.test('an unexpected response is always a violation', (t) => {
   t.same(breachesIn(told([5, { kind: 'strange', what: 'an answer with status 500' }])), ['an answer with status 500'])
   t.end()
 })

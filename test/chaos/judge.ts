@@ -1,15 +1,15 @@
-// Judges what the clients recorded: by the rules for single grants (grants.ts), and by whether one order of events
-// explains all answers about a lock (test/linearizability). What servers report does not count.
+// Checks the history that the clients recorded, against the rules for grants (grants.ts) and for linearizability of
+// each lock (test/linearizability). The servers' own reports are not used.
 import { HistoryRecorder } from '../linearizability/recorder.ts'
 import type { Called } from '../linearizability/recorder.ts'
 import type { Told } from './clients/records.ts'
 import { violationsIn } from './grants.ts'
 import type { Grant } from './grants.ts'
 
-/** The search for an order gives up after that many states. That is no verdict, but counts as a breach. */
+/** The state limit of the linearizability search. An inconclusive search fails the round. */
 const statesMax = 1_000_000
 
-/** Describes everything that must not have happened; empty for a correct history. */
+/** Returns a description of each violation; empty for a correct history. */
 export function breachesIn(told: readonly Told[]): readonly string[] {
   const inOrder = told.toSorted((a, b) => a.at - b.at)
   const { broken, undecided } = historyOf(inOrder).judge(statesMax)
@@ -29,7 +29,7 @@ export function grantsOf(inOrder: readonly Told[]): readonly Grant[] {
   for (const record of inOrder) {
     if (record.kind === 'asks') asked.set(record.call, record)
     if (record.kind === 'releases' && !releasedAt.has(record.token)) releasedAt.set(record.token, record.at)
-    // A client that repeats its release is told that the lock was released. That is correct.
+    // `released` is the correct response to a retried release, so it does not count as a lost lock.
     if (record.kind !== 'over' || record.endedBy === 'released') continue
     if (record.at < (assured.get(record.token) ?? 0)) lostAs.set(record.token, record.why)
   }
@@ -43,7 +43,7 @@ export function grantsOf(inOrder: readonly Told[]): readonly Grant[] {
   })
 }
 
-/** For each grant, until when its client could count on it. */
+/** Returns the end of each grant's lease as known to its client, by token. */
 function assurances(told: readonly Told[]): ReadonlyMap<number, number> {
   const assured = new Map<number, number>()
   for (const record of told) {
@@ -53,7 +53,7 @@ function assurances(told: readonly Told[]): ReadonlyMap<number, number> {
   return assured
 }
 
-/** The same history as calls and answers with their times. */
+/** Converts the records to the invocations and responses that the linearizability checker takes. */
 function historyOf(inOrder: readonly Told[]): HistoryRecorder {
   const assured = assurances(inOrder)
   const requests = new Map<string, { readonly lock: string; readonly called: Called }>()

@@ -1,12 +1,12 @@
-// Finds the leader by asking every member several times a second. Of those that claim to lead, the one with the highest
-// term counts.
+// Tracks the leader by polling every member several times a second. If several claim to be leader, the highest term
+// wins.
 import { setTimeout as pause } from 'node:timers/promises'
 import type { ClusterNode, ClusterView } from '../support/processes/process-cluster.ts'
 import type { Span, Timeline } from './timeline.ts'
 
 const askEveryMs = 150
 
-/** The lane in the time line that shows who led when. */
+/** The timeline lane that shows the periods of leadership. */
 export const leaderLane = 'leader'
 
 export class LeaderWatch implements AsyncDisposable {

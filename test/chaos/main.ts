@@ -1,7 +1,7 @@
-// `npm test -- chaos --minutes M` runs real processes under faults for M minutes and writes a report. `--seed S` injects
-// the same faults again (their effects depend on the machine). `--mutant NAME` runs members with a deliberate mistake
-// from test/mutants, to see whether it is found. The exit code is 1 if a promise was broken, or if too little happened
-// to say anything.
+// `npm test -- chaos --minutes M` runs real processes under faults for M minutes and writes a report. `--seed S`
+// injects the same faults again (their effects depend on the machine). `--mutant NAME` runs members with a deliberate
+// bug from test/mutants, to see whether it is detected. The exit code is 1 if a guarantee was violated, or if the run
+// had too little activity to be conclusive.
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -42,7 +42,7 @@ try {
   rmSync(folder, { recursive: true, force: true })
 }
 
-/** A copy of the compiled server with this mistake. */
+/** Creates a copy of the compiled server with the named mutant applied. */
 function serverWith(name: string): Disposable & { readonly program: string } {
   const mutant = mutants.find((each) => each.name === name)
   checkFlag(mutant !== undefined, `there is no mutant "${name}"; their names are in test/mutants/*.ts`)

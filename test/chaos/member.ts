@@ -1,5 +1,5 @@
-// A member of the cluster under test: a real process that is started, stopped and watched. It may end only when it is
-// told to, or after something that must end it. Any other end is a breach.
+// Starts, stops and monitors one member process of the cluster under test. An exit that was neither requested nor
+// expected from a fault is a violation.
 import { setTimeout as pause } from 'node:timers/promises'
 import { until } from '../support/processes/process-cluster.ts'
 import type { ClusterNode } from '../support/processes/process-cluster.ts'
@@ -7,7 +7,7 @@ import { exitCodes } from '../../src/server/exit-codes.ts'
 import type { Ending } from '../../src/server/exit-codes.ts'
 import type { Timeline } from './timeline.ts'
 
-/** Frequent checkpoints, and almost no log kept behind them, so that a member that was away needs a snapshot. */
+/** Checkpoint often and retain almost no log, so that a member that was down needs a snapshot. */
 const usualFlags = { 'checkpoint-entries': '50', 'log-tail-bytes': '2000', 'disk-low-bytes': '0' }
 
 export class Member implements AsyncDisposable {
@@ -19,7 +19,7 @@ export class Member implements AsyncDisposable {
   #isRunning = false
   #isOver = false
 
-  /** `httpUrl` is the address that it gives to others. */
+  /** `httpUrl` is the address that the member advertises. */
   constructor(
     node: ClusterNode,
     { httpUrl, timeline, flags }: { httpUrl: string; timeline: Timeline; flags?: Readonly<Record<string, string>> },
@@ -53,7 +53,7 @@ export class Member implements AsyncDisposable {
     await this.node.kill()
   }
 
-  /** An orderly stop. Any other exit code is a breach. */
+  /** Shuts the member down gracefully. An unexpected exit code is a violation. */
   async stop(): Promise<void> {
     this.#mayEnd = true
     const code = await this.node.stop()
@@ -62,13 +62,13 @@ export class Member implements AsyncDisposable {
     this.#timeline.breach(`${this.id} was told to stop, but ended with ${code}: ${this.lastWords}`)
   }
 
-  /** Ends the member for good. Starting it again throws. */
+  /** Kills the member permanently. Starting it again throws. */
   async [Symbol.asyncDispose](): Promise<void> {
     this.#isOver = true
     await this.kill()
   }
 
-  /** Pauses the process for that long, without its noticing. */
+  /** Suspends the process with SIGSTOP for `forMs`. */
   async freeze(forMs: number): Promise<void> {
     const stopped = this.#timeline.begin(this.id, 'stopped')
     this.node.signal('SIGSTOP')
@@ -77,7 +77,7 @@ export class Member implements AsyncDisposable {
     this.#timeline.end(stopped)
   }
 
-  /** Waits for a process that must end in this way. */
+  /** Waits for the process to exit, and records a violation unless it exits for the given reason. */
   async endsAs(ending: Ending): Promise<void> {
     this.#mayEnd = true
     await until(`${this.id} ends: ${ending}`, async () => !this.#isRunning)
@@ -86,7 +86,7 @@ export class Member implements AsyncDisposable {
     this.#timeline.breach(`${this.id} ended with ${code} instead of ${ending}: ${this.lastWords}`)
   }
 
-  /** The last line that the last process wrote. */
+  /** The last line of the member's log. */
   get lastWords(): string {
     return this.node.log.trimEnd().split('\n').at(-1) ?? ''
   }

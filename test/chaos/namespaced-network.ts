@@ -1,5 +1,6 @@
-// Gives each member a network namespace of its own, joined by a bridge. The Linux kernel drops packets for cuts and
-// losses, and TCP behaves as in a data centre. Everything lies inside the run's own namespace (sandbox.ts).
+// Runs each member in its own network namespace, joined by a bridge. The Linux kernel drops packets to create
+// partitions and packet loss, so TCP behaves as on a real network. Everything is inside the run's own namespace
+// (sandbox.ts).
 import { execFile, execFileSync } from 'node:child_process'
 import { ClusterNode } from '../support/processes/process-cluster.ts'
 import type { Fault } from './fault.ts'
@@ -33,7 +34,8 @@ export class NamespacedNetwork implements PeerNetwork {
 
   static async lay({ size, folder, program }: ClusterPlan): Promise<NamespacedNetwork> {
     const ids = Array.from({ length: size }, (_, position) => `n${position + 1}`)
-    // Without an address of its own a bridge has that of one of its ports, and changes it when that one goes.
+    // Give the bridge a fixed MAC address. Otherwise it borrows one from a port, and changes it when that port is
+    // removed.
     ip(`link add ${bridge} address 02:00:00:00:00:fe type bridge`)
     ip(`address add ${subnet}.254/24 dev ${bridge}`)
     ip(`link set ${bridge} up`)
@@ -53,7 +55,7 @@ export class NamespacedNetwork implements PeerNetwork {
     return new NamespacedNetwork(nodes)
   }
 
-  /** Pulls the cable of a host, so that neither members nor clients hear anything of it. Returns what plugs it in. */
+  /** Takes a host's link down, disconnecting it from members and clients. Returns a function that reconnects it. */
   unplug(id: string): () => void {
     ip(`link set ${id} down`)
     return () => ip(`link set ${id} up`)
@@ -63,21 +65,21 @@ export class NamespacedNetwork implements PeerNetwork {
     return this.#troubles.add(troubles)
   }
 
-  /** Pulls the cable of a host, or puts it back. Without it neither members nor clients get any answer. */
+  /** Attaches a host to the bridge or detaches it. A detached host is unreachable for members and clients. */
   plug(id: string, isIn: boolean): void {
     ip(`link set ${id} ${isIn ? `master ${bridge}` : 'nomaster'}`)
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     for (const { id } of this.nodes) {
-      // The link would disappear with its namespace, but too late for the next network.
+      // The link would disappear with its namespace, but too late for the next round's network.
       ip(`link delete ${id}`)
       ip(`netns delete ${id}`)
     }
     ip(`link delete ${bridge}`)
   }
 
-  /** Each namespace drops packets on arrival. */
+  /** Installs nftables rules in each namespace that drop incoming packets according to the active faults. */
   async #apply(): Promise<void> {
     await Promise.all(
       this.nodes.map(({ id: to }) => {
@@ -113,7 +115,7 @@ function ip(words: string): void {
   execFileSync('ip', words.split(' '))
 }
 
-/** The command prefix that runs a program in there. */
+/** Returns the command prefix that runs a program in the member's network namespace. */
 function inside(id: string): readonly string[] {
   return ['nsenter', `--net=/run/netns/${id}`, '--']
 }
@@ -122,7 +124,7 @@ function enterNft(id: string, rules: string): Promise<void> {
   const [command, ...words] = [...inside(id), 'nft', '-f', '-']
   return new Promise((resolve, reject) => {
     const child = execFile(command, words, (error) => (error === null ? resolve() : reject(error)))
-    // The exit code is enough.
+    // Ignore write errors, because the exit code reports the failure.
     child.stdin?.on('error', () => {})
     child.stdin?.end(rules)
   })

@@ -1,11 +1,11 @@
-// Faults that are possible on any network between members: nothing arrives, in one or both directions. A cut also loses
-// what was sent before it and had not arrived yet.
+// Network partitions between members, in one or both directions. They work on both kinds of test network, and also drop
+// data that is already in flight.
 import { setTimeout as pause } from 'node:timers/promises'
 import { target } from './fault.ts'
 import type { Fault, Scene, Strike } from './fault.ts'
 import type { Trouble, TroubleKind } from './peer-network.ts'
 
-/** Some outages end before anybody notices, others last longer than an election. */
+/** The range of fault durations: some end before they are detected, others outlast an election. */
 const lastsMs = [300, 6000] as const
 
 export const cuts: readonly Fault[] = [
@@ -59,14 +59,14 @@ export const cuts: readonly Fault[] = [
   },
 ]
 
-/** Applies the troubles for a random time. */
+/** Applies the link faults for a random duration, then heals them. */
 export async function troubled(strike: Strike, troubles: readonly Trouble[]): Promise<void> {
   const end = await strike.network.trouble(troubles)
   await pause(strike.random.between(...lastsMs))
   await end()
 }
 
-/** From every member to every other one. */
+/** Returns the given fault for every directed link between members. */
 export function everyWay(
   { members }: { readonly members: readonly { readonly id: string }[] },
   how: TroubleKind,

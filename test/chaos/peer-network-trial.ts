@@ -1,5 +1,5 @@
-// Checks that a network does what faults need: a member that is cut off finds no leader, and finds one again after
-// healing. Arguments: `proxies` or `namespaces`, and a folder. Exits with 0 if it works.
+// Self-test of a fault-injecting network: a partitioned member loses its leader, and finds it again after healing.
+// Arguments: `proxies` or `namespaces`, and a directory. Exits with 0 on success.
 import { call } from '../support/processes/http-client.ts'
 import { until } from '../support/processes/process-cluster.ts'
 import { endWithStarter } from './sandbox.ts'

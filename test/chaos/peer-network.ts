@@ -1,12 +1,12 @@
-// The network between members as faults see it: they can disturb everything that one member sends to another. Several
-// faults may disturb the same direction at once, and each removes only its own disturbances.
+// The fault injection interface of the network between members. A fault applies to a directed link. Several faults may
+// affect the same link at once, and each is healed independently.
 import type { Manner } from '../support/proxies/fault-proxy.ts'
 import type { ClusterNode } from '../support/processes/process-cluster.ts'
 import type { Fault } from './fault.ts'
 
 export type TroubleKind = Exclude<Manner, { kind: 'pass' }> | { readonly kind: 'loss'; readonly percent: number }
 
-/** What happens to everything that `from` sends to `to`. */
+/** A fault on all traffic from member `from` to member `to`. */
 export interface Trouble {
   readonly from: string
   readonly to: string
@@ -15,23 +15,23 @@ export interface Trouble {
 
 export interface ClusterPlan {
   readonly size: number
-  /** For data and logs. */
+  /** The directory for data and logs. */
   readonly folder: string
-  /** The compiled server, if it is not the one of this build. */
+  /** The path of an alternative server build, or null for the current build. */
   readonly program: string | null
 }
 
 export interface PeerNetwork extends AsyncDisposable {
-  /** Continues a sentence: `3 members ..` */
+  /** Completes the phrase `3 members ...` in reports. */
   readonly name: string
   readonly nodes: readonly ClusterNode[]
   /** Faults that only this kind of network can produce. */
   readonly faults: readonly Fault[]
-  /** Resolves when the disturbance is in place. Calling the result removes it. */
+  /** Applies the link faults, and resolves to a function that heals them. */
   trouble(troubles: readonly Trouble[]): Promise<() => Promise<void>>
 }
 
-/** The current troubles. Calls back when they change. */
+/** Tracks the active link faults, and invokes a callback when they change. */
 export class Troubles {
   readonly #imposed = new Set<readonly Trouble[]>()
   readonly #apply: () => Promise<void>
@@ -49,7 +49,7 @@ export class Troubles {
     }
   }
 
-  /** A cut wins over everything else. Otherwise the newest trouble counts. */
+  /** Returns the effective fault on a link: a partition if there is one, otherwise the newest fault. */
   between(from: string, to: string): TroubleKind | null {
     const all = [...this.#imposed].flat().filter((trouble) => trouble.from === from && trouble.to === to)
     return (all.find(({ how }) => how.kind === 'cut') ?? all.at(-1))?.how ?? null

@@ -72,7 +72,7 @@ export const processFaults: readonly Fault[] = [
     async strike(strike) {
       const [from, to] = [strike.leader(), strike.random.pick(strike.members)]
       strike.tell(`leadership is to move from ${from.id} to ${to.id}`)
-      // Other faults may make it fail, which is allowed.
+      // The leadership transfer is allowed to fail, because other faults may be active.
       await call(`${from.node.url}/v1/cluster/transfer`, { body: { to: to.id }, timeoutMs: 10_000 }).catch(() => {})
     },
   },
@@ -82,7 +82,7 @@ export const processFaults: readonly Fault[] = [
       const member = target(strike)
       strike.tell(`the disk of ${member.id} is wiped and replaced`)
       await member.kill()
-      // Its folder may be a mount point, so only its contents are deleted.
+      // The data directory may be a mount point, so only its contents are deleted.
       const { folder } = member.node
       for (const name of readdirSync(folder)) rmSync(join(folder, name), { recursive: true })
       member.start()
@@ -93,7 +93,7 @@ export const processFaults: readonly Fault[] = [
   },
 ]
 
-/** For a member whose data is on a small file system of its own. */
+/** Returns a fault that fills the member's disk. Its data must be on its own small file system. */
 export function fullDisk(member: Member): Fault {
   return {
     name: 'a disk is full',
@@ -108,10 +108,13 @@ export function fullDisk(member: Member): Fault {
   }
 }
 
-/** The others may still take it for running, replace another disk, or be without a leader. All that passes. */
+/**
+ * Transient statuses of a replace request: the member still seems to be up, another replacement is pending, or there is
+ * no leader.
+ */
 const passing: readonly number[] = [404, 409, 503]
 
-/** Makes the cluster count the new disk, whose id is in the last line of the refused process. */
+/** Registers the member's new disk with the cluster. The rejected process printed the disk ID in its last log line. */
 async function admit(member: Member, { members, random }: Strike): Promise<void> {
   const diskId = /"incarnation":"([0-9a-f]{32})"/.exec(member.lastWords)?.[1]
   if (diskId === undefined) throw new Error(`${member.id} named no disk: ${member.lastWords}`)
@@ -124,14 +127,14 @@ async function admit(member: Member, { members, random }: Strike): Promise<void>
     return passing.includes(answer.status) ? null : answer
   })
   if (status !== 200) throw new Error(`${member.id} is not admitted: ${status} ${text}`)
-  // One that has not heard of the commit still refuses the disk, and may be the only one that the member reaches.
+  // Wait for all members. One that has not seen the commit still rejects the disk, and may be the only reachable one.
   for (const other of members.filter((each) => each !== member))
     await until(`${other.id} knows the new disk of ${member.id}`, async () =>
       JSON.stringify(await other.node.view()).includes(diskId),
     )
 }
 
-/** Writes until not a single byte fits. */
+/** Fills the file system completely with one file. */
 function fill(path: string): void {
   const file = openSync(path, 'w')
   try {

@@ -1,6 +1,6 @@
-// Members on one machine that reach each other through proxies, one for every ordered pair: each member gets other
-// addresses for its peers. What n1 sends to n2 travels on the connections that n1 dialled and on those that n2 dialled.
-// Faults affect both.
+// Connects members on one machine through fault-injecting proxies, one per ordered pair, so each member has different
+// addresses for its peers. Traffic from n1 to n2 uses connections opened by either side, so a fault applies to both
+// proxies.
 import { ClusterNode, freePort } from '../support/processes/process-cluster.ts'
 import type { Place } from '../support/processes/process-cluster.ts'
 import { FaultProxy, pass } from '../support/proxies/fault-proxy.ts'

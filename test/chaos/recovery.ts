@@ -1,5 +1,5 @@
-// What a cluster owes after the last fault. Every member serves, locks acknowledged before the first fault are still
-// held, no lock is held or awaited by a client that has gone, and all members have the same state.
+// Checks that the cluster recovers after the last fault: every member serves requests, locks acquired before the first
+// fault are still held, no exited client still holds or awaits a lock, and all members have the same state.
 import { call, lockUrl, tokenIn } from '../support/processes/http-client.ts'
 import type { HttpAnswer } from '../support/processes/http-client.ts'
 import { until } from '../support/processes/process-cluster.ts'
@@ -29,7 +29,7 @@ export async function takeLasting([first]: readonly ClusterNode[]): Promise<Last
   return { session, tokens }
 }
 
-/** Rejects if something that must happen does not. Records a breach for everything that must not be. */
+/** Runs the recovery checks. Rejects on a liveness failure, and records safety violations in the timeline. */
 export async function judgeRest(
   {
     members,
@@ -62,7 +62,7 @@ async function everyMemberServes(nodes: readonly ClusterNode[]): Promise<void> {
   }
 }
 
-/** S3: describes the locks that a member has lost. */
+/** S3: describes each long-lived lock that a member no longer shows as held. */
 async function lostOf({ tokens }: Lasting, nodes: readonly ClusterNode[]): Promise<readonly string[]> {
   const lost: string[] = []
   for (const { id, url } of nodes) {
@@ -75,7 +75,7 @@ async function lostOf({ tokens }: Lasting, nodes: readonly ClusterNode[]): Promi
   return lost
 }
 
-/** L1: after all clients have gone, no lock is held or awaited, and no session is left. */
+/** L1: after all clients have exited, no holders, waiters or sessions remain. */
 async function nothingIsLeft(nodes: readonly ClusterNode[], { session }: Lasting): Promise<void> {
   const lastSession = `${nodes[0]?.url}/v1/sessions/${session}`
   await succeeding('the last session is closed', () => call(lastSession, { method: 'DELETE' }))
@@ -90,7 +90,7 @@ async function nothingIsLeft(nodes: readonly ClusterNode[], { session }: Lasting
   }
 }
 
-/** S7: all members had the same state at an index after everything else. */
+/** S7: all members agree on the state digest at a log index after all earlier activity. */
 async function allAreEqual(nodes: readonly ClusterNode[]): Promise<void> {
   const [first] = nodes
   if (first === undefined) return
@@ -107,7 +107,7 @@ async function allAreEqual(nodes: readonly ClusterNode[]): Promise<void> {
   }
 }
 
-/** Repeats a call until it succeeds. */
+/** Retries a call until it succeeds. */
 function succeeding(what: string, attempt: () => Promise<HttpAnswer>): Promise<HttpAnswer> {
   return until(what, async () => {
     const answer = await attempt()

@@ -1,4 +1,4 @@
-// One round: a cluster, its clients and its faults, from the first start to the verdict.
+// Runs one chaos round: starts a cluster and its clients, injects faults, and checks the result.
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createRandom } from '../sim/engine/random.ts'
@@ -43,11 +43,11 @@ export interface Played {
   readonly spans: readonly Span[]
   readonly told: readonly Told[]
   readonly figures: Figures
-  /** Describes what must not happen, or has happened too rarely; empty for a good round. */
+  /** Safety violations, or else shortfalls in activity; empty if the round passed. */
   readonly breaches: readonly string[]
 }
 
-/** What is recorded during a round. */
+/** The data collected during a round. */
 interface Notes {
   readonly timeline: Timeline
   readonly told: Told[]
@@ -61,14 +61,14 @@ export async function play(plan: RoundPlan): Promise<Played> {
   try {
     await playOut(plan, notes)
   } catch (error) {
-    // A breach has consequences, which are not reported again.
+    // An error that follows a violation is probably its consequence, so it is not reported.
     if (timeline.breaches.length === 0) timeline.breach(String(error))
   }
   const lastedMs = timeline.now
   const told = notes.told.map((each) => since(timeline.beganAt, each))
   const breaches = [...timeline.breaches, ...breachesIn(told)]
   const figures = figuresIn(notes)
-  // After a breach the round is cut short, so it need not have had everything.
+  // A violation ends the round early, so minimum activity is required only if there was none.
   return {
     ...{ plan, lastedMs, told, figures, spans: timeline.spans },
     injectors: notes.injectors.map(({ name }) => name),
@@ -76,7 +76,7 @@ export async function play(plan: RoundPlan): Promise<Played> {
   }
 }
 
-/** Rejects if something that the cluster owes does not happen. What must not happen is recorded in the time line. */
+/** Runs the round. Rejects on a liveness failure, and records safety violations in the timeline. */
 async function playOut(plan: RoundPlan, notes: Notes): Promise<void> {
   const { timeline, told } = notes
   const random = createRandom(plan.seed)
@@ -106,14 +106,14 @@ async function playOut(plan: RoundPlan, notes: Notes): Promise<void> {
     { name: 'clients', faults: clientFaults },
   ]
   const isEnough = (): boolean => shortfallsIn(figuresIn(notes)).length === 0
-  // Every kind of fault occurs within a minute. Longer rounds have quiet moments, in which clients get much done.
+  // Pauses scale with the round's length: short rounds still get every fault, and long ones have quiet periods.
   const { forMs } = plan
   const injection = { scene, timeline, random, pauseMs: forMs / 60, forMs, isEnough }
   const playing = Promise.all(notes.injectors.map((injector) => injectFaults(injector, injection)))
   try {
     await Promise.race([playing.then(() => judgeRest(scene, { timeline, lasting })), timeline.broken])
   } catch (error) {
-    // Saved for whoever investigates: how each member saw the cluster, while they are still running.
+    // Save each member's view of the cluster for debugging, while the members are still running.
     const views = await Promise.all(nodes.map((node) => node.view()))
     writeFileSync(join(plan.folder, 'members.log'), views.map((view) => `${JSON.stringify(view)}\n`).join(''))
     throw error

@@ -1,4 +1,4 @@
-// The run itself, inside its sandbox. Plays one round after the other, prints each result, and writes the report.
+// The chaos program inside the sandbox. Runs the rounds in sequence, prints each result, and writes the report.
 import { cpSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs'
 import { cpus } from 'node:os'
 import { join, resolve } from 'node:path'
@@ -12,11 +12,11 @@ export interface RunPlan {
   readonly minutes: number
   readonly seed: string
   readonly hasNamespaces: boolean
-  /** For temporary files. */
+  /** The directory for temporary files. */
   readonly folder: string
-  /** For the report. */
+  /** The directory for the report. */
   readonly report: string
-  /** The compiled server, if it is not the one of this build. */
+  /** The path of an alternative server build, or null for the current build. */
   readonly program: string | null
 }
 
@@ -31,7 +31,7 @@ console.log(`${rounds.length} rounds, seed ${plan.seed}`)
 const sections: string[] = []
 const breaches: string[] = []
 for (const [number, round] of rounds.entries()) {
-  // A round that was cut short leaves unfinished faults behind, and one breach is enough to investigate.
+  // Stop at the first violation: an aborted round leaves unhealed faults behind.
   if (breaches.length > 0) break
   const played = await play(round)
   console.log(`\n${number + 1} of ${rounds.length}: ${textOf(played)}`)
@@ -42,7 +42,7 @@ for (const [number, round] of rounds.entries()) {
 const page = join(plan.report, 'report.html')
 writeFileSync(page, pageOf({ title: 'Chaos', facts: factsOf(plan), breaches, sections }))
 console.log(`\n${factsOf(plan)}\nthe full report: ${resolve(page)}`)
-// In tap's format, for programs that count results.
+// Print a TAP summary for programs that count results.
 const failed = breaches.length === 0 ? 0 : 1
 console.log(`# { total: ${sections.length}, pass: ${sections.length - failed}, fail: ${failed} }`)
 process.exit(failed)
@@ -51,7 +51,7 @@ function roundsOf({ minutes, seed, hasNamespaces, folder, program }: RunPlan): r
   const count = Math.max(2, Math.ceil(minutes / roundMinutesMax))
   return Array.from({ length: count }, (_, number) => ({
     seed: `${seed}/${number + 1}`,
-    // All four combinations in four rounds.
+    // Four consecutive rounds cover both cluster sizes on both kinds of network.
     size: number % 2 === 0 ? 3 : 5,
     network: hasNamespaces && [1, 2].includes(number % 4) ? 'namespaces' : 'proxies',
     forMs: (minutes * 60_000) / count,

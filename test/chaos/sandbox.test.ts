@@ -1,5 +1,4 @@
-// However a run ends, it leaves nothing behind. Where namespaces are allowed, that includes processes with sessions of
-// their own.
+// Tests that a sandbox leaves no processes behind, however it ends. With namespaces, that includes detached processes.
 import { execFileSync, spawn } from 'node:child_process'
 import { createReadStream, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -13,11 +12,11 @@ const sandbox = compiled('test/chaos/sandbox.js')
 const modes = whyNoNamespaces() === null ? [false, true] : [false]
 
 interface Scene {
-  /** A program that starts a process which never ends, and then does `what`. */
+  /** Returns a program that starts a never-ending child process and then runs the code in `what`. */
   program(what: string): readonly string[]
-  /** Resolves when that process has started. */
+  /** Resolves when the child process has started. */
   readonly isThere: Promise<unknown>
-  /** Resolves when no process has the pipe any more. */
+  /** Resolves when all processes have closed the pipe, that is, have exited. */
   readonly isGone: Promise<unknown>
 }
 

@@ -1,6 +1,6 @@
-// A sandbox for a run, so that it leaves nothing behind, however it ends. On Linux it gets its own namespaces for
-// processes, mounts and networks: when its first process is gone, the kernel ends all others and removes mounts and
-// networks. Where that is not allowed, it runs in a process group, which is killed at the end.
+// Runs a program in a sandbox that leaves nothing behind, however it ends. On Linux it gets its own PID, mount and
+// network namespaces: when the first process exits, the kernel kills the others and removes the mounts and networks.
+// Where namespaces are not allowed, it runs in a process group that is killed at the end.
 import { spawn, spawnSync } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
 
@@ -8,12 +8,11 @@ const isRoot = process.getuid?.() === 0
 const unshare = [
   ...['unshare', ...(isRoot ? [] : ['--map-root-user'])],
   ...['--fork', '--kill-child', '--pid', '--mount-proc', '--mount', '--net', '--'],
-  // `ip` keeps names of networks in /run, which is private in here. The shell stays as the first process and adopts
-  // orphans.
+  // `ip` stores namespace names in /run, so mount a private one. The shell remains as PID 1 and adopts orphans.
   ...['sh', '-c', 'mount -t tmpfs tmpfs /run && ip link set lo up && "$@"; exit $?', 'sh'],
 ]
 
-/** Adds the folders of `ip` and `nft`, which are not in the PATH of ordinary users. */
+/** Adds the directories of `ip` and `nft`, which are not in the PATH of ordinary users. */
 const env = { ...process.env, PATH: `${process.env['PATH'] ?? ''}:/usr/sbin:/sbin` }
 
 /** The system's error if namespaces cannot be used, otherwise null. */
@@ -34,7 +33,7 @@ export function runInSandbox(
   { hasNamespaces, signal }: { readonly hasNamespaces: boolean; readonly signal: AbortSignal },
 ): Promise<number> {
   const [command = '', ...words] = [...(hasNamespaces ? unshare : []), process.execPath, ...program]
-  // In a group of its own, so that we alone get the terminal's signals.
+  // Use a separate process group, so that only this process receives the terminal's signals.
   const child = spawn(command, words, { stdio: ['ignore', 'inherit', 'inherit', 'ipc'], env, detached: true })
   const end = (): void => endGroup(child)
   signal.addEventListener('abort', end)
@@ -49,9 +48,7 @@ export function runInSandbox(
   })
 }
 
-/**
- * Called by the program inside: if the process that started it is gone, perhaps killed, everything in here ends, too.
- */
+/** Called by the sandboxed program: kills everything in the sandbox if the parent process goes away. */
 export function endWithStarter(): void {
   process.once('disconnect', () => process.kill(0, 'SIGKILL'))
 }

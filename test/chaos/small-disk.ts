@@ -10,7 +10,7 @@ export class SmallDisk implements Disposable {
   readonly member: Member
   readonly #folder: string
 
-  /** Uses the last member. */
+  /** Mounts the file system on the last member's data directory. */
   constructor(members: readonly Member[]) {
     const last = members.at(-1)
     if (last === undefined) throw new Error('a cluster has members')

@@ -1,15 +1,15 @@
-// Records what happened when in a round, for the report, and everything that must not happen.
+// Records the events of a round for the report, and collects violations.
 import { instant } from './clients/instant.ts'
 
-/** In milliseconds since the round began. */
+/** An interval on the timeline, in milliseconds since the round began. */
 export interface Span {
   /** A member, an injector of faults, or `leader`. */
   readonly lane: string
   readonly what: string
-  /** Which member and how; empty if there is nothing to add. */
+  /** Which member was affected and how; may be empty. */
   detail: string
   readonly from: number
-  /** Infinity while it lasts. */
+  /** The end time; Infinity while the span is open. */
   until: number
 }
 
@@ -17,7 +17,7 @@ export class Timeline {
   readonly beganAt = instant()
   readonly spans: Span[] = []
   readonly breaches: string[] = []
-  /** Rejects with the first breach, so that waits can end early. */
+  /** Rejects with the first violation, so that waits can end early. */
   readonly broken: Promise<never>
   #break: (reason: Error) => void = () => {}
 

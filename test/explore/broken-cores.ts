@@ -1,5 +1,5 @@
-// The real core and lock table, each with a deliberate mistake: one that others shipped (test/mutants), or one that a
-// rule of our own prevents. A walk must find every one of them.
+// Wrappers that add a deliberate bug to the real Raft core or lock table: bugs that other systems shipped
+// (test/mutants), or violations of Holdfast's own rules. The model checker must find each of them.
 import { asIndex, asNodeId, asProcessEpoch, asToken } from '../../src/base/ids.ts'
 import { apply } from '../../src/lockfsm/apply.ts'
 import { advanceCommit, commitUpTo } from '../../src/raft/commit.ts'
@@ -19,7 +19,7 @@ export const votesTwice: Core = (state, input) => {
   return step(state, input)
 }
 
-/** Mutation 3: an entry that a majority has is committed, whatever its term (Figure 8). */
+/** Mutation 3: commits any entry that is on a majority, regardless of its term (Raft paper, Figure 8). */
 export const countsOldTerms: Core = (state, input) => {
   const effects: Effect[] = [...step(state, input)]
   if (state.role.kind !== 'leader') return effects
@@ -43,11 +43,11 @@ export const truncatesOnOverlap: Core = (state, input) => {
   return effects
 }
 
-/** Mutations 1 and 13: messages do not wait for the disk. */
+/** Mutations 1 and 13: messages are sent before the state they depend on is durable. */
 export const answersBeforeSync: Core = (state, input) =>
   step(state, input).map((effect) => (effect.kind === 'send' ? { ...effect, after: null } : effect))
 
-/** Mutation 13, for entries: an acknowledgement covers what was received, not what is stored. */
+/** Mutation 13, for entries: a follower acknowledges entries that it has received but not persisted. */
 export const acknowledgesReceived: Core = (state, input) =>
   step(state, input).map((effect) =>
     effect.kind === 'send' && effect.message.kind === 'appendAccepted'
@@ -55,7 +55,7 @@ export const acknowledgesReceived: Core = (state, input) =>
       : effect,
   )
 
-/** A leader answers reads without confirming that it still leads. */
+/** A leader serves reads without confirming its leadership. */
 export const readsWithoutRound: Core = (state, input) => {
   if (input.kind !== 'read' || state.role.kind !== 'leader') return step(state, input)
   return [
@@ -64,7 +64,7 @@ export const readsWithoutRound: Core = (state, input) => {
   ]
 }
 
-/** A snapshot counts as stored on arrival. */
+/** A snapshot is treated as durable as soon as it arrives. */
 export const trustsSnapshots: Core = (state, input) => {
   const effects = step(state, input)
   if (effects.some(({ kind }) => kind === 'installSnapshot')) {
@@ -74,14 +74,14 @@ export const trustsSnapshots: Core = (state, input) => {
   return effects
 }
 
-/** H28: an empty disk counts as soon as it is named as a replacement. */
+/** H28: an empty disk counts toward quorums as soon as it is named as a replacement. */
 export const countsWhoIsNamed: Core = (state, input) => {
   if (input.kind !== 'message' || input.voter !== null) return step(state, input)
   const disk = currentDiskSince(state, input.from) > 0 ? currentDisk(state, input.from) : null
   return step(state, { ...input, voter: disk === null ? null : { disk, since: state.log.lastIndex } })
 }
 
-/** B17, B95: a leader commits what it and any one other member have, whether they vote or not. */
+/** B17, B95: the leader counts non-voters, including itself after removal, toward the commit quorum. */
 export const countsNonVoters: Core = (state, input) => {
   const effects: Effect[] = [...step(state, input)]
   const { role, voters } = state
@@ -98,7 +98,7 @@ export const countsTokensAnew: Table = (state, entry) => {
   return apply(state, entry)
 }
 
-/** A session that holds a lock ends as soon as time passes, whatever was promised. */
+/** A session that holds a lock ends as soon as time advances, before its TTL has expired. */
 export const endsEarly: Table = (state, entry) => {
   const isIdle = entry.commands.length === 0
   const outcomes = apply(state, entry)
@@ -110,7 +110,7 @@ export const endsEarly: Table = (state, entry) => {
   return [...outcomes, ...apply(state, { time: state.time, commands: [{ commandId, command }] })]
 }
 
-/** A release passes over the first waiter in the queue. */
+/** A release skips the first waiter in the queue. */
 export const passesOver: Table = (state, entry) => {
   const isRelease = entry.commands.some(({ command }) => command.kind === 'release')
   const lines = [...state.locks.values()].map(({ queue }) => queue).filter(({ length }) => isRelease && length > 1)

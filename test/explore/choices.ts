@@ -1,5 +1,5 @@
-// What can happen next in a state of the cluster. A choice is a number: three times the number of a move (moves.ts),
-// plus the place of the member to which it happens. Choices that depend on one seat alone are computed once per seat.
+// Enumerates the transitions that are enabled in a cluster state. A choice is encoded as 3 × the move's number
+// (moves.ts) + the position of the affected member. Choices that depend on only one slot are cached per slot.
 import type { Circle } from './circle.ts'
 import { Interned } from './interned.ts'
 import type { Budget } from './ledger.ts'
@@ -13,7 +13,7 @@ export class Choices {
   readonly #circle: Circle
   readonly #bounds: RaftBounds
   readonly #moves = new Interned<Move>()
-  /** By seat, member and message, as if the member sat at place 0. */
+  /** Cached choices by slot, member and message, computed as if the member were at position 0. */
   readonly #ofSeat: (readonly number[])[] = []
   readonly #ofMember: (readonly number[])[] = []
   readonly #ofWord: (readonly number[])[] = []
@@ -29,7 +29,7 @@ export class Choices {
     return this.#moves.at(Math.floor(choice / 3))
   }
 
-  /** The result is only valid until the next call. */
+  /** Returns the enabled choices. The array is reused by the next call. */
   in(state: Row, left: Budget): readonly number[] {
     const found = this.#found
     found.length = 0

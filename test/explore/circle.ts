@@ -1,6 +1,6 @@
-// Three members that sit in a circle and exchange messages, all represented by numbers. What an event does to a member
-// depends only on that member. So the real core computes it once, and from then on it is looked up: millions of cluster
-// states consist of a few thousand member states.
+// Models three members in a ring, with member states, events and in-flight messages interned as numbers. The effect of
+// an event depends only on the member's state, so the real Raft core computes it once and the result is cached.
+// Millions of cluster states are built from a few thousand member states.
 import { assert } from '../../src/base/assert.ts'
 import type { NodeId } from '../../src/base/ids.ts'
 import { Interned } from './interned.ts'
@@ -14,14 +14,14 @@ import { live } from './turn.ts'
 import type { Core, Hears, MemberEvent } from './turn.ts'
 
 /**
- * A member and its messages under way: to the next member and to the last one, oldest first, in the receiver's naming.
+ * A member and its in-flight messages to the next and the last member, oldest first, with IDs from the receiver's view.
  */
 export interface Seat {
   readonly member: number
   readonly underWay: readonly [readonly number[], readonly number[]]
 }
 
-/** Where the other member sits: next (0) or last (1). */
+/** Selects a neighbor in the ring: the next member (0) or the last (1). */
 export type Side = 0 | 1
 
 export class Circle {
@@ -30,7 +30,7 @@ export class Circle {
   readonly seats = new Interned<Seat>(({ member, underWay }) => `${member} ${underWay[0].join()} ${underWay[1].join()}`)
   readonly #core: Core
   readonly #bounds: Pick<RaftBounds, 'network' | 'writes'>
-  /** By member and event: the resulting seat, if nothing was under way before. */
+  /** Caches the slot that results from a member state and an event, with only the newly sent messages in flight. */
   readonly #lives = new PairCache((member, event) => this.#live(member, event))
   readonly #after = new PairCache((seat, event) => this.#reckonAfter(seat, event))
   readonly #without = new PairCache((seat, event) => this.#reckonWithout(seat, event))
@@ -49,7 +49,7 @@ export class Circle {
     this.#bounds = bounds
   }
 
-  /** The seat of a member that has sent nothing. */
+  /** Returns the slot of a member that has no messages in flight. */
   seatOf(member: Member): number {
     return this.seats.numberOf({ member: this.members.numberOf(member), underWay: [[], []] })
   }
@@ -58,22 +58,22 @@ export class Circle {
     return this.members.at(this.seats.at(seat).member)
   }
 
-  /** The seat after `event`. */
+  /** Returns the slot after its member has handled `event`. */
   after(seat: number, event: number): number {
     return this.#after.of(seat, event)
   }
 
-  /** The seat after one copy of this message has left the network. */
+  /** Returns the slot with one copy of this in-flight message removed. */
   without(seat: number, event: number): number {
     return this.#without.of(seat, event)
   }
 
-  /** The seat without any messages under way to the next member (0) or to the last (1). */
+  /** Returns the slot with all in-flight messages to one neighbor dropped. */
   silenced(seat: number, side: Side): number {
     return this.#silenced.of(seat, side)
   }
 
-  /** Whether the member would ignore a candidate because it hears a leader. */
+  /** Whether the member would ignore this higher-term message because it has a live leader (leader stickiness). */
   isSticky(seat: number, said: number | null): boolean {
     const { role, currentTerm } = this.memberAt(seat).state
     if (said === null || role.kind !== 'follower' || role.leader === null) return false
@@ -81,7 +81,7 @@ export class Circle {
     return happening.kind === 'message' && happening.message.term > currentTerm
   }
 
-  /** The same seat in the mirrored circle. */
+  /** Returns the equivalent slot in a ring that runs in the opposite direction. */
   mirrored(seat: number): number {
     const known = this.#mirrored[seat]
     if (known !== undefined) return known
@@ -127,7 +127,7 @@ export class Circle {
   #reckonWithout(seat: number, event: number): number {
     const { member, underWay } = this.seats.at(seat)
     const [toNext, toLast] = underWay
-    // If the receiver hears it from its last member, the receiver is our next one.
+    // If the receiver sees the sender as its last member, then the receiver is the sender's next member.
     const isToNext = this.hears(event).from === last
     const left = (events: readonly number[]): readonly number[] => events.toSpliced(events.indexOf(event), 1)
     return this.seats.numberOf({ member, underWay: isToNext ? [left(toNext), toLast] : [toNext, left(toLast)] })

@@ -1,6 +1,6 @@
-// Invariants that only several members together can violate (C01, C03-C08, C15 and C27 of test/CATALOGUE.md), checked
-// in every state of the cluster, and against everything committed on the way to it. Only the `Aspect` of a member
-// matters here, so each combination of aspects is checked once.
+// Invariants that span several members (C01, C03-C08, C15 and C27 of test/CATALOGUE.md). They are checked in every
+// cluster state, against everything committed on the path to it. They depend only on each member's `MemberSummary`, so
+// each combination of summaries is checked once.
 import { assert } from '../../src/base/assert.ts'
 import type { DiskId, Index, NodeId, Term } from '../../src/base/ids.ts'
 import type { Entry } from '../../src/raft/entry.ts'
@@ -18,9 +18,9 @@ import { everybody, renamed, self, turnedBy } from './names.ts'
 import { PairCache } from './pair-cache.ts'
 import { Rows } from './rows.ts'
 
-/** The part of a member that concerns others. */
+/** The part of a member's state that cluster-wide invariants depend on. */
 interface Aspect {
-  /** The log in memory, with trimmed entries. */
+  /** The in-memory log, including compacted entries. */
   readonly log: readonly Entry[]
   readonly disk: Disk
   readonly lost: readonly Disk[]
@@ -30,16 +30,16 @@ interface Aspect {
   readonly leads: { readonly term: Term; readonly beliefs: readonly Belief[] } | null
 }
 
-/** How much of its log a leader believes another member to have: as reported, and as far as it counts. */
+/** A leader's view of a follower's log: the reported match index, and the one that counts toward commits. */
 interface Belief {
   readonly of: NodeId
-  /** The disk in force. */
+  /** The follower's disk according to the leader's configuration. */
   readonly disk: DiskId | null
   readonly matchIndex: Index
   readonly voterMatchIndex: Index
 }
 
-/** Checks each combination only once. */
+/** Checks the cluster-wide invariants, skipping combinations that it has already checked. */
 export class ClusterChecks {
   readonly #aspects = new Interned<Aspect>()
   readonly #pasts = new Interned<Past>()
@@ -55,7 +55,7 @@ export class ClusterChecks {
     this.#pastOf = new PairCache((page) => this.#pasts.numberOf(pages.at(page).past))
   }
 
-  /** Takes the numbers of the members, in circle order, and of the ledger's page. */
+  /** Checks a state given as the interned numbers of its three members, in ring order, and of its ledger state. */
   check(first: number, second: number, third: number, page: number): void {
     const combination = this.#combination
     combination[0] = this.#aspectOf.of(first, 0)
@@ -83,7 +83,7 @@ function aspectOf(member: Member): Aspect {
   return { log: logOf(member), disk, lost, commitIndex, led, readAt, leads }
 }
 
-/** The members by name, n1 first. */
+/** Checks all invariants. `members` is ordered by ID, n1 first. */
 export function checkCluster(members: readonly Aspect[], past: Past): void {
   members.forEach((member, place) => {
     const id = everybody[place]
@@ -115,14 +115,16 @@ function checkLogMatching([log, ...others]: readonly (readonly Entry[])[]): void
   }
 }
 
-/** The first entry that a leader lacks although it was committed before its term. */
+/** Returns the index of the first entry that was committed before a leader's term but is missing from its log. */
 function lackedBy({ leads, log }: Aspect, { committed }: Past): number | null {
   if (leads === null) return null
   const at = committed.findIndex(({ term, by }, position) => by < leads.term && log[position]?.term !== term)
   return at < 0 ? null : at + 1
 }
 
-/** What a leader believes to be on a member's disk is there, until the member hears of a later term. */
+/**
+ * Checks that a follower's disk has the entries that the leader thinks it has, unless the follower is in a later term.
+ */
 function checkBelief({ leads, log }: Aspect, belief: Belief, members: readonly Aspect[]): void {
   const member = members[everybody.indexOf(belief.of)]
   if (leads === null || member === undefined || member.disk.hardState.currentTerm > leads.term) return
@@ -135,8 +137,8 @@ function checkBelief({ leads, log }: Aspect, belief: Belief, members: readonly A
 }
 
 /**
- * A committed entry stays durable on a disk of every majority of the voters. A lost disk counts as having it until it
- * is replaced (H28).
+ * Checks that committed entries stay durable on a majority of the voters' disks. A lost disk still counts until it is
+ * replaced (H28).
  */
 function checkStillDurable(members: readonly Aspect[], { committed }: Past): void {
   const holds = (entries: readonly Entry[]): boolean => committed.every(({ term }, at) => entries[at]?.term === term)
@@ -150,7 +152,8 @@ function checkStillDurable(members: readonly Aspect[], { committed }: Past): voi
     const knows = ({ voterSince, start }: Disk): boolean => voterSince !== null && Math.max(voterSince, start) >= naming
     return [disk, ...lost].some((each) => each.diskId === named && knows(each) && holds(each.entries))
   }).length
-  // With a change under way its majorities commit, also what came before it. They may be half of the voters there.
+  // During a membership change, the new configuration's majority also commits earlier entries. That majority may be
+  // only half of the old voters.
   const isChanging = members.some(
     (member) => holds(member.log) && votersAfter(member.log, foundedWith(everybody)).length !== voters.length,
   )

@@ -1,4 +1,4 @@
-// Describes a step of a walk, with the members named n1, n2 and n3 as in the whole script.
+// Formats one transition for a counterexample trace, using the members' absolute IDs n1, n2 and n3.
 import { unreachable } from '../../src/base/assert.ts'
 import { printEntries, printMessage } from '../support/raft/print.ts'
 import type { Circle } from './circle.ts'
@@ -7,7 +7,7 @@ import type { Move } from './moves.ts'
 import { renamed, self, turnedBy } from './names.ts'
 import type { Hears, MemberEvent } from './turn.ts'
 
-/** `member` sits at `place`. The move is an event of its own or a message to it. */
+/** Describes a move of the given member: a local event, or the delivery or loss of a message to it. */
 export function describeMove(circle: Circle, { event, said }: Move, at: { place: number; member: Member }): string {
   const naming = turnedBy(at.place)
   const id = renamed(self, naming)

@@ -1,5 +1,5 @@
-// Short walks through every world (`npm test -- explore` makes them longer), and proof that a walk can fail: it finds every
-// broken core and lock table, with a short script.
+// Short explorations of every model (`npm test -- explore` runs longer ones). Also shows that the checker can fail: it
+// finds each deliberately broken Raft core and lock table, with a short counterexample.
 import t from 'tap'
 import * as broken from './broken-cores.ts'
 import { apply } from '../../src/lockfsm/apply.ts'
@@ -14,7 +14,7 @@ import { explore } from './search.ts'
 import type { Core } from './turn.ts'
 import { smallest, spaceOf, worlds } from './worlds.ts'
 
-t.test('every interleaving of the first election, with a message lost, keeps every promise', async (t) => {
+t.test('every interleaving of the first election, with one lost message, satisfies all invariants', async (t) => {
   const { breach, isWhole, states } = explore(
     new RaftSpace({ ...smallest, from: 'nothing', terms: 1, drops: 1 }),
     20_000,
@@ -24,14 +24,14 @@ t.test('every interleaving of the first election, with a message lost, keeps eve
 })
 
 for (const [name, world] of Object.entries(worlds)) {
-  t.test(`the first states of the world of ${name} keep every promise`, async (t) => {
+  t.test(`the first states of the model ${name} satisfy all invariants`, async (t) => {
     const { breach, states } = explore(spaceOf(world), 1500)
     t.equal(breach, null)
     t.equal(states, 1500)
   })
 }
 
-t.test('the walk of the lock table uses every kind of command, unless there is a reason', async (t) => {
+t.test('the lock table models use every kind of command that is not explicitly exempt', async (t) => {
   const applied = new Set<string>()
   const table: Table = (state, entry) => {
     for (const { command } of entry.commands) applied.add(command.kind)
@@ -116,7 +116,7 @@ const cores: readonly {
   },
 ]
 for (const { name, core, bounds, message, steps } of cores) {
-  t.test(`a walk finds a core that ${name}`, async (t) => {
+  t.test(`exploration finds a core that ${name}`, async (t) => {
     const { breach, states } = explore(new RaftSpace({ ...smallest, ...bounds }, core), 50_000)
     t.comment(`${states} states; ${breach?.message}\n${breach?.script.join('\n')}`)
     t.match(breach?.message, message)
@@ -150,7 +150,7 @@ const tables: readonly {
   },
 ]
 for (const { name, table, message, bounds } of tables) {
-  t.test(`a walk finds a lock table that ${name}`, async (t) => {
+  t.test(`exploration finds a lock table that ${name}`, async (t) => {
     const { breach, states } = explore(new LockSpace(bounds, table), 20_000)
     t.comment(`${states} states; ${breach?.message}\n${breach?.script.join('\n')}`)
     t.match(breach?.message, message)

@@ -1,11 +1,11 @@
-// Gives equal things the same number, so that they are compared only once. After that, comparing numbers is enough.
+// Interns values: structurally equal values get the same number, so later comparisons only compare numbers.
 
 export class Interned<Thing> {
   readonly things: Thing[] = []
   readonly #numbers = new Map<string, number>()
   readonly #textOf: (thing: Thing) => string
 
-  /** `text` must be equal for equal things and different for all others. */
+  /** `text` must return equal strings for equal values, and different strings otherwise. */
   constructor(text: (thing: Thing) => string = textOf) {
     this.#textOf = text
   }
@@ -25,7 +25,7 @@ export class Interned<Thing> {
   }
 }
 
-/** Everything in plain data; functions are ignored. */
+/** Serializes plain data, including maps, sets and byte arrays. Functions are ignored. */
 export function textOf(thing: unknown): string {
   return JSON.stringify(thing, (_, value: unknown) =>
     value instanceof Map || value instanceof Set || value instanceof Uint8Array ? [...value] : value,

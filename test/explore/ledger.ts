@@ -1,5 +1,5 @@
-// What may still happen in a history of the cluster, and what was committed in it: the part of a state that belongs to
-// no member. It is needed because the invariants concern the whole past.
+// The part of a model state that belongs to no member: the remaining budget of events, and the history of committed
+// entries, which the invariants need.
 import { assert } from '../../src/base/assert.ts'
 import type { Term } from '../../src/base/ids.ts'
 import { Interned } from './interned.ts'
@@ -7,20 +7,20 @@ import { logOf } from './member.ts'
 import type { Member } from './member.ts'
 import { PairCache } from './pair-cache.ts'
 
-/** How often each of these may still happen. */
+/** How many more times each kind of event may happen. */
 export interface Budget {
   /** Proposals to a leader. */
   readonly commands: number
   readonly heartbeats: number
   readonly drops: number
   readonly duplicates: number
-  /** Broken connections, which lose everything under way. */
+  /** Broken connections, which drop all in-flight messages. */
   readonly cuts: number
   readonly crashes: number
   readonly reads: number
   readonly transfers: number
   readonly checkpoints: number
-  /** Disks that are lost, or that come back. */
+  /** Disks that are lost or restored. */
   readonly disks: number
   /** Members that are added, promoted or removed. */
   readonly changes: number
@@ -54,7 +54,7 @@ const expenses = [
   'changes',
 ] as const satisfies readonly Expense[]
 
-/** Pages are interned, like everything else. */
+/** Interns ledger states and caches the transitions between them. */
 export class Ledger {
   readonly pages = new Interned<Page>()
   readonly #members: Interned<Member>
@@ -65,7 +65,7 @@ export class Ledger {
     this.#members = members
   }
 
-  /** The first page. */
+  /** Returns the initial ledger state for a budget. */
   open(budget: Budget): number {
     const { commands, heartbeats, drops, duplicates, cuts, crashes, reads, transfers, checkpoints, disks, changes } =
       budget
@@ -89,7 +89,7 @@ export class Ledger {
     return this.#spent.of(page, expenses.indexOf(expense))
   }
 
-  /** The page after `member` took a turn. */
+  /** Returns the ledger state extended by any entries that `member` has newly committed. */
   commit(page: number, member: number): number {
     const { commitIndex } = this.#members.at(member).state
     return commitIndex <= this.pages.at(page).past.committed.length ? page : this.#committed.of(page, member)

@@ -1,5 +1,5 @@
-// What one entry may do to the holders of locks, whether or not anybody is told: a request for both locks gets both,
-// nobody holds beyond its longest hold, and after a holder that did not give the lock back it rests for its delay.
+// Checks the effect of one entry on lock holders, regardless of responses: a multi-lock request gets both locks, no
+// grant outlives its maximum hold time, and a lock that was not released is in cooldown for its lock delay.
 import { assert } from '../../src/base/assert.ts'
 import { tokenOf } from '../../src/lockfsm/rules/answers.ts'
 import { holdersIn, isRest } from '../../src/lockfsm/rules/sharing.ts'

@@ -1,5 +1,5 @@
-// Worlds in which every request is for one and the same run of a job: what the clients know of that run between them,
-// and the answers that cannot come then.
+// Checks for models in which all requests are for the same run of a job. Tracks what the clients collectively know
+// about the run, and asserts that no outcome contradicts it.
 import { assert } from '../../src/base/assert.ts'
 import type { Command } from '../../src/lockfsm/state/command.ts'
 import type { Outcome } from '../../src/lockfsm/state/outcome.ts'
@@ -8,7 +8,7 @@ import type { Once } from '../../src/lockfsm/state/terms.ts'
 export const theRun: Once = { run: 'monday', maxAttempts: 2, attempt: 0, at: 1 }
 
 export interface KnownRun {
-  /** The token that has finished it. */
+  /** The token of the attempt that completed the run. */
   readonly doneBy: number | null
   /** How many attempts were released as failed. */
   readonly failures: number
@@ -16,7 +16,7 @@ export interface KnownRun {
 
 export const neverRun: KnownRun = { doneBy: null, failures: 0 }
 
-/** What is known after an entry with this command, or with none. */
+/** Checks the outcomes of an entry with at most one command, and returns the updated knowledge of the run. */
 export function checkRun(before: KnownRun, command: Command | undefined, outcomes: readonly Outcome[]): KnownRun {
   const known = after(before, command, outcomes)
   for (const { result } of outcomes) {

@@ -1,4 +1,4 @@
-// The command prints its results when all is well, and reports every walk that ends early.
+// Tests the explore command: its output on success, and its report of explorations that end early.
 import t from 'tap'
 import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
@@ -22,7 +22,7 @@ function run(...args: string[]): Command {
   return { child, said: () => said }
 }
 
-t.test('a world with other bounds is explored completely, and the exit code is 0', async (t) => {
+t.test('a model with custom bounds is explored completely, and the exit code is 0', async (t) => {
   const { child, said } = run('--only', 'commands', '--commands', '0', '--drops', '0', '--terms', '1')
   const [code] = await once(child, 'close')
   t.equal(code, 0)
@@ -31,7 +31,7 @@ t.test('a world with other bounds is explored completely, and the exit code is 0
   t.match(said(), /0 broken$/m)
 })
 
-t.test('an interrupted command prints how far it came and exits with 1', async (t) => {
+t.test('an interrupted command prints its progress and exits with 1', async (t) => {
   const { child, said } = run('--only', 'elections')
   await once(child.stdout ?? child, 'data')
   child.kill('SIGTERM')
@@ -40,7 +40,7 @@ t.test('an interrupted command prints how far it came and exits with 1', async (
   t.match(said(), /ended by SIGTERM$/m)
 })
 
-t.test('a walk whose process is killed is reported as such', async (t) => {
+t.test('an exploration whose process is killed is reported as killed', async (t) => {
   const world = { kind: 'raft', bounds: { ...smallest, from: 'nothing', commands: 2 } } as const
   const { walker, report } = startWalk({ world, statesMax: 1e9, secondsMax: 600 }, ({ states }) => {
     if (states > 0) walker.kill('SIGKILL')

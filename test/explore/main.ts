@@ -1,7 +1,7 @@
-// `npm test -- explore` walks every interleaving of small clusters of the real core, and every order of a few commands to
-// the real lock table. It walks the worlds of worlds.ts, as many at once as there are cores. `--only NAME` selects one
-// of them; `--terms 3`, `--crashes 2` and so on change its bounds. The exit code is 1 if a promise is broken, which
-// prints a shortest script that leads there, or if a walk is interrupted.
+// `npm test -- explore` model-checks the real code: every interleaving of small Raft clusters, and every order of a few
+// lock table commands. It explores the models of models.ts, one per core at a time. `--only NAME` selects one of them;
+// `--terms 3`, `--crashes 2` and so on change its bounds. The exit code is 1 if an exploration is interrupted, or if an
+// invariant is violated, which prints a shortest counterexample.
 import { availableParallelism } from 'node:os'
 import { whenInterrupted } from '../support/commands/interrupted.ts'
 import type { Report } from './search.ts'
@@ -25,7 +25,7 @@ const chosen = Object.entries(worlds).filter(([name]) => values.only === undefin
 checkFlag(chosen.length > 0, `--only needs one of ${Object.keys(worlds).join(', ')}`)
 checkFlag(given.length === 0 || chosen.length === 1, 'bounds need --only, because they are for a single world')
 
-/** The progress of each walk. */
+/** The latest progress report of each model. */
 const reports = new Map<string, Report>()
 whenInterrupted((signal) => {
   for (const [name, report] of reports) console.log(line(name, report))

@@ -1,5 +1,5 @@
-// Invariants that a single member can violate, between the beliefs of its core, its disk and its messages (C09-C11,
-// C17). `checkState` and `checkTransition` of the core check what the core itself can see.
+// Invariants of a single member, relating its Raft state, its disk and its messages (C09-C11, C17). Invariants within
+// the Raft state are covered by the core's own `checkState` and `checkTransition`.
 import { assert } from '../../src/base/assert.ts'
 import type { NodeId } from '../../src/base/ids.ts'
 import type { Apply } from '../../src/raft/effect.ts'
@@ -9,7 +9,9 @@ import type { RaftState } from '../../src/raft/state.ts'
 import type { Disk, Word } from './member.ts'
 import { self } from './names.ts'
 
-/** The log in memory is what the disk will hold after all writes. What is believed to be durable is on the disk now. */
+/**
+ * Checks that the in-memory log equals the disk after all pending writes, and that `durableIndex` is really on disk.
+ */
 export function checkMemory({ log, durability }: RaftState, disk: Disk, entries: readonly Entry[]): void {
   assert(
     log.lastIndex === entries.length,
@@ -22,7 +24,7 @@ export function checkMemory({ log, durability }: RaftState, disk: Disk, entries:
   assert(isDurable, `entries up to ${durability.durableIndex} are believed to be durable`)
 }
 
-/** Terms and votes on disk are never taken back, whichever process writes. */
+/** Checks that the term on disk never decreases and a vote on disk never changes, even across restarts. */
 export function checkStored({ hardState: before }: Disk, { hardState: after }: Disk): void {
   assert(after.currentTerm >= before.currentTerm, 'the term on a disk never decreases')
   const isKept =
@@ -30,7 +32,7 @@ export function checkStored({ hardState: before }: Disk, { hardState: after }: D
   assert(isKept, `a vote for ${before.votedFor} is taken back on the disk`)
 }
 
-/** Applied entries are those of the log. */
+/** Checks that the applied entries match the log. */
 export function checkApplied(log: readonly Entry[], { entries }: Apply): void {
   const first = entries[0]?.index ?? 1
   assert(
@@ -39,7 +41,7 @@ export function checkApplied(log: readonly Entry[], { entries }: Apply): void {
   )
 }
 
-/** Called when a message leaves: what it claims must be on disk. */
+/** Checks, when a message is sent, that the term, vote and entries that it claims are on disk. */
 export function checkSaid({ hardState, entries, diskId, voterSince }: Disk, { to, happening }: Word): void {
   if (happening.kind !== 'message') return
   const { voter, message } = happening
@@ -51,8 +53,8 @@ export function checkSaid({ hardState, entries, diskId, voterSince }: Disk, { to
   )
   const promised =
     message.kind === 'appendAccepted' ? message.matchIndex : message.kind === 'requestVote' ? message.lastLogIndex : 0
-  // A later leader, or the leader of this term, may have truncated them since. In the latter case nobody else can win
-  // the term.
+  // The promised entries may have been truncated since, by a later leader or by this term's leader. In the latter case
+  // no other candidate can win the term.
   const isOver = currentTerm > message.term || (message.kind === 'requestVote' && entries.at(-1)?.term === message.term)
   assert(isOver || entries.length >= promised, `it promises ${promised}, its disk ends at ${entries.length}`)
   let vote: NodeId | null = null

@@ -1,6 +1,6 @@
-// A member of the small cluster with everything that its shell keeps around the core: the disk, unfinished writes, and
-// messages that wait for them. Members are plain data and never modified, so equal members can share a number; a turn
-// (turn.ts) starts with a copy. `settled` removes differences that do not matter.
+// The state of one model member: the Raft core, its disk, its pending writes, and the messages that wait for those
+// writes. Members are immutable plain data, so equal ones can be interned; a turn (turn.ts) works on a copy.
+// `normalized` removes irrelevant differences.
 import { assert, unreachable } from '../../src/base/assert.ts'
 import { asIndex, asWriteNumber, asTerm } from '../../src/base/ids.ts'
 import type { DiskId, Index, WriteNumber, NodeId, Term } from '../../src/base/ids.ts'
@@ -26,19 +26,19 @@ export interface Member {
   readonly queue: readonly Write[]
   /** Messages that wait for a write, in order for each receiver. */
   readonly outbox: readonly Waiting[]
-  /** All terms that it has led, in any run. */
+  /** All terms in which this member was leader, across restarts. */
   readonly led: readonly Term[]
-  /** The index from which its read may be answered; null if it may not, or if there is none. */
+  /** The read index of its confirmed read; null if it has no read or the read is unconfirmed. */
   readonly readAt: Index | null
 }
 
-/** What survives a crash. */
+/** The state that survives a crash. */
 export interface Disk {
   readonly diskId: DiskId
-  /** The entry from which it knows that it counts. */
+  /** The log index from which this disk is known to count toward quorums. */
   readonly voterSince: Index | null
   readonly hardState: HardState
-  /** Includes trimmed entries, which only checks may look at. */
+  /** The log, including compacted entries, which only the invariant checks may read. */
   readonly entries: readonly Entry[]
   readonly start: Index
   /** The last entry in the checkpoint; 0 if there is none. */
@@ -56,11 +56,11 @@ export interface Install {
   readonly keepsTail: boolean
 }
 
-/** Something for another member: the input that it will get. */
+/** A message to another member, in the form of the input that the receiver will get. */
 export interface Word {
   readonly to: NodeId
   readonly happening: Happening
-  /** The entries that a snapshot stands for. */
+  /** The entries that a snapshot covers. */
   readonly entries?: readonly Entry[]
 }
 
@@ -69,7 +69,7 @@ export interface Waiting extends Word {
 }
 
 export const options: RaftOptions = { ...defaultRaftOptions, notifyCommit: 'always' }
-/** All random numbers: timeouts are in the middle of their range. */
+/** A constant random source, which puts every timeout in the middle of its range. */
 const random = (): number => 0.5
 export const drawnTimeoutMs = (options.electionTimeoutMinMs + options.electionTimeoutMaxMs) / 2
 
@@ -78,7 +78,7 @@ export function emptyDisk(diskId: DiskId, voterSince: Index | null): Disk {
   return { diskId, voterSince, hardState, entries: [], start: asIndex(0), checkpoint: asIndex(0) }
 }
 
-/** A new process with what is on the disk. */
+/** Returns the member as it is after a restart from its disk. */
 export function started({ disk, lost, led }: Pick<Member, 'disk' | 'lost' | 'led'>): Member {
   const image = imageOf(disk)
   const state = createRaft({
@@ -126,8 +126,9 @@ export function written(disk: Disk, write: Write): Disk {
 }
 
 /**
- * Removes everything that depends on time, because time is a choice of the walk: all clocks are at 0, with every
- * deadline ahead. Writes are numbered from the last one completed, and unordered collections are sorted.
+ * Normalizes a member so that equivalent states compare equal. Timeouts are explicit transitions, so all clocks are
+ * reset to 0 with every deadline in the future. Writes are renumbered from the last completed one, and unordered
+ * collections are sorted.
  */
 export function settled({ state, queue, outbox, ...rest }: Member): Member {
   const { durability } = state

@@ -1,5 +1,5 @@
-// What can happen next because of one member: an event of its own, or the delivery of a message that it has sent.
-// Whether the budget and the other members allow it depends on the whole state (raft-space.ts).
+// The moves that originate at one member: its local events, and the delivery of messages that it has sent. Whether the
+// budget and the other members allow a move depends on the whole state (raft-space.ts).
 import type { NodeId } from '../../src/base/ids.ts'
 import type { MemberChange } from '../../src/raft/input.ts'
 import { whyNotChange } from '../../src/raft/member-changes.ts'
@@ -13,16 +13,17 @@ import type { MemberEvent } from './turn.ts'
 export interface RaftBounds extends Budget {
   /** No member campaigns beyond this term. */
   readonly terms: number
-  /** `fifo`: links keep their order, like connections. `any`: any message under way may arrive next. */
+  /** `fifo`: links preserve order, like TCP. `any`: any in-flight message may arrive next. */
   readonly network: 'fifo' | 'any'
-  /** `instant`: every write completes within its turn. That leaves room for more of everything else. */
+  /** `instant`: every write completes within its turn, which shrinks the state space and allows larger other bounds. */
   readonly writes: 'slow' | 'instant'
   /** `short`: one input per turn. `any`: further inputs may come before the tick that ends a turn. */
   readonly turns: 'short' | 'any'
   /**
-   * `nothing`: newly founded. `elected`: n1 leads term 1, and everybody knows that its first entry is committed.
-   * `uncommitted`: in addition, n1 and n2 have a second entry on disk, and all messages about it are lost (Figure 8).
-   * `learner`: as `elected`, but n3 is a learner that has caught up. `alone`: so is n2.
+   * The initial state. `nothing`: just bootstrapped. `elected`: n1 leads term 1, and all members know that its first
+   * entry is committed. `uncommitted`: in addition, n1 and n2 have a second entry on disk, and all messages about it
+   * are lost (Figure 8). `learner`: like `elected`, but n3 is a caught-up learner. `alone`: n2 and n3 are both
+   * learners.
    */
   readonly from: 'nothing' | 'elected' | 'uncommitted' | 'learner' | 'alone'
 }
@@ -30,9 +31,12 @@ export interface RaftBounds extends Budget {
 export interface Move {
   /** The event at the receiver; null if its message is lost. */
   readonly event: number | null
-  /** The message that leaves the network; null if none does. */
+  /** The in-flight message that this move consumes, or null. */
   readonly said: number | null
-  /** Only possible if the receiver hears a leader and would otherwise ignore the message. */
+  /**
+   * Whether the message arrives after the receiver's leader stickiness has lapsed. Enabled only where it would
+   * otherwise be ignored.
+   */
   readonly isLate: boolean
   readonly expense: Expense | null
 }
@@ -54,13 +58,13 @@ export function moveBy(circle: Circle, event: MemberEvent): Move {
   return { event: circle.events.numberOf(event), said: null, isLate: false, expense: expenses[event.kind] ?? null }
 }
 
-/** What can happen to a message under way. */
+/** Returns the possible fates of an in-flight message: delivery, loss or duplication. */
 export function movesOf(circle: Circle, said: number, { turns }: RaftBounds): readonly Move[] {
   const hears = circle.hears(said)
   const arrives: Move = { event: said, said, isLate: false, expense: null }
   const moves = [arrives]
   if (turns === 'any') moves.push({ ...arrives, event: circle.events.numberOf({ ...hears, endsTurn: false }) })
-  // Snapshots have a transfer of their own, which reports how it ended.
+  // Snapshots use their own transfer, which reports its outcome, so they are not dropped or duplicated.
   if (hears.happening.kind !== 'message') return moves
   moves.push({ ...arrives, event: null, expense: 'drops' }, { ...arrives, said: null, expense: 'duplicates' })
   if (hears.happening.message.kind === 'requestVote') {
@@ -69,7 +73,7 @@ export function movesOf(circle: Circle, said: number, { turns }: RaftBounds): re
   return moves
 }
 
-/** A member that is added again comes with the disk that it had, which is harder than an empty one. */
+/** Builds a membership change. A re-added member keeps its old disk, which is a harder case than an empty one. */
 export function changeOf(kind: 'add' | 'promote' | 'remove', member: NodeId): MemberChange {
   const diskId = firstDiskOf(member)
   return kind === 'add' ? { kind, member, diskId, address: 'anywhere' } : { kind, member, diskId }
@@ -79,7 +83,7 @@ const possibleChanges = everybody.flatMap((member) =>
   (['add', 'promote', 'remove'] as const).map((kind) => changeOf(kind, member)),
 )
 
-/** Events of a member that need no message. */
+/** Returns the member's enabled local events, which involve no incoming message. */
 export function ownEvents(member: Member, { terms, turns }: RaftBounds): readonly MemberEvent[] {
   const { state, queue, disk } = member
   const { role, currentTerm, durability, appliedIndex } = state

@@ -1,5 +1,5 @@
-// The walk treats members as interchangeable, so the core must behave the same whatever they are called. This test
-// repeats every step of some walks with other names.
+// Symmetry reduction assumes that the Raft core does not depend on member IDs. This test repeats every step of some
+// explorations with permuted IDs.
 import t from 'tap'
 import { isEligible } from '../../src/raft/configuration.ts'
 import type { Effect } from '../../src/raft/effect.ts'
@@ -13,10 +13,10 @@ import { explore } from './search.ts'
 import type { Core } from './turn.ts'
 import { smallest } from './worlds.ts'
 
-t.test('the core behaves the same whatever the members are called', async (t) => {
+t.test('the core behaves the same under any permutation of member IDs', async (t) => {
   let steps = 0
   const compared: Core = (state, input) => {
-    // Between equally good successors a removed leader does choose by name.
+    // The one exception: a removed leader breaks ties between successors by ID.
     if (state.role.kind === 'leader' && !isEligible(state)) return step(state, input)
     const others = [mirrored, turnedBy(1), turnedBy(2)].map((naming) => {
       const other = renamedState(state, naming)
@@ -42,13 +42,13 @@ function renamedState(state: RaftState, naming: Naming): RaftState {
   return { ...other, members: other.members.toSorted(), voters: other.voters.toSorted() }
 }
 
-/** Messages to different members have no order among each other; the core sends them in the order of names. */
+/** Sorts effects by recipient, because the core sends in ID order and the order between recipients is irrelevant. */
 function inOrder(effects: readonly Effect[]): readonly Effect[] {
   const to = (effect: Effect): string => ('to' in effect && effect.kind === 'send' ? effect.to : '')
   return effects.toSorted((a, b) => (to(a) < to(b) ? -1 : to(a) > to(b) ? 1 : 0))
 }
 
-t.test('turning the names three times, or mirroring them twice, changes nothing', async (t) => {
+t.test('rotating the IDs three times, or mirroring them twice, changes nothing', async (t) => {
   const disks = ['n1.1', 'n2.12', 'n3']
   const by = (naming: Naming, times: number): readonly string[] =>
     Array.from({ length: times }).reduce<readonly string[]>((names) => renamed(names, naming), disks)

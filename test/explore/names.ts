@@ -1,5 +1,5 @@
-// Each member calls itself n1, the next one in the circle n2 and the last one n3. So members in the same situation are
-// equal, and what one of them does is known for all.
+// Relative member IDs for symmetry reduction. Each member calls itself n1, the next member in the ring n2 and the last
+// one n3. Members in the same situation then have equal states and share cached transitions.
 import { asNodeId } from '../../src/base/ids.ts'
 import type { NodeId } from '../../src/base/ids.ts'
 import { ascending } from '../../src/raft/configuration.ts'
@@ -10,14 +10,14 @@ export const next = asNodeId('n2')
 export const last = asNodeId('n3')
 export const everybody: readonly NodeId[] = [self, next, last]
 
-/** New names for n1, n2 and n3. */
+/** A permutation of member IDs: the new IDs of n1, n2 and n3. */
 export type Naming = readonly string[]
 
 export const unchanged: Naming = ['n1', 'n2', 'n3']
-/** For a circle in the opposite direction. */
+/** The permutation that reverses the direction of the ring. */
 export const mirrored: Naming = ['n1', 'n3', 'n2']
 
-/** The names from the view of the member that sits that many places earlier. */
+/** Returns the permutation that gives the IDs as seen by the member that many positions earlier in the ring. */
 export function turnedBy(places: number): Naming {
   return unchanged.map((name, place) => unchanged[(place + places) % 3] ?? name)
 }
@@ -39,7 +39,7 @@ export function renamed(data: unknown, naming: Naming): unknown {
   return copy
 }
 
-/** A configuration is in the order of the names. */
+/** Re-sorts a list if it is a configuration, because configurations are ordered by member ID. */
 function inOrder(list: readonly unknown[]): readonly unknown[] {
   const isMember = (each: unknown): each is Configuration[number] =>
     typeof each === 'object' && each !== null && 'isLearner' in each

@@ -1,5 +1,5 @@
-// Disks that are lost, come back, or are named as replacements by an operator (H28). Whether that is allowed depends on
-// all members, so it is decided in every state, from the few facts that matter.
+// The moves in which a disk is lost, restored, or named as a replacement by an operator (H28). Whether they are enabled
+// depends on all members, so they are computed for each cluster state from a small view of each member.
 import { assert } from '../../src/base/assert.ts'
 import { asDiskId } from '../../src/base/ids.ts'
 import { currentDisk, isVoter } from '../../src/raft/members.ts'
@@ -8,12 +8,12 @@ import { everybody } from './names.ts'
 import type { MemberEvent } from './turn.ts'
 
 export interface DiskView {
-  /** The number of its present disk, from 1. */
+  /** The number of the member's current disk, starting at 1. */
   readonly has: number
   readonly hasLost: boolean
   readonly counts: boolean
   readonly leads: boolean
-  /** The disks that are in force according to its log: of itself, of the next member and of the last. */
+  /** The disk numbers in this member's configuration: its own, the next member's and the last member's. */
   readonly currentDisk: readonly number[]
 }
 
@@ -33,7 +33,8 @@ function numberOf(disk: string | null): number {
 }
 
 /**
- * What can happen at `place`. A cluster may lose one disk for ever, and another one only after all disks count again.
+ * Returns the disk events enabled for one member. A disk may be lost only while the other members' disks are intact and
+ * count toward quorums.
  */
 export function diskEvents(views: readonly DiskView[], place: number): readonly MemberEvent[] {
   const view = at(views, place)
@@ -52,7 +53,7 @@ export function diskEvents(views: readonly DiskView[], place: number): readonly 
   return events
 }
 
-/** Its disk counts, and every log says so. */
+/** Whether the member's disk counts toward quorums and every member's configuration names it. */
 function isWhole(views: readonly DiskView[], place: number): boolean {
   const { counts, has } = at(views, place)
   return counts && views.every((view, from) => view.currentDisk[(place - from + 3) % 3] === has)

@@ -1,5 +1,5 @@
-// A cache for functions of two numbers; a walk consists mostly of such lookups. It is a flat hash table of (a, b,
-// result) with open addressing.
+// Memoizes a function of two integers in a flat, open-addressing hash table. These lookups dominate the exploration
+// time.
 
 export class PairCache {
   readonly #reckon: (a: number, b: number) => number
@@ -31,7 +31,7 @@ export class PairCache {
   }
 }
 
-/** Marks a free place. */
+/** Marks an empty slot. */
 const free = -1
 
 function put(table: Int32Array, a: number, b: number, result: number): void {

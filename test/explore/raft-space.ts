@@ -1,6 +1,5 @@
-// Every interleaving of a small cluster of the real core. A state is four numbers: one for each member's seat
-// (circle.ts), and one for what has happened and may still happen (ledger.ts). The README explains the bounds and
-// abstractions.
+// The state space of a three-member cluster of the real Raft core. A state is four numbers: one slot per member
+// (ring.ts), and the history and remaining budget (ledger.ts). The README explains the bounds and abstractions.
 import { asIndex } from '../../src/base/ids.ts'
 import type { NodeId } from '../../src/base/ids.ts'
 import { step } from '../../src/raft/step.ts'
@@ -27,7 +26,7 @@ export class RaftSpace implements Space {
   readonly #checks: ClusterChecks
   readonly #choices: Choices
 
-  /** What the next member and the last one learn from a new connection; the second number is for a restarted peer. */
+  /** The reconnection events for the next and the last member. The second of each pair is for a restarted peer. */
   readonly #meetings: Readonly<Record<Side, readonly [number, number]>>
 
   constructor(bounds: RaftBounds, core: Core = step) {
@@ -82,7 +81,7 @@ export class RaftSpace implements Space {
     next[3] = this.#ledger.commit(next[3] ?? 0, this.#circle.seats.at(next[place] ?? 0).member)
   }
 
-  /** Of all ways to name the members, chooses the one with the smallest numbers. */
+  /** Symmetry reduction: replaces the state with the smallest of its six permutations. */
   settle(state: Row): void {
     const [a = 0, b = 0, c = 0] = state
     const [x, y, z] = [this.#circle.mirrored(a), this.#circle.mirrored(c), this.#circle.mirrored(b)]
@@ -136,14 +135,14 @@ export class RaftSpace implements Space {
     }
   }
 
-  /** Breaks the connection between `place` and its neighbour on that side, and loses everything under way on it. */
+  /** Breaks the connection between a member and one neighbor, dropping all in-flight messages on it. */
   #cut(state: Row, place: number, side: Side): void {
     const other = (place + side + 1) % 3
     state[place] = this.#circle.silenced(state[place] ?? 0, side)
     state[other] = this.#circle.silenced(state[other] ?? 0, side === 0 ? 1 : 0)
   }
 
-  /** The neighbour on that side learns of the new connection before it hears anything else from `place`. */
+  /** Notifies a neighbor of the new connection, before it receives any further message from this member. */
   #meet(state: Row, place: number, side: Side, restarted: boolean): void {
     const other = (place + side + 1) % 3
     const meeting = this.#meetings[side][restarted ? 1 : 0]

@@ -1,9 +1,9 @@
-// The tables of a walk, with more rows than fit at first.
+// Tests the explorer's hash tables with more rows than their initial capacity.
 import t from 'tap'
 import { PairCache } from './pair-cache.ts'
 import { Rows } from './rows.ts'
 
-t.test('a row is found again among many, with its additional number', async (t) => {
+t.test('a row is found again among many, with its associated value', async (t) => {
   const rows = new Rows(2)
   const count = 200_000
   const row = (number: number): Int32Array => Int32Array.of(number % 1000, Math.floor(number / 1000))

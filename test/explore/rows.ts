@@ -1,7 +1,6 @@
-// A set of rows of small numbers, in the order of their insertion, each with one additional number. It holds the states
-// of a walk with their predecessors. Rows are compared completely and not by a hash, so different rows are never
-// confused. They are stored in typed arrays outside the object heap, which grow in blocks, so only memory limits their
-// number.
+// An insertion-ordered set of integer rows, each with one associated value. It holds the visited states and their
+// predecessors. Rows are compared in full, so hash collisions cannot hide a state. They are stored in blocks of typed
+// arrays outside the JavaScript heap, so only physical memory limits their number.
 import { assert } from '../../src/base/assert.ts'
 
 export type Row = Int32Array
@@ -11,7 +10,7 @@ const blockRows = 2 ** 16
 export class Rows {
   readonly width: number
   count = 0
-  /** The numbers of a row, then the additional one. */
+  /** Each row's numbers, followed by its associated value. */
   readonly #blocks: Int32Array[] = []
   /** Open addressing: the position of a row plus 1, or 0. At least half of the slots stay free. */
   #slots = new Int32Array(1024)
@@ -20,7 +19,7 @@ export class Rows {
     this.width = width
   }
 
-  /** Returns whether the row is new. */
+  /** Adds a row unless it is present, and returns whether it was new. */
   add(row: Row, beside: number): boolean {
     if (this.#slots.length < 2 * this.count + 2) this.#grow()
     const slot = this.#slotOf(row)
@@ -36,7 +35,7 @@ export class Rows {
     return true
   }
 
-  /** The additional number of an equal row; null if there is none. */
+  /** Returns the row's associated value, or null if the row is absent. */
   get(row: Row): number | null {
     const number = this.#slots[this.#slotOf(row)] ?? 0
     return number === 0 ? null : this.besideAt(number - 1)

@@ -1,4 +1,4 @@
-// The walk itself, in a space that is easy to predict: numbers that grow by 1 or by 3.
+// Tests the breadth-first search on a simple state space: a counter that grows by 1 or by 3.
 import t from 'tap'
 import { AssertionFailure } from '../../src/base/assert.ts'
 import { explore } from './search.ts'
@@ -22,13 +22,13 @@ function counting(max: number, { forbidden = Infinity, wall = Infinity } = {}): 
   }
 }
 
-t.test('every state is visited once, and the walk knows when it has seen all', async (t) => {
+t.test('every state is visited once, and the search reports that it is complete', async (t) => {
   const { states, transitions, depth, isWhole, breach } = explore(counting(100), 1000)
   t.same({ states, transitions, isWhole, breach }, { states: 101, transitions: 198, isWhole: true, breach: null })
   t.equal(depth, 34, 'the longest way has 33 steps of 3 and one of 1')
 })
 
-t.test('a violation is reported with a shortest script, whether a state or a step violates', async (t) => {
+t.test('a violating state or transition is reported with a shortest trace', async (t) => {
   for (const [bounds, message, last] of [
     [{ forbidden: 7 }, 'the state 7', /^(4 \+ 3|6 \+ 1)$/],
     [{ wall: 6 }, 'a step beyond 6', /^(4 \+ 3|6 \+ [13])$/],
@@ -41,7 +41,7 @@ t.test('a violation is reported with a shortest script, whether a state or a ste
   }
 })
 
-t.test('equivalent states are visited once, and a script shows the real steps', async (t) => {
+t.test('equivalent states are visited once, and the trace shows the real steps', async (t) => {
   const byThrees = counting(100, { forbidden: 99 })
   const settle = (state: Int32Array): void => void (state[0] = Math.floor((state[0] ?? 0) / 3) * 3)
   const { breach, states } = explore({ ...byThrees, settle }, 1000)
@@ -50,12 +50,12 @@ t.test('equivalent states are visited once, and a script shows the real steps', 
   t.equal(breach?.script.at(-1), '96 + 3')
 })
 
-t.test('a walk that reaches its limit of states reports that there may be more', async (t) => {
+t.test('a search that reaches its state limit reports that it is incomplete', async (t) => {
   const { states, isWhole } = explore(counting(100), 50)
   t.same({ states, isWhole }, { states: 50, isWhole: false })
 })
 
-t.test('an error other than a violation ends the walk', async (t) => {
+t.test('an error other than a violation ends the search', async (t) => {
   const perform = (): void => {
     throw new TypeError('a bug of the model')
   }

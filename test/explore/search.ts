@@ -1,20 +1,20 @@
-// Visits every reachable state of a space, breadth first, so the first violation it finds has a shortest script. It
-// knows nothing about Raft or locks: a state is a row of numbers, whose meaning only the space knows.
+// Visits every reachable state of a state space breadth first, so the first violation found has a shortest trace. It is
+// independent of Raft and locks: a state is a row of integers that only the `Space` interprets.
 import { assert, AssertionFailure } from '../../src/base/assert.ts'
 import { Rows } from './rows.ts'
 import type { Row } from './rows.ts'
 
 export interface Space {
-  /** The length of a state. */
+  /** The number of integers in a state. */
   readonly width: number
   start(): Row
-  /** What can happen next. The result is only valid until the next call. */
+  /** Returns the enabled transitions. The array is only valid until the next call. */
   choices(state: Row): readonly number[]
-  /** Writes the following state into `next`. Throws AssertionFailure if the step violates a promise. */
+  /** Writes the successor state into `next`. Throws AssertionFailure if the transition violates an invariant. */
   perform(state: Row, choice: number, next: Row): void
   /** Replaces `state` by the representative of all equivalent states. */
   settle(state: Row): void
-  /** Throws AssertionFailure if this state violates a promise. */
+  /** Throws AssertionFailure if this state violates an invariant. */
   check(state: Row): void
   tell(state: Row, choice: number): string
 }
@@ -39,7 +39,7 @@ export interface Breach {
 /** How many states are expanded between two reports. */
 const reportEvery = 1024
 
-/** Walks until all states are visited, a promise is broken, or the limit of states is reached. */
+/** Searches until all states are visited, an invariant is violated, or the state limit is reached. */
 export function explore(space: Space, statesMax: number): Report {
   const walk = walkThrough(space, statesMax)
   for (;;) {
@@ -48,7 +48,7 @@ export function explore(space: Space, statesMax: number): Report {
   }
 }
 
-/** Reports its progress from time to time, so that the caller can do something in between. */
+/** Runs the search as a generator that periodically yields its progress, so that the caller can do other work. */
 export function* walkThrough(space: Space, statesMax: number): Generator<Report, Report> {
   const began = performance.now()
   const met = new Rows(space.width)
@@ -96,7 +96,7 @@ function pathTo(met: Rows, number: number): readonly Row[] {
   }
 }
 
-/** Repeats the path with its original names, and then the step that violates a promise. */
+/** Builds the counterexample by replaying the path without symmetry reduction, followed by the violating step. */
 function tellBreach(space: Space, path: readonly Row[]): Breach {
   const script: string[] = []
   let state = space.start()
@@ -114,7 +114,7 @@ function tellBreach(space: Space, path: readonly Row[]): Breach {
 interface Step {
   readonly choice: number
   readonly next: Row
-  /** Null if the step violates a promise. */
+  /** The canonical form of `next`; null if the step violates an invariant. */
   readonly settled: Row | null
   readonly breach: string | null
 }

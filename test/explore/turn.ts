@@ -1,5 +1,5 @@
-// Executes an event at one member with the real core, handles its effects as the shell does, and runs every check that
-// needs no other member. A turn is one input and a tick. Reads from the disk complete within the turn.
+// Executes an event at one member with the real Raft core, handles the effects as a node would, and runs the
+// single-member checks. A turn is one input followed by a tick. Disk reads complete within the turn.
 import { assert, unreachable } from '../../src/base/assert.ts'
 import { asDiskId, asIndex, asWriteNumber, asTerm } from '../../src/base/ids.ts'
 import type { DiskId, Index, NodeId, Term } from '../../src/base/ids.ts'
@@ -29,14 +29,14 @@ export type MemberEvent =
   | { readonly kind: 'handsOver'; readonly to: NodeId }
   | { readonly kind: 'replaces'; readonly member: NodeId; readonly diskId: DiskId }
   | { readonly kind: 'changes'; readonly change: MemberChange }
-  /** Its process ends with that many writes done, and a new one starts. */
+  /** The process crashes after `durable` of its pending writes have completed, and restarts. */
   | { readonly kind: 'restarts'; readonly durable: number }
-  /** It restarts with an empty disk, or with the first one that it lost. */
+  /** The member restarts with an empty disk, or with the first disk that it lost. */
   | { readonly kind: 'losesItsDisk' | 'getsADiskBack' }
-  /** It gets a new connection to a peer, because the old one broke or the peer restarted. */
+  /** The member reconnects to a peer, because the connection broke or the peer restarted. */
   | { readonly kind: 'meets'; readonly peer: NodeId; readonly restarted: boolean }
 
-/** Something from another member arrives. Late: after the receiver has not heard its leader for a while. */
+/** A message arrives from another member. `isLate`: it arrives after the receiver's leader stickiness has lapsed. */
 export interface Hears extends Omit<Word, 'to'> {
   readonly kind: 'hears'
   readonly from: NodeId
@@ -45,8 +45,8 @@ export interface Hears extends Omit<Word, 'to'> {
 }
 
 /**
- * In this order: longer than the election timeout, but too short for the disk to count as slow; longer than any
- * election timeout; long enough for a follower to stop protecting its leader, but not for a timeout.
+ * `timeoutMs` exceeds the drawn election timeout, but is too short for the disk to count as slow. `quorumLostMs`
+ * exceeds any election timeout. `notStickyMs` ends a follower's leader stickiness without triggering an election.
  */
 const timeoutMs = drawnTimeoutMs + 50
 const quorumLostMs = options.electionTimeoutMaxMs + 100
@@ -85,7 +85,7 @@ type Lived = Exclude<MemberEvent, { kind: 'restarts' | 'losesItsDisk' | 'getsADi
 
 class Turn {
   readonly said: Word[] = []
-  /** Otherwise another input comes before the tick. */
+  /** Whether a tick follows this input. If false, another input comes first. */
   #endsTurn = true
   readonly #core: Core
   readonly #state: RaftState
@@ -168,13 +168,16 @@ class Turn {
     while (this.#queue.length > 0) this.#store(this.#queue.length)
   }
 
-  /** Gives the input, and the tick that ends the turn. */
+  /** Feeds an input to the core, followed by the tick that ends the turn. */
   #give(happening: Happening, now = 0): void {
     if (happening.kind !== 'tick') this.#step(happening, now)
     if (this.#endsTurn) this.#step({ kind: 'tick' }, now)
   }
 
-  /** Polls are not sent; they find a majority at once. Safety must not depend on pre-votes. */
+  /**
+   * Advances time past the timeout. Pre-votes are granted immediately instead of being sent, because safety must not
+   * depend on them.
+   */
   #passTimeout(): void {
     const state = this.#state
     this.#give({ kind: 'tick' }, state.role.kind === 'leader' ? quorumLostMs : timeoutMs)
@@ -256,7 +259,7 @@ class Turn {
       case 'refuseTransfer':
       case 'refuseReplacement':
       case 'refuseChange':
-      // The core's state already says that this is under way.
+      // Nothing to do: the core's state already records the pending write.
       case 'storeVoterSince':
         return
       default:

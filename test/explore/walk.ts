@@ -1,4 +1,4 @@
-// Runs a walk in a process of its own, and reports how it ends, whatever ends it.
+// Runs an exploration in a child process, and reports its result or the reason why the process died.
 import { fork } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
 import { compiled } from '../support/compiled.ts'
@@ -7,7 +7,7 @@ import type { WalkRequest, Word } from './walker.ts'
 
 export interface Walk {
   readonly walker: ChildProcess
-  /** Rejects if the process ends before the walk does. */
+  /** Rejects if the process exits before the exploration finishes. */
   readonly report: Promise<Report>
 }
 

@@ -1,5 +1,4 @@
-// The process of a walk: it gets a world and reports its progress. Between two reports it notices whether its parent is
-// still there.
+// The child process of an exploration. It receives a model, sends progress reports, and exits if its parent goes away.
 import { setImmediate } from 'node:timers/promises'
 import { assert } from '../../src/base/assert.ts'
 import { walkThrough } from './search.ts'

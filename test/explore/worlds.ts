@@ -1,4 +1,4 @@
-// The small worlds that `npm test -- explore` walks. Each has different bounds, so that most of them can be explored
+// The models that `npm test -- explore` checks. Each has different bounds, small enough that most can be explored
 // completely.
 import { assert } from '../../src/base/assert.ts'
 import type { LockBounds } from './lock-actions.ts'
@@ -11,7 +11,7 @@ export type World =
   | { readonly kind: 'raft'; readonly bounds: RaftBounds }
   | { readonly kind: 'locks'; readonly bounds: LockBounds }
 
-/** Two terms, after the election of a leader that everybody knows, and nothing else. */
+/** The base bounds: two terms, starting with an established leader, and no commands or faults. */
 export const smallest: RaftBounds = {
   terms: 2,
   commands: 0,
@@ -77,7 +77,7 @@ const words: Readonly<Record<string, readonly string[]>> = {
 
 export const boundNames: readonly string[] = [...Object.keys(smallest), 'passes', 'modes']
 
-/** The same world with bounds from the command line. */
+/** Returns the model with its bounds overridden by command-line flags. */
 export function bounded(world: World, given: readonly (readonly [string, string | undefined])[]): World {
   const changes = given.map(([name, text = '']) => {
     assert(name in world.bounds, `${world.kind} worlds have no bound ${name}`)

@@ -1,6 +1,6 @@
-// A client without a library: bare HTTP, with every call repeated at other nodes until its outcome is known. It also
-// does what careless programs do: it sends a request to two nodes at once, repeats a release when somebody else already
-// has the lock, or never releases at all.
+// A plain HTTP client that retries every call at random nodes until the outcome is known. It also imitates careless
+// programs: it sends a request to two nodes at once, retries a release after the lock has a new holder, or never
+// releases at all.
 import { setTimeout as pause } from 'node:timers/promises'
 import { call } from '../../support/processes/http-client.ts'
 import type { HttpAnswer, HttpCall } from '../../support/processes/http-client.ts'
@@ -8,9 +8,9 @@ import type { ClientSetup } from './records.ts'
 import { instant } from './instant.ts'
 
 interface Answer extends HttpAnswer {
-  /** Before the attempt that got the answer was sent. */
+  /** The time just before the attempt that got this response was sent. */
   readonly sentAt: number
-  /** The outcome of an earlier attempt is unknown, so a copy of it may still arrive. */
+  /** Whether an earlier attempt had an unknown outcome, so that a duplicate of the request may still be applied. */
   readonly hasCopies: boolean
 }
 
@@ -20,15 +20,15 @@ interface BareSetup extends ClientSetup {
 }
 
 const ttlMs = 4000
-/** After this time, a call without a certain answer is given up. */
+/** How long to retry a call whose outcome is unknown. */
 const patienceMs = 20_000
-/** Time for an answer, in addition to the time that the call may wait for a lock. */
+/** The response timeout, in addition to the time that the call may wait for a lock. */
 const answerMs = 3000
 
 export class BareClient {
   readonly #setup: BareSetup
   #requests = 0
-  /** The last known holder of each lock, by token. */
+  /** The token of each lock's last known holder. */
   readonly #seen = new Map<string, number>()
 
   constructor(setup: BareSetup) {
@@ -51,13 +51,13 @@ export class BareClient {
     if (token === null) return
     await pause(random.exponential(10))
     if (random.chance(0.1) && !(await this.#keep(lock, token))) return
-    // Sometimes it never releases, and the lock becomes free when its TTL is over.
+    // Sometimes skip the release, so that the lock expires.
     if (random.chance(0.02)) return
     await this.#release(lock, token)
     if (random.chance(0.1)) await pause(random.between(0, 500)).then(() => this.#release(lock, token))
   }
 
-  /** Asks who holds the lock or, half of the time, whether the last known holder still does. */
+  /** Reads the lock's holder or, half of the time, checks whether the last known token is still valid. */
   async #look(lock: string): Promise<void> {
     const { random, tell } = this.#setup
     const call = this.#nextName()
@@ -80,8 +80,8 @@ export class BareClient {
     const waitMs = random.pick([0, 500, 2000])
     const ask = async (): Promise<'refused' | 'unknown' | number> => {
       const answer = await this.#insist(`/v1/locks/${lock}/acquire`, { body: { requestId, ttlMs, waitMs } }, waitMs)
-      // 409: it was granted to an attempt whose answer was lost, and given back before the next attempt came. 429: too
-      // many of its attempts are still under way.
+      // 409: an attempt whose response was lost got the lock, and it was released before the retry arrived. 429: too
+      // many attempts of this request are still in flight.
       if (answer === null || !this.#isExpected(answer, [200, 409, 423, 429])) return 'unknown'
       if (answer.status === 423 && !answer.hasCopies) return 'refused'
       if (answer.status !== 200) return 'unknown'
@@ -126,7 +126,7 @@ export class BareClient {
     this.#setup.tell({ kind: 'over', token, endedBy: String(body['endedBy']), why: text })
   }
 
-  /** Repeats a call until its outcome is known; returns null if that takes too long. */
+  /** Retries a call until its outcome is known. Returns null on timeout. */
   async #insist(path: string, asked: HttpCall, waitMs = 0): Promise<Answer | null> {
     const { endpoints, random, callOptions } = this.#setup
     let hasCopies = false

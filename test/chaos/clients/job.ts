@@ -1,7 +1,7 @@
-// The command that runs under `holdfast run`. It reports that it is alive for as long as it lives. Half of the jobs
-// ignore SIGTERM and must be killed at the deadline. The processes that kill them may have to wait for a CPU. The job
-// stops reporting that much earlier, because on an idle machine it would already be dead. Arguments: name of the
-// client, name of the request, run time in milliseconds, `stubborn` or not.
+// The command that runs under `holdfast run`. It continuously records that it is still running. Half of the jobs ignore
+// SIGTERM and must be killed at the lease deadline. The job subtracts the time that its supervisors waited for a CPU
+// from its records, because on an idle machine it would have been killed that much earlier. Arguments: client name,
+// request name, run time in milliseconds, `stubborn` or `obedient`.
 import { setTimeout as pause } from 'node:timers/promises'
 import { watchdogOf } from '../../cli/command-line.ts'
 import { tellOnStdout } from './records.ts'

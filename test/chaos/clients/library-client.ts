@@ -1,5 +1,6 @@
-// A client that uses `holdfast/client` as programs do, and records how long the signal of each lock had certainly not
-// fired. While it holds a lock it does not call the library: any call checks the clock and may fire the signal itself.
+// A client that uses `holdfast/client` as an application would, and records the last time at which each lock's abort
+// signal had definitely not fired. It does not call the library while holding a lock, because any call checks the clock
+// and could fire the signal itself.
 import { setTimeout as pause } from 'node:timers/promises'
 import { isHoldfastError, LockClient } from '../../../src/client/index.ts'
 import type { Lock, Session } from '../../../src/client/index.ts'
@@ -9,7 +10,7 @@ import { instant } from './instant.ts'
 const ttlMs = 4000
 const lookEveryMs = 20
 
-/** Errors that calls may end with while the cluster is disturbed. */
+/** Error codes that are expected while faults are being injected. */
 const excused = new Set([
   ...['unreachable', 'outcome_unknown', 'no_leader', 'overloaded', 'lock_held', 'wait_timeout', 'already_released'],
   ...['lock_lost', 'session_ended', 'session_unknown', 'closed'],
@@ -25,12 +26,12 @@ export class LibraryClient implements AsyncDisposable {
     this.#client = new LockClient({ endpoints: setup.endpoints, owner: setup.name, ttlMs })
   }
 
-  /** Takes locks with a TTL of their own. */
+  /** Repeatedly acquires locks without a session. */
   async work(isOver: () => boolean): Promise<void> {
     while (!isOver()) await this.#use(this.#client, isOver)
   }
 
-  /** Takes locks in a session, and after a while in a new one. */
+  /** Repeatedly acquires locks in a session, and opens a new session after ten locks. */
   async workInSessions(isOver: () => boolean): Promise<void> {
     while (!isOver()) {
       const session = await this.#try(() => this.#client.session())
@@ -59,10 +60,10 @@ export class LibraryClient implements AsyncDisposable {
   /** Returns whether the lock is still held at the end. */
   async #hold({ token, signal }: Lock, isOver: () => boolean): Promise<boolean> {
     const { random, tell } = this.#setup
-    // Some hold it for so long that they will probably lose it.
+    // Sometimes hold the lock for so long that a fault will probably cause its loss.
     const end = instant() + (random.chance(0.3) ? random.between(10_000, 20_000) : random.exponential(400))
-    // The signal depends on a timer. A timer that was due before our own has fired before it. When exactly ours was due
-    // is unknown, but it was after the look before the last one.
+    // The abort signal fires from a timer, and timers fire in deadline order. So after each sleep, the signal had not
+    // been due before that sleep was. Its exact deadline is unknown, but is later than the second-to-last check.
     let [surely, beforeLast, last] = [0, 0, instant()]
     while (last < end && !isOver()) {
       await pause(lookEveryMs)
@@ -94,7 +95,7 @@ export class LibraryClient implements AsyncDisposable {
     this.#setup.tell({ kind: 'over', token, endedBy, why: String(reason) })
   }
 
-  /** Returns null if the call failed in a permitted way. */
+  /** Runs a call and returns null if it fails. Unexpected errors are recorded as violations. */
   async #try<Result>(act: () => Promise<Result>): Promise<Result | null> {
     try {
       return await act()

@@ -10,7 +10,7 @@ export interface ClientPlan extends Pick<ClientSetup, 'name' | 'endpoints' | 'lo
   readonly seed: string
 }
 
-/** Each task waits for one answer at a time, and during a fault most waits fail. */
+/** The number of concurrent HTTP clients. Each has one call in flight, and most calls fail during a fault. */
 const bareTasks = 8
 
 const { kind, seed, ...plan }: ClientPlan = JSON.parse(process.argv[2] ?? '')

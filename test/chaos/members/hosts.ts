@@ -1,4 +1,4 @@
-// Hosts in network namespaces, with TLS between their nodes, and the operator who makes members of them.
+// Manages hosts in network namespaces, with TLS between their nodes, and adds and removes them as an operator would.
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { assert } from '../../../src/base/assert.ts'
@@ -11,7 +11,7 @@ import { Member } from '../member.ts'
 import type { Timeline } from '../timeline.ts'
 
 export class Hosts {
-  /** Those that are members and can be reached. */
+  /** The hosts that are currently reachable members. */
   members: readonly Member[]
   readonly #spares: Member[]
 
@@ -20,7 +20,7 @@ export class Hosts {
     this.#spares = all.slice(founders)
   }
 
-  /** All nodes start at once, so that a start takes no processor from the others later. Spare ones wait with `--join`. */
+  /** Starts all nodes at once, so that no later startup competes for CPU. Spare nodes wait with `--join`. */
   static async start(
     nodes: readonly ClusterNode[],
     plan: { founders: number; folder: string; timeline: Timeline },
@@ -64,14 +64,14 @@ export class Hosts {
     })
   }
 
-  /** Asks once to add the next spare host. */
+  /** Sends one request to add the next spare host, without retrying. */
   askToAdd(): Promise<HttpAnswer> {
     const [spare] = this.#spares
     assert(spare !== undefined, 'a host is left')
     return this.#ask('', { id: spare.id, address: peerAddressOf(spare.node) })
   }
 
-  /** Adds it, and waits until it votes. */
+  /** Adds the next spare host, and waits until it is a voter. */
   async add(): Promise<void> {
     await until('a member is added', async () => (await this.askToAdd()).status === 200)
     this.members = [...this.members, ...this.#spares.splice(0, 1)]
@@ -81,14 +81,14 @@ export class Hosts {
     })
   }
 
-  /** It is not asked any more. */
+  /** Stops sending operator requests to this member. */
   giveUp(member: Member): void {
     this.members = this.members.filter((other) => other !== member)
   }
 
   async remove(member: Member): Promise<void> {
     this.giveUp(member)
-    // 404: an attempt with an unknown outcome has done it.
+    // 404 means that an earlier attempt with an unknown outcome already removed the member.
     await until(`${member.id} is removed`, async () =>
       [200, 404].includes((await this.#ask(`/${member.id}/remove`, {})).status),
     )

@@ -1,5 +1,5 @@
-// The clients of a cluster whose members change. Some contend for a few locks, over bare HTTP and with the library. Others
-// take locks of their own at a steady pace, to show how long grants take. One holds a lock with a short TTL throughout.
+// The clients of the membership scenario. Some contend for a few locks, over plain HTTP and with the library. Others
+// acquire their own locks at a steady rate to measure latency. One holds a lock with a short TTL throughout.
 import { setTimeout as pause } from 'node:timers/promises'
 import { LockClient } from '../../../src/client/lock-client.ts'
 import { createRandom } from '../../sim/engine/random.ts'
@@ -33,7 +33,7 @@ export class Load {
     )
   }
 
-  /** From that instant until now. */
+  /** Returns the grant statistics from the given time until now. */
   paceSince(from: number): Pace {
     const grants = this.#grants.filter(({ at }) => at >= from)
     const times = [from, ...grants.map(({ at }) => at), instant()]
@@ -54,7 +54,7 @@ export class Load {
     await Promise.all([...bare, library.work(isOver), library.workInSessions(isOver)])
   }
 
-  /** Any call that fails is a breach, and so is the loss of the lock that is held throughout. */
+  /** Runs the paced callers. Any failed call is a violation, and so is losing the lock that is held throughout. */
   async #keepPace(): Promise<void> {
     await using client = new LockClient({
       endpoints: this.#endpoints,

@@ -1,5 +1,5 @@
-// `npm test -- members` takes a cluster in network namespaces through the years of its life in a minute (life.ts).
-// `--logs FOLDER` keeps the logs and the data of its nodes there.
+// `npm test -- members` adds, loses and removes members of a cluster in network namespaces, under load (scenario.ts).
+// `--logs DIRECTORY` keeps the logs and data of the nodes there.
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -15,7 +15,7 @@ if (obstacle === null) {
   whenInterrupted(() => stop.abort())
   const folder = mkdtempSync(join(values.logs ?? tmpdir(), 'holdfast-members-'))
   try {
-    process.exitCode = await runInSandbox([compiled('test/chaos/members/life.js'), folder], {
+    process.exitCode = await runInSandbox([compiled('test/chaos/members/scenario.js'), folder], {
       hasNamespaces: true,
       signal: stop.signal,
     })

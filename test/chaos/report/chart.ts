@@ -1,4 +1,4 @@
-// Draws a round as SVG: members, faults and answers to clients on a common time axis.
+// Draws a round as SVG: members, faults and client responses on a common time axis.
 import { percentile } from '../../../bench/statistics.ts'
 import { leaderLane } from '../leader-watch.ts'
 import type { Played } from '../round.ts'
@@ -55,7 +55,7 @@ function tick(ms: number, { x, bottom }: { readonly x: number; readonly bottom: 
   return line + element('text', { class: 'small', x: x + 3, y: bottom + 10 }, `${ms / 1000} s`)
 }
 
-/** About ten round values. */
+/** Returns about ten evenly spaced, round tick values for the time axis. */
 function ticksOf(lastedMs: number): readonly number[] {
   const every = [5000, 10_000, 30_000, 60_000, 300_000].find((ms) => lastedMs / ms <= 14) ?? lastedMs
   return Array.from({ length: Math.ceil(lastedMs / every) }, (_, number) => number * every)
@@ -108,7 +108,7 @@ function answerRow(told: readonly Part[]): Row {
   return { label: 'answers', height: curveHeight, drawn: scale + bars.join('') }
 }
 
-/** Bars from the median to the 99th percentile. */
+/** Draws release latency as bars from the median to the 99th percentile. */
 function releaseRow(told: readonly Part[]): Row {
   const height = (ms: number): number =>
     Math.log(Math.max(ms, releaseMs.least) / releaseMs.least) / Math.log(releaseMs.most / releaseMs.least)
@@ -125,7 +125,7 @@ function releaseRow(told: readonly Part[]): Row {
   return { label: 'release', height: curveHeight, drawn: lines.join('') + bars.join('') }
 }
 
-/** A part of the round as a bar between two relative heights. */
+/** Draws one time bucket as a bar between two relative heights. */
 function column(
   at: number,
   { from, to, class: kind }: { readonly from: number; readonly to: number; readonly class: string },

@@ -1,22 +1,22 @@
-// The numbers of a round, for readers of the report and for the question whether enough happened to say anything.
+// Computes a round's statistics, for the report and to decide whether it had enough activity to be conclusive.
 import type { Told } from '../clients/records.ts'
 import { leaderLane } from '../leader-watch.ts'
 import type { Span } from '../timeline.ts'
 
 export interface Figures {
-  /** Calls with a known outcome. */
+  /** The number of calls with a known outcome. */
   readonly answers: number
-  /** By kind of client. */
+  /** The number of grants for each kind of client. */
   readonly grants: ReadonlyMap<string, number>
   /** Grants that ended before their clients released them. */
   readonly lost: number
   /** Terms in which a leader was observed. */
   readonly leaders: number
-  /** By name, including faults that never occurred. */
+  /** The number of injections of each fault, including faults that never occurred. */
   readonly faults: ReadonlyMap<string, number>
 }
 
-/** The minimum for a round to be meaningful. */
+/** The minimum activity for a round to be conclusive. */
 const atLeast = { grants: { bare: 100, library: 20, run: 3 }, leaders: 3, lost: 1, faults: 1 } as const
 
 export function figuresOf(told: readonly Told[], spans: readonly Span[], faultNames: readonly string[]): Figures {
@@ -35,7 +35,7 @@ export function isAnswer({ kind }: Told): boolean {
   return ['granted', 'refused', 'released', 'read', 'checked', 'over'].includes(kind)
 }
 
-/** Describes what happened too rarely. */
+/** Describes each kind of activity that fell short of its minimum. */
 export function shortfallsIn({ grants, lost, leaders, faults }: Figures): readonly string[] {
   const counted: readonly (readonly [what: string, count: number, least: number])[] = [
     ...Object.entries(atLeast.grants).map(
@@ -50,7 +50,7 @@ export function shortfallsIn({ grants, lost, leaders, faults }: Figures): readon
     .map(([what, count, least]) => `too little has happened: ${count} ${what}, at least ${least} needed`)
 }
 
-/** The name of a client consists of its side, kind and task. */
+/** Counts grants by kind of client. Client names have the form `side-kind-task`. */
 function grantsIn(told: readonly Told[]): ReadonlyMap<string, number> {
   const grants = new Map<string, number>()
   for (const { kind, client } of told) {

@@ -21,7 +21,7 @@ const style = `
   td.number { text-align: right; font-variant-numeric: tabular-nums } .legend { color: var(--faint); font-size: 13px }
 `
 
-/** A round on the page; small compared with its data. */
+/** Renders one round as an HTML section, which is much smaller than the round's raw data. */
 export function sectionOf(played: Played): string {
   const { breaches } = played
   const faults = played.spans.filter(({ lane }) => played.injectors.includes(lane))

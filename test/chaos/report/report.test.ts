@@ -1,4 +1,4 @@
-// A small hand-made round. The reports must show it, and reject a round in which little happened.
+// Tests the chaos reports with a small scripted round.
 import t from 'tap'
 import type { Told } from '../clients/records.ts'
 import type { Played } from '../round.ts'
@@ -46,7 +46,7 @@ t.test('the text shows who led, who was down, and which faults were active when'
   t.end()
 })
 
-t.test('a breach is counted in the first line and described at the end', (t) => {
+t.test('a violation is counted in the first line and described at the end', (t) => {
   const text = textOf({ ...played, breaches: ['S1: something terrible'] })
   t.match(text, /: 1 breach\n/)
   t.match(text, /\n {2}BREACH: S1: something terrible$/)
@@ -63,7 +63,7 @@ t.test('the page is self-contained and escapes all texts', (t) => {
   t.end()
 })
 
-t.test('a round in which too little has happened is reported', (t) => {
+t.test('a round with too little activity is reported', (t) => {
   const found = shortfallsIn(played.figures)
   t.match(found, [/1 grants to clients of the kind bare, at least 100/, /0 grants .* library/, /0 grants .* run/])
   t.ok(found.some((line) => /: 0 x "a disk is full", at least 1/.test(line)))

@@ -1,10 +1,10 @@
-// Answers to clients over time: their number, and how long releases took, in equal parts of a round.
+// Splits a round into equal time buckets, with the response rate and release latencies of each.
 import type { Played } from '../round.ts'
 import { isAnswer } from './figures.ts'
 
 export interface Part {
   readonly answersPerSecond: number
-  /** The durations of all releases answered in this part, including retries, in milliseconds; ascending. */
+  /** Sorted latencies of the releases that completed in this bucket, including retries, in milliseconds. */
   readonly releasesMs: readonly number[]
 }
 

@@ -1,5 +1,4 @@
-// Prints a round on a terminal, with a line for each member, for each injector of faults, and for the answers to
-// clients.
+// Prints a round as a text timeline, with a row for each member, each fault injector, and the client responses.
 import { percentile } from '../../../bench/statistics.ts'
 import { leaderLane } from '../leader-watch.ts'
 import type { Played } from '../round.ts'
@@ -10,7 +9,7 @@ import { countsOf, faultsOf, membersOf, titleOf, verdictOf } from './wording.ts'
 const columns = 100
 const labelWidth = 13
 const heights = '▁▂▃▄▅▆▇█'
-/** A single mistake has many consequences. */
+/** Print only this many violations, because one bug usually causes many. */
 const breachesMax = 20
 const legend = '━ leads  ─ up  z stopped  x started again  = a fault is under way'
 

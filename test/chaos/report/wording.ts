@@ -1,4 +1,4 @@
-// Texts that both reports use.
+// Text formatting shared by the HTML and terminal reports.
 import { percentile } from '../../../bench/statistics.ts'
 import type { Played } from '../round.ts'
 import { partsOf } from './series.ts'
@@ -30,12 +30,12 @@ export function countsOf(played: Played): string {
   ].join('; ')
 }
 
-/** `3 x a member is killed`, the most frequent first. */
+/** Formats fault counts such as `3 x a member is killed`, most frequent first. */
 export function faultsOf({ figures: { faults } }: Played): readonly string[] {
   return [...faults].toSorted(([, a], [, b]) => b - a).map(([name, count]) => `${count} x ${name}`)
 }
 
-/** `3.2 s`, `10 ms`. */
+/** Formats a duration as `3.2 s` or `10 ms`. */
 export function secondsOf(ms: number): string {
   return ms < 1000 ? `${Math.round(ms)} ms` : `${Number((ms / 1000).toFixed(1))} s`
 }

@@ -1,5 +1,6 @@
-// Three hosts grow to five, the leader's is lost and replaced, and they shrink to three again, all under load. The history
-// of the clients is judged as in any round. Times are printed, not judged: they depend on the machine.
+// The membership scenario: under load, three members grow to five, the leader's host is lost and replaced, and the
+// cluster shrinks to three again. The clients' history is checked as in a chaos round. Timings depend on the machine,
+// so they are only printed.
 import { setTimeout as pause } from 'node:timers/promises'
 import { until } from '../../support/processes/process-cluster.ts'
 import { instant } from '../clients/instant.ts'
@@ -13,7 +14,7 @@ import { Timeline } from '../timeline.ts'
 import { Hosts } from './hosts.ts'
 import { Load } from './load.ts'
 
-/** Each step is watched for at least this long, and for a while after it is done. */
+/** Each step is observed for at least `stepMs`, and for `afterMs` after it completes. */
 const stepMs = 3000
 const afterMs = 1000
 
