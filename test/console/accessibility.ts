@@ -1,4 +1,4 @@
-// What axe, which knows the rules for accessible pages, finds on a page.
+// Runs the axe accessibility checker on a page and returns its violations.
 import axe from 'axe-core'
 import type { Page } from 'playwright-core'
 

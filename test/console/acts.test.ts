@@ -1,4 +1,4 @@
-// Keys, rights and acts in the console, at a node that requires keys.
+// Tests sign-in, permissions and operator actions in the console, on a node that requires access keys.
 import type { Page } from 'playwright-core'
 import t from 'tap'
 import type { Test } from 'tap'
@@ -16,7 +16,7 @@ const folder = t.testdir()
 const node = await startKeyedNode(folder)
 t.teardown(() => node.kill())
 
-/** Holds the lock or waits for it, in a new session, whose id is returned. */
+/** Acquires or queues for the lock in a new session, and returns the session ID. */
 async function take(lock: string, owner: string): Promise<string> {
   const headers = { authorization: `Bearer ${keys.admin.key}`, 'content-type': 'application/json' }
   const post = async (path: string, body: object): Promise<string> =>
@@ -41,31 +41,34 @@ async function openAs(t: Test, user: User, place: string): Promise<Page> {
 const session = await take('billing/a', 'worker')
 await take('billing2/a', 'neighbour')
 
-t.test('a key is taken as people copy it, and lives only in the session storage of its tab', async (t) => {
-  const page = await open(t, browser, `${node.url}/#/locks`)
-  const addresses: string[] = []
-  page.on('request', (request) => addresses.push(request.url()))
-  await enterKey(page, 'hf_…')
-  await page.getByText('This is not a key').waitFor()
-  t.same(await findings(page), [])
-  await enterKey(page, keys.reader.key.slice(0, -1))
-  await page.getByText('This is not a key: one begins').waitFor({ state: 'detached' })
-  t.equal(await page.evaluate('sessionStorage.length'), 0, 'what the node refuses is not kept')
+t.test(
+  "a pasted key is accepted with its prefix and quotes, and is stored only in the tab's session storage",
+  async (t) => {
+    const page = await open(t, browser, `${node.url}/#/locks`)
+    const addresses: string[] = []
+    page.on('request', (request) => addresses.push(request.url()))
+    await enterKey(page, 'hf_…')
+    await page.getByText('This is not a key').waitFor()
+    t.same(await findings(page), [])
+    await enterKey(page, keys.reader.key.slice(0, -1))
+    await page.getByText('This is not a key: one begins').waitFor({ state: 'detached' })
+    t.equal(await page.evaluate('sessionStorage.length'), 0, 'what the node refuses is not kept')
 
-  await enterKey(page, ` HOLDFAST_KEY="${keys.reader.key}" `)
-  await page.getByText('reader (read-only)').waitFor()
-  await page.reload()
-  t.same(await column(page, 'Locks', 1), ['billing/a'])
-  await page.getByText('· live').waitFor()
-  t.same(await findings(page), [])
-  t.notMatch([page.url(), ...addresses].join(), 'hf_')
-  t.same(await page.context().storageState(), { cookies: [], origins: [] })
-  await page.getByRole('button', { name: 'Sign out' }).click()
-  await page.getByRole('heading', { name: 'Sign in' }).waitFor()
-  t.equal(await page.evaluate('sessionStorage.length'), 0)
-})
+    await enterKey(page, ` HOLDFAST_KEY="${keys.reader.key}" `)
+    await page.getByText('reader (read-only)').waitFor()
+    await page.reload()
+    t.same(await column(page, 'Locks', 1), ['billing/a'])
+    await page.getByText('· live').waitFor()
+    t.same(await findings(page), [])
+    t.notMatch([page.url(), ...addresses].join(), 'hf_')
+    t.same(await page.context().storageState(), { cookies: [], origins: [] })
+    await page.getByRole('button', { name: 'Sign out' }).click()
+    await page.getByRole('heading', { name: 'Sign in' }).waitFor()
+    t.equal(await page.evaluate('sessionStorage.length'), 0)
+  },
+)
 
-t.test('there are buttons only where the key may operate', async (t) => {
+t.test('action buttons appear only where the key has the operate permission', async (t) => {
   const places = [
     { place: 'lock?name=billing/a', heading: 'billing/a' },
     { place: `session?id=${session}`, heading: 'worker' },
@@ -85,7 +88,7 @@ t.test('there are buttons only where the key may operate', async (t) => {
   }
 })
 
-t.test('two operators break the same lock: the second is told, and the next in line keeps it', async (t) => {
+t.test('when two operators break the same lock, the second gets an error and the next holder keeps it', async (t) => {
   await take('billing/stuck', 'hanging')
   await take('billing/stuck', 'patient')
   const first = await openAs(t, 'billing', 'lock?name=billing/stuck')
@@ -123,7 +126,7 @@ t.test('a revoked lock and a revoked session stay with their holder, and are sho
   t.same(await findings(page), [])
 })
 
-t.test('an act whose answer is lost is said to be unknown, and can be repeated', async (t) => {
+t.test('an action whose response is lost is reported as unknown, and can be retried', async (t) => {
   await take('billing/lost', 'hanging')
   const page = await openAs(t, 'billing', 'lock?name=billing/lost')
   await page.route('**/break', (route) => route.abort(), { times: 1 })
@@ -134,7 +137,7 @@ t.test('an act whose answer is lost is said to be unknown, and can be repeated',
   await t.resolves(page.getByText('Nobody holds it.').waitFor())
 })
 
-t.test('a session is ended by keyboard, only with a reason, and that is recorded', async (t) => {
+t.test('a session can be ended by keyboard, requires a reason, and is written to the audit log', async (t) => {
   const page = await openAs(t, 'admin', `session?id=${await take('forgotten', 'gone')}`)
   await page.getByRole('button', { name: 'End this session' }).press('Enter')
   const question = page.getByText('It loses 1 lock at once')
@@ -155,7 +158,7 @@ t.test('a session is ended by keyboard, only with a reason, and that is recorded
   })
 })
 
-t.test('a key that is revoked under an open page is forgotten, with all that it has shown', async (t) => {
+t.test('a key that is revoked while a page is open is discarded, along with the displayed data', async (t) => {
   const page = await openAs(t, 'billing', 'lock?name=billing/a')
   await page.getByRole('button', { name: 'Break this lock' }).click()
   writeAccessFile(folder, 'billing')

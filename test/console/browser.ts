@@ -1,18 +1,18 @@
-// A real browser for the tests of the console, and a page in it that reports whatever went wrong.
+// Playwright helpers for the console tests. Page errors fail the test.
 import type { Test } from 'tap'
 import { chromium } from 'playwright-core'
 import type { Browser, BrowserContextOptions, Page } from 'playwright-core'
 
 export const sizes = { wide: { width: 1200, height: 800 }, narrow: { width: 375, height: 720 } } as const
 
-/** The chromium of the system. As root it runs without its sandbox, because it cannot have one. */
+/** Launches the system's Chromium. As root its sandbox is disabled, because it is unsupported there. */
 export function launch(): Promise<Browser> {
   const executablePath = process.env['CHROMIUM'] ?? '/usr/bin/chromium'
   return chromium.launch({ executablePath, chromiumSandbox: process.getuid?.() !== 0 })
 }
 
 interface Options extends BrowserContextOptions {
-  /** False: the timer for asking every two seconds never fires, so only events keep the page up to date. */
+  /** If false, the two-second polling timer never fires, so only events update the page. */
   readonly polls?: boolean
 }
 
@@ -42,7 +42,7 @@ export async function open(
   return page
 }
 
-/** Goes to a place of the console, and waits until all of it is loaded. */
+/** Navigates to a console route and waits until the page is fully loaded. */
 export async function visit(page: Page, { place, heading }: { place: string; heading: string }): Promise<void> {
   await page.goto(new URL(`#/${place}`, page.url()).href)
   await page.getByRole('heading', { level: 1, name: heading, exact: true }).waitFor()
@@ -56,7 +56,7 @@ export async function column(page: Page, table: string, number: number): Promise
   return (await cells.allTextContents()).map((text) => text.trim())
 }
 
-/** Answers the open question with a reason. */
+/** Submits the open confirmation dialog with a reason. */
 export async function confirm(page: Page, reason: string): Promise<void> {
   await page.getByLabel('Reason').fill(reason)
   await page.getByLabel('Reason').press('Enter')

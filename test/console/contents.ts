@@ -1,9 +1,9 @@
-// What the clusters of these tests contain: sessions, locks, queues and runs as a company might have them.
+// Realistic sample data for the console tests: sessions, locks, queues and job runs.
 import { call, lockUrl } from '../support/processes/http-client.ts'
 
 const ttlMs = 1_800_000
 
-/** Every kind of page, in a cluster that was filled. */
+/** The route and heading of every kind of page, for a cluster populated by `fill`. */
 export const pages = {
   cluster: { place: '', heading: 'All 3 members are up' },
   locks: { place: 'locks', heading: 'Locks' },
@@ -22,14 +22,14 @@ export async function openSession(url: string, name: string, metadata?: object):
   return String(body['session'])
 }
 
-/** Does something to a lock, and returns the token in the answer. Throws if it is refused. */
+/** Calls a lock operation and returns the token in the response. Throws if the request is rejected. */
 export async function post(url: string, lock: string, verb: string, body: object): Promise<unknown> {
   const answer = await call(lockUrl(url, lock, verb), { body })
   if (answer.status >= 300) throw new Error(`${verb} ${lock}: ${answer.text}`)
   return answer.body['token']
 }
 
-/** Takes a lock or, with a session, gets in line for it. Both outlast the test. */
+/** Acquires a lock or, with a session, queues for it. The TTL and wait outlast the test. */
 export function take(url: string, lock: string, options: object = {}): Promise<unknown> {
   return post(url, lock, 'acquire', {
     ...('session' in options ? { waitMs: ttlMs, pollMs: 0 } : { ttlMs }),

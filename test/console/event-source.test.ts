@@ -1,4 +1,4 @@
-// The event stream as the EventSource of a browser reads it.
+// Tests the event stream with a browser's EventSource.
 import t from 'tap'
 import { TestCluster } from '../../src/testing/index.ts'
 import { launch, open } from './browser.ts'
@@ -25,7 +25,7 @@ t.test('an EventSource reconnects through a loss of quorum, and misses no event'
 
   const partition = cluster.partition(['n1'])
   await cluster.client({ endpoints: [n2], followLeader: false, timeoutMs: 60_000 }).acquire('meanwhile')
-  // The first ends the stream, and the second is the response to a reconnection.
+  // The first `dropped` event ends the stream, and the second is the response to a reconnection.
   await until(`heard.filter((event) => event === 'dropped').length >= 2`)
   await partition.heal()
   await until(`heard.at(-1) === 'synced'`)

@@ -1,4 +1,4 @@
-// A real node that requires keys, and the keys of three who use its console.
+// Starts a real node that requires access keys, with keys for three console users.
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createKey } from '../../src/access/keys.ts'

@@ -1,4 +1,4 @@
-// How the console keeps up with what happens, and with very many locks.
+// Tests the console's live updates, and its behavior with very many locks.
 import type { Route } from 'playwright-core'
 import t from 'tap'
 import { call } from '../support/processes/http-client.ts'
@@ -8,7 +8,7 @@ import { openSession, pages, post, take } from './contents.ts'
 
 t.setTimeout(600_000)
 
-/** `LOCKS=990000 npm test -- console` tries more. */
+/** Set LOCKS to test a larger table: `LOCKS=990000 npm test -- console`. */
 const manyLocks = Number(process.env['LOCKS'] ?? 100_000)
 
 const browser = await launch()
@@ -20,7 +20,7 @@ async function listeners(): Promise<number> {
   return Number(/^holdfast_\w*listeners\S* (\d+)/m.exec(text)?.[1])
 }
 
-t.test('events alone bring a new leader, its new value and its end', async (t) => {
+t.test('events alone update the page for a new leader, a new value and a resignation', async (t) => {
   const page = await open(t, browser, `${url}/#/elections`, { polls: false })
   await page.getByText('· live').waitFor()
   const token = await take(url, 'office', { metadata: { value: 'first address' } })
@@ -31,7 +31,7 @@ t.test('events alone bring a new leader, its new value and its end', async (t) =
   await t.resolves(page.getByText('No election has a leader.').waitFor())
 })
 
-t.test('an event that overtakes the first load is not lost', async (t) => {
+t.test('an event that arrives during the first load is not lost', async (t) => {
   const page = await open(t, browser, `${url}/#/sessions`, { polls: false })
   await page.getByText('· live').waitFor()
   const held: Route[] = []
@@ -39,7 +39,7 @@ t.test('an event that overtakes the first load is not lost', async (t) => {
   await page.getByRole('link', { name: 'Locks' }).click()
   const firstLoad = await until('the page asks', async () => held[0] ?? null)
   const outdated = await firstLoad.fetch()
-  // Tells when the page has heard the event.
+  // Instrument the page so that the test can see when the event has arrived.
   await page.evaluate(`{
     const { dispatchEvent } = EventTarget.prototype
     EventTarget.prototype.dispatchEvent = function (event) {
@@ -53,7 +53,7 @@ t.test('an event that overtakes the first load is not lost', async (t) => {
   t.same(await column(page, 'Locks', 1), ['overtaking'])
 })
 
-t.test('seven tabs have one stream, which passes on when its tab is left, and all are up to date', async (t) => {
+t.test('seven tabs share one event stream, which moves when its tab is left, and all stay up to date', async (t) => {
   let last = await open(t, browser, `${url}/#/lock?name=tabs`)
   const context = last.context()
   while (context.pages().length < 7) {
@@ -81,7 +81,7 @@ t.test('a holder that stops renewing is shown as silent', async (t) => {
   await t.resolves(page.getByText(/silent for \d+ s/).waitFor())
 })
 
-t.test('of very many locks only those that are shown come to the browser', async (t) => {
+t.test('with very many locks, the browser loads only the displayed page', async (t) => {
   const page = await open(t, browser, `${url}/#/locks`)
   await page.getByText('· live').waitFor()
   const name = (number: number): string => `many/${String(number).padStart(7, '0')}`

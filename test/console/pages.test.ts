@@ -1,4 +1,4 @@
-// The console in a real browser, served by real nodes: what each page shows, for everybody who may look at it.
+// Tests the content and accessibility of each console page, in a real browser against real nodes.
 import t from 'tap'
 import { TestCluster } from '../../src/testing/index.ts'
 import { findings } from './accessibility.ts'
@@ -15,7 +15,7 @@ const [url = ''] = cluster.endpoints
 
 const tooWide = `[...document.querySelectorAll('html, .card')].filter((box) => box.scrollWidth > box.clientWidth).map((box) => box.textContent)`
 
-t.test('an empty cluster has pages that say so', async (t) => {
+t.test('every page shows an empty state for an empty cluster', async (t) => {
   const page = await open(t, browser, url)
   for (const [place, text] of Object.entries({
     '': 'Nobody waits for a lock.',
@@ -49,7 +49,7 @@ t.test('every page is accessible and as wide as its window, light and dark, wide
   }
 })
 
-t.test('a lock shows who holds it, who waits and why, and what happened last', async (t) => {
+t.test('the lock page shows the holder, the waiters with their reasons, and recent events', async (t) => {
   const page = await open(t, browser, url)
   await visit(page, pages.lock)
   t.match(await page.locator('.lead').textContent(), /^Held by importer-1 for .*alive/)
@@ -68,7 +68,7 @@ t.test('a lock shows who holds it, who waits and why, and what happened last', a
   t.same(await column(page, 'Holders', 2), ['2 of 5 permits', '1 of 5 permits'])
 })
 
-t.test('the lists show what is waited for, leaders with their values, and runs', async (t) => {
+t.test('the lists show contended locks, leaders with their values, and runs', async (t) => {
   const page = await open(t, browser, url)
   t.same(await column(page, 'Locks', 1), ['cache/prices', 'import/orders', 'leader/billing', 'migrations/2026-12'])
   await visit(page, pages.elections)
@@ -80,7 +80,7 @@ t.test('the lists show what is waited for, leaders with their values, and runs',
   t.same(await column(page, 'Runs', 2), ['running', 'done', 'given up', 'done'])
 })
 
-t.test('names, owners, metadata, values, runs and reasons are text, whatever is in them', async (t) => {
+t.test('markup in names, owners, metadata, values, runs and reasons is rendered as text', async (t) => {
   const markup = `<img src=x onerror="document.title='run'">&lt;b>"'\`\${1}</script>?a=%2F+#/../${'w'.repeat(45)}`
   const metadata = { value: markup, [markup]: { __html: markup } }
   const session = await openSession(url, markup, metadata)
@@ -106,7 +106,7 @@ t.test('names, owners, metadata, values, runs and reasons are text, whatever is 
   t.equal(await page.title(), `${markup} · Holdfast`)
 })
 
-t.test('an address that leads nowhere gets a page that says why', async (t) => {
+t.test('an invalid URL shows an error page', async (t) => {
   const page = await open(t, browser, url)
   for (const place of [
     'lock',
@@ -123,7 +123,7 @@ t.test('an address that leads nowhere gets a page that says why', async (t) => {
   }
 })
 
-t.test('a browser whose clock is years off shows the same', async (t) => {
+t.test('a wrong browser clock does not change the displayed times', async (t) => {
   const page = await open(t, browser, url, { timezoneId: 'Asia/Kolkata' })
   await visit(page, pages.job)
   const started = await column(page, 'Runs', 5)

@@ -1,5 +1,5 @@
-// Pictures of every page at two widths, light and dark, in build/screenshots. With `--docs` it also replaces those that
-// the documentation shows.
+// Saves screenshots of every page at two widths, light and dark, in build/screenshots. With `--docs` it also updates
+// the screenshots in the documentation.
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

@@ -1,4 +1,4 @@
-// The console while something is wrong, which is when people open it.
+// Tests the console during outages, replication lag and behind a proxy.
 import { createServer, request } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import t from 'tap'
@@ -14,7 +14,7 @@ t.setTimeout(600_000)
 const browser = await launch()
 t.teardown(() => browser.close())
 
-t.test('without a leader, and without its node, a page says what is wrong and shows what was known', async (t) => {
+t.test('without a leader or a reachable node, a page reports the outage and shows the last known data', async (t) => {
   const cluster = await TestCluster.start()
   t.teardown(() => cluster.stop())
   const [url = ''] = cluster.endpoints
@@ -51,7 +51,7 @@ t.test('without a leader, and without its node, a page says what is wrong and sh
 })
 
 t.test(
-  'the leader is killed: the page of a follower names it, and its own is live again when it is back',
+  "when the leader is killed, a follower's page names it, and its own page recovers after its restart",
   async (t) => {
     const cluster = await ProcessCluster.start(t, 3)
     const leader = await cluster.leader()
@@ -74,11 +74,11 @@ t.test(
   },
 )
 
-t.test('a learner does not count for the majority, and lag and shortages are named', async (t) => {
+t.test('a learner does not count toward the quorum, and lag and resource shortages are shown', async (t) => {
   const cluster = await TestCluster.start({ nodes: 1 })
   t.teardown(() => cluster.stop())
   const page = await open(t, browser, cluster.endpoints[0] ?? '')
-  // A real learner would vote before the page has asked.
+  // Fake the response, because a real learner would be promoted before the page polls.
   const { body } = await call(`${cluster.endpoints[0]}/v1/cluster`, { method: 'GET' })
   const [self] = body['members'] as object[]
   const follower = { ...self, id: 'n2', role: 'follower', matchIndex: 5000, shortOf: 'disk' }
@@ -92,7 +92,7 @@ t.test('a learner does not count for the majority, and lag and shortages are nam
   t.ok(await page.getByText('the next failure stops it').isVisible())
 })
 
-t.test('a follower that has applied all that it has does not pass for keeping up', async (t) => {
+t.test('a follower that has applied its whole log but is behind the leader is shown as lagging', async (t) => {
   const cluster = await TestCluster.start()
   t.teardown(() => cluster.stop())
   const url = cluster.endpoints[cluster.leader === 'n1' ? 1 : 0] ?? ''
@@ -104,7 +104,7 @@ t.test('a follower that has applied all that it has does not pass for keeping up
   await t.resolves(page.getByText('800 entries behind').waitFor())
 })
 
-t.test('it works below a path of a proxy', async (t) => {
+t.test("the console works under a proxy's path prefix", async (t) => {
   const cluster = await TestCluster.start({ nodes: 1 })
   t.teardown(() => cluster.stop())
   const [url = ''] = cluster.endpoints

@@ -1,4 +1,4 @@
-// Checks that the functions by which ARCHITECTURE.md tells the way of a request are where it says.
+// Checks that the functions in ARCHITECTURE.md's request walkthrough exist in the files that it names.
 import t from 'tap'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -6,7 +6,7 @@ import { root } from './pages.ts'
 
 const page = readFileSync(join(root, 'ARCHITECTURE.md'), 'utf8')
 
-t.test('every function on the way of a request exists in the file that ARCHITECTURE.md names', async (t) => {
+t.test('every function on the request path exists in the file that ARCHITECTURE.md names', async (t) => {
   const named = [...page.matchAll(/`(src\/[\w/-]+\.ts)`((?:,? `\w+`)+)/g)].flatMap(([, file = '', names = '']) =>
     [...names.matchAll(/\w+/g)].map(([name]) => ({ file, name })),
   )

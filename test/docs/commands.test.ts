@@ -1,6 +1,5 @@
-// Runs all commands and programs that the documentation tells its reader to type, in their order, and then once
-// more while another client holds their locks. The pages use the cluster of `./cluster.sh` on its default ports; here it
-// has ports and data of its own.
+// Runs all commands and programs in the documentation, in order, and then again while another client holds their locks.
+// The pages assume `./cluster.sh` on its default ports; the test substitutes its own ports and data directory.
 import t from 'tap'
 import type { Test } from 'tap'
 import type { ChildProcess } from 'node:child_process'
@@ -43,7 +42,7 @@ const programs = join(root, 'build', 'docs-programs')
 
 const url = `http://127.0.0.1:${httpBase + 1}`
 
-/** A reader's shell goes on after a failed command, and so does this one. The trap only reports it. */
+/** Reports failed commands without stopping, because a reader's shell would also continue. */
 const reportFailures = `trap 'echo "command failed: $BASH_COMMAND" >&2' ERR`
 const failure = /command failed:|curl: \(|urn:holdfast:error:/
 
@@ -58,7 +57,7 @@ function run(program: string, args: readonly string[]): Running {
   const child = spawnForTest(program, args, { cwd: root, env: environment, stdio: ['ignore', 'pipe', 'pipe'] })
   let said = ''
   for (const stream of [child.stdout, child.stderr]) stream.on('data', (text: Buffer) => (said += text.toString()))
-  // Not `close`: the nodes that a block starts may keep its output open.
+  // Wait for `exit`, not `close`: nodes started by the block may keep its output open.
   const ended = new Promise<Ended>((resolve) =>
     child.once('exit', (code) => setImmediate(() => resolve({ code, said }))),
   )
@@ -79,7 +78,7 @@ t.before(async () => {
   if (code !== 0) throw new Error(`no cluster: ${said}`)
 })
 
-// The nodes are meant to outlive whoever starts them.
+// The nodes are detached, so wipe the cluster even if the test is killed.
 const wipe = whenTestIsGone(`./cluster.sh wipe; rm -rf '${folder}' '${programs}'`, { cwd: root, env: environment })
 t.teardown(async () => {
   await run('./cluster.sh', ['wipe'])
@@ -145,9 +144,10 @@ t.test('no example renews, changes or releases a lock that another client holds'
     while ((await client.inspect(lock)).holders.length > 0) await client.break(lock)
     tokens.set(lock, tokenIn(await call(lockUrl(url, lock, 'acquire'), { body: { ttlMs: 600_000 } })))
   }
-  // Programs that use the client never handle a token. All others run at once, because each waits for seconds.
+  // Programs that use the client never handle a token, so skip them. The rest run concurrently, because each waits for
+  // seconds.
   const byHand = blocks.filter((block) => !isLast(block) && !block.text.includes("from 'holdfast"))
-  // A run of a job would stand by for a day.
+  // Limit the wait of `run --once`, which would otherwise stand by for a day.
   const finite = byHand.map((block) => ({
     ...block,
     text: block.text.replaceAll('run --once', 'run --wait 1s --once'),

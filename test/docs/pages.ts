@@ -1,5 +1,5 @@
-// The blocks of the documentation that a reader may copy: `sh` goes into a shell, `js` is a complete program. Other
-// blocks (`console`, text, drawings) are not run.
+// Extracts the runnable code blocks of the documentation: `sh` for a shell, and `js` for a complete program. Other
+// blocks (`console`, text, diagrams) are not run.
 import { readFileSync } from 'node:fs'
 import { root } from '../support/compiled.ts'
 
@@ -13,7 +13,7 @@ export interface Block {
   readonly text: string
 }
 
-/** In the order of the page. */
+/** Returns a page's runnable blocks in order. */
 export function blocksOf(page: string): readonly Block[] {
   const text = readFileSync(`${root}${page}`, 'utf8')
   return [...text.matchAll(/^```(sh|js)\n(.*?)^```$/gms)].map((match) => ({
@@ -24,7 +24,7 @@ export function blocksOf(page: string): readonly Block[] {
   }))
 }
 
-/** The shell commands between a heading of the second level and the next. */
+/** Returns the shell commands in the section under a second-level heading. */
 export function commandsBelow(page: string, heading: string): string {
   const sections = readFileSync(`${root}${page}`, 'utf8').split(/^## /m)
   const section = sections.find((text) => text.startsWith(`${heading}\n`)) ?? ''

@@ -1,6 +1,5 @@
-// Writes docs/reference.md from the OpenAPI document of the server, the errors of server and client, the commands and
-// exit codes of the command line, and the settings and exit codes of a node. Nothing on that page is written by hand,
-// so it cannot be out of date.
+// Generates docs/reference.md from the server's OpenAPI document, the server and client errors, the CLI's commands and
+// exit codes, and the node's settings and exit codes.
 import { readFileSync } from 'node:fs'
 import { exitCodes } from '../../src/cli/exit-codes.ts'
 import { createProgram } from '../../src/cli/program.ts'
@@ -127,12 +126,15 @@ function tellAnswer(status: string, { description, content }: Response): string 
   return `**${status}**${schema === undefined || status === '204' ? ': no body' : `: ${shapeOf(schema)}`}`
 }
 
-/** The description of an error response has a paragraph for each code. Their meanings are in one table, at the end. */
+/**
+ * Extracts the error codes from a response description, which has one paragraph per code. A separate table explains
+ * them.
+ */
 function codesIn(description: string): string {
   return [...description.matchAll(/^`\w+`/gm)].join(', ')
 }
 
-/** The fields of an answer without their meaning, which is clear from the request or from their names. */
+/** Formats a response's fields and types, without descriptions. */
 function shapeOf(schema: Schema): string {
   if (schema.properties === undefined) return typeOf(schema)
   const required = schema.required ?? []
@@ -186,7 +188,7 @@ Errors are \`application/problem+json\` (RFC 9457): \`{ type, title, status, cod
 ${rows.join('\n')}`
 }
 
-/** In the source, a comment precedes each code of the union. */
+/** Builds the table of client errors from the doc comment on each member of `ClientErrorCode`. */
 function tellClientErrors(): string {
   const source = readFileSync(`${root}src/client/shared/errors.ts`, 'utf8')
   const [union = ''] = /^export type ClientErrorCode =$.*?^$/ms.exec(source) ?? []

@@ -10,7 +10,7 @@ import { root } from './pages.ts'
 
 t.setTimeout(600_000)
 
-t.test('./cluster.sh up --secure serves three commands of the README, and refuses the fourth', async (t) => {
+t.test('./cluster.sh up --secure serves three commands of the README, and denies the fourth', async (t) => {
   const folder = join(temporaryFolder(t), 'a cluster')
   const ports = {
     HOLDFAST_HTTP_BASE: String(await freePortRange(3)),

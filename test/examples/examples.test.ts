@@ -1,8 +1,8 @@
-// Each example ends with a check of its claim. The one with PostgreSQL runs with the guards (test/guards-real).
+// Runs the examples, each of which asserts its own result. The PostgreSQL example runs in test/guards-real.
 import t from 'tap'
 import { play } from './play.ts'
 
-// Each starts a cluster and some processes, on a machine that may be busy.
+// Each example starts a cluster and several processes, and the machine may be busy.
 t.setTimeout(600_000)
 
 for (const [name, claim] of [
@@ -18,7 +18,7 @@ for (const [name, claim] of [
   })
 }
 
-t.test('an unknown example is refused with the names of the existing ones', async (t) => {
+t.test('an unknown example is rejected with the names of the existing ones', async (t) => {
   const { code, said } = await play('no-such-example')
   t.equal(code, 2)
   t.match(said, 'leader-election')

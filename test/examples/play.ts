@@ -1,4 +1,4 @@
-// Runs an example with its one command, as a user does, but without the build before it.
+// Runs an example as `npm run example` does, but without building first.
 import { spawnForTest } from '../support/processes/end-with-test.ts'
 import { root } from '../support/compiled.ts'
 
@@ -7,7 +7,7 @@ export interface Played {
   readonly said: string
 }
 
-/** The example starts a cluster of its own. */
+/** Runs the example without HOLDFAST_ENDPOINTS, so that it starts its own cluster. */
 export function play(name: string, environment: Readonly<Record<string, string>> = {}): Promise<Played> {
   const { HOLDFAST_ENDPOINTS: _, ...inherited } = process.env
   const env = { ...inherited, ...environment }

@@ -1,4 +1,4 @@
-// A copy of the clean Debian, booted: with a real systemd as its first process, and without a network beyond loopback.
+// Boots a copy of the minimal Debian system in a container, with a real systemd and only a loopback network.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { basename } from 'node:path'
@@ -8,17 +8,17 @@ import { until } from '../support/processes/process-cluster.ts'
 import { childOf, cleanEnvironment, here, installed, shellThrough, temporaryFolder } from './shell.ts'
 import type { Shell } from './shell.ts'
 
-/** Returns a shell of its root user. It works in /mnt, where it sees the folder `shared`. */
+/** Returns a root shell in the container. Its working directory is /mnt, where `shared` is mounted. */
 export async function bootDebian(t: Test, shared: string): Promise<Shell> {
   const folder = temporaryFolder(t)
   await here(`cp -a '${installed.debian}/.' '${folder}'`)
   const flags = [
     ...['--boot', '--quiet', '--console=passive', `--directory=${folder}`, `--machine=${basename(folder)}`],
     ...['--private-network', `--bind-ro=${shared}:/mnt`],
-    // The machine of the test need not run systemd itself.
+    // These flags let it boot on a host that does not run systemd.
     ...['--register=no', '--keep-unit', '--link-journal=no'],
   ]
-  // With a /run of its own it leaves nothing in ours.
+  // Mount a private /run, so that nothing is left in the host's.
   const boot = ['--mount', 'sh', '-ec', 'mount -t tmpfs tmpfs /run; exec systemd-nspawn "$@"', 'sh', ...flags]
   const machine = spawn('unshare', boot, { stdio: ['ignore', 'ignore', 'inherit'] })
   const ended = once(machine, 'exit')

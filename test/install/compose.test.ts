@@ -1,4 +1,4 @@
-// compose.yaml as Compose reads it, and its services at work.
+// Parses compose.yaml with Docker Compose, and runs its services in simulated containers.
 import t from 'tap'
 import { until } from '../support/processes/process-cluster.ts'
 import { ContainerNetwork } from './containers.ts'

@@ -1,6 +1,6 @@
-// Stands in for a container engine. A container is the program as the image has it, with the user and the variables of
-// the Dockerfile, as the first process of namespaces of its own, in which it can write only to its volumes. All are in a
-// network that leads nowhere else, so they use their real ports and names.
+// Simulates a container engine. Each container runs the image's program with the Dockerfile's user and environment, as
+// PID 1 in its own namespaces, and can write only to its volumes. All share an isolated network, so they use their real
+// ports and host names.
 import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { appendFileSync, readFileSync, writeFileSync } from 'node:fs'
@@ -18,10 +18,10 @@ const [user, group] = instructions('USER').join().split(':')
 const entrypoint = [...instructions('ENTRYPOINT'), ...instructions('CMD')].flatMap((list) => JSON.parse(list))
 
 export interface ContainerSetup {
-  /** Its name in the network. */
+  /** The container's host name. */
   readonly host: string
   readonly variables: Readonly<Record<string, string>>
-  /** `source` is relative to the folder of the network, and is made if it is missing. */
+  /** `source` is relative to the network's directory, and is created if it is missing. */
   readonly mounts: readonly { readonly source: string; readonly target: string; readonly readOnly?: boolean }[]
 }
 
@@ -33,7 +33,7 @@ export interface Container {
 
 export class ContainerNetwork {
   readonly folder: string
-  /** Beside the containers: works in `folder`, and has `holdfast` and the tools of Kubernetes and Compose. */
+  /** A shell on the containers' network, with `holdfast` and the Kubernetes and Compose tools in its PATH. */
   readonly shell: Shell
   readonly #t: Test
   readonly #enter: readonly string[]
@@ -61,7 +61,7 @@ export class ContainerNetwork {
     return new ContainerNetwork(t, folder, keeper.pid)
   }
 
-  /** Runs a server beside the containers, until the test ends. */
+  /** Runs a server on the containers' network until the test ends. */
   serve(command: readonly string[], errors: 'ignore' | 'inherit' = 'ignore'): ChildProcess {
     const child = spawnForTest('env', [...this.#enter, ...command], { stdio: ['ignore', 'ignore', errors] })
     const ended = once(child, 'exit')
@@ -100,10 +100,11 @@ export class ContainerNetwork {
 
 function commandToEnter({ host, variables, mounts }: ContainerSetup): readonly string[] {
   const system = ['/usr', '/lib', '/lib64', '/etc/hosts'].flatMap((path) => ['--ro-bind-try', path, path])
-  // Folders that bubblewrap makes on the way would be closed to the user.
+  // Create the parent directories explicitly, because those that bubblewrap creates implicitly are inaccessible to the
+  // user.
   const above = ['/etc', '/opt', ...mounts.map(({ target }) => dirname(target))].flatMap((path) => ['--dir', path])
   return [
-    // Bubblewrap gives up the right to kill a process of another user. With a namespace around both, the kernel does it.
+    // Bubblewrap drops the capability to kill another user's process, so an outer PID namespace lets the kernel do it.
     ...['unshare', '--pid', '--mount-proc', '--kill-child'],
     ...['nsenter', `--net=/run/netns/${host}`, 'bwrap', '--unshare-pid', '--as-pid-1'],
     ...[...above, ...system, '--proc', '/proc', '--dev', '/dev', '--ro-bind', 'program', '/opt/holdfast'],

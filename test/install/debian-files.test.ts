@@ -1,4 +1,5 @@
-// The files of the Debian package that must follow the program. The package itself is tested by `npm test -- debian`.
+// Checks that the Debian package's generated files and unit match the program. `npm test -- debian` tests the package
+// itself.
 import { readFileSync } from 'node:fs'
 import { parseEnv } from 'node:util'
 import t from 'tap'
@@ -12,14 +13,14 @@ build()
 const { manPage } = await import(`${root}scripts/pack/debian/man-page.mjs`)
 const { settingsFile } = await import(`${root}scripts/pack/debian/settings.mjs`)
 
-t.test('the file of settings has each variable once, and as it stands makes a node on loopback', async (t) => {
+t.test('the settings file lists each variable once, and its defaults give a node on loopback', async (t) => {
   const text: string = settingsFile()
   t.same(text.match(/(?<=^#?)\w+(?==)/gm)?.sort(), options.map(({ variable }) => variable).sort())
   const loopback = { host: '127.0.0.1' }
   t.has(readConfig([], { ...parseEnv(text.replaceAll(/^#.*\n/gm, '')) }), { http: loopback, peerListen: loopback })
 })
 
-t.test('the man page has every command, and those below them', async (t) => {
+t.test('the man page has every command and subcommand', async (t) => {
   const text: string = manPage({ version: '1', date: new Date(0) }).replaceAll('\\-', '-')
   const names = [...createProgram().commands.map((command) => command.name()), 'tls cert']
   t.same(
@@ -28,7 +29,7 @@ t.test('the man page has every command, and those below them', async (t) => {
   )
 })
 
-t.test('systemd restarts a node only after the endings that may pass by themselves', async (t) => {
+t.test('systemd restarts a node only after exits that may be transient', async (t) => {
   const unit = readFileSync(`${root}deploy/debian/holdfast@.service`, 'utf8')
   const final = /^RestartPreventExitStatus=(.*)/m.exec(unit)?.[1]?.split(' ').map(Number) ?? []
   t.same(

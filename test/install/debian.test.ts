@@ -1,4 +1,5 @@
-// The life of the Debian package on a clean system, by the commands of its page. Each test goes on where the last ended.
+// Installs, runs, upgrades and removes the Debian package on a clean system, with the documented commands. Each test
+// depends on the state that the previous one left.
 import t from 'tap'
 import { options } from '../../src/server/flags.ts'
 import { ownRelease } from '../../src/base/version.ts'
@@ -16,7 +17,7 @@ const debian = await bootDebian(t, packages)
 const follow = (heading: string): Promise<string> => debian(commandsBelow('docs/install/debian.md', heading))
 const property = (unit: string, name: string): Promise<string> => debian(`systemctl show -P ${name} ${unit}`)
 
-/** All files, users and groups, but for the books that the system keeps of any installation. */
+/** Lists all files, users and groups, except for the system's own logs, caches and package records. */
 async function inventory(): Promise<readonly string[]> {
   const books = /^\/(tmp|var\/(tmp|cache|log\/(apt|journal)|lib\/(apt|systemd)))\/|-(old)?$/
   const lines = await debian('find / -xdev; cat /etc/passwd /etc/group')
@@ -24,7 +25,7 @@ async function inventory(): Promise<readonly string[]> {
 }
 const before = new Set(await inventory())
 
-t.test('it is installed without a Node.js, and starts nothing', async (t) => {
+t.test('the package installs without a system Node.js, and starts nothing', async (t) => {
   t.match(await follow('Install'), 'To run a node, read /etc/holdfast/node.conf')
   t.equal(await debian('holdfast --version'), ownRelease)
   await t.rejects(debian('command -v node'))
@@ -57,7 +58,7 @@ t.test('a single node serves locks and the console from its sandbox', async (t) 
   t.notMatch(await property('multi-user.target', 'After'), 'holdfast', 'the boot does not wait for a majority')
 })
 
-t.test('a node that is killed comes back; one with a wrong setting stays down, and says why', async (t) => {
+t.test('a killed node is restarted; a misconfigured one stays down and logs why', async (t) => {
   await debian('systemctl kill --kill-whom=main --signal=KILL holdfast')
   await until('it is restarted', async () => (await property('holdfast', 'NRestarts')) === '1')
   await until('it is ready', () => debian('systemctl is-active holdfast'))
@@ -75,7 +76,7 @@ t.test('three nodes run on one machine', async (t) => {
   t.match(said, 'I hold the lock')
 })
 
-t.test('removal leaves nothing but the data, with which a new installation goes on', async (t) => {
+t.test('removal leaves only the data, which a new installation reuses', async (t) => {
   await debian('holdfast acquire kept --ttl 1h --owner before-removal')
   await follow('Remove')
   t.same(
@@ -90,7 +91,7 @@ t.test('removal leaves nothing but the data, with which a new installation goes 
 })
 
 t.test('an upgrade from 0.1.0 keeps settings and locks', async (t) => {
-  // That release had no package, and did not tell systemd when it was ready.
+  // 0.1.0 had no Debian package, so build one. It also did not notify systemd when it was ready.
   await here(`cd '${packages}'; dpkg-deb --raw-extract holdfast_*.deb former
     rm -r former/usr/lib/holdfast/{build,node_modules,src} former/DEBIAN/md5sums
     cp -r '${releases[0]?.directory}'/{build,package.json,package-lock.json} former/usr/lib/holdfast
@@ -109,7 +110,7 @@ t.test('an upgrade from 0.1.0 keeps settings and locks', async (t) => {
   t.equal(await debian('tail -n 1 /etc/holdfast/node.conf'), '# mine')
 })
 
-t.test('from its sandbox a node reads certificates and keys and records acts, and removal keeps those', async (t) => {
+t.test('a sandboxed node reads certificates and keys and writes the audit log, and removal keeps them', async (t) => {
   await debian(`systemctl stop 'holdfast@*'`)
   t.match(await follow('TLS and keys'), /admin.*administer/s)
   t.match(await debian('curl -sk https://127.0.0.1:7101/v1/locks'), 'unauthenticated')
@@ -118,7 +119,7 @@ t.test('from its sandbox a node reads certificates and keys and records acts, an
   t.equal(await debian('stat -c %U:%G /etc/holdfast/n1.key /var/log/holdfast/acts.log | uniq'), 'root:root')
 })
 
-t.test('no package is made with what is not a supported Node.js', async (t) => {
+t.test('packaging fails with an unsupported Node.js', async (t) => {
   await here(`cd '${packages}'; printf '#!/bin/sh\\necho v18.20.4' >old; chmod +x old`)
   await t.rejects(here(`node scripts/pack/debian.mjs --node '${packages}/old'`), /v18.20.4 gets no security updates/)
   await t.rejects(here(`node scripts/pack/debian.mjs --node '${packages}'`), /is not a Node.js that runs here/)

@@ -1,4 +1,4 @@
-// The container image, built and run by Buildah, which needs no engine. Its base is the clean Debian with a Node.js.
+// Builds and runs the container image with Buildah, which needs no daemon. The base is the minimal Debian plus Node.js.
 import t from 'tap'
 import { ownRelease } from '../../src/base/version.ts'
 import { commandsBelow } from '../docs/pages.ts'
@@ -29,7 +29,7 @@ t.test('the image is built from a clone', async (t) => {
   t.equal(await here(`${buildah} run node tini -s -- holdfast --version`), ownRelease)
 })
 
-t.test('with the variables of its page it serves a lock and the console', async (t) => {
+t.test('with the documented variables, the image serves a lock and the console', async (t) => {
   const commands = commandsBelow(page, 'A single node')
   const variables = commands.match(/-e \S+/g)?.join(' ')
   const [, command] = commands.split('docker exec holdfast ')

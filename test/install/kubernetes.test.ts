@@ -1,4 +1,4 @@
-// The manifests for Kubernetes, by the commands of their page.
+// Tests the Kubernetes manifests with the documented commands.
 import t from 'tap'
 import { ownRelease } from '../../src/base/version.ts'
 import { commandsBelow } from '../docs/pages.ts'
@@ -12,7 +12,7 @@ t.setTimeout(300_000)
 const network = await ContainerNetwork.create(t)
 await startApiServer(network)
 
-// A pod that breaks the security standard of its namespace is only a warning when its StatefulSet is applied.
+// Treat warnings as errors: applying a StatefulSet that violates the pod security standard only warns.
 const strictKubectl = 'kubectl() { command kubectl --warnings-as-errors "$@"; }'
 const run = (commands: string): Promise<string> => network.shell(`${strictKubectl}\n${commands}`)
 const follow = (...headings: readonly string[]): Promise<string> =>
@@ -23,7 +23,7 @@ await follow('Certificates and keys')
 await follow('Start')
 const set: StatefulSet = await stored('statefulset/holdfast')
 
-t.test('the API server, which took the manifests, refuses a misspelt field and a pod with privileges', async (t) => {
+t.test('the API server that accepted the manifests rejects a misspelled field and a privileged pod', async (t) => {
   const applyWith = (change: string): Promise<string> =>
     run(`kubectl kustomize deploy/kubernetes | sed '${change}' | kubectl apply --dry-run=server -f -`)
   await t.rejects(applyWith('s/readinessProbe/readynessProbe/'), /unknown field/)
@@ -31,7 +31,7 @@ t.test('the API server, which took the manifests, refuses a misspelt field and a
 })
 
 t.test(
-  'services and budget select the pods, which start together and find each other before they are ready',
+  'the services and disruption budget select the pods, which start in parallel and resolve before they are ready',
   async (t) => {
     const { labels } = set.spec.template.metadata
     const headless = await stored(`service/${set.spec.serviceName}`)
@@ -43,7 +43,7 @@ t.test(
   },
 )
 
-t.test('the pods found a cluster, follow their secrets, and keep a lock through a rolling update', async (t) => {
+t.test('the pods bootstrap a cluster, reload their secrets, and keep a lock through a rolling update', async (t) => {
   await deliverSecrets(network, set)
   const first = await startPod(network, set, 0)
   await until('the first has started', () => first.probe('startupProbe'))
@@ -70,7 +70,7 @@ t.test('the pods found a cluster, follow their secrets, and keep a lock through 
   t.match(JSON.parse(await first.shell(`${asAdmin} show kept --json`)), { holders: [{ token }] })
 })
 
-t.test('a further pod waits until it is added', async (t) => {
+t.test('an additional pod waits until it is added as a member', async (t) => {
   const fourth = await startPod(network, await stored('statefulset/holdfast'), 3)
   await until('it has started', () => fourth.probe('startupProbe'))
   await t.rejects(fourth.probe('readinessProbe'))

@@ -1,5 +1,5 @@
-// As much of Kubernetes as runs without a container engine: its real API server, and a stand-in for the kubelet, which
-// runs the pods of a StatefulSet as that server has stored it.
+// Runs Kubernetes without a container engine: the real API server, and a fake kubelet that runs the pods of a stored
+// StatefulSet.
 import { generateKeyPairSync, randomUUID } from 'node:crypto'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -31,7 +31,7 @@ export interface Pod extends Container {
   probe(name: ProbeName): Promise<string>
 }
 
-/** Afterwards `kubectl` works in the shell of the network. */
+/** Starts etcd and the API server, and configures `kubectl` in the network's shell. */
 export async function startApiServer(network: ContainerNetwork): Promise<void> {
   const token = randomUUID()
   const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' })
@@ -54,7 +54,7 @@ export async function startApiServer(network: ContainerNetwork): Promise<void> {
     kubectl config set-context test --cluster=test --user=test; kubectl config use-context test`)
 }
 
-/** Writes the secrets, as they are now, into the folders that the pods mount. */
+/** Writes the current secrets into the directories that the pods mount. */
 export async function deliverSecrets(network: ContainerNetwork, { metadata, spec }: StatefulSet): Promise<void> {
   for (const { name, secret } of spec.template.spec.volumes) {
     const { data } = JSON.parse(
@@ -90,7 +90,7 @@ export async function startPod(
   return { probe, ...(await network.start({ host, variables, mounts })) }
 }
 
-/** `$(NAME)` stands for a variable further up. */
+/** Resolves a container's environment, expanding `$(NAME)` references to earlier variables. */
 function variablesOf({ env }: ContainerSpec, fields: Readonly<Record<string, string>>): Record<string, string> {
   const variables: Record<string, string> = {}
   for (const { name, value = '', valueFrom } of env)

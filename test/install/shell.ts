@@ -1,4 +1,4 @@
-// Commands as somebody who installs Holdfast types them, and the places that these tests work in.
+// Shell helpers and tool paths for the installation tests.
 import { execFile } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -7,7 +7,7 @@ import type { Test } from 'tap'
 import { root } from '../support/compiled.ts'
 import { until } from '../support/processes/process-cluster.ts'
 
-/** What the `debian` and `deploy` suites have installed. */
+/** The tools that the `debian` and `deploy` suites install. */
 export const installed = {
   debian: join(root, 'node_modules/.cache/holdfast-debian'),
   node: join(root, 'node_modules/.cache/holdfast-node/24'),
@@ -17,7 +17,7 @@ export const installed = {
 /** Runs commands and returns what they print. Rejects at the first that fails. */
 export type Shell = (commands: string) => Promise<string>
 
-/** `through`: a command that runs the shell somewhere else. */
+/** Returns a shell that runs under the wrapper command `through`, such as `nsenter`. */
 export function shellThrough(...through: readonly string[]): Shell {
   return (commands) =>
     new Promise((resolve, reject) => {
@@ -37,7 +37,7 @@ export function temporaryFolder(t: Test): string {
   return folder
 }
 
-/** The id of a child of a process, as soon as there is one with such a name. */
+/** Waits until the process has a child with a matching name, and returns the child's PID. */
 export function childOf(pid: number | undefined, name: RegExp): Promise<number> {
   return until(`${name.source} runs`, async () => {
     const children = readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').trim().split(' ').map(Number)

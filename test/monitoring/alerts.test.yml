@@ -1,4 +1,4 @@
-# For `promtool test rules`: what happens to a cluster, and which alarms follow.
+# Unit tests for `promtool test rules`: input series of a cluster, and the alerts that they must fire.
 rule_files: [../../docs/monitoring/alerts.yml]
 evaluation_interval: 15s
 tests:

@@ -1,4 +1,4 @@
-// What docs/monitoring asks Prometheus for is what a node really has.
+// Checks that the alerts and dashboard in docs/monitoring use only metrics that a node exports.
 import t from 'tap'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -8,7 +8,7 @@ import { root } from '../support/compiled.ts'
 
 const folder = join(root, 'docs/monitoring')
 
-/** The names of all series of a node, after a call that has waited in line. */
+/** Returns the names of all series that a node exports after serving a queued acquire. */
 async function seriesOfNode(): Promise<ReadonlySet<string>> {
   await using member = await startOneMember()
   const { app, node } = member
@@ -19,13 +19,13 @@ async function seriesOfNode(): Promise<ReadonlySet<string>> {
   await waiting
   const { text } = await get(app, '/metrics')
   const shown = [...text.matchAll(/^(holdfast_\w+)/gm)].map(([name]) => name)
-  // Only a leader with followers has any.
+  // Peer metrics have samples only on a leader with followers, so use their declarations.
   const declared = [...text.matchAll(/^# TYPE (holdfast_peer_\w+)/gm)].map(([, name = '']) => name)
   return new Set([...shown, ...declared])
 }
 
 for (const file of ['alerts.yml', 'dashboard.json']) {
-  t.test(`every figure in docs/monitoring/${file} is one that a node has`, async (t) => {
+  t.test(`every metric in docs/monitoring/${file} is exported by a node`, async (t) => {
     const asked = readFileSync(join(folder, file), 'utf8').match(/\bholdfast_\w+/g) ?? []
     const has = await seriesOfNode()
     t.ok(asked.length > 10)
@@ -36,7 +36,7 @@ for (const file of ['alerts.yml', 'dashboard.json']) {
   })
 }
 
-t.test('every alarm is explained to operators, and has a test', async (t) => {
+t.test('every alert is documented and has a test', async (t) => {
   const alarms = [...readFileSync(join(folder, 'alerts.yml'), 'utf8').matchAll(/- alert: (\w+)/g)]
   const page = readFileSync(join(root, 'docs/operating.md'), 'utf8')
   const tests = readFileSync(join(root, 'test/monitoring/alerts.test.yml'), 'utf8')

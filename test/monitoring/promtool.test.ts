@@ -1,4 +1,4 @@
-// Prometheus itself reads docs/monitoring: `npm test -- monitoring`.
+// Checks the alerts and dashboard in docs/monitoring with promtool: `npm test -- monitoring`.
 import t from 'tap'
 import { spawnSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
@@ -10,7 +10,7 @@ function promtool(...words: readonly string[]) {
   return { status, said: stdout + stderr }
 }
 
-t.test('each alarm fires when it should, and not before', async (t) => {
+t.test('each alert fires when it should, and not before', async (t) => {
   const { status, said } = promtool('test', 'rules', 'test/monitoring/alerts.test.yml')
   t.equal(status, 0, said)
 })
@@ -21,7 +21,7 @@ t.test('Prometheus understands every query of the dashboard', async (t) => {
     String(JSON.parse(text)),
   )
   t.ok(queries.length > 15)
-  // What Grafana puts in place of its variables.
+  // Substitute Grafana's variables, which Prometheus does not know.
   const rules = queries.map((query, n) => ({ record: `query:${n}`, expr: query.replaceAll('$__rate_interval', '1m') }))
   const file = join(t.testdir(), 'rules.json')
   writeFileSync(file, JSON.stringify({ groups: [{ name: 'dashboard', rules }] }))

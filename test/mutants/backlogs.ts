@@ -1,5 +1,4 @@
-// Mistakes in bounding the work of an entry: work that is not bounded, a backlog that is forgotten, and records that have
-// ended but still count.
+// Mutants of the per-entry work limit: unbounded work, forgotten deferred work, and ended records that still count.
 import type { Mutant } from './mutant.ts'
 
 const tests = ['lockfsm/rules/work', 'lockfsm/backlog']
@@ -38,16 +37,16 @@ export const backlogMutants: readonly Mutant[] = [
     'session.cleanupAt ?? sessionEnd(session)',
     'earlier(session.cleanupAt, sessionEnd(session))',
   ),
-  mutant('queues that were left over are never served', 'L2', 'lockfsm/rules/expiry', 'serveBacklog(step);', ''),
+  mutant('deferred queues are never served', 'L2', 'lockfsm/rules/expiry', 'serveBacklog(step);', ''),
   mutant(
-    'a loaded state forgets the waits for settled runs',
+    'a loaded state forgets the waiters of settled runs',
     'S7',
     'lockfsm/checkpoint/load',
     'yield* sortRequestsOfJobs(state);',
     '',
   ),
   mutant(
-    'a new request passes a multi-lock request that is due',
+    'a new request overtakes a multi-lock request that is due',
     'L2',
     'lockfsm/rules/requests',
     ' && nextForSeveral(state, lock) === null',
@@ -91,7 +90,7 @@ export const backlogMutants: readonly Mutant[] = [
   ),
   mutant('a break also ends later grants', 'S5', 'lockfsm/state/due', ' && token < broken.below', ''),
   mutant(
-    'older cluster versions have budgets too',
+    'the work limit also applies to older cluster versions',
     'H39',
     'lockfsm/rules/work',
     'version >= since.boundedWork',

@@ -1,11 +1,11 @@
-// Mistakes on connections that carry many calls, at both ends. The simulator looks for them in worlds of their own.
+// Mutants of both ends of the multiplexed connection. The simulator has a separate mode for them.
 import type { Mutant } from './mutant.ts'
 
 const atClient = 'src/client/calls/calls-connection.ts'
 
 export const callsMutants: readonly Mutant[] = [
   {
-    name: 'an answer goes to the call that has waited longest',
+    name: 'a response goes to the oldest pending call',
     breaks: 'S1, S4',
     edits: [
       {
@@ -18,7 +18,7 @@ export const callsMutants: readonly Mutant[] = [
     faults: 'calls',
   },
   {
-    name: 'a call that was given up counts as not done',
+    name: 'an abandoned call is reported as not executed',
     breaks: 'H14',
     edits: [{ file: atClient, find: '{ mayBeDone: isSent }', put: '{ mayBeDone: false }' }],
     tests: ['sim/calls/seeds'],
@@ -32,7 +32,7 @@ export const callsMutants: readonly Mutant[] = [
     faults: 'calls',
   },
   {
-    name: 'a line that comes in pieces loses its beginning',
+    name: 'a line that arrives in several chunks loses its beginning',
     breaks: 'S4',
     edits: [{ file: 'src/base/lines.ts', find: 'this.#restBytes === 0 ? complete', put: 'true ? complete' }],
     tests: ['sim/calls/seeds'],

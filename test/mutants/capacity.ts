@@ -1,4 +1,4 @@
-// Mistakes with the limit on memory, and with leaders that are short of something.
+// Mutants of the memory limit, and of leadership transfer when the leader is low on resources.
 import type { Mutant } from './mutant.ts'
 
 export const capacityMutants: readonly Mutant[] = [
@@ -21,19 +21,19 @@ export const capacityMutants: readonly Mutant[] = [
     edits: [{ file: 'src/lockfsm/checkpoint/load.ts', find: 'state.memoryLimit = leastMemory(state)', put: '' }],
   },
   {
-    name: 'a machine that is gone still sets the memory limit',
+    name: 'a departed machine still sets the memory limit',
     breaks: 'the memory limit',
     tests: ['lockfsm/rules/capacity'],
     edits: [{ file: 'src/lockfsm/rules/admission.ts', find: 'commandId.number === 0', put: 'false' }],
   },
   {
-    name: 'time stands still in a table whose memory is full',
+    name: 'cluster time stops in a table at its memory limit',
     breaks: 'the memory limit',
     tests: ['lockfsm/rules/capacity'],
     edits: [{ file: 'src/lockfsm/rules/expiry.ts', find: '?? nextRelief(state)', put: '?? null' }],
   },
   {
-    name: 'a leader that is short hands over to a member that is short, too',
+    name: 'a leader low on resources transfers to a member that is also low',
     breaks: 'L3',
     tests: ['sim/histories/disk-space'],
     edits: [
@@ -41,7 +41,7 @@ export const capacityMutants: readonly Mutant[] = [
     ],
   },
   {
-    name: 'a leader that is short hands over to a disk that hangs',
+    name: 'a leader low on resources transfers to a member whose disk hangs',
     breaks: 'L3',
     tests: ['sim/histories/disk-space'],
     edits: [{ file: 'src/node/commands/capacities.ts', find: ' && voterMatchIndex >= commitIndex', put: '' }],

@@ -1,5 +1,4 @@
-// Every mutant must still apply to the compiled code, and the list of others' mistakes must be complete. An edit that
-// no longer fits would be a mistake that nobody tests.
+// Checks that every mutant still applies to the compiled code, and that all numbered bugs of other systems are covered.
 import t from 'tap'
 import { spawnSync } from 'node:child_process'
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -29,7 +28,7 @@ t.test('every edit of a mutant matches the compiled code exactly once and change
   t.same(unfit, [])
 })
 
-t.test('no mutant is caught merely because it does not parse, or names what is not there', async (t) => {
+t.test('no mutant is caught merely because of a syntax error or an undefined name', async (t) => {
   const folder = mkdtempSync(join(tmpdir(), 'holdfast-test-'))
   t.teardown(() => rmSync(folder, { recursive: true }))
   const rules = {
@@ -49,14 +48,14 @@ t.test('no mutant is caught merely because it does not parse, or names what is n
   t.equal(status, 0, stdout)
 })
 
-t.test('an edit that matches twice or not at all is refused', async (t) => {
+t.test('an edit that matches twice or not at all is rejected', async (t) => {
   const edit = { file: 'src/x.ts', find: 'a', put: '$&' }
   t.equal(edited('bab', [edit]), 'b$&b', 'the replacement is plain text, not a pattern')
   t.throws(() => edited('aba', [edit]), { message: /src\/x\.ts contains 2 times: a/ })
   t.throws(() => edited('b', [edit]), { message: /src\/x\.ts contains 0 times: a/ })
 })
 
-t.test('every listed mistake of others has a mutant, or the README says why not', async (t) => {
+t.test('every numbered bug of other systems has a mutant, or the README says why not', async (t) => {
   const explained = [...readme.matchAll(/^\| (\d+) +\|/gm)].map(([, number]) => Number(number))
   const made = mutants.flatMap(({ number }) => number ?? [])
   t.same(

@@ -1,4 +1,5 @@
-// All mutants, from one file per topic. README.md says which mistakes of others cannot be made here.
+// Lists all mutants, from one file per topic. README.md says which known bugs of other systems do not apply to
+// Holdfast.
 import { backlogMutants } from './backlogs.ts'
 import { callsMutants } from './calls.ts'
 import { capacityMutants } from './capacity.ts'
@@ -47,9 +48,9 @@ const sampled = new Set([
   'half of the members are a majority',
   'everything ends a millisecond after its deadline',
   'any token releases the lock',
-  'one refusal is taken for that of all copies of a command',
+  'the rejection of one copy of a command counts for all copies',
   'the chain of the log is not verified',
 ])
 
-/** Some of every kind. `npm test` tries them, to check that a trial can succeed and fail. */
+/** A small cross-section of the mutants, which sample.test.ts runs to test the harness itself. */
 export const sample: readonly Mutant[] = mutants.filter(({ name }) => sampled.has(name))

@@ -1,4 +1,4 @@
-// A child process whose output is read line by line. It can be stopped, because a mutant may loop for ever.
+// Runs a child process and reads its output line by line, with an idle timeout because a mutant may loop forever.
 import { spawn } from 'node:child_process'
 import { createInterface } from 'node:readline'
 
@@ -6,7 +6,7 @@ export interface ChildOptions {
   readonly cwd: string
   /** The process is killed if it prints nothing for that long. */
   readonly silenceMs: number
-  /** Returns true when enough is known; then the process is killed. */
+  /** Called for each output line. Returning true kills the process. */
   readonly take: (line: string) => boolean
 }
 
@@ -38,14 +38,14 @@ export function runChild(args: readonly string[], { cwd, silenceMs, take }: Chil
     child.on('close', (code, signal) => {
       clearTimeout(timer)
       process.off('exit', orphan)
-      // Somebody else killed it, for example to free memory. That says nothing about the mutant.
+      // An external kill, such as by the OOM killer, says nothing about the mutant.
       if (end === null && signal === 'SIGKILL') reject(new Error(`${args.join(' ')} was killed from outside`))
       else resolve(end ?? { kind: 'ended', status: `${code ?? signal}` })
     })
   })
 }
 
-/** Without a time limit: a test only times out by printing nothing. */
+/** Disables tap's timeout, so that only the idle timeout applies. */
 function childEnvironment(): NodeJS.ProcessEnv {
   return { ...process.env, TAP_TIMEOUT: '0' }
 }

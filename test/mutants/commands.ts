@@ -1,4 +1,4 @@
-// Mistakes on the way of a command: what is resent, which answers clients get, and what is withdrawn.
+// Mutants of the command path: resending, responses to clients, and withdrawal of attempts.
 import type { Mutant } from './mutant.ts'
 
 export const commandMutants: readonly Mutant[] = [
@@ -15,7 +15,7 @@ export const commandMutants: readonly Mutant[] = [
     tests: ['sim/histories/sending', 'sim/histories/requests'],
   },
   {
-    name: 'one refusal is taken for that of all copies of a command',
+    name: 'the rejection of one copy of a command counts for all copies',
     breaks: 'H18',
     edits: [
       {
@@ -37,7 +37,7 @@ export const commandMutants: readonly Mutant[] = [
     ],
   },
   {
-    name: 'commands within an installed snapshot are taken for not done',
+    name: 'commands covered by an installed snapshot are reported as not executed',
     breaks: 'H19',
     edits: [
       {
@@ -48,7 +48,7 @@ export const commandMutants: readonly Mutant[] = [
     ],
   },
   {
-    name: 'the node answers 202 by its own timer',
+    name: 'the node responds with 202 on its own timer',
     breaks: 'H13, H17',
     edits: [
       {
@@ -82,7 +82,7 @@ export const commandMutants: readonly Mutant[] = [
     tests: ['node/calls/calls', 'sim/histories/requests'],
   },
   {
-    name: 'an attempt is withdrawn only when its client hangs up',
+    name: 'an attempt is withdrawn only when its client disconnects',
     breaks: 'H13',
     edits: [
       {
@@ -99,12 +99,12 @@ export const commandMutants: readonly Mutant[] = [
     tests: ['node/calls/calls', 'sim/histories/requests'],
   },
   {
-    name: 'an answer that could not be sent is taken for delivered',
+    name: 'a response that could not be sent counts as delivered',
     breaks: 'H14',
     edits: [{ file: 'src/node/calls/calls.ts', find: 'if (!begun && isKept)', put: 'if (false)' }],
   },
   {
-    name: 'a withdrawal that was ignored is not repeated',
+    name: 'an ignored withdrawal is not retried',
     breaks: 'H13',
     edits: [{ file: 'src/node/commands/withdrawals.ts', find: 'this.#pending.push(...attempts);', put: ';' }],
   },
@@ -142,7 +142,7 @@ export const commandMutants: readonly Mutant[] = [
     ],
   },
   {
-    name: 'a read is answered one entry too early',
+    name: 'a read is served one entry too early',
     breaks: 'S6',
     edits: [
       {

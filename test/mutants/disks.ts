@@ -1,4 +1,4 @@
-// Mistakes of the core about disks: which disk of a member counts, and what a snapshot replaces.
+// Mutants of the Raft core's handling of disk replacement, snapshots and log compaction.
 import type { Mutant } from './mutant.ts'
 
 export const diskMutants: readonly Mutant[] = [
@@ -36,7 +36,7 @@ export const diskMutants: readonly Mutant[] = [
     ],
   },
   {
-    name: 'a wiped node counts as soon as it has caught up',
+    name: 'a wiped node counts toward quorums as soon as it has caught up',
     breaks: 'H28, B90',
     edits: [
       {
@@ -88,7 +88,7 @@ export const diskMutants: readonly Mutant[] = [
     faults: 'disk',
   },
   {
-    name: 'a disk that is named again counts because of an earlier entry',
+    name: 'a re-registered disk counts toward quorums because of an earlier entry',
     breaks: 'H28',
     edits: [
       {

@@ -1,4 +1,4 @@
-// Mistakes in elections: who votes, when and for whom, and what a majority is.
+// Mutants of leader election: votes, pre-votes, leadership transfer and quorum size.
 import type { Mutant } from './mutant.ts'
 
 export const electionMutants: readonly Mutant[] = [
@@ -99,7 +99,7 @@ export const electionMutants: readonly Mutant[] = [
     ],
   },
   {
-    name: 'a follower that hears its leader still votes for others',
+    name: 'a follower with a live leader still votes for others',
     breaks: 'L3, B48',
     edits: [
       {
@@ -110,7 +110,7 @@ export const electionMutants: readonly Mutant[] = [
     ],
   },
   {
-    name: 'a member that lacks entries takes over leadership when told to',
+    name: 'a member that lacks entries accepts a leadership transfer',
     breaks: 'B56',
     edits: [
       {
@@ -132,7 +132,7 @@ export const electionMutants: readonly Mutant[] = [
     ],
   },
   {
-    name: 'a granted pre-vote already raises the term of the candidate',
+    name: 'a granted pre-vote already increments the term of the candidate',
     breaks: 'B47',
     edits: [
       {

@@ -1,4 +1,4 @@
-// Mistakes with events, and with the values that holders proclaim.
+// Mutants of the event stream, and of the values that holders proclaim.
 import type { Mutant } from './mutant.ts'
 
 export const eventMutants: readonly Mutant[] = [
@@ -15,13 +15,13 @@ export const eventMutants: readonly Mutant[] = [
     edits: [{ file: 'src/lockfsm/rules/ending.ts', find: 'announceEnd(state, grant, endedBy, reason)', put: '' }],
   },
   {
-    name: 'a new value is no event',
+    name: 'a proclaimed value emits no event',
     breaks: 'B115',
     tests: ['lockfsm/rules/proclaiming'],
     edits: [{ file: 'src/lockfsm/rules/proclaiming.ts', find: "announceHolder(state, 'changed', grant)", put: '' }],
   },
   {
-    name: 'a late copy brings back an earlier value',
+    name: 'a delayed duplicate restores an earlier value',
     breaks: 'H59',
     tests: ['lockfsm/rules/proclaiming'],
     edits: [{ file: 'src/lockfsm/rules/proclaiming.ts', find: ' && revision > current', put: '' }],
@@ -33,20 +33,20 @@ export const eventMutants: readonly Mutant[] = [
     edits: [{ file: 'src/lockfsm/state/records.ts', find: 'request.terms.revision', put: '0' }],
   },
   {
-    name: 'the token of a rest proclaims a value',
-    breaks: "a rest is nobody's",
+    name: 'the token of a cooldown can proclaim a value',
+    breaks: 'a cooldown has no holder',
     tests: ['lockfsm/rules/proclaiming'],
     unseen: 'simulated clients use only their own tokens',
     edits: [{ file: 'src/lockfsm/rules/proclaiming.ts', find: ' || isRest(grant)', put: '' }],
   },
   {
-    name: 'listeners go on over the events that a snapshot has replaced',
+    name: 'listeners silently skip events that a snapshot has replaced',
     breaks: 'H60',
     tests: ['node/events/feed'],
     edits: [{ file: 'src/node/events/feed.ts', find: 'this.#parts.history.skipTo(index)', put: '' }],
   },
   {
-    name: 'listeners go on over events that are forgotten',
+    name: 'listeners silently skip events that have left the history',
     breaks: 'H60',
     tests: ['node/events/feed'],
     unseen: 'no simulated state or history is that long',
@@ -84,21 +84,21 @@ export const eventMutants: readonly Mutant[] = [
     edits: [{ file: 'src/node/events/reader.ts', find: 'this.#state === null ? page :', put: 'true ? page :' }],
   },
   {
-    name: 'the state of a reset skips waits when their queue moves up',
+    name: 'the state sent in a reset skips waiters when their queue advances',
     breaks: 'B115',
     tests: ['node/events/feed'],
     unseen: 'no simulated state or history is that long',
     edits: [{ file: 'src/lockfsm/present.ts', find: 'place >= 0', put: 'false' }],
   },
   {
-    name: 'a cursor is judged without a read round',
+    name: 'a cursor is validated without a linearizable read',
     breaks: 'H61',
     tests: ['http/routes/events'],
     unseen: 'the simulator has no HTTP',
     edits: [{ file: 'src/http/events/listen.ts', find: 'stale: false', put: 'stale: true' }],
   },
   {
-    name: 'a node that is cut off keeps its listeners',
+    name: 'a partitioned node keeps its listeners',
     breaks: 'H63',
     tests: ['node/events/feed'],
     unseen: 'simulated listeners leave by themselves',

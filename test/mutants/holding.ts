@@ -1,10 +1,10 @@
-// Mistakes with how long a lock is held and rests, and with locks that somebody else ends.
+// Mutants of maximum hold times, cooldowns and breaking locks.
 import type { Mutant } from './mutant.ts'
 
 export const holdingMutants: readonly Mutant[] = [
   {
-    name: 'a renewal prolongs a grant past its longest hold',
-    breaks: 'a promised time',
+    name: 'a renewal extends a grant past its maximum hold time',
+    breaks: 'a time guarantee',
     tests: ['lockfsm/rules/holding'],
     edits: [
       {
@@ -15,26 +15,26 @@ export const holdingMutants: readonly Mutant[] = [
     ],
   },
   {
-    name: 'a lock does not rest after a holder that expired',
-    breaks: 'a promised time',
+    name: 'a lock has no cooldown after its holder expired',
+    breaks: 'a time guarantee',
     tests: ['lockfsm/rules/holding'],
     edits: [{ file: 'src/lockfsm/rules/rest.ts', find: 'isGivenBack(endedBy) ? 0 : lockDelayMs', put: '0' }],
   },
   {
-    name: 'a session is not told that one of its locks was taken from it',
+    name: 'a session is not notified that one of its locks was taken away',
     breaks: 'H49',
     tests: ['lockfsm/rules/breaking'],
     edits: [{ file: 'src/lockfsm/rules/taken-grants.ts', find: '.lost += 1', put: '.lost += 0' }],
   },
   {
-    name: 'nobody looks at the queue of a lock that was broken',
+    name: 'the queue of a broken lock is not served',
     breaks: 'H42',
     tests: ['lockfsm/rules/breaking'],
     edits: [{ file: 'src/lockfsm/rules/breaking.ts', find: 'serve(step, last.lock)', put: '' }],
   },
   {
-    name: 'a session keeps a lock past its longest hold',
-    breaks: 'a promised time',
+    name: 'a session keeps a lock past its maximum hold time',
+    breaks: 'a time guarantee',
     tests: ['lockfsm/rules/holding'],
     edits: [
       {
@@ -45,8 +45,8 @@ export const holdingMutants: readonly Mutant[] = [
     ],
   },
   {
-    name: 'the locks of a revoked session pass on without their lock delay',
-    breaks: 'a promised time',
+    name: 'the locks of a revoked session skip their lock delay',
+    breaks: 'a time guarantee',
     tests: ['lockfsm/rules/holding'],
     edits: [{ file: 'src/lockfsm/rules/session-end.ts', find: "kind === 'revokeSession'", put: 'false' }],
   },
@@ -57,43 +57,43 @@ export const holdingMutants: readonly Mutant[] = [
     edits: [{ file: 'src/lockfsm/rules/rest.ts', find: 'isGivenBack(endedBy) ? 0 : lockDelayMs', put: 'lockDelayMs' }],
   },
   {
-    name: 'a lock that was broken passes on without its lock delay',
-    breaks: 'a promised time',
+    name: 'a broken lock skips its lock delay',
+    breaks: 'a time guarantee',
     tests: ['lockfsm/rules/breaking'],
     edits: [{ file: 'src/lockfsm/rules/breaking.ts', find: '{ reason }', put: '{ reason, mayRest: false }' }],
   },
   {
-    name: 'a refused acquire keeps its session from being given back',
-    breaks: 'a refusal changes nothing',
+    name: 'a rejected acquire prevents its session from being reclaimed',
+    breaks: 'a rejection changes nothing',
     tests: ['lockfsm/refusals'],
     edits: [{ file: 'src/lockfsm/rules/requests.ts', find: 'session !== null && mayChange', put: 'session !== null' }],
   },
   {
-    name: 'the client believes the renewals of a session beyond a longest hold',
+    name: 'the client trusts session renewals beyond a maximum hold time',
     breaks: 'H58',
     tests: ['testing/holding'],
-    unseen: 'its clients do not use this part of ours',
+    unseen: 'simulated clients do not use this part of the client library',
     edits: [{ file: 'src/client/locks/longest-hold.ts', find: 'granted.maxValidForMs === undefined', put: 'true' }],
   },
   {
-    name: 'the client closes the session at a longest hold, and so skips the lock delay',
-    breaks: 'a promised time',
+    name: 'the client closes the session at the maximum hold time, which skips the lock delay',
+    breaks: 'a time guarantee',
     tests: ['testing/holding'],
-    unseen: 'its clients do not use this part of ours',
+    unseen: 'simulated clients do not use this part of the client library',
     edits: [{ file: 'src/client/locks/own-session.ts', find: "loss.details.endedBy === 'max_hold'", put: 'false' }],
   },
   {
     name: 'the client only counts the locks of its session to find one that was broken',
     breaks: 'H49',
     tests: ['testing/holding'],
-    unseen: 'its clients do not use this part of ours',
+    unseen: 'simulated clients do not use this part of the client library',
     edits: [{ file: 'src/client/locks/taken-locks.ts', find: 'said.lost > this.count || ', put: '' }],
   },
   {
-    name: 'the client repeats a break whose answer was lost',
+    name: 'the client retries a break whose response was lost',
     breaks: 'H57',
     tests: ['client/locks/lost-answers'],
-    unseen: 'its clients do not use this part of ours',
+    unseen: 'simulated clients do not use this part of the client library',
     edits: [{ file: 'src/client/calls/ending-calls.ts', find: "effect: 'once'", put: "effect: 'repeatable'" }],
   },
 ]

@@ -1,4 +1,4 @@
-// Mistakes in the lock table: who is next, who is answered, what is remembered, and what a reloaded copy does.
+// Mutants of the lock table: queue order, attempts, deduplication and loading checkpoints.
 import type { Mutant } from './mutant.ts'
 
 const servesWhoIsOver = {
@@ -20,18 +20,18 @@ export const lockMutants: readonly Mutant[] = [
     ],
   },
   {
-    name: 'a loaded state does not go on with the last block of releases',
+    name: 'a loaded state does not continue the last block of tombstones',
     breaks: 'S7',
     edits: [{ file: 'src/lockfsm/checkpoint/load.ts', find: 'loadBlock(remembered, {', put: 'void ({' }],
   },
   {
-    name: 'a loaded state knows the releases of sessions that have ended',
+    name: 'a loaded state keeps the tombstones of ended sessions',
     breaks: 'S7',
     edits: [{ file: 'src/lockfsm/checkpoint/load.ts', find: 'yield* forgetEndedSessions(state);', put: '' }],
   },
   {
     number: 9,
-    name: 'a loaded state has forgotten the runs of nodes',
+    name: 'a loaded state has lost the process epochs of nodes',
     breaks: 'S4, S7, B97',
     edits: [
       {
@@ -43,7 +43,7 @@ export const lockMutants: readonly Mutant[] = [
   },
   {
     number: 11,
-    name: 'a lock is granted to a waiter whose time is over',
+    name: 'a lock is granted to an expired waiter',
     breaks: 'S1, B102',
     edits: [servesWhoIsOver],
   },
@@ -107,7 +107,7 @@ export const lockMutants: readonly Mutant[] = [
     ],
   },
   {
-    name: 'attempts that have left the set are answered with the grant',
+    name: 'removed attempts still receive the grant',
     breaks: 'H12, H13',
     edits: [
       {
@@ -123,7 +123,7 @@ export const lockMutants: readonly Mutant[] = [
     ],
   },
   {
-    name: 'a late copy of an acquire counts as a new request',
+    name: 'a delayed duplicate of an acquire counts as a new request',
     breaks: 'H15',
     edits: [
       {
@@ -145,12 +145,12 @@ export const lockMutants: readonly Mutant[] = [
     ],
   },
   {
-    name: 'a command of an earlier run is applied',
+    name: 'a command from an earlier process epoch is applied',
     breaks: 'H24',
     edits: [{ file: 'src/lockfsm/rules/admission.ts', find: 'commandId.epoch < known.epoch || ', put: '' }],
   },
   {
-    name: 'attempts of an earlier run are kept when a node restarts',
+    name: 'attempts from an earlier process epoch are kept when a node restarts',
     breaks: 'H12',
     edits: [
       {
@@ -161,7 +161,7 @@ export const lockMutants: readonly Mutant[] = [
     ],
   },
   {
-    name: 'the number of a run does not depend on the disk',
+    name: 'the process epoch does not depend on the disk',
     breaks: 'H24',
     edits: [
       { file: 'src/lockfsm/rules/epochs.ts', find: 'rangeOf(state, node) * epochsPerDisk + stored', put: 'stored' },
@@ -191,7 +191,7 @@ export const lockMutants: readonly Mutant[] = [
     ],
   },
   {
-    name: 'ended requests are forgotten after 10 to 20 s',
+    name: 'tombstones expire after 10 to 20 s',
     breaks: 'S4',
     edits: [
       { file: 'src/lockfsm/memory/remembered.ts', find: 'const bucketsKept = 7;', put: 'const bucketsKept = 2;' },
@@ -236,7 +236,7 @@ export const lockMutants: readonly Mutant[] = [
     ],
   },
   {
-    name: 'an unattended grant is taken back although a retry has fetched it',
+    name: 'an unattended grant is reclaimed although a retry has fetched it',
     breaks: 'S5, H14',
     edits: [
       {
@@ -280,7 +280,7 @@ export const lockMutants: readonly Mutant[] = [
     ],
   },
   {
-    name: 'a request that was cancelled before it arrived is granted',
+    name: 'a request that was canceled before it arrived is granted',
     breaks: 'S4, H15',
     edits: [
       {

@@ -1,8 +1,8 @@
-// `npm test -- mutants` makes one mistake at a time in a copy of the compiled code and checks whether a test or the
-// simulator notices. Options: `--only TEXT` selects mutants by a part of their name or by number, `--quick` the sample
-// of `npm test`. `--seeds N` limits the simulator (0: it is not used), `--seeds-only` leaves out the tests, `--jobs N`
-// tries that many mutants at once (default: one per processor), `--resume` reuses the results of earlier runs. What it
-// prints also goes to `.holdfast/mutants.md`. The exit code is 1 if a mutant survives both.
+// `npm test -- mutants` applies one deliberate bug at a time to a copy of the compiled code, and checks whether a test
+// or the simulator detects it. Options: `--only TEXT` selects mutants by a part of their name or by number, `--quick`
+// the sample of `npm test`. `--seeds N` limits the simulator (0 disables it), `--seeds-only` skips the tests, `--jobs
+// N` runs that many mutants at once (default: one per CPU), `--resume` reuses the results of earlier runs. The output
+// also goes to `.holdfast/mutants.md`. The exit code is 1 if a mutant survives both tests and simulator.
 import { appendFileSync, rmSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
@@ -63,7 +63,7 @@ function print(line: string): void {
   appendFileSync(page, `${line}\n`)
 }
 
-/** Tries queued mutants, in a copy of the code of its own. */
+/** Runs queued mutants one after the other in a private copy of the build. */
 async function work(): Promise<void> {
   const workshop = new Workshop(root)
   const dispose = (): void => workshop.dispose()

@@ -1,4 +1,4 @@
-// Mutants of how members are added, removed and moved.
+// Mutants of membership changes: adding, promoting, removing and moving members.
 import type { Edit, Mutant } from './mutant.ts'
 
 const changes = 'src/raft/member-changes.ts'
@@ -40,12 +40,12 @@ export const memberMutants: readonly Mutant[] = [
     find: 'voters.filter((voter) => granted.has(voter)).length',
     put: 'granted.size',
   }),
-  mutant('a removed leader goes on leading', 'B95', {
+  mutant('a removed leader does not step down', 'B95', {
     file: 'src/raft/transfer.ts',
     find: 'if (!isEligible(state))',
     put: 'if (false)',
   }),
-  mutant('a leader gives up as soon as it has appended its removal', 'B95, H67', {
+  mutant('a leader steps down as soon as it has appended its removal', 'B95, H67', {
     file: 'src/raft/configuration.ts',
     find: 'newest === undefined || !isChanging(state)',
     put: 'true',
@@ -61,7 +61,7 @@ export const memberMutants: readonly Mutant[] = [
     find: 'state.voters.includes(member) ?',
     put: 'true ?',
   }),
-  mutant('a change of members outlives the truncation of its entry', 'B94', {
+  mutant('a membership change survives the truncation of its entry', 'B94', {
     file: 'src/raft/following.ts',
     find: 'replaced || log.changes',
     put: 'log.changes',
@@ -71,7 +71,7 @@ export const memberMutants: readonly Mutant[] = [
     find: 'from === state.self ||',
     put: 'from === state.self || !state.members.includes(from) ||',
   }),
-  mutant('a member that the log does not name yet is taken for removed', 'H65', {
+  mutant('a member that the log does not name yet is treated as removed', 'H65', {
     file: 'src/node/membership/roster.ts',
     find: 'raft.commitIndex < memberSince',
     put: 'false',
@@ -81,13 +81,13 @@ export const memberMutants: readonly Mutant[] = [
     find: "note.change === 'remove'",
     put: 'false',
   }),
-  mutant('a new node takes entries from before it came for its removal', 'H70', {
+  mutant('a new node treats entries from before it joined as its removal', 'H70', {
     file: 'src/node/membership/membership.ts',
     find: '(this.#memberSince ?? Infinity) < index',
     put: 'index > 0',
   }),
   mutant(
-    'a disk that is named again speaks as a voter before its snapshot is on disk',
+    'a re-registered disk acts as a voter before its snapshot is durable',
     'H28',
     { file: 'src/raft/durability.ts', find: '    durability.awaitedWrite = writeNumber;', put: '' },
     { unseen: 'it takes a crash in that very write, while the others need the vote' },

@@ -1,6 +1,6 @@
-// A mutant is our code with one deliberate mistake: one that somebody else shipped, or one that a rule of the design
-// prevents. It is a list of edits of the compiled text, so nothing has to be compiled. An edit that no longer matches
-// its file exactly once is an error; it is never skipped.
+// A mutant is Holdfast with one deliberate bug: one that another system shipped, or one that a design rule prevents. It
+// is a list of text edits to the compiled code, so it needs no compilation. An edit that does not match its file
+// exactly once is an error; it is never skipped.
 import { assert } from '../../src/base/assert.ts'
 
 export interface Edit {
@@ -14,20 +14,20 @@ export interface Edit {
 export interface Mutant {
   /** What the broken code does. */
   readonly name: string
-  /** What that violates: promises (S1), histories (H10), bugs that others shipped (B25). */
+  /** References to what the mutant violates: guarantees (S1), histories (H10), or known bugs of other systems (B25). */
   readonly breaks: string
-  /** The number of a mistake that others shipped (README.md); our own have none. */
+  /** The number of a bug that another system shipped (README.md); absent for Holdfast-specific mutants. */
   readonly number?: number
-  /** Usually one edit; if two guards prevent the mistake, two. */
+  /** Usually one edit; more if several safeguards prevent the bug. */
   readonly edits: readonly Edit[]
   /** Test files below `test`, without their extension, to run first. */
   readonly tests?: readonly string[]
   /**
-   * Where the simulator looks for it: only with faults of disks, where members change, or in worlds with connections
-   * for many calls. Default: whole clusters with all faults.
+   * The simulator mode to use: only disk faults, membership changes, or multiplexed connections. The default is whole
+   * clusters with all faults.
    */
   readonly faults?: 'disk' | 'members' | 'calls'
-  /** Why the simulator cannot see it. If given, the simulator is not used. */
+  /** Why the simulator cannot detect this mutant. If set, the simulator is skipped. */
   readonly unseen?: string
 }
 
@@ -41,7 +41,7 @@ export function edited(text: string, edits: readonly Edit[]): string {
   for (const { file, find, put } of edits) {
     const count = text.split(find).length - 1
     assert(count === 1, `${file} contains ${count} times: ${find}`)
-    // A function, because `$` has a meaning in replacement strings.
+    // Pass a function, because `$` is special in replacement strings.
     result = result.replace(find, () => put)
   }
   return result

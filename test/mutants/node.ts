@@ -1,9 +1,9 @@
-// Mistakes in the shell: who may take part, what is stored and sent, and what is concluded.
+// Mutants of the node around the Raft core: bootstrap, restore, disk writes, peer links and checkpoints.
 import type { Mutant } from './mutant.ts'
 
 export const nodeMutants: readonly Mutant[] = [
   {
-    name: 'a cluster is founded by a majority',
+    name: 'a cluster bootstraps with only a majority of its initial members',
     breaks: 'H27',
     edits: [
       {
@@ -59,7 +59,7 @@ export const nodeMutants: readonly Mutant[] = [
     faults: 'disk',
   },
   {
-    name: 'a disk that was rightly truncated is blamed for lost entries',
+    name: 'a legitimate truncation is reported as lost entries',
     breaks: 'H31',
     edits: [{ file: 'src/node/links/peer-process.ts', find: 'end.term === known.term && ', put: '' }],
   },
@@ -98,13 +98,13 @@ export const nodeMutants: readonly Mutant[] = [
     unseen: 'its clocks are never behind a backup',
   },
   {
-    name: 'a backup of a restored cluster leads to the same numbers each time',
+    name: 'a backup of a restored cluster restores to the same counters each time',
     breaks: 'S2',
     edits: [{ file: 'src/node/membership/restore.ts', find: 'isAbove ? start : first', put: 'Math.max(first, now)' }],
     tests: ['node/checkpoints/backup'],
   },
   {
-    name: 'a disk for a restored cluster has its id, and its time, from the start',
+    name: 'a disk for a restored cluster gets its timestamped ID at startup',
     breaks: 'S2',
     edits: [
       {
@@ -116,7 +116,7 @@ export const nodeMutants: readonly Mutant[] = [
     tests: ['node/node'],
   },
   {
-    name: 'a process that went back in time with its machine is accepted',
+    name: 'a process whose machine was reverted to a snapshot is accepted',
     breaks: 'H38',
     edits: [
       {
@@ -207,7 +207,7 @@ export const nodeMutants: readonly Mutant[] = [
     ],
   },
   {
-    name: 'a read joins the round that is under way',
+    name: 'a read joins the heartbeat round that is already in flight',
     breaks: 'S6, B67',
     edits: [
       {
@@ -230,7 +230,7 @@ export const nodeMutants: readonly Mutant[] = [
     unseen: 'it damages records only by their checksums',
   },
   {
-    name: 'a silent link is never given up',
+    name: 'a silent link never times out',
     breaks: 'L3',
     edits: [
       {

@@ -1,16 +1,16 @@
-// Mistakes with whose a lock or a session is.
+// Mutants of the ownership checks on locks and sessions.
 import type { Mutant } from './mutant.ts'
 
-const common = { breaks: 'who holds is who may release', tests: ['lockfsm/rules/owners'] }
+const common = { breaks: 'only the owner may release', tests: ['lockfsm/rules/owners'] }
 
 export const ownerMutants: readonly Mutant[] = [
   {
-    name: 'whoever knows the id of a request can repeat or cancel it',
+    name: 'any identity that knows a request ID can retry or cancel the request',
     ...common,
     edits: [{ file: 'src/lockfsm/rules/owners.ts', find: 'return ownerOfNamed(state, command)', put: 'return null' }],
   },
   {
-    name: 'anybody can close a session',
+    name: 'any identity can close a session',
     ...common,
     edits: [
       {

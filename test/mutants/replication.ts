@@ -1,4 +1,4 @@
-// Mistakes of the core about its log: what is appended, acknowledged, committed and read.
+// Mutants of log replication: appends, acknowledgments, commits and linearizable reads.
 import type { Mutant } from './mutant.ts'
 
 export const replicationMutants: readonly Mutant[] = [
@@ -41,7 +41,7 @@ export const replicationMutants: readonly Mutant[] = [
   },
   {
     number: 7,
-    name: 'a new leader answers reads before it has committed an entry of its own term',
+    name: 'a new leader serves reads before it has committed an entry of its own term',
     breaks: 'S6, B65',
     edits: [
       {
@@ -53,7 +53,7 @@ export const replicationMutants: readonly Mutant[] = [
   },
   {
     number: 8,
-    name: 'an answer to an earlier round confirms a read',
+    name: 'a response to an earlier heartbeat round confirms a read',
     breaks: 'S6, B67',
     edits: [
       {
@@ -114,7 +114,7 @@ export const replicationMutants: readonly Mutant[] = [
     ],
   },
   {
-    name: 'reads are answered without a round',
+    name: 'reads are served without a heartbeat round',
     breaks: 'S6, B66',
     edits: [
       {
@@ -139,12 +139,12 @@ export const replicationMutants: readonly Mutant[] = [
     ],
   },
   {
-    name: 'heartbeats are answered only after pending disk writes',
+    name: 'heartbeat responses wait for pending disk writes',
     breaks: 'H35, B62',
     edits: [{ file: 'src/raft/following.ts', find: 'if (isNewRound || isRepeated ||', put: 'if (isRepeated ||' }],
   },
   {
-    name: 'a late answer counts as contact at its arrival',
+    name: 'a delayed response counts as contact at its arrival time',
     breaks: 'B54',
     edits: [
       {

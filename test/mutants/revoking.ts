@@ -1,9 +1,9 @@
-// Mistakes with revoked locks and sessions. Most of them let two holders overlap.
+// Mutants of lock and session revocation. Most of them let two holders overlap.
 import type { Mutant } from './mutant.ts'
 
 const revoking = 'src/lockfsm/rules/revoking.ts'
 const inTable = { tests: ['lockfsm/rules/revoking'] }
-const unseen = 'its clients do not use this part of ours'
+const unseen = 'simulated clients do not use this part of the client library'
 const inClient = { tests: ['testing/revoking'], unseen }
 const inRenewer = { tests: ['client/renewal/taken-leases'], unseen }
 const withLostAnswers = { tests: ['client/locks/lost-answers'], unseen }
@@ -17,7 +17,7 @@ export const revokingMutants: readonly Mutant[] = [
   },
   {
     name: 'a revoked grant is renewed',
-    breaks: 'a promised time',
+    breaks: 'a time guarantee',
     ...inTable,
     edits: [{ file: 'src/lockfsm/rules/grants.ts', find: 'revocation !== null', put: 'false' }],
   },
@@ -46,7 +46,7 @@ export const revokingMutants: readonly Mutant[] = [
     edits: [{ file: 'src/lockfsm/rules/sessions.ts', find: 'session.taken === null', put: 'true' }],
   },
   {
-    name: 'a revoked grant makes room in a full list',
+    name: 'a revoked grant is evicted from a full list of taken grants',
     breaks: 'H72',
     ...inTable,
     unseen: 'its sessions never lose so many locks',
@@ -62,14 +62,14 @@ export const revokingMutants: readonly Mutant[] = [
     edits: [{ file: revoking, find: '!mayRevokeAnySession', put: 'false' }],
   },
   {
-    name: 'the client believes the renewals of a session for a revoked lock',
+    name: 'the client trusts session renewals for a revoked lock',
     breaks: 'H72',
     ...inClient,
     edits: [{ file: 'src/client/locks/held-lease.ts', find: 'limit !== undefined', put: 'false' }],
   },
   {
     name: 'the client closes the session of a revoked lock at its deadline, and so skips the lock delay',
-    breaks: 'a promised time',
+    breaks: 'a time guarantee',
     ...inClient,
     edits: [{ file: 'src/client/locks/own-session.ts', find: "loss.details.endedBy === 'revoked'", put: 'false' }],
   },

@@ -1,7 +1,7 @@
-// Mistakes with runs of jobs, in the lock table and in the client.
+// Mutants of job runs, in the lock table and in the client.
 import type { Mutant } from './mutant.ts'
 
-const unseen = 'its programs take no runs through the client'
+const unseen = 'simulated programs do not run jobs through the client library'
 
 export const runMutants: readonly Mutant[] = [
   {
@@ -33,25 +33,25 @@ export const runMutants: readonly Mutant[] = [
     edits: [{ file: 'src/lockfsm/rules/runs.ts', find: "ending.outcome === 'done'", put: 'ending.outcome !== null' }],
   },
   {
-    name: 'those who wait for a run are not told that it is done',
+    name: 'the waiters of a run are not notified that it is done',
     breaks: 'H51',
     tests: ['lockfsm/rules/runs'],
     edits: [{ file: 'src/lockfsm/rules/runs.ts', find: 'state.jobs.settled.set(run.lock, run.name)', put: '' }],
   },
   {
-    name: 'one entry answers all who wait for a run',
+    name: 'one entry dismisses all waiters of a run',
     breaks: 'B109',
     tests: ['lockfsm/rules/runs'],
     edits: [{ file: 'src/lockfsm/rules/queue.ts', find: 'step.dismissalsLeft -= 1', put: '' }],
   },
   {
-    name: 'who is left over when a run is done gets the lock',
+    name: 'a remaining waiter gets the lock after its run is done',
     breaks: 'H51',
     tests: ['lockfsm/rules/runs'],
     edits: [{ file: 'src/lockfsm/rules/queue.ts', find: 'changeRequest(state, wait).deadline = state.time', put: '' }],
   },
   {
-    name: 'a run is finished late while its next attempt is under way',
+    name: 'a run is completed late while its next attempt is in progress',
     breaks: 'H50',
     tests: ['lockfsm/rules/runs'],
     edits: [
@@ -63,25 +63,25 @@ export const runMutants: readonly Mutant[] = [
     ],
   },
   {
-    name: 'a run is finished late by who said that it had failed',
+    name: 'a run is completed late by a holder that reported it as failed',
     breaks: 'H50',
     tests: ['lockfsm/rules/runs'],
     edits: [{ file: 'src/lockfsm/rules/runs.ts', find: " && run.endedBy !== 'released'", put: '' }],
   },
   {
-    name: 'a run is finished late by another identity',
+    name: 'a run is completed late by another identity',
     breaks: 'an owner',
     tests: ['lockfsm/rules/runs'],
     edits: [{ file: 'src/lockfsm/rules/owners.ts', find: ' ?? ownerOfAttempt(state, command)', put: '' }],
   },
   {
-    name: 'a grant that nobody learned of uses up an attempt at its run',
+    name: 'an undelivered grant uses up an attempt of its run',
     breaks: 'H53',
     tests: ['lockfsm/rules/runs'],
     edits: [{ file: 'src/lockfsm/rules/runs.ts', find: 'grant.claimed || hasGrantedAttempts(grant)', put: 'true' }],
   },
   {
-    name: 'a run with a later name outdoes earlier ones',
+    name: 'a run with a later name supersedes earlier ones',
     breaks: 'H52',
     tests: ['lockfsm/rules/runs'],
     edits: [{ file: 'src/lockfsm/state/jobs.ts', find: 'run.name === name', put: 'run.name >= name' }],
@@ -93,7 +93,7 @@ export const runMutants: readonly Mutant[] = [
     edits: [{ file: 'src/lockfsm/state/jobs.ts', find: 'runs.at(-runsKept)', put: 'undefined' }],
   },
   {
-    name: 'a run can begin a job too many',
+    name: 'a run can exceed the limit on jobs by one',
     breaks: 'H54',
     tests: ['lockfsm/rules/runs'],
     edits: [{ file: 'src/lockfsm/rules/runs.ts', find: 'byName.size >= jobsMax', put: 'byName.size > jobsMax' }],
@@ -105,14 +105,14 @@ export const runMutants: readonly Mutant[] = [
     edits: [{ file: 'src/lockfsm/state/jobs.ts', find: 'changes.forgottenRuns.push(run)', put: '' }],
   },
   {
-    name: 'a client that closes says that its run is done',
+    name: 'a closing client reports its run as done',
     breaks: 'H50',
     tests: ['testing/runs'],
     unseen,
     edits: [{ file: 'src/client/locks/lock.ts', find: "{ outcome: 'failed', ...options }", put: 'options' }],
   },
   {
-    name: 'work that was told to stop has done its run',
+    name: 'aborted work completes its run',
     breaks: 'H50',
     tests: ['testing/runs'],
     unseen,

@@ -1,6 +1,5 @@
-// Tries a few mutants with the tests alone, and checks how results are kept and printed. This shows that a trial can
-// succeed and fail, and that an interrupted run continues with its earlier results. `npm test -- mutants` tries all
-// mutants.
+// Tests the mutation harness: runs a few mutants without the simulator, and checks how results are saved, resumed and
+// printed. `npm test -- mutants` runs all mutants.
 import t from 'tap'
 import { appendFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -17,7 +16,7 @@ const [first] = sample
 if (first === undefined) throw new Error('there is a sample')
 const caught = { title: 'a test', file: 'raft/election.test.js' }
 
-t.test('the tests of the changed code catch a mistake of every kind', async (t) => {
+t.test('the tests of the mutated code catch every mutant of the sample', async (t) => {
   build()
   const workshop = new Workshop(root)
   t.teardown(() => workshop.dispose())
@@ -29,7 +28,7 @@ t.test('the tests of the changed code catch a mistake of every kind', async (t) 
   t.same(found.filter(survived).map(row), [])
 })
 
-t.test('results are still there after a restart, even if the last line is incomplete', async (t) => {
+t.test('saved results survive a restart, even if the last line is incomplete', async (t) => {
   const folder = temporaryFolder(t)
   const before = new Verdicts(folder)
   const said = before.keepTests(first, caught)

@@ -1,5 +1,5 @@
-// Finds out whether the simulator notices a mutant, and after how many seeds. Run as a script, this file is the child
-// process: it prints each seed that it starts, and the error of the first that fails.
+// Runs simulator seeds against a mutant until one fails. Run as a script, this file is the child process: it prints
+// each seed that it starts, and the error of the first that fails.
 import { join } from 'node:path'
 import { argv } from 'node:process'
 import { fileURLToPath } from 'node:url'

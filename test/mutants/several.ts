@@ -1,15 +1,15 @@
-// Mistakes with requests for several locks at once.
+// Mutants of multi-lock requests.
 import type { Mutant } from './mutant.ts'
 
 export const severalMutants: readonly Mutant[] = [
   {
-    name: 'of several locks only the first has to be free',
+    name: 'a multi-lock is granted when only its first lock is free',
     breaks: 'S1',
     tests: ['lockfsm/rules/several'],
     edits: [{ file: 'src/lockfsm/rules/requests.ts', find: '? busyOther(state, terms) :', put: '? null :' }],
   },
   {
-    name: 'a wait for several locks is granted when one is free',
+    name: 'a multi-lock waiter is granted when any one lock is free',
     breaks: 'S1',
     tests: ['lockfsm/rules/several'],
     edits: [
@@ -21,7 +21,7 @@ export const severalMutants: readonly Mutant[] = [
     ],
   },
   {
-    name: 'a wait for several locks reserves those that are free',
+    name: 'a multi-lock waiter reserves the locks that are free',
     breaks: 'H55',
     tests: ['lockfsm/rules/several'],
     edits: [
@@ -33,13 +33,13 @@ export const severalMutants: readonly Mutant[] = [
     ],
   },
   {
-    name: 'a wait for several locks passes who came earlier',
+    name: 'a multi-lock waiter overtakes earlier waiters',
     breaks: 'L2',
     tests: ['lockfsm/rules/several'],
     edits: [{ file: 'src/lockfsm/rules/several.ts', find: '(queue.at(0)?.sequence ?? Infinity)', put: 'Infinity' }],
   },
   {
-    name: 'a wait for several locks is not tried while anybody is in a queue',
+    name: 'a multi-lock waiter is not tried while the queue has waiters',
     breaks: 'L2',
     tests: ['lockfsm/rules/several'],
     edits: [
@@ -51,25 +51,25 @@ export const severalMutants: readonly Mutant[] = [
     ],
   },
   {
-    name: 'several locks are granted beside readers',
+    name: 'a multi-lock is granted alongside shared holders',
     breaks: 'S1',
     tests: ['lockfsm/rules/several'],
     edits: [{ file: 'src/lockfsm/rules/several.ts', find: ' && sharers === null', put: '' }],
   },
   {
-    name: 'a wait for several locks that timed out leaves their records behind',
+    name: 'a timed-out multi-lock waiter leaks its lock records',
     breaks: 'bounded memory',
     tests: ['lockfsm/rules/several'],
     edits: [{ file: 'src/lockfsm/rules/expiry.ts', find: 'awaitedBy(state, due)', put: '[due.lock]' }],
   },
   {
-    name: 'a repeat is answered with some of its several locks',
+    name: 'a retried multi-lock request gets only some of its locks',
     breaks: 'H56',
     tests: ['lockfsm/rules/several'],
     edits: [{ file: 'src/lockfsm/rules/requests.ts', find: 'partial !== null', put: 'false' }],
   },
   {
-    name: 'a late repeat waits for what is left of its own several locks',
+    name: 'a late multi-lock retry waits for its own remaining locks',
     breaks: 'H56',
     tests: ['lockfsm/rules/several'],
     edits: [
@@ -77,13 +77,13 @@ export const severalMutants: readonly Mutant[] = [
     ],
   },
   {
-    name: 'a DELETE leaves what is left of several locks',
+    name: 'a DELETE does not release the remaining locks of a multi-lock',
     breaks: 'H56',
     tests: ['lockfsm/rules/several'],
     edits: [{ file: 'src/lockfsm/rules/requests.ts', find: 'left.length > 0', put: 'false' }],
   },
   {
-    name: 'a repeat keeps only the first of several locks',
+    name: 'a multi-lock retry keeps only the first lock',
     breaks: 'S5 H10',
     tests: ['lockfsm/rules/several'],
     edits: [
@@ -95,7 +95,7 @@ export const severalMutants: readonly Mutant[] = [
     ],
   },
   {
-    name: 'only the first of several locks is given back when nobody learned of them',
+    name: 'only the first lock of an undelivered multi-lock is reclaimed',
     breaks: 'H13',
     tests: ['lockfsm/rules/several'],
     edits: [
@@ -107,23 +107,23 @@ export const severalMutants: readonly Mutant[] = [
     ],
   },
   {
-    name: 'of several locks that are released together each is served at once',
+    name: 'locks that are released together are served one by one',
     breaks: 'L2',
     tests: ['lockfsm/rules/several'],
     edits: [{ file: 'src/lockfsm/rules/grants.ts', find: 'touched.add(grant.lock)', put: 'serve(step, grant.lock)' }],
   },
   {
-    name: 'several locks are promised for as long as the one that ends last',
+    name: 'a multi-lock reports the longest lease of its locks',
     breaks: 'S5',
     tests: ['http/routes/several'],
     unseen: 'its clients do not use HTTP',
     edits: [{ file: 'src/http/routes/several.ts', find: 'Math.min(', put: 'Math.max(' }],
   },
   {
-    name: 'the client asks anew without giving back what is left of several locks',
+    name: 'the client requests a multi-lock again without releasing its remaining locks',
     breaks: 'H56',
     tests: ['client/locks/lost-answers'],
-    unseen: 'its clients do not use this part of ours',
+    unseen: 'simulated clients do not use this part of the client library',
     edits: [
       { file: 'src/client/calls/acquisition.ts', find: 'if (this.#asked.others !== undefined)', put: 'if (false)' },
     ],

@@ -1,4 +1,4 @@
-// Mistakes with locks that several hold: who is let in beside whom, fences, and queues of locks that are held.
+// Mutants of read-write locks and semaphores: mode compatibility, fences, and serving the queue of a held lock.
 import type { Mutant } from './mutant.ts'
 
 export const sharingMutants: readonly Mutant[] = [
@@ -21,7 +21,7 @@ export const sharingMutants: readonly Mutant[] = [
     ],
   },
   {
-    name: 'one permit too many is given',
+    name: 'a semaphore grants one permit too many',
     breaks: 'S1',
     edits: [
       {
@@ -44,7 +44,7 @@ export const sharingMutants: readonly Mutant[] = [
     ],
   },
   {
-    name: 'an exclusive holder lets others in with its own token as the fence',
+    name: 'a downgrade uses the exclusive token as the fence',
     breaks: 'H45',
     edits: [
       {
@@ -55,7 +55,7 @@ export const sharingMutants: readonly Mutant[] = [
     ],
   },
   {
-    name: 'nobody looks at the queue after a downgrade',
+    name: 'the queue is not served after a downgrade',
     breaks: 'H42, H45',
     edits: [
       {
@@ -77,13 +77,13 @@ export const sharingMutants: readonly Mutant[] = [
     ],
   },
   {
-    name: 'an entry grants a shared lock to everybody who waits',
+    name: 'one entry grants a shared lock to all waiters',
     breaks: 'H43',
     edits: [{ file: 'src/lockfsm/rules/queue.ts', find: 'step.joinsLeft -= 1;', put: '' }],
-    unseen: 'the simulator never has a thousand readers in a line',
+    unseen: 'the simulator never has a thousand queued readers',
   },
   {
-    name: 'those who did not get a shared lock for lack of room in an entry are not due',
+    name: 'shared waiters deferred by the work limit are not scheduled',
     breaks: 'H43',
     edits: [
       {

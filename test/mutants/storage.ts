@@ -1,4 +1,5 @@
-// Mistakes in the code around LevelDB. The simulator has its own disks (test/support), so only tests can notice them.
+// Mutants of the storage layer on LevelDB. The simulator uses fake disks (test/support), so only tests can detect most
+// of them.
 import type { Mutant } from './mutant.ts'
 
 const unseen = 'it has its own disks'

@@ -1,4 +1,4 @@
-// Prints a line for each mutant, as a table in Markdown, and a summary.
+// Formats the results as a Markdown table with one row per mutant, and a summary.
 import type { Finding } from './trial.ts'
 
 export const head = '| mutant | breaks | caught by | seeds | the simulator said |\n| --- | --- | --- | --- | --- |'
@@ -19,7 +19,7 @@ export function survived({ tests, simulator }: Finding): boolean {
 }
 
 /**
- * A mutant that the simulator missed counts as more seeds than were run. Half of all mutants needed at most the median.
+ * Returns the median number of seeds needed to detect a mutant. An undetected mutant counts as more than the budget.
  */
 function medianSeeds(findings: readonly Finding[], budget: number): string {
   const needed = findings.map(({ simulator }) => simulator?.seeds ?? Infinity)

@@ -1,10 +1,10 @@
-// Mistakes in cluster time, from reading the clock to ending what is due.
+// Mutants of cluster time, from reading the clock to expiring leases.
 import type { Mutant } from './mutant.ts'
 
 export const timeMutants: readonly Mutant[] = [
   {
     number: 10,
-    name: 'deadlines are judged by the clock of each replica',
+    name: 'deadlines are checked against the local clock of each replica',
     breaks: 'S5, S7, B99',
     edits: [
       {
@@ -162,7 +162,7 @@ export const timeMutants: readonly Mutant[] = [
     ],
   },
   {
-    name: 'a renewal is answered by another one of the same session',
+    name: 'a renewal gets the result of another renewal of the same session',
     breaks: 'H1, S5',
     edits: [
       {

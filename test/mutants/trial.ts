@@ -1,6 +1,5 @@
-// Tries one mutant: first the tests, then the simulator. A run that does not end counts as caught only if the same run
-// without the mistake takes at most a tenth of the time. Otherwise it gets more time, because the machine may just be
-// slow.
+// Runs one mutant against the tests, then the simulator. A run that hangs counts as caught only if the unmutated code
+// takes at most a tenth of the time. Otherwise it gets more time, because the machine may just be slow.
 import type { Mutant } from './mutant.ts'
 import { hunt } from './seeds.ts'
 import type { Hunt, SeedRange } from './seeds.ts'
@@ -11,7 +10,7 @@ import type { Workshop } from './workshop.ts'
 
 const firstSilenceMs = 120_000
 const slowerThanOriginal = 10
-/** The longest timer possible. */
+/** The maximum delay of `setTimeout`. */
 const endlessMs = 2 ** 31 - 1
 
 export interface TrialOptions {
@@ -66,7 +65,7 @@ async function firstTestToFail(
   return null
 }
 
-/** A test that also fails without the mistake proves nothing. */
+/** Whether the test passes on unmutated code. If it does not, its failure says nothing about the mutant. */
 async function passesWithout({ edits }: Mutant, test: string, workshop: Workshop): Promise<boolean> {
   const known = workshop.passes.get(test)
   if (known !== undefined) return known
@@ -80,7 +79,7 @@ async function passesWithout({ edits }: Mutant, test: string, workshop: Workshop
 async function seedsToFail(mutant: Mutant, root: string, options: TrialOptions): Promise<Hunted> {
   const { repository, seeds, verdicts, resume } = options
   const faults: SeedRange['faults'] = mutant.faults ?? 'all'
-  // Continues after a seed that was merely slow.
+  // Loop so that the search can continue after a seed that timed out but was only slow.
   for (let from = resume ? verdicts.cleared(mutant) + 1 : 1; from <= seeds;) {
     const range: SeedRange = { from, to: seeds, faults }
     const first = await hunt(root, range, firstSilenceMs)
@@ -95,7 +94,10 @@ async function seedsToFail(mutant: Mutant, root: string, options: TrialOptions):
   return { budget: seeds, seeds: null, why: '' }
 }
 
-/** Runs the mutant. If it does not end, runs the original for comparison, and perhaps the mutant once more. */
+/**
+ * Runs the mutant. On a timeout, times the unmutated code, and reruns the mutant with a longer limit if that was slow
+ * too.
+ */
 async function patiently<T extends Verdict | Hunt>(
   run: (root: string, silenceMs: number) => Promise<T>,
   { root, repository }: { readonly root: string; readonly repository: string },

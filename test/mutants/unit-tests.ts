@@ -1,11 +1,11 @@
-// Finds out whether the tests notice a mutant. Runs, until one fails: the files that mirror the changed code, those
-// that the mutant names, the rest of the folder, and histories of whole clusters.
+// Runs test files against a mutant until one fails: those named after the mutated file, those that the mutant lists,
+// the rest of their directory, and the simulated cluster tests.
 import { existsSync, readdirSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { runChild } from './child.ts'
 import type { Mutant } from './mutant.ts'
 
-/** Tests of whole clusters, for changes in their parts. */
+/** Directories of simulated cluster tests, which run last for every mutant. */
 const stories = ['sim/histories', 'sim/properties']
 
 /** The result of one test file. */
@@ -13,7 +13,7 @@ export type Verdict =
   | { readonly kind: 'passed' }
   /** The title of the first failed test. */
   | { readonly kind: 'failed'; readonly title: string }
-  /** It printed nothing within the time limit. */
+  /** The test printed nothing within the time limit. */
   | { readonly kind: 'stuck' }
 
 /** Test files below `build/test`, in the order in which they run. */
@@ -44,7 +44,7 @@ export async function runTest(root: string, test: string, silenceMs: number): Pr
   return isFine ? { kind: 'passed' } : { kind: 'failed', title: `${title}, which ended the process` }
 }
 
-/** The folder with the tests of a source file. Small folders are tested in the one above. */
+/** Returns the test directory for a source file, falling back to the nearest parent directory that exists. */
 function mirrorOf(root: string, file: string): string {
   const folder = dirname(file).replace(/^src\/?/, '')
   return existsSync(join(root, 'build/test', folder)) ? folder : mirrorOf(root, dirname(file))

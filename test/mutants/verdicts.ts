@@ -1,6 +1,6 @@
-// The results for each mutant, written line by line to a file that git ignores. So an interrupted run can continue
-// (`--resume`), and the test that caught a mutant last time runs first the next time. A result is valid only for the
-// same edits. It includes its commit, which is printed.
+// Appends each mutant's results to a git-ignored file, so that an interrupted run can continue (`--resume`) and the
+// test that caught a mutant last time runs first. A result is valid only for the same edits, and records the commit it
+// came from.
 import { spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { appendFileSync, existsSync, mkdirSync, readFileSync } from 'node:fs'
@@ -50,13 +50,15 @@ export class Verdicts {
     for (const line of lines) this.#take(parsed(line))
   }
 
-  /** Only a result that caught the mutant is reused: since then, somebody may have written a test that catches it. */
+  /**
+   * Returns the saved test result only if it caught the mutant. Survivors are rerun, because a new test may catch them.
+   */
   tests({ name, edits }: Mutant): TestsSaid | null {
     const said = this.#tests.get(name)
     return said?.edits === digestOf(edits) && said.caught !== null ? said : null
   }
 
-  /** Only a result that this budget could not change. */
+  /** Returns the saved simulator result if a run with this seed budget would give the same result. */
   simulator(mutant: Mutant, budget: number): SimulatorSaid | null {
     const said = this.#simulator.get(mutant.name)
     if (said?.edits !== digestOf([mutant.edits, mutant.faults])) return null
@@ -64,7 +66,7 @@ export class Verdicts {
     return holds ? said : null
   }
 
-  /** The number of seeds, from the first one on, that did not notice it. */
+  /** Returns how many seeds, starting from the first, are known not to detect the mutant. */
   cleared({ name, edits, faults }: Mutant): number {
     const said = this.#simulator.get(name)
     return said?.edits === digestOf([edits, faults]) && said.seeds === null ? said.budget : 0
@@ -96,7 +98,7 @@ export class Verdicts {
   }
 }
 
-/** The last line may be incomplete. */
+/** Parses a saved result. Returns null for a line that an interrupted run left incomplete. */
 function parsed(line: string): unknown {
   try {
     return JSON.parse(line)

@@ -1,5 +1,5 @@
-// A copy of the compiled code in which one mutant at a time is made. It is in a folder of the repository that git
-// ignores, so that packages are found. Tests that read source files read those of the repository.
+// A copy of the compiled code to which one mutant at a time is applied. It is in a git-ignored directory of the
+// repository, so that packages resolve. Tests that read source files see the repository's originals.
 import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { extname, join } from 'node:path'
 import { byFile, compiledPath, edited } from './mutant.ts'

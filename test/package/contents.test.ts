@@ -1,4 +1,4 @@
-// What the packed tarball contains. git.test.ts covers packing a clone that was never built.
+// Checks the contents of the packed tarball. git.test.ts covers packing a clone that was never built.
 import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -34,7 +34,7 @@ t.test('Fastify and the other bundled packages are declared as dependencies', as
   t.same(Object.keys(optionalDependencies), bundleDependencies)
 })
 
-/** All files in a part of package.json, whatever their conditions. */
+/** Returns all file paths in a package.json field, under any export condition. */
 function filesOf(part: unknown): readonly string[] {
   if (typeof part === 'string') return [part]
   return Object.values(part ?? {}).flatMap(filesOf)

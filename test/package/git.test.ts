@@ -1,4 +1,4 @@
-// A checkout, installed by npm: as a dependency from git, and without the packages that only developers need.
+// Tests installing from source with npm: as a git dependency, and as a checkout without dev dependencies.
 import { execFileSync } from 'node:child_process'
 import { cpSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -10,10 +10,10 @@ const builders = ['typescript', 'esbuild', '@types/node', 'typebox']
 
 t.test('npm installs it from git with its code, and a checkout without the compiler', async (t) => {
   const checkout = createProject(t)
-  // The files as they are now, committed or not.
+  // Copy the working tree, including uncommitted changes.
   const files = execFileSync('git', ['ls-files', '-co', '--exclude-standard'], { cwd: root, encoding: 'utf8' })
   for (const file of files.split('\n').filter(Boolean)) cpSync(join(root, file), join(checkout.folder, file))
-  // Only the packages that build it: most others are for tests, and would take npm minutes.
+  // Keep only the dev dependencies that the build needs. The others would take npm minutes to install.
   const manifest = JSON.parse(readFileSync(join(checkout.folder, 'package.json'), 'utf8'))
   const { devDependencies } = manifest
   manifest.devDependencies = Object.fromEntries(builders.map((name) => [name, devDependencies[name]]))

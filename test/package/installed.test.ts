@@ -1,4 +1,4 @@
-// The package in projects of users, with their package managers, their kind of modules, test runner and compiler.
+// Installs the package in fresh projects with different package managers, module systems, test runners and compilers.
 import t from 'tap'
 import type { Test } from 'tap'
 import { start, temporaryFolder } from '../cli/command-line.ts'
@@ -45,7 +45,7 @@ t.test('Jest loads the client and the testing kit without any configuration', as
   project.run('jest')
 })
 
-t.test('TypeScript 5.0 compiles programs, whatever their modules and how it finds them', async (t) => {
+t.test('TypeScript 5.0 compiles programs with each module format and resolution', async (t) => {
   const project = createProject(t)
   project.run('npm', 'install', '--no-audit', whole, 'typescript@5.0', '@types/node@20')
   project.add('app.ts')
@@ -60,7 +60,7 @@ t.test('TypeScript 5.0 compiles programs, whatever their modules and how it find
   }
 })
 
-t.test('the client alone is small, needs no compiler, and has the guards and holdfast run', async (t) => {
+t.test('the client-only package is small, needs no compiler, and has the guards and holdfast run', async (t) => {
   const project = createProject(t)
   project.run('npm', 'install', '--no-audit', '--engine-strict', clientAlone)
   const kilobytes = Number.parseInt(project.run('du', '-sk', '--apparent-size', 'node_modules'), 10)

@@ -1,4 +1,4 @@
-// Projects of users: fresh folders outside the repository, into which the packed package is installed.
+// Creates fresh user projects outside the repository, into which the packed package is installed.
 import { spawnSync } from 'node:child_process'
 import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -7,11 +7,13 @@ import type { Test } from 'tap'
 import { root } from '../support/compiled.ts'
 
 export const { version } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
-/** What the `package` suite has packed. */
+/** The tarballs that the `package` suite packs. */
 export const whole = join(root, `build/packages/holdfast-${version}.tgz`)
 export const clientAlone = join(root, `build/packages/holdfast-client-${version}.tgz`)
 
-/** For any command. From git, npm also installs the packages of developers, which takes minutes on a busy machine. */
+/**
+ * The timeout of each command. Installing from git includes dev dependencies, which takes minutes on a busy machine.
+ */
 const runMs = 540_000
 
 export interface Project {
@@ -45,9 +47,9 @@ export function createProject(t: Test, { manifest = {}, programs = '' }: Setup =
 }
 
 function run(cwd: string, PATH: string, [program = '', ...words]: readonly string[]): string {
-  // Without what npm and the test runner tell the processes that they start.
+  // Remove the variables that npm and the test runner set for their child processes.
   const own = Object.entries(process.env).filter(([name]) => !/^(npm_|TAP)/.test(name))
-  // What is in npm's cache need not be asked for again. Packages from git pass this on to the install of their own.
+  // Prefer npm's cache. As an environment variable, this also applies to the nested install of a git dependency.
   const env = { ...Object.fromEntries(own), PATH, npm_config_prefer_offline: 'true' }
   const limits = { timeout: runMs, killSignal: 'SIGKILL' } as const
   const { status, stdout, stderr, error } = spawnSync(program, words, { cwd, env, encoding: 'utf8', ...limits })
@@ -55,7 +57,7 @@ function run(cwd: string, PATH: string, [program = '', ...words]: readonly strin
   throw new Error(`${basename(program)} ${words.join(' ')} ended with ${status}: ${stdout} ${stderr}`, { cause: error })
 }
 
-/** Installs packages from the registry for the tests, such as other package managers, and returns their programs. */
+/** Installs tools such as other package managers from the registry, and returns their bin directory. */
 export function toolFolder(t: Test, ...packages: readonly string[]): string {
   const tools = createProject(t)
   tools.run('npm', 'install', '--no-audit', '--no-fund', ...packages)

@@ -1,4 +1,4 @@
-// The package, its client and a cluster on the later versions of Node.js, which the `package` suite has installed.
+// Tests the package, its client and a cluster on newer Node.js versions, which the `engines` suite installs.
 import { join } from 'node:path'
 import t from 'tap'
 import { root } from '../support/compiled.ts'

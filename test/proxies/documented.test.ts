@@ -1,4 +1,4 @@
-// The settings that docs/proxies.md recommends, with the real programs in front of three nodes.
+// Tests the configurations in docs/proxies.md with real nginx and HAProxy in front of three nodes.
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { request } from 'node:https'
@@ -16,7 +16,7 @@ const [node = cluster.node('n1')] = cluster.nodes
 
 interface Proxy {
   readonly port: number
-  /** The certificate that it shows. */
+  /** The proxy's TLS certificate. */
   readonly certificate: string
 }
 
@@ -42,7 +42,7 @@ const proxies: Readonly<Record<'nginx' | 'haproxy', Start>> = {
   },
 }
 
-/** The block of the page in that language, with the addresses and files of this test. */
+/** Returns the documented configuration for a proxy, with this test's addresses and files substituted. */
 function documented(language: string, { port, pem, key }: { port: number; pem: string; key: string }): string {
   const page = readFileSync(join(root, 'docs/proxies.md'), 'utf8')
   const [, settings = ''] = new RegExp(`^\`\`\`${language}\n(.*?)^\`\`\`$`, 'ms').exec(page) ?? []
@@ -61,7 +61,7 @@ async function startProxy(t: Test, name: keyof typeof proxies): Promise<Proxy> {
     stdio: 'ignore',
   })
   const certificate = readFileSync(pem, 'utf8')
-  // HAProxy wants both in one file, and nginx reads only the certificate.
+  // HAProxy needs the certificate and key in one file; nginx ignores the key in it.
   writeFileSync(pem, certificate + readFileSync(key, 'utf8'))
   const port = await freePort()
   const place = { folder, settings: documented(name, { port, pem, key }) }
@@ -104,37 +104,41 @@ function ask(
 
 t.jobs = 2
 for (const name of ['nginx', 'haproxy'] as const) {
-  t.test(`through ${name} as documented, everything works as it does without`, { buffered: true }, async (t) => {
-    const proxy = await startProxy(t, name)
-    const ca = join(serverFolder(t), 'ca.pem')
-    writeFileSync(ca, proxy.certificate)
-    const lock = `${name}/a b/%2F`
-    const environment = { HOLDFAST_ENDPOINTS: `https://127.0.0.1:${proxy.port}`, NODE_EXTRA_CA_CERTS: ca }
+  t.test(
+    `with the documented ${name} configuration, everything works as it does without a proxy`,
+    { buffered: true },
+    async (t) => {
+      const proxy = await startProxy(t, name)
+      const ca = join(serverFolder(t), 'ca.pem')
+      writeFileSync(ca, proxy.certificate)
+      const lock = `${name}/a b/%2F`
+      const environment = { HOLDFAST_ENDPOINTS: `https://127.0.0.1:${proxy.port}`, NODE_EXTRA_CA_CERTS: ca }
 
-    const upgrade = { connection: 'Upgrade', upgrade: 'holdfast-calls' }
-    t.equal((await ask(proxy, { path: '/v1/calls', headers: upgrade })).status, 101)
+      const upgrade = { connection: 'Upgrade', upgrade: 'holdfast-calls' }
+      t.equal((await ask(proxy, { path: '/v1/calls', headers: upgrade })).status, 101)
 
-    const watch = start(t, ['watch', '--events', lock], environment)
-    await watch.says('synced')
+      const watch = start(t, ['watch', '--events', lock], environment)
+      await watch.says('synced')
 
-    const first = start(t, ['run', lock, '--', 'sh', '-c', 'echo first; sleep 70'], environment)
-    await first.says('first')
-    await watch.says('granted')
-    const path = `/v1/locks/${encodeURIComponent(lock)}`
-    t.match(JSON.parse((await ask(proxy, { path })).text), { lock, holders: [{}] })
-    const next = holdfast(t, ['run', '--wait', '5m', lock, '--', 'echo', 'second'], environment)
-    await until('it waits', async () => {
-      const { body } = await call(`${node.url}${path}`, { method: 'GET' })
-      return body['queueLength'] === 1
-    })
-    // Longer than the time limit that proxies have by default.
-    const body = { waitMs: 62_000 }
-    t.equal((await ask(proxy, { path: `${path}/acquire`, body })).status, 423)
-    t.match(await first.ended, { code: 0, err: '' })
-    t.match(await next, { code: 0, out: 'second\n', err: '' })
-    await watch.says(/released[^]*released/)
-    watch.signal('SIGINT')
-    t.same((await watch.ended).out.match(/reset|synced/g), ['reset', 'synced'], 'one stream has brought all events')
-    t.equal((await call(lockUrl(node.url, lock, 'acquire'), { body: {} })).status, 200)
-  })
+      const first = start(t, ['run', lock, '--', 'sh', '-c', 'echo first; sleep 70'], environment)
+      await first.says('first')
+      await watch.says('granted')
+      const path = `/v1/locks/${encodeURIComponent(lock)}`
+      t.match(JSON.parse((await ask(proxy, { path })).text), { lock, holders: [{}] })
+      const next = holdfast(t, ['run', '--wait', '5m', lock, '--', 'echo', 'second'], environment)
+      await until('it waits', async () => {
+        const { body } = await call(`${node.url}${path}`, { method: 'GET' })
+        return body['queueLength'] === 1
+      })
+      // Wait for longer than the proxies' default timeout.
+      const body = { waitMs: 62_000 }
+      t.equal((await ask(proxy, { path: `${path}/acquire`, body })).status, 423)
+      t.match(await first.ended, { code: 0, err: '' })
+      t.match(await next, { code: 0, out: 'second\n', err: '' })
+      await watch.says(/released[^]*released/)
+      watch.signal('SIGINT')
+      t.same((await watch.ended).out.match(/reset|synced/g), ['reset', 'synced'], 'one stream has brought all events')
+      t.equal((await call(lockUrl(node.url, lock, 'acquire'), { body: {} })).status, 200)
+    },
+  )
 }

@@ -40,8 +40,8 @@ export async function useReleasedClient(t: Test, cluster: MixedCluster, release:
 }
 
 /**
- * For a cluster that runs the current build and is not finalized yet. Returns a check for after the finalization, in which
- * the session from before counts as one that has not declared support.
+ * Tests a cluster that runs the current build but is not finalized yet. Returns a check for after finalization: a
+ * session opened before it is revoked as a whole, like one that has not declared support for revocation.
  */
 export async function useUnfinalizedCluster(t: Test, cluster: MixedCluster): Promise<() => Promise<void>> {
   const user = await connect(t, cluster, current)
@@ -64,7 +64,10 @@ async function expectNoRevocation(t: Test, { client, cluster }: User): Promise<v
   t.has(await client.inspect(lock.name), { holders: [{ token: lock.token }] })
 }
 
-/** The client of a release counts each renewal of a session for all its locks, and releases nothing that it has lost. */
+/**
+ * Revokes the locks of a released client, which assumes that a session renewal covers all its locks and never releases
+ * a lost lock.
+ */
 async function revokeLocks(t: Test, { client: older }: User, { client: newer }: User): Promise<void> {
   const ttlMs = 4000
   const session = await older.session({ ttlMs })
@@ -180,7 +183,7 @@ async function connect(t: Test, cluster: MixedCluster, build: Build): Promise<Us
   return { client, cluster, build }
 }
 
-/** What the current client and CLI do at nodes of 0.1.0, which have only exclusive locks and no events. */
+/** Tests the current client and CLI against 0.1.0 nodes, which have only exclusive locks and no events. */
 async function useMissingFeatures(t: Test, { client, cluster }: User): Promise<void> {
   for (const options of [{ mode: 'shared' }, { limit: 3 }, { maxHoldMs: 5000 }, { lockDelayMs: 5000 }] as const)
     await t.rejects(client.acquire('new', options), { code: 'invalid_request', message: Object.keys(options)[0] })

@@ -116,7 +116,7 @@ export class MixedCluster {
     return joiner
   }
 
-  /** Adds n4 and removes n1, so that only the log and the checkpoints tell who the members are. */
+  /** Adds n4 and removes n1, so that the membership is known only from the log and the checkpoints. */
   async replaceFirstMember(build: Build): Promise<void> {
     const [removed, added] = [this.member(0), await this.startJoiner('n4', build)]
     const change = async (...args: readonly string[]): Promise<void> => {

@@ -50,7 +50,7 @@ const kinds: Readonly<Record<string, (records: Records) => Promise<void>>> = {
   },
 }
 
-/** The names of its locks begin with `prefix`. */
+/** Stores one record of each kind that the build supports, with lock names that begin with `prefix`. */
 export function storeRecords(cluster: MixedCluster, build: Build, prefix: string): Promise<Records> {
   return new Records(cluster, build, prefix).fill(async (records) => {
     for (const [since, store] of Object.entries(kinds)) if (isAtLeast(build, since)) await store(records)

@@ -11,7 +11,9 @@ async function helpOf(...command: readonly string[]): Promise<string> {
   return (await startScript([...command, '--help']).exit).out
 }
 
-/** The flags that a command rejects. One that its help does not list may be a hidden alias, so it is tried. */
+/**
+ * Returns the flags that a command rejects. Flags missing from its help are tried, because they may be hidden aliases.
+ */
 async function rejectedFlags(command: readonly string[], flags: readonly string[]): Promise<readonly string[]> {
   const help = await helpOf(...command)
   const rejected: string[] = []

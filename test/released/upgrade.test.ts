@@ -1,5 +1,6 @@
-// The life of one cluster per release: it starts on the release, crashes into the current build, is rolled back, upgraded
-// again and finalized. Starting a node is the main cost, so all checks that need a cluster share this one, in order.
+// Runs one cluster per release through an upgrade: it starts on the release, is killed and restarted on the current
+// build, rolled back, upgraded again and finalized. Starting nodes is the main cost, so all checks share this cluster,
+// in order.
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'

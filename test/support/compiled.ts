@@ -1,15 +1,15 @@
-// Where the repository and its compiled files are, for tests that run compiled and for tests that run from their source
-// (`npm test -- test/FILE.test.ts`).
+// Locates the repository and its compiled files, whether a test runs compiled or from source (`npm test --
+// test/FILE.test.ts`).
 import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
 let isBuilt = import.meta.url.endsWith('.js')
 
-/** The folder of the repository. */
+/** The repository's root directory. */
 export const root = fileURLToPath(new URL(isBuilt ? '../../..' : '../..', import.meta.url))
 
-/** The compiled file for a process or a thread of its own, such as `src/main.js`. */
+/** Returns the path of a compiled file, such as `src/main.js`, to start as a process or thread. */
 export function compiled(file: string): string {
   build()
   return join(root, 'build', file)

@@ -1,4 +1,4 @@
-// For the oldest compiler that the types support.
+// A sample program that is compiled with the oldest supported TypeScript.
 import { isHoldfastError, LockClient } from 'holdfast'
 import type { Lock } from 'holdfast/client'
 import { GuardError } from 'holdfast/guard'

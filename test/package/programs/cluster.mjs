@@ -1,4 +1,4 @@
-// Three nodes, started by the installed command, a lock taken by this program, and one taken by `holdfast run`.
+// Starts three nodes with the installed command, then acquires a lock with the client and with `holdfast run`.
 import assert from 'node:assert/strict'
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'

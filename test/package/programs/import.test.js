@@ -1,4 +1,4 @@
-// A test for Jest as it comes, without any configuration: it loads CommonJS only.
+// A test for Jest's default configuration, which loads only CommonJS.
 const { LockClient, isHoldfastError } = require('holdfast')
 const { TestCluster } = require('holdfast/testing')
 

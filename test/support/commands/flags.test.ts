@@ -17,7 +17,7 @@ t.test('--help prints the opening comment of a command’s file', async (t) => {
   }
 })
 
-t.test('a wrong flag is refused in one line', async (t) => {
+t.test('an invalid flag is rejected with a one-line error', async (t) => {
   const program = compiled('test/sim/main.js')
   for (const [wrong, told] of [
     [['--sedes', '4'], /'--sedes'/],

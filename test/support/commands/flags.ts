@@ -1,5 +1,5 @@
-// The flags of developers' commands. `--help` prints the comment at the top of the command's file, and a mistake is
-// told in one line.
+// Flag parsing for developer commands. `--help` prints the comment at the top of the command's file, and an invalid
+// flag gives a one-line error.
 import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
@@ -21,7 +21,7 @@ export function readFlags<Config extends ParseArgsConfig>(
   }
 }
 
-/** Ends the process unless what the user asked for makes sense. */
+/** Exits with a usage error unless the condition holds. */
 export function checkFlag(isRight: boolean, message: string): asserts isRight {
   if (!isRight) endWith(message)
 }

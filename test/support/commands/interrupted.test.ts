@@ -1,4 +1,4 @@
-// Commands that are interrupted leave nothing behind, whichever signal ends them.
+// Checks that interrupted developer commands remove their temporary files, for each signal.
 import t from 'tap'
 import { once } from 'node:events'
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, watch } from 'node:fs'

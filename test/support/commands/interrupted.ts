@@ -1,4 +1,4 @@
-// For commands that must clean up when Ctrl-C, a kill or a closed terminal ends them.
+// Registers a cleanup handler for SIGINT, SIGTERM and SIGHUP.
 
 export function whenInterrupted(end: (signal: NodeJS.Signals) => void): void {
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.once(signal, end)

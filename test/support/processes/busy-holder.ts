@@ -1,6 +1,6 @@
-// A program whose work under a lock never returns to the event loop. It prints `working`, and then `told` with the way in
-// which the lock ended, as soon as `assertHeld` throws. Arguments: URL, lock, how to take it, and `onLost`. With `abort` it
-// exits then; otherwise it works on without ever asking.
+// A program that holds a lock and never returns to the event loop. It prints `working`. With `onLost: 'abort'` it polls
+// `assertHeld`, and when that throws it prints `told` and the end reason, and exits. Otherwise it never checks the
+// lock. Arguments: URL, lock, how to acquire it, and `onLost`.
 import { writeSync } from 'node:fs'
 import { isHoldfastError, LockClient } from '../../../src/client/index.ts'
 import type { Lock } from '../../../src/client/index.ts'

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { CpuWait } from './cpu-wait.ts'
 
-/** Returns a function that reports the state of a process as /proc does, and asks how long the process has waited. */
+/** Returns a function that fakes a process's /proc state at a given time, and returns its measured CPU wait. */
 function watch() {
   let [now, schedstat, stat] = [0, '', '']
   const wait = new CpuWait(7, { now: () => now, read: (path) => (path === '/proc/7/schedstat' ? schedstat : stat) })
@@ -20,7 +20,7 @@ t.test('a finished wait counts for ten seconds, and sleeping does not count', as
   t.equal(waitedAt(10_500, 'S', { ranMs: 20, waitedMs: 300 }), 0)
 })
 
-t.test('a wait that is not over counts from the moment at which it was first seen', async (t) => {
+t.test('an ongoing wait counts from the moment at which it was first seen', async (t) => {
   const waitedAt = watch()
   t.equal(waitedAt(100, 'R', { ranMs: 20, waitedMs: 0 }), 0)
   t.equal(waitedAt(300, 'R', { ranMs: 20, waitedMs: 0 }), 200)

@@ -1,20 +1,19 @@
-// How long a process could not run because others had the CPU. If it must act at a certain time, it may be that much
-// late, and the machine is to blame. Linux reports this for the first thread of each process; elsewhere the answer is
-// always 0.
+// Measures how long a process was runnable but waited for a CPU. Tests allow it to be that much late on a busy machine.
+// Linux reports this for each process's main thread; on other systems the result is always 0.
 import { readFileSync } from 'node:fs'
 
-/** Older waits no longer explain a delay. */
+/** Only waits within this window can explain a delay. */
 const rememberedMs = 10_000
 
 interface Look {
   readonly at: number
-  /** In milliseconds: for how long it has run, and for how long it has waited to run. */
+  /** Total time spent running, and waiting for a CPU, in milliseconds. */
   readonly ranMs: number
   readonly waitedMs: number
   readonly wantsToRun: boolean
 }
 
-/** What a test of this file replaces. */
+/** The clock and file access, which tests replace. */
 interface System {
   now(): number
   read(path: string): string
@@ -25,9 +24,9 @@ const realSystem: System = { now: () => performance.now(), read: (path) => readF
 export class CpuWait {
   readonly #pid: number
   readonly #system: System
-  /** Starts when the process starts, with no waits yet. */
+  /** Recent samples. The first is a zero sample for the start of the process. */
   #looks: readonly Look[]
-  /** Since when it has been waiting without interruption; null if it is not waiting. */
+  /** The start of the current uninterrupted wait; null if the process is not waiting. */
   #since: number | null = null
 
   constructor(pid: number, system = realSystem) {
@@ -37,8 +36,8 @@ export class CpuWait {
   }
 
   /**
-   * The time it has waited in the last ten seconds. Call it often: a wait that is not over yet is only noticed that
-   * way.
+   * Returns the CPU wait of the last ten seconds. Call it often, because an ongoing wait is detected only by comparing
+   * samples.
    */
   lastlyMs(): number {
     const look = lookAt(this.#pid, this.#system)

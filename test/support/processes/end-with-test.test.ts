@@ -16,7 +16,7 @@ for (const signal of ['SIGKILL', 'SIGALRM', 'SIGTERM'] as const) {
     })
     await once(starter.stdout, 'data')
     starter.kill(signal)
-    // Its output is closed when nobody has it any more, neither the starter nor the process.
+    // `close` fires only after both the starter and its child have closed the output pipe.
     t.same(await once(starter, 'close'), [null, signal])
   })
 }

@@ -1,4 +1,4 @@
-// Processes that a test starts must not outlive it, even if it is killed and cannot end them.
+// Ensures that processes started by a test do not outlive it, even if the test is killed.
 import { spawn } from 'node:child_process'
 import type { ChildProcess, SpawnOptions } from 'node:child_process'
 import type { Socket } from 'node:net'
@@ -10,7 +10,7 @@ export const spawnForTest = ((command: string, ...rest: [string[], object]) => {
   return child
 }) as typeof spawn
 
-/** Sends `signal` to the child when this process is gone. A shell does that: it waits until its pipe from us closes. */
+/** Sends `signal` to the child when this process exits. A watcher shell detects the exit when its stdin closes. */
 export function endWithTest(child: ChildProcess, signal: 'SIGINT' | 'SIGTERM' | 'SIGKILL' = 'SIGKILL'): void {
   if (child.pid === undefined) return
   const watcher = whenTestIsGone(`kill -${signal.slice('SIG'.length)} ${child.pid}`)
@@ -19,7 +19,7 @@ export function endWithTest(child: ChildProcess, signal: 'SIGINT' | 'SIGTERM' | 
 
 /** Runs a shell command when this process is gone, however it ended. Killing the returned process prevents that. */
 export function whenTestIsGone(command: string, options: Pick<SpawnOptions, 'cwd' | 'env'> = {}): ChildProcess {
-  // In a group of its own, because a signal to our group must not end it.
+  // Use a separate process group, so that a signal to the test's group does not kill the watcher.
   const watcher = spawn('sh', ['-c', `read -r _; ${command}`], {
     ...options,
     stdio: ['pipe', 'ignore', 'ignore'],

@@ -1,11 +1,11 @@
-// A minimal client of real nodes: one HTTP request at a time, without retries or a connection pool. If a node dies
-// during a call, the call fails, as for every client.
+// A minimal HTTP client for tests against real nodes, without retries or a connection pool. If a node dies during a
+// call, the call fails.
 import * as http from 'node:http'
 import * as https from 'node:https'
 
 export interface HttpAnswer {
   readonly status: number
-  /** The body as it was sent, and parsed as JSON; an empty object if it is something else. */
+  /** The body as bytes, as text, and as parsed JSON (an empty object if it is not JSON). */
   readonly bytes: Buffer
   readonly text: string
   readonly body: Readonly<Record<string, unknown>>
@@ -18,16 +18,16 @@ export interface HttpCall {
   readonly headers?: Readonly<Record<string, string>>
   /** The CA certificate to trust for an https URL, in PEM. */
   readonly ca?: string
-  /** Without an answer in this time, the connection is closed. */
+  /** The idle timeout, after which the call fails. */
   readonly timeoutMs?: number
   readonly signal?: AbortSignal
 }
 
-/** Connections are not reused: one to a killed process must not affect the next call. */
+/** Connections are not reused, so that a connection to a killed process cannot affect the next call. */
 const plain = { request: http.request, agent: new http.Agent({ keepAlive: false }) }
 const secure = { request: https.request, agent: new https.Agent({ keepAlive: false }) }
 
-/** Rejects if the connection fails or closes before the answer is complete. */
+/** Sends a request. Rejects if the connection fails or closes before the response is complete. */
 export function call(
   url: string,
   { method = 'POST', body, headers: given, ca, timeoutMs = 60_000, signal }: HttpCall = {},
@@ -75,7 +75,7 @@ export function lockUrl(base: string, lock: string, verb: string): string {
   return `${base}/v1/locks/${encodeURIComponent(lock)}/${verb}`
 }
 
-/** The token of a grant. Throws for any other answer. */
+/** Returns the token of a grant. Throws for any other response. */
 export function tokenIn({ status, body }: HttpAnswer): number {
   const { token } = body as { readonly token?: unknown }
   if (status !== 200 || typeof token !== 'number') throw new Error(`not granted: ${status} ${JSON.stringify(body)}`)

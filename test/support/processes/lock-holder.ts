@@ -1,6 +1,6 @@
-// A program that holds a lock and does with its event loop what a test tells it on stdin: `block 3000` keeps it busy
-// for that long, `look` prints the state of the lock. Prints JSON lines. Arguments: URL, lock, TTL in milliseconds,
-// `onLost`, and for how long to block as soon as it has the lock.
+// A program that holds a lock and takes commands on stdin: `block 3000` blocks its event loop for that long, and `look`
+// prints the lock's state. It prints JSON lines. Arguments: URL, lock, TTL in milliseconds, `onLost`, and how long to
+// block right after acquiring.
 import { writeSync } from 'node:fs'
 import { createInterface } from 'node:readline'
 import { LockClient } from '../../../src/client/index.ts'
@@ -8,7 +8,7 @@ import type { Lock, OnLost } from '../../../src/client/index.ts'
 
 const [url = '', name = '', ttl = '', how = 'abort', atOnceMs = '0'] = process.argv.slice(2)
 const onLost: OnLost = how === 'kill' || how === 'exit' ? how : 'abort'
-// Its test reads what it prints, and expects trouble.
+// Suppress connection warnings, because the tests cause them deliberately and read the output.
 const onTrouble = (): void => {}
 const client = new LockClient({ endpoints: [url], ttlMs: Number(ttl), onLost, followLeader: false, onTrouble })
 const lock = await client.acquire(name)
@@ -33,7 +33,7 @@ function block(forMs: number): void {
   say({ blocked: true, ...seen(lock) })
 }
 
-/** In the order in which a user would ask: the first question must already get the truth. */
+/** Reads the lock's state. `assertHeld` comes first, as in user code, and must be correct without any earlier call. */
 function seen(held: Lock): { readonly isHeld: boolean; readonly isAborted: boolean; readonly remainingMs: number } {
   let isHeld = true
   try {
@@ -44,7 +44,7 @@ function seen(held: Lock): { readonly isHeld: boolean; readonly isAborted: boole
   return { isHeld, isAborted: held.signal.aborted, remainingMs: held.remainingMs() }
 }
 
-/** Written synchronously, whatever the event loop does next. */
+/** Prints synchronously, so that the line is written even if the event loop blocks next. */
 function say(line: object): void {
   writeSync(1, `${JSON.stringify(line)}\n`)
 }

@@ -1,5 +1,5 @@
-// Clusters of real processes for tests, on free ports and in a folder of their own. They are started, killed and
-// paused, and always cleaned up, by process id. Tests wait for conditions here, never for a fixed time.
+// Runs test clusters of real processes, on free ports and in a temporary directory. Nodes can be started, killed and
+// paused, and are always cleaned up by process ID. The helpers wait for conditions, never for a fixed time.
 import type { ChildProcess } from 'node:child_process'
 import { closeSync, mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs'
 import { createServer } from 'node:net'
@@ -13,7 +13,7 @@ import { cpuWaitMs } from './cpu-wait.ts'
 
 const main = compiled('src/main.js')
 const loopback = '127.0.0.1'
-/** Generous. Time that other work on the machine takes away does not count. */
+/** The timeout of `until`, excluding time that this process waited for a CPU. */
 const patienceMs = 60_000
 
 export interface Place {
@@ -24,13 +24,13 @@ export interface Place {
   readonly peerPort: number
 }
 
-/** For nodes that are installed in an unusual way. */
+/** Overrides for how a node is launched and where it keeps its files. */
 export interface Installation {
-  /** Name of the data folder and the log file; the node's id by default. */
+  /** Name of the data directory and the log file; the node's ID by default. */
   readonly name?: string
-  /** The compiled program, if it is another copy. */
+  /** The path of an alternative server build. */
   readonly program?: string
-  /** A command that runs the node, for example in a network namespace. */
+  /** A wrapper command that runs the node, for example in a network namespace. */
   readonly through?: readonly string[]
 }
 
@@ -63,12 +63,12 @@ export class ClusterNode {
     return pid
   }
 
-  /** Everything that the node has logged, over all its processes. */
+  /** The node's whole log, across restarts. */
   get log(): string {
     return readFileSync(this.#logPath, 'utf8')
   }
 
-  /** Starts the process and returns at once. `flags` replace the usual ones. */
+  /** Starts the process without waiting for it. `flags` override the defaults. */
   start(flags: Readonly<Record<string, string>> = {}): void {
     const log = openSync(this.#logPath, 'a')
     const given = Object.entries({ ...this.#flags, ...flags }).flatMap(([flag, value]) => [`--${flag}`, value])
@@ -99,7 +99,7 @@ export class ClusterNode {
     return this.exited()
   }
 
-  /** Waits until the node answers /readyz with 200. */
+  /** Waits until /readyz returns 200. */
   async ready(): Promise<void> {
     await until(
       `${this.id} is ready`,
@@ -107,7 +107,7 @@ export class ClusterNode {
     )
   }
 
-  /** The node's view of the cluster; null if it does not answer. */
+  /** Returns the node's view of the cluster, or null if it does not respond. */
   async view(): Promise<ClusterView | null> {
     try {
       const { body } = await call(`${this.url}/v1/cluster`, { method: 'GET', timeoutMs: 1000 })
@@ -127,7 +127,7 @@ export interface ClusterView {
 
 export class ProcessCluster {
   readonly nodes: readonly ClusterNode[]
-  /** In the format of --members. */
+  /** The member list in the format of --members. */
   readonly members: string
   readonly folder: string
 
@@ -137,7 +137,7 @@ export class ProcessCluster {
     this.folder = folder
   }
 
-  /** All nodes are ready when this resolves. Everything is removed when the test ends. */
+  /** Starts a cluster and waits until all nodes are ready. Everything is removed when the test ends. */
   static async start(t: Test, size: number): Promise<ProcessCluster> {
     const cluster = await ProcessCluster.prepare(t, size)
     for (const node of cluster.nodes) node.start()
@@ -145,7 +145,7 @@ export class ProcessCluster {
     return cluster
   }
 
-  /** The same, but without starting the nodes. */
+  /** Creates a cluster without starting its nodes. */
   static async prepare(t: Test, size: number): Promise<ProcessCluster> {
     const folder = mkdtempSync(join(tmpdir(), 'holdfast-test-'))
     const places: Place[] = []
@@ -170,7 +170,7 @@ export class ProcessCluster {
     return found
   }
 
-  /** The node that claims to lead and that a majority follows. */
+  /** Waits for a leader that a majority follows, and returns it. */
   leader(): Promise<ClusterNode> {
     return until('a leader is known', async () => {
       const views = (await Promise.all(this.nodes.map((node) => node.view()))).filter((view) => view !== null)
@@ -188,7 +188,7 @@ export class ProcessCluster {
   }
 }
 
-/** Calls `look` until it returns something other than null or false. Errors count as null. */
+/** Polls until the callback returns something other than null or false. Errors count as null. */
 export async function until<Value>(
   what: string,
   look: () => Promise<Value | null | false>,
@@ -211,12 +211,12 @@ export async function until<Value>(
 
 const given = new Set<number>()
 
-/** An unused port below those that the system assigns to outgoing connections. */
+/** Returns an unused port below the ephemeral port range. */
 export async function freePort(): Promise<number> {
   return (await freePortRange(1)) + 1
 }
 
-/** The port before `count` unused ports in a row. */
+/** Finds `count` consecutive unused ports, and returns the port just below them. */
 export async function freePortRange(count: number): Promise<number> {
   for (;;) {
     const base = 15_000 + Math.floor(Math.random() * 15_000)

@@ -1,6 +1,6 @@
-// A program that uses Holdfast as users do: it opens a session, takes a lock in it and renews the session for as long
-// as it can. It prints what it learns as JSON lines. A test pauses it and sees what it finds out when it continues.
-// Arguments: URL, lock, TTL in milliseconds.
+// A program that opens a session, acquires a lock in it, and renews the session until that fails. It prints the results
+// as JSON lines, so that a test can pause it and check what it sees on resuming. Arguments: URL, lock, TTL in
+// milliseconds.
 import { call, lockUrl, tokenIn } from './http-client.ts'
 
 const [url = '', lock = '', ttl = ''] = process.argv.slice(2)

@@ -97,7 +97,7 @@ t.test('a broken connection closes at both ends, a half-open one at one end', as
   proxy.leaveHalfOpen()
   await until('the dialled end is closed', async () => far.isClosed)
   near.says('is anybody there?')
-  // A new connection works. So if the half-open one were reported as closed, that would have arrived by now.
+  // A new connection serves as a barrier: a close of the half-open one would have arrived before it connects.
   const again = new End(connect(proxy.address))
   t.teardown(() => again.socket.destroy())
   await once(again.socket, 'connect')

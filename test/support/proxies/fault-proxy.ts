@@ -1,10 +1,9 @@
-// A TCP proxy for one address. It can hold back, delay or throttle bytes, separately for each direction, and break
-// connections for both ends or only one. Bytes that were held back arrive later, because the kernel would send them
-// again, too.
+// A fault-injecting TCP proxy. It can block, delay or throttle each direction separately, and reset connections or
+// leave them half open. Blocked bytes are delivered after healing, as TCP retransmission would do.
 import { connect, createServer } from 'node:net'
 import type { Server, Socket } from 'node:net'
 
-/** What happens to the bytes of one direction. */
+/** How the proxy treats the bytes of one direction. */
 export type Manner =
   | { readonly kind: 'pass' }
   | { readonly kind: 'cut' }
@@ -19,7 +18,7 @@ export interface Address {
 }
 
 const loopback = '127.0.0.1'
-/** Above that the proxy stops reading. The rest stays in the kernel, so the sender feels back-pressure. */
+/** Above this many buffered bytes the proxy stops reading, so the sender gets backpressure. */
 const waitingBytesMax = 1024 * 1024
 const dripEveryMs = 50
 
@@ -27,14 +26,14 @@ export class FaultProxy implements AsyncDisposable {
   readonly #target: Address
   readonly #server: Server
   readonly #connections = new Set<Connection>()
-  /** From the dialling end to the other. */
+  /** The mode of the direction from the connecting side to the target. */
   #forth: Manner = pass
   #back: Manner = pass
   #port = 0
 
   private constructor(target: Address) {
     this.#target = target
-    // Each direction ends separately.
+    // Allow half-open connections, so that each direction ends separately.
     this.#server = createServer({ allowHalfOpen: true, noDelay: true }, (near) => this.#carry(near))
   }
 
@@ -65,7 +64,7 @@ export class FaultProxy implements AsyncDisposable {
     for (const { back } of this.#connections) back.manner = manner
   }
 
-  /** Breaks all connections; both ends notice. */
+  /** Resets all connections at both ends. */
   reset(): void {
     for (const { near, far } of this.#connections) {
       near.resetAndDestroy()
@@ -73,7 +72,7 @@ export class FaultProxy implements AsyncDisposable {
     }
   }
 
-  /** Only the dialled end notices. The dialling end sees a connection that accepts everything and never answers. */
+  /** Closes only the target's side. The connecting side sees a connection that accepts data and never responds. */
   leaveHalfOpen(): void {
     for (const connection of this.#connections) {
       connection.forth.lose()
@@ -82,7 +81,7 @@ export class FaultProxy implements AsyncDisposable {
     }
   }
 
-  /** Closes the proxy for good. Everything in transit is lost, and new connections are refused. */
+  /** Closes the proxy permanently. Data in transit is lost, and new connections are refused. */
   async close(): Promise<void> {
     const closed = new Promise((resolve) => this.#server.close(resolve))
     for (const { near, far } of this.#connections) {
@@ -125,7 +124,7 @@ interface Piece {
   readonly cameAt: number
 }
 
-/** One direction of a connection: its bytes and its end. */
+/** Forwards the bytes and the end of one direction of a connection. */
 class Direction {
   readonly #from: Socket
   readonly #to: Socket
@@ -141,7 +140,7 @@ class Direction {
     this.#to = to
     this.#manner = manner
     from.on('data', (bytes) => this.#take(bytes))
-    // A broken connection has ended, too. The other end learns of it after the data that came before.
+    // Treat a reset like an end of stream: the other side sees it after the buffered data.
     const end = (): void => {
       this.#hasEnded = true
       this.#flow()
@@ -157,7 +156,7 @@ class Direction {
     this.#flow()
   }
 
-  /** Nothing arrives any more, and nobody is told. */
+  /** Silently discards all further data in this direction. */
   lose(): void {
     this.#isLost = true
     this.#from.resume()
@@ -171,12 +170,12 @@ class Direction {
     this.#flow()
   }
 
-  /** Forwards what may go now, and comes back when more may go. */
+  /** Forwards the data that is due, and schedules itself for the rest. */
   #flow(): void {
     if (this.#timer !== null) clearTimeout(this.#timer)
     this.#timer = null
     if (this.#isLost || this.#manner.kind === 'cut') return
-    // The receiver is gone. The sender is told, as the receiver's system would do.
+    // The receiver has closed, so close the sender's socket too, as a TCP reset would.
     if (this.#to.destroyed) return void this.#from.destroy()
     const againMs = this.#send(this.#manner)
     if (againMs !== null) this.#timer = setTimeout(() => this.#flow(), againMs)
@@ -184,7 +183,7 @@ class Direction {
     if (this.#hasEnded && this.#waiting.length === 0) this.#to.end()
   }
 
-  /** Returns after how many milliseconds more may be sent; null: when more data arrives. */
+  /** Sends the data that is due. Returns the delay until the next send, or null to wait for more data. */
   #send(manner: Exclude<Manner, { kind: 'cut' }>): number | null {
     if (manner.kind === 'drip') {
       this.#write(Math.ceil((manner.bytesPerSecond * dripEveryMs) / 1000))
@@ -192,7 +191,7 @@ class Direction {
     }
     const lateMs = manner.kind === 'delay' ? manner.ms : 0
     for (let first = this.#waiting[0]; first !== undefined; first = this.#waiting[0]) {
-      // Wait for a receiver that does not read.
+      // Stop while the receiver is not reading; `drain` resumes the flow.
       if (this.#to.writableLength > waitingBytesMax) return null
       const leftMs = first.cameAt + lateMs - performance.now()
       if (leftMs > 0) return leftMs

@@ -1,15 +1,15 @@
-// A network between a client and a node that loses what a test chooses: requests, answers, or whole connections. Data
-// that was let through has arrived.
+// A proxy between a client and a node that drops the requests, responses or connections that a test selects. Data that
+// it passes is forwarded immediately.
 import { connect, createServer } from 'node:net'
 import type { Socket } from 'node:net'
 import type { Test } from 'tap'
 
-/** What happens to a piece of data, and with `cut` also to its connection. */
+/** Whether a chunk of data is forwarded or dropped. The `cut` variants also close the connection. */
 export type Fate = 'pass' | 'lose' | 'cut' | 'passAndCut'
 
 export interface LossyProxy {
   readonly url: string
-  /** A test can replace it at any time. */
+  /** Decides what happens to each chunk. A test can replace it at any time. */
   fate: (direction: 'request' | 'answer') => Fate
 }
 

@@ -1,9 +1,9 @@
-// A proxy between a client and a node. A test sees every call on it, and can cut it.
+// A proxy between a client and a node that records the path of every call, and can cut the connection.
 import { connect, createServer } from 'node:net'
 import type { Socket } from 'node:net'
 import type { Test } from 'tap'
 
-/** A request, or a line on a connection for many calls. */
+/** Matches an HTTP request line, or a call on a multiplexed connection. */
 const call = /^(?:(?:GET|POST|DELETE) (\S+) HTTP|\{"id":\d+,"method":"\w+","path":"([^"]+)")/gm
 
 export class WatchedProxy {
@@ -40,7 +40,7 @@ export class WatchedProxy {
     return this.paths.filter((path) => path.endsWith('/renew')).length
   }
 
-  /** Breaks all connections. Later ones are accepted, but get no answers. */
+  /** Closes all connections. Later ones are accepted but get no response. */
   cut(): void {
     this.#isCut = true
     for (const socket of this.#sockets) socket.destroy()
