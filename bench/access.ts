@@ -61,11 +61,11 @@ async function contender(flags: readonly string[], options: { caFile?: string; k
 }
 
 async function writeFiles() {
-  const folder = mkdtempSync(join(tmpdir(), 'holdfast-bench-'))
-  process.once('exit', () => rmSync(folder, { recursive: true, force: true }))
+  const directory = mkdtempSync(join(tmpdir(), 'holdfast-bench-'))
+  process.once('exit', () => rmSync(directory, { recursive: true, force: true }))
   const write = (name: string, text: string): string => {
-    writeFileSync(join(folder, name), text)
-    return join(folder, name)
+    writeFileSync(join(directory, name), text)
+    return join(directory, name)
   }
   const ca = await authority()
   const own = await certificate(ca, ['n1', 'n2', 'n3', '127.0.0.1'])

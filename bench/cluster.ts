@@ -15,7 +15,7 @@ import { metricIn } from './observed.ts'
 export interface Node {
   readonly id: string
   readonly http: Address
-  readonly folder: string
+  readonly directory: string
   process: ChildProcess
 }
 
@@ -44,9 +44,9 @@ export class BenchCluster {
   readonly #arguments: (id: string) => string[]
   readonly #removeFolder = (): void => rmSync(this.#folder, { recursive: true, force: true, maxRetries: 5 })
 
-  private constructor(nodes: readonly Node[], folder: string, arguments_: (id: string) => string[]) {
+  private constructor(nodes: readonly Node[], directory: string, arguments_: (id: string) => string[]) {
     this.nodes = nodes
-    this.#folder = folder
+    this.#folder = directory
     this.#arguments = arguments_
     // Registered now, so that it runs after the handlers that kill the nodes.
     process.once('exit', this.#removeFolder)
@@ -54,7 +54,7 @@ export class BenchCluster {
 
   static async start(size: number, setup: Partial<Setup> = {}): Promise<BenchCluster> {
     const { flags, isProbed } = { flags: [], isProbed: false, ...setup }
-    const folder = mkdtempSync(join(tmpdir(), 'holdfast-bench-'))
+    const directory = mkdtempSync(join(tmpdir(), 'holdfast-bench-'))
     const ids = Array.from({ length: size }, (_, number) => `n${number + 1}`)
     const ports = await freePorts(2 * size)
     const members = ids.map((id, number) => `${id}=127.0.0.1:${ports[number]}`).join(',')
@@ -63,15 +63,15 @@ export class BenchCluster {
       ...(isProbed ? ['--expose-gc', '--import', probe] : []),
       main,
       ...['--id', id, '--members', members, '--http', `127.0.0.1:${httpPort(id)}`],
-      ...['--data', join(folder, id), '--log-level', 'error', ...flags],
+      ...['--data', join(directory, id), '--log-level', 'error', ...flags],
     ]
     const nodes = ids.map((id) => ({
       id,
       http: { host: '127.0.0.1', port: httpPort(id) },
-      folder: join(folder, id),
+      directory: join(directory, id),
       process: startProcess(arguments_(id)),
     }))
-    const cluster = new BenchCluster(nodes, folder, arguments_)
+    const cluster = new BenchCluster(nodes, directory, arguments_)
     await Promise.all(nodes.map((node) => cluster.ready(node)))
     return cluster
   }
@@ -86,7 +86,7 @@ export class BenchCluster {
    * (docs/operating.md).
    */
   async replaceDisk(node: Node): Promise<void> {
-    rmSync(node.folder, { recursive: true, force: true })
+    rmSync(node.directory, { recursive: true, force: true })
     const incarnation = await incarnationOfStranger(this.#arguments(node.id))
     const others = this.nodes.filter((other) => other !== node)
     for (let trial = 0; ; trial++) {
@@ -109,7 +109,7 @@ export class BenchCluster {
     const child = startProcess([...usual, '--join', members, '--peer-address', address, '--http', `127.0.0.1:${port}`])
     const http = { host: '127.0.0.1', port }
     while (child.exitCode === null && (await statusOf(http, '/healthz')) === null) await pause(20)
-    return { id, http, address, folder: join(this.#folder, id), process: child }
+    return { id, http, address, directory: join(this.#folder, id), process: child }
   }
 
   /** Sends the signal and waits until the process has ended. */

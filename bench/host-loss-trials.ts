@@ -16,8 +16,8 @@ type Take = (lock: string) => Promise<() => Promise<unknown>>
 const callers = 4
 
 endWithStarter()
-const [folder = '', trials = ''] = process.argv.slice(2)
-const network = await NamespacedNetwork.lay({ size: 3, folder, program: null })
+const [directory = '', trials = ''] = process.argv.slice(2)
+const network = await NamespacedNetwork.lay({ size: 3, directory, program: null })
 const { nodes } = network
 for (const node of nodes) node.start()
 for (let trial = 0; trial < Number(trials); trial++) await runTrial(trial)
@@ -36,7 +36,7 @@ async function runTrial(trial: number): Promise<void> {
   const loss = { at: Infinity }
   const loads = Object.entries(kinds).map(async ([who, take]) => {
     const each = Array.from({ length: callers }, (_, number) => outageOf(take, `${trial}/${who}/${number}`, loss))
-    appendFileSync(join(folder, 'outages'), `${who}\t${Math.max(...(await Promise.all(each)))}\n`)
+    appendFileSync(join(directory, 'outages'), `${who}\t${Math.max(...(await Promise.all(each)))}\n`)
   })
   await seconds(1 + Math.random())
   const plugIn = network.unplug(leader)

@@ -10,12 +10,12 @@ import type { Gathering } from './report.ts'
 export async function measureHostLoss(trials: number, gathering: Gathering): Promise<void> {
   const why = whyNoNamespaces()
   if (why !== null) throw new Error(`this benchmark needs network namespaces, ip and nft: ${why}`)
-  const folder = mkdtempSync(join(tmpdir(), 'holdfast-bench-'))
-  process.once('exit', () => rmSync(folder, { recursive: true, force: true, maxRetries: 5 }))
-  const program = [fileURLToPath(new URL('host-loss-trials.js', import.meta.url)), folder, String(trials)]
+  const directory = mkdtempSync(join(tmpdir(), 'holdfast-bench-'))
+  process.once('exit', () => rmSync(directory, { recursive: true, force: true, maxRetries: 5 }))
+  const program = [fileURLToPath(new URL('host-loss-trials.js', import.meta.url)), directory, String(trials)]
   const code = await runInSandbox(program, { hasNamespaces: true, signal: new AbortController().signal })
   if (code !== 0) throw new Error(`the trials ended with ${code}`)
-  for (const line of readFileSync(join(folder, 'outages'), 'utf8').trim().split('\n')) {
+  for (const line of readFileSync(join(directory, 'outages'), 'utf8').trim().split('\n')) {
     const [who, outageMs] = line.split('\t')
     gathering.add(`cable of the leader out, ${who}`, { 'to the next grant': [Number(outageMs), 'ms'] })
   }

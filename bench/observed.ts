@@ -28,15 +28,15 @@ export function residentMemory({ process }: Node): ResidentMemory {
 }
 
 /** Returns the disk space used by the node's data directory, counted in blocks like `du`. */
-export async function diskMiB({ folder }: Node): Promise<number> {
-  return (await bytesBelow(folder)) / mebibyte
+export async function diskMiB({ directory }: Node): Promise<number> {
+  return (await bytesBelow(directory)) / mebibyte
 }
 
-async function bytesBelow(folder: string): Promise<number> {
-  const names = await readdir(folder).catch(() => [])
+async function bytesBelow(directory: string): Promise<number> {
+  const names = await readdir(directory).catch(() => [])
   const each = await Promise.all(
     names.map(async (name) => {
-      const path = join(folder, name)
+      const path = join(directory, name)
       // The database may delete files meanwhile.
       const stats = await lstat(path).catch(() => null)
       if (stats === null) return 0

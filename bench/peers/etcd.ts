@@ -18,9 +18,9 @@ const connectionsWhenShared = 16
 
 export const etcd: Contender = {
   name: 'etcd',
-  ways: [atLeader, spread, shared],
+  modes: [atLeader, spread, shared],
   // etcd identifies a waiter by its lease, so waiters cannot share a connection's lease.
-  queueWays: [atLeader, spread],
+  queueModes: [atLeader, spread],
   needs: { package: 'etcd-server', file: '/usr/bin/etcd' },
   needsWarmUp: false,
   start: () => EtcdCluster.start(),
@@ -44,7 +44,7 @@ class EtcdCluster implements System {
     const members = [0, 1, 2].map((number) => `m${number}=${urls[3 + number]}`).join(',')
     for (const number of [0, 1, 2])
       servers.start('etcd', [
-        ...['--name', `m${number}`, '--data-dir', join(servers.folder, `m${number}`)],
+        ...['--name', `m${number}`, '--data-dir', join(servers.directory, `m${number}`)],
         ...['--listen-client-urls', `${urls[number]}`, '--advertise-client-urls', `${urls[number]}`],
         ...['--listen-peer-urls', `${urls[3 + number]}`, '--initial-advertise-peer-urls', `${urls[3 + number]}`],
         ...['--initial-cluster', members, '--logger', 'zap', '--log-level', 'error'],
@@ -61,12 +61,12 @@ class EtcdCluster implements System {
     return this.#servers.pids
   }
 
-  async connect(clients: number, way: string): Promise<Connected> {
+  async connect(clients: number, mode: string): Promise<Connected> {
     const at = { servers: this.#addresses, leader: await this.#leader() }
-    const count = way === shared ? Math.min(clients, connectionsWhenShared) : clients
+    const count = mode === shared ? Math.min(clients, connectionsWhenShared) : clients
     const connections = await Promise.all(
       Array.from({ length: count }, async (_, number) => {
-        const address = serverOf(number, way, at)
+        const address = serverOf(number, mode, at)
         const grpc = new GrpcConnection(address)
         const lease = ++this.#lastLease
         await grpc.call('/etcdserverpb.Lease/LeaseGrant', grantLease(lease, leaseSeconds))
@@ -120,11 +120,11 @@ class EtcdClient implements LockingClient {
   readonly #requests: readonly { take: Buffer; giveBack: Buffer }[]
   readonly #waitInLine: Buffer
 
-  constructor(number: number, { grpc, lease }: { grpc: GrpcConnection; lease: number }) {
+  constructor(index: number, { grpc, lease }: { grpc: GrpcConnection; lease: number }) {
     this.#connection = grpc
     this.#waitInLine = lock('bench/one', lease)
     this.#requests = Array.from({ length: locksOfClient }, (_, job) => {
-      const key = `bench/client-${number}/job-${job}`
+      const key = `bench/client-${index}/job-${job}`
       return { take: takeLock(key, lease), giveBack: giveBackLock(key, lease) }
     })
   }

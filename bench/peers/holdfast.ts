@@ -13,8 +13,8 @@ const oneProgram = 'by `LockClient`'
 
 export const holdfast: Contender = {
   name: 'Holdfast',
-  ways: [atLeader, spread, oneProgram],
-  queueWays: [atLeader, spread, oneProgram],
+  modes: [atLeader, spread, oneProgram],
+  queueModes: [atLeader, spread, oneProgram],
   needs: null,
   needsWarmUp: true,
   start: () => HoldfastCluster.start(),
@@ -35,10 +35,10 @@ class HoldfastCluster implements System {
     return this.#cluster.nodes.flatMap(({ process: { pid } }) => (pid === undefined ? [] : [pid]))
   }
 
-  async connect(clients: number, way: string): Promise<Connected> {
+  async connect(clients: number, mode: string): Promise<Connected> {
     const at = { servers: this.#cluster.nodes, leader: await this.#cluster.leader() }
-    if (way === oneProgram) return connectProgram(clients, at.leader)
-    const connections = Array.from({ length: clients }, (_, number) => new Connection(serverOf(number, way, at).http))
+    if (mode === oneProgram) return connectProgram(clients, at.leader)
+    const connections = Array.from({ length: clients }, (_, number) => new Connection(serverOf(number, mode, at).http))
     return {
       clients: connections.map((connection, number) => new HoldfastClient(connection, number)),
       async [Symbol.asyncDispose]() {

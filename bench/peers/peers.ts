@@ -24,7 +24,7 @@ interface Turn {
   /** Whether all clients queue for the same lock. */
   readonly isQueue: boolean
   readonly contender: Contender
-  readonly way: string
+  readonly mode: string
 }
 
 const settlingSeconds = 1
@@ -33,10 +33,10 @@ const warmUpSeconds = 40
 export async function measurePeers(load: PeersLoad, gathering: Gathering): Promise<void> {
   const contenders = installMissing([holdfast, etcd, zooKeeper, ...redlocks])
   const ownLocks = [1, 16, 64, 256].flatMap((clients) =>
-    contenders.flatMap((contender) => contender.ways.map((way) => ({ clients, isQueue: false, contender, way }))),
+    contenders.flatMap((contender) => contender.modes.map((mode) => ({ clients, isQueue: false, contender, mode }))),
   )
   const oneLock = contenders.flatMap((contender) =>
-    contender.queueWays.map((way) => ({ clients: 64, isQueue: true, contender, way })),
+    contender.queueModes.map((mode) => ({ clients: 64, isQueue: true, contender, mode })),
   )
   const turns = [...ownLocks, ...oneLock].filter((turn) => load.isWanted(nameOf(turn)))
   const running = new Map<Contender, System>()
@@ -53,15 +53,15 @@ export async function measurePeers(load: PeersLoad, gathering: Gathering): Promi
   }
 }
 
-function nameOf({ clients, isQueue, contender, way }: Turn): string {
-  return `${isQueue ? `${clients} for one lock` : `C = ${clients}`}, ${contender.name}, ${way}`
+function nameOf({ clients, isQueue, contender, mode }: Turn): string {
+  return `${isQueue ? `${clients} for one lock` : `C = ${clients}`}, ${contender.name}, ${mode}`
 }
 
 async function startWarm(contender: Contender): Promise<System> {
   const system = await contender.start()
   if (contender.needsWarmUp)
-    for (const way of contender.ways)
-      await measure(system, { clients: 64, isQueue: false, way }, warmUpSeconds / contender.ways.length)
+    for (const mode of contender.modes)
+      await measure(system, { clients: 64, isQueue: false, mode }, warmUpSeconds / contender.modes.length)
   return system
 }
 
@@ -69,10 +69,10 @@ type Figures = Parameters<Gathering['add']>[1]
 
 async function measure(
   system: System,
-  turn: Pick<Turn, 'clients' | 'isQueue' | 'way'>,
+  turn: Pick<Turn, 'clients' | 'isQueue' | 'mode'>,
   forSeconds: number,
 ): Promise<Figures> {
-  await using connected = await system.connect(turn.clients, turn.way)
+  await using connected = await system.connect(turn.clients, turn.mode)
   const shared = { isRunning: true, isCounting: false, latenciesMs: [] as number[] }
   const loops = connected.clients.map(async (client) => {
     for (let pair = 0; shared.isRunning; pair++) {

@@ -20,8 +20,8 @@ const scriptHash = createHash('sha1').update(deleteIfOurs).digest('hex')
 /** `always` fsyncs before each reply. The more common `everysec` loses the last second of writes on power failure. */
 export const redlocks: readonly Contender[] = (['always', 'everysec'] as const).map((appendfsync) => ({
   name: `Redlock with appendfsync ${appendfsync}`,
-  ways: ['by shared connections'],
-  queueWays: [],
+  modes: ['by shared connections'],
+  queueModes: [],
   needs: { package: 'redis-server', file: '/usr/bin/redis-server' },
   needsWarmUp: false,
   start: () => RedlockServers.start(appendfsync),
@@ -40,10 +40,10 @@ class RedlockServers implements System {
     const ports = await freePorts(serverCount)
     const servers = new Servers()
     for (const port of ports) {
-      const folder = join(servers.folder, String(port))
-      mkdirSync(folder)
+      const directory = join(servers.directory, String(port))
+      mkdirSync(directory)
       const durability = ['--appendonly', 'yes', '--appendfsync', appendfsync, '--save', '']
-      servers.start('redis-server', ['--bind', host, '--port', String(port), '--dir', folder, ...durability])
+      servers.start('redis-server', ['--bind', host, '--port', String(port), '--dir', directory, ...durability])
     }
     await servers.until('Redis', () => Promise.all(ports.map(loadScript)))
     return new RedlockServers(servers, ports)
@@ -87,10 +87,10 @@ class RedlockClient implements LockingClient {
   readonly #connections: readonly RedisConnection[]
   readonly #requests: readonly { take: string; giveBack: string }[]
 
-  constructor(number: number, connections: readonly RedisConnection[]) {
+  constructor(index: number, connections: readonly RedisConnection[]) {
     this.#connections = connections
     this.#requests = Array.from({ length: locksOfClient }, (_, lock) => {
-      const [key, value] = [`bench/client-${number}/job-${lock}`, `bench-0123456789abcdef-${number}`]
+      const [key, value] = [`bench/client-${index}/job-${lock}`, `bench-0123456789abcdef-${index}`]
       return {
         take: command('SET', key, value, 'NX', 'PX', '30000'),
         giveBack: command('EVALSHA', scriptHash, '1', key, value),

@@ -9,11 +9,11 @@ import { setTimeout as pause } from 'node:timers/promises'
 const startTimeoutMs = 60_000
 
 export class Servers implements AsyncDisposable {
-  readonly folder = mkdtempSync(join(tmpdir(), 'holdfast-peers-'))
+  readonly directory = mkdtempSync(join(tmpdir(), 'holdfast-peers-'))
   readonly #processes: ChildProcess[] = []
   readonly #endAll = (): void => {
     for (const process of this.#processes) process.kill('SIGKILL')
-    rmSync(this.folder, { recursive: true, force: true, maxRetries: 5 })
+    rmSync(this.directory, { recursive: true, force: true, maxRetries: 5 })
   }
 
   constructor() {
@@ -25,7 +25,7 @@ export class Servers implements AsyncDisposable {
   }
 
   start(program: string, args: readonly string[]): void {
-    this.#processes.push(spawn(program, args, { cwd: this.folder, stdio: ['ignore', 'ignore', 'ignore'] }))
+    this.#processes.push(spawn(program, args, { cwd: this.directory, stdio: ['ignore', 'ignore', 'ignore'] }))
   }
 
   /** Polls until the callback returns a value. Throws if a server process exits or the timeout passes. */

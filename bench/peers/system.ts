@@ -4,9 +4,9 @@
 export interface Contender {
   readonly name: string
   /** The supported connection modes. The comparison reports the fastest. */
-  readonly ways: readonly string[]
+  readonly modes: readonly string[]
   /** The connection modes in which clients can also queue for one lock. */
-  readonly queueWays: readonly string[]
+  readonly queueModes: readonly string[]
   /** The Debian package to install, and a file that shows that it is installed; null if nothing is needed. */
   readonly needs: { readonly package: string; readonly file: string } | null
   /** Whether the system is JIT-compiled, and so needs a warm-up to reach its normal speed. */
@@ -17,7 +17,7 @@ export interface Contender {
 export interface System extends AsyncDisposable {
   /** Process IDs of all servers. */
   readonly pids: readonly number[]
-  connect(clients: number, way: string): Promise<Connected>
+  connect(clients: number, mode: string): Promise<Connected>
   /** Returns the total number of fsyncs that the servers report, or NaN if they do not count them. */
   syncs(): Promise<number>
 }
@@ -41,11 +41,11 @@ export const spread = 'spread'
 
 /** Picks the server for a client: the leader, or round-robin starting with the followers. */
 export function serverOf<Server>(
-  number: number,
-  way: string,
+  index: number,
+  mode: string,
   { servers, leader }: { servers: readonly Server[]; leader: Server },
 ): Server {
-  if (way !== spread) return leader
+  if (mode !== spread) return leader
   const followersFirst = [...servers.filter((server) => server !== leader), leader]
-  return followersFirst[number % servers.length] ?? leader
+  return followersFirst[index % servers.length] ?? leader
 }

@@ -20,8 +20,8 @@ const queue = '/bench-queue'
 export const zooKeeper: Contender = {
   name: 'ZooKeeper',
   // Clients that share a session are slower, because its requests are processed one after the other.
-  ways: [atLeader, spread],
-  queueWays: [atLeader, spread],
+  modes: [atLeader, spread],
+  queueModes: [atLeader, spread],
   needs: { package: 'zookeeper', file: jar },
   needsWarmUp: true,
   start: () => ZooKeeperCluster.start(),
@@ -41,14 +41,14 @@ class ZooKeeperCluster implements System {
     const servers = new Servers()
     const members = [0, 1, 2].map((number) => `server.${number + 1}=${host}:${ports[3 + number]}:${ports[6 + number]}`)
     for (const number of [0, 1, 2]) {
-      const folder = join(servers.folder, `m${number}`)
-      const settings = settingsOf({ folder, port: ports[number] ?? 0, members })
-      mkdirSync(folder)
-      writeFileSync(join(folder, 'myid'), String(number + 1))
-      writeFileSync(join(folder, 'zoo.cfg'), settings.join('\n'))
+      const directory = join(servers.directory, `m${number}`)
+      const settings = settingsOf({ directory, port: ports[number] ?? 0, members })
+      mkdirSync(directory)
+      writeFileSync(join(directory, 'myid'), String(number + 1))
+      writeFileSync(join(directory, 'zoo.cfg'), settings.join('\n'))
       const program = ['-cp', jar, 'org.apache.zookeeper.server.quorum.QuorumPeerMain']
       // The heap size that ZooKeeper's own start script sets.
-      servers.start('java', ['-Xmx1000m', ...program, join(folder, 'zoo.cfg')])
+      servers.start('java', ['-Xmx1000m', ...program, join(directory, 'zoo.cfg')])
     }
     const cluster = new ZooKeeperCluster(
       servers,
@@ -62,11 +62,11 @@ class ZooKeeperCluster implements System {
     return this.#servers.pids
   }
 
-  async connect(clients: number, way: string): Promise<Connected> {
+  async connect(clients: number, mode: string): Promise<Connected> {
     const at = { servers: this.#addresses, leader: await this.#leader() }
     const connections = await Promise.all(
       Array.from({ length: clients }, (_, number) =>
-        ZooKeeperConnection.open(serverOf(number, way, at), sessionTimeoutMs),
+        ZooKeeperConnection.open(serverOf(number, mode, at), sessionTimeoutMs),
       ),
     )
     return {
@@ -108,9 +108,17 @@ class ZooKeeperCluster implements System {
 }
 
 /** Returns ZooKeeper's sample configuration, adapted for three servers on one machine. Fsync stays enabled. */
-function settingsOf({ folder, port, members }: { folder: string; port: number; members: readonly string[] }): string[] {
+function settingsOf({
+  directory,
+  port,
+  members,
+}: {
+  directory: string
+  port: number
+  members: readonly string[]
+}): string[] {
   return [
-    ...['tickTime=2000', 'initLimit=10', 'syncLimit=5', `dataDir=${folder}`],
+    ...['tickTime=2000', 'initLimit=10', 'syncLimit=5', `dataDir=${directory}`],
     ...[`clientPort=${port}`, `clientPortAddress=${host}`, ...members],
     // Allow more than the default of 60 connections per address, because all clients have the same address.
     ...['maxClientCnxns=0', 'admin.enableServer=false', '4lw.commands.whitelist=mntr'],

@@ -14,9 +14,9 @@ export const clientFaults: readonly Fault[] = [
   },
   {
     name: 'a client is stopped and continues',
-    async strike({ clientProcesses, random, tell }) {
+    async strike({ clientProcesses, random, describe }) {
       const client = random.pick(clientProcesses.clients)
-      tell(`${client.name} is stopped`)
+      describe(`${client.name} is stopped`)
       client.signal('SIGSTOP')
       await pause(random.between(1000, 12_000))
       client.signal('SIGCONT')
@@ -24,9 +24,9 @@ export const clientFaults: readonly Fault[] = [
   },
   {
     name: 'a client is killed',
-    async strike({ clientProcesses, random, tell }) {
+    async strike({ clientProcesses, random, describe }) {
       const client = random.pick(clientProcesses.clients)
-      tell(`${client.name} is killed`)
+      describe(`${client.name} is killed`)
       client.signal('SIGKILL')
     },
   },

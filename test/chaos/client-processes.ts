@@ -26,17 +26,17 @@ export type Side = 'near' | 'far'
 export interface ClientsPlan {
   /** The member URLs that the clients of each side use. */
   readonly endpoints: Readonly<Record<Side, readonly string[]>>
-  readonly folder: string
+  readonly directory: string
   readonly random: Random
   /** The clients' records in order of arrival; `at` is the time of the event. */
-  readonly told: Told[]
+  readonly records: Told[]
 }
 
 export class ClientProcesses implements AsyncDisposable {
   readonly clients: readonly Client[]
 
-  constructor({ endpoints, folder, random, told }: ClientsPlan) {
-    const begin = (habits: Habits): Client => new Client(habits, told, join(folder, 'clients.log'))
+  constructor({ endpoints, directory, random, records }: ClientsPlan) {
+    const begin = (habits: Habits): Client => new Client(habits, records, join(directory, 'clients.log'))
     this.clients = (['near', 'far'] as const).flatMap((side) => {
       const plan = { endpoints: endpoints[side], random: random.fork(side) }
       return [
@@ -108,10 +108,10 @@ export class Client {
   #process: ChildProcess | null = null
   #isAsked = false
 
-  constructor(habits: Habits, told: Told[], logPath: string) {
+  constructor(habits: Habits, records: Told[], logPath: string) {
     this.name = habits.name
     this.#habits = habits
-    this.#told = told
+    this.#told = records
     this.#logPath = logPath
     this.#life = this.#live()
   }

@@ -24,7 +24,7 @@ export interface Fault {
 export interface Strike extends Scene {
   readonly random: Random
   /** Adds details to the timeline: which member was affected, and how. */
-  tell(text: string): void
+  describe(text: string): void
 }
 
 /** Picks the member to fault: the leader half of the time, because that is most disruptive, otherwise a random one. */

@@ -40,7 +40,7 @@ export async function injectFaults({ name, faults }: Injector, injection: Inject
       await pause(draws.exponential(pauseMs))
       const span = timeline.begin(name, fault.name)
       // Each fault gets its own random stream, so that it does not influence the next fault.
-      await fault.strike({ ...scene, random: draws.fork(String(turn)), tell: (text) => (span.detail = text) })
+      await fault.strike({ ...scene, random: draws.fork(String(turn)), describe: (text) => (span.detail = text) })
       timeline.end(span)
     }
   }

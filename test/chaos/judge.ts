@@ -10,8 +10,8 @@ import type { Grant } from './grants.ts'
 const statesMax = 1_000_000
 
 /** Returns a description of each violation; empty for a correct history. */
-export function breachesIn(told: readonly Told[]): readonly string[] {
-  const inOrder = told.toSorted((a, b) => a.at - b.at)
+export function breachesIn(records: readonly Told[]): readonly string[] {
+  const inOrder = records.toSorted((a, b) => a.at - b.at)
   const { broken, undecided } = historyOf(inOrder).judge(statesMax)
   return [
     ...inOrder.flatMap((record) => (record.kind === 'strange' ? [record.what] : [])),
@@ -44,9 +44,9 @@ export function grantsOf(inOrder: readonly Told[]): readonly Grant[] {
 }
 
 /** Returns the end of each grant's lease as known to its client, by token. */
-function assurances(told: readonly Told[]): ReadonlyMap<number, number> {
+function assurances(records: readonly Told[]): ReadonlyMap<number, number> {
   const assured = new Map<number, number>()
-  for (const record of told) {
+  for (const record of records) {
     if (record.kind !== 'granted' && record.kind !== 'counts') continue
     assured.set(record.token, Math.max(assured.get(record.token) ?? 0, record.until))
   }

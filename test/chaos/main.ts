@@ -33,13 +33,13 @@ const hasNamespaces = obstacle === null
 if (!hasNamespaces) {
   console.log(`no namespaces here (${obstacle}): faults between members come from proxies only, and no disk is filled`)
 }
-const folder = mkdtempSync(join(tmpdir(), 'holdfast-chaos-'))
+const directory = mkdtempSync(join(tmpdir(), 'holdfast-chaos-'))
 try {
-  const plan: RunPlan = { minutes, seed, hasNamespaces, folder, report, program: mistaken?.program ?? null }
+  const plan: RunPlan = { minutes, seed, hasNamespaces, directory, report, program: mistaken?.program ?? null }
   const program = [compiled('test/chaos/run.js'), JSON.stringify(plan)]
   process.exitCode = await runInSandbox(program, { hasNamespaces, signal: stop.signal })
 } finally {
-  rmSync(folder, { recursive: true, force: true })
+  rmSync(directory, { recursive: true, force: true })
 }
 
 /** Creates a copy of the compiled server with the named mutant applied. */

@@ -22,7 +22,7 @@ export class NamespacedNetwork implements PeerNetwork {
       name: 'packets are lost',
       strike: (strike) => {
         const percent = strike.random.whole(5, 40)
-        strike.tell(`${percent} % of the packets between members are lost`)
+        strike.describe(`${percent} % of the packets between members are lost`)
         return troubled(strike, everyWay(strike, { kind: 'loss', percent }))
       },
     },
@@ -32,7 +32,7 @@ export class NamespacedNetwork implements PeerNetwork {
     this.nodes = nodes
   }
 
-  static async lay({ size, folder, program }: ClusterPlan): Promise<NamespacedNetwork> {
+  static async lay({ size, directory, program }: ClusterPlan): Promise<NamespacedNetwork> {
     const ids = Array.from({ length: size }, (_, position) => `n${position + 1}`)
     // Give the bridge a fixed MAC address. Otherwise it borrows one from a port, and changes it when that port is
     // removed.
@@ -50,7 +50,7 @@ export class NamespacedNetwork implements PeerNetwork {
     const members = ids.map((id) => `${id}=${hostOf(id)}:${peerPort}`).join(',')
     const nodes = ids.map((id) => {
       const installation = { through: inside(id), ...(program === null ? {} : { program }) }
-      return new ClusterNode({ id, host: hostOf(id), httpPort, peerPort }, members, folder, installation)
+      return new ClusterNode({ id, host: hostOf(id), httpPort, peerPort }, members, directory, installation)
     })
     return new NamespacedNetwork(nodes)
   }

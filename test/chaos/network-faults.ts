@@ -13,7 +13,7 @@ export const cuts: readonly Fault[] = [
     name: 'a member is cut off',
     strike: (strike) => {
       const lonely = target(strike).id
-      strike.tell(`${lonely} is cut off`)
+      strike.describe(`${lonely} is cut off`)
       return troubled(
         strike,
         cutWays(strike, ({ from, to }) => from === lonely || to === lonely),
@@ -25,7 +25,7 @@ export const cuts: readonly Fault[] = [
     strike: (strike) => {
       const lonely = target(strike).id
       const isMute = strike.random.chance(0.5)
-      strike.tell(`${lonely} ${isMute ? 'is heard by nobody' : 'hears nobody'}`)
+      strike.describe(`${lonely} ${isMute ? 'is heard by nobody' : 'hears nobody'}`)
       return troubled(
         strike,
         cutWays(strike, ({ from, to }) => (isMute ? from : to) === lonely),
@@ -37,7 +37,7 @@ export const cuts: readonly Fault[] = [
     strike: (strike) => {
       const one = target(strike).id
       const other = strike.random.pick(strike.members.filter(({ id }) => id !== one)).id
-      strike.tell(`${one} and ${other} cannot reach each other`)
+      strike.describe(`${one} and ${other} cannot reach each other`)
       return troubled(
         strike,
         cutWays(strike, ({ from, to }) => [one, other].includes(from) && [one, other].includes(to)),
@@ -50,7 +50,7 @@ export const cuts: readonly Fault[] = [
       const fewer = (strike.members.length - 1) / 2
       const first = strike.random.whole(0, strike.members.length - 1)
       const part = strike.members.map((_, position) => strike.members.at(first - position)?.id ?? '').slice(0, fewer)
-      strike.tell(`${part.join(' and ')} on one side, the others on the other`)
+      strike.describe(`${part.join(' and ')} on one side, the others on the other`)
       return troubled(
         strike,
         cutWays(strike, ({ from, to }) => part.includes(from) !== part.includes(to)),

@@ -7,9 +7,9 @@ import { everyWay } from './network-faults.ts'
 import { layNetwork } from './round.ts'
 
 endWithStarter()
-const [kind, folder = ''] = process.argv.slice(2)
+const [kind, directory = ''] = process.argv.slice(2)
 const lay = () =>
-  layNetwork({ size: 3, folder, program: null, network: kind === 'namespaces' ? 'namespaces' : 'proxies' })
+  layNetwork({ size: 3, directory, program: null, network: kind === 'namespaces' ? 'namespaces' : 'proxies' })
 
 // Rounds follow each other, so a removed network must not block the next one.
 await (await lay())[Symbol.asyncDispose]()

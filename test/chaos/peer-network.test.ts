@@ -9,9 +9,9 @@ const trial = compiled('test/chaos/peer-network-trial.js')
 
 for (const kind of whyNoNamespaces() === null ? ['proxies', 'namespaces'] : ['proxies']) {
   t.test(`${kind}: a member that is cut off finds no leader until the network heals`, async (t) => {
-    const folder = mkdtempSync(join(tmpdir(), 'holdfast-test-'))
-    t.teardown(() => rmSync(folder, { recursive: true, force: true }))
+    const directory = mkdtempSync(join(tmpdir(), 'holdfast-test-'))
+    t.teardown(() => rmSync(directory, { recursive: true, force: true }))
     const { signal } = new AbortController()
-    t.equal(await runInSandbox([trial, kind, folder], { hasNamespaces: kind === 'namespaces', signal }), 0)
+    t.equal(await runInSandbox([trial, kind, directory], { hasNamespaces: kind === 'namespaces', signal }), 0)
   })
 }

@@ -16,7 +16,7 @@ export interface Trouble {
 export interface ClusterPlan {
   readonly size: number
   /** The directory for data and logs. */
-  readonly folder: string
+  readonly directory: string
   /** The path of an alternative server build, or null for the current build. */
   readonly program: string | null
 }

@@ -14,7 +14,7 @@ export const processFaults: readonly Fault[] = [
     name: 'a member is killed',
     async strike(strike) {
       const member = target(strike)
-      strike.tell(`${member.id} is killed`)
+      strike.describe(`${member.id} is killed`)
       await member.kill()
       await pause(strike.random.pick([0, strike.random.between(0, 3000)]))
       await member.restart()
@@ -31,7 +31,7 @@ export const processFaults: readonly Fault[] = [
     name: 'a member is stopped and continues',
     async strike(strike) {
       const member = target(strike)
-      strike.tell(`${member.id} is stopped`)
+      strike.describe(`${member.id} is stopped`)
       await member.freeze(strike.random.between(500, 6000))
       await member.node.ready()
     },
@@ -40,7 +40,7 @@ export const processFaults: readonly Fault[] = [
     name: 'a machine loses power',
     async strike(strike) {
       const member = target(strike)
-      strike.tell(`${member.id} disappears without closing its connections`)
+      strike.describe(`${member.id} disappears without closing its connections`)
       const ways = everyWay(strike, { kind: 'cut' }).filter(({ from, to }) => from === member.id || to === member.id)
       const heal = await strike.network.trouble(ways)
       await member.kill()
@@ -53,7 +53,7 @@ export const processFaults: readonly Fault[] = [
     name: 'a member is restarted properly',
     async strike(strike) {
       const member = target(strike)
-      strike.tell(`${member.id} is restarted`)
+      strike.describe(`${member.id} is restarted`)
       await member.stop()
       await member.restart()
     },
@@ -71,7 +71,7 @@ export const processFaults: readonly Fault[] = [
     name: 'leadership is handed over',
     async strike(strike) {
       const [from, to] = [strike.leader(), strike.random.pick(strike.members)]
-      strike.tell(`leadership is to move from ${from.id} to ${to.id}`)
+      strike.describe(`leadership is to move from ${from.id} to ${to.id}`)
       // The leadership transfer is allowed to fail, because other faults may be active.
       await call(`${from.node.url}/v1/cluster/transfer`, { body: { to: to.id }, timeoutMs: 10_000 }).catch(() => {})
     },
@@ -80,11 +80,11 @@ export const processFaults: readonly Fault[] = [
     name: 'a wiped disk is replaced',
     async strike(strike) {
       const member = target(strike)
-      strike.tell(`the disk of ${member.id} is wiped and replaced`)
+      strike.describe(`the disk of ${member.id} is wiped and replaced`)
       await member.kill()
       // The data directory may be a mount point, so only its contents are deleted.
-      const { folder } = member.node
-      for (const name of readdirSync(folder)) rmSync(join(folder, name), { recursive: true })
+      const directory = member.node.folder
+      for (const name of readdirSync(directory)) rmSync(join(directory, name), { recursive: true })
       member.start()
       await member.endsAs('stranger')
       await admit(member, strike)
@@ -97,8 +97,8 @@ export const processFaults: readonly Fault[] = [
 export function fullDisk(member: Member): Fault {
   return {
     name: 'a disk is full',
-    async strike({ tell }) {
-      tell(`the disk of ${member.id} is full`)
+    async strike({ describe }) {
+      describe(`the disk of ${member.id} is full`)
       const filler = join(member.node.folder, 'filler')
       fill(filler)
       await member.endsAs('write_failed')

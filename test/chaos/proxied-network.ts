@@ -50,7 +50,7 @@ export class ProxiedNetwork implements PeerNetwork {
     this.#ways = ways
   }
 
-  static async lay({ size, folder, program }: ClusterPlan): Promise<ProxiedNetwork> {
+  static async lay({ size, directory, program }: ClusterPlan): Promise<ProxiedNetwork> {
     const places: Place[] = []
     for (let n = 1; n <= size; n++) places.push({ id: `n${n}`, httpPort: await freePort(), peerPort: await freePort() })
     const ways: Way[] = []
@@ -64,7 +64,7 @@ export class ProxiedNetwork implements PeerNetwork {
         const way = ways.find(({ from, to }) => from === place.id && to === id)
         return `${id}=127.0.0.1:${way?.proxy.address.port ?? peerPort}`
       })
-      return new ClusterNode(place, members.join(','), folder, program === null ? {} : { program })
+      return new ClusterNode(place, members.join(','), directory, program === null ? {} : { program })
     })
     return new ProxiedNetwork(nodes, ways)
   }
@@ -90,9 +90,9 @@ export class ProxiedNetwork implements PeerNetwork {
     return how ?? pass
   }
 
-  #someWay({ random, tell }: Strike, what: string): Way {
+  #someWay({ random, describe }: Strike, what: string): Way {
     const way = random.pick(this.#ways)
-    tell(`the connection from ${way.from} to ${way.to} ${what}`)
+    describe(`the connection from ${way.from} to ${way.to} ${what}`)
     return way
   }
 }

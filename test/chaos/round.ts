@@ -41,44 +41,44 @@ export interface Played {
   readonly injectors: readonly string[]
   /** All times are milliseconds since the start. */
   readonly spans: readonly Span[]
-  readonly told: readonly Told[]
-  readonly figures: Figures
+  readonly records: readonly Told[]
+  readonly stats: Figures
   /** Safety violations, or else shortfalls in activity; empty if the round passed. */
-  readonly breaches: readonly string[]
+  readonly violations: readonly string[]
 }
 
 /** The data collected during a round. */
 interface Notes {
   readonly timeline: Timeline
-  readonly told: Told[]
+  readonly records: Told[]
   injectors: readonly Injector[]
 }
 
 export async function play(plan: RoundPlan): Promise<Played> {
-  mkdirSync(plan.folder)
-  const notes: Notes = { timeline: new Timeline(), told: [], injectors: [] }
+  mkdirSync(plan.directory)
+  const notes: Notes = { timeline: new Timeline(), records: [], injectors: [] }
   const { timeline } = notes
   try {
     await playOut(plan, notes)
   } catch (error) {
     // An error that follows a violation is probably its consequence, so it is not reported.
-    if (timeline.breaches.length === 0) timeline.breach(String(error))
+    if (timeline.violations.length === 0) timeline.breach(String(error))
   }
   const lastedMs = timeline.now
-  const told = notes.told.map((each) => since(timeline.beganAt, each))
-  const breaches = [...timeline.breaches, ...breachesIn(told)]
-  const figures = figuresIn(notes)
+  const records = notes.records.map((each) => since(timeline.beganAt, each))
+  const violations = [...timeline.violations, ...breachesIn(records)]
+  const stats = figuresIn(notes)
   // A violation ends the round early, so minimum activity is required only if there was none.
   return {
-    ...{ plan, lastedMs, told, figures, spans: timeline.spans },
+    ...{ plan, lastedMs, records, stats, spans: timeline.spans },
     injectors: notes.injectors.map(({ name }) => name),
-    breaches: breaches.length > 0 ? breaches : shortfallsIn(figures),
+    violations: violations.length > 0 ? violations : shortfallsIn(stats),
   }
 }
 
 /** Runs the round. Rejects on a liveness failure, and records safety violations in the timeline. */
 async function playOut(plan: RoundPlan, notes: Notes): Promise<void> {
-  const { timeline, told } = notes
+  const { timeline, records } = notes
   const random = createRandom(plan.seed)
   await using network = await layNetwork(plan)
   const { nodes } = network
@@ -92,9 +92,9 @@ async function playOut(plan: RoundPlan, notes: Notes): Promise<void> {
   const endpoints = { near: nodes.map(({ url }) => url), far: farSide.urls }
   await using clientProcesses = new ClientProcesses({
     endpoints,
-    folder: plan.folder,
+    directory: plan.directory,
     random: random.fork('clients'),
-    told,
+    records,
   })
 
   const anybody = random.fork('anybody')
@@ -115,14 +115,14 @@ async function playOut(plan: RoundPlan, notes: Notes): Promise<void> {
   } catch (error) {
     // Save each member's view of the cluster for debugging, while the members are still running.
     const views = await Promise.all(nodes.map((node) => node.view()))
-    writeFileSync(join(plan.folder, 'members.log'), views.map((view) => `${JSON.stringify(view)}\n`).join(''))
+    writeFileSync(join(plan.directory, 'members.log'), views.map((view) => `${JSON.stringify(view)}\n`).join(''))
     throw error
   }
 }
 
-function figuresIn({ timeline, told, injectors }: Notes): Figures {
+function figuresIn({ timeline, records, injectors }: Notes): Figures {
   const names = injectors.flatMap(({ faults }) => faults.map(({ name }) => name))
-  return figuresOf(told, timeline.spans, names)
+  return figuresOf(records, timeline.spans, names)
 }
 
 export function layNetwork({ network, ...cluster }: ClusterPlan & Pick<RoundPlan, 'network'>): Promise<PeerNetwork> {

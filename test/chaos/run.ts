@@ -13,7 +13,7 @@ export interface RunPlan {
   readonly seed: string
   readonly hasNamespaces: boolean
   /** The directory for temporary files. */
-  readonly folder: string
+  readonly directory: string
   /** The directory for the report. */
   readonly report: string
   /** The path of an alternative server build, or null for the current build. */
@@ -29,25 +29,25 @@ mkdirSync(plan.report, { recursive: true })
 const rounds = roundsOf(plan)
 console.log(`${rounds.length} rounds, seed ${plan.seed}`)
 const sections: string[] = []
-const breaches: string[] = []
+const violations: string[] = []
 for (const [number, round] of rounds.entries()) {
   // Stop at the first violation: an aborted round leaves unhealed faults behind.
-  if (breaches.length > 0) break
+  if (violations.length > 0) break
   const played = await play(round)
   console.log(`\n${number + 1} of ${rounds.length}: ${textOf(played)}`)
   sections.push(sectionOf(played))
-  breaches.push(...played.breaches)
-  if (played.breaches.length > 0) keepEvidence(played)
+  violations.push(...played.violations)
+  if (played.violations.length > 0) keepEvidence(played)
 }
 const page = join(plan.report, 'report.html')
-writeFileSync(page, pageOf({ title: 'Chaos', facts: factsOf(plan), breaches, sections }))
+writeFileSync(page, pageOf({ title: 'Chaos', facts: factsOf(plan), violations, sections }))
 console.log(`\n${factsOf(plan)}\nthe full report: ${resolve(page)}`)
 // Print a TAP summary for programs that count results.
-const failed = breaches.length === 0 ? 0 : 1
+const failed = violations.length === 0 ? 0 : 1
 console.log(`# { total: ${sections.length}, pass: ${sections.length - failed}, fail: ${failed} }`)
 process.exit(failed)
 
-function roundsOf({ minutes, seed, hasNamespaces, folder, program }: RunPlan): readonly RoundPlan[] {
+function roundsOf({ minutes, seed, hasNamespaces, directory, program }: RunPlan): readonly RoundPlan[] {
   const count = Math.max(2, Math.ceil(minutes / roundMinutesMax))
   return Array.from({ length: count }, (_, number) => ({
     seed: `${seed}/${number + 1}`,
@@ -56,17 +56,17 @@ function roundsOf({ minutes, seed, hasNamespaces, folder, program }: RunPlan): r
     network: hasNamespaces && [1, 2].includes(number % 4) ? 'namespaces' : 'proxies',
     forMs: (minutes * 60_000) / count,
     canMount: hasNamespaces,
-    folder: join(folder, `round-${number + 1}`),
+    directory: join(directory, `round-${number + 1}`),
     program,
   }))
 }
 
 /** Keeps the members' logs and the clients' records. */
-function keepEvidence({ plan: { folder, seed }, told }: Played): void {
+function keepEvidence({ plan: { directory, seed }, records }: Played): void {
   const kept = join(plan.report, `evidence-${seed.replace('/', '-')}`)
   mkdirSync(kept, { recursive: true })
-  for (const name of readdirSync(folder)) if (name.endsWith('.log')) cpSync(join(folder, name), join(kept, name))
-  writeFileSync(join(kept, 'told.jsonl'), told.map((record) => `${JSON.stringify(record)}\n`).join(''))
+  for (const name of readdirSync(directory)) if (name.endsWith('.log')) cpSync(join(directory, name), join(kept, name))
+  writeFileSync(join(kept, 'told.jsonl'), records.map((record) => `${JSON.stringify(record)}\n`).join(''))
 }
 
 function factsOf({ minutes, seed }: RunPlan): string {

@@ -21,9 +21,9 @@ interface Scene {
 }
 
 function scene(t: Test, { hasNamespaces }: { readonly hasNamespaces: boolean }): Scene {
-  const folder = mkdtempSync(join(tmpdir(), 'holdfast-test-'))
-  t.teardown(() => rmSync(folder, { recursive: true, force: true }))
-  const pipe = join(folder, 'pipe')
+  const directory = mkdtempSync(join(tmpdir(), 'holdfast-test-'))
+  t.teardown(() => rmSync(directory, { recursive: true, force: true }))
+  const pipe = join(directory, 'pipe')
   execFileSync('mkfifo', [pipe])
   const reader = createReadStream(pipe)
   const child = `spawn('sh', ['-c', 'echo > ${pipe}; exec sleep 10000 > ${pipe}'], { stdio: 'ignore', detached: ${hasNamespaces} })`

@@ -8,20 +8,20 @@ const megabytes = 64
 export class SmallDisk implements Disposable {
   /** The member whose data is on it. */
   readonly member: Member
-  readonly #folder: string
+  readonly #directory: string
 
   /** Mounts the file system on the last member's data directory. */
   constructor(members: readonly Member[]) {
     const last = members.at(-1)
     if (last === undefined) throw new Error('a cluster has members')
     this.member = last
-    const { folder } = last.node
-    this.#folder = folder
-    mkdirSync(folder)
-    execFileSync('mount', ['-t', 'tmpfs', '-o', `size=${megabytes}m`, 'tmpfs', folder])
+    const directory = last.node.folder
+    this.#directory = directory
+    mkdirSync(directory)
+    execFileSync('mount', ['-t', 'tmpfs', '-o', `size=${megabytes}m`, 'tmpfs', directory])
   }
 
   [Symbol.dispose](): void {
-    execFileSync('umount', [this.#folder])
+    execFileSync('umount', [this.#directory])
   }
 }

@@ -16,7 +16,7 @@ export interface Span {
 export class Timeline {
   readonly beganAt = instant()
   readonly spans: Span[] = []
-  readonly breaches: string[] = []
+  readonly violations: string[] = []
   /** Rejects with the first violation, so that waits can end early. */
   readonly broken: Promise<never>
   #break: (reason: Error) => void = () => {}
@@ -41,7 +41,7 @@ export class Timeline {
   }
 
   breach(text: string): void {
-    this.breaches.push(text)
+    this.violations.push(text)
     this.#break(new Error(text))
   }
 }

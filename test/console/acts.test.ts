@@ -12,8 +12,8 @@ t.setTimeout(600_000)
 
 const browser = await launch()
 t.teardown(() => browser.close())
-const folder = t.testdir()
-const node = await startKeyedNode(folder)
+const directory = t.testdir()
+const node = await startKeyedNode(directory)
 t.teardown(() => node.kill())
 
 /** Acquires or queues for the lock in a new session, and returns the session ID. */
@@ -161,7 +161,7 @@ t.test('a session can be ended by keyboard, requires a reason, and is written to
 t.test('a key that is revoked while a page is open is discarded, along with the displayed data', async (t) => {
   const page = await openAs(t, 'billing', 'lock?name=billing/a')
   await page.getByRole('button', { name: 'Break this lock' }).click()
-  writeAccessFile(folder, 'billing')
+  writeAccessFile(directory, 'billing')
   await page.getByRole('heading', { name: 'Sign in' }).waitFor()
   t.match(await page.getByRole('alert').innerText(), 'revoked')
   t.notMatch(await page.content(), 'worker')

@@ -12,20 +12,20 @@ const rights = {
 export type User = keyof typeof rights
 export const keys = { reader: createKey(), billing: createKey(), admin: createKey() }
 
-export function writeAccessFile(folder: string, revoked?: User): string {
+export function writeAccessFile(directory: string, revoked?: User): string {
   const identities = Object.entries(keys).map(([name, { id, sha256 }]) => [
     name,
     { ...rights[name as User], keys: [{ id, sha256, revoked: name === revoked }] },
   ])
-  const file = join(folder, 'access.json')
+  const file = join(directory, 'access.json')
   writeFileSync(file, JSON.stringify({ identities: Object.fromEntries(identities) }))
   return file
 }
 
-export async function startKeyedNode(folder: string): Promise<ClusterNode> {
+export async function startKeyedNode(directory: string): Promise<ClusterNode> {
   const place = { id: 'n1', httpPort: await freePort(), peerPort: await freePort() }
-  const node = new ClusterNode(place, `n1=127.0.0.1:${place.peerPort}`, folder)
-  node.start({ 'access-file': writeAccessFile(folder) })
+  const node = new ClusterNode(place, `n1=127.0.0.1:${place.peerPort}`, directory)
+  node.start({ 'access-file': writeAccessFile(directory) })
   await node.ready()
   return node
 }

@@ -10,10 +10,10 @@ import { launch, sizes, visit } from './browser.ts'
 import { fill, pages } from './contents.ts'
 import { startKeyedNode } from './keyed-node.ts'
 
-const folder = 'build/screenshots'
+const directory = 'build/screenshots'
 const schemes = ['light', 'dark'] as const
 
-mkdirSync(folder, { recursive: true })
+mkdirSync(directory, { recursive: true })
 await using cluster = await TestCluster.start()
 await using browser = await launch()
 await fill(leaderUrl(), () => sleep(700))
@@ -41,7 +41,7 @@ await page.getByRole('heading', { name: 'Sign in' }).waitFor()
 await shoot('sign-in')
 await keyed.kill()
 rmSync(data, { recursive: true })
-process.stdout.write(`${folder}\n`)
+process.stdout.write(`${directory}\n`)
 
 function leaderUrl(): string {
   return cluster.endpoints.at(cluster.nodes.indexOf(cluster.leader ?? '')) ?? ''
@@ -50,7 +50,7 @@ function leaderUrl(): string {
 async function shoot(name: string): Promise<void> {
   for (const [size, viewport] of Object.entries(sizes)) {
     await page.setViewportSize(viewport)
-    await shootLightAndDark(page, `${folder}/${name}-${size}`, { fullPage: name !== 'question' })
+    await shootLightAndDark(page, `${directory}/${name}-${size}`, { fullPage: name !== 'question' })
   }
 }
 

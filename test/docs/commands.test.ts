@@ -28,13 +28,13 @@ const pages = [
   'docs/getting-started.md',
 ]
 
-const folder = mkdtempSync(join(tmpdir(), 'holdfast-docs-'))
+const directory = mkdtempSync(join(tmpdir(), 'holdfast-docs-'))
 const httpBase = await freePortRange(3)
 const environment = {
   ...process.env,
   HOLDFAST_HTTP_BASE: String(httpBase),
   HOLDFAST_PEER_BASE: String(await freePortRange(3)),
-  HOLDFAST_FOLDER: folder,
+  HOLDFAST_FOLDER: directory,
   HOLDFAST_ENDPOINTS: [1, 2, 3].map((number) => `http://127.0.0.1:${httpBase + number}`).join(','),
 }
 /** Programs are written inside the package, so that they can import it by its name. */
@@ -48,18 +48,18 @@ const failure = /command failed:|curl: \(|urn:holdfast:error:/
 
 interface Ended {
   readonly code: number | null
-  readonly said: string
+  readonly output: string
 }
 
 type Running = Promise<Ended> & { readonly child: ChildProcess }
 
 function run(program: string, args: readonly string[]): Running {
   const child = spawnForTest(program, args, { cwd: root, env: environment, stdio: ['ignore', 'pipe', 'pipe'] })
-  let said = ''
-  for (const stream of [child.stdout, child.stderr]) stream.on('data', (text: Buffer) => (said += text.toString()))
+  let output = ''
+  for (const stream of [child.stdout, child.stderr]) stream.on('data', (text: Buffer) => (output += text.toString()))
   // Wait for `exit`, not `close`: nodes started by the block may keep its output open.
   const ended = new Promise<Ended>((resolve) =>
-    child.once('exit', (code) => setImmediate(() => resolve({ code, said }))),
+    child.once('exit', (code) => setImmediate(() => resolve({ code, output }))),
   )
   return Object.assign(ended, { child })
 }
@@ -74,16 +74,16 @@ function runBlock({ page, line, language, text }: Block): Running {
 
 t.before(async () => {
   mkdirSync(programs, { recursive: true })
-  const { code, said } = await run('./cluster.sh', ['up'])
-  if (code !== 0) throw new Error(`no cluster: ${said}`)
+  const { code, output } = await run('./cluster.sh', ['up'])
+  if (code !== 0) throw new Error(`no cluster: ${output}`)
 })
 
 // The nodes are detached, so wipe the cluster even if the test is killed.
-const wipe = whenTestIsGone(`./cluster.sh wipe; rm -rf '${folder}' '${programs}'`, { cwd: root, env: environment })
+const wipe = whenTestIsGone(`./cluster.sh wipe; rm -rf '${directory}' '${programs}'`, { cwd: root, env: environment })
 t.teardown(async () => {
   await run('./cluster.sh', ['wipe'])
   wipe.kill('SIGKILL')
-  rmSync(folder, { recursive: true, force: true })
+  rmSync(directory, { recursive: true, force: true })
   rmSync(programs, { recursive: true, force: true })
 })
 
@@ -100,8 +100,8 @@ const isLast = ({ text }: Block): boolean => text.includes('./cluster.sh down')
 const locks = new Set<string>()
 
 async function runAsWritten(t: Test, block: Block): Promise<void> {
-  const { code, said } = await runBlock(block)
-  t.ok(code === 0 && !failure.test(said), `${block.page}:${block.line} ended with ${code}\n${said}`)
+  const { code, output } = await runBlock(block)
+  t.ok(code === 0 && !failure.test(output), `${block.page}:${block.line} ended with ${code}\n${output}`)
 }
 
 t.test('the commands and programs work', async (t) => {
@@ -130,7 +130,7 @@ t.test('the shutdown recipe exits with 0 after SIGTERM, and releases its lock', 
   await until('the second waits', async () => (await client.inspect('import')).queueLength === 1)
   for (const running of [waiting, working]) {
     running.child.kill('SIGTERM')
-    t.same(await running, { code: 0, said: '' })
+    t.same(await running, { code: 0, output: '' })
   }
   t.equal(await client.leader('import'), null)
 })

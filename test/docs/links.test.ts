@@ -5,10 +5,10 @@ import { dirname, join } from 'node:path'
 import { root } from './pages.ts'
 
 const folders = ['', 'docs', 'src', 'test', 'bench', 'examples']
-const pages = folders.flatMap((folder) =>
-  readdirSync(join(root, folder), { recursive: folder !== '', encoding: 'utf8' })
+const pages = folders.flatMap((directory) =>
+  readdirSync(join(root, directory), { recursive: directory !== '', encoding: 'utf8' })
     .filter((file) => file.endsWith('.md'))
-    .map((file) => join(folder, file)),
+    .map((file) => join(directory, file)),
 )
 
 /** The anchors that GitHub gives to the headings of a page. */
@@ -41,8 +41,8 @@ t.test('every link in the documentation leads to an existing file and heading', 
 })
 
 t.test('every source file that the documentation names exists', async (t) => {
-  const files = ['src', 'test', 'bench', 'examples'].flatMap((folder) =>
-    readdirSync(join(root, folder), { recursive: true, encoding: 'utf8' }).map((file) => `/${folder}/${file}`),
+  const files = ['src', 'test', 'bench', 'examples'].flatMap((directory) =>
+    readdirSync(join(root, directory), { recursive: true, encoding: 'utf8' }).map((file) => `/${directory}/${file}`),
   )
   const named = pages.flatMap((page) =>
     [...readFileSync(join(root, page), 'utf8').matchAll(/`([\w./-]+\.ts)`/g)].map(([, name = '']) => ({ page, name })),

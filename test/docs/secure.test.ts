@@ -11,12 +11,12 @@ import { root } from './pages.ts'
 t.setTimeout(600_000)
 
 t.test('./cluster.sh up --secure serves three commands of the README, and denies the fourth', async (t) => {
-  const folder = join(temporaryFolder(t), 'a cluster')
+  const directory = join(temporaryFolder(t), 'a cluster')
   const ports = {
     HOLDFAST_HTTP_BASE: String(await freePortRange(3)),
     HOLDFAST_PEER_BASE: String(await freePortRange(3)),
   }
-  const where = { cwd: root, env: { ...process.env, ...ports, HOLDFAST_FOLDER: folder } }
+  const where = { cwd: root, env: { ...process.env, ...ports, HOLDFAST_FOLDER: directory } }
   const run = (line: string) => spawnSync('bash', ['-c', line], { ...where, encoding: 'utf8' })
   const wipe = whenTestIsGone('./cluster.sh wipe', where)
   const lines = /^\$ \.\/cluster.sh up --secure[^`]*/m.exec(readFileSync(join(root, 'README.md'), 'utf8'))?.[0] ?? ''
@@ -37,5 +37,5 @@ t.test('./cluster.sh up --secure serves three commands of the README, and denies
   )
   run('./cluster.sh wipe')
   wipe.kill('SIGKILL')
-  t.notOk(existsSync(folder))
+  t.notOk(existsSync(directory))
 })

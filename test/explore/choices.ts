@@ -49,9 +49,9 @@ export class Choices {
   #choicesOf(seat: number): readonly number[] {
     const known = this.#ofSeat[seat]
     if (known !== undefined) return known
-    const { member, underWay } = this.#circle.seats.at(seat)
+    const { member, inFlight } = this.#circle.slots.at(seat)
     const choices = [...this.#ownChoices(member)]
-    underWay.forEach((events, side) => {
+    inFlight.forEach((events, side) => {
       const reach = this.#bounds.network === 'fifo' ? events.slice(0, 1) : new Set(events)
       for (const said of reach) choices.push(...this.#wordChoices(said).map((choice) => choice + side + 1))
     })
@@ -75,7 +75,7 @@ export class Choices {
 
   #findDisks(state: Row, left: Budget): void {
     const views = Array.from(state.subarray(0, 3), (seat) => {
-      const { member } = this.#circle.seats.at(seat)
+      const { member } = this.#circle.slots.at(seat)
       return (this.#diskViews[member] ??= viewOf(this.#circle.members.at(member)))
     })
     for (let place = 0; place < 3; place++) {

@@ -18,7 +18,7 @@ import type { Core, Hears, MemberEvent } from './turn.ts'
  */
 export interface Seat {
   readonly member: number
-  readonly underWay: readonly [readonly number[], readonly number[]]
+  readonly inFlight: readonly [readonly number[], readonly number[]]
 }
 
 /** Selects a neighbor in the ring: the next member (0) or the last (1). */
@@ -27,7 +27,7 @@ export type Side = 0 | 1
 export class Circle {
   readonly members = new Interned<Member>()
   readonly events = new Interned<MemberEvent>()
-  readonly seats = new Interned<Seat>(({ member, underWay }) => `${member} ${underWay[0].join()} ${underWay[1].join()}`)
+  readonly slots = new Interned<Seat>(({ member, inFlight }) => `${member} ${inFlight[0].join()} ${inFlight[1].join()}`)
   readonly #core: Core
   readonly #bounds: Pick<RaftBounds, 'network' | 'writes'>
   /** Caches the slot that results from a member state and an event, with only the newly sent messages in flight. */
@@ -35,8 +35,8 @@ export class Circle {
   readonly #after = new PairCache((seat, event) => this.#reckonAfter(seat, event))
   readonly #without = new PairCache((seat, event) => this.#reckonWithout(seat, event))
   readonly #silenced = new PairCache((seat, side) => {
-    const { member, underWay } = this.seats.at(seat)
-    return this.seats.numberOf({ member, underWay: side === 0 ? [[], underWay[1]] : [underWay[0], []] })
+    const { member, inFlight } = this.slots.at(seat)
+    return this.slots.numberOf({ member, inFlight: side === 0 ? [[], inFlight[1]] : [inFlight[0], []] })
   })
   readonly #mirroredMember = new PairCache((member) =>
     this.members.numberOf(settled(renamed(this.members.at(member), mirrored))),
@@ -51,11 +51,11 @@ export class Circle {
 
   /** Returns the slot of a member that has no messages in flight. */
   seatOf(member: Member): number {
-    return this.seats.numberOf({ member: this.members.numberOf(member), underWay: [[], []] })
+    return this.slots.numberOf({ member: this.members.numberOf(member), inFlight: [[], []] })
   }
 
   memberAt(seat: number): Member {
-    return this.members.at(this.seats.at(seat).member)
+    return this.members.at(this.slots.at(seat).member)
   }
 
   /** Returns the slot after its member has handled `event`. */
@@ -85,13 +85,13 @@ export class Circle {
   mirrored(seat: number): number {
     const known = this.#mirrored[seat]
     if (known !== undefined) return known
-    const { member, underWay } = this.seats.at(seat)
-    const [toNext, toLast] = underWay.map((events) =>
+    const { member, inFlight } = this.slots.at(seat)
+    const [toNext, toLast] = inFlight.map((events) =>
       this.#inOrder(events.map((event) => this.#mirroredEvent.of(event, 0))),
     )
-    const result = this.seats.numberOf({
+    const result = this.slots.numberOf({
       member: this.#mirroredMember.of(member, 0),
-      underWay: [toLast ?? [], toNext ?? []],
+      inFlight: [toLast ?? [], toNext ?? []],
     })
     this.#mirrored[seat] = result
     return result
@@ -108,8 +108,8 @@ export class Circle {
     const { member: after, said } = live(this.members.at(member), this.events.at(event), shell)
     const heardBy = (listener: NodeId, naming: Naming): readonly number[] =>
       this.#inOrder(said.filter(({ to }) => to === listener).map((word) => this.#heard(word, naming)))
-    const underWay = [heardBy(next, turnedBy(2)), heardBy(last, turnedBy(1))] as const
-    return this.seats.numberOf({ member: this.members.numberOf(after), underWay })
+    const inFlight = [heardBy(next, turnedBy(2)), heardBy(last, turnedBy(1))] as const
+    return this.slots.numberOf({ member: this.members.numberOf(after), inFlight })
   }
 
   #heard(word: Word, naming: Naming): number {
@@ -118,19 +118,19 @@ export class Circle {
   }
 
   #reckonAfter(seat: number, event: number): number {
-    const { member, underWay } = this.seats.at(seat)
-    const then = this.seats.at(this.#lives.of(member, event))
-    const joined = (side: 0 | 1): readonly number[] => this.#inOrder([...underWay[side], ...then.underWay[side]])
-    return this.seats.numberOf({ member: then.member, underWay: [joined(0), joined(1)] })
+    const { member, inFlight } = this.slots.at(seat)
+    const then = this.slots.at(this.#lives.of(member, event))
+    const joined = (side: 0 | 1): readonly number[] => this.#inOrder([...inFlight[side], ...then.inFlight[side]])
+    return this.slots.numberOf({ member: then.member, inFlight: [joined(0), joined(1)] })
   }
 
   #reckonWithout(seat: number, event: number): number {
-    const { member, underWay } = this.seats.at(seat)
-    const [toNext, toLast] = underWay
+    const { member, inFlight } = this.slots.at(seat)
+    const [toNext, toLast] = inFlight
     // If the receiver sees the sender as its last member, then the receiver is the sender's next member.
     const isToNext = this.hears(event).from === last
     const left = (events: readonly number[]): readonly number[] => events.toSpliced(events.indexOf(event), 1)
-    return this.seats.numberOf({ member, underWay: isToNext ? [left(toNext), toLast] : [toNext, left(toLast)] })
+    return this.slots.numberOf({ member, inFlight: isToNext ? [left(toNext), toLast] : [toNext, left(toLast)] })
   }
 
   #inOrder(events: readonly number[]): readonly number[] {

@@ -15,18 +15,18 @@ import type { Core } from './turn.ts'
 import { smallest, spaceOf, worlds } from './worlds.ts'
 
 t.test('every interleaving of the first election, with one lost message, satisfies all invariants', async (t) => {
-  const { breach, isWhole, states } = explore(
+  const { violation, isComplete, states } = explore(
     new RaftSpace({ ...smallest, from: 'nothing', terms: 1, drops: 1 }),
     20_000,
   )
-  t.equal(breach, null)
-  t.ok(isWhole, `the walk covers all ${states} states`)
+  t.equal(violation, null)
+  t.ok(isComplete, `the walk covers all ${states} states`)
 })
 
 for (const [name, world] of Object.entries(worlds)) {
   t.test(`the first states of the model ${name} satisfy all invariants`, async (t) => {
-    const { breach, states } = explore(spaceOf(world), 1500)
-    t.equal(breach, null)
+    const { violation, states } = explore(spaceOf(world), 1500)
+    t.equal(violation, null)
     t.equal(states, 1500)
   })
 }
@@ -117,10 +117,10 @@ const cores: readonly {
 ]
 for (const { name, core, bounds, message, steps } of cores) {
   t.test(`exploration finds a core that ${name}`, async (t) => {
-    const { breach, states } = explore(new RaftSpace({ ...smallest, ...bounds }, core), 50_000)
-    t.comment(`${states} states; ${breach?.message}\n${breach?.script.join('\n')}`)
-    t.match(breach?.message, message)
-    t.equal(breach?.script.length, steps)
+    const { violation, states } = explore(new RaftSpace({ ...smallest, ...bounds }, core), 50_000)
+    t.comment(`${states} states; ${violation?.message}\n${violation?.script.join('\n')}`)
+    t.match(violation?.message, message)
+    t.equal(violation?.script.length, steps)
   })
 }
 
@@ -151,8 +151,8 @@ const tables: readonly {
 ]
 for (const { name, table, message, bounds } of tables) {
   t.test(`exploration finds a lock table that ${name}`, async (t) => {
-    const { breach, states } = explore(new LockSpace(bounds, table), 20_000)
-    t.comment(`${states} states; ${breach?.message}\n${breach?.script.join('\n')}`)
-    t.match(breach?.message, message)
+    const { violation, states } = explore(new LockSpace(bounds, table), 20_000)
+    t.comment(`${states} states; ${violation?.message}\n${violation?.script.join('\n')}`)
+    t.match(violation?.message, message)
   })
 }

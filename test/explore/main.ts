@@ -43,8 +43,8 @@ async function work(): Promise<void> {
     try {
       const report = await startWalk({ world, ...limits }, (soFar) => tellNowAndThen(name, soFar)).report
       console.log(line(name, report))
-      if (report.breach === null) continue
-      console.log(`${report.breach.message}\n${report.breach.script.map((step) => `  ${step}`).join('\n')}`)
+      if (report.violation === null) continue
+      console.log(`${report.violation.message}\n${report.violation.script.map((step) => `  ${step}`).join('\n')}`)
     } catch (error) {
       console.log(`${name}: ${String(error)}`)
     }
@@ -63,15 +63,15 @@ function tellNowAndThen(name: string, soFar: Report): void {
   if (Math.floor(soFar.seconds / 30) > Math.floor(before / 30)) console.log(`${line(name, soFar)} ..`)
 }
 
-function line(name: string, { states, transitions, depth, seconds, isWhole, breach }: Report): string {
-  const end = breach !== null ? 'BROKEN' : isWhole ? 'whole' : 'not whole'
+function line(name: string, { states, transitions, depth, seconds, isComplete, violation }: Report): string {
+  const end = violation !== null ? 'BROKEN' : isComplete ? 'whole' : 'not whole'
   const figures = `${count(states)} states, ${count(transitions)} transitions, depth ${depth}, ${seconds.toFixed(0)} s`
   return `${name.padEnd(10)} ${figures}, ${end}`
 }
 
 function sum(all: readonly Report[]): string {
   const total = (of: 'states' | 'transitions'): string => count(all.reduce((before, report) => before + report[of], 0))
-  const broken = all.filter(({ breach }) => breach !== null).length
+  const broken = all.filter(({ violation }) => violation !== null).length
   return `${all.length} worlds: ${total('states')} states, ${total('transitions')} transitions, ${broken} broken`
 }
 

@@ -53,7 +53,7 @@ export class RaftSpace implements Space {
     if (from !== 'uncommitted') return state
     this.#happen(state, 0, { kind: 'proposes' })
     this.#happen(state, 0, { kind: 'stores', count: 1, endsTurn: true })
-    const toNext = this.#circle.seats.at(state[0] ?? 0).underWay[0]
+    const toNext = this.#circle.slots.at(state[0] ?? 0).inFlight[0]
     for (const event of toNext) this.#happen(state, 1, this.#circle.events.at(event))
     this.#happen(state, 1, { kind: 'stores', count: 1, endsTurn: true })
     for (let place = 0; place < 3; place++) this.#cut(state, place, 0)
@@ -78,11 +78,11 @@ export class RaftSpace implements Space {
     if (event !== null) next[place] = this.#circle.after(next[place] ?? 0, event)
     for (const side of broken) this.#meet(next, place, side, restarted)
     if (expense !== null) next[3] = this.#ledger.spend(next[3] ?? 0, expense)
-    next[3] = this.#ledger.commit(next[3] ?? 0, this.#circle.seats.at(next[place] ?? 0).member)
+    next[3] = this.#ledger.commit(next[3] ?? 0, this.#circle.slots.at(next[place] ?? 0).member)
   }
 
   /** Symmetry reduction: replaces the state with the smallest of its six permutations. */
-  settle(state: Row): void {
+  canonicalize(state: Row): void {
     const [a = 0, b = 0, c = 0] = state
     const [x, y, z] = [this.#circle.mirrored(a), this.#circle.mirrored(c), this.#circle.mirrored(b)]
     putLeast(state, a, b, c)
@@ -95,8 +95,8 @@ export class RaftSpace implements Space {
 
   check(state: Row): void {
     const [a = 0, b = 0, c = 0, page = 0] = state
-    const { seats } = this.#circle
-    this.#checks.check(seats.at(a).member, seats.at(b).member, seats.at(c).member, page)
+    const { slots } = this.#circle
+    this.#checks.check(slots.at(a).member, slots.at(b).member, slots.at(c).member, page)
   }
 
   tell(state: Row, choice: number): string {
@@ -117,7 +117,7 @@ export class RaftSpace implements Space {
     )
     for (const event of [...changes, { kind: 'beats' } as const]) {
       this.#happen(state, 0, event)
-      state[3] = this.#ledger.commit(state[3] ?? 0, this.#circle.seats.at(state[0] ?? 0).member)
+      state[3] = this.#ledger.commit(state[3] ?? 0, this.#circle.slots.at(state[0] ?? 0).member)
       this.#calmDown(state)
     }
   }

@@ -14,7 +14,7 @@ function counting(max: number, { forbidden = Infinity, wall = Infinity } = {}): 
       if (number + by > wall) throw new AssertionFailure(`a step beyond ${wall}`)
       next[0] = number + by
     },
-    settle: () => {},
+    canonicalize: () => {},
     check: ([number]) => {
       if (number === forbidden) throw new AssertionFailure(`the state ${forbidden}`)
     },
@@ -23,8 +23,11 @@ function counting(max: number, { forbidden = Infinity, wall = Infinity } = {}): 
 }
 
 t.test('every state is visited once, and the search reports that it is complete', async (t) => {
-  const { states, transitions, depth, isWhole, breach } = explore(counting(100), 1000)
-  t.same({ states, transitions, isWhole, breach }, { states: 101, transitions: 198, isWhole: true, breach: null })
+  const { states, transitions, depth, isComplete, violation } = explore(counting(100), 1000)
+  t.same(
+    { states, transitions, isComplete, violation },
+    { states: 101, transitions: 198, isComplete: true, violation: null },
+  )
   t.equal(depth, 34, 'the longest way has 33 steps of 3 and one of 1')
 })
 
@@ -33,26 +36,26 @@ t.test('a violating state or transition is reported with a shortest trace', asyn
     [{ forbidden: 7 }, 'the state 7', /^(4 \+ 3|6 \+ 1)$/],
     [{ wall: 6 }, 'a step beyond 6', /^(4 \+ 3|6 \+ [13])$/],
   ] as const) {
-    const { breach, isWhole } = explore(counting(100, bounds), 1000)
-    t.equal(isWhole, false)
-    t.equal(breach?.message, message)
-    t.equal(breach?.script.length, 3)
-    t.match(breach?.script.at(-1), last)
+    const { violation, isComplete } = explore(counting(100, bounds), 1000)
+    t.equal(isComplete, false)
+    t.equal(violation?.message, message)
+    t.equal(violation?.script.length, 3)
+    t.match(violation?.script.at(-1), last)
   }
 })
 
 t.test('equivalent states are visited once, and the trace shows the real steps', async (t) => {
   const byThrees = counting(100, { forbidden: 99 })
-  const settle = (state: Int32Array): void => void (state[0] = Math.floor((state[0] ?? 0) / 3) * 3)
-  const { breach, states } = explore({ ...byThrees, settle }, 1000)
+  const canonicalize = (state: Int32Array): void => void (state[0] = Math.floor((state[0] ?? 0) / 3) * 3)
+  const { violation, states } = explore({ ...byThrees, canonicalize }, 1000)
   t.equal(states, 34, 'only multiples of 3 are states')
-  t.equal(breach?.script.length, 33)
-  t.equal(breach?.script.at(-1), '96 + 3')
+  t.equal(violation?.script.length, 33)
+  t.equal(violation?.script.at(-1), '96 + 3')
 })
 
 t.test('a search that reaches its state limit reports that it is incomplete', async (t) => {
-  const { states, isWhole } = explore(counting(100), 50)
-  t.same({ states, isWhole }, { states: 50, isWhole: false })
+  const { states, isComplete } = explore(counting(100), 50)
+  t.same({ states, isComplete }, { states: 50, isComplete: false })
 })
 
 t.test('an error other than a violation ends the search', async (t) => {

@@ -13,7 +13,7 @@ export interface Space {
   /** Writes the successor state into `next`. Throws AssertionFailure if the transition violates an invariant. */
   perform(state: Row, choice: number, next: Row): void
   /** Replaces `state` by the representative of all equivalent states. */
-  settle(state: Row): void
+  canonicalize(state: Row): void
   /** Throws AssertionFailure if this state violates an invariant. */
   check(state: Row): void
   tell(state: Row, choice: number): string
@@ -26,8 +26,8 @@ export interface Report {
   readonly depth: number
   readonly seconds: number
   /** Whether all reachable states were visited. */
-  readonly isWhole: boolean
-  readonly breach: Breach | null
+  readonly isComplete: boolean
+  readonly violation: Breach | null
 }
 
 export interface Breach {
@@ -54,12 +54,12 @@ export function* walkThrough(space: Space, statesMax: number): Generator<Report,
   const met = new Rows(space.width)
   const state = space.start()
   const next = new Int32Array(space.width)
-  space.settle(state)
+  space.canonicalize(state)
   met.add(state, 0)
   let [transitions, depth, levelEnd] = [0, 0, 1]
-  const report = (isWhole: boolean, breach: Breach | null = null): Report => {
+  const report = (isComplete: boolean, violation: Breach | null = null): Report => {
     const seconds = (performance.now() - began) / 1000
-    return { states: met.count, transitions, depth, seconds, isWhole, breach }
+    return { states: met.count, transitions, depth, seconds, isComplete, violation }
   }
   for (let number = 0; number < met.count; number++) {
     if (number === levelEnd) {
@@ -72,7 +72,7 @@ export function* walkThrough(space: Space, statesMax: number): Generator<Report,
       for (const choice of space.choices(state)) {
         transitions++
         space.perform(state, choice, next)
-        space.settle(next)
+        space.canonicalize(next)
         if (!met.add(next, number)) continue
         space.check(next)
         if (met.count === statesMax) return report(false)
@@ -106,9 +106,9 @@ function tellBreach(space: Space, path: readonly Row[]): Breach {
     script.push(space.tell(state, step.choice))
     state = step.next
   }
-  const last = stepsFrom(space, state).find(({ breach }) => breach !== null)
-  assert(last !== undefined && last.breach !== null, 'a violation can be repeated')
-  return { message: last.breach, script: [...script, space.tell(state, last.choice)] }
+  const last = stepsFrom(space, state).find(({ violation }) => violation !== null)
+  assert(last !== undefined && last.violation !== null, 'a violation can be repeated')
+  return { message: last.violation, script: [...script, space.tell(state, last.choice)] }
 }
 
 interface Step {
@@ -116,7 +116,7 @@ interface Step {
   readonly next: Row
   /** The canonical form of `next`; null if the step violates an invariant. */
   readonly settled: Row | null
-  readonly breach: string | null
+  readonly violation: string | null
 }
 
 function stepsFrom(space: Space, state: Row): Step[] {
@@ -125,12 +125,12 @@ function stepsFrom(space: Space, state: Row): Step[] {
     try {
       space.perform(state, choice, next)
       const settled = next.slice()
-      space.settle(settled)
+      space.canonicalize(settled)
       space.check(settled)
-      return { choice, next, settled, breach: null }
+      return { choice, next, settled, violation: null }
     } catch (error) {
       if (!(error instanceof AssertionFailure)) throw error
-      return { choice, next, settled: null, breach: error.message }
+      return { choice, next, settled: null, violation: error.message }
     }
   })
 }

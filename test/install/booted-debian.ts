@@ -10,10 +10,10 @@ import type { Shell } from './shell.ts'
 
 /** Returns a root shell in the container. Its working directory is /mnt, where `shared` is mounted. */
 export async function bootDebian(t: Test, shared: string): Promise<Shell> {
-  const folder = temporaryFolder(t)
-  await here(`cp -a '${installed.debian}/.' '${folder}'`)
+  const directory = temporaryFolder(t)
+  await here(`cp -a '${installed.debian}/.' '${directory}'`)
   const flags = [
-    ...['--boot', '--quiet', '--console=passive', `--directory=${folder}`, `--machine=${basename(folder)}`],
+    ...['--boot', '--quiet', '--console=passive', `--directory=${directory}`, `--machine=${basename(directory)}`],
     ...['--private-network', `--bind-ro=${shared}:/mnt`],
     // These flags let it boot on a host that does not run systemd.
     ...['--register=no', '--keep-unit', '--link-journal=no'],

@@ -32,33 +32,33 @@ export interface Container {
 }
 
 export class ContainerNetwork {
-  readonly folder: string
+  readonly directory: string
   /** A shell on the containers' network, with `holdfast` and the Kubernetes and Compose tools in its PATH. */
   readonly shell: Shell
   readonly #t: Test
   readonly #enter: readonly string[]
   readonly #hosts: string[] = []
 
-  private constructor(t: Test, folder: string, pid: number | undefined) {
-    const path = [`${folder}/bin`, `${installed.tools}/bin`, dirname(process.execPath), '/usr/sbin', '/usr/bin']
-    const environment = ['env', '-i', `--chdir=${folder}`, `HOME=${folder}`, `PATH=${path.join(':')}`]
-    this.folder = folder
+  private constructor(t: Test, directory: string, pid: number | undefined) {
+    const path = [`${directory}/bin`, `${installed.tools}/bin`, dirname(process.execPath), '/usr/sbin', '/usr/bin']
+    const environment = ['env', '-i', `--chdir=${directory}`, `HOME=${directory}`, `PATH=${path.join(':')}`]
+    this.directory = directory
     this.#t = t
     this.#enter = ['nsenter', '--net', '--mount', `--target=${pid}`, ...environment]
     this.shell = shellThrough(...this.#enter)
   }
 
   static async create(t: Test): Promise<ContainerNetwork> {
-    const folder = temporaryFolder(t)
-    writeFileSync(join(folder, 'hosts'), '127.0.0.1 localhost\n')
-    await here(`node scripts/pack/copy-program.mjs '${folder}/program'; cp -r deploy compose.yaml '${folder}'
-      mkdir '${folder}/bin'; ln -s ../program/build/src/cli/main.js '${folder}/bin/holdfast'`)
-    const setup = `mount -t tmpfs tmpfs /run; mount --bind '${folder}/hosts' /etc/hosts; ip link set lo up
+    const directory = temporaryFolder(t)
+    writeFileSync(join(directory, 'hosts'), '127.0.0.1 localhost\n')
+    await here(`node scripts/pack/copy-program.mjs '${directory}/program'; cp -r deploy compose.yaml '${directory}'
+      mkdir '${directory}/bin'; ln -s ../program/build/src/cli/main.js '${directory}/bin/holdfast'`)
+    const setup = `mount -t tmpfs tmpfs /run; mount --bind '${directory}/hosts' /etc/hosts; ip link set lo up
       ip link add switch up type bridge; ip address add 192.0.2.254/24 dev switch; exec sleep infinity`
     const keeper = spawnForTest('unshare', ['--net', '--mount', 'sh', '-ec', setup], { stdio: ['ignore', 2, 2] })
     t.teardown(() => void keeper.kill('SIGKILL'))
     await until('the network is there', async () => readFileSync(`/proc/${keeper.pid}/comm`, 'utf8') === 'sleep\n')
-    return new ContainerNetwork(t, folder, keeper.pid)
+    return new ContainerNetwork(t, directory, keeper.pid)
   }
 
   /** Runs a server on the containers' network until the test ends. */
@@ -90,7 +90,7 @@ export class ContainerNetwork {
 
   async #connect(host: string): Promise<void> {
     const number = this.#hosts.push(host)
-    appendFileSync(join(this.folder, 'hosts'), `192.0.2.${number} ${host}\n`)
+    appendFileSync(join(this.directory, 'hosts'), `192.0.2.${number} ${host}\n`)
     await this.shell(`ip netns add ${host}
       ip link add port${number} up master switch type veth peer name eth0 netns ${host}
       ip -n ${host} address add 192.0.2.${number}/24 dev eth0

@@ -7,8 +7,8 @@ import { here, installed, shellThrough, temporaryFolder } from './shell.ts'
 t.setTimeout(600_000)
 
 const page = 'docs/install/container.md'
-const folder = temporaryFolder(t)
-const buildah = `BUILDAH_ISOLATION=chroot buildah --root '${folder}/images' --runroot '${folder}/run' --storage-driver vfs`
+const directory = temporaryFolder(t)
+const buildah = `BUILDAH_ISOLATION=chroot buildah --root '${directory}/images' --runroot '${directory}/run' --storage-driver vfs`
 
 t.test('the image is built from a clone', async (t) => {
   await here(`${buildah} from --name base scratch

@@ -35,8 +35,8 @@ export interface Pod extends Container {
 export async function startApiServer(network: ContainerNetwork): Promise<void> {
   const token = randomUUID()
   const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' })
-  writeFileSync(join(network.folder, 'accounts.key'), privateKey.export({ type: 'sec1', format: 'pem' }))
-  writeFileSync(join(network.folder, 'users.csv'), `${token},test,test,system:masters\n`)
+  writeFileSync(join(network.directory, 'accounts.key'), privateKey.export({ type: 'sec1', format: 'pem' }))
+  writeFileSync(join(network.directory, 'users.csv'), `${token},test,test,system:masters\n`)
   network.serve(['etcd', '--unsafe-no-fsync'])
   network.serve([
     ...['kube-apiserver', '--etcd-servers=http://127.0.0.1:2379', '--cert-dir=api', '--token-auth-file=users.csv'],
@@ -60,9 +60,9 @@ export async function deliverSecrets(network: ContainerNetwork, { metadata, spec
     const { data } = JSON.parse(
       await network.shell(`kubectl -n ${metadata.namespace} get secret ${secret.secretName} -o json`),
     )
-    const folder = join(network.folder, 'volumes', name)
-    mkdirSync(folder, { recursive: true })
-    for (const [file, content] of Object.entries<string>(data)) writeFileSync(join(folder, file), content, 'base64')
+    const directory = join(network.directory, 'volumes', name)
+    mkdirSync(directory, { recursive: true })
+    for (const [file, content] of Object.entries<string>(data)) writeFileSync(join(directory, file), content, 'base64')
   }
 }
 

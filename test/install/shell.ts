@@ -32,9 +32,9 @@ export function shellThrough(...through: readonly string[]): Shell {
 export const here = shellThrough()
 
 export function temporaryFolder(t: Test): string {
-  const folder = mkdtempSync(join(tmpdir(), 'holdfast-install-'))
-  t.teardown(() => rmSync(folder, { recursive: true, force: true }))
-  return folder
+  const directory = mkdtempSync(join(tmpdir(), 'holdfast-install-'))
+  t.teardown(() => rmSync(directory, { recursive: true, force: true }))
+  return directory
 }
 
 /** Waits until the process has a child with a matching name, and returns the child's PID. */

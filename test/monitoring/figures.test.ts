@@ -6,7 +6,7 @@ import { acquire, eventually, get, lockPath, post } from '../http/calling.ts'
 import { startOneMember } from '../http/one-member.ts'
 import { root } from '../support/compiled.ts'
 
-const folder = join(root, 'docs/monitoring')
+const directory = join(root, 'docs/monitoring')
 
 /** Returns the names of all series that a node exports after serving a queued acquire. */
 async function seriesOfNode(): Promise<ReadonlySet<string>> {
@@ -26,7 +26,7 @@ async function seriesOfNode(): Promise<ReadonlySet<string>> {
 
 for (const file of ['alerts.yml', 'dashboard.json']) {
   t.test(`every metric in docs/monitoring/${file} is exported by a node`, async (t) => {
-    const asked = readFileSync(join(folder, file), 'utf8').match(/\bholdfast_\w+/g) ?? []
+    const asked = readFileSync(join(directory, file), 'utf8').match(/\bholdfast_\w+/g) ?? []
     const has = await seriesOfNode()
     t.ok(asked.length > 10)
     t.same(
@@ -37,7 +37,7 @@ for (const file of ['alerts.yml', 'dashboard.json']) {
 }
 
 t.test('every alert is documented and has a test', async (t) => {
-  const alarms = [...readFileSync(join(folder, 'alerts.yml'), 'utf8').matchAll(/- alert: (\w+)/g)]
+  const alarms = [...readFileSync(join(directory, 'alerts.yml'), 'utf8').matchAll(/- alert: (\w+)/g)]
   const page = readFileSync(join(root, 'docs/operating.md'), 'utf8')
   const tests = readFileSync(join(root, 'test/monitoring/alerts.test.yml'), 'utf8')
   t.ok(alarms.length > 10)

@@ -7,12 +7,12 @@ import { root } from '../support/compiled.ts'
 
 function promtool(...words: readonly string[]) {
   const { status, stdout, stderr } = spawnSync('promtool', words, { cwd: root, encoding: 'utf8' })
-  return { status, said: stdout + stderr }
+  return { status, output: stdout + stderr }
 }
 
 t.test('each alert fires when it should, and not before', async (t) => {
-  const { status, said } = promtool('test', 'rules', 'test/monitoring/alerts.test.yml')
-  t.equal(status, 0, said)
+  const { status, output } = promtool('test', 'rules', 'test/monitoring/alerts.test.yml')
+  t.equal(status, 0, output)
 })
 
 t.test('Prometheus understands every query of the dashboard', async (t) => {
@@ -25,6 +25,6 @@ t.test('Prometheus understands every query of the dashboard', async (t) => {
   const rules = queries.map((query, n) => ({ record: `query:${n}`, expr: query.replaceAll('$__rate_interval', '1m') }))
   const file = join(t.testdir(), 'rules.json')
   writeFileSync(file, JSON.stringify({ groups: [{ name: 'dashboard', rules }] }))
-  const { status, said } = promtool('check', 'rules', file)
-  t.equal(status, 0, said)
+  const { status, output } = promtool('check', 'rules', file)
+  t.equal(status, 0, output)
 })

@@ -29,22 +29,22 @@ t.test('every edit of a mutant matches the compiled code exactly once and change
 })
 
 t.test('no mutant is caught merely because of a syntax error or an undefined name', async (t) => {
-  const folder = mkdtempSync(join(tmpdir(), 'holdfast-test-'))
-  t.teardown(() => rmSync(folder, { recursive: true }))
+  const directory = mkdtempSync(join(tmpdir(), 'holdfast-test-'))
+  t.teardown(() => rmSync(directory, { recursive: true }))
   const rules = {
     env: { node: true, es2024: true },
     categories: { correctness: 'off' },
     rules: { 'no-undef': 'error' },
   }
-  writeFileSync(join(folder, '.oxlintrc.json'), JSON.stringify(rules))
+  writeFileSync(join(directory, '.oxlintrc.json'), JSON.stringify(rules))
   for (const { name, edits } of mutants) {
     for (const [file, ofFile] of byFile(edits)) {
       const text = edited(readFileSync(join(root, compiledPath(file)), 'utf8'), ofFile)
-      writeFileSync(join(folder, `${`${name} ${file}`.replaceAll(/\W/g, '-')}.mjs`), text)
+      writeFileSync(join(directory, `${`${name} ${file}`.replaceAll(/\W/g, '-')}.mjs`), text)
     }
   }
   const linter = join(root, 'node_modules/.bin/oxlint')
-  const { status, stdout } = spawnSync(linter, ['--format', 'unix'], { cwd: folder, encoding: 'utf8' })
+  const { status, stdout } = spawnSync(linter, ['--format', 'unix'], { cwd: directory, encoding: 'utf8' })
   t.equal(status, 0, stdout)
 })
 

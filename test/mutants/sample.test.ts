@@ -29,12 +29,12 @@ t.test('the tests of the mutated code catch every mutant of the sample', async (
 })
 
 t.test('saved results survive a restart, even if the last line is incomplete', async (t) => {
-  const folder = temporaryFolder(t)
-  const before = new Verdicts(folder)
+  const directory = temporaryFolder(t)
+  const before = new Verdicts(directory)
   const said = before.keepTests(first, caught)
   const hunted = before.keepSimulator(first, { budget: 60, seeds: 7, why: 'S1' })
-  appendFileSync(join(folder, '.holdfast/mutants.jsonl'), '{"mutant":')
-  const after = new Verdicts(folder)
+  appendFileSync(join(directory, '.holdfast/mutants.jsonl'), '{"mutant":')
+  const after = new Verdicts(directory)
   t.same(after.tests(first), said)
   t.same(after.simulator(first, 60), hunted)
 })

@@ -57,7 +57,7 @@ async function firstTestToFail(
   const all = testsFor(root, mutant)
   const inOrder = lastTime !== null && all.includes(lastTime) ? [...new Set([lastTime, ...all])] : all
   for (const file of inOrder) {
-    const run = (folder: string, silenceMs: number): Promise<Verdict> => runTest(folder, file, silenceMs)
+    const run = (directory: string, silenceMs: number): Promise<Verdict> => runTest(directory, file, silenceMs)
     const verdict = await patiently(run, { root, repository })
     if (verdict.kind === 'passed' || !(await passesWithout(mutant, file, workshop))) continue
     return { title: verdict.kind === 'failed' ? verdict.title : `${file}, which did not end`, file }
@@ -86,7 +86,7 @@ async function seedsToFail(mutant: Mutant, root: string, options: TrialOptions):
     if (first.kind === 'clean') break
     if (first.kind === 'failed') return { budget: seeds, seeds: first.seed, why: first.why }
     const one = { from: first.seed, to: first.seed, faults }
-    const again = await patiently((folder, silenceMs) => hunt(folder, one, silenceMs), { root, repository })
+    const again = await patiently((directory, silenceMs) => hunt(directory, one, silenceMs), { root, repository })
     if (again.kind === 'failed') return { budget: seeds, seeds: again.seed, why: again.why }
     if (again.kind === 'stuck') return { budget: seeds, seeds: again.seed, why: 'did not end' }
     from = first.seed + 1

@@ -25,7 +25,7 @@ export function testsFor(root: string, { edits, tests = [] }: Mutant): readonly 
   }
   found.push(...tests.map((test) => `${test}.test.js`))
   const folders = edits.map(({ file }) => mirrorOf(root, file))
-  for (const folder of [...folders, ...stories]) found.push(...testsIn(root, folder))
+  for (const directory of [...folders, ...stories]) found.push(...testsIn(root, directory))
   return [...new Set(found)]
 }
 
@@ -46,13 +46,13 @@ export async function runTest(root: string, test: string, silenceMs: number): Pr
 
 /** Returns the test directory for a source file, falling back to the nearest parent directory that exists. */
 function mirrorOf(root: string, file: string): string {
-  const folder = dirname(file).replace(/^src\/?/, '')
-  return existsSync(join(root, 'build/test', folder)) ? folder : mirrorOf(root, dirname(file))
+  const directory = dirname(file).replace(/^src\/?/, '')
+  return existsSync(join(root, 'build/test', directory)) ? directory : mirrorOf(root, dirname(file))
 }
 
-function testsIn(root: string, folder: string): readonly string[] {
-  return readdirSync(join(root, 'build/test', folder))
+function testsIn(root: string, directory: string): readonly string[] {
+  return readdirSync(join(root, 'build/test', directory))
     .filter((name) => name.endsWith('.test.js'))
-    .map((name) => join(folder, name))
+    .map((name) => join(directory, name))
     .sort()
 }

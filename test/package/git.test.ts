@@ -12,12 +12,12 @@ t.test('npm installs it from git with its code, and a checkout without the compi
   const checkout = createProject(t)
   // Copy the working tree, including uncommitted changes.
   const files = execFileSync('git', ['ls-files', '-co', '--exclude-standard'], { cwd: root, encoding: 'utf8' })
-  for (const file of files.split('\n').filter(Boolean)) cpSync(join(root, file), join(checkout.folder, file))
+  for (const file of files.split('\n').filter(Boolean)) cpSync(join(root, file), join(checkout.directory, file))
   // Keep only the dev dependencies that the build needs. The others would take npm minutes to install.
-  const manifest = JSON.parse(readFileSync(join(checkout.folder, 'package.json'), 'utf8'))
+  const manifest = JSON.parse(readFileSync(join(checkout.directory, 'package.json'), 'utf8'))
   const { devDependencies } = manifest
   manifest.devDependencies = Object.fromEntries(builders.map((name) => [name, devDependencies[name]]))
-  writeFileSync(join(checkout.folder, 'package.json'), JSON.stringify(manifest))
+  writeFileSync(join(checkout.directory, 'package.json'), JSON.stringify(manifest))
   checkout.run('npm', 'install', '--package-lock-only', '--no-audit')
   const author = ['-c', 'user.name=test', '-c', 'user.email=test@localhost']
   checkout.run('git', 'init', '-q')
@@ -25,11 +25,11 @@ t.test('npm installs it from git with its code, and a checkout without the compi
   checkout.run('git', ...author, 'commit', '-q', '-m', 'test')
 
   const project = createProject(t)
-  project.run('npm', 'install', '--no-audit', `git+file://${checkout.folder}`)
+  project.run('npm', 'install', '--no-audit', `git+file://${checkout.directory}`)
   project.add('cluster.mjs')
   t.equal(project.run('node', 'cluster.mjs'), 'three nodes, two locks\n')
 
   checkout.run('npm', 'ci', '--omit=dev', '--no-audit')
-  cpSync(join(project.folder, 'node_modules/holdfast/build'), join(checkout.folder, 'build'), { recursive: true })
+  cpSync(join(project.directory, 'node_modules/holdfast/build'), join(checkout.directory, 'build'), { recursive: true })
   t.equal(checkout.run('node', 'build/src/main.js', '--version'), `${version}\n`)
 })

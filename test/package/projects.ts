@@ -17,7 +17,7 @@ export const clientAlone = join(root, `build/packages/holdfast-client-${version}
 const runMs = 540_000
 
 export interface Project {
-  readonly folder: string
+  readonly directory: string
   /** Runs a program of the project, or one in PATH. Returns what it prints; throws if it fails. */
   run(program: string, ...words: readonly string[]): string
   /** Copies one of programs/ into the project. */
@@ -32,17 +32,17 @@ interface Setup {
 }
 
 export function createProject(t: Test, { manifest = {}, programs = '' }: Setup = {}): Project {
-  const folder = mkdtempSync(join(tmpdir(), 'holdfast-package-'))
-  t.teardown(() => rmSync(folder, { recursive: true, force: true }))
+  const directory = mkdtempSync(join(tmpdir(), 'holdfast-package-'))
+  t.teardown(() => rmSync(directory, { recursive: true, force: true }))
   writeFileSync(
-    join(folder, 'package.json'),
+    join(directory, 'package.json'),
     JSON.stringify({ name: 'project', version: '1.0.0', private: true, ...manifest }),
   )
-  const PATH = [join(folder, 'node_modules/.bin'), programs, process.env['PATH']].filter(Boolean).join(delimiter)
+  const PATH = [join(directory, 'node_modules/.bin'), programs, process.env['PATH']].filter(Boolean).join(delimiter)
   return {
-    folder,
-    run: (program, ...words) => run(folder, PATH, [program, ...words]),
-    add: (program) => cpSync(join(root, 'test/package/programs', program), join(folder, program)),
+    directory,
+    run: (program, ...words) => run(directory, PATH, [program, ...words]),
+    add: (program) => cpSync(join(root, 'test/package/programs', program), join(directory, program)),
   }
 }
 
@@ -61,5 +61,5 @@ function run(cwd: string, PATH: string, [program = '', ...words]: readonly strin
 export function toolFolder(t: Test, ...packages: readonly string[]): string {
   const tools = createProject(t)
   tools.run('npm', 'install', '--no-audit', '--no-fund', ...packages)
-  return join(tools.folder, 'node_modules/.bin')
+  return join(tools.directory, 'node_modules/.bin')
 }

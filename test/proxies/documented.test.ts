@@ -20,23 +20,23 @@ interface Proxy {
   readonly certificate: string
 }
 
-type Start = (place: { readonly folder: string; readonly settings: string }) => {
+type Start = (place: { readonly directory: string; readonly settings: string }) => {
   readonly program: string
   readonly args: readonly string[]
 }
 
 const proxies: Readonly<Record<'nginx' | 'haproxy', Start>> = {
-  nginx: ({ folder, settings }) => {
+  nginx: ({ directory, settings }) => {
     const temporary = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map(
-      (name) => `${name}_temp_path ${join(folder, name)};`,
+      (name) => `${name}_temp_path ${join(directory, name)};`,
     )
-    const file = join(folder, 'nginx.conf')
+    const file = join(directory, 'nginx.conf')
     const http = `http { access_log off; ${temporary.join(' ')}\n${settings} }`
-    writeFileSync(file, `daemon off; master_process off; pid ${folder}/pid; events {}\n${http}`)
+    writeFileSync(file, `daemon off; master_process off; pid ${directory}/pid; events {}\n${http}`)
     return { program: 'nginx', args: ['-e', 'stderr', '-c', file] }
   },
-  haproxy: ({ folder, settings }) => {
-    const file = join(folder, 'haproxy.cfg')
+  haproxy: ({ directory, settings }) => {
+    const file = join(directory, 'haproxy.cfg')
     writeFileSync(file, settings)
     return { program: 'haproxy', args: ['-db', '-f', file] }
   },
@@ -54,8 +54,8 @@ function documented(language: string, { port, pem, key }: { port: number; pem: s
 }
 
 async function startProxy(t: Test, name: keyof typeof proxies): Promise<Proxy> {
-  const folder = serverFolder(t)
-  const [pem, key] = [join(folder, 'locks.pem'), join(folder, 'locks.key')]
+  const directory = serverFolder(t)
+  const [pem, key] = [join(directory, 'locks.pem'), join(directory, 'locks.key')]
   const names = ['-subj', '/CN=localhost', '-addext', 'subjectAltName=IP:127.0.0.1']
   execFileSync('openssl', ['req', '-x509', '-newkey', 'rsa:2048', '-nodes', '-keyout', key, '-out', pem, ...names], {
     stdio: 'ignore',
@@ -64,12 +64,18 @@ async function startProxy(t: Test, name: keyof typeof proxies): Promise<Proxy> {
   // HAProxy needs the certificate and key in one file; nginx ignores the key in it.
   writeFileSync(pem, certificate + readFileSync(key, 'utf8'))
   const port = await freePort()
-  const place = { folder, settings: documented(name, { port, pem, key }) }
-  mkdirSync(folder, { recursive: true })
+  const place = { directory, settings: documented(name, { port, pem, key }) }
+  mkdirSync(directory, { recursive: true })
   const proxy = { port, certificate }
   const isReady = async (): Promise<boolean> =>
     (await ask(proxy, { path: '/readyz' }).catch(() => ({ status: 0 }))).status === 200
-  await new ServerProcess(t, { name, ...proxies[name](place), folder, stopSignal: 'SIGTERM', isReady }).start()
+  await new ServerProcess(t, {
+    name,
+    ...proxies[name](place),
+    folder: directory,
+    stopSignal: 'SIGTERM',
+    isReady,
+  }).start()
   return proxy
 }
 

@@ -30,9 +30,9 @@ export type ClientRecord =
 export type Told = ClientRecord & { readonly client: string; readonly at: number }
 
 /** Returns the record with its times relative to `began`. */
-export function since(began: number, told: Told): Told {
-  const at = told.at - began
-  return 'until' in told ? { ...told, at, until: told.until - began } : { ...told, at }
+export function since(began: number, records: Told): Told {
+  const at = records.at - began
+  return 'until' in records ? { ...records, at, until: records.until - began } : { ...records, at }
 }
 
 /** Writes a record with the current time. */

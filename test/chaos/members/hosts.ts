@@ -15,30 +15,30 @@ export class Hosts {
   members: readonly Member[]
   readonly #spares: Member[]
 
-  private constructor(all: readonly Member[], founders: number) {
-    this.members = all.slice(0, founders)
-    this.#spares = all.slice(founders)
+  private constructor(all: readonly Member[], initialCount: number) {
+    this.members = all.slice(0, initialCount)
+    this.#spares = all.slice(initialCount)
   }
 
   /** Starts all nodes at once, so that no later startup competes for CPU. Spare nodes wait with `--join`. */
   static async start(
     nodes: readonly ClusterNode[],
-    plan: { founders: number; folder: string; timeline: Timeline },
+    plan: { initialCount: number; directory: string; timeline: Timeline },
   ): Promise<Hosts> {
-    const { founders, folder, timeline } = plan
+    const { initialCount, directory, timeline } = plan
     const ca = await authority()
     const file = (name: string, text: string): string => {
-      writeFileSync(join(folder, name), text)
-      return join(folder, name)
+      writeFileSync(join(directory, name), text)
+      return join(directory, name)
     }
     const listed = (some: readonly ClusterNode[]): string =>
       some.map((node) => `${node.id}=${peerAddressOf(node)}`).join()
-    const first = listed(nodes.slice(0, founders))
+    const first = listed(nodes.slice(0, initialCount))
     const all: Member[] = []
     for (const node of nodes) {
       const own = await certificate(ca, [node.id])
       const flags = {
-        ...(all.length < founders ? { members: first } : { members: listed([node]), join: first }),
+        ...(all.length < initialCount ? { members: first } : { members: listed([node]), join: first }),
         'peer-ca': file('ca.pem', ca.certificate),
         'peer-cert': file(`${node.id}.pem`, own.certificate),
         'peer-key': file(`${node.id}.key`, own.key),
@@ -48,9 +48,9 @@ export class Hosts {
     }
     for (const member of all) member.start()
     await Promise.all(
-      nodes.map((node, place) => (place < founders ? node.ready() : until(`${node.id} runs`, () => node.view()))),
+      nodes.map((node, place) => (place < initialCount ? node.ready() : until(`${node.id} runs`, () => node.view()))),
     )
-    return new Hosts(all, founders)
+    return new Hosts(all, initialCount)
   }
 
   get nodes(): readonly ClusterNode[] {

@@ -19,7 +19,7 @@ export interface Pace {
 }
 
 export class Load {
-  readonly told: Told[] = []
+  readonly records: Told[] = []
   readonly #endpoints: readonly string[]
   readonly #grants: { readonly at: number; readonly tookMs: number }[] = []
   readonly #work: Promise<unknown>
@@ -83,7 +83,7 @@ export class Load {
       endpoints: this.#endpoints,
       locks: ['a', 'b', 'c', 'd', 'e', 'f', 'g', 'h'],
       random: createRandom(name),
-      tell: (record) => void this.told.push({ client: name, at: instant(), ...record }),
+      tell: (record) => void this.records.push({ client: name, at: instant(), ...record }),
     }
   }
 }

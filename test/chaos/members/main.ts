@@ -13,14 +13,14 @@ const obstacle = whyNoNamespaces()
 if (obstacle === null) {
   const stop = new AbortController()
   whenInterrupted(() => stop.abort())
-  const folder = mkdtempSync(join(values.logs ?? tmpdir(), 'holdfast-members-'))
+  const directory = mkdtempSync(join(values.logs ?? tmpdir(), 'holdfast-members-'))
   try {
-    process.exitCode = await runInSandbox([compiled('test/chaos/members/scenario.js'), folder], {
+    process.exitCode = await runInSandbox([compiled('test/chaos/members/scenario.js'), directory], {
       hasNamespaces: true,
       signal: stop.signal,
     })
   } finally {
-    if (values.logs === undefined) rmSync(folder, { recursive: true, force: true })
+    if (values.logs === undefined) rmSync(directory, { recursive: true, force: true })
   }
 } else {
   console.log(`not tested: there are no namespaces here (${obstacle})`)

@@ -18,23 +18,23 @@ import { Load } from './load.ts'
 const stepMs = 3000
 const afterMs = 1000
 
-const folder = process.argv[2] ?? ''
+const directory = process.argv[2] ?? ''
 endWithStarter()
 const timeline = new Timeline()
-const network = await NamespacedNetwork.lay({ size: 6, folder, program: null })
-const hosts = await Hosts.start(network.nodes, { founders: 3, folder, timeline })
+const network = await NamespacedNetwork.lay({ size: 6, directory, program: null })
+const hosts = await Hosts.start(network.nodes, { initialCount: 3, directory, timeline })
 const lasting = await takeLasting(hosts.nodes)
 const load = new Load(network.nodes.map(({ url }) => url))
 
 try {
   await Promise.race([live(), timeline.broken])
 } catch (error) {
-  if (timeline.breaches.length === 0) timeline.breach(String(error))
+  if (timeline.violations.length === 0) timeline.breach(String(error))
 }
-const breaches = [...timeline.breaches, ...breachesIn(load.told)]
-for (const breach of breaches) console.log(`BREACH ${breach}`)
-console.log(`${load.told.filter(isAnswer).length} answers to contending clients were judged`)
-const failed = Math.min(1, breaches.length)
+const violations = [...timeline.violations, ...breachesIn(load.records)]
+for (const breach of violations) console.log(`BREACH ${breach}`)
+console.log(`${load.records.filter(isAnswer).length} answers to contending clients were judged`)
+const failed = Math.min(1, violations.length)
 console.log(`# { total: 1, pass: ${1 - failed}, fail: ${failed} }`)
 process.exit(failed)
 
@@ -81,6 +81,6 @@ async function step(what: string, act: () => Promise<unknown> = async () => {}):
   console.log(row(what, String(grants), `${gapMs.toFixed(0)} ms`, `${p99Ms.toFixed(1)} ms`))
 }
 
-function row(what: string, ...figures: readonly string[]): string {
-  return what.padEnd(30) + figures.map((figure) => figure.padStart(13)).join('')
+function row(what: string, ...stats: readonly string[]): string {
+  return what.padEnd(30) + stats.map((figure) => figure.padStart(13)).join('')
 }

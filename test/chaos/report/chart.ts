@@ -26,8 +26,8 @@ interface Row {
 }
 
 export function chartOf(played: Played): string {
-  const told = partsOf(played, parts)
-  const rows = [...barRows(played), answerRow(told), releaseRow(told)]
+  const buckets = partsOf(played, parts)
+  const rows = [...barRows(played), answerRow(buckets), releaseRow(buckets)]
   let top = gap
   const drawn = rows.map(({ label, height, drawn }) => {
     const name = element('text', { x: 0, y: 12 }, text(label))
@@ -99,9 +99,9 @@ function barRows(played: Played): readonly Row[] {
   return [...members, ...faults]
 }
 
-function answerRow(told: readonly Part[]): Row {
-  const most = Math.max(1, ...told.map(({ answersPerSecond }) => answersPerSecond))
-  const bars = told.map(({ answersPerSecond }, at) =>
+function answerRow(buckets: readonly Part[]): Row {
+  const most = Math.max(1, ...buckets.map(({ answersPerSecond }) => answersPerSecond))
+  const bars = buckets.map(({ answersPerSecond }, at) =>
     column(at, { class: 'answers', from: 0, to: answersPerSecond / most }),
   )
   const scale = element('text', { class: 'small', x: 0, y: 26 }, `up to ${Math.round(most)}/s`)
@@ -109,10 +109,10 @@ function answerRow(told: readonly Part[]): Row {
 }
 
 /** Draws release latency as bars from the median to the 99th percentile. */
-function releaseRow(told: readonly Part[]): Row {
+function releaseRow(buckets: readonly Part[]): Row {
   const height = (ms: number): number =>
     Math.log(Math.max(ms, releaseMs.least) / releaseMs.least) / Math.log(releaseMs.most / releaseMs.least)
-  const bars = told.flatMap(({ releasesMs }, at) => {
+  const bars = buckets.flatMap(({ releasesMs }, at) => {
     if (releasesMs.length === 0) return []
     const [from, to] = [height(percentile(releasesMs, 0.5)), height(percentile(releasesMs, 0.99))]
     return [column(at, { class: 'releases', from, to: Math.max(to, from + 0.03) })]

@@ -19,13 +19,13 @@ export interface Figures {
 /** The minimum activity for a round to be conclusive. */
 const atLeast = { grants: { bare: 100, library: 20, run: 3 }, leaders: 3, lost: 1, faults: 1 } as const
 
-export function figuresOf(told: readonly Told[], spans: readonly Span[], faultNames: readonly string[]): Figures {
+export function figuresOf(records: readonly Told[], spans: readonly Span[], faultNames: readonly string[]): Figures {
   const faults = new Map(faultNames.map((name) => [name, 0]))
   for (const { what } of spans) if (faults.has(what)) faults.set(what, (faults.get(what) ?? 0) + 1)
   return {
-    answers: told.filter(isAnswer).length,
-    grants: grantsIn(told),
-    lost: told.filter(({ kind }) => kind === 'over').length,
+    answers: records.filter(isAnswer).length,
+    grants: grantsIn(records),
+    lost: records.filter(({ kind }) => kind === 'over').length,
     leaders: spans.filter(({ lane }) => lane === leaderLane).length,
     faults,
   }
@@ -51,9 +51,9 @@ export function shortfallsIn({ grants, lost, leaders, faults }: Figures): readon
 }
 
 /** Counts grants by kind of client. Client names have the form `side-kind-task`. */
-function grantsIn(told: readonly Told[]): ReadonlyMap<string, number> {
+function grantsIn(records: readonly Told[]): ReadonlyMap<string, number> {
   const grants = new Map<string, number>()
-  for (const { kind, client } of told) {
+  for (const { kind, client } of records) {
     const [, kindOfClient = ''] = client.split('-')
     if (kind === 'granted') grants.set(kindOfClient, (grants.get(kindOfClient) ?? 0) + 1)
   }

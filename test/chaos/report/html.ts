@@ -23,7 +23,7 @@ const style = `
 
 /** Renders one round as an HTML section, which is much smaller than the round's raw data. */
 export function sectionOf(played: Played): string {
-  const { breaches } = played
+  const { violations } = played
   const faults = played.spans.filter(({ lane }) => played.injectors.includes(lane))
   const rows = faults.map(({ from, until, what, detail }) => {
     const lasted = secondsOf(Math.min(until, played.lastedMs) - from)
@@ -33,8 +33,8 @@ export function sectionOf(played: Played): string {
   return element(
     'section',
     {},
-    element('h2', {}, `${text(titleOf(played))}: `, verdictMark(breaches)),
-    ...breaches.map((breach) => element('div', { class: 'broken' }, element('pre', {}, text(breach)))),
+    element('h2', {}, `${text(titleOf(played))}: `, verdictMark(violations)),
+    ...violations.map((breach) => element('div', { class: 'broken' }, element('pre', {}, text(breach)))),
     chartOf(played),
     element('p', {}, text(countsOf(played))),
     element('p', {}, text(faultsOf(played).join(', '))),
@@ -42,7 +42,7 @@ export function sectionOf(played: Played): string {
   )
 }
 
-export function pageOf({ title, facts, breaches, sections }: Page): string {
+export function pageOf({ title, facts, violations, sections }: Page): string {
   const head = element(
     'head',
     {},
@@ -56,7 +56,7 @@ export function pageOf({ title, facts, breaches, sections }: Page): string {
   const body = element(
     'body',
     {},
-    element('h1', {}, `${text(title)}: `, verdictMark(breaches)),
+    element('h1', {}, `${text(title)}: `, verdictMark(violations)),
     element('p', {}, text(facts)),
     element('p', { class: 'legend' }, legend),
     ...sections,
@@ -68,10 +68,10 @@ export interface Page {
   readonly title: string
   /** Date, machine, versions and command. */
   readonly facts: string
-  readonly breaches: readonly string[]
+  readonly violations: readonly string[]
   readonly sections: readonly string[]
 }
 
-function verdictMark(breaches: readonly string[]): string {
-  return element('span', { class: breaches.length === 0 ? 'clean' : 'broken' }, verdictOf(breaches))
+function verdictMark(violations: readonly string[]): string {
+  return element('span', { class: violations.length === 0 ? 'clean' : 'broken' }, verdictOf(violations))
 }

@@ -20,7 +20,7 @@ const spans: readonly Span[] = [
   span('leader', 'n1', 3000, 10_000),
   span('processes', 'a member is killed', 2000, 5000, 'n2 <is> killed'),
 ]
-const told: readonly Told[] = [
+const records: readonly Told[] = [
   { kind: 'asks', call: 'a', lock: 'x', client: 'near-bare-0', at: 1000 },
   { kind: 'granted', call: 'a', token: 1, until: 5000, client: 'near-bare-0', at: 1010 },
   { kind: 'releases', lock: 'x', token: 1, client: 'near-bare-0', at: 1020 },
@@ -28,10 +28,10 @@ const told: readonly Told[] = [
 ]
 const played: Played = {
   plan: {
-    ...{ seed: '7/1', size: 3, network: 'proxies', forMs: 8000, canMount: false, folder: '', program: null },
+    ...{ seed: '7/1', size: 3, network: 'proxies', forMs: 8000, canMount: false, directory: '', program: null },
   },
-  ...{ lastedMs: 10_000, injectors: ['processes'], spans, told, breaches: [] },
-  figures: figuresOf(told, spans, ['a member is killed', 'a disk is full']),
+  ...{ lastedMs: 10_000, injectors: ['processes'], spans, records, violations: [] },
+  stats: figuresOf(records, spans, ['a member is killed', 'a disk is full']),
 }
 
 t.test('the text shows who led, who was down, and which faults were active when', (t) => {
@@ -47,15 +47,15 @@ t.test('the text shows who led, who was down, and which faults were active when'
 })
 
 t.test('a violation is counted in the first line and described at the end', (t) => {
-  const text = textOf({ ...played, breaches: ['S1: something terrible'] })
+  const text = textOf({ ...played, violations: ['S1: something terrible'] })
   t.match(text, /: 1 breach\n/)
   t.match(text, /\n {2}BREACH: S1: something terrible$/)
   t.end()
 })
 
 t.test('the page is self-contained and escapes all texts', (t) => {
-  const breaches = ['S1: <script>']
-  const page = pageOf({ title: 'Chaos', facts: '', breaches, sections: [sectionOf({ ...played, breaches })] })
+  const violations = ['S1: <script>']
+  const page = pageOf({ title: 'Chaos', facts: '', violations, sections: [sectionOf({ ...played, violations })] })
   t.notMatch(page, /<script|<link|<img|src=|href=|url\(|https?:/)
   t.match(page, /S1: &#60;script&#62;/)
   t.match(page, /n2 &#60;is&#62; killed, for 3 s/)
@@ -64,7 +64,7 @@ t.test('the page is self-contained and escapes all texts', (t) => {
 })
 
 t.test('a round with too little activity is reported', (t) => {
-  const found = shortfallsIn(played.figures)
+  const found = shortfallsIn(played.stats)
   t.match(found, [/1 grants to clients of the kind bare, at least 100/, /0 grants .* library/, /0 grants .* run/])
   t.ok(found.some((line) => /: 0 x "a disk is full", at least 1/.test(line)))
   t.notOk(found.some((line) => line.includes('a member is killed')))

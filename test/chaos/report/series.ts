@@ -8,11 +8,11 @@ export interface Part {
   readonly releasesMs: readonly number[]
 }
 
-export function partsOf({ told, lastedMs }: Played, count: number): readonly Part[] {
+export function partsOf({ records, lastedMs }: Played, count: number): readonly Part[] {
   const partMs = lastedMs / count
   const parts = Array.from({ length: count }, () => ({ answers: 0, releasesMs: [] as number[] }))
   const asked = new Map<number, number>()
-  for (const record of told.toSorted((a, b) => a.at - b.at)) {
+  for (const record of records.toSorted((a, b) => a.at - b.at)) {
     const part = parts[Math.min(count - 1, Math.floor(record.at / partMs))]
     if (part === undefined) continue
     if (isAnswer(record)) part.answers++

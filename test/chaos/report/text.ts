@@ -10,11 +10,11 @@ const columns = 100
 const labelWidth = 13
 const heights = '▁▂▃▄▅▆▇█'
 /** Print only this many violations, because one bug usually causes many. */
-const breachesMax = 20
+const violationsMax = 20
 const legend = '━ leads  ─ up  z stopped  x started again  = a fault is under way'
 
 export function textOf(played: Played): string {
-  const { spans, lastedMs, injectors, breaches } = played
+  const { spans, lastedMs, injectors, violations } = played
   const columnMs = lastedMs / columns
   /** Spans that overlap the column. */
   const during = (column: number): readonly Span[] =>
@@ -27,7 +27,7 @@ export function textOf(played: Played): string {
   const rates = parts.map(({ answersPerSecond }) => answersPerSecond)
   const times = parts.map(({ releasesMs }) => Math.log(percentile(releasesMs, 0.5)))
   return [
-    `${titleOf(played)}: ${verdictOf(breaches)}`,
+    `${titleOf(played)}: ${verdictOf(violations)}`,
     ...membersOf(played).map((id) => row(id, (column) => memberMark(id, during(column)))),
     ...injectors.map((injector) =>
       row(injector, (column) => (during(column).some(({ lane }) => lane === injector) ? '=' : ' ')),
@@ -37,8 +37,8 @@ export function textOf(played: Played): string {
     `  ${legend}`,
     `  ${countsOf(played)}`,
     `  ${faultsOf(played).join(', ')}`,
-    ...breaches.slice(0, breachesMax).map((breach) => `  BREACH: ${breach}`),
-    ...(breaches.length > breachesMax ? [`  and ${breaches.length - breachesMax} more`] : []),
+    ...violations.slice(0, violationsMax).map((breach) => `  BREACH: ${breach}`),
+    ...(violations.length > violationsMax ? [`  and ${violations.length - violationsMax} more`] : []),
   ].join('\n')
 }
 

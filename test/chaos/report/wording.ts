@@ -12,12 +12,12 @@ export function membersOf({ plan: { size } }: Played): readonly string[] {
   return Array.from({ length: size }, (_, position) => `n${position + 1}`)
 }
 
-export function verdictOf(breaches: readonly string[]): string {
-  return breaches.length === 0 ? 'clean' : `${breaches.length} ${breaches.length === 1 ? 'breach' : 'breaches'}`
+export function verdictOf(violations: readonly string[]): string {
+  return violations.length === 0 ? 'clean' : `${violations.length} ${violations.length === 1 ? 'breach' : 'breaches'}`
 }
 
 export function countsOf(played: Played): string {
-  const { answers, grants, lost, leaders } = played.figures
+  const { answers, grants, lost, leaders } = played.stats
   const byKind = [...grants].map(([kind, count]) => `${count} to ${kind}`).join(', ')
   const released = partsOf(played, 1).flatMap(({ releasesMs }) => releasesMs)
   const times = [0.5, 0.99].map((share) => secondsOf(percentile(released, share)))
@@ -31,7 +31,7 @@ export function countsOf(played: Played): string {
 }
 
 /** Formats fault counts such as `3 x a member is killed`, most frequent first. */
-export function faultsOf({ figures: { faults } }: Played): readonly string[] {
+export function faultsOf({ stats: { faults } }: Played): readonly string[] {
   return [...faults].toSorted(([, a], [, b]) => b - a).map(([name, count]) => `${count} x ${name}`)
 }
 

@@ -15,14 +15,14 @@ const commands = [
 for (const { name, program } of commands) {
   for (const signal of ['SIGINT', 'SIGHUP'] as const) {
     t.test(`${name} cleans up when it is ended by ${signal}`, async (t) => {
-      const folder = mkdtempSync(join(tmpdir(), 'holdfast-test-'))
-      t.teardown(() => rmSync(folder, { recursive: true, force: true }))
-      const temporary = join(folder, 'temporary')
+      const directory = mkdtempSync(join(tmpdir(), 'holdfast-test-'))
+      t.teardown(() => rmSync(directory, { recursive: true, force: true }))
+      const temporary = join(directory, 'temporary')
       mkdirSync(temporary)
       const watcher = watch(temporary)
       const script = compiled(program)
       const env = { ...process.env, TMPDIR: temporary }
-      const child = spawnForTest(process.execPath, [script], { cwd: folder, env, stdio: 'ignore' })
+      const child = spawnForTest(process.execPath, [script], { cwd: directory, env, stdio: 'ignore' })
       t.teardown(() => child.kill('SIGKILL'))
       await once(watcher, 'change')
       watcher.close()
