@@ -5,7 +5,7 @@ import { hunt } from './seeds.ts'
 import type { Hunt, SeedRange } from './seeds.ts'
 import { runTest, testsFor } from './unit-tests.ts'
 import type { Verdict } from './unit-tests.ts'
-import type { Caught, Hunted, SimulatorSaid, TestsSaid, Verdicts } from './verdicts.ts'
+import type { Caught, Hunted, SavedSimulatorResult, SavedTestResult, Verdicts } from './verdicts.ts'
 import type { Workshop } from './workshop.ts'
 
 const firstSilenceMs = 120_000
@@ -26,8 +26,8 @@ export interface TrialOptions {
 export interface Finding {
   readonly mutant: Mutant
   /** Null if the tests were not run. */
-  readonly tests: TestsSaid | null
-  readonly simulator: SimulatorSaid | null
+  readonly tests: SavedTestResult | null
+  readonly simulator: SavedSimulatorResult | null
 }
 
 export async function tryMutant(mutant: Mutant, workshop: Workshop, options: TrialOptions): Promise<Finding> {

@@ -14,14 +14,14 @@ const path = '.holdfast/mutants.jsonl'
 
 const of = { mutant: Type.String(), edits: Type.String(), revision: Type.String() }
 
-const TestsSaid = Type.Object({
+const SavedTestResult = Type.Object({
   ...of,
   kind: Type.Literal('tests'),
   /** The first test that failed; null if none did. */
   caught: Type.Union([Type.Object({ title: Type.String(), file: Type.String() }), Type.Null()]),
 })
 
-const SimulatorSaid = Type.Object({
+const SavedSimulatorResult = Type.Object({
   ...of,
   kind: Type.Literal('simulator'),
   /** The maximum number of seeds. */
@@ -31,16 +31,16 @@ const SimulatorSaid = Type.Object({
   why: Type.String(),
 })
 
-export type TestsSaid = Static<typeof TestsSaid>
-export type SimulatorSaid = Static<typeof SimulatorSaid>
-export type Caught = TestsSaid['caught']
-export type Hunted = Pick<SimulatorSaid, 'budget' | 'seeds' | 'why'>
+export type SavedTestResult = Static<typeof SavedTestResult>
+export type SavedSimulatorResult = Static<typeof SavedSimulatorResult>
+export type Caught = SavedTestResult['caught']
+export type Hunted = Pick<SavedSimulatorResult, 'budget' | 'seeds' | 'why'>
 
 export class Verdicts {
   readonly #path: string
   readonly #revision: string
-  readonly #tests = new Map<string, TestsSaid>()
-  readonly #simulator = new Map<string, SimulatorSaid>()
+  readonly #tests = new Map<string, SavedTestResult>()
+  readonly #simulator = new Map<string, SavedSimulatorResult>()
 
   constructor(repository: string) {
     this.#path = join(repository, path)
@@ -53,13 +53,13 @@ export class Verdicts {
   /**
    * Returns the saved test result only if it caught the mutant. Survivors are rerun, because a new test may catch them.
    */
-  tests({ name, edits }: Mutant): TestsSaid | null {
+  tests({ name, edits }: Mutant): SavedTestResult | null {
     const said = this.#tests.get(name)
     return said?.edits === digestOf(edits) && said.caught !== null ? said : null
   }
 
   /** Returns the saved simulator result if a run with this seed budget would give the same result. */
-  simulator(mutant: Mutant, budget: number): SimulatorSaid | null {
+  simulator(mutant: Mutant, budget: number): SavedSimulatorResult | null {
     const said = this.#simulator.get(mutant.name)
     if (said?.edits !== digestOf([mutant.edits, mutant.faults])) return null
     const holds = said.seeds === null ? budget <= said.budget : said.seeds <= budget
@@ -72,29 +72,29 @@ export class Verdicts {
     return said?.edits === digestOf([edits, faults]) && said.seeds === null ? said.budget : 0
   }
 
-  keepTests({ name, edits }: Mutant, caught: Caught): TestsSaid {
-    const said: TestsSaid = { ...this.#head(name, edits), kind: 'tests', caught }
+  keepTests({ name, edits }: Mutant, caught: Caught): SavedTestResult {
+    const said: SavedTestResult = { ...this.#head(name, edits), kind: 'tests', caught }
     return this.#keep(said)
   }
 
-  keepSimulator({ name, edits, faults }: Mutant, hunted: Hunted): SimulatorSaid {
-    const said: SimulatorSaid = { ...this.#head(name, [edits, faults]), kind: 'simulator', ...hunted }
+  keepSimulator({ name, edits, faults }: Mutant, hunted: Hunted): SavedSimulatorResult {
+    const said: SavedSimulatorResult = { ...this.#head(name, [edits, faults]), kind: 'simulator', ...hunted }
     return this.#keep(said)
   }
 
-  #head(mutant: string, edits: unknown): Pick<TestsSaid, 'mutant' | 'edits' | 'revision'> {
+  #head(mutant: string, edits: unknown): Pick<SavedTestResult, 'mutant' | 'edits' | 'revision'> {
     return { mutant, edits: digestOf(edits), revision: this.#revision }
   }
 
-  #keep<T extends TestsSaid | SimulatorSaid>(said: T): T {
+  #keep<T extends SavedTestResult | SavedSimulatorResult>(said: T): T {
     this.#take(said)
     appendFileSync(this.#path, `${JSON.stringify(said)}\n`)
     return said
   }
 
   #take(said: unknown): void {
-    if (Value.Check(TestsSaid, said)) this.#tests.set(said.mutant, said)
-    if (Value.Check(SimulatorSaid, said)) this.#simulator.set(said.mutant, said)
+    if (Value.Check(SavedTestResult, said)) this.#tests.set(said.mutant, said)
+    if (Value.Check(SavedSimulatorResult, said)) this.#simulator.set(said.mutant, said)
   }
 }
 

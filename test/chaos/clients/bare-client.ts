@@ -63,14 +63,14 @@ export class BareClient {
     const call = this.#nextName()
     const token = random.chance(0.5) ? this.#seen.get(lock) : undefined
     tell({ kind: 'reads', call, lock })
-    const answer = await (token === undefined
+    const response = await (token === undefined
       ? this.#insist(`/v1/locks/${lock}`, { method: 'GET' })
       : this.#insist(`/v1/locks/${lock}/check`, { body: { token } }))
-    if (answer === null || !this.#isExpected(answer, [200])) return
-    const [holder] = answer.body['holders'] as readonly { readonly token: number }[]
+    if (response === null || !this.#isExpected(response, [200])) return
+    const [holder] = response.body['holders'] as readonly { readonly token: number }[]
     if (holder !== undefined) this.#seen.set(lock, holder.token)
     if (token === undefined) tell({ kind: 'read', call, holder: holder?.token ?? null })
-    else tell({ kind: 'checked', call, token, valid: answer.body['valid'] === true })
+    else tell({ kind: 'checked', call, token, valid: response.body['valid'] === true })
   }
 
   /** Returns the token; null if the lock was not granted or the outcome is unknown. */
@@ -79,14 +79,14 @@ export class BareClient {
     const requestId = this.#nextName()
     const waitMs = random.pick([0, 500, 2000])
     const ask = async (): Promise<'refused' | 'unknown' | number> => {
-      const answer = await this.#insist(`/v1/locks/${lock}/acquire`, { body: { requestId, ttlMs, waitMs } }, waitMs)
+      const response = await this.#insist(`/v1/locks/${lock}/acquire`, { body: { requestId, ttlMs, waitMs } }, waitMs)
       // 409: an attempt whose response was lost got the lock, and it was released before the retry arrived. 429: too
       // many attempts of this request are still in flight.
-      if (answer === null || !this.#isExpected(answer, [200, 409, 423, 429])) return 'unknown'
-      if (answer.status === 423 && !answer.hasCopies) return 'refused'
-      if (answer.status !== 200) return 'unknown'
-      const { token, validForMs } = answer.body as { readonly token: number; readonly validForMs: number }
-      tell({ kind: 'granted', call: requestId, token, until: answer.sentAt + validForMs })
+      if (response === null || !this.#isExpected(response, [200, 409, 423, 429])) return 'unknown'
+      if (response.status === 423 && !response.hasCopies) return 'refused'
+      if (response.status !== 200) return 'unknown'
+      const { token, validForMs } = response.body as { readonly token: number; readonly validForMs: number }
+      tell({ kind: 'granted', call: requestId, token, until: response.sentAt + validForMs })
       return token
     }
     tell({ kind: 'asks', call: requestId, lock })
@@ -102,13 +102,13 @@ export class BareClient {
     const { random, tell } = this.#setup
     for (let renewals = random.whole(1, 4); renewals > 0; renewals--) {
       await pause(random.between(0, ttlMs / 3))
-      const answer = await this.#insist(`/v1/locks/${lock}/renew`, { body: { token, ttlMs } })
-      if (answer === null || !this.#isExpected(answer, [200, 412])) return false
-      if (answer.status === 412) {
-        this.#over(token, answer)
+      const response = await this.#insist(`/v1/locks/${lock}/renew`, { body: { token, ttlMs } })
+      if (response === null || !this.#isExpected(response, [200, 412])) return false
+      if (response.status === 412) {
+        this.#over(token, response)
         return false
       }
-      tell({ kind: 'counts', token, until: answer.sentAt + Number(answer.body['validForMs']) })
+      tell({ kind: 'counts', token, until: response.sentAt + Number(response.body['validForMs']) })
     }
     return true
   }
@@ -116,10 +116,10 @@ export class BareClient {
   async #release(lock: string, token: number): Promise<void> {
     const { tell } = this.#setup
     tell({ kind: 'releases', lock, token })
-    const answer = await this.#insist(`/v1/locks/${lock}/release`, { body: { token } })
-    if (answer === null || !this.#isExpected(answer, [200, 412])) return
-    if (answer.status === 200) tell({ kind: 'released', token })
-    else this.#over(token, answer)
+    const response = await this.#insist(`/v1/locks/${lock}/release`, { body: { token } })
+    if (response === null || !this.#isExpected(response, [200, 412])) return
+    if (response.status === 200) tell({ kind: 'released', token })
+    else this.#over(token, response)
   }
 
   #over(token: number, { body, text }: HttpAnswer): void {
@@ -133,13 +133,13 @@ export class BareClient {
     for (const givenUpAt = instant() + patienceMs; instant() < givenUpAt; await pause(random.between(10, 100))) {
       const sentAt = instant()
       try {
-        const answer = await call(`${random.pick(endpoints)}${path}`, {
+        const response = await call(`${random.pick(endpoints)}${path}`, {
           ...callOptions,
           ...asked,
           timeoutMs: waitMs + answerMs,
         })
-        if (answer.status !== 503) return { ...answer, sentAt, hasCopies }
-        hasCopies ||= answer.body['code'] === 'outcome_unknown'
+        if (response.status !== 503) return { ...response, sentAt, hasCopies }
+        hasCopies ||= response.body['code'] === 'outcome_unknown'
       } catch (error) {
         hasCopies ||= !(error instanceof Error && 'code' in error && error.code === 'ECONNREFUSED')
       }

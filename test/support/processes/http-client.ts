@@ -47,20 +47,20 @@ export function call(
         timeout: timeoutMs,
         ...(signal === undefined ? {} : { signal }),
       },
-      (answer) => {
+      (response) => {
         const chunks: Buffer[] = []
-        answer.on('data', (chunk: Buffer) => chunks.push(chunk))
-        answer.on('error', reject)
-        answer.on('end', () => {
+        response.on('data', (chunk: Buffer) => chunks.push(chunk))
+        response.on('error', reject)
+        response.on('end', () => {
           const bytes = Buffer.concat(chunks)
           const text = bytes.toString()
-          const isJson = /json/.test(answer.headers['content-type'] ?? '')
+          const isJson = /json/.test(response.headers['content-type'] ?? '')
           resolve({
-            status: answer.statusCode ?? 0,
+            status: response.statusCode ?? 0,
             bytes,
             text,
             body: isJson ? JSON.parse(text) : {},
-            headers: answer.headers,
+            headers: response.headers,
           })
         })
       },
