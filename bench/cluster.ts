@@ -1,5 +1,5 @@
-// A cluster of real processes for one benchmark, with free ports, a temporary folder and default settings. Also reads
-// what the nodes cost, from the operating system and from the nodes themselves.
+// Starts a cluster of real processes for one benchmark, with free ports, a temporary directory and default settings.
+// Also reads the nodes' resource usage from /proc and /metrics.
 import { spawn } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
@@ -15,18 +15,18 @@ import { metricIn } from './observed.ts'
 export interface Node {
   readonly id: string
   readonly http: Address
-  readonly folder: string
+  readonly directory: string
   process: ChildProcess
 }
 
 export interface Setup {
-  /** For all nodes, in addition to what every node needs. */
+  /** Extra command-line flags for every node. */
   readonly flags: readonly string[]
   /** Whether the nodes load the probe (pause-probe.ts). */
   readonly isProbed: boolean
 }
 
-/** Cumulative since the start of the processes, summed over the nodes. */
+/** Resource usage since the processes started, summed over all nodes. */
 export interface Costs {
   readonly cpuSeconds: number
   readonly logWrites: number
@@ -44,9 +44,9 @@ export class BenchCluster {
   readonly #arguments: (id: string) => string[]
   readonly #removeFolder = (): void => rmSync(this.#folder, { recursive: true, force: true, maxRetries: 5 })
 
-  private constructor(nodes: readonly Node[], folder: string, arguments_: (id: string) => string[]) {
+  private constructor(nodes: readonly Node[], directory: string, arguments_: (id: string) => string[]) {
     this.nodes = nodes
-    this.#folder = folder
+    this.#folder = directory
     this.#arguments = arguments_
     // Registered now, so that it runs after the handlers that kill the nodes.
     process.once('exit', this.#removeFolder)
@@ -54,7 +54,7 @@ export class BenchCluster {
 
   static async start(size: number, setup: Partial<Setup> = {}): Promise<BenchCluster> {
     const { flags, isProbed } = { flags: [], isProbed: false, ...setup }
-    const folder = mkdtempSync(join(tmpdir(), 'holdfast-bench-'))
+    const directory = mkdtempSync(join(tmpdir(), 'holdfast-bench-'))
     const ids = Array.from({ length: size }, (_, number) => `n${number + 1}`)
     const ports = await freePorts(2 * size)
     const members = ids.map((id, number) => `${id}=127.0.0.1:${ports[number]}`).join(',')
@@ -63,15 +63,15 @@ export class BenchCluster {
       ...(isProbed ? ['--expose-gc', '--import', probe] : []),
       main,
       ...['--id', id, '--members', members, '--http', `127.0.0.1:${httpPort(id)}`],
-      ...['--data', join(folder, id), '--log-level', 'error', ...flags],
+      ...['--data', join(directory, id), '--log-level', 'error', ...flags],
     ]
     const nodes = ids.map((id) => ({
       id,
       http: { host: '127.0.0.1', port: httpPort(id) },
-      folder: join(folder, id),
+      directory: join(directory, id),
       process: startProcess(arguments_(id)),
     }))
-    const cluster = new BenchCluster(nodes, folder, arguments_)
+    const cluster = new BenchCluster(nodes, directory, arguments_)
     await Promise.all(nodes.map((node) => cluster.ready(node)))
     return cluster
   }
@@ -82,11 +82,11 @@ export class BenchCluster {
   }
 
   /**
-   * Gives a stopped node an empty disk. The node is refused as a stranger until the others are told
+   * Wipes a stopped node's disk and registers the new disk with the cluster, which would otherwise reject the node
    * (docs/operating.md).
    */
   async replaceDisk(node: Node): Promise<void> {
-    rmSync(node.folder, { recursive: true, force: true })
+    rmSync(node.directory, { recursive: true, force: true })
     const incarnation = await incarnationOfStranger(this.#arguments(node.id))
     const others = this.nodes.filter((other) => other !== node)
     for (let trial = 0; ; trial++) {
@@ -99,7 +99,7 @@ export class BenchCluster {
     }
   }
 
-  /** Starts a further node, which waits to be added at `address`. It is not among `nodes`: the caller ends it. */
+  /** Starts an extra node that waits to be added at `address`. It is not in `nodes`, so the caller must stop it. */
   async startJoining(): Promise<Node & { readonly address: string }> {
     const id = `n${this.nodes.length + 1}`
     const [peerPort, port = 0] = await freePorts(2)
@@ -109,7 +109,7 @@ export class BenchCluster {
     const child = startProcess([...usual, '--join', members, '--peer-address', address, '--http', `127.0.0.1:${port}`])
     const http = { host: '127.0.0.1', port }
     while (child.exitCode === null && (await statusOf(http, '/healthz')) === null) await pause(20)
-    return { id, http, address, folder: join(this.#folder, id), process: child }
+    return { id, http, address, directory: join(this.#folder, id), process: child }
   }
 
   /** Sends the signal and waits until the process has ended. */
@@ -158,7 +158,7 @@ export class BenchCluster {
   }
 }
 
-/** Starts a node that will be refused, and reads the id of its disk from its last line. */
+/** Starts a node whose disk the cluster will reject, and reads the disk ID from its error output. */
 async function incarnationOfStranger(arguments_: readonly string[]): Promise<string> {
   const child = spawn(process.execPath, arguments_, { stdio: ['ignore', 'ignore', 'pipe'] })
   const timer = setTimeout(() => child.kill('SIGKILL'), startTimeoutMs)
@@ -198,7 +198,7 @@ export async function freePorts(count: number): Promise<number[]> {
   return ports
 }
 
-/** The status of a GET, or null without an answer. */
+/** Returns the status code of a GET request, or null if there is no response. */
 async function statusOf(address: Address, path: string): Promise<number | null> {
   const connection = new Connection(address)
   try {

@@ -1,5 +1,5 @@
-// A lock in etcd, taken without contention as etcd's own `concurrency` package does it: a transaction creates a key
-// that belongs to the client's lease, and the key is deleted again. That makes two log entries per pair.
+// The etcd driver. It acquires an uncontended lock as etcd's `concurrency` package does: a transaction creates a key
+// attached to the client's lease, and the release deletes it. Each pair takes two log entries.
 import { join } from 'node:path'
 import type { Address } from '../connection.ts'
 import { freePorts } from '../cluster.ts'
@@ -10,7 +10,7 @@ import { Servers } from './servers.ts'
 import { atLeader, host, locksOfClient, serverOf, spread } from './system.ts'
 import type { Connected, Contender, LockingClient, System } from './system.ts'
 
-/** The default of `concurrency.NewSession`. No turn lasts that long, so nothing has to be renewed. */
+/** The default TTL of `concurrency.NewSession`. No measurement lasts that long, so leases need no renewal. */
 const leaseSeconds = 60
 
 const shared = 'at the leader by 16 connections'
@@ -18,9 +18,9 @@ const connectionsWhenShared = 16
 
 export const etcd: Contender = {
   name: 'etcd',
-  ways: [atLeader, spread, shared],
-  // The name of a waiter is its lease, so each needs one of its own.
-  queueWays: [atLeader, spread],
+  modes: [atLeader, spread, shared],
+  // etcd identifies a waiter by its lease, so waiters cannot share a connection's lease.
+  queueModes: [atLeader, spread],
   needs: { package: 'etcd-server', file: '/usr/bin/etcd' },
   needsWarmUp: false,
   start: () => EtcdCluster.start(),
@@ -36,7 +36,7 @@ class EtcdCluster implements System {
     this.#addresses = addresses
   }
 
-  /** Default settings, apart from addresses, folder and log level. */
+  /** Starts three etcd servers with default settings, except for addresses, data directory and log level. */
   static async start(): Promise<EtcdCluster> {
     const ports = await freePorts(6)
     const servers = new Servers()
@@ -44,7 +44,7 @@ class EtcdCluster implements System {
     const members = [0, 1, 2].map((number) => `m${number}=${urls[3 + number]}`).join(',')
     for (const number of [0, 1, 2])
       servers.start('etcd', [
-        ...['--name', `m${number}`, '--data-dir', join(servers.folder, `m${number}`)],
+        ...['--name', `m${number}`, '--data-dir', join(servers.directory, `m${number}`)],
         ...['--listen-client-urls', `${urls[number]}`, '--advertise-client-urls', `${urls[number]}`],
         ...['--listen-peer-urls', `${urls[3 + number]}`, '--initial-advertise-peer-urls', `${urls[3 + number]}`],
         ...['--initial-cluster', members, '--logger', 'zap', '--log-level', 'error'],
@@ -61,12 +61,12 @@ class EtcdCluster implements System {
     return this.#servers.pids
   }
 
-  async connect(clients: number, way: string): Promise<Connected> {
+  async connect(clients: number, mode: string): Promise<Connected> {
     const at = { servers: this.#addresses, leader: await this.#leader() }
-    const count = way === shared ? Math.min(clients, connectionsWhenShared) : clients
+    const count = mode === shared ? Math.min(clients, connectionsWhenShared) : clients
     const connections = await Promise.all(
       Array.from({ length: count }, async (_, number) => {
-        const address = serverOf(number, way, at)
+        const address = serverOf(number, mode, at)
         const grpc = new GrpcConnection(address)
         const lease = ++this.#lastLease
         await grpc.call('/etcdserverpb.Lease/LeaseGrant', grantLease(lease, leaseSeconds))
@@ -85,7 +85,7 @@ class EtcdCluster implements System {
     }
   }
 
-  /** Of the write-ahead log, and of the database, which syncs its pages and then the root that refers to them. */
+  /** Counts fsyncs: those of the write-ahead log, plus two per database commit (data pages, then the root). */
   async syncs(): Promise<number> {
     const each = await Promise.all(this.#addresses.map(metricsOf))
     return each
@@ -120,11 +120,11 @@ class EtcdClient implements LockingClient {
   readonly #requests: readonly { take: Buffer; giveBack: Buffer }[]
   readonly #waitInLine: Buffer
 
-  constructor(number: number, { grpc, lease }: { grpc: GrpcConnection; lease: number }) {
+  constructor(index: number, { grpc, lease }: { grpc: GrpcConnection; lease: number }) {
     this.#connection = grpc
     this.#waitInLine = lock('bench/one', lease)
     this.#requests = Array.from({ length: locksOfClient }, (_, job) => {
-      const key = `bench/client-${number}/job-${job}`
+      const key = `bench/client-${index}/job-${job}`
       return { take: takeLock(key, lease), giveBack: giveBackLock(key, lease) }
     })
   }
@@ -136,7 +136,7 @@ class EtcdClient implements LockingClient {
     if (!(await this.#transact(requests.giveBack))) throw new Error('etcd: the lock was not ours')
   }
 
-  /** By the lock service of the server: one call that waits, and one to give back. */
+  /** Uses etcd's lock service: one blocking Lock call and one Unlock call. */
   async takeTurn(): Promise<void> {
     const key = lockKeyIn(await this.#connection.call('/v3lockpb.Lock/Lock', this.#waitInLine))
     await this.#connection.call('/v3lockpb.Lock/Unlock', unlock(key))

@@ -1,5 +1,5 @@
-// Holdfast as in the other benchmarks: a lock with a TTL of its own, acquired and released, by plain HTTP or by our
-// client. Two commands per pair.
+// The Holdfast driver. It acquires and releases sessionless locks over plain HTTP or with `LockClient`. Each pair takes
+// two commands.
 import { randomUUID } from 'node:crypto'
 import { LockClient } from '../../src/client/index.ts'
 import { BenchCluster } from '../cluster.ts'
@@ -8,13 +8,13 @@ import { Connection } from '../connection.ts'
 import { atLeader, locksOfClient, serverOf, spread } from './system.ts'
 import type { Connected, Contender, LockingClient, System } from './system.ts'
 
-/** All clients are in one program, and use the client that we ship. */
+/** The connection mode in which all callers share one `LockClient`. */
 const oneProgram = 'by `LockClient`'
 
 export const holdfast: Contender = {
   name: 'Holdfast',
-  ways: [atLeader, spread, oneProgram],
-  queueWays: [atLeader, spread, oneProgram],
+  modes: [atLeader, spread, oneProgram],
+  queueModes: [atLeader, spread, oneProgram],
   needs: null,
   needsWarmUp: true,
   start: () => HoldfastCluster.start(),
@@ -35,10 +35,10 @@ class HoldfastCluster implements System {
     return this.#cluster.nodes.flatMap(({ process: { pid } }) => (pid === undefined ? [] : [pid]))
   }
 
-  async connect(clients: number, way: string): Promise<Connected> {
+  async connect(clients: number, mode: string): Promise<Connected> {
     const at = { servers: this.#cluster.nodes, leader: await this.#cluster.leader() }
-    if (way === oneProgram) return connectProgram(clients, at.leader)
-    const connections = Array.from({ length: clients }, (_, number) => new Connection(serverOf(number, way, at).http))
+    if (mode === oneProgram) return connectProgram(clients, at.leader)
+    const connections = Array.from({ length: clients }, (_, number) => new Connection(serverOf(number, mode, at).http))
     return {
       clients: connections.map((connection, number) => new HoldfastClient(connection, number)),
       async [Symbol.asyncDispose]() {
@@ -47,7 +47,7 @@ class HoldfastCluster implements System {
     }
   }
 
-  /** Of the log. */
+  /** Counts the fsyncs of the Raft log. */
   async syncs(): Promise<number> {
     return (await this.#cluster.costs()).logWrites
   }
@@ -77,7 +77,7 @@ function connectProgram(clients: number, { http: { host, port } }: Node): Connec
 class HoldfastClient implements LockingClient {
   readonly #connection: Connection
   readonly #number: number
-  /** Every request has an id, so that it could be repeated. */
+  /** Prefix of the request IDs. Every request has an ID, as it would need for safe retries. */
   readonly #id = randomUUID()
   #pairs = 0
 

@@ -1,4 +1,4 @@
-// The processes of a peer's cluster and their temporary folder. Both are removed, however the benchmark ends.
+// Manages the server processes and temporary directory of a compared system, and removes both however the run ends.
 import { spawn } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
@@ -9,11 +9,11 @@ import { setTimeout as pause } from 'node:timers/promises'
 const startTimeoutMs = 60_000
 
 export class Servers implements AsyncDisposable {
-  readonly folder = mkdtempSync(join(tmpdir(), 'holdfast-peers-'))
+  readonly directory = mkdtempSync(join(tmpdir(), 'holdfast-peers-'))
   readonly #processes: ChildProcess[] = []
   readonly #endAll = (): void => {
     for (const process of this.#processes) process.kill('SIGKILL')
-    rmSync(this.folder, { recursive: true, force: true, maxRetries: 5 })
+    rmSync(this.directory, { recursive: true, force: true, maxRetries: 5 })
   }
 
   constructor() {
@@ -25,10 +25,10 @@ export class Servers implements AsyncDisposable {
   }
 
   start(program: string, args: readonly string[]): void {
-    this.#processes.push(spawn(program, args, { cwd: this.folder, stdio: ['ignore', 'ignore', 'ignore'] }))
+    this.#processes.push(spawn(program, args, { cwd: this.directory, stdio: ['ignore', 'ignore', 'ignore'] }))
   }
 
-  /** Asks until there is an answer. Throws if one of the processes has ended. */
+  /** Polls until the callback returns a value. Throws if a server process exits or the timeout passes. */
   async until<T>(what: string, ask: () => Promise<T | null>): Promise<T> {
     const deadline = performance.now() + startTimeoutMs
     for (;;) {

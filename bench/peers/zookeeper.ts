@@ -1,6 +1,6 @@
-// A lock in ZooKeeper, in the cheapest way: the client creates an ephemeral node, which only one client can do, and
-// deletes it. (Curator's mutex also reads the queue.) Two transactions per pair. For waiting in line there is the
-// recipe of ZooKeeper's documentation: numbered nodes, each of which watches the one before it.
+// The ZooKeeper driver. An uncontended lock uses the cheapest method: create an ephemeral znode, then delete it, in two
+// transactions. (Curator's mutex also reads the queue.) A contended lock uses the recipe from ZooKeeper's
+// documentation: sequential znodes, each watching its predecessor.
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import { join } from 'node:path'
@@ -20,8 +20,8 @@ const queue = '/bench-queue'
 export const zooKeeper: Contender = {
   name: 'ZooKeeper',
   // Clients that share a session are slower, because its requests are processed one after the other.
-  ways: [atLeader, spread],
-  queueWays: [atLeader, spread],
+  modes: [atLeader, spread],
+  queueModes: [atLeader, spread],
   needs: { package: 'zookeeper', file: jar },
   needsWarmUp: true,
   start: () => ZooKeeperCluster.start(),
@@ -41,14 +41,14 @@ class ZooKeeperCluster implements System {
     const servers = new Servers()
     const members = [0, 1, 2].map((number) => `server.${number + 1}=${host}:${ports[3 + number]}:${ports[6 + number]}`)
     for (const number of [0, 1, 2]) {
-      const folder = join(servers.folder, `m${number}`)
-      const settings = settingsOf({ folder, port: ports[number] ?? 0, members })
-      mkdirSync(folder)
-      writeFileSync(join(folder, 'myid'), String(number + 1))
-      writeFileSync(join(folder, 'zoo.cfg'), settings.join('\n'))
+      const directory = join(servers.directory, `m${number}`)
+      const settings = settingsOf({ directory, port: ports[number] ?? 0, members })
+      mkdirSync(directory)
+      writeFileSync(join(directory, 'myid'), String(number + 1))
+      writeFileSync(join(directory, 'zoo.cfg'), settings.join('\n'))
       const program = ['-cp', jar, 'org.apache.zookeeper.server.quorum.QuorumPeerMain']
       // The heap size that ZooKeeper's own start script sets.
-      servers.start('java', ['-Xmx1000m', ...program, join(folder, 'zoo.cfg')])
+      servers.start('java', ['-Xmx1000m', ...program, join(directory, 'zoo.cfg')])
     }
     const cluster = new ZooKeeperCluster(
       servers,
@@ -62,11 +62,11 @@ class ZooKeeperCluster implements System {
     return this.#servers.pids
   }
 
-  async connect(clients: number, way: string): Promise<Connected> {
+  async connect(clients: number, mode: string): Promise<Connected> {
     const at = { servers: this.#addresses, leader: await this.#leader() }
     const connections = await Promise.all(
       Array.from({ length: clients }, (_, number) =>
-        ZooKeeperConnection.open(serverOf(number, way, at), sessionTimeoutMs),
+        ZooKeeperConnection.open(serverOf(number, mode, at), sessionTimeoutMs),
       ),
     )
     return {
@@ -77,7 +77,7 @@ class ZooKeeperCluster implements System {
     }
   }
 
-  /** Of the transaction log. */
+  /** Counts the fsyncs of the transaction log. */
   async syncs(): Promise<number> {
     const each = await Promise.all(this.#addresses.map(monitor))
     return each
@@ -107,12 +107,18 @@ class ZooKeeperCluster implements System {
   }
 }
 
-/**
- * The settings of ZooKeeper's example, and what three servers on one machine need. Syncing to disk is not turned off.
- */
-function settingsOf({ folder, port, members }: { folder: string; port: number; members: readonly string[] }): string[] {
+/** Returns ZooKeeper's sample configuration, adapted for three servers on one machine. Fsync stays enabled. */
+function settingsOf({
+  directory,
+  port,
+  members,
+}: {
+  directory: string
+  port: number
+  members: readonly string[]
+}): string[] {
   return [
-    ...['tickTime=2000', 'initLimit=10', 'syncLimit=5', `dataDir=${folder}`],
+    ...['tickTime=2000', 'initLimit=10', 'syncLimit=5', `dataDir=${directory}`],
     ...[`clientPort=${port}`, `clientPortAddress=${host}`, ...members],
     // Allow more than the default of 60 connections per address, because all clients have the same address.
     ...['maxClientCnxns=0', 'admin.enableServer=false', '4lw.commands.whitelist=mntr'],

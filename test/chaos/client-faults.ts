@@ -1,5 +1,5 @@
-// Faults that hit the holders of locks. The far side is cut off for longer than any of its locks can last. Everything
-// it holds is then granted to others, and no two holders may overlap.
+// Faults that affect lock holders. The far-side clients are partitioned for longer than any of their TTLs, so all their
+// locks are granted to other clients, and the old and new holders must not overlap.
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Fault } from './fault.ts'
 
@@ -14,9 +14,9 @@ export const clientFaults: readonly Fault[] = [
   },
   {
     name: 'a client is stopped and continues',
-    async strike({ clientProcesses, random, tell }) {
+    async strike({ clientProcesses, random, describe }) {
       const client = random.pick(clientProcesses.clients)
-      tell(`${client.name} is stopped`)
+      describe(`${client.name} is stopped`)
       client.signal('SIGSTOP')
       await pause(random.between(1000, 12_000))
       client.signal('SIGCONT')
@@ -24,9 +24,9 @@ export const clientFaults: readonly Fault[] = [
   },
   {
     name: 'a client is killed',
-    async strike({ clientProcesses, random, tell }) {
+    async strike({ clientProcesses, random, describe }) {
       const client = random.pick(clientProcesses.clients)
-      tell(`${client.name} is killed`)
+      describe(`${client.name} is killed`)
       client.signal('SIGKILL')
     },
   },

@@ -1,6 +1,6 @@
-// Members on one machine that reach each other through proxies, one for every ordered pair: each member gets other
-// addresses for its peers. What n1 sends to n2 travels on the connections that n1 dialled and on those that n2 dialled.
-// Faults affect both.
+// Connects members on one machine through fault-injecting proxies, one per ordered pair, so each member has different
+// addresses for its peers. Traffic from n1 to n2 uses connections opened by either side, so a fault applies to both
+// proxies.
 import { ClusterNode, freePort } from '../support/processes/process-cluster.ts'
 import type { Place } from '../support/processes/process-cluster.ts'
 import { FaultProxy, pass } from '../support/proxies/fault-proxy.ts'
@@ -50,7 +50,7 @@ export class ProxiedNetwork implements PeerNetwork {
     this.#ways = ways
   }
 
-  static async lay({ size, folder, program }: ClusterPlan): Promise<ProxiedNetwork> {
+  static async lay({ size, directory, program }: ClusterPlan): Promise<ProxiedNetwork> {
     const places: Place[] = []
     for (let n = 1; n <= size; n++) places.push({ id: `n${n}`, httpPort: await freePort(), peerPort: await freePort() })
     const ways: Way[] = []
@@ -64,7 +64,7 @@ export class ProxiedNetwork implements PeerNetwork {
         const way = ways.find(({ from, to }) => from === place.id && to === id)
         return `${id}=127.0.0.1:${way?.proxy.address.port ?? peerPort}`
       })
-      return new ClusterNode(place, members.join(','), folder, program === null ? {} : { program })
+      return new ClusterNode(place, members.join(','), directory, program === null ? {} : { program })
     })
     return new ProxiedNetwork(nodes, ways)
   }
@@ -90,9 +90,9 @@ export class ProxiedNetwork implements PeerNetwork {
     return how ?? pass
   }
 
-  #someWay({ random, tell }: Strike, what: string): Way {
+  #someWay({ random, describe }: Strike, what: string): Way {
     const way = random.pick(this.#ways)
-    tell(`the connection from ${way.from} to ${way.to} ${what}`)
+    describe(`the connection from ${way.from} to ${way.to} ${what}`)
     return way
   }
 }

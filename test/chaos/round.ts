@@ -1,4 +1,4 @@
-// One round: a cluster, its clients and its faults, from the first start to the verdict.
+// Runs one chaos round: starts a cluster and its clients, injects faults, and checks the result.
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createRandom } from '../sim/engine/random.ts'
@@ -41,44 +41,44 @@ export interface Played {
   readonly injectors: readonly string[]
   /** All times are milliseconds since the start. */
   readonly spans: readonly Span[]
-  readonly told: readonly Told[]
-  readonly figures: Figures
-  /** Describes what must not happen, or has happened too rarely; empty for a good round. */
-  readonly breaches: readonly string[]
+  readonly records: readonly Told[]
+  readonly stats: Figures
+  /** Safety violations, or else shortfalls in activity; empty if the round passed. */
+  readonly violations: readonly string[]
 }
 
-/** What is recorded during a round. */
+/** The data collected during a round. */
 interface Notes {
   readonly timeline: Timeline
-  readonly told: Told[]
+  readonly records: Told[]
   injectors: readonly Injector[]
 }
 
 export async function play(plan: RoundPlan): Promise<Played> {
-  mkdirSync(plan.folder)
-  const notes: Notes = { timeline: new Timeline(), told: [], injectors: [] }
+  mkdirSync(plan.directory)
+  const notes: Notes = { timeline: new Timeline(), records: [], injectors: [] }
   const { timeline } = notes
   try {
     await playOut(plan, notes)
   } catch (error) {
-    // A breach has consequences, which are not reported again.
-    if (timeline.breaches.length === 0) timeline.breach(String(error))
+    // An error that follows a violation is probably its consequence, so it is not reported.
+    if (timeline.violations.length === 0) timeline.breach(String(error))
   }
   const lastedMs = timeline.now
-  const told = notes.told.map((each) => since(timeline.beganAt, each))
-  const breaches = [...timeline.breaches, ...breachesIn(told)]
-  const figures = figuresIn(notes)
-  // After a breach the round is cut short, so it need not have had everything.
+  const records = notes.records.map((each) => since(timeline.beganAt, each))
+  const violations = [...timeline.violations, ...breachesIn(records)]
+  const stats = figuresIn(notes)
+  // A violation ends the round early, so minimum activity is required only if there was none.
   return {
-    ...{ plan, lastedMs, told, figures, spans: timeline.spans },
+    ...{ plan, lastedMs, records, stats, spans: timeline.spans },
     injectors: notes.injectors.map(({ name }) => name),
-    breaches: breaches.length > 0 ? breaches : shortfallsIn(figures),
+    violations: violations.length > 0 ? violations : shortfallsIn(stats),
   }
 }
 
-/** Rejects if something that the cluster owes does not happen. What must not happen is recorded in the time line. */
+/** Runs the round. Rejects on a liveness failure, and records safety violations in the timeline. */
 async function playOut(plan: RoundPlan, notes: Notes): Promise<void> {
-  const { timeline, told } = notes
+  const { timeline, records } = notes
   const random = createRandom(plan.seed)
   await using network = await layNetwork(plan)
   const { nodes } = network
@@ -92,9 +92,9 @@ async function playOut(plan: RoundPlan, notes: Notes): Promise<void> {
   const endpoints = { near: nodes.map(({ url }) => url), far: farSide.urls }
   await using clientProcesses = new ClientProcesses({
     endpoints,
-    folder: plan.folder,
+    directory: plan.directory,
     random: random.fork('clients'),
-    told,
+    records,
   })
 
   const anybody = random.fork('anybody')
@@ -106,23 +106,23 @@ async function playOut(plan: RoundPlan, notes: Notes): Promise<void> {
     { name: 'clients', faults: clientFaults },
   ]
   const isEnough = (): boolean => shortfallsIn(figuresIn(notes)).length === 0
-  // Every kind of fault occurs within a minute. Longer rounds have quiet moments, in which clients get much done.
+  // Pauses scale with the round's length: short rounds still get every fault, and long ones have quiet periods.
   const { forMs } = plan
   const injection = { scene, timeline, random, pauseMs: forMs / 60, forMs, isEnough }
   const playing = Promise.all(notes.injectors.map((injector) => injectFaults(injector, injection)))
   try {
     await Promise.race([playing.then(() => judgeRest(scene, { timeline, lasting })), timeline.broken])
   } catch (error) {
-    // Saved for whoever investigates: how each member saw the cluster, while they are still running.
+    // Save each member's view of the cluster for debugging, while the members are still running.
     const views = await Promise.all(nodes.map((node) => node.view()))
-    writeFileSync(join(plan.folder, 'members.log'), views.map((view) => `${JSON.stringify(view)}\n`).join(''))
+    writeFileSync(join(plan.directory, 'members.log'), views.map((view) => `${JSON.stringify(view)}\n`).join(''))
     throw error
   }
 }
 
-function figuresIn({ timeline, told, injectors }: Notes): Figures {
+function figuresIn({ timeline, records, injectors }: Notes): Figures {
   const names = injectors.flatMap(({ faults }) => faults.map(({ name }) => name))
-  return figuresOf(told, timeline.spans, names)
+  return figuresOf(records, timeline.spans, names)
 }
 
 export function layNetwork({ network, ...cluster }: ClusterPlan & Pick<RoundPlan, 'network'>): Promise<PeerNetwork> {

@@ -1,4 +1,4 @@
-// The run itself, inside its sandbox. Plays one round after the other, prints each result, and writes the report.
+// The chaos program inside the sandbox. Runs the rounds in sequence, prints each result, and writes the report.
 import { cpSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs'
 import { cpus } from 'node:os'
 import { join, resolve } from 'node:path'
@@ -12,11 +12,11 @@ export interface RunPlan {
   readonly minutes: number
   readonly seed: string
   readonly hasNamespaces: boolean
-  /** For temporary files. */
-  readonly folder: string
-  /** For the report. */
+  /** The directory for temporary files. */
+  readonly directory: string
+  /** The directory for the report. */
   readonly report: string
-  /** The compiled server, if it is not the one of this build. */
+  /** The path of an alternative server build, or null for the current build. */
   readonly program: string | null
 }
 
@@ -29,44 +29,44 @@ mkdirSync(plan.report, { recursive: true })
 const rounds = roundsOf(plan)
 console.log(`${rounds.length} rounds, seed ${plan.seed}`)
 const sections: string[] = []
-const breaches: string[] = []
+const violations: string[] = []
 for (const [number, round] of rounds.entries()) {
-  // A round that was cut short leaves unfinished faults behind, and one breach is enough to investigate.
-  if (breaches.length > 0) break
+  // Stop at the first violation: an aborted round leaves unhealed faults behind.
+  if (violations.length > 0) break
   const played = await play(round)
   console.log(`\n${number + 1} of ${rounds.length}: ${textOf(played)}`)
   sections.push(sectionOf(played))
-  breaches.push(...played.breaches)
-  if (played.breaches.length > 0) keepEvidence(played)
+  violations.push(...played.violations)
+  if (played.violations.length > 0) keepEvidence(played)
 }
 const page = join(plan.report, 'report.html')
-writeFileSync(page, pageOf({ title: 'Chaos', facts: factsOf(plan), breaches, sections }))
+writeFileSync(page, pageOf({ title: 'Chaos', facts: factsOf(plan), violations, sections }))
 console.log(`\n${factsOf(plan)}\nthe full report: ${resolve(page)}`)
-// In tap's format, for programs that count results.
-const failed = breaches.length === 0 ? 0 : 1
+// Print a TAP summary for programs that count results.
+const failed = violations.length === 0 ? 0 : 1
 console.log(`# { total: ${sections.length}, pass: ${sections.length - failed}, fail: ${failed} }`)
 process.exit(failed)
 
-function roundsOf({ minutes, seed, hasNamespaces, folder, program }: RunPlan): readonly RoundPlan[] {
+function roundsOf({ minutes, seed, hasNamespaces, directory, program }: RunPlan): readonly RoundPlan[] {
   const count = Math.max(2, Math.ceil(minutes / roundMinutesMax))
   return Array.from({ length: count }, (_, number) => ({
     seed: `${seed}/${number + 1}`,
-    // All four combinations in four rounds.
+    // Four consecutive rounds cover both cluster sizes on both kinds of network.
     size: number % 2 === 0 ? 3 : 5,
     network: hasNamespaces && [1, 2].includes(number % 4) ? 'namespaces' : 'proxies',
     forMs: (minutes * 60_000) / count,
     canMount: hasNamespaces,
-    folder: join(folder, `round-${number + 1}`),
+    directory: join(directory, `round-${number + 1}`),
     program,
   }))
 }
 
 /** Keeps the members' logs and the clients' records. */
-function keepEvidence({ plan: { folder, seed }, told }: Played): void {
+function keepEvidence({ plan: { directory, seed }, records }: Played): void {
   const kept = join(plan.report, `evidence-${seed.replace('/', '-')}`)
   mkdirSync(kept, { recursive: true })
-  for (const name of readdirSync(folder)) if (name.endsWith('.log')) cpSync(join(folder, name), join(kept, name))
-  writeFileSync(join(kept, 'told.jsonl'), told.map((record) => `${JSON.stringify(record)}\n`).join(''))
+  for (const name of readdirSync(directory)) if (name.endsWith('.log')) cpSync(join(directory, name), join(kept, name))
+  writeFileSync(join(kept, 'told.jsonl'), records.map((record) => `${JSON.stringify(record)}\n`).join(''))
 }
 
 function factsOf({ minutes, seed }: RunPlan): string {

@@ -1,5 +1,4 @@
-// However a run ends, it leaves nothing behind. Where namespaces are allowed, that includes processes with sessions of
-// their own.
+// Tests that a sandbox leaves no processes behind, however it ends. With namespaces, that includes detached processes.
 import { execFileSync, spawn } from 'node:child_process'
 import { createReadStream, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -13,18 +12,18 @@ const sandbox = compiled('test/chaos/sandbox.js')
 const modes = whyNoNamespaces() === null ? [false, true] : [false]
 
 interface Scene {
-  /** A program that starts a process which never ends, and then does `what`. */
+  /** Returns a program that starts a never-ending child process and then runs the code in `what`. */
   program(what: string): readonly string[]
-  /** Resolves when that process has started. */
+  /** Resolves when the child process has started. */
   readonly isThere: Promise<unknown>
-  /** Resolves when no process has the pipe any more. */
+  /** Resolves when all processes have closed the pipe, that is, have exited. */
   readonly isGone: Promise<unknown>
 }
 
 function scene(t: Test, { hasNamespaces }: { readonly hasNamespaces: boolean }): Scene {
-  const folder = mkdtempSync(join(tmpdir(), 'holdfast-test-'))
-  t.teardown(() => rmSync(folder, { recursive: true, force: true }))
-  const pipe = join(folder, 'pipe')
+  const directory = mkdtempSync(join(tmpdir(), 'holdfast-test-'))
+  t.teardown(() => rmSync(directory, { recursive: true, force: true }))
+  const pipe = join(directory, 'pipe')
   execFileSync('mkfifo', [pipe])
   const reader = createReadStream(pipe)
   const child = `spawn('sh', ['-c', 'echo > ${pipe}; exec sleep 10000 > ${pipe}'], { stdio: 'ignore', detached: ${hasNamespaces} })`

@@ -1,6 +1,6 @@
-// Stands in for a container engine. A container is the program as the image has it, with the user and the variables of
-// the Dockerfile, as the first process of namespaces of its own, in which it can write only to its volumes. All are in a
-// network that leads nowhere else, so they use their real ports and names.
+// Simulates a container engine. Each container runs the image's program with the Dockerfile's user and environment, as
+// PID 1 in its own namespaces, and can write only to its volumes. All share an isolated network, so they use their real
+// ports and host names.
 import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { appendFileSync, readFileSync, writeFileSync } from 'node:fs'
@@ -18,10 +18,10 @@ const [user, group] = instructions('USER').join().split(':')
 const entrypoint = [...instructions('ENTRYPOINT'), ...instructions('CMD')].flatMap((list) => JSON.parse(list))
 
 export interface ContainerSetup {
-  /** Its name in the network. */
+  /** The container's host name. */
   readonly host: string
   readonly variables: Readonly<Record<string, string>>
-  /** `source` is relative to the folder of the network, and is made if it is missing. */
+  /** `source` is relative to the network's directory, and is created if it is missing. */
   readonly mounts: readonly { readonly source: string; readonly target: string; readonly readOnly?: boolean }[]
 }
 
@@ -32,36 +32,36 @@ export interface Container {
 }
 
 export class ContainerNetwork {
-  readonly folder: string
-  /** Beside the containers: works in `folder`, and has `holdfast` and the tools of Kubernetes and Compose. */
+  readonly directory: string
+  /** A shell on the containers' network, with `holdfast` and the Kubernetes and Compose tools in its PATH. */
   readonly shell: Shell
   readonly #t: Test
   readonly #enter: readonly string[]
   readonly #hosts: string[] = []
 
-  private constructor(t: Test, folder: string, pid: number | undefined) {
-    const path = [`${folder}/bin`, `${installed.tools}/bin`, dirname(process.execPath), '/usr/sbin', '/usr/bin']
-    const environment = ['env', '-i', `--chdir=${folder}`, `HOME=${folder}`, `PATH=${path.join(':')}`]
-    this.folder = folder
+  private constructor(t: Test, directory: string, pid: number | undefined) {
+    const path = [`${directory}/bin`, `${installed.tools}/bin`, dirname(process.execPath), '/usr/sbin', '/usr/bin']
+    const environment = ['env', '-i', `--chdir=${directory}`, `HOME=${directory}`, `PATH=${path.join(':')}`]
+    this.directory = directory
     this.#t = t
     this.#enter = ['nsenter', '--net', '--mount', `--target=${pid}`, ...environment]
     this.shell = shellThrough(...this.#enter)
   }
 
   static async create(t: Test): Promise<ContainerNetwork> {
-    const folder = temporaryFolder(t)
-    writeFileSync(join(folder, 'hosts'), '127.0.0.1 localhost\n')
-    await here(`node scripts/pack/copy-program.mjs '${folder}/program'; cp -r deploy compose.yaml '${folder}'
-      mkdir '${folder}/bin'; ln -s ../program/build/src/cli/main.js '${folder}/bin/holdfast'`)
-    const setup = `mount -t tmpfs tmpfs /run; mount --bind '${folder}/hosts' /etc/hosts; ip link set lo up
+    const directory = temporaryFolder(t)
+    writeFileSync(join(directory, 'hosts'), '127.0.0.1 localhost\n')
+    await here(`node scripts/pack/copy-program.mjs '${directory}/program'; cp -r deploy compose.yaml '${directory}'
+      mkdir '${directory}/bin'; ln -s ../program/build/src/cli/main.js '${directory}/bin/holdfast'`)
+    const setup = `mount -t tmpfs tmpfs /run; mount --bind '${directory}/hosts' /etc/hosts; ip link set lo up
       ip link add switch up type bridge; ip address add 192.0.2.254/24 dev switch; exec sleep infinity`
     const keeper = spawnForTest('unshare', ['--net', '--mount', 'sh', '-ec', setup], { stdio: ['ignore', 2, 2] })
     t.teardown(() => void keeper.kill('SIGKILL'))
     await until('the network is there', async () => readFileSync(`/proc/${keeper.pid}/comm`, 'utf8') === 'sleep\n')
-    return new ContainerNetwork(t, folder, keeper.pid)
+    return new ContainerNetwork(t, directory, keeper.pid)
   }
 
-  /** Runs a server beside the containers, until the test ends. */
+  /** Runs a server on the containers' network until the test ends. */
   serve(command: readonly string[], errors: 'ignore' | 'inherit' = 'ignore'): ChildProcess {
     const child = spawnForTest('env', [...this.#enter, ...command], { stdio: ['ignore', 'ignore', errors] })
     const ended = once(child, 'exit')
@@ -90,7 +90,7 @@ export class ContainerNetwork {
 
   async #connect(host: string): Promise<void> {
     const number = this.#hosts.push(host)
-    appendFileSync(join(this.folder, 'hosts'), `192.0.2.${number} ${host}\n`)
+    appendFileSync(join(this.directory, 'hosts'), `192.0.2.${number} ${host}\n`)
     await this.shell(`ip netns add ${host}
       ip link add port${number} up master switch type veth peer name eth0 netns ${host}
       ip -n ${host} address add 192.0.2.${number}/24 dev eth0
@@ -100,10 +100,11 @@ export class ContainerNetwork {
 
 function commandToEnter({ host, variables, mounts }: ContainerSetup): readonly string[] {
   const system = ['/usr', '/lib', '/lib64', '/etc/hosts'].flatMap((path) => ['--ro-bind-try', path, path])
-  // Folders that bubblewrap makes on the way would be closed to the user.
+  // Create the parent directories explicitly, because those that bubblewrap creates implicitly are inaccessible to the
+  // user.
   const above = ['/etc', '/opt', ...mounts.map(({ target }) => dirname(target))].flatMap((path) => ['--dir', path])
   return [
-    // Bubblewrap gives up the right to kill a process of another user. With a namespace around both, the kernel does it.
+    // Bubblewrap drops the capability to kill another user's process, so an outer PID namespace lets the kernel do it.
     ...['unshare', '--pid', '--mount-proc', '--kill-child'],
     ...['nsenter', `--net=/run/netns/${host}`, 'bwrap', '--unshare-pid', '--as-pid-1'],
     ...[...above, ...system, '--proc', '/proc', '--dev', '/dev', '--ro-bind', 'program', '/opt/holdfast'],

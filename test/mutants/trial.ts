@@ -1,17 +1,16 @@
-// Tries one mutant: first the tests, then the simulator. A run that does not end counts as caught only if the same run
-// without the mistake takes at most a tenth of the time. Otherwise it gets more time, because the machine may just be
-// slow.
+// Runs one mutant against the tests, then the simulator. A run that hangs counts as caught only if the unmutated code
+// takes at most a tenth of the time. Otherwise it gets more time, because the machine may just be slow.
 import type { Mutant } from './mutant.ts'
 import { hunt } from './seeds.ts'
 import type { Hunt, SeedRange } from './seeds.ts'
 import { runTest, testsFor } from './unit-tests.ts'
 import type { Verdict } from './unit-tests.ts'
-import type { Caught, Hunted, SimulatorSaid, TestsSaid, Verdicts } from './verdicts.ts'
+import type { Caught, Hunted, SavedSimulatorResult, SavedTestResult, Verdicts } from './verdicts.ts'
 import type { Workshop } from './workshop.ts'
 
 const firstSilenceMs = 120_000
 const slowerThanOriginal = 10
-/** The longest timer possible. */
+/** The maximum delay of `setTimeout`. */
 const endlessMs = 2 ** 31 - 1
 
 export interface TrialOptions {
@@ -27,8 +26,8 @@ export interface TrialOptions {
 export interface Finding {
   readonly mutant: Mutant
   /** Null if the tests were not run. */
-  readonly tests: TestsSaid | null
-  readonly simulator: SimulatorSaid | null
+  readonly tests: SavedTestResult | null
+  readonly simulator: SavedSimulatorResult | null
 }
 
 export async function tryMutant(mutant: Mutant, workshop: Workshop, options: TrialOptions): Promise<Finding> {
@@ -58,7 +57,7 @@ async function firstTestToFail(
   const all = testsFor(root, mutant)
   const inOrder = lastTime !== null && all.includes(lastTime) ? [...new Set([lastTime, ...all])] : all
   for (const file of inOrder) {
-    const run = (folder: string, silenceMs: number): Promise<Verdict> => runTest(folder, file, silenceMs)
+    const run = (directory: string, silenceMs: number): Promise<Verdict> => runTest(directory, file, silenceMs)
     const verdict = await patiently(run, { root, repository })
     if (verdict.kind === 'passed' || !(await passesWithout(mutant, file, workshop))) continue
     return { title: verdict.kind === 'failed' ? verdict.title : `${file}, which did not end`, file }
@@ -66,7 +65,7 @@ async function firstTestToFail(
   return null
 }
 
-/** A test that also fails without the mistake proves nothing. */
+/** Whether the test passes on unmutated code. If it does not, its failure says nothing about the mutant. */
 async function passesWithout({ edits }: Mutant, test: string, workshop: Workshop): Promise<boolean> {
   const known = workshop.passes.get(test)
   if (known !== undefined) return known
@@ -80,14 +79,14 @@ async function passesWithout({ edits }: Mutant, test: string, workshop: Workshop
 async function seedsToFail(mutant: Mutant, root: string, options: TrialOptions): Promise<Hunted> {
   const { repository, seeds, verdicts, resume } = options
   const faults: SeedRange['faults'] = mutant.faults ?? 'all'
-  // Continues after a seed that was merely slow.
+  // Loop so that the search can continue after a seed that timed out but was only slow.
   for (let from = resume ? verdicts.cleared(mutant) + 1 : 1; from <= seeds;) {
     const range: SeedRange = { from, to: seeds, faults }
     const first = await hunt(root, range, firstSilenceMs)
     if (first.kind === 'clean') break
     if (first.kind === 'failed') return { budget: seeds, seeds: first.seed, why: first.why }
     const one = { from: first.seed, to: first.seed, faults }
-    const again = await patiently((folder, silenceMs) => hunt(folder, one, silenceMs), { root, repository })
+    const again = await patiently((directory, silenceMs) => hunt(directory, one, silenceMs), { root, repository })
     if (again.kind === 'failed') return { budget: seeds, seeds: again.seed, why: again.why }
     if (again.kind === 'stuck') return { budget: seeds, seeds: again.seed, why: 'did not end' }
     from = first.seed + 1
@@ -95,7 +94,10 @@ async function seedsToFail(mutant: Mutant, root: string, options: TrialOptions):
   return { budget: seeds, seeds: null, why: '' }
 }
 
-/** Runs the mutant. If it does not end, runs the original for comparison, and perhaps the mutant once more. */
+/**
+ * Runs the mutant. On a timeout, times the unmutated code, and reruns the mutant with a longer limit if that was slow
+ * too.
+ */
 async function patiently<T extends Verdict | Hunt>(
   run: (root: string, silenceMs: number) => Promise<T>,
   { root, repository }: { readonly root: string; readonly repository: string },

@@ -1,4 +1,4 @@
-// A checkout, installed by npm: as a dependency from git, and without the packages that only developers need.
+// Tests installing from source with npm: as a git dependency, and as a checkout without dev dependencies.
 import { execFileSync } from 'node:child_process'
 import { cpSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -10,14 +10,14 @@ const builders = ['typescript', 'esbuild', '@types/node', 'typebox']
 
 t.test('npm installs it from git with its code, and a checkout without the compiler', async (t) => {
   const checkout = createProject(t)
-  // The files as they are now, committed or not.
+  // Copy the working tree, including uncommitted changes.
   const files = execFileSync('git', ['ls-files', '-co', '--exclude-standard'], { cwd: root, encoding: 'utf8' })
-  for (const file of files.split('\n').filter(Boolean)) cpSync(join(root, file), join(checkout.folder, file))
-  // Only the packages that build it: most others are for tests, and would take npm minutes.
-  const manifest = JSON.parse(readFileSync(join(checkout.folder, 'package.json'), 'utf8'))
+  for (const file of files.split('\n').filter(Boolean)) cpSync(join(root, file), join(checkout.directory, file))
+  // Keep only the dev dependencies that the build needs. The others would take npm minutes to install.
+  const manifest = JSON.parse(readFileSync(join(checkout.directory, 'package.json'), 'utf8'))
   const { devDependencies } = manifest
   manifest.devDependencies = Object.fromEntries(builders.map((name) => [name, devDependencies[name]]))
-  writeFileSync(join(checkout.folder, 'package.json'), JSON.stringify(manifest))
+  writeFileSync(join(checkout.directory, 'package.json'), JSON.stringify(manifest))
   checkout.run('npm', 'install', '--package-lock-only', '--no-audit')
   const author = ['-c', 'user.name=test', '-c', 'user.email=test@localhost']
   checkout.run('git', 'init', '-q')
@@ -25,11 +25,11 @@ t.test('npm installs it from git with its code, and a checkout without the compi
   checkout.run('git', ...author, 'commit', '-q', '-m', 'test')
 
   const project = createProject(t)
-  project.run('npm', 'install', '--no-audit', `git+file://${checkout.folder}`)
+  project.run('npm', 'install', '--no-audit', `git+file://${checkout.directory}`)
   project.add('cluster.mjs')
   t.equal(project.run('node', 'cluster.mjs'), 'three nodes, two locks\n')
 
   checkout.run('npm', 'ci', '--omit=dev', '--no-audit')
-  cpSync(join(project.folder, 'node_modules/holdfast/build'), join(checkout.folder, 'build'), { recursive: true })
+  cpSync(join(project.directory, 'node_modules/holdfast/build'), join(checkout.directory, 'build'), { recursive: true })
   t.equal(checkout.run('node', 'build/src/main.js', '--version'), `${version}\n`)
 })

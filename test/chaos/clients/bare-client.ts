@@ -1,6 +1,6 @@
-// A client without a library: bare HTTP, with every call repeated at other nodes until its outcome is known. It also
-// does what careless programs do: it sends a request to two nodes at once, repeats a release when somebody else already
-// has the lock, or never releases at all.
+// A plain HTTP client that retries every call at random nodes until the outcome is known. It also imitates careless
+// programs: it sends a request to two nodes at once, retries a release after the lock has a new holder, or never
+// releases at all.
 import { setTimeout as pause } from 'node:timers/promises'
 import { call } from '../../support/processes/http-client.ts'
 import type { HttpAnswer, HttpCall } from '../../support/processes/http-client.ts'
@@ -8,9 +8,9 @@ import type { ClientSetup } from './records.ts'
 import { instant } from './instant.ts'
 
 interface Answer extends HttpAnswer {
-  /** Before the attempt that got the answer was sent. */
+  /** The time just before the attempt that got this response was sent. */
   readonly sentAt: number
-  /** The outcome of an earlier attempt is unknown, so a copy of it may still arrive. */
+  /** Whether an earlier attempt had an unknown outcome, so that a duplicate of the request may still be applied. */
   readonly hasCopies: boolean
 }
 
@@ -20,15 +20,15 @@ interface BareSetup extends ClientSetup {
 }
 
 const ttlMs = 4000
-/** After this time, a call without a certain answer is given up. */
+/** How long to retry a call whose outcome is unknown. */
 const patienceMs = 20_000
-/** Time for an answer, in addition to the time that the call may wait for a lock. */
+/** The response timeout, in addition to the time that the call may wait for a lock. */
 const answerMs = 3000
 
 export class BareClient {
   readonly #setup: BareSetup
   #requests = 0
-  /** The last known holder of each lock, by token. */
+  /** The token of each lock's last known holder. */
   readonly #seen = new Map<string, number>()
 
   constructor(setup: BareSetup) {
@@ -51,26 +51,26 @@ export class BareClient {
     if (token === null) return
     await pause(random.exponential(10))
     if (random.chance(0.1) && !(await this.#keep(lock, token))) return
-    // Sometimes it never releases, and the lock becomes free when its TTL is over.
+    // Sometimes skip the release, so that the lock expires.
     if (random.chance(0.02)) return
     await this.#release(lock, token)
     if (random.chance(0.1)) await pause(random.between(0, 500)).then(() => this.#release(lock, token))
   }
 
-  /** Asks who holds the lock or, half of the time, whether the last known holder still does. */
+  /** Reads the lock's holder or, half of the time, checks whether the last known token is still valid. */
   async #look(lock: string): Promise<void> {
     const { random, tell } = this.#setup
     const call = this.#nextName()
     const token = random.chance(0.5) ? this.#seen.get(lock) : undefined
     tell({ kind: 'reads', call, lock })
-    const answer = await (token === undefined
+    const response = await (token === undefined
       ? this.#insist(`/v1/locks/${lock}`, { method: 'GET' })
       : this.#insist(`/v1/locks/${lock}/check`, { body: { token } }))
-    if (answer === null || !this.#isExpected(answer, [200])) return
-    const [holder] = answer.body['holders'] as readonly { readonly token: number }[]
+    if (response === null || !this.#isExpected(response, [200])) return
+    const [holder] = response.body['holders'] as readonly { readonly token: number }[]
     if (holder !== undefined) this.#seen.set(lock, holder.token)
     if (token === undefined) tell({ kind: 'read', call, holder: holder?.token ?? null })
-    else tell({ kind: 'checked', call, token, valid: answer.body['valid'] === true })
+    else tell({ kind: 'checked', call, token, valid: response.body['valid'] === true })
   }
 
   /** Returns the token; null if the lock was not granted or the outcome is unknown. */
@@ -79,14 +79,14 @@ export class BareClient {
     const requestId = this.#nextName()
     const waitMs = random.pick([0, 500, 2000])
     const ask = async (): Promise<'refused' | 'unknown' | number> => {
-      const answer = await this.#insist(`/v1/locks/${lock}/acquire`, { body: { requestId, ttlMs, waitMs } }, waitMs)
-      // 409: it was granted to an attempt whose answer was lost, and given back before the next attempt came. 429: too
-      // many of its attempts are still under way.
-      if (answer === null || !this.#isExpected(answer, [200, 409, 423, 429])) return 'unknown'
-      if (answer.status === 423 && !answer.hasCopies) return 'refused'
-      if (answer.status !== 200) return 'unknown'
-      const { token, validForMs } = answer.body as { readonly token: number; readonly validForMs: number }
-      tell({ kind: 'granted', call: requestId, token, until: answer.sentAt + validForMs })
+      const response = await this.#insist(`/v1/locks/${lock}/acquire`, { body: { requestId, ttlMs, waitMs } }, waitMs)
+      // 409: an attempt whose response was lost got the lock, and it was released before the retry arrived. 429: too
+      // many attempts of this request are still in flight.
+      if (response === null || !this.#isExpected(response, [200, 409, 423, 429])) return 'unknown'
+      if (response.status === 423 && !response.hasCopies) return 'refused'
+      if (response.status !== 200) return 'unknown'
+      const { token, validForMs } = response.body as { readonly token: number; readonly validForMs: number }
+      tell({ kind: 'granted', call: requestId, token, until: response.sentAt + validForMs })
       return token
     }
     tell({ kind: 'asks', call: requestId, lock })
@@ -102,13 +102,13 @@ export class BareClient {
     const { random, tell } = this.#setup
     for (let renewals = random.whole(1, 4); renewals > 0; renewals--) {
       await pause(random.between(0, ttlMs / 3))
-      const answer = await this.#insist(`/v1/locks/${lock}/renew`, { body: { token, ttlMs } })
-      if (answer === null || !this.#isExpected(answer, [200, 412])) return false
-      if (answer.status === 412) {
-        this.#over(token, answer)
+      const response = await this.#insist(`/v1/locks/${lock}/renew`, { body: { token, ttlMs } })
+      if (response === null || !this.#isExpected(response, [200, 412])) return false
+      if (response.status === 412) {
+        this.#over(token, response)
         return false
       }
-      tell({ kind: 'counts', token, until: answer.sentAt + Number(answer.body['validForMs']) })
+      tell({ kind: 'counts', token, until: response.sentAt + Number(response.body['validForMs']) })
     }
     return true
   }
@@ -116,30 +116,30 @@ export class BareClient {
   async #release(lock: string, token: number): Promise<void> {
     const { tell } = this.#setup
     tell({ kind: 'releases', lock, token })
-    const answer = await this.#insist(`/v1/locks/${lock}/release`, { body: { token } })
-    if (answer === null || !this.#isExpected(answer, [200, 412])) return
-    if (answer.status === 200) tell({ kind: 'released', token })
-    else this.#over(token, answer)
+    const response = await this.#insist(`/v1/locks/${lock}/release`, { body: { token } })
+    if (response === null || !this.#isExpected(response, [200, 412])) return
+    if (response.status === 200) tell({ kind: 'released', token })
+    else this.#over(token, response)
   }
 
   #over(token: number, { body, text }: HttpAnswer): void {
     this.#setup.tell({ kind: 'over', token, endedBy: String(body['endedBy']), why: text })
   }
 
-  /** Repeats a call until its outcome is known; returns null if that takes too long. */
+  /** Retries a call until its outcome is known. Returns null on timeout. */
   async #insist(path: string, asked: HttpCall, waitMs = 0): Promise<Answer | null> {
     const { endpoints, random, callOptions } = this.#setup
     let hasCopies = false
     for (const givenUpAt = instant() + patienceMs; instant() < givenUpAt; await pause(random.between(10, 100))) {
       const sentAt = instant()
       try {
-        const answer = await call(`${random.pick(endpoints)}${path}`, {
+        const response = await call(`${random.pick(endpoints)}${path}`, {
           ...callOptions,
           ...asked,
           timeoutMs: waitMs + answerMs,
         })
-        if (answer.status !== 503) return { ...answer, sentAt, hasCopies }
-        hasCopies ||= answer.body['code'] === 'outcome_unknown'
+        if (response.status !== 503) return { ...response, sentAt, hasCopies }
+        hasCopies ||= response.body['code'] === 'outcome_unknown'
       } catch (error) {
         hasCopies ||= !(error instanceof Error && 'code' in error && error.code === 'ECONNREFUSED')
       }

@@ -1,4 +1,4 @@
-// Hosts in network namespaces, with TLS between their nodes, and the operator who makes members of them.
+// Manages hosts in network namespaces, with TLS between their nodes, and adds and removes them as an operator would.
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { assert } from '../../../src/base/assert.ts'
@@ -11,34 +11,34 @@ import { Member } from '../member.ts'
 import type { Timeline } from '../timeline.ts'
 
 export class Hosts {
-  /** Those that are members and can be reached. */
+  /** The hosts that are currently reachable members. */
   members: readonly Member[]
   readonly #spares: Member[]
 
-  private constructor(all: readonly Member[], founders: number) {
-    this.members = all.slice(0, founders)
-    this.#spares = all.slice(founders)
+  private constructor(all: readonly Member[], initialCount: number) {
+    this.members = all.slice(0, initialCount)
+    this.#spares = all.slice(initialCount)
   }
 
-  /** All nodes start at once, so that a start takes no processor from the others later. Spare ones wait with `--join`. */
+  /** Starts all nodes at once, so that no later startup competes for CPU. Spare nodes wait with `--join`. */
   static async start(
     nodes: readonly ClusterNode[],
-    plan: { founders: number; folder: string; timeline: Timeline },
+    plan: { initialCount: number; directory: string; timeline: Timeline },
   ): Promise<Hosts> {
-    const { founders, folder, timeline } = plan
+    const { initialCount, directory, timeline } = plan
     const ca = await authority()
     const file = (name: string, text: string): string => {
-      writeFileSync(join(folder, name), text)
-      return join(folder, name)
+      writeFileSync(join(directory, name), text)
+      return join(directory, name)
     }
     const listed = (some: readonly ClusterNode[]): string =>
       some.map((node) => `${node.id}=${peerAddressOf(node)}`).join()
-    const first = listed(nodes.slice(0, founders))
+    const first = listed(nodes.slice(0, initialCount))
     const all: Member[] = []
     for (const node of nodes) {
       const own = await certificate(ca, [node.id])
       const flags = {
-        ...(all.length < founders ? { members: first } : { members: listed([node]), join: first }),
+        ...(all.length < initialCount ? { members: first } : { members: listed([node]), join: first }),
         'peer-ca': file('ca.pem', ca.certificate),
         'peer-cert': file(`${node.id}.pem`, own.certificate),
         'peer-key': file(`${node.id}.key`, own.key),
@@ -48,9 +48,9 @@ export class Hosts {
     }
     for (const member of all) member.start()
     await Promise.all(
-      nodes.map((node, place) => (place < founders ? node.ready() : until(`${node.id} runs`, () => node.view()))),
+      nodes.map((node, place) => (place < initialCount ? node.ready() : until(`${node.id} runs`, () => node.view()))),
     )
-    return new Hosts(all, founders)
+    return new Hosts(all, initialCount)
   }
 
   get nodes(): readonly ClusterNode[] {
@@ -64,14 +64,14 @@ export class Hosts {
     })
   }
 
-  /** Asks once to add the next spare host. */
+  /** Sends one request to add the next spare host, without retrying. */
   askToAdd(): Promise<HttpAnswer> {
     const [spare] = this.#spares
     assert(spare !== undefined, 'a host is left')
     return this.#ask('', { id: spare.id, address: peerAddressOf(spare.node) })
   }
 
-  /** Adds it, and waits until it votes. */
+  /** Adds the next spare host, and waits until it is a voter. */
   async add(): Promise<void> {
     await until('a member is added', async () => (await this.askToAdd()).status === 200)
     this.members = [...this.members, ...this.#spares.splice(0, 1)]
@@ -81,14 +81,14 @@ export class Hosts {
     })
   }
 
-  /** It is not asked any more. */
+  /** Stops sending operator requests to this member. */
   giveUp(member: Member): void {
     this.members = this.members.filter((other) => other !== member)
   }
 
   async remove(member: Member): Promise<void> {
     this.giveUp(member)
-    // 404: an attempt with an unknown outcome has done it.
+    // 404 means that an earlier attempt with an unknown outcome already removed the member.
     await until(`${member.id} is removed`, async () =>
       [200, 404].includes((await this.#ask(`/${member.id}/remove`, {})).status),
     )

@@ -1,5 +1,5 @@
-// `npm test -- members` takes a cluster in network namespaces through the years of its life in a minute (life.ts).
-// `--logs FOLDER` keeps the logs and the data of its nodes there.
+// `npm test -- members` adds, loses and removes members of a cluster in network namespaces, under load (scenario.ts).
+// `--logs DIRECTORY` keeps the logs and data of the nodes there.
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -13,14 +13,14 @@ const obstacle = whyNoNamespaces()
 if (obstacle === null) {
   const stop = new AbortController()
   whenInterrupted(() => stop.abort())
-  const folder = mkdtempSync(join(values.logs ?? tmpdir(), 'holdfast-members-'))
+  const directory = mkdtempSync(join(values.logs ?? tmpdir(), 'holdfast-members-'))
   try {
-    process.exitCode = await runInSandbox([compiled('test/chaos/members/life.js'), folder], {
+    process.exitCode = await runInSandbox([compiled('test/chaos/members/scenario.js'), directory], {
       hasNamespaces: true,
       signal: stop.signal,
     })
   } finally {
-    if (values.logs === undefined) rmSync(folder, { recursive: true, force: true })
+    if (values.logs === undefined) rmSync(directory, { recursive: true, force: true })
   }
 } else {
   console.log(`not tested: there are no namespaces here (${obstacle})`)

@@ -1,4 +1,4 @@
-// Draws a round as SVG: members, faults and answers to clients on a common time axis.
+// Draws a round as SVG: members, faults and client responses on a common time axis.
 import { percentile } from '../../../bench/statistics.ts'
 import { leaderLane } from '../leader-watch.ts'
 import type { Played } from '../round.ts'
@@ -26,8 +26,8 @@ interface Row {
 }
 
 export function chartOf(played: Played): string {
-  const told = partsOf(played, parts)
-  const rows = [...barRows(played), answerRow(told), releaseRow(told)]
+  const buckets = partsOf(played, parts)
+  const rows = [...barRows(played), answerRow(buckets), releaseRow(buckets)]
   let top = gap
   const drawn = rows.map(({ label, height, drawn }) => {
     const name = element('text', { x: 0, y: 12 }, text(label))
@@ -55,7 +55,7 @@ function tick(ms: number, { x, bottom }: { readonly x: number; readonly bottom: 
   return line + element('text', { class: 'small', x: x + 3, y: bottom + 10 }, `${ms / 1000} s`)
 }
 
-/** About ten round values. */
+/** Returns about ten evenly spaced, round tick values for the time axis. */
 function ticksOf(lastedMs: number): readonly number[] {
   const every = [5000, 10_000, 30_000, 60_000, 300_000].find((ms) => lastedMs / ms <= 14) ?? lastedMs
   return Array.from({ length: Math.ceil(lastedMs / every) }, (_, number) => number * every)
@@ -99,20 +99,20 @@ function barRows(played: Played): readonly Row[] {
   return [...members, ...faults]
 }
 
-function answerRow(told: readonly Part[]): Row {
-  const most = Math.max(1, ...told.map(({ answersPerSecond }) => answersPerSecond))
-  const bars = told.map(({ answersPerSecond }, at) =>
+function answerRow(buckets: readonly Part[]): Row {
+  const most = Math.max(1, ...buckets.map(({ answersPerSecond }) => answersPerSecond))
+  const bars = buckets.map(({ answersPerSecond }, at) =>
     column(at, { class: 'answers', from: 0, to: answersPerSecond / most }),
   )
   const scale = element('text', { class: 'small', x: 0, y: 26 }, `up to ${Math.round(most)}/s`)
   return { label: 'answers', height: curveHeight, drawn: scale + bars.join('') }
 }
 
-/** Bars from the median to the 99th percentile. */
-function releaseRow(told: readonly Part[]): Row {
+/** Draws release latency as bars from the median to the 99th percentile. */
+function releaseRow(buckets: readonly Part[]): Row {
   const height = (ms: number): number =>
     Math.log(Math.max(ms, releaseMs.least) / releaseMs.least) / Math.log(releaseMs.most / releaseMs.least)
-  const bars = told.flatMap(({ releasesMs }, at) => {
+  const bars = buckets.flatMap(({ releasesMs }, at) => {
     if (releasesMs.length === 0) return []
     const [from, to] = [height(percentile(releasesMs, 0.5)), height(percentile(releasesMs, 0.99))]
     return [column(at, { class: 'releases', from, to: Math.max(to, from + 0.03) })]
@@ -125,7 +125,7 @@ function releaseRow(told: readonly Part[]): Row {
   return { label: 'release', height: curveHeight, drawn: lines.join('') + bars.join('') }
 }
 
-/** A part of the round as a bar between two relative heights. */
+/** Draws one time bucket as a bar between two relative heights. */
 function column(
   at: number,
   { from, to, class: kind }: { readonly from: number; readonly to: number; readonly class: string },

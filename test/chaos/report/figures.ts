@@ -1,31 +1,31 @@
-// The numbers of a round, for readers of the report and for the question whether enough happened to say anything.
+// Computes a round's statistics, for the report and to decide whether it had enough activity to be conclusive.
 import type { Told } from '../clients/records.ts'
 import { leaderLane } from '../leader-watch.ts'
 import type { Span } from '../timeline.ts'
 
 export interface Figures {
-  /** Calls with a known outcome. */
+  /** The number of calls with a known outcome. */
   readonly answers: number
-  /** By kind of client. */
+  /** The number of grants for each kind of client. */
   readonly grants: ReadonlyMap<string, number>
   /** Grants that ended before their clients released them. */
   readonly lost: number
   /** Terms in which a leader was observed. */
   readonly leaders: number
-  /** By name, including faults that never occurred. */
+  /** The number of injections of each fault, including faults that never occurred. */
   readonly faults: ReadonlyMap<string, number>
 }
 
-/** The minimum for a round to be meaningful. */
+/** The minimum activity for a round to be conclusive. */
 const atLeast = { grants: { bare: 100, library: 20, run: 3 }, leaders: 3, lost: 1, faults: 1 } as const
 
-export function figuresOf(told: readonly Told[], spans: readonly Span[], faultNames: readonly string[]): Figures {
+export function figuresOf(records: readonly Told[], spans: readonly Span[], faultNames: readonly string[]): Figures {
   const faults = new Map(faultNames.map((name) => [name, 0]))
   for (const { what } of spans) if (faults.has(what)) faults.set(what, (faults.get(what) ?? 0) + 1)
   return {
-    answers: told.filter(isAnswer).length,
-    grants: grantsIn(told),
-    lost: told.filter(({ kind }) => kind === 'over').length,
+    answers: records.filter(isAnswer).length,
+    grants: grantsIn(records),
+    lost: records.filter(({ kind }) => kind === 'over').length,
     leaders: spans.filter(({ lane }) => lane === leaderLane).length,
     faults,
   }
@@ -35,7 +35,7 @@ export function isAnswer({ kind }: Told): boolean {
   return ['granted', 'refused', 'released', 'read', 'checked', 'over'].includes(kind)
 }
 
-/** Describes what happened too rarely. */
+/** Describes each kind of activity that fell short of its minimum. */
 export function shortfallsIn({ grants, lost, leaders, faults }: Figures): readonly string[] {
   const counted: readonly (readonly [what: string, count: number, least: number])[] = [
     ...Object.entries(atLeast.grants).map(
@@ -50,10 +50,10 @@ export function shortfallsIn({ grants, lost, leaders, faults }: Figures): readon
     .map(([what, count, least]) => `too little has happened: ${count} ${what}, at least ${least} needed`)
 }
 
-/** The name of a client consists of its side, kind and task. */
-function grantsIn(told: readonly Told[]): ReadonlyMap<string, number> {
+/** Counts grants by kind of client. Client names have the form `side-kind-task`. */
+function grantsIn(records: readonly Told[]): ReadonlyMap<string, number> {
   const grants = new Map<string, number>()
-  for (const { kind, client } of told) {
+  for (const { kind, client } of records) {
     const [, kindOfClient = ''] = client.split('-')
     if (kind === 'granted') grants.set(kindOfClient, (grants.get(kindOfClient) ?? 0) + 1)
   }

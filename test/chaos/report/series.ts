@@ -1,18 +1,18 @@
-// Answers to clients over time: their number, and how long releases took, in equal parts of a round.
+// Splits a round into equal time buckets, with the response rate and release latencies of each.
 import type { Played } from '../round.ts'
 import { isAnswer } from './figures.ts'
 
 export interface Part {
   readonly answersPerSecond: number
-  /** The durations of all releases answered in this part, including retries, in milliseconds; ascending. */
+  /** Sorted latencies of the releases that completed in this bucket, including retries, in milliseconds. */
   readonly releasesMs: readonly number[]
 }
 
-export function partsOf({ told, lastedMs }: Played, count: number): readonly Part[] {
+export function partsOf({ records, lastedMs }: Played, count: number): readonly Part[] {
   const partMs = lastedMs / count
   const parts = Array.from({ length: count }, () => ({ answers: 0, releasesMs: [] as number[] }))
   const asked = new Map<number, number>()
-  for (const record of told.toSorted((a, b) => a.at - b.at)) {
+  for (const record of records.toSorted((a, b) => a.at - b.at)) {
     const part = parts[Math.min(count - 1, Math.floor(record.at / partMs))]
     if (part === undefined) continue
     if (isAnswer(record)) part.answers++

@@ -1,5 +1,4 @@
-// Prints a round on a terminal, with a line for each member, for each injector of faults, and for the answers to
-// clients.
+// Prints a round as a text timeline, with a row for each member, each fault injector, and the client responses.
 import { percentile } from '../../../bench/statistics.ts'
 import { leaderLane } from '../leader-watch.ts'
 import type { Played } from '../round.ts'
@@ -10,12 +9,12 @@ import { countsOf, faultsOf, membersOf, titleOf, verdictOf } from './wording.ts'
 const columns = 100
 const labelWidth = 13
 const heights = '▁▂▃▄▅▆▇█'
-/** A single mistake has many consequences. */
-const breachesMax = 20
+/** Print only this many violations, because one bug usually causes many. */
+const violationsMax = 20
 const legend = '━ leads  ─ up  z stopped  x started again  = a fault is under way'
 
 export function textOf(played: Played): string {
-  const { spans, lastedMs, injectors, breaches } = played
+  const { spans, lastedMs, injectors, violations } = played
   const columnMs = lastedMs / columns
   /** Spans that overlap the column. */
   const during = (column: number): readonly Span[] =>
@@ -28,7 +27,7 @@ export function textOf(played: Played): string {
   const rates = parts.map(({ answersPerSecond }) => answersPerSecond)
   const times = parts.map(({ releasesMs }) => Math.log(percentile(releasesMs, 0.5)))
   return [
-    `${titleOf(played)}: ${verdictOf(breaches)}`,
+    `${titleOf(played)}: ${verdictOf(violations)}`,
     ...membersOf(played).map((id) => row(id, (column) => memberMark(id, during(column)))),
     ...injectors.map((injector) =>
       row(injector, (column) => (during(column).some(({ lane }) => lane === injector) ? '=' : ' ')),
@@ -38,8 +37,8 @@ export function textOf(played: Played): string {
     `  ${legend}`,
     `  ${countsOf(played)}`,
     `  ${faultsOf(played).join(', ')}`,
-    ...breaches.slice(0, breachesMax).map((breach) => `  BREACH: ${breach}`),
-    ...(breaches.length > breachesMax ? [`  and ${breaches.length - breachesMax} more`] : []),
+    ...violations.slice(0, violationsMax).map((breach) => `  BREACH: ${breach}`),
+    ...(violations.length > violationsMax ? [`  and ${violations.length - violationsMax} more`] : []),
   ].join('\n')
 }
 

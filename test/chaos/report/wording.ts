@@ -1,4 +1,4 @@
-// Texts that both reports use.
+// Text formatting shared by the HTML and terminal reports.
 import { percentile } from '../../../bench/statistics.ts'
 import type { Played } from '../round.ts'
 import { partsOf } from './series.ts'
@@ -12,12 +12,12 @@ export function membersOf({ plan: { size } }: Played): readonly string[] {
   return Array.from({ length: size }, (_, position) => `n${position + 1}`)
 }
 
-export function verdictOf(breaches: readonly string[]): string {
-  return breaches.length === 0 ? 'clean' : `${breaches.length} ${breaches.length === 1 ? 'breach' : 'breaches'}`
+export function verdictOf(violations: readonly string[]): string {
+  return violations.length === 0 ? 'clean' : `${violations.length} ${violations.length === 1 ? 'breach' : 'breaches'}`
 }
 
 export function countsOf(played: Played): string {
-  const { answers, grants, lost, leaders } = played.figures
+  const { answers, grants, lost, leaders } = played.stats
   const byKind = [...grants].map(([kind, count]) => `${count} to ${kind}`).join(', ')
   const released = partsOf(played, 1).flatMap(({ releasesMs }) => releasesMs)
   const times = [0.5, 0.99].map((share) => secondsOf(percentile(released, share)))
@@ -30,12 +30,12 @@ export function countsOf(played: Played): string {
   ].join('; ')
 }
 
-/** `3 x a member is killed`, the most frequent first. */
-export function faultsOf({ figures: { faults } }: Played): readonly string[] {
+/** Formats fault counts such as `3 x a member is killed`, most frequent first. */
+export function faultsOf({ stats: { faults } }: Played): readonly string[] {
   return [...faults].toSorted(([, a], [, b]) => b - a).map(([name, count]) => `${count} x ${name}`)
 }
 
-/** `3.2 s`, `10 ms`. */
+/** Formats a duration as `3.2 s` or `10 ms`. */
 export function secondsOf(ms: number): string {
   return ms < 1000 ? `${Math.round(ms)} ms` : `${Number((ms / 1000).toFixed(1))} s`
 }
