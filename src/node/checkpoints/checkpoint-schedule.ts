@@ -1,6 +1,5 @@
-// Decides when the leader asks all members for a checkpoint. A checkpoint request is a log entry, so all members make
-// their checkpoints at the same indices and can compare digests. Requests are frequent enough that a restart replays
-// little, and rare enough to be cheap.
+// Decides when the leader requests a checkpoint. The request is a log entry, so all members checkpoint at the same
+// indices and can compare digests. The limits trade replay time after a restart against the cost of checkpoints.
 import type { Index } from '../../base/ids.ts'
 import type { Entry } from '../../raft/entry.ts'
 import { entryBytes } from '../../raft/log.ts'
@@ -19,8 +18,8 @@ export interface CheckpointScheduleParts {
   /** How many records a checkpoint would write now. */
   changed(): number
   /**
-   * Whether a checkpoint is being made. A request applied meanwhile is skipped, and leaves the changed records as they
-   * are.
+   * Whether a checkpoint is in progress. A request applied meanwhile is skipped, and does not reset the changed
+   * records.
    */
   isBusy(): boolean
 }
@@ -30,11 +29,11 @@ export class CheckpointSchedule {
   readonly #parts: CheckpointScheduleParts
   #entries = 0
   #bytes = 0
-  /** The index of the newest request that we proposed; 0 if there is none. */
+  /** The index of the last checkpoint request that this node proposed, or 0. */
   #proposedAt = 0
   #appliedIndex = 0
   #isWanted = false
-  /** Whether something was applied that the newest checkpoint lacks. */
+  /** Whether any entry was applied after the newest checkpoint. */
   #hasChanges = false
 
   constructor(options: CheckpointLimits, parts: CheckpointScheduleParts) {
@@ -42,9 +41,9 @@ export class CheckpointSchedule {
     this.#parts = parts
   }
 
-  /** Whether the next entry should ask for a checkpoint. */
+  /** Whether the next entry should request a checkpoint. */
   get isDue(): boolean {
-    // The last request has not even been applied, so its checkpoint is still to come.
+    // The previous checkpoint request has not been applied yet.
     if (this.#proposedAt > this.#appliedIndex) return false
     const { logBytes, entries, records } = this.#options
     if (this.#isWanted && this.#hasChanges && !this.#parts.isBusy()) return true
@@ -53,8 +52,8 @@ export class CheckpointSchedule {
   }
 
   /**
-   * To be called when a member asks for a snapshot. The last checkpoint may be older than what its log needs, and an
-   * idle cluster would not make another.
+   * Requests a checkpoint because a member needs a snapshot. The last checkpoint may be too old for that member's log,
+   * and an idle cluster would not make another.
    */
   wanted(): void {
     this.#isWanted = true

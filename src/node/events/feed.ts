@@ -1,6 +1,6 @@
-// Brings events to this node's listeners. A listener is idle, due, or waits for room in its connection. Those that are
-// due get a page each, in rounds. The more there are, the longer a round takes and the more events a page has, so the
-// cost of a write is shared by more of them. Nobody is left in silence: a listener hears of progress, or is dropped.
+// Delivers lock events to this node's listeners. A listener is idle, due for a page, or blocked by backpressure. Due
+// listeners get one page each per round. With more listeners a round takes longer and pages hold more events, which
+// amortizes the cost of each write. A listener without events gets periodic progress notices, or is dropped.
 import type { Index, LockName } from '../../base/ids.ts'
 import type { LockState } from '../../lockfsm/state/state.ts'
 import type { Host, Timer } from '../host/host.ts'
@@ -18,14 +18,17 @@ export const listenersMax = 10_000
 const checkEveryMs = 1000
 const progressAfterMs = 2000
 const tooSlowAfterMs = 10_000
-/** Longer than an election takes. After that, silence here no longer means that nothing happens (H63). */
+/**
+ * Listeners are dropped when the node is unready for this long (more than an election), since they would miss events
+ * (H63).
+ */
 const cutOffAfterMs = 3000
 
-/** The way to one listener. */
+/** The output stream of one listener. */
 export interface Outlet {
-  /** Whether earlier pages still wait to leave. */
+  /** Whether earlier pages are still buffered. */
   readonly isFull: boolean
-  /** Calls `drained` once, when they have left. */
+  /** Calls `drained` once, when the buffered pages have been sent. */
   whenDrained(drained: () => void): void
   send(page: Page): void
   end(): void
@@ -47,9 +50,11 @@ interface Listener {
 }
 
 interface Round {
-  /** The last entry for all pages of the round. So listeners of a topic stay at one cursor, and share their pages. */
+  /**
+   * All pages of the round end at this index, so that listeners of one topic stay at the same cursor and share pages.
+   */
   readonly until: Index
-  /** The next is last. */
+  /** Served from the end of the array. */
   readonly listeners: Listener[]
   readonly excerpts: Map<Topic<Listener>, Map<string, Excerpt>>
 }
@@ -78,7 +83,7 @@ export class EventFeed {
     return this.#listeners.size
   }
 
-  /** Whether some node can have given out the cursor. To be asked after a read round, like `listen`. */
+  /** Whether any node could have issued the cursor. Like `listen`, it must be called after a linearizable read. */
   isPossible(cursor: Cursor): boolean {
     return this.#parts.history.isPossible(cursor)
   }
@@ -88,8 +93,8 @@ export class EventFeed {
   }
 
   /**
-   * To be called after a read round, so that this node has applied whatever the listener has seen elsewhere. The
-   * returned function is to be called when the listener is gone.
+   * Adds a listener, and returns a function that removes it. Call it after a linearizable read, so that this node has
+   * applied every event that the listener saw at other nodes.
    */
   listen(interest: Interest, outlet: Outlet): () => void {
     const { host, history, lock } = this.#parts
@@ -103,16 +108,16 @@ export class EventFeed {
     return () => this.#remove(listener)
   }
 
-  /** To be called right after each entry was applied. */
+  /** Call it after each entry is applied. */
   applied(index: Index): void {
     const { history, lock } = this.#parts
-    // First, so that those who were idle go on before this entry.
+    // Wake idle listeners before the events are added, so that their cursors skip only up to this entry.
     if (this.#listeners.size > 0) for (const event of lock.events) this.#topics.touch(event.lock, index, this.#wake)
     history.add(index, lock.events, this.#moment())
     this.hints.take(lock.events)
   }
 
-  /** To be called when a snapshot at `index` has replaced the lock table. Everybody gets a reset. */
+  /** Call it when a snapshot at `index` has replaced the lock table. Every listener gets a reset. */
   installed(index: Index): void {
     for (const listener of this.#listeners) if (listener.topic.idle.has(listener)) this.#wake(listener)
     this.#parts.history.skipTo(index)
@@ -133,7 +138,7 @@ export class EventFeed {
     if (listener.topic.idle.delete(listener)) listener.reader.skipTo(this.#parts.history.end)
   }
 
-  /** Returns whether more are due. */
+  /** Sends one page. Returns whether more listeners are due. */
   #serveNext(): boolean {
     const round = (this.#round ??= this.#newRound())
     const listener = round.listeners.pop()
@@ -142,7 +147,9 @@ export class EventFeed {
     return this.#round !== null || this.#due.size > 0
   }
 
-  /** Who has waited longest comes first, or on a shared connection the same few would take all the room. */
+  /**
+   * Serves the longest-waiting listeners first. Otherwise the same few would fill the buffer of a shared connection.
+   */
   #newRound(): Round {
     const listeners = [...this.#due].sort((a, b) => b.sentAt - a.sentAt)
     this.#due.clear()

@@ -1,5 +1,6 @@
-// The latest events that this node has applied, in memory. All listeners read from here, each at its own cursor, so one
-// that is behind has no queue of its own. It is kept while nobody listens, too: listeners come from nodes that fail.
+// An in-memory ring buffer of the latest events that this node has applied. Every listener reads from it at its own
+// cursor, so a slow listener needs no queue. It is filled even without listeners, because they fail over from other
+// nodes.
 import type { Index, LockName } from '../../base/ids.ts'
 import { isSelected } from '../../lockfsm/present.ts'
 import type { Selection } from '../../lockfsm/present.ts'
@@ -16,7 +17,7 @@ const bytesMax = 16 * 1024 * 1024
 
 export interface Excerpt {
   readonly page: Page
-  /** How far the history was read for it. */
+  /** The cursor at which the next read continues. */
   readonly next: Cursor
 }
 
@@ -28,16 +29,17 @@ export interface PastEvent {
 
 export class EventHistory {
   readonly #capacity: number
-  /** A ring. */
   readonly #slots: Slot[] = []
-  /** Each command brings its own copy of a few names. Keeping them all would more than double the cost of an event. */
+  /**
+   * Interns owner names. Each command carries its own copy, and retaining those would more than double an event's cost.
+   */
   readonly #oneCopyOf = memoized((owner: string) => owner)
-  /** By how many came before it. The same object for all who listen, so that it is encoded once. */
+  /** Looks up an event by its ordinal. All listeners get the same object, so that it is encoded only once. */
   readonly #event = memoized((before: number) => eventOf(this.#at(before - this.#forgotten)))
   #forgotten = 0
   #count = 0
   #bytes = 0
-  /** All events after this are here. */
+  /** The history contains every event after this cursor. */
   #start: Cursor
   #applied: Index
 
@@ -51,12 +53,12 @@ export class EventHistory {
     return this.#applied
   }
 
-  /** After all that has been applied. */
+  /** The cursor after the last applied entry. */
   get end(): Cursor {
     return { index: this.#applied + 1, number: 0 }
   }
 
-  /** To be called for every entry. */
+  /** Call it for every entry, even one without events. */
   add(index: Index, events: readonly EventFacts[], moment: Moment): void {
     this.#applied = index
     let number = 0
@@ -69,19 +71,19 @@ export class EventHistory {
     }
   }
 
-  /** A snapshot has replaced the entries up to `index`, and it has no events (H60). */
+  /** Clears the history when a snapshot, which carries no events, has replaced the entries up to `index` (H60). */
   skipTo(index: Index): void {
     while (this.#count > 0) this.#forgetOldest()
     this.#applied = index
     this.#start = this.end
   }
 
-  /** Whether every event after the cursor is here. */
+  /** Whether the history contains every event after the cursor. */
   reaches(cursor: Cursor): boolean {
     return !isBefore(cursor, this.#start)
   }
 
-  /** Whether a node that is no further than this one can have given out the cursor. */
+  /** Whether a node that has applied no more than this one could have issued the cursor. */
   isPossible(cursor: Cursor): boolean {
     if (cursor.number === 0) return cursor.index <= this.end.index
     const passed = this.#countUpTo(cursor)
@@ -104,20 +106,21 @@ export class EventHistory {
     return { page, next: until < after.index ? after : { index: until + 1, number: 0 } }
   }
 
-  /** The last events of a lock, the newest first. */
+  /** The latest events of a lock, newest first. */
   lastOf(lock: LockName, limit: number, present: Moment): readonly PastEvent[] {
     const found: PastEvent[] = []
     for (let place = this.#count - 1; place >= 0 && found.length < limit; place--) {
       const slot = this.#at(place)
       if (slot.lock !== lock) continue
-      // Each clock may say too little: cluster time stands still while nothing is held, and a node may apply late.
+      // Either clock may underestimate the age: cluster time stops while no lock is held, and a node may apply an entry
+      // late.
       const agoMs = Math.max(present.time - slot.time, present.now - slot.now)
       found.push({ cursor: cursorOf(slot), event: eventOf(slot), agoMs })
     }
     return found
   }
 
-  /** Counted from the oldest event. */
+  /** Position 0 is the oldest event. */
   #at(place: number): Slot {
     return (this.#slots[(this.#forgotten + place) % this.#capacity] ??= createSlot())
   }
@@ -131,7 +134,7 @@ export class EventHistory {
     clear(oldest)
   }
 
-  /** How many of the events are not after the cursor. */
+  /** The number of events at or before the cursor. */
   #countUpTo(cursor: Cursor): number {
     let low = 0
     let high = this.#count

@@ -1,5 +1,5 @@
-// The latest results of a function, for those who ask for the same soon after. It forgets all of them when it is full,
-// so they are collected young: keeping an event's text for as long as the event costs more than making it.
+// Memoizes a function's recent results. The whole cache is dropped when it is full, so that its entries die in the
+// young generation: caching an event's text for the event's lifetime costs more GC time than encoding it again.
 
 const resultsMax = 1024
 

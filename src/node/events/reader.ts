@@ -1,6 +1,6 @@
-// One listener's way through the events: what its next page is. It goes on from its cursor while the history reaches
-// that far. Otherwise, and at a start without a cursor, it gets a reset and the present state. Events that happen
-// meanwhile are sent between the pages of the state, in the order of time, so nothing older follows something newer.
+// Builds the pages for one listener. It resumes from its cursor if the history still covers it. Otherwise, or without a
+// cursor, it gets a reset and the current state. Events that occur meanwhile are interleaved with the pages of the
+// state in chronological order, so older information never follows newer.
 import { presentState } from '../../lockfsm/present.ts'
 import type { Selection } from '../../lockfsm/present.ts'
 import { eventOf } from '../../lockfsm/rules/events.ts'
@@ -14,11 +14,11 @@ export interface Interest {
   readonly selection: Selection
   /** Null to begin with a reset. */
   readonly after: Cursor | null
-  /** Whether a reset brings the present state. */
+  /** Whether a reset is followed by the current state. */
   readonly withState: boolean
 }
 
-/** No history reaches it. */
+/** A cursor older than any history, which forces a reset. */
 const beforeAll: Cursor = { index: 0, number: 0 }
 
 export class EventReader {
@@ -26,7 +26,7 @@ export class EventReader {
   readonly #lock: LockState
   readonly #interest: Interest
   #cursor: Cursor
-  /** The rest of the present state; null except during a reset. */
+  /** The part of the current state that remains to be sent; null except during a reset. */
   #state: Iterator<EventFacts, unknown> | null = null
   #isSynced = false
 
@@ -37,22 +37,22 @@ export class EventReader {
     this.#cursor = interest.after ?? beforeAll
   }
 
-  /** Where the listener can go on, at any node, after the pages so far. */
+  /** The cursor from which the listener can resume, at any node, after the pages sent so far. */
   get cursor(): Cursor | null {
     return this.#state === null && this.#cursor !== beforeAll ? this.#cursor : null
   }
 
-  /** Whether it has had everything up to the entry at `index`. */
+  /** Whether the listener has been sent all events up to the entry at `index`. */
   isPast(index: number): boolean {
     return this.#isSynced && this.#cursor.index > index
   }
 
-  /** Nothing before the cursor concerns it. */
+  /** Advances the cursor past events that the listener has not selected. */
   skipTo(cursor: Cursor): void {
     this.#cursor = cursor
   }
 
-  /** Never empty. `readShared` gives an excerpt that other listeners may get as well. */
+  /** Returns a non-empty page. `readShared` reads a range of the history that other listeners may get as well. */
   nextPage(readShared: (after: Cursor) => Excerpt): Page {
     if (!this.#history.reaches(this.#cursor)) return this.#reset()
     if (!this.#isSynced) return this.#catchUp()
@@ -77,7 +77,7 @@ export class EventReader {
     return next.index > applied ? [...events, ...this.#restOfState()] : events
   }
 
-  /** A page of it, and `synced` if that is all. */
+  /** The next page of the current state. The last one ends with `synced`. */
   #restOfState(): Page {
     const page: Item[] = []
     for (let bytes = 0; bytes < pageBytes;) {

@@ -1,14 +1,14 @@
-// Tells clients on multiplexed connections that a lock was revoked or broken, so that its holder renews at once and
-// learns of it, instead of up to a third of its TTL later. A hint is best effort: safety never depends on it.
+// Notifies clients on multiplexed connections that a lock was revoked or broken, so that its holder renews at once and
+// finds out, instead of up to a third of its TTL later. Hints are best effort: safety never depends on them.
 //
-// A node does not know which connection belongs to a holder, so a hint goes to all connections of the holder's identity.
-// That is affordable because only operators cause hints, and because the pause between two rounds grows with the number
-// of connections.
+// A node does not know which connection belongs to a holder, so a hint goes to all connections of the holder's
+// identity. That is affordable because only operators cause hints, and because the pause between two rounds grows with
+// the number of connections.
 import type { EventFacts } from '../../lockfsm/state/event.ts'
 import type { Host } from '../host/host.ts'
 
 export interface HintedConnection {
-  /** Null for a caller without an identity. */
+  /** Null for an anonymous caller. */
   readonly identity: string | null
   /** All connections of an identity get the same JSON text. */
   sendHint(json: string): void
@@ -19,14 +19,14 @@ interface Hint {
   readonly sessions: Set<string>
 }
 
-/** In one hint. The holders of further grants find out at their regular renewals. */
+/** Maximum tokens and sessions per hint. Further holders find out at their regular renewals. */
 const namedMax = 1000
 const pauseMinMs = 50
 const connectionsPerMs = 10
 
 export class RenewalHints {
   readonly connections = new Set<HintedConnection>()
-  /** By the identity of the holders. */
+  /** Unsent hints, keyed by the holder's identity. */
   readonly #pending = new Map<string | null, Hint>()
   readonly #host: Host
   #isScheduled = false
@@ -35,7 +35,7 @@ export class RenewalHints {
     this.#host = host
   }
 
-  /** Takes the events of one entry. The hints are sent later, outside the node's turn. */
+  /** Collects hints from the events of one entry. They are sent later, outside the node's turn. */
   take(events: readonly EventFacts[]): void {
     if (this.connections.size === 0) return
     for (const { type, token, session, terms } of events) {

@@ -1,12 +1,12 @@
-// The place of one event in the history. Slots are written over instead of made anew. New objects would live just long
-// enough for the collector to move them among the old ones, and that costs more than all else about an event.
+// A reusable slot for one event in the history's ring buffer. Slots are overwritten rather than allocated: new objects
+// would live just long enough to be promoted to the old generation, which costs more than all other work for an event.
 import { asClusterTime, asLockName, asSequence } from '../../base/ids.ts'
 import type { ClusterTime } from '../../base/ids.ts'
 import type { EventFacts } from '../../lockfsm/state/event.ts'
 import { alone } from '../../lockfsm/state/terms.ts'
 import { bytesOf } from './page.ts'
 
-/** By the cluster's clock, and in whole milliseconds by this node's. */
+/** An instant as cluster time (`time`) and as whole milliseconds on this node's clock (`now`). */
 export interface Moment {
   time: ClusterTime
   now: number
@@ -43,7 +43,7 @@ export function createSlot(): Slot {
   }
 }
 
-/** With all but the owner, which the history has a copy of. */
+/** Copies an event into a slot, except for the owner, which the history interns. */
 export function fill(
   slot: Slot,
   facts: Readonly<EventFacts>,
@@ -70,7 +70,7 @@ export function fill(
   slot.reason = facts.reason
 }
 
-/** Lets go of whatever may be large. */
+/** Drops the slot's references to values that may be large. */
 export function clear(slot: Slot): void {
   slot.lock = noLock
   slot.owner = null

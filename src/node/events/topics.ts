@@ -1,22 +1,22 @@
-// Finds those who listen to a lock. All who have selected the same form a topic. An event costs one look-up for its name
-// and one for each length of a prefix, however many topics there are.
+// Indexes listeners by lock name or prefix. Listeners with the same selection form a topic. An event costs one lookup
+// for its lock name and one per distinct prefix length, regardless of the number of topics.
 import type { LockName } from '../../base/ids.ts'
 import type { Selection } from '../../lockfsm/present.ts'
 
 export interface Topic<Member> {
   readonly selection: Selection
-  /** Members that have been sent everything, and wait for the next event. */
+  /** Listeners that have been sent all events and wait for the next one. */
   readonly idle: Set<Member>
   members: number
-  /** No later entry has an event for it. */
+  /** The topic has no events after this index. */
   lastIndex: number
 }
 
 export class Topics<Member> {
-  /** By the length of the prefix, which is `Infinity` for whole names; then by the prefix. */
+  /** Keyed by prefix length (`Infinity` for exact names), then by prefix. */
   readonly #byLength = new Map<number, Map<string, Topic<Member>>>()
 
-  /** `applied`: the last entry so far. */
+  /** `applied` is the index of the last applied entry. */
   join(selection: Selection, applied: number): Topic<Member> {
     const { length, text } = keyOf(selection)
     const topics = this.#byLength.get(length) ?? new Map<string, Topic<Member>>()
@@ -35,7 +35,7 @@ export class Topics<Member> {
     if (topics?.size === 0) this.#byLength.delete(length)
   }
 
-  /** The entry at `index` has an event of this lock. `wake` is called for the idle members that it concerns. */
+  /** Records that entry `index` has an event for `lock`, and calls `wake` for the idle listeners of matching topics. */
   touch(lock: LockName, index: number, wake: (member: Member) => void): void {
     for (const [length, topics] of this.#byLength) {
       const topic = topics.get(lock.slice(0, length))

@@ -1,12 +1,14 @@
-// Says in the log what no single event tells: that this node has lost the majority, that it has it again, that the
-// others do not find it, and that its disk is slow.
+// Logs conditions that develop over time: quorum loss and recovery, peers that cannot reach this node, and a slow disk.
 import type { NodeId } from '../../base/ids.ts'
 import type { RaftDriver } from '../core/raft-driver.ts'
 import type { Host } from '../host/host.ts'
 import type { Peers } from '../links/peers.ts'
 import type { Roster } from '../membership/roster.ts'
 
-/** An election with a split vote is no outage, and by then the links to silent members have been given up. */
+/**
+ * Election timeouts without a leader before an outage is logged. This outlasts a split vote and the timeout of dead
+ * links.
+ */
 const electionTimeouts = 3
 const slowWriteMs = 400
 const slowReportEveryMs = 60_000

@@ -26,7 +26,7 @@ const open: UnstampedCommand = {
 const release: UnstampedCommand = { kind: 'release', lock, token: asToken(1), session: null }
 const renew: UnstampedCommand = { kind: 'renewSessions', renewals: [{ session: asSessionId('s-1'), ttlMs: null }] }
 
-/** Why an acquire, a new session, a release and a renewal are refused; null if they are accepted. */
+/** The error codes for an acquire, a new session, a release and a renewal; null for those that are accepted. */
 function refusals({ calls = { open: 0, queued: 0 }, isLow = false }) {
   return [acquire, open, release, renew].map((command) =>
     refusalOf(command, { calls, space: { shortage: isLow ? 'disk' : null } }),
@@ -39,7 +39,7 @@ t.test('open calls are limited, with a reserve for releases and renewals', async
   t.same(refusals({ calls: { open: 12_000, queued: 0 } }), ['overloaded', 'overloaded', 'overloaded', 'overloaded'])
 })
 
-t.test('calls that wait in a queue have a limit of their own, and use up no other', async (t) => {
+t.test('queued calls count toward a separate limit', async (t) => {
   t.same(refusals({ calls: { open: 99_999, queued: 99_999 } }), [null, null, null, null])
   t.same(refusals({ calls: { open: 100_000, queued: 100_000 } }), ['overloaded', null, null, null])
 })

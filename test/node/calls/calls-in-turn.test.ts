@@ -56,7 +56,7 @@ function grantAtOnce(count: number) {
   return { calls, answers, begun, withdrawn, answered: () => answered }
 }
 
-t.test('at most 1,000 outcomes are answered in each turn', async (t) => {
+t.test('at most 1,000 outcomes are delivered per turn', async (t) => {
   const { calls, answers, withdrawn, answered } = grantAtOnce(2500)
   const told: number[] = []
   for (let turn = 0; turn < 4; turn++) {
@@ -68,7 +68,7 @@ t.test('at most 1,000 outcomes are answered in each turn', async (t) => {
 })
 
 t.test(
-  'H14 a client that hangs up before its grant is answered gets no answer, and the grant is withdrawn',
+  'H14 a client that disconnects before its grant is sent gets no response, and the grant is withdrawn',
   async (t) => {
     const { calls, answers, begun, withdrawn, answered } = grantAtOnce(1500)
     for (const call of begun.slice(-1)) calls.abandon(call)
@@ -78,13 +78,13 @@ t.test(
   },
 )
 
-t.test('a node that stops first answers with all outcomes that it knows', async (t) => {
+t.test('a stopping node first delivers all outcomes that it knows', async (t) => {
   const { calls, withdrawn, answered } = grantAtOnce(2500)
   calls.stop(() => ({ kind: 'unknown' }))
   t.same([answered(), withdrawn.length, calls.open], [2500, 0, 0])
 })
 
-t.test('calls that found no leader are taken back at once, and refused over several turns', async (t) => {
+t.test('calls that found no leader are dequeued at once, and rejected over several turns', async (t) => {
   const answers = new AnswerQueue()
   let [taken, refused, now] = [0, 0, 0]
   const submitted = { number: null, takeBack: () => ++taken > 0, abandon: () => {} }

@@ -44,13 +44,13 @@ const granted: Granted = {
   validForMs: 900,
 }
 
-/** Calls over a simulated route: the test decides when a command is sent and what becomes of it. */
+/** Calls with a fake outbox: the test decides when a command is sent and what its result is. */
 class Bench {
   time = 0
   readonly withdrawn: WithdrawnAttempt[] = []
   readonly submitted: { readonly submission: Submission; number: number | null; abandoned: boolean }[] = []
   readonly answers: string[] = []
-  /** Whether the client is still connected, so that an answer can be begun. */
+  /** Whether the client is still connected and can receive a response. */
   clientIsThere = true
   readonly calls = new Calls({
     answers: new AnswerQueue(),
@@ -152,7 +152,7 @@ t.test('a call without an outcome is answered unknown after 5 s, and its command
   t.equal(bench.submitted[0]?.abandoned, true)
 })
 
-t.test('for a waiting call, the 5 s begin when its own waiting time is over', async (t) => {
+t.test('for a queued call, the 5 s start when its own wait time has elapsed', async (t) => {
   const bench = new Bench()
   bench.begin()
   bench.leave()
@@ -194,7 +194,7 @@ t.test('H13 an attempt that was answered unknown is withdrawn when it turns out 
   t.same(bench.withdrawn, [attempt])
 })
 
-t.test('H14 a grant is withdrawn if its answer could not be begun', async (t) => {
+t.test('H14 a grant is withdrawn if its response could not be sent', async (t) => {
   const bench = new Bench()
   bench.begin()
   bench.leave()
@@ -203,7 +203,7 @@ t.test('H14 a grant is withdrawn if its answer could not be begun', async (t) =>
   t.same(bench.withdrawn, [attempt])
 })
 
-t.test('H14 a new session is withdrawn if its answer could not be begun', async (t) => {
+t.test('H14 a new session is withdrawn if its response could not be sent', async (t) => {
   const bench = new Bench()
   bench.begin({ kind: 'openSession', supportsRevoke: false, ...opening })
   bench.leave()
@@ -212,7 +212,7 @@ t.test('H14 a new session is withdrawn if its answer could not be begun', async 
   t.same(bench.withdrawn, [{ of: 'openSession', session: null, requestId, number: 1 }])
 })
 
-t.test('nothing is withdrawn if the answer to a refused acquire or a release could not be begun', async (t) => {
+t.test('nothing is withdrawn if the response to a rejected acquire or a release could not be sent', async (t) => {
   const bench = new Bench()
   bench.begin()
   bench.leave()
@@ -224,7 +224,7 @@ t.test('nothing is withdrawn if the answer to a refused acquire or a release cou
   t.same(bench.withdrawn, [])
 })
 
-t.test('if a client hangs up while it waits, its attempt is withdrawn', async (t) => {
+t.test('if a queued client disconnects, its attempt is withdrawn', async (t) => {
   const bench = new Bench()
   const call = bench.begin()
   bench.leave()
@@ -235,17 +235,20 @@ t.test('if a client hangs up while it waits, its attempt is withdrawn', async (t
   t.same([bench.calls.open, bench.calls.queued], [0, 0])
 })
 
-t.test('if a client hangs up before its attempt was seen, the attempt is withdrawn once it is seen', async (t) => {
-  const bench = new Bench()
-  const call = bench.begin()
-  bench.leave()
-  bench.calls.abandon(call)
-  t.same(bench.withdrawn, [])
-  bench.queue()
-  t.same(bench.withdrawn, [attempt])
-})
+t.test(
+  'if a client disconnects before its attempt is applied, the attempt is withdrawn once it is applied',
+  async (t) => {
+    const bench = new Bench()
+    const call = bench.begin()
+    bench.leave()
+    bench.calls.abandon(call)
+    t.same(bench.withdrawn, [])
+    bench.queue()
+    t.same(bench.withdrawn, [attempt])
+  },
+)
 
-t.test('if a client hangs up before its command was sent, the command is taken back', async (t) => {
+t.test('if a client disconnects before its command was sent, the command is canceled', async (t) => {
   const bench = new Bench()
   const call = bench.begin()
   bench.calls.abandon(call)
@@ -254,7 +257,7 @@ t.test('if a client hangs up before its command was sent, the command is taken b
   t.same(bench.withdrawn, [])
 })
 
-t.test('a release that was sent goes ahead, even if its client hangs up', async (t) => {
+t.test('a release that was sent continues even if its client disconnects', async (t) => {
   const bench = new Bench()
   const call = bench.begin(release)
   bench.leave()
@@ -291,7 +294,7 @@ t.test('a withdrawal names the number of the newest submission', async (t) => {
   t.same(bench.withdrawn, [{ ...attempt, number: 2 }])
 })
 
-t.test('a command that is refused as overloaded is answered that way, and not submitted again', async (t) => {
+t.test('a command rejected as overloaded fails with that code and is not resubmitted', async (t) => {
   const bench = new Bench()
   bench.begin()
   bench.leave()
@@ -300,7 +303,7 @@ t.test('a command that is refused as overloaded is answered that way, and not su
   t.equal(bench.submitted.length, 1)
 })
 
-t.test('a command that is refused for lack of disk space is answered that way, and not submitted again', async (t) => {
+t.test('a command rejected for lack of disk space fails with that code and is not resubmitted', async (t) => {
   const bench = new Bench()
   bench.begin()
   bench.leave()
@@ -324,7 +327,7 @@ t.test('H15 an acquire that is refused as too old is submitted again, and answer
   t.same(bench.withdrawn, [])
 })
 
-t.test('a deferred command is submitted again for three seconds, and then answered as it is', async (t) => {
+t.test('a deferred command is resubmitted for three seconds, and then its rejection is returned', async (t) => {
   const bench = new Bench()
   bench.begin()
   bench.leave()
@@ -336,7 +339,7 @@ t.test('a deferred command is submitted again for three seconds, and then answer
   t.same([bench.answers.length, bench.submitted.length], [1, 2])
 })
 
-t.test('H17 no timer of the node decides that a wait is over', async (t) => {
+t.test('H17 a local timer never reports a wait as timed out, only as unknown', async (t) => {
   const bench = new Bench()
   bench.begin()
   bench.leave()
@@ -384,7 +387,7 @@ t.test('H13 an abandoned call that turns out to hold the lock after a snapshot i
   t.same(bench.withdrawn, [attempt])
 })
 
-t.test('H56 an attempt for several locks that a snapshot leaves without an answer is withdrawn', async (t) => {
+t.test('H56 a multi-lock attempt whose outcome is lost in a snapshot is withdrawn', async (t) => {
   const bench = new Bench()
   bench.begin({ ...acquire, others: [asLockName('y')] })
   bench.leave()

@@ -54,7 +54,7 @@ t.test('a read is ready when its index has been applied', async (t) => {
   t.same(bench.heard, ['a'])
 })
 
-t.test('B71 an answer to another round, or a second answer to the same one, is ignored', async (t) => {
+t.test('B71 a response to another round, or a duplicate response, is ignored', async (t) => {
   const bench = new Bench()
   bench.read('a')
   bench.rounds.flush(0)
@@ -77,7 +77,7 @@ t.test('the reads of a refused round join the next one', async (t) => {
   t.same(bench.heard.sort(), ['a', 'b'])
 })
 
-t.test('a refusal of another round is ignored, but a new leader ends the round', async (t) => {
+t.test('a rejection of another round is ignored, but a new leader ends the round', async (t) => {
   const bench = new Bench()
   bench.read('a')
   bench.rounds.flush(0)
@@ -91,7 +91,7 @@ t.test('a refusal of another round is ignored, but a new leader ends the round',
   t.same(bench.heard, [], 'the old leader may have answered long ago')
 })
 
-t.test('a round without an answer is repeated', async (t) => {
+t.test('a round without a response is retried', async (t) => {
   const bench = new Bench()
   bench.read('a')
   bench.rounds.flush(0)
@@ -101,7 +101,7 @@ t.test('a round without an answer is repeated', async (t) => {
   t.same(bench.asked, [1000, 1001])
 })
 
-t.test('a read that finds no leader for 3 s is refused, whatever it waits for', async (t) => {
+t.test('a read fails after 3 s in any phase', async (t) => {
   const bench = new Bench()
   bench.read('known', 0)
   bench.rounds.flush(0)
@@ -118,7 +118,7 @@ t.test('a read that finds no leader for 3 s is refused, whatever it waits for', 
   t.equal(bench.heard.length, 3, 'and hears nothing more')
 })
 
-t.test('refused reads take no memory, even if nothing is applied for a long time', async (t) => {
+t.test('timed-out reads use no memory, even if nothing is applied for a long time', async (t) => {
   const bench = new Bench()
   for (let now = 0; now < 60_000; now += 50) {
     bench.read('a', now)
@@ -137,7 +137,7 @@ t.test('at most 1,000 reads are answered in each turn', async (t) => {
   bench.rounds.flush(0)
   bench.answer(1000, 5, 5)
   const heard = [bench.heard.length]
-  // The turn with the answer ends, and two more follow.
+  // The turn in which the read index arrived ends, and two more follow.
   for (let turn = 0; turn < 3; turn++) {
     bench.answers.nextTurn()
     heard.push(bench.heard.length)
@@ -146,7 +146,7 @@ t.test('at most 1,000 reads are answered in each turn', async (t) => {
   t.notOk(bench.answers.isBehind)
 })
 
-t.test('a read that is ready, but not answered yet, is never refused', async (t) => {
+t.test('a read that is ready but not yet delivered never fails', async (t) => {
   const bench = new Bench()
   for (let count = 0; count < 1001; count++) bench.read('a')
   bench.rounds.flush(0)

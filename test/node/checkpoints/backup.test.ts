@@ -23,7 +23,7 @@ import { Ended } from '../../support/node/manual-host.ts'
 
 const path = join(temporaryFolder(t), 'some.backup')
 
-/** What a new cluster would restore from these bytes. */
+/** Restores a backup from these bytes, as a new cluster would. */
 async function restored(bytes: Buffer): Promise<Restorable> {
   writeFileSync(path, bytes)
   return restore({ path, sha256: await hashBackup(path), parts: readBackup(path), limits: defaultLimits })
@@ -42,55 +42,58 @@ function go(node: RecordedNode, world: World, count: number): void {
 }
 
 function step(node: RecordedNode, world: World, { movedMs, actions }: WorldEntry): void {
-  // Commands in this world may have arrived up to half a minute earlier.
+  // `World` generates commands submitted up to 30 s earlier, so start at a later time.
   const time = Math.max(node.state.time, 60_000) + movedMs
   world.learn(node.append(time, world.commands(actions, time)))
 }
 
-t.test('a restored cluster gives higher numbers than any that were given before the backup began', async (t) => {
-  const plan = fc.record({
-    entries: anyWorld,
-    beginAt: fc.nat(60),
-    /** After how many entries a checkpoint is made, the log is trimmed, and a piece is pulled. */
-    checkpointEvery: fc.integer({ min: 1, max: 40 }),
-    trimEvery: fc.integer({ min: 1, max: 40 }),
-    pullEvery: fc.integer({ min: 1, max: 10 }),
-  })
-  await fc.assert(
-    fc.asyncProperty(plan, async ({ entries, beginAt, checkpointEvery, trimEvery, pullEvery }) => {
-      const [node, world] = [new RecordedNode(someFounding), new World()]
-      let backup = beginAt === 0 ? node.begin() : null
-      const before = { token: node.state.nextToken, sequence: node.state.nextSequence }
-      const pieces: Buffer[] = []
-      let isWhole = false
-      const pull = (): void => {
-        if (backup === null || isWhole) return
-        const piece = node.pull(backup)
-        if (piece === null) isWhole = true
-        else pieces.push(piece)
-      }
-      for (const [position, entry] of entries.entries()) {
-        step(node, world, entry)
-        if (position % checkpointEvery === 0) node.checkpoint()
-        if (position % trimEvery === 0) node.trim()
-        if (backup === null && position >= beginAt) {
-          backup = node.begin()
-          Object.assign(before, { token: node.state.nextToken, sequence: node.state.nextSequence })
+t.test(
+  'a restored cluster issues higher tokens and sequence numbers than any issued before the backup began',
+  async (t) => {
+    const plan = fc.record({
+      entries: anyWorld,
+      beginAt: fc.nat(60),
+      /** Intervals, in entries, between checkpoints, log trims and chunk reads. */
+      checkpointEvery: fc.integer({ min: 1, max: 40 }),
+      trimEvery: fc.integer({ min: 1, max: 40 }),
+      pullEvery: fc.integer({ min: 1, max: 10 }),
+    })
+    await fc.assert(
+      fc.asyncProperty(plan, async ({ entries, beginAt, checkpointEvery, trimEvery, pullEvery }) => {
+        const [node, world] = [new RecordedNode(someFounding), new World()]
+        let backup = beginAt === 0 ? node.begin() : null
+        const before = { token: node.state.nextToken, sequence: node.state.nextSequence }
+        const pieces: Buffer[] = []
+        let isWhole = false
+        const pull = (): void => {
+          if (backup === null || isWhole) return
+          const piece = node.pull(backup)
+          if (piece === null) isWhole = true
+          else pieces.push(piece)
         }
-        if (position % pullEvery === 0) pull()
-      }
-      backup ??= node.begin()
-      while (!isWhole) pull()
-      const { firstToken, firstSequence, from } = await restored(Buffer.concat(pieces))
-      if (from !== someFounding.clusterId) throw new Error('from another cluster')
-      if (firstToken < before.token + restoreJump || firstSequence < before.sequence + restoreJump)
-        throw new Error(`${firstToken} and ${firstSequence} after ${before.token} and ${before.sequence}`)
-      if (node.openViews !== 0 || node.backups.holdsLogFrom !== null) throw new Error('something is still held')
-    }),
-    { numRuns: 60 },
-  )
-  t.pass()
-})
+        for (const [position, entry] of entries.entries()) {
+          step(node, world, entry)
+          if (position % checkpointEvery === 0) node.checkpoint()
+          if (position % trimEvery === 0) node.trim()
+          if (backup === null && position >= beginAt) {
+            backup = node.begin()
+            Object.assign(before, { token: node.state.nextToken, sequence: node.state.nextSequence })
+          }
+          if (position % pullEvery === 0) pull()
+        }
+        backup ??= node.begin()
+        while (!isWhole) pull()
+        const { firstToken, firstSequence, from } = await restored(Buffer.concat(pieces))
+        if (from !== someFounding.clusterId) throw new Error('from another cluster')
+        if (firstToken < before.token + restoreJump || firstSequence < before.sequence + restoreJump)
+          throw new Error(`${firstToken} and ${firstSequence} after ${before.token} and ${before.sequence}`)
+        if (node.openViews !== 0 || node.backups.holdsLogFrom !== null) throw new Error('something is still held')
+      }),
+      { numRuns: 60 },
+    )
+    t.pass()
+  },
+)
 
 t.test('a backup holds everything up to its last entry and nothing later, with and without a checkpoint', async (t) => {
   for (const hasCheckpoint of [false, true]) {
@@ -109,7 +112,7 @@ t.test('a backup holds everything up to its last entry and nothing later, with a
   }
 })
 
-t.test('a long series of empty entries is split into pieces that are small enough to be restored', async (t) => {
+t.test('a long series of empty entries is split into chunks that are small enough to be restored', async (t) => {
   const node = new RecordedNode(someFounding)
   for (let n = 0; n < 20_000; n++) node.append(node.state.time + 500, [])
   const backup = node.begin()
@@ -182,7 +185,7 @@ t.test('only one backup runs at a time, and the next can begin when it is over',
   t.not(node.backups.begin(node.lastIndex), 'busy')
 })
 
-t.test('a backup that nobody reads for a minute is given up', async (t) => {
+t.test('a backup that is not read for a minute is aborted', async (t) => {
   const node = nodeWith(3)
   node.checkpoint()
   const backup = node.begin()
@@ -214,7 +217,7 @@ t.test('a backup waits for an entry that is committed but not yet on this disk',
   t.not(said, null)
 })
 
-t.test('if a snapshot replaces the log, the backup ends, and that is not taken for damage', async (t) => {
+t.test('if a snapshot replaces the log, the backup fails without reporting corruption', async (t) => {
   for (const when of ['before the read', 'within the read']) {
     const node = nodeWith(5)
     const backup = node.begin()
@@ -245,7 +248,7 @@ t.test('if the log returns other entries than were written, the process ends', a
   t.match(node.host.failures, [{ code: 'damaged' }])
 })
 
-t.test('a node with neither a checkpoint nor the beginning of the log gives no backup', async (t) => {
+t.test('a node with a trimmed log and no checkpoint cannot start a backup', async (t) => {
   const node = nodeWith(5)
   node.start = asIndex(2)
   t.equal(node.backups.begin(node.lastIndex), 'stateMissing')
@@ -265,7 +268,7 @@ t.test('when the node stops, the backup under way ends', async (t) => {
   t.equal(node.backups.begin(node.lastIndex), 'stateMissing', 'the disks are about to be closed')
 })
 
-/** The disks of members that were founded at this time. */
+/** Initial members whose disk ids were created at this time. */
 function disksOf(ms: number): FoundingRecord['members'] {
   return [ms, ms - 5000].map((at, n) => ({
     id: asNodeId(`n${n}`),
@@ -289,9 +292,9 @@ t.test('S2 restoring the same backup again gives higher numbers than the first t
 })
 
 t.test(
-  'S2 a cluster starts above all that were founded before from backups of the same one, over generations',
+  'S2 over generations of restores, each cluster starts above all earlier clusters of the same lineage',
   async (t) => {
-    // A cluster with this record has given out `given` numbers.
+    // Backs up a cluster with this bootstrap record after it has issued `given` tokens.
     const backupOf = async (record: FoundingRecord, given: number): Promise<Restorable> => {
       const { token, sequence } = firstCounters(record)
       const node = new RecordedNode(record, { token: asToken(token + given), sequence: asSequence(sequence + given) })
@@ -309,7 +312,7 @@ t.test(
     for (let generation = 0; generation < 5; generation++) {
       const [early, late] = [await backupOf(cluster, 1000), await backupOf(cluster, 5e9)]
       given = Math.max(given, firstCounters(cluster).token + 5e9)
-      // Each is lost after some hours in which it gave 100,000 numbers a second.
+      // Each cluster is lost after issuing 100,000 tokens per second for four hours.
       for (const backup of [late, late, early, first, late]) {
         now += 4 * 3_600_000
         cluster = foundedFrom(backup, now)
@@ -324,7 +327,7 @@ t.test(
   },
 )
 
-t.test('S2 a cluster that 0.1.0 put ahead of the clock can be restored twice, too', async (t) => {
+t.test('S2 a cluster whose counters 0.1.0 set ahead of the clock can also be restored twice', async (t) => {
   const [foundedAt, ahead] = [Date.UTC(2026, 11, 18), 9 * 86_400 * 1e6]
   const counters = { token: foundedAt * 1000 + ahead, sequence: foundedAt * 1000 + ahead }
   const members = disksOf(foundedAt)
@@ -342,7 +345,7 @@ t.test('S2 a cluster that 0.1.0 put ahead of the clock can be restored twice, to
 })
 
 t.test(
-  'members call the backup of a restored cluster by another name than 0.1.0, which counts differently from it',
+  'the backup of a restored cluster gets a different hash than in 0.1.0, which derives other counters from it',
   async (t) => {
     const plain = new RecordedNode(someFounding)
     const first = await restored(plain.pullWhole(plain.begin()))

@@ -125,7 +125,7 @@ t.test('a checkpoint is due again if another entry was applied in place of its r
   t.equal(schedule.isDue, true, 'the request was lost')
 })
 
-t.test('a checkpoint request of another leader is as good as one of our own', async (t) => {
+t.test('a checkpoint request from another leader also resets the schedule', async (t) => {
   const schedule = marksOf({ entries: 2 })
   for (const index of [1, 2]) schedule.applied(entry(index))
   schedule.applied(mark(3))

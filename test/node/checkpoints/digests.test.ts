@@ -8,7 +8,7 @@ import { foundedWith } from '../../support/raft/founding.ts'
 const [n1, n2, n3, n4, n5] = [asNodeId('n1'), asNodeId('n2'), asNodeId('n3'), asNodeId('n4'), asNodeId('n5')]
 const settleMs = 10_000
 
-/** n1 in a cluster of that many members: it makes digests, hears those of others, and returns the consequence. */
+/** n1 in a cluster of `members` nodes. `made` and `heard` record a digest and return any divergence. */
 function among(members: number, learners: readonly NodeId[] = []) {
   const digests = new Digests(n1)
   const configuration = foundedWith([n1, n2, n3, n4, n5].slice(0, members)).map((member) => ({
@@ -51,7 +51,7 @@ t.test('S7 a member that differs from a majority stops at once, and the majority
   t.same(majority.digests.agreeing, [n1, n3])
 })
 
-t.test('S7 a majority is one of all members, not only of those that were heard', async (t) => {
+t.test('S7 a majority is counted over all voters, not only those that sent a digest', async (t) => {
   const { made, heard } = among(5)
   t.equal(made(8), null)
   t.equal(heard(n2, 7), null)
@@ -108,7 +108,7 @@ t.test('the first digest of a member for an index is final', async (t) => {
   t.equal(heard(n3, 8), null, 'one of three differs, and it is not n1')
 })
 
-t.test('each index is compared by itself', async (t) => {
+t.test('each index is compared independently', async (t) => {
   const { digests, made, heard } = among(3)
   made(7, { at: 10 })
   t.equal(heard(n2, 8, { at: 20 }), null)
@@ -131,7 +131,7 @@ t.test('only the newest 32 indices are kept and compared', async (t) => {
   t.equal(heard(n3, 1, { at: 9 }), 'differs')
 })
 
-t.test('digests of members that are far ahead leave room for our own', async (t) => {
+t.test('digests of members that are far ahead do not evict local ones', async (t) => {
   const { digests, made, heard } = among(3)
   for (let index = 1000; index <= 1100; index++) heard(n2, 1, { at: index })
   for (let index = 1; index <= 5; index++) made(index, { at: index })
@@ -150,7 +150,7 @@ t.test('digests for indices that we have not reached do not displace those that 
   t.equal(heard(n3, 1, { at: 11 }), 'differs', 'the digests for our next index are kept')
 })
 
-t.test('S7 a learner that differs stops nobody but itself', async (t) => {
+t.test('S7 a diverged learner stops only itself', async (t) => {
   const voter = among(4, [n3, n4])
   t.same(
     [voter.made(7), voter.heard(n3, 8), voter.heard(n4, 8), voter.digests.expire(settleMs)],

@@ -82,7 +82,7 @@ t.test('records that contradict each other or are repeated are refused', async (
   t.throws(() => load([...records, ...records], checkpointOf([...records, ...records])), FormatError)
 })
 
-t.test('a state of a later cluster version is refused: its rules are not known here', async (t) => {
+t.test('a state with a newer, unsupported cluster version is rejected', async (t) => {
   const later = lockTable(20)
   later.version = asClusterVersion(newestClusterVersion + 1)
   t.throws(
@@ -92,7 +92,7 @@ t.test('a state of a later cluster version is refused: its rules are not known h
 })
 
 t.test('finishing a large state takes several turns', async (t) => {
-  // In reverse, requests come before their sessions, so they wait until all records are there.
+  // In reverse order, requests precede their sessions, so they are resolved only after the last record.
   const many = [...recordsOf(lockTable(5000))].reverse()
   const host = new ManualHost()
   const loading = new LoadingState(host, defaultLimits, 0)
@@ -121,7 +121,7 @@ t.test('the state on disk is loaded', async (t) => {
   t.equal(result?.loaded === undefined || result.loaded === null ? '' : textOf(result.loaded.lock), textOf(table))
 })
 
-t.test('a stored state that is invalid or does not match its checkpoint is damage of the state alone', async (t) => {
+t.test('a stored state that is invalid or does not match its checkpoint raises DamagedStateError', async (t) => {
   const others: readonly [string, ReturnType<typeof loadFromDisk>][] = [
     ['a wrong count', loadFromDisk(records, { ...whole, records: 3 })],
     ['a wrong digest', loadFromDisk(records, { ...whole, digest: asDigest(1) })],

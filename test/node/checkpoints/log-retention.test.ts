@@ -40,7 +40,7 @@ class Bench {
     return upTo
   }
 
-  /** To be called as time passes. Somebody still reads the log after `held`. */
+  /** Retries the trim while a reader still needs the log after `held`. */
   released(held: number | null = null): number | null {
     return this.#compaction.released(() => (held === null ? null : asIndex(held)))
   }
@@ -104,7 +104,7 @@ t.test('H36 entries that a transfer needs are kept until it ends', async (t) => 
   t.equal(bench.checkpoint(100), 80, 'the transfer has ended')
 })
 
-t.test('entries are deleted as soon as nobody needs them, not only at the next checkpoint', async (t) => {
+t.test('entries are deleted as soon as no reader needs them, not only at the next checkpoint', async (t) => {
   const bench = new Bench({ tailBytes: 100 })
   for (let count = 0; count < 6; count++) bench.checkpoint(100, 20)
   t.equal(bench.released(20), null)
@@ -132,7 +132,7 @@ t.test('after an install the log begins at the snapshot, and earlier checkpoints
   t.equal(bench.checkpoint(100), 510)
 })
 
-t.test('a log is never trimmed to the place where it already begins', async (t) => {
+t.test('a log is never trimmed to its current start', async (t) => {
   const bench = new Bench({ tailBytes: 0, start: 100 })
   t.equal(bench.checkpoint(100), null)
   t.equal(bench.checkpoint(100), 110)
@@ -153,7 +153,7 @@ t.test('a node that always restarts before its second checkpoint does not keep i
   }
 })
 
-t.test('under constant load the log stays limited, and never loses entries that somebody needs', async (t) => {
+t.test('under constant load the log stays bounded, and never loses entries that a reader needs', async (t) => {
   const sizes = fc.array(fc.record({ bytes: fc.integer({ min: 1, max: 1000 }), isHeld: fc.boolean() }), {
     maxLength: 200,
     size: 'max',

@@ -1,4 +1,4 @@
-// A receiver of snapshots, whose writes to disk and log complete when the test says so.
+// A test fixture for SnapshotReceiver, whose disk writes complete when the test says so.
 import { hashRecord, voidKeys } from '../../../src/codec/record.ts'
 import type { SnapshotReply } from '../../../src/codec/snapshot-frame.ts'
 import { asClusterId, asIndex, asNodeId, asTerm } from '../../../src/base/ids.ts'
@@ -32,7 +32,7 @@ export class Bench {
   /** The installs that were recorded in the log; null for one that was cleared. */
   readonly marks: (Installing | null)[] = []
   commitIndex = 0
-  /** The verdict that the disk reports instead of the true one. */
+  /** If set, overrides the result of the state store's verification. */
   verdict: InstallCheck | null = null
   readonly disk: MemoryDisk
   readonly state: StateStore
@@ -82,12 +82,12 @@ export class Bench {
     }
   }
 
-  /** Completes everything that the disk was asked for. */
+  /** Completes all pending disk operations. */
   settleDisk(): void {
     while (this.#pending.length > 0) for (const run of this.#pending.splice(0)) run()
   }
 
-  /** Completes everything that the disk was asked for, and what follows from it. */
+  /** Completes all pending disk operations and the deferred work that they trigger. */
   settle(): void {
     while (this.#pending.length > 0) {
       for (const run of this.#pending.splice(0)) run()
@@ -108,7 +108,7 @@ export class Bench {
     this.receiver.onEnd(from, { kind: 'snapshotEnd', transfer, chunks })
   }
 
-  /** Transfers these records as that checkpoint, up to the verdict. */
+  /** Transfers these records as that checkpoint, through verification. */
   takeIn(sent: readonly RecordBytes[], checkpoint: Checkpoint, transfer = 1): void {
     this.offer({ transfer, checkpoint })
     this.settle()

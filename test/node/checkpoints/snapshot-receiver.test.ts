@@ -1,4 +1,4 @@
-// How a snapshot is received, and how one that does not match its checkpoint is refused.
+// Tests receiving a snapshot, including rejecting one that does not match its checkpoint.
 import t from 'tap'
 import { encodeRecord } from '../../../src/codec/record.ts'
 import { asClusterId, asDigest } from '../../../src/base/ids.ts'
@@ -105,7 +105,7 @@ t.test('a snapshot with a wrong digest or a wrong number of chunks or records is
   t.same(bench.takeReplies().at(-1), 'n2: refused 1/0', 'the sender claims to have sent two chunks')
 })
 
-t.test('a snapshot is refused if the disk reads back something else than what arrived', async (t) => {
+t.test('a snapshot is rejected if the records read back from disk differ from those received', async (t) => {
   const bench = new Bench()
   bench.verdict = 'mismatch'
   bench.takeIn(records, whole)

@@ -28,7 +28,7 @@ class Bench {
   term = 5
   breaks = false
   isConnected = true
-  /** How much of the log the receivers have; null if they have everything. */
+  /** The last index replicated to the receivers; null if they have caught up. */
   behind: Index | null = null
   readonly sender: SnapshotSender
   #pending: (() => void)[] = []
@@ -178,7 +178,7 @@ t.test('a snapshot is offered first, and sent when the receiver has accepted it'
   t.equal(bench.sender.sent, 1)
 })
 
-t.test('at most four chunks are under way', async (t) => {
+t.test('at most four chunks are in flight', async (t) => {
   const bench = new Bench(7)
   bench.sender.begin(n2)
   bench.reply('taken', 0)
@@ -207,7 +207,7 @@ t.test(
   },
 )
 
-t.test('without a checkpoint there is nothing to send, and the transfer is over', async (t) => {
+t.test('without a checkpoint the transfer ends at once', async (t) => {
   const bench = new Bench(null)
   bench.sender.begin(n2)
   t.same(bench.ended, ['n2: null'])
@@ -234,7 +234,7 @@ t.test('a receiver that already has the snapshot, or refuses it, ends the transf
   t.equal(bench.sender.sent, 1)
 })
 
-t.test('replies to a transfer that is over, or from another member, are ignored', async (t) => {
+t.test('replies to a finished transfer, or from another member, are ignored', async (t) => {
   const bench = new Bench(2)
   bench.sender.begin(n2)
   bench.sender.begin(n2)
@@ -248,7 +248,7 @@ t.test('replies to a transfer that is over, or from another member, are ignored'
   t.equal(bench.takeSent().length, 3)
 })
 
-t.test('a read that completes after its transfer is over sends nothing', async (t) => {
+t.test('a read that completes after its transfer has ended sends nothing', async (t) => {
   const bench = new Bench(3)
   bench.sender.begin(n2)
   bench.sender.onReply(n2, { kind: 'snapshotReply', transfer: firstNumber + 1, number: 0, result: 'taken' })

@@ -1,4 +1,4 @@
-// What happens to a snapshot under way when its sender falls silent, is gone, or repeats something.
+// Tests a snapshot transfer whose sender goes silent, reconnects or sends duplicate frames.
 import t from 'tap'
 import { ManualHost } from '../../support/node/manual-host.ts'
 import { Bench, n2, n3, records, whole } from './snapshot-receiver-bench.ts'
@@ -44,7 +44,7 @@ t.test('after a stop, a snapshot that was being loaded is not passed to the core
   t.equal(bench.received.length, 0)
 })
 
-t.test('a transfer is given up after 30 s of silence, unless everything has arrived', async (t) => {
+t.test('an incomplete transfer is aborted after 30 s without a frame', async (t) => {
   const bench = new Bench()
   bench.offer()
   bench.settle()

@@ -14,7 +14,7 @@ function holdAll(station: Station, locks: readonly string[]): void {
   station.host.settle()
 }
 
-t.test('a listener gets the present state of its locks, unless it does without, and then what happens', async (t) => {
+t.test('a listener gets the current state of its locks, unless it opts out, and then their events', async (t) => {
   const station = new Station()
   holdAll(station, ['a', 'b', 'b/1', 'c'])
   station.acquire({ lock: 'b', waitMs: 1000 })
@@ -28,43 +28,40 @@ t.test('a listener gets the present state of its locks, unless it does without, 
   t.same(fromNow.heard(), ['reset', 'synced', 'granted d', 'granted b/2'])
 })
 
-t.test(
-  'H62 events are numbered before they are selected, and a listener can go on in the middle of an entry',
-  async (t) => {
-    const station = new Station()
-    const ear = station.listen({ selection: { prefix: 'b' } })
-    holdAll(station, ['a', 'b', 'c'])
-    t.same(ear.cursor, { index: 1, number: 2 })
-    t.same(station.listen({ after: ear.cursor }).heard(), ['granted c', 'synced'])
-  },
-)
-
-t.test(
-  'H60 a snapshot has no events: whoever listens, or comes with a cursor from before it, gets a reset',
-  async (t) => {
-    const station = new Station()
-    const ear = station.listen()
-    const after = ear.cursor
-    ear.heard()
-    station.install(null, [station.numbered(station.acquireCommand({}))])
-    station.host.settle()
-    for (const each of [ear, station.listen({ after })]) t.same(each.heard(), ['reset', 'held x', 'synced'])
-  },
-)
-
-t.test('a cursor that is too old gets a reset, but that of a listener to quiet locks moves along', async (t) => {
-  const station = new Station(4)
-  const selection = { prefix: 'quiet' }
-  const ear = station.listen({ selection })
-  const old = ear.cursor
-  for (let count = 0; count < 10; count++) holdAll(station, [`busy/${count}`])
-  station.host.pass(3000)
-  t.same(ear.heard(), ['reset', 'synced', 'progress'])
-  t.same(station.listen({ selection, after: ear.cursor }).heard(), ['synced'])
-  t.same(station.listen({ selection, after: old }).heard(), ['reset', 'synced'])
+t.test('H62 events are numbered before filtering, and a listener can resume in the middle of an entry', async (t) => {
+  const station = new Station()
+  const ear = station.listen({ selection: { prefix: 'b' } })
+  holdAll(station, ['a', 'b', 'c'])
+  t.same(ear.cursor, { index: 1, number: 2 })
+  t.same(station.listen({ after: ear.cursor }).heard(), ['granted c', 'synced'])
 })
 
-t.test('the history gives back each event as it was, and keeps fewer of those that are large', async (t) => {
+t.test('H60 a snapshot has no events, so current listeners and those with an older cursor get a reset', async (t) => {
+  const station = new Station()
+  const ear = station.listen()
+  const after = ear.cursor
+  ear.heard()
+  station.install(null, [station.numbered(station.acquireCommand({}))])
+  station.host.settle()
+  for (const each of [ear, station.listen({ after })]) t.same(each.heard(), ['reset', 'held x', 'synced'])
+})
+
+t.test(
+  'an expired cursor gets a reset, but progress notices keep the cursor of an idle listener current',
+  async (t) => {
+    const station = new Station(4)
+    const selection = { prefix: 'quiet' }
+    const ear = station.listen({ selection })
+    const old = ear.cursor
+    for (let count = 0; count < 10; count++) holdAll(station, [`busy/${count}`])
+    station.host.pass(3000)
+    t.same(ear.heard(), ['reset', 'synced', 'progress'])
+    t.same(station.listen({ selection, after: ear.cursor }).heard(), ['synced'])
+    t.same(station.listen({ selection, after: old }).heard(), ['reset', 'synced'])
+  },
+)
+
+t.test('the history returns events unchanged, and retains fewer large ones', async (t) => {
   const small = new Station(3)
   const ear = small.listen()
   const happened: unknown[] = []
@@ -90,7 +87,7 @@ t.test('the history gives back each event as it was, and keeps fewer of those th
   t.equal(station.feed.lastOf(lockNamed('x'), 100).length, 16)
 })
 
-t.test('a state that changes while it is sent is exact in the end, and has no cursor before', async (t) => {
+t.test('a state that changes while it is sent ends up exact, and has no cursor until it is complete', async (t) => {
   const station = new Station()
   const names = Array.from({ length: 700 }, (_, number) => `n${1000 + number}`)
   holdAll(station, names)
@@ -113,22 +110,19 @@ t.test('a state that changes while it is sent is exact in the end, and has no cu
   t.doesNotThrow(() => ear.mirror.check(station.state))
 })
 
-t.test(
-  'a listener that does not read is sent nothing more, and is dropped with a cursor to come back with',
-  async (t) => {
-    const station = new Station()
-    const ear = station.listen({}, new Ear(2))
-    for (const lock of ['a', 'b', 'c']) holdAll(station, [lock])
-    station.host.pass(9000)
-    t.same(ear.heard(), ['reset', 'synced', 'granted a'])
-    station.host.pass(1000)
-    t.same([ear.heard(), ear.hasEnded], [['dropped too_slow'], true])
-    t.same([station.feed.listeners, station.feed.tooSlow, station.host.timers], [0, 1, 0])
-    t.same(station.listen({ after: ear.cursor }).heard(), ['granted b', 'granted c', 'synced'])
-  },
-)
+t.test('a stalled listener is sent nothing more, and is dropped with a cursor to resume from', async (t) => {
+  const station = new Station()
+  const ear = station.listen({}, new Ear(2))
+  for (const lock of ['a', 'b', 'c']) holdAll(station, [lock])
+  station.host.pass(9000)
+  t.same(ear.heard(), ['reset', 'synced', 'granted a'])
+  station.host.pass(1000)
+  t.same([ear.heard(), ear.hasEnded], [['dropped too_slow'], true])
+  t.same([station.feed.listeners, station.feed.tooSlow, station.host.timers], [0, 1, 0])
+  t.same(station.listen({ after: ear.cursor }).heard(), ['granted b', 'granted c', 'synced'])
+})
 
-t.test('H63 a node that is cut off or stops sends its listeners away, but not for an election', async (t) => {
+t.test('H63 a node drops its listeners when it is partitioned or stops, but not during an election', async (t) => {
   const station = new Station()
   const ear = station.listen()
   for (const isReady of [false, true, false]) {
@@ -143,7 +137,7 @@ t.test('H63 a node that is cut off or stops sends its listeners away, but not fo
   for (const each of [before, station.listen()]) t.equal(each.heard().at(-1), 'dropped stopping')
 })
 
-t.test('many listeners share their pages, and take a tenth of the time however much happens', async (t) => {
+t.test('many listeners share their pages, and use a tenth of the time regardless of the event rate', async (t) => {
   const station = new Station()
   const { host } = station
   let spentMs = 0
@@ -170,7 +164,7 @@ t.test('many listeners share their pages, and take a tenth of the time however m
 })
 
 t.test(
-  'B115 a listener that stalls, and changes between nodes that forget and skip entries, knows the state',
+  'B115 a listener keeps an exact state despite stalls and failovers between nodes that evict events and install snapshots',
   async (t) => {
     const moves = fc.infiniteStream(fc.constantFrom('stall', 'read', 'read', 'move', 'move', 'none', 'none'))
     fc.assert(

@@ -1,4 +1,4 @@
-// A lock table with its feed of events, on a clock that the test moves, and listeners that note what they are sent.
+// Test fixtures: a lock table with an event feed on a manual clock, and listeners that record what they are sent.
 import { asIndex } from '../../../src/base/ids.ts'
 import { replaceState, fromRecords } from '../../../src/lockfsm/checkpoint/load.ts'
 import type { NumberedCommand } from '../../../src/lockfsm/state/command.ts'
@@ -30,7 +30,7 @@ export class Station extends Table {
     return outcomes
   }
 
-  /** The entry comes as part of a snapshot. */
+  /** Applies an entry as if it had arrived in a snapshot. */
   install(time: number | null, commands: readonly NumberedCommand[]) {
     const outcomes = super.entry(time, commands)
     replaceState(this.state, fromRecords([...toRecords(this.state)], this.state.limits))
@@ -51,7 +51,7 @@ export class Ear implements Outlet {
   cursor: Cursor | null = null
   hasEnded = false
   leave = (): void => {}
-  /** How many more pages it takes. */
+  /** How many more pages the listener accepts before it is full. */
   room: number
   #drained: (() => void)[] = []
 
@@ -85,7 +85,7 @@ export class Ear implements Outlet {
     this.hasEnded = true
   }
 
-  /** What has come since the last call. */
+  /** Returns the events received since the last call. */
   heard(): string[] {
     const events = this.pages.splice(0).flatMap((page) => page.map(({ event }) => event))
     return events.map((event) => {

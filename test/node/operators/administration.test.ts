@@ -183,7 +183,7 @@ t.test('an upgrade is finalized by the leader, and done when this node has appli
   t.same(results.pop(), { kind: 'done', version: 2 }, 'it is done already')
 })
 
-t.test('the leader raises for a peer only what it finds possible itself', async (t) => {
+t.test('the leader proposes a version upgrade for a peer only after checking it itself', async (t) => {
   const bench = new Bench([self])
   const { core } = bench.cores
   const before = core.raft.log.lastIndex
