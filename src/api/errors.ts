@@ -1,5 +1,5 @@
-// The errors of the API: a closed set of codes, with one row each. Programs switch on the code. Its status, title and
-// meaning are defined only here, and the OpenAPI document is made from the same rows.
+// The error codes of the API, a closed set that programs can switch on. Each code's status, title and meaning are
+// defined only here, and the OpenAPI document is generated from the same rows.
 
 export interface ErrorRow {
   readonly status: number
