@@ -5,7 +5,8 @@ import type { Index, LockName } from '../../base/ids.ts'
 import type { LockState } from '../../lockfsm/state/state.ts'
 import type { Host, Timer } from '../host/host.ts'
 import type { EventHistory, Excerpt, PastEvent } from './history.ts'
-import { PacedWork } from './paced-work.ts'
+import { Pacer } from '../host/pacer.ts'
+import type { Pace } from '../host/pacer.ts'
 import type { Cursor, DropReason, Page } from './page.ts'
 import { EventReader } from './reader.ts'
 import type { Interest } from './reader.ts'
@@ -23,6 +24,12 @@ const tooSlowAfterMs = 10_000
  * (H63).
  */
 const cutOffAfterMs = 3000
+/**
+ * Locks take priority, so event delivery gets a tenth of the time. The burst is enough to notify a thousand listeners of
+ * a new leader without a pause. A step that overruns by more than `debtMaxMs` was probably interrupted by the garbage
+ * collector or another process.
+ */
+const deliveryPace: Pace = { share: 0.1, sliceMs: 1, stepsMax: Infinity, burstMs: 20, debtMaxMs: 5 }
 
 /** The output stream of one listener. */
 export interface Outlet {
@@ -67,7 +74,7 @@ export class EventFeed {
   readonly #listeners = new Set<Listener>()
   readonly #topics = new Topics<Listener>()
   readonly #due = new Set<Listener>()
-  readonly #work: PacedWork
+  readonly #pacer: Pacer
   #round: Round | null = null
   #nextCheck: Timer | null = null
   #readyAt = 0
@@ -76,7 +83,7 @@ export class EventFeed {
   constructor(parts: FeedParts) {
     this.#parts = parts
     this.hints = new RenewalHints(parts.host)
-    this.#work = new PacedWork(parts.host, () => this.#serveNext())
+    this.#pacer = new Pacer(parts.host, deliveryPace)
   }
 
   get listeners(): number {
@@ -131,7 +138,7 @@ export class EventFeed {
   readonly #wake = (listener: Listener): void => {
     this.#endIdling(listener)
     this.#due.add(listener)
-    this.#work.wake()
+    this.#pacer.add(this.#serveNext)
   }
 
   #endIdling(listener: Listener): void {
@@ -139,7 +146,7 @@ export class EventFeed {
   }
 
   /** Sends one page. Returns whether more listeners are due. */
-  #serveNext(): boolean {
+  readonly #serveNext = (): boolean => {
     const round = (this.#round ??= this.#newRound())
     const listener = round.listeners.pop()
     if (listener !== undefined && this.#listeners.has(listener)) this.#serve(listener, round)

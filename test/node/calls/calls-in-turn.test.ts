@@ -3,9 +3,11 @@
 import t from 'tap'
 import { asIndex, asLockName, asRequestId, asSequence, asSessionId, asToken } from '../../../src/base/ids.ts'
 import type { Granted } from '../../../src/lockfsm/state/outcome.ts'
-import { Calls } from '../../../src/node/calls/calls.ts'
+import { Calls, responsePace } from '../../../src/node/calls/calls.ts'
 import type { CommandResult, Submission } from '../../../src/node/commands/submission.ts'
-import { AnswerQueue } from '../../../src/node/calls/answer-queue.ts'
+import { Pacer } from '../../../src/node/host/pacer.ts'
+import { ManualHost } from '../../support/node/manual-host.ts'
+import { sampleTurns } from '../sample-turns.ts'
 import { defaultTerms } from '../../../src/lockfsm/state/terms.ts'
 
 const ttlMs = 10_000
@@ -33,9 +35,10 @@ function grantAtOnce(count: number) {
     const number = submissions.push(submission)
     return { number, takeBack: () => false, abandon: () => {} }
   }
-  const answers = new AnswerQueue()
+  const host = new ManualHost()
+  const responses = new Pacer(host, responsePace)
   const calls = new Calls({
-    answers,
+    responses,
     now: () => 0,
     submitterOf: () => ({ submit }),
     withdraw: ({ number }) => withdrawn.push(number),
@@ -53,26 +56,21 @@ function grantAtOnce(count: number) {
   const begun = Array.from({ length: count }, () => calls.begin({ command, waitMs, answer: () => ++answered > 0 }))
   for (const submission of submissions) submission.queued?.(asIndex(8))
   for (const submission of submissions) submission.settled({ kind: 'outcome', index: asIndex(9), result: granted })
-  return { calls, answers, begun, withdrawn, answered: () => answered }
+  return { calls, host, begun, withdrawn, answered: () => answered }
 }
 
 t.test('at most 1,000 outcomes are delivered per turn', async (t) => {
-  const { calls, answers, withdrawn, answered } = grantAtOnce(2500)
-  const told: number[] = []
-  for (let turn = 0; turn < 4; turn++) {
-    answers.nextTurn()
-    told.push(answered())
-  }
-  t.same(told, [1000, 2000, 2500, 2500])
-  t.same([answers.isBehind, calls.open, calls.queued, withdrawn.length], [false, 0, 0, 0])
+  const { calls, host, withdrawn, answered } = grantAtOnce(2500)
+  t.same(sampleTurns(host, answered), [1000, 2000, 2500])
+  t.same([calls.open, calls.queued, withdrawn.length], [0, 0, 0])
 })
 
 t.test(
   'H14 a client that disconnects before its grant is sent gets no response, and the grant is withdrawn',
   async (t) => {
-    const { calls, answers, begun, withdrawn, answered } = grantAtOnce(1500)
+    const { calls, host, begun, withdrawn, answered } = grantAtOnce(1500)
     for (const call of begun.slice(-1)) calls.abandon(call)
-    while (answers.isBehind) answers.nextTurn()
+    host.settle()
     t.equal(answered(), 1499)
     t.same(new Set(withdrawn), new Set([1500]))
   },
@@ -85,11 +83,12 @@ t.test('a stopping node first delivers all outcomes that it knows', async (t) =>
 })
 
 t.test('calls that found no leader are dequeued at once, and rejected over several turns', async (t) => {
-  const answers = new AnswerQueue()
+  const host = new ManualHost()
+  const responses = new Pacer(host, responsePace)
   let [taken, refused, now] = [0, 0, 0]
   const submitted = { number: null, takeBack: () => ++taken > 0, abandon: () => {} }
   const submitterOf = () => ({ submit: () => submitted })
-  const calls = new Calls({ answers, now: () => now, submitterOf, withdraw: () => t.fail('nothing was sent') })
+  const calls = new Calls({ responses, now: () => now, submitterOf, withdraw: () => t.fail('nothing was sent') })
   const command = { kind: 'closeSession', session: asSessionId('s-1') } as const
   const answer = ({ kind }: CommandResult) => kind === 'notDone' && ++refused > 0
   for (let count = 0; count < 1500; count++) calls.begin({ command, waitMs: 0, answer })
@@ -97,7 +96,6 @@ t.test('calls that found no leader are dequeued at once, and rejected over sever
   calls.expire(now)
   t.ok(taken >= 1500, 'none of them can be sent any more')
   t.equal(refused, 1000)
-  answers.nextTurn()
-  answers.nextTurn()
+  host.settle()
   t.same([refused, calls.open], [1500, 0])
 })

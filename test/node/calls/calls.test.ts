@@ -10,10 +10,11 @@ import {
 } from '../../../src/base/ids.ts'
 import type { Command, WithdrawnAttempt } from '../../../src/lockfsm/state/command.ts'
 import type { Granted, Result } from '../../../src/lockfsm/state/outcome.ts'
-import { Calls } from '../../../src/node/calls/calls.ts'
+import { Calls, responsePace } from '../../../src/node/calls/calls.ts'
 import type { Call } from '../../../src/node/calls/calls.ts'
 import type { CommandResult, Submission, Submitted } from '../../../src/node/commands/submission.ts'
-import { AnswerQueue } from '../../../src/node/calls/answer-queue.ts'
+import { Pacer } from '../../../src/node/host/pacer.ts'
+import { ManualHost } from '../../support/node/manual-host.ts'
 import { defaultTerms } from '../../../src/lockfsm/state/terms.ts'
 
 const session = asSessionId('s-1')
@@ -53,7 +54,7 @@ class Bench {
   /** Whether the client is still connected and can receive a response. */
   clientIsThere = true
   readonly calls = new Calls({
-    answers: new AnswerQueue(),
+    responses: new Pacer(new ManualHost(), responsePace),
     now: () => this.time,
     submitterOf: () => ({ submit: (submission) => this.#submit(submission) }),
     withdraw: (attempt) => this.withdrawn.push(attempt),

@@ -1,13 +1,16 @@
 import t from 'tap'
 import { asIndex } from '../../../src/base/ids.ts'
 import { ReadRounds } from '../../../src/node/calls/read-rounds.ts'
-import { AnswerQueue } from '../../../src/node/calls/answer-queue.ts'
+import { responsePace } from '../../../src/node/calls/calls.ts'
+import { Pacer } from '../../../src/node/host/pacer.ts'
+import { ManualHost } from '../../support/node/manual-host.ts'
+import { sampleTurns } from '../sample-turns.ts'
 
 class Bench {
   readonly asked: number[] = []
   readonly heard: string[] = []
-  readonly answers = new AnswerQueue()
-  readonly rounds = new ReadRounds(1000, this.answers, (id) => this.asked.push(id))
+  readonly host = new ManualHost()
+  readonly rounds = new ReadRounds(1000, new Pacer(this.host, responsePace), (id) => this.asked.push(id))
 
   read(name: string, now = 0): void {
     this.rounds.read({ ready: () => this.heard.push(name), noLeader: () => this.heard.push(`${name}: no leader`) }, now)
@@ -136,14 +139,10 @@ t.test('at most 1,000 reads are answered in each turn', async (t) => {
   for (let count = 0; count < 2500; count++) bench.read('a')
   bench.rounds.flush(0)
   bench.answer(1000, 5, 5)
-  const heard = [bench.heard.length]
-  // The turn in which the read index arrived ends, and two more follow.
-  for (let turn = 0; turn < 3; turn++) {
-    bench.answers.nextTurn()
-    heard.push(bench.heard.length)
-  }
-  t.same(heard, [1000, 1000, 2000, 2500])
-  t.notOk(bench.answers.isBehind)
+  t.same(
+    sampleTurns(bench.host, () => bench.heard.length),
+    [1000, 2000, 2500],
+  )
 })
 
 t.test('a read that is ready but not yet delivered never fails', async (t) => {

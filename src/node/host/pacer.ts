@@ -1,0 +1,104 @@
+// Runs background work in slices, and yields to the event loop between them. A leader that blocked the loop for too
+// long would miss its heartbeats and be replaced.
+//
+// A token bucket limits the time spent: credit accrues at `share` of real time, and each slice spends it.
+import type { Host } from './host.ts'
+
+export interface Pace {
+  /** The fraction of real time that the work may use. With 1 it yields between slices, but never pauses. */
+  readonly share: number
+  /** A slice starts when this much credit has accrued, and ends when the credit is spent. */
+  readonly sliceMs: number
+  /** The maximum steps per slice. In the simulator, where time stands still during a slice, only this ends one. */
+  readonly stepsMax: number
+  /** How much credit can accrue while there is no work. The default is `sliceMs`. */
+  readonly burstMs?: number
+  /** The longest overrun of a slice that later pauses make up for. The default is no limit. */
+  readonly debtMaxMs?: number
+}
+
+/** Does one small step of some work. Returns true if more steps remain. */
+export type Task = () => boolean
+
+type Scheduler = Pick<Host, 'now' | 'defer' | 'setTimer'>
+
+export class Pacer {
+  readonly #host: Scheduler
+  readonly #pace: Pace
+  /** In order of arrival. Each task runs to completion before the next one starts. */
+  readonly #tasks = new Set<Task>()
+  #steps = 0
+  #creditMs = 0
+  #creditedAt = -Infinity
+  #isScheduled = false
+
+  constructor(host: Scheduler, pace: Pace) {
+    this.#host = host
+    this.#pace = pace
+  }
+
+  /** The number of unfinished tasks. */
+  get size(): number {
+    return this.#tasks.size
+  }
+
+  /** Queues a task, unless it is already queued. It starts after the current turn. */
+  add(task: Task): void {
+    this.#tasks.add(task)
+    if (!this.#isScheduled) this.#schedule(this.#host.now())
+  }
+
+  /** Runs `action` at once, without reading the clock, unless tasks are queued or this turn has used up `stepsMax`. */
+  run(action: () => void): void {
+    if (this.#tasks.size === 0 && this.#steps++ < this.#pace.stepsMax) return action()
+    this.add(() => {
+      action()
+      return false
+    })
+  }
+
+  /** Renews the allowance of `run`. Call it once per turn. */
+  nextTurn(): void {
+    this.#steps = 0
+  }
+
+  /** Finishes all queued tasks now. */
+  flush(): void {
+    while (this.#tasks.size > 0) this.#runSlice(Infinity)
+  }
+
+  #schedule(now: number): void {
+    const { share, sliceMs } = this.#pace
+    const pauseMs = (sliceMs - this.#creditMs) / share - (now - this.#creditedAt)
+    this.#isScheduled = true
+    if (pauseMs < 1) this.#host.defer(this.#resume)
+    else this.#host.setTimer(pauseMs, () => this.#host.defer(this.#resume))
+  }
+
+  readonly #resume = (): void => {
+    const { share, sliceMs, burstMs = sliceMs, debtMaxMs = Infinity } = this.#pace
+    const start = this.#host.now()
+    const until = start + Math.min(burstMs, this.#creditMs + (start - this.#creditedAt) * share)
+    const end = this.#runSlice(until) ?? start
+    this.#creditMs = Math.max(-debtMaxMs, until - end)
+    this.#creditedAt = start
+    this.#isScheduled = false
+    if (this.#tasks.size > 0) this.#schedule(end)
+  }
+
+  /** Returns the time after the last step, or null if there was no task. */
+  #runSlice(until: number): number | null {
+    let now: number | null = null
+    this.#steps = 0
+    for (const task of this.#tasks) {
+      let hasMore = true
+      while (hasMore) {
+        hasMore = task()
+        if (!hasMore) this.#tasks.delete(task)
+        now = this.#host.now()
+        if (++this.#steps >= this.#pace.stepsMax || now >= until) return now
+      }
+    }
+    return now
+  }
+}
