@@ -1,53 +1,59 @@
-// Requests of operators to raise the cluster to the newest version that its members know, before the leader does so by
-// itself. Any node accepts them, the leader proposes, and every node sees in the log that it is done.
+// Operator requests to finalize an upgrade: to move the cluster to the newest version that all members support, before
+// the leader does so automatically. The request completes when this node applies the new version.
 import type { ClusterVersion, NodeId } from '../../base/ids.ts'
+import type { RaiseRequest } from '../../codec/frame.ts'
 import type { MissingProgram } from '../membership/programs.ts'
-
-/** After this time without an answer, the outcome is unknown. */
-export const finalizeWaitMs = 5000
+import { OperatorRequests } from './requests.ts'
+import type { PendingRequest, RequestPolicy } from './requests.ts'
 
 export type FinalizeResult =
   | { readonly kind: 'done'; readonly version: ClusterVersion }
-  /** A member stands against it: nothing was done. */
+  /** A member is not known to support the version, so nothing was changed. */
   | ({ readonly kind: 'missing' } & MissingProgram)
   | { readonly kind: 'unknownMember'; readonly member: NodeId }
   | { readonly kind: 'noLeader' }
   | { readonly kind: 'unknown' }
 
 export interface FinalizeCall {
-  /** Members that are gone for good, and need not know the version. */
+  /** Members that are permanently gone, and need not support the version. */
   readonly without: readonly NodeId[]
   done(result: FinalizeResult): void
 }
 
-interface Waiting {
-  readonly call: FinalizeCall
-  readonly version: ClusterVersion
-  readonly until: number
-}
-
-export class Finalizations {
-  #waiting: Waiting[] = []
-
-  add(waiting: Waiting): void {
-    this.#waiting.push(waiting)
+/** A request's `sent` is the version that it asked the leader for. */
+export class Finalizations extends OperatorRequests<FinalizeResult, FinalizeCall, ClusterVersion> {
+  protected readonly policy: RequestPolicy<FinalizeResult> = {
+    timeoutMs: 5000,
+    noLeader: { kind: 'noLeader' },
+    unknown: { kind: 'unknown' },
   }
 
-  /** To be called in every turn, with the version that this node has applied. */
-  expire(now: number, version: ClusterVersion): void {
-    this.#settle({ kind: 'done', version }, (waiting) => waiting.version <= version)
-    this.#settle({ kind: 'unknown' }, ({ until }) => now >= until)
+  protected attempt(request: PendingRequest<FinalizeCall, ClusterVersion>): FinalizeResult | null {
+    const { core, self, send, programs, lock } = this.deps
+    const { without } = request.call
+    const nonMember = without.find((member) => !core.raft.members.includes(member))
+    if (nonMember !== undefined) return { kind: 'unknownMember', member: nonMember }
+    if (lock.version >= (programs.of(self)?.knows ?? lock.version)) return { kind: 'done', version: lock.version }
+    const missing = programs.missing(lock.version, without)
+    if (missing !== null) return { kind: 'missing', ...missing }
+    const leader = this.deps.leader()
+    if (leader === null) return this.policy.noLeader
+    request.sent = programs.common(without)
+    send(leader, { kind: 'raiseRequest', version: request.sent, without })
+    return null
   }
 
-  /** To be called when the node stops. */
-  stop(): void {
-    this.#settle({ kind: 'unknown' }, () => true)
+  protected override poll(requested: ClusterVersion): FinalizeResult | null {
+    const { version } = this.deps.lock
+    return version >= requested ? { kind: 'done', version } : null
   }
 
-  #settle(result: FinalizeResult, isSettled: (waiting: Waiting) => boolean): void {
-    if (this.#waiting.length === 0) return
-    const settled = this.#waiting.filter(isSettled)
-    this.#waiting = this.#waiting.filter((waiting) => !settled.includes(waiting))
-    for (const { call } of settled) call.done(result)
+  /** Checks a request again on the leader: the sender may not know that a member with an older release is back. */
+  receive({ version, without }: RaiseRequest): void {
+    const { self, core, programs, lock, leader } = this.deps
+    if (leader() !== self || programs.missing(lock.version, without) !== null) return
+    if (version <= lock.version || version > programs.common(without)) return
+    const note = { kind: 'versionRaised', version } as const
+    core.receive({ kind: 'propose', payload: new Uint8Array(0), note, exempt: true })
   }
 }

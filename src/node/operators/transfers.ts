@@ -1,61 +1,70 @@
-// Calls that ask for another leader. They are settled as soon as this node hears of a new leader, whatever caused the
-// change. Only the waiting happens here; the core transfers the leadership.
+// Operator requests to transfer leadership. The Raft core performs the transfer. A request completes as soon as this
+// node learns of a matching new leader, whatever caused the change.
 import type { NodeId } from '../../base/ids.ts'
+import type { RefuseTransfer } from '../../raft/effect.ts'
+import { OperatorRequests } from './requests.ts'
+import type { PendingRequest, RequestPolicy } from './requests.ts'
 
-/** How long a call waits for a leader to ask, and for the other one to take over. */
+/** How long a request waits for a leader to send it to, and for the new leader to take over. */
 export const transferWaitMs = 3000
 
-interface Waiting {
-  readonly call: TransferCall
-  /** The leader that was asked; null while there is none to ask. */
-  asked: NodeId | null
-  readonly until: number
-}
+type TransferResult = 'done' | 'noLeader' | 'unknownMember' | 'timedOut'
 
 export interface TransferCall {
   /** Null lets the leader choose. */
   readonly to: NodeId | null
-  done(result: 'done' | 'noLeader' | 'unknownMember' | 'timedOut'): void
+  done(result: TransferResult): void
 }
 
-export class Transfers {
-  #waiting: Waiting[] = []
-
-  /** `asked`: the leader that was asked; null if none is known. `leaderChanged` then returns the request. */
-  add(call: TransferCall, asked: NodeId | null, until: number): void {
-    this.#waiting.push({ call, asked, until })
+/** A request's `sent` is the leader that it was sent to. */
+export class Transfers extends OperatorRequests<TransferResult, TransferCall, NodeId> {
+  protected readonly policy: RequestPolicy<TransferResult> = {
+    timeoutMs: transferWaitMs,
+    noLeader: 'noLeader',
+    unknown: 'timedOut',
   }
 
-  /** To be called when a new leader is known. Returns the requests that must be sent to it. */
-  leaderChanged(leader: NodeId): readonly (NodeId | null)[] {
-    this.#settle(
-      'done',
-      ({ call: { to }, asked }) => to === leader || (to === null && asked !== null && asked !== leader),
-    )
-    const untold = this.#waiting.filter(({ asked }) => asked === null)
-    for (const waiting of untold) waiting.asked = leader
-    return untold.map(({ call: { to } }) => to)
+  protected attempt(request: PendingRequest<TransferCall, NodeId>): TransferResult | null {
+    const { to } = request.call
+    if (to !== null && !this.deps.core.raft.voters.includes(to)) return 'unknownMember'
+    const leader = this.deps.leader()
+    if (to !== null && to === leader) return 'done'
+    if (leader !== null) this.#send(request, leader)
+    return null
   }
 
-  /** To be called when this node leads and cannot hand over now. */
-  refused(): void {
-    this.#settle('timedOut', () => true)
+  /** Completes the requests that the new leader satisfies, and sends it those that have waited for a leader. */
+  leaderChanged(leader: NodeId): void {
+    for (const request of [...this.pending].filter(({ isReading }) => !isReading)) {
+      const { call, sent } = request
+      if (call.to === leader || (call.to === null && sent !== null && sent !== leader)) this.settle(request, 'done')
+      else if (sent === null) this.#send(request, leader)
+    }
   }
 
-  expire(now: number): void {
-    this.#settle('timedOut', ({ until, asked }) => now >= until && asked !== null)
-    this.#settle('noLeader', ({ until }) => now >= until)
+  /** Handles a request that was sent to this node as the leader. */
+  receive(to: NodeId | null): void {
+    if (this.deps.leader() === this.deps.self) this.deps.core.receive({ kind: 'transferLeadership', to })
   }
 
-  /** To be called when the node stops. */
-  stop(): void {
-    this.#settle('timedOut', () => true)
+  /** Handles the Raft core's rejection of a transfer. */
+  rejected(reason: RefuseTransfer['reason']): void {
+    this.deps.host.report({ level: 'info', message: `leadership was not transferred: ${reason}` })
+    // If this node no longer leads, the next leader change decides the requests.
+    if (reason !== 'notLeader') this.#timeOutAll()
   }
 
-  #settle(result: 'done' | 'timedOut' | 'noLeader', isSettled: (waiting: Waiting) => boolean): void {
-    if (this.#waiting.length === 0) return
-    const settled = this.#waiting.filter(isSettled)
-    this.#waiting = this.#waiting.filter((waiting) => !settled.includes(waiting))
-    for (const { call } of settled) call.done(result)
+  override stop(): void {
+    this.#timeOutAll()
+    super.stop()
+  }
+
+  #timeOutAll(): void {
+    this.settleAll('timedOut', ({ isReading }) => !isReading)
+  }
+
+  #send(request: PendingRequest<TransferCall, NodeId>, leader: NodeId): void {
+    request.sent = leader
+    this.deps.send(leader, { kind: 'transferRequest', to: request.call.to })
   }
 }

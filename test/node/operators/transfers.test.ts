@@ -1,66 +1,95 @@
-// Calls that ask for another leader. They are sent to the current leader, and settled when a new one is known.
 import t from 'tap'
 import { asNodeId } from '../../../src/base/ids.ts'
-import type { NodeId } from '../../../src/base/ids.ts'
-import { Transfers } from '../../../src/node/operators/transfers.ts'
+import { transferWaitMs } from '../../../src/node/operators/transfers.ts'
+import { n2, n3, OperatorHarness, self } from './harness.ts'
 
-const [first, second, third] = [asNodeId('n1'), asNodeId('n2'), asNodeId('n3')]
+t.test('a transfer is requested from the leader, and done when the chosen member leads', async (t) => {
+  const node = new OperatorHarness()
+  node.transfer(n3)
+  t.same(node.sent, ['n2: transferRequest {"to":"n3"}'])
+  node.leader = n3
+  node.transfers.leaderChanged(n3)
+  t.same(node.results, ['done'])
+  node.transfer(n3)
+  node.transfer(asNodeId('n9'))
+  t.same(node.results, ['done', 'done', 'unknownMember'])
+})
 
-function waiting(to: NodeId | null, asked: NodeId | null, until = 3000) {
-  const transfers = new Transfers()
-  const heard: string[] = []
-  transfers.add({ to, done: (result) => heard.push(result) }, asked, until)
-  return { transfers, heard }
-}
+t.test('a transfer that is requested while nobody leads is sent to the next leader', async (t) => {
+  const node = new OperatorHarness()
+  node.leader = null
+  node.transfer(n3)
+  t.same(node.sent, [])
+  node.leader = n2
+  node.transfers.leaderChanged(n2)
+  t.same(node.sent, ['n2: transferRequest {"to":"n3"}'])
+  node.pass(transferWaitMs)
+  t.same(node.results, ['timedOut'])
+})
+
+t.test('a node that does not lead ignores a transfer request', async (t) => {
+  const node = new OperatorHarness()
+  node.receive(n3, { kind: 'transferRequest', to: n3 })
+  node.cores.turn()
+  t.same([node.sent, node.results], [[], []])
+})
 
 t.test('a call for a certain leader is done when that member leads', async (t) => {
-  const { transfers, heard } = waiting(third, first)
-  transfers.leaderChanged(second)
-  t.same(heard, [])
-  transfers.leaderChanged(third)
-  t.same(heard, ['done'])
-  transfers.leaderChanged(third)
-  transfers.expire(10_000)
-  t.same(heard, ['done'], 'only once')
+  const node = new OperatorHarness()
+  node.transfer(n3)
+  node.transfers.leaderChanged(self)
+  t.same(node.results, [])
+  node.transfers.leaderChanged(n3)
+  t.same(node.results, ['done'])
+  node.transfers.leaderChanged(n3)
+  node.pass(10_000)
+  t.same(node.results, ['done'], 'only once')
 })
 
 t.test('a call for any other leader is done when a member leads that is not the one that was asked', async (t) => {
-  const { transfers, heard } = waiting(null, first)
-  transfers.leaderChanged(first)
-  t.same(heard, [])
-  // That may be the node that received the call.
-  transfers.leaderChanged(second)
-  t.same(heard, ['done'])
+  const node = new OperatorHarness()
+  node.transfer(null)
+  node.transfers.leaderChanged(n2)
+  t.same(node.results, [])
+  node.transfers.leaderChanged(self)
+  t.same(node.results, ['done'])
 })
 
 t.test('a call that found no leader is sent to the next one, only once', async (t) => {
-  const { transfers, heard } = waiting(null, null)
-  t.same(transfers.leaderChanged(first), [null])
-  t.same(heard, [])
-  t.same(transfers.leaderChanged(second), [])
-  t.same(heard, ['done'])
+  const node = new OperatorHarness()
+  node.leader = null
+  node.transfer(null)
+  node.transfers.leaderChanged(n2)
+  t.same(node.results, [])
+  node.transfers.leaderChanged(n3)
+  t.same([node.sent, node.results], [['n2: transferRequest {"to":null}'], ['done']])
 })
 
 t.test('a call is answered noLeader if it found no leader in time, and timedOut if it was sent to one', async (t) => {
-  const { transfers, heard } = waiting(second, null)
-  transfers.add({ to: second, done: (result) => heard.push(`asked ${result}`) }, first, 1500)
-  transfers.expire(1499)
-  t.same(heard, [])
-  transfers.expire(1500)
-  t.same(heard, ['asked timedOut'])
-  transfers.expire(3000)
-  t.same(heard, ['asked timedOut', 'noLeader'])
+  const node = new OperatorHarness()
+  node.transfer(n3, 1500)
+  node.leader = null
+  node.transfer(n3)
+  node.pass(1499)
+  t.same(node.results, [])
+  node.pass(1)
+  t.same(node.results, ['timedOut'])
+  node.pass(1500)
+  t.same(node.results, ['timedOut', 'noLeader'])
 })
 
 t.test('if the leader cannot hand over, waiting calls are answered at once', async (t) => {
-  const { transfers, heard } = waiting(second, first)
-  transfers.refused()
-  t.same(heard, ['timedOut'])
+  const node = new OperatorHarness([self])
+  node.transfer(null)
+  node.cores.turn()
+  t.same(node.results, ['timedOut'])
 })
 
 t.test('a stop settles all calls, even if an answer causes another stop', async (t) => {
-  const { transfers, heard } = waiting(second, first)
-  transfers.add({ to: null, done: () => transfers.stop() }, first, 3000)
-  transfers.stop()
-  t.same(heard, ['timedOut'])
+  const node = new OperatorHarness()
+  node.leader = null
+  node.transfers.begin({ to: null, done: () => node.stop() })
+  node.transfer(n3)
+  node.stop()
+  t.same(node.results, ['timedOut'])
 })

@@ -1,0 +1,42 @@
+import t from 'tap'
+import { asClusterVersion, asNodeId } from '../../../src/base/ids.ts'
+import type { NodeId } from '../../../src/base/ids.ts'
+import type { FinalizeResult } from '../../../src/node/operators/finalizations.ts'
+import { introduce } from '../membership/introduce.ts'
+import { n2, n3, OperatorHarness, self } from './harness.ts'
+
+t.test('an upgrade is finalized by the leader, and done when this node has applied the version', async (t) => {
+  const node = new OperatorHarness()
+  const results: FinalizeResult[] = []
+  const finalize = (without: readonly NodeId[] = []) =>
+    node.finalizations.begin({ without, done: (result) => results.push(result) })
+  finalize()
+  t.match(results.pop(), { kind: 'missing', member: 'n2', program: null, isConnected: true })
+  const program = { release: '2.0.0', knows: asClusterVersion(2) }
+  node.programs.met({ ...introduce(n2), program })
+  finalize([n3])
+  t.match(results.pop(), { kind: 'missing', member: 'n3' }, 'n3 is there')
+  finalize([asNodeId('n9')])
+  t.match(results.pop(), { kind: 'unknownMember', member: 'n9' })
+  node.cutOff.add(n3)
+  finalize([n3])
+  t.same(node.sent, ['n2: raiseRequest {"version":2,"without":["n3"]}'])
+  node.lock.version = program.knows
+  node.pass(0)
+  t.same(results, [{ kind: 'done', version: 2 }])
+  finalize()
+  t.same(results.pop(), { kind: 'done', version: 2 }, 'it is done already')
+})
+
+t.test('the leader proposes a version upgrade for a peer only after checking it itself', async (t) => {
+  const node = new OperatorHarness([self])
+  const { core } = node.cores
+  const before = core.raft.log.lastIndex
+  const request = { kind: 'raiseRequest' as const, without: [] }
+  node.receive(n2, { ...request, version: asClusterVersion(3) })
+  node.cores.pass(100)
+  t.equal(core.raft.log.lastIndex, before, 'this program does not know version 3')
+  node.receive(n2, { ...request, version: asClusterVersion(2) })
+  node.cores.pass(100)
+  t.same(core.raft.log.window.at(-1)?.note, { kind: 'versionRaised', version: 2 })
+})

@@ -1,0 +1,90 @@
+// The operator requests of node n1, wired to its Raft core and to each other as in a replica.
+import { asClusterId, asClusterVersion, asDiskId, asNodeId } from '../../../src/base/ids.ts'
+import type { NodeId } from '../../../src/base/ids.ts'
+import type { Frame } from '../../../src/codec/frame.ts'
+import { createState, defaultLimits } from '../../../src/lockfsm/state/state.ts'
+import type { ReadRequest } from '../../../src/node/calls/read-rounds.ts'
+import { Programs } from '../../../src/node/membership/programs.ts'
+import { Finalizations } from '../../../src/node/operators/finalizations.ts'
+import { Replacements } from '../../../src/node/operators/replacements.ts'
+import type { OperatorDeps } from '../../../src/node/operators/requests.ts'
+import { Transfers } from '../../../src/node/operators/transfers.ts'
+import { CoreBench } from '../core/cores.ts'
+
+export const [self, n2, n3] = [asNodeId('n1'), asNodeId('n2'), asNodeId('n3')]
+export const newDisk = asDiskId('new')
+
+/** n1 leads if it is the only member. Otherwise n2 does. */
+export class OperatorHarness {
+  readonly sent: string[] = []
+  readonly results: string[] = []
+  leader: NodeId | null
+  readonly cores: CoreBench
+  readonly transfers: Transfers
+  readonly replacements: Replacements
+  readonly finalizations: Finalizations
+  readonly lock = createState(defaultLimits)
+  readonly programs: Programs
+  readonly cutOff = new Set<NodeId>()
+  read = (request: ReadRequest): void => request.ready()
+
+  constructor(members: readonly NodeId[] = [self, n2, n3]) {
+    this.cores = new CoreBench(members, {
+      replacementRefused: (refusal) => this.replacements.reject(refusal, refusal.reason),
+      transferRefused: (reason) => this.transfers.rejected(reason),
+    })
+    const { host, core } = this.cores
+    const program = { release: '2.0.0', knows: asClusterVersion(2) }
+    this.programs = new Programs(
+      { self, program, finalizeAfterMs: 1000 },
+      { now: () => host.now(), members: () => members, isConnected: (member) => !this.cutOff.has(member) },
+    )
+    const deps: OperatorDeps = {
+      self,
+      clusterId: asClusterId('c'),
+      host,
+      core,
+      lock: this.lock,
+      programs: this.programs,
+      leader: () => this.leader,
+      isConnected: () => true,
+      read: (request) => this.read(request),
+      send: (to, frame) => {
+        const { kind, ...fields } = frame
+        if (to === self) this.receive(self, frame)
+        else this.sent.push(`${to}: ${kind} ${JSON.stringify(fields)}`)
+      },
+    }
+    this.transfers = new Transfers(deps)
+    this.replacements = new Replacements(deps)
+    this.finalizations = new Finalizations(deps)
+    this.leader = members.length === 1 ? self : n2
+    if (members.length === 1) this.cores.pass(3000)
+  }
+
+  receive(from: NodeId, frame: Frame): void {
+    if (frame.kind === 'transferRequest') this.transfers.receive(frame.to)
+    if (frame.kind === 'replaceRequest') this.replacements.receive(from, frame)
+    if (frame.kind === 'replaceRefused') this.replacements.rejected(from, frame, frame.reason)
+    if (frame.kind === 'raiseRequest') this.finalizations.receive(frame)
+  }
+
+  replace(member: NodeId = n3, diskId = newDisk): void {
+    this.replacements.begin({ member, diskId, done: (result) => this.results.push(result) })
+  }
+
+  transfer(to: NodeId | null, timeoutMs?: number): void {
+    this.transfers.begin({ to, done: (result) => this.results.push(result) }, timeoutMs)
+  }
+
+  /** Advances time without ticking the Raft core. */
+  pass(ms: number): void {
+    const { host } = this.cores
+    host.pass(ms)
+    for (const requests of [this.transfers, this.replacements, this.finalizations]) requests.turn(host.now())
+  }
+
+  stop(): void {
+    for (const requests of [this.transfers, this.replacements, this.finalizations]) requests.stop()
+  }
+}
