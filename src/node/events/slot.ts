@@ -1,5 +1,3 @@
-// A reusable slot for one event in the history's ring buffer. Slots are overwritten rather than allocated: new objects
-// would live just long enough to be promoted to the old generation, which costs more than all other work for an event.
 import { asClusterTime, asLockName, asSequence } from '../../base/ids.ts'
 import type { ClusterTime } from '../../base/ids.ts'
 import type { EventFacts } from '../../lockfsm/state/event.ts'
@@ -12,6 +10,10 @@ export interface Moment {
   now: number
 }
 
+/**
+ * A reusable slot for one event in the history's ring buffer. Slots are overwritten rather than allocated: new objects
+ * would live just long enough to be promoted to the old generation, which costs more than all other work for an event.
+ */
 export interface Slot extends EventFacts, Moment {
   index: number
   number: number

@@ -1,5 +1,3 @@
-// Indexes listeners by lock name or prefix. Listeners with the same selection form a topic. An event costs one lookup
-// for its lock name and one per distinct prefix length, regardless of the number of topics.
 import type { LockName } from '../../base/ids.ts'
 import type { Selection } from '../../lockfsm/present.ts'
 
@@ -12,6 +10,10 @@ export interface Topic<Member> {
   lastIndex: number
 }
 
+/**
+ * Indexes listeners by lock name or prefix. Listeners with the same selection form a topic. An event costs one lookup
+ * for its lock name and one per distinct prefix length, regardless of the number of topics.
+ */
 export class Topics<Member> {
   /** Keyed by prefix length (`Infinity` for exact names), then by prefix. */
   readonly #byLength = new Map<number, Map<string, Topic<Member>>>()
