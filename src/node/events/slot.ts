@@ -50,11 +50,11 @@ export function fill(
   slot: Slot,
   facts: Readonly<EventFacts>,
   index: number,
-  number: number,
+  ordinal: number,
   { time, now }: Moment,
 ): void {
   slot.index = index
-  slot.number = number
+  slot.number = ordinal
   slot.bytes = bytesOf(facts)
   slot.time = time
   slot.now = now

@@ -100,8 +100,8 @@ export class Bench {
     this.receiver.onOffer(from, { kind: 'snapshotOffer', transfer, clusterId, term: asTerm(term), checkpoint })
   }
 
-  chunk(number: number, part: readonly RecordBytes[], { transfer = 1, from = n2 } = {}): void {
-    this.receiver.onChunk(from, { kind: 'snapshotChunk', transfer, number, records: part })
+  chunk(ordinal: number, part: readonly RecordBytes[], { transfer = 1, from = n2 } = {}): void {
+    this.receiver.onChunk(from, { kind: 'snapshotChunk', transfer, number: ordinal, records: part })
   }
 
   end(chunks: number, { transfer = 1, from = n2 } = {}): void {

@@ -1,3 +1,4 @@
+// Tests a snapshot transfer whose sender goes silent, reconnects or sends duplicate frames.
 import t from 'tap'
 import { ManualHost } from '../../support/node/manual-host.ts'
 import { Bench, n2, n3, records, whole } from './snapshot-receiver-bench.ts'
