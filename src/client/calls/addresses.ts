@@ -1,4 +1,3 @@
-// Where endpoints are, each parsed once, and the connections that are kept to them.
 import { request } from 'node:http'
 import type { Agent } from 'node:http'
 import { request as tlsRequest } from 'node:https'
@@ -26,14 +25,14 @@ export class Addresses {
     this.#tlsAgent = new SecureAgent(timers, credentials)
   }
 
-  /** `endpoint`: `http://host:port` or `https://host:port`. */
+  /** Parses `http://host:port` or `https://host:port`, and selects the connection pool for it. */
   of(endpoint: string): Address {
     const { protocol, hostname, port, host } = new URL(endpoint)
     const isTls = protocol === 'https:'
     return {
       send: isTls ? tlsRequest : request,
       agent: isTls ? this.#tlsAgent : this.#agent,
-      // Only a URL has brackets around an IPv6 address.
+      // Remove the brackets that URLs put around an IPv6 address.
       hostname: hostname.startsWith('[') ? hostname.slice(1, -1) : hostname,
       port: port === '' ? (isTls ? '443' : '80') : port,
       hostHeader: host,
@@ -41,7 +40,7 @@ export class Addresses {
     }
   }
 
-  /** Closes all connections. */
+  /** Closes all pooled connections. */
   close(): void {
     this.#agent.destroy()
     this.#tlsAgent.destroy()

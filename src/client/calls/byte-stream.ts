@@ -1,8 +1,7 @@
-// The body of an answer that goes on. It is read only on request, so a slow reader holds up its node and not our memory.
 import type { IncomingMessage } from 'node:http'
 
 export interface ByteSource {
-  /** Resolves to null at the end. */
+  /** Resolves to the next chunk, or to null at the end of the stream. */
   read(): Promise<Uint8Array | null>
   close(): void
 }
@@ -16,7 +15,7 @@ export class ByteStream implements ByteSource {
     this.#source = source
   }
 
-  /** Null unless the answer is a stream of events, or a file. */
+  /** Wraps the body of an event stream or a file download. Returns null for any other response. */
   static of(answer: IncomingMessage): ByteStream | null {
     if (
       answer.statusCode !== 200 ||
@@ -27,7 +26,9 @@ export class ByteStream implements ByteSource {
     return new ByteStream({ read: async () => (await chunks.next()).value ?? null, close: () => void answer.destroy() })
   }
 
-  /** Resolves to null when the stream has ended, is broken, or was closed. One read at a time. */
+  /**
+   * Resolves to the next chunk, or to null once the stream has ended, failed or been closed. Reads must not overlap.
+   */
   read(): Promise<Uint8Array | null> {
     if (this.#isClosed) return Promise.resolve(null)
     return new Promise((resolve) => {

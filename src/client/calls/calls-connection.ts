@@ -1,6 +1,6 @@
-// Our end of one connection that carries many calls: each call is a line, and each answer another, in whatever order
-// they are ready (docs/http.md, "Many calls on one connection"). A failure says the same of its call as that of an HTTP
-// exchange would.
+// The client side of a multiplexed connection. Each request and each response is one line of JSON, and responses may
+// arrive in any order (docs/http.md, "Many calls on one connection"). Failures are reported as for a plain HTTP
+// exchange.
 import type { Duplex } from 'node:stream'
 import { Socket } from 'node:net'
 import { TransientMap } from '../../base/transient.ts'
@@ -12,11 +12,11 @@ import type { ExchangeAnswer, ExchangeFailure, ExchangeRequest } from './exchang
 import { isCount, isRecord, isText, listOf, shapeOf } from './shapes.ts'
 import type { Checked } from './shapes.ts'
 
-/** No answer to a call that changes something is nearly as long. */
+/** The limit for one response line. Responses to write requests are far smaller. */
 const lineBytesMax = 1024 * 1024
 
 const isRenewalHint = shapeOf({ tokens: listOf(isCount), sessions: listOf(isText) })
-/** Names grants and sessions from which a lock was just taken, so that their holder can renew them and find out. */
+/** A node's notice that these grants or sessions just lost a lock. Their holder renews them at once to learn more. */
 export type RenewalHint = Checked<typeof isRenewalHint>
 
 export interface ExchangeEnds {
@@ -30,23 +30,23 @@ export interface Asked {
 }
 
 interface OpenCall extends Asked {
-  /** Null if it was sent at once. */
+  /** When the call began to wait for the connection to open; null if it was sent at once. */
   readonly since: Instant | null
   timer: Timer
   readonly onAbort: () => void
-  /** How much had arrived when the call was sent. */
+  /** The number of chunks that the connection had received when the call was sent. */
   heardBefore: number
-  /** No other call was open then. */
+  /** Whether the connection was idle when the call was made. */
   isFirst: boolean
 }
 
 export interface ConnectionEvents {
-  /** The connection has not opened in time for this call, which was not sent. */
+  /** The connection did not open in time for this call, which was not sent. */
   late(call: Asked): void
-  /** The first line has arrived: whatever lies between lets lines through. */
+  /** The first line has arrived, which proves that any proxy in between forwards the protocol. */
   opened(): void
   hint(hint: RenewalHint): void
-  /** No more calls can be sent. */
+  /** The connection accepts no more calls. */
   closed(): void
 }
 
@@ -55,16 +55,16 @@ export class CallsConnection {
   readonly #events: ConnectionEvents
   readonly #reader = new LineReader(lineBytesMax)
   readonly #open = new TransientMap<number, OpenCall>()
-  /** Null until the connection is open. Calls wait for that. */
+  /** Null until the HTTP upgrade has completed. Calls are queued until the connection is open. */
   #socket: Duplex | null = null
   #lastId = 0
   #out = ''
-  /** Chunks that have arrived. */
+  /** The number of chunks received so far. */
   #heard = 0
   #cluster: string | null = null
   #leader: string | null = null
   #whyClosed = 'the connection was closed'
-  /** The node has said which cluster it belongs to. */
+  /** Set once the node has sent its first line, which names its cluster. */
   #isOpen = false
   #isOver = false
 
@@ -73,7 +73,7 @@ export class CallsConnection {
     this.#events = events
   }
 
-  /** `first`: what has already arrived. */
+  /** Attaches the upgraded socket. `first` holds the bytes that arrived with the upgrade response. */
   begin(socket: Duplex, first: Uint8Array): void {
     this.#socket = socket
     socket.on('data', (chunk: Uint8Array) => this.#onData(chunk))
@@ -87,7 +87,7 @@ export class CallsConnection {
     const { timeoutMs, signal } = asked
     const id = ++this.#lastId
     const onAbort = (): void => this.#giveUp(id, 'aborted', 'aborted')
-    // Half of its time is for another way if the connection does not open.
+    // If the connection does not open, the call keeps half of its timeout for the fallback to plain HTTP.
     const timer = this.#isOpen
       ? this.#limit(id, { leftMs: timeoutMs, timeoutMs })
       : this.#time.setTimer(timeoutMs / 2, () => this.#onHalfTime(id))
@@ -100,12 +100,12 @@ export class CallsConnection {
     if (this.#isOpen) this.#write(lineOf(id, asked))
   }
 
-  /** Takes back all calls, none of which was sent. What is left of their time is in them. */
+  /** Removes and returns all calls of a connection that never opened, each with its remaining timeout. */
   takeBack(): readonly Asked[] {
     return [...this.#open.keys()].flatMap((id) => this.#takeUnsent(id) ?? [])
   }
 
-  /** Closes the connection as soon as all its calls are answered. */
+  /** Stops accepting calls, and closes the connection once all pending calls have ended. */
   retire(): void {
     if (this.#isOver) return
     this.#isOver = true
@@ -142,7 +142,7 @@ export class CallsConnection {
     return Math.max(1, Math.ceil(timeoutMs - passedMs))
   }
 
-  /** All lines of one turn of the event loop leave together. */
+  /** Buffers the line, so that all lines of one event loop turn are sent in one write. */
   #write(line: string): void {
     if (this.#out === '') process.nextTick(() => this.#flush())
     this.#out += line
@@ -180,9 +180,9 @@ export class CallsConnection {
     const { id, status, body = null, retryAfterS } = line
     if (typeof id !== 'number' || typeof status !== 'number') return this.#onNews(line)
     const call = this.#take(id)
-    // We may have given it up meanwhile.
+    // The call may have timed out or been aborted.
     if (call === null) return
-    // Behind a proxy, another connection may lead to a node that has a leader.
+    // Reconnect: behind a proxy, a new connection may reach a node that has a leader.
     if (isRecord(body) && body['code'] === 'no_leader') this.retire()
     const retryAfterMs = typeof retryAfterS === 'number' ? retryAfterS * 1000 : null
     call.ends.answer({ status, body, cluster: this.#cluster, leader: this.#leader, retryAfterMs })
@@ -202,7 +202,8 @@ export class CallsConnection {
     if (call === null) return
     const isSent = this.#isOpen
     if (isSent) this.#write(`{"cancel":${id}}\n`)
-    // Nothing at all has come since. Perhaps the machine is gone, or a network has forgotten the connection.
+    // Nothing has arrived since the call was sent. The machine may be down, or the network may have dropped the
+    // connection.
     if (kind === 'silent' && call.heardBefore === this.#heard) this.retire()
     call.ends.fail(new ExchangeError(kind, `${call.asked.endpoint}: ${why}`, { mayBeDone: isSent }))
   }
@@ -229,13 +230,13 @@ export class CallsConnection {
       const call = this.#take(id)
       if (call === null) continue
       const { asked, ends, heardBefore, isFirst } = call
-      // The connection was idle. Most likely the other end had closed it, which says nothing about the endpoint.
+      // The connection had been idle, so the peer had probably closed it. This does not mean that the endpoint is down.
       const wasStale = isFirst && heardBefore === this.#heard && heardBefore > 1
       ends.fail(new ExchangeError('lost', `${asked.endpoint}: ${this.#whyClosed}`, { mayBeDone: isSent, wasStale }))
     }
   }
 
-  /** An idle connection does not keep a program running. */
+  /** References the socket only while calls are pending, so that an idle connection does not keep the process alive. */
   #keepProcess(keeps: boolean): void {
     if (!(this.#socket instanceof Socket)) return
     if (keeps) this.#socket.ref()

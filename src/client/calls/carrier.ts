@@ -1,6 +1,6 @@
-// The way to one endpoint. Calls share one connection that carries many of them. The first call opens it, and again
-// when it has broken. Where it cannot be opened, because the node is older or a proxy does not let it through, each call
-// is an HTTP exchange of its own, and now and then another attempt is made beside them.
+// Delivers exchanges to endpoints. Writes to an endpoint share one multiplexed connection, which is opened on demand
+// and reopened after it breaks. If it cannot be opened, because the node is older or a proxy blocks the upgrade, each
+// call uses plain HTTP and the upgrade is retried periodically.
 import type { ClientRequest, IncomingMessage } from 'node:http'
 import type { Duplex } from 'node:stream'
 import type { Address } from './addresses.ts'
@@ -14,22 +14,22 @@ import { elapsedMs } from '../shared/clock.ts'
 import type { Instant, Time } from '../shared/clock.ts'
 
 /**
- * How long it may take to open the connection, until the first line has arrived. Some proxies never answer an offer to
- * switch protocols, or keep back what follows.
+ * The time allowed for opening a multiplexed connection, up to its first line. Some proxies never respond to an upgrade
+ * request, or buffer the data that follows it.
  */
 const openMs = 1500
-/** How long only single calls are used before the next attempt. */
+/** How long plain HTTP is used before the upgrade is tried again. */
 const declinedMs = 10_000
 
 export class Carrier {
   readonly #address: Address
   readonly #time: Time
   readonly #onHint: (hint: RenewalHint) => void
-  /** Open or being opened. */
+  /** The multiplexed connection, which is open or still opening. */
   #connection: CallsConnection | null = null
-  /** With which it was opened. */
+  /** The access key with which the connection was opened. */
   #key: string | null = null
-  /** When single calls were last found to be the only way; null if they are not. */
+  /** When an upgrade last failed; null unless the transport has fallen back to plain HTTP. */
   #declinedAt: Instant | null = null
 
   constructor(address: Address, time: Time, onHint: (hint: RenewalHint) => void) {
@@ -42,7 +42,8 @@ export class Carrier {
     const { credentials } = this.#address
     if (!credentials.maySendTo(asked.endpoint)) return ends.fail(keyWithheld(asked))
     const key = credentials.key()
-    // A connection is as good as the key that opened it. The calls under way on it go on.
+    // A connection is authenticated by the key that opened it, so a new key needs a new one. Pending calls still
+    // finish.
     if (key !== this.#key) this.#connection?.retire()
     this.#key = key
     this.#carry(asked, credentials.hasKeyFile ? againWithNewKey(asked, ends, credentials) : ends)
@@ -101,7 +102,7 @@ export class Carrier {
     opening = this.#ask()
     opening.on('upgrade', (_answer: IncomingMessage, socket: Duplex, first: Buffer) => connection.begin(socket, first))
     opening.on('response', (answer: IncomingMessage) => {
-      // Once it is read, its connection can carry the next call.
+      // Drain the response, so that its keep-alive connection can be reused.
       answer.resume()
       answer.once('end', decline)
     })
@@ -134,8 +135,8 @@ export class Carrier {
 }
 
 /**
- * The answer to a read may have any length, and would delay all that follow it. Calls for operators are not carried at
- * all.
+ * Only writes to locks and sessions are multiplexed. The response to a read can be large and would delay all later
+ * responses, and operator calls are not served on such a connection.
  */
 function isCarried({ method, path }: ExchangeRequest): boolean {
   return method !== 'GET' && /^\/v1\/(?:locks|sessions)(?:\/|$)/.test(path)

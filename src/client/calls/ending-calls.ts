@@ -1,5 +1,3 @@
-// The calls about the end of grants that go beyond releasing one: releasing several together, revoking or breaking a lock, and asking
-// what became of a token.
 import type { StoreEnding } from '../shared/endings.ts'
 import { HoldfastError, isHoldfastError } from '../shared/errors.ts'
 import type { BreakOptions, Broken, Revoked, RevokeOptions } from '../shared/holding.ts'
@@ -23,8 +21,8 @@ export class EndingCalls {
   }
 
   /**
-   * Resolves to a function that says of each grant what its own release would have: whether somebody else had released it
-   * before, or it throws `token_stale`.
+   * Releases several locks in one request. Resolves to a function that gives each grant's result as `release` would: it
+   * returns whether another caller had already released the lock, or throws `token_stale`.
    */
   async releaseAll(
     asked: { readonly locks: readonly NamedGrant[]; readonly session?: string | undefined } & Terms,
@@ -49,7 +47,7 @@ export class EndingCalls {
     }
   }
 
-  /** Retried only with a token. Without one, a second attempt could hit the next holder (H57). */
+  /** A revoke is retried only if it names a token. Without one, a retry could revoke the next holder (H57). */
   async revoke(lock: string, asked: Pick<RevokeOptions, 'token' | 'reason'> & Terms): Promise<Revoked> {
     const { token, reason } = asked
     checkLockName(lock)
@@ -67,7 +65,7 @@ export class EndingCalls {
     return { revoked, endsInMs, holders, sessionCount, sessions }
   }
 
-  /** Not sent again once it may have been done: a second time it would hit the next holder (H57). */
+  /** A break is not retried if it may have taken effect, because a retry could break the next holder's lock (H57). */
   async break(lock: string, asked: Pick<BreakOptions, 'token' | 'reason'> & Terms): Promise<Broken> {
     const { token, reason } = asked
     checkLockName(lock)
@@ -90,7 +88,7 @@ export class EndingCalls {
   }
 }
 
-/** A node of an earlier release knows neither the route for revoking a lock nor the option for revoking a session. */
+/** Explains the errors of older nodes, which support neither the revoke route nor the `revoke` option of sessions. */
 export function explainOlderNode(cause: unknown): never {
   if (!isHoldfastError(cause)) throw cause
   const isUnknown = cause.code === 'not_found' || (cause.code === 'invalid_request' && cause.details.field === 'revoke')

@@ -1,4 +1,3 @@
-// All calls of one program, or of its renewing thread, to any number of endpoints.
 import { systemClock, systemTimers } from '../shared/clock.ts'
 import type { Time } from '../shared/clock.ts'
 import { Addresses } from './addresses.ts'
@@ -8,7 +7,7 @@ import type { ExchangeAnswer, ExchangeRequest } from './exchange.ts'
 import { Credentials } from '../shared/credentials.ts'
 import type { CredentialSources } from '../shared/credentials.ts'
 
-/** What exchanges need of their process. Simulations replace it. */
+/** The clock, timers and connections that exchanges use. Simulations replace them. */
 export interface ExchangeParts extends Time {
   readonly addresses: Pick<Addresses, 'of' | 'close'>
 }
@@ -18,7 +17,7 @@ export function processParts(credentials?: CredentialSources): ExchangeParts {
 }
 
 export class Exchanges {
-  /** Called when a node suggests early renewals. */
+  /** Called when a node suggests renewing leases early. */
   onHint: (hint: RenewalHint) => void = () => {}
   readonly #parts: ExchangeParts
   readonly #carriers = new Map<string, Carrier>()
@@ -27,7 +26,7 @@ export class Exchanges {
     this.#parts = parts
   }
 
-  /** Rejects with an ExchangeError. */
+  /** Sends the request through its endpoint's transport. Rejects with an ExchangeError. */
   exchange(asked: ExchangeRequest): Promise<ExchangeAnswer> {
     const carrier = this.#carrierTo(asked.endpoint)
     return new Promise((answer, fail) => carrier.exchange(asked, { answer, fail }))

@@ -1,5 +1,3 @@
-// Notices that no endpoint answers, long before a call gives up. It is told of every attempt, and a call that gets no
-// answer makes one at least every few seconds, so it needs no timer.
 import { elapsedMs } from '../shared/clock.ts'
 import type { Clock, Instant } from '../shared/clock.ts'
 import type { Trouble } from '../shared/types.ts'
@@ -17,7 +15,7 @@ export class Health {
     this.#tell = tell
   }
 
-  /** A node has answered, and can work. */
+  /** Records that a node served a request. */
   good(): void {
     this.#failingSince = null
     if (!this.#wasTold) return
@@ -25,7 +23,7 @@ export class Health {
     this.#tell({ kind: 'recovered', message: 'the cluster answers again' })
   }
 
-  /** An attempt failed. `why` says where and how. */
+  /** Records a failed attempt. `why` names the endpoint and the failure. */
   bad(why: string): void {
     const now = this.#clock.now()
     this.#failingSince ??= now

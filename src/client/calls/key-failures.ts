@@ -1,4 +1,3 @@
-// The two ways in which an exchange fails because of the client's key, so that its call goes on with another.
 import type { Credentials } from '../shared/credentials.ts'
 import type { ExchangeEnds } from './calls-connection.ts'
 import { ExchangeError } from './exchange.ts'
@@ -9,7 +8,10 @@ export function keyWithheld({ endpoint }: ExchangeRequest): ExchangeError {
   return new ExchangeError('refused', message, { mayBeDone: false })
 }
 
-/** If the key is refused while its file has a newer one, the call is repeated at once, as after a stale connection. */
+/**
+ * If a node rejects the key and the key file now has another one, reports a stale connection to cause an immediate
+ * retry.
+ */
 export function againWithNewKey(
   { endpoint }: ExchangeRequest,
   ends: ExchangeEnds,

@@ -1,5 +1,3 @@
-// Fields of requests that only a cluster of a later version takes. The client sends them. If a node refuses one, it
-// does without for a while: the cluster may be upgraded while the client runs.
 import { elapsedMs } from '../shared/clock.ts'
 import type { Clock, Instant } from '../shared/clock.ts'
 import type { HoldfastError } from '../shared/errors.ts'
@@ -21,7 +19,10 @@ export class NewerFields {
     return from === undefined || elapsedMs({ from, to: this.#clock.now() }) > offerAgainMs
   }
 
-  /** Which of these fields the node refused; null if none. It is left out from now on. */
+  /**
+   * Returns the sent field that the error rejects, or null. That field is omitted from requests for the next ten
+   * minutes.
+   */
   refusedIn(error: HoldfastError, sent: readonly NewerField[]): NewerField | null {
     if (error.code !== 'invalid_request') return null
     const refused = sent.find((field) => field === error.details.field) ?? null

@@ -1,7 +1,8 @@
-// Checks that the nodes at which we have calls are still there. A machine that is gone, or a node that hangs, says
-// nothing at all, and neither does a sound one while a request waits for its lock. So a node that has answered nothing
-// for a moment is probed (probe.ts), once for all its calls, and if it fails they move to another one. They are there by
-// the time the other members have elected a leader. The longer the calls wait, the more rarely it is probed.
+// Detects failed nodes and cluster outages while calls are pending.
+//
+// A dead or hung node is silent, but so is a healthy node while a request waits for a lock. A node that has been silent
+// for a moment is therefore probed, once for all its calls. If the probe fails, the calls move to another node, in time
+// for the election of a new leader. The probe interval grows while the calls wait.
 import { TransientSet } from '../../base/transient.ts'
 import type { Timer } from '../shared/clock.ts'
 import { Stopper } from '../shared/stop-signal.ts'
@@ -12,20 +13,20 @@ import { Probe } from './probe.ts'
 import type { Finding } from './probe.ts'
 
 const pauseMinMs = 200
-/** The requests of a node that the others have lost keep their places for 12 s (DESIGN 5). Two probes fit into that. */
+/** Requests of an unreachable node keep their queue positions for 12 s (DESIGN 5), which allows for two probes. */
 const pauseMaxMs = 5000
 const comparedMax = 2
 
-/** One exchange under watch. */
+/** The monitoring of one exchange. */
 export interface Watch {
-  /** Fires with the caller's signal, and when the node is given up. */
+  /** Aborts when the caller's signal does, or when the node is considered failed. */
   readonly signal: StopSignal
-  /** To be called when the exchange is over. `isServed`: its answer shows that the node works. */
+  /** Must be called when the exchange ends. `isServed` says whether the response showed a working node. */
   end(isServed: boolean): void
 }
 
 interface WatchedCall {
-  /** It waits in a queue, so its own time limit comes too late to save its place. */
+  /** Whether the call is a long poll, whose own timeout would expire too late to save its queue position. */
   readonly waits: boolean
   readonly leave: () => void
 }
@@ -36,9 +37,12 @@ interface WatchedNode {
   timer: Timer | null
   probe: Probe | null
   pauseMs: number
-  /** It has served a call since the last look. */
+  /** Whether the node has served a call since the last check. */
   hasServed: boolean
-  /** No node is ready while there is no leader. That passes, and no request loses its place meanwhile. */
+  /**
+   * Since when the node has been unready. This is tolerated briefly: during an election all nodes are, and queues are
+   * kept.
+   */
   unreadySinceMs: number | null
 }
 

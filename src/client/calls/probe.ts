@@ -1,5 +1,3 @@
-// Asks a node whether it is ready. How long an answer may take depends on the network and on this process, so a node is
-// not judged by the clock alone: if it is late or not ready, others are asked for comparison.
 import { pause } from '../shared/pause.ts'
 import { Stopper } from '../shared/stop-signal.ts'
 import type { StopSignal } from '../shared/stop-signal.ts'
@@ -8,13 +6,13 @@ import type { Platform } from './platform.ts'
 import { problemIn } from './problems.ts'
 
 const probeMs = 1000
-/** How much earlier than the others the node is asked. */
+/** How long the probed node has to respond before other nodes are probed for comparison. */
 const headStartMs = 250
-/** If this process was blocked, all answers come at once, in any order. */
+/** Extra time for the probed node: after this process was blocked, all responses arrive at once and in any order. */
 const graceMs = 50
 
 type Readiness = 'ready' | 'unready' | 'silent'
-/** `worse`: another node has answered while this one has not, or is ready while this one is not. */
+/** `worse` means that another node responded while this one did not, or is ready while this one is not. */
 export type Finding = Readiness | 'worse'
 
 export class Probe {
@@ -41,12 +39,12 @@ export class Probe {
     return Promise.race([verdict, own.then((late) => (late === 'silent' ? verdict : late))])
   }
 
-  /** Ends all exchanges and pauses. What `examine` finds after this means nothing. */
+  /** Aborts the probe's requests and timers. Any later result of `examine` is meaningless. */
   stop(): void {
     this.#stopper.stop()
   }
 
-  /** Resolves with the first endpoint that is so, or with the last that is not. */
+  /** Resolves to true as soon as one endpoint's readiness matches, or to false once none has. */
   #isAny(endpoints: readonly string[], is: (readiness: Readiness) => boolean): Promise<boolean> {
     return new Promise((resolve, reject) => {
       const asked = endpoints.map(async (endpoint) => {
@@ -67,13 +65,13 @@ export class Probe {
         timeoutMs: probeMs,
         signal,
       })
-      // A node that takes no new work still answers the calls that it has.
+      // A node that rejects new work (`disk_low`, `overloaded`) still serves its pending calls.
       const code = problemIn(answer)?.code
       return answer.status === 503 && code !== 'disk_low' && code !== 'overloaded' ? 'unready' : 'ready'
     } catch (error) {
       if (!(error instanceof ExchangeError)) throw error
       if (error.wasStale && mayRepeat) return this.#ask(endpoint, { mayRepeat: false })
-      // Any answer at all shows that the endpoint is alive.
+      // Even an invalid response shows that the endpoint is alive.
       return error.kind === 'bad_answer' ? 'ready' : 'silent'
     }
   }

@@ -1,6 +1,3 @@
-// The API's errors as the client reads them: a problem becomes a HoldfastError, and its code says what that means for a
-// call that could be repeated. A later version of the cluster may send codes that this table lacks; then the status
-// decides.
 import type { ErrorCode as ApiErrorCode } from '../../api/errors.ts'
 import { HoldfastError } from '../shared/errors.ts'
 import type { EndedBy } from '../../base/enums.ts'
@@ -11,12 +8,12 @@ import { isCount, isRecord, isText, wordOf } from './shapes.ts'
 import type { Check, Checked } from './shapes.ts'
 
 /**
- * What a problem means for its call:
+ * What an error response means for retries. For a code that a later version added, the HTTP status decides.
  *
- * - `final`: nothing was done, and repeating the call would not help;
- * - `notDone`: nothing was done, but a later call, or one at another node, may succeed;
- * - `unknown`: it may have been done, and repeating the call will tell;
- * - `broken`: it may have been done, and repeating the call would not tell.
+ * - `final`: the request had no effect, and a retry would not help;
+ * - `notDone`: it had no effect, but a retry later or at another node may succeed;
+ * - `unknown`: it may have taken effect, and a retry will reveal that;
+ * - `broken`: it may have taken effect, and a retry would not reveal that.
  */
 export type Meaning = 'final' | 'notDone' | 'unknown' | 'broken'
 
@@ -60,7 +57,7 @@ const meanings: Readonly<Record<ApiErrorCode, Meaning>> = {
 const isCode = wordOf<ApiErrorCode>()
 const isEnding = wordOf<EndedBy>()
 
-/** The details of a problem that the client passes on. One that this version cannot read is left out. */
+/** The fields of an error response that are copied to `error.details`. A field that fails its check is omitted. */
 const details = {
   field: isText,
   requestId: isText,
@@ -91,7 +88,7 @@ export interface ProblemMeaning {
   readonly error: HoldfastError
 }
 
-/** The code of an error answer, and how the grant in question ended; null if the answer has none. */
+/** Extracts the error code and how the grant ended. Returns null if the response has no error code. */
 export function problemIn({ status, body }: Pick<ExchangeAnswer, 'status' | 'body'>): Problem | null {
   if (status < 400 || !isRecord(body)) return null
   const { code, endedBy } = { code: body['code'], endedBy: body['endedBy'] }
@@ -99,7 +96,7 @@ export function problemIn({ status, body }: Pick<ExchangeAnswer, 'status' | 'bod
   return isCode(code) ? { code, endedBy: isEnding(endedBy) ? endedBy : null, ...reason } : null
 }
 
-/** Null if this is not an error that a node sends. `about` is what the caller knows, for the error's details. */
+/** Converts an error response; null if it is not a Holdfast error. `about` is added to the error's details. */
 export function refusalIn(answer: ExchangeAnswer, about: CommonDetails): ProblemMeaning | null {
   const { status, body } = answer
   const code = problemIn(answer)?.code
@@ -109,13 +106,15 @@ export function refusalIn(answer: ExchangeAnswer, about: CommonDetails): Problem
   if (meaning === null || !isText(detail)) return null
   const said = detailsIn(body)
   const which = about.lock === undefined ? '' : ` (lock ${said.lock ?? about.lock}${heldBy(said.holders)})`
-  // Messages end up in logs and before the eyes of visitors, and with a token anybody can release a lock.
+  // Redact tokens: error messages reach logs and end users, and a token is enough to release a lock.
   const text = detail.replace(/\btoken \d+/g, 'the token')
   const error = new HoldfastError(code, `${code}: ${text}${which}`, { details: { ...about, status, ...said } })
   return { meaning, error }
 }
 
-/** Null if the code is not one of Holdfast. A proxy may have codes, too, so an unknown one counts only with our type. */
+/**
+ * Returns null for an error that is not from Holdfast. Proxies send codes too, so an unknown code needs our `type` URN.
+ */
 function meaningOf(code: ApiErrorCode, { status, body }: ExchangeAnswer): Meaning | null {
   if (Object.hasOwn(meanings, code)) return meanings[code]
   if (!isRecord(body) || body['type'] !== `urn:holdfast:error:${code}`) return null
@@ -128,8 +127,8 @@ function detailsIn(body: Readonly<Record<string, unknown>>): Details {
 }
 
 /**
- * Anybody who did not get the lock wants to know who has it. Holders choose their own names, so these are quoted: a
- * line break in one must not forge a line in a log.
+ * Names the holders for an error message. Holders choose their own names, so these are quoted to prevent log injection
+ * through line breaks.
  */
 function heldBy(holders: readonly Holder[] = []): string {
   const names = holders.map(({ owner, session }) => JSON.stringify(owner ?? session))

@@ -1,5 +1,5 @@
-// The changes of one holder's metadata, one after the other. Each has a higher revision than all before it, also than
-// those whose outcome is unknown, so none of these can undo it later (H59).
+// Sends one holder's metadata updates in order. Each update has a higher revision than all earlier ones, including
+// those with an unknown outcome, so a delayed update cannot overwrite a newer one (H59).
 import { elapsedMs } from '../shared/clock.ts'
 import type { Time } from '../shared/clock.ts'
 import { aborted } from '../shared/endings.ts'
@@ -15,7 +15,7 @@ export interface Proclamation extends CallOptions {
 
 export interface ProclaimerParts {
   readonly time: Time
-  /** Of a call that has none of its own. */
+  /** The default timeout of an update. */
   readonly timeoutMs: number
 }
 
@@ -32,7 +32,7 @@ export class Proclaimer {
 
   async proclaim(given: Proclamation['metadata'], options: CallOptions): Promise<void> {
     checkMetadata(given)
-    // The caller may change its object while this waits for its turn.
+    // Copy the metadata, because the caller may modify it while this update is queued.
     const metadata: Proclamation['metadata'] = JSON.parse(JSON.stringify(given))
     const { signal, timeoutMs = this.#parts.timeoutMs } = options
     const { clock } = this.#parts.time
@@ -45,7 +45,7 @@ export class Proclaimer {
       .then(sendNext)
       .catch((error: unknown) => {
         if (!isHoldfastError(error) || error.code !== 'revision_stale') throw error
-        // Another process has used the token, such as the one from which the lock was adopted.
+        // Another process has proclaimed with this token, for example the one from which the lock was adopted.
         this.#revision = error.details.revision ?? this.#revision
         return sendNext()
       })
@@ -53,7 +53,7 @@ export class Proclaimer {
     return done
   }
 
-  /** Resolves when all changes before this one have ended. */
+  /** Resolves when all earlier updates have settled. */
   async #turn(timeoutMs: number, signal: CallOptions['signal']): Promise<void> {
     if (signal?.aborted === true) throw aborted(signal)
     const tooLate = 'unreachable: nothing was done, an earlier value of the lock is still being sent'

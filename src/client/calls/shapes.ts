@@ -1,6 +1,5 @@
-// Checks that an answer has what the client needs of it. Each check narrows `unknown` to a type. Fields that a check
-// does not name are ignored, and any text passes as a word of a set, because a later version of the cluster may say
-// more.
+// Type guards for validating JSON responses. Unknown fields are ignored and any string passes as an enum value, because
+// a later cluster version may add both.
 
 export type Check<Value> = (value: unknown) => value is Value
 
@@ -9,14 +8,14 @@ type Fields = Readonly<Record<string, Check<unknown>>>
 
 export const isText = (value: unknown): value is string => typeof value === 'string'
 export const isFlag = (value: unknown): value is boolean => typeof value === 'boolean'
-/** A whole number from 0: a count, a duration, a token or a sequence. */
+/** Matches a non-negative integer, such as a count, duration, token or sequence number. */
 export const isCount = (value: unknown): value is number => Number.isSafeInteger(value) && Number(value) >= 0
 export const isRecord = (value: unknown): value is Readonly<Record<string, unknown>> =>
   typeof value === 'object' && value !== null && !Array.isArray(value)
 
 /**
- * A word such as the mode of a lock. `Known` are the words of this version; the answer may have another, so a `switch`
- * over it needs a default.
+ * Matches an enum value, such as a lock mode. `Known` lists the values of this version, but any string passes, so a
+ * `switch` over the result needs a default.
  */
 export function wordOf<Known extends string>(): Check<Known> {
   return (value): value is Known => typeof value === 'string'
@@ -34,7 +33,7 @@ export function listOf<Value>(check: Check<Value>): Check<Value[]> {
   return (value): value is Value[] => Array.isArray(value) && value.every((item) => check(item))
 }
 
-/** A field that may be absent is an optional one. */
+/** The object type that `Of` validates. Fields whose check accepts undefined are optional. */
 type Shape<Of extends Fields> = {
   [Name in keyof Of as undefined extends Checked<Of[Name]> ? never : Name]: Checked<Of[Name]>
 } & { [Name in keyof Of as undefined extends Checked<Of[Name]> ? Name : never]?: Checked<Of[Name]> }
@@ -48,7 +47,7 @@ export function shapeOf<Of extends Fields>(fields: Of): Check<Shape<Of>> {
   }
 }
 
-/** The check as it is. Compiles only if every `Answer`, a type of api/index.ts, passes it. */
+/** Returns the check unchanged, but compiles only if it accepts every value of the API's response type. */
 export function fitting<Answer>(): <Value>(
   check: Check<Value>,
   ...fits: Answer extends Value ? [] : ['the API has other fields']

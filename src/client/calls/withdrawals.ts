@@ -1,6 +1,3 @@
-// Withdraws requests that the client gave up without an answer. One may have been granted meanwhile without anybody
-// knowing. Withdrawing happens in the background, with retries. What cannot be withdrawn ends by itself; until then
-// `close` reports it as unconfirmed.
 import { isRequestCancelled, isNothing, isSessionOpened } from './answers.ts'
 import { makeCall } from './calls.ts'
 import type { CallParts, SimpleCall } from './calls.ts'
@@ -15,10 +12,10 @@ export type GivenUp =
       readonly lock: string
       readonly session: string | null
       readonly requestId: string
-      /** How long it can hold a lock or wait for one at most if nobody withdraws it. */
+      /** The longest time that the request can hold or wait for a lock if it is not withdrawn. */
       readonly lastsMs: number
     }
-  /** The opening of a session. Repeating it returns the session that has to be closed. */
+  /** A request to open a session. Resending it returns the ID of the session, which can then be closed. */
   | { readonly kind: 'opening'; readonly body: OpeningBody; readonly lastsMs: number }
 
 export interface OpeningBody {
@@ -34,8 +31,8 @@ export interface Unconfirmed {
 }
 
 /**
- * Withdrawals that have ended by themselves are dropped once there are this many, or twice as many as the last cleanup
- * left. That keeps the cost of each new one constant.
+ * Expired withdrawals are pruned when the set reaches this size, or twice its size after the last pruning. That keeps
+ * the amortized cost constant.
  */
 const openMin = 1000
 
@@ -52,7 +49,7 @@ export class Withdrawals {
   readonly #closing = new Stopper()
   #looksAt = openMin
 
-  /** `timeoutMs`: how long to try each withdrawal. */
+  /** `timeoutMs` is how long each withdrawal is retried. */
   constructor(parts: CallParts, { timeoutMs }: { timeoutMs: number }) {
     this.#parts = parts
     this.#timeoutMs = timeoutMs
@@ -67,8 +64,8 @@ export class Withdrawals {
   }
 
   /**
-   * Waits for the withdrawals under way, for at most `timeoutMs`, and returns those that are still unconfirmed. They
-   * are not tried again.
+   * Waits at most `timeoutMs` for pending withdrawals, and returns those that are still unconfirmed. They are not
+   * retried.
    */
   async settled({ timeoutMs }: { timeoutMs: number }): Promise<readonly Unconfirmed[]> {
     const timer = this.#parts.environment.setTimer(timeoutMs, () => this.#closing.stop())
@@ -84,7 +81,7 @@ export class Withdrawals {
       this.#open.delete(withdrawal)
     } catch (error) {
       if (!isHoldfastError(error)) throw error
-      // A session that does not exist holds nothing and waits for nothing.
+      // If the session no longer exists, none of its requests do.
       if (error.code === 'session_ended' || error.code === 'session_unknown') this.#open.delete(withdrawal)
     }
   }

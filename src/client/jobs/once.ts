@@ -1,4 +1,3 @@
-// One run of a job: this client does it, or stands by until another has.
 import type { ClientContext } from '../locks/client-context.ts'
 import type { HeldLock } from '../locks/lock.ts'
 import { takeLock } from '../locks/own-session.ts'
@@ -14,7 +13,7 @@ export interface AskedRun<Result> {
   readonly options: OnceOptions
 }
 
-/** `waitSignal` ends only the wait, not the work. */
+/** Executes one run of a job, or waits as a standby until another client has. `waitSignal` aborts only the wait. */
 export async function runOnce<Result>(
   context: ClientContext,
   { name, run, work, options }: AskedRun<Result>,
@@ -22,7 +21,7 @@ export async function runOnce<Result>(
 ): Promise<Ran<Result>> {
   const { waitMs = Infinity } = options
   let lock: HeldLock
-  // Only around the wait: the work may meet `already_done` of another job, which is its own error.
+  // Catch `already_done` only from the wait. If the work throws it, it concerns another job and must propagate.
   try {
     lock = await takeLock(context, name, { ...options, once: run, waitMs, signal: waitSignal })
   } catch (error) {

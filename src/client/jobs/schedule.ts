@@ -1,7 +1,9 @@
-// A job that every process schedules and one of them runs. At each planned time all ask for the run of that name; one
-// works, and the others stand by. The wall clock only decides when this process asks: a late one still names the same
-// run. A run is tried until the next one is due. So neither an outage nor slow work piles up runs, and nobody asks for a
-// run so old that the store has forgotten it.
+// Implements `once` and `schedule`: jobs that many processes request and only one executes.
+//
+// At each scheduled time, every process requests the run named after that time. One executes it and the others stand
+// by. The wall clock only decides when a process sends its request, so a late process still names the same run. A run
+// is retried only until the next is due. Outages and slow work therefore cause no backlog, and no process requests a
+// run so old that the cluster has dropped its record.
 import { isPermanent } from '../locks/campaign.ts'
 import type { ClientContext } from '../locks/client-context.ts'
 import { isHoldfastError } from '../shared/errors.ts'
@@ -19,7 +21,7 @@ export interface Scheduled {
   readonly options: ScheduleOptions
 }
 
-/** Timers notice neither that the clock was set nor that the machine was suspended. */
+/** How often the wall clock is checked, because timers notice neither clock changes nor a suspended machine. */
 const lookEveryMs = 1000
 const retryDefaultMs = 10_000
 const retryDoublingsMax = 6
@@ -63,7 +65,7 @@ export class RunningSchedule implements Schedule {
     try {
       for (let due = await this.#due(from); due !== null; due = await this.#due(due)) await this.#run(due)
     } catch (error) {
-      // Only the user's `when` throws here. Without it nothing can be planned.
+      // Only the user's `when` function can throw here, and without it no further run can be scheduled.
       this.#report(error)
     } finally {
       this.#stopping.abort()
@@ -71,7 +73,9 @@ export class RunningSchedule implements Schedule {
     }
   }
 
-  /** Waits for a planned time later than `last`, and returns the latest that has come; null at the end. */
+  /**
+   * Waits for a scheduled time after `last` and returns the latest one that is due; null when the schedule has ended.
+   */
   async #due(last: number): Promise<number | null> {
     let after = last
     let first = this.#timetable(after)
@@ -79,7 +83,8 @@ export class RunningSchedule implements Schedule {
       const now = this.#now()
       if (first <= now) return lastDue(this.#timetable, { first, now })
       if (now >= after) await this.#pause(Math.min(first - now, lookEveryMs))
-      // The clock was set back. If it had been a year ahead, the job must not rest for a year.
+      // The clock was set back, so recompute the next time. Otherwise a clock that was a year ahead would stall the
+      // job.
       else [after, first] = [now, this.#timetable(now)]
     }
     return null
@@ -109,14 +114,14 @@ export class RunningSchedule implements Schedule {
     } catch (error) {
       const code = isHoldfastError(error) ? error.code : null
       const wasStopped = this.#isOver() && (code === 'closed' || code === 'aborted')
-      // That another is still at it when the next run is due is no trouble of this client.
+      // It is not an error of this client if another process is still working when the next run is due.
       if (wasStopped || (!hasBegun && (code === 'wait_timeout' || code === 'lock_held'))) return 'over'
       this.#report(error)
       return !hasBegun && (code === 'attempts_exhausted' || isPermanent(error)) ? 'over' : 'again'
     }
   }
 
-  /** An `onError` that throws must not end the schedule. */
+  /** Passes an error to `onError`. An exception from that callback must not end the schedule. */
   #report(error: unknown): void {
     const { onError = (unheard) => warn(this.name, unheard) } = this.#asked.options
     try {
@@ -126,7 +131,7 @@ export class RunningSchedule implements Schedule {
     }
   }
 
-  /** The end of the schedule cuts it short. */
+  /** Sleeps for `delayMs`, or until the schedule ends. */
   async #pause(delayMs: number): Promise<void> {
     const { scope, environment } = this.#context
     await scope.run(this.#stopping.signal, (signal) => pause(environment, { delayMs, signal })).catch(() => {})

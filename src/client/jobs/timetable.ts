@@ -1,18 +1,21 @@
-// The planned times of a job, in milliseconds since 1970. A run is named by its planned time, so every machine must
-// find the same ones, whatever its time zone and whenever it has started. Nothing here reads a clock.
+// Computes the scheduled times of a job, in Unix milliseconds, without reading a clock. A run is named after its
+// scheduled time, so every machine must compute the same times regardless of its time zone and start time.
 import { Cron } from 'croner'
 import { invalid, mustBe } from '../shared/invalid.ts'
 import type { When } from '../shared/job-types.ts'
 
-/** The first planned time later than `after`; null if there is none. */
+/** Returns the first scheduled time later than `after`, or null if there is none. */
 export type Timetable = (after: number) => number | null
 
-/** Every second is nearly always a star too many, and the runs that a job keeps would cover less than two minutes. */
+/**
+ * The minimum interval between runs. Firing every second is nearly always an extra `*` in the cron expression, and the
+ * job's run history would cover less than two minutes.
+ */
 const gapMinMs = 2000
-/** Enough for all times within a minute. */
+/** How many consecutive times are checked against the minimum interval: enough to cover a minute. */
 const timesChecked = 32
 
-/** Throws `invalid_option`, also if nothing is planned after `from`, or far too much. */
+/** Throws `invalid_option` if `when` is malformed, never fires after `from`, or fires too often. */
 export function timetableOf(when: When, from: number): Timetable {
   const next = typeof when === 'function' ? ofFunction(when) : ofCron(when)
   let time = next(from)
@@ -29,7 +32,10 @@ export function timetableOf(when: When, from: number): Timetable {
   return next
 }
 
-/** The last planned time up to `now`, of which `first` is one. By halving, because a clock may have jumped by years. */
+/**
+ * Finds the last scheduled time between `first` (itself one) and `now`. It bisects, as the clock may have jumped by
+ * years.
+ */
 export function lastDue(next: Timetable, { first, now }: { readonly first: number; readonly now: number }): number {
   let [due, until] = [first, now]
   while (due < until) {
@@ -41,7 +47,7 @@ export function lastDue(next: Timetable, { first, now }: { readonly first: numbe
   return due
 }
 
-/** `2026-12-24T23:59:00Z` */
+/** Names a run after its scheduled time, for example `2026-12-24T23:59:00Z`. */
 export function runNameOf(planned: number): string {
   return new Date(planned).toISOString().replace('.000Z', 'Z')
 }
@@ -68,8 +74,8 @@ function ofCron(when: Exclude<When, Function>): Timetable {
   if (typeof cron !== 'string') throw mustBe('when', 'a cron expression, { cron, timeZone }, or a function', when)
   if (!isTimeZone(timeZone)) throw mustBe('when.timeZone', "the name of a time zone, such as 'Europe/Berlin'", timeZone)
   try {
-    // Without a function it only computes, and sets no timer. By its default rule, `30 2,14 * * *` would be left out in
-    // the night that has no 02:30, and run twice in the night that has two.
+    // Without a callback, `Cron` only computes times and sets no timer. Under its default rule, `30 2,14 * * *` would
+    // be skipped when daylight saving time starts and would run twice when it ends.
     const pattern = new Cron(cron.trim(), { timezone: timeZone, fixedTimeRule: 'no-wildcard' })
     return (after) => pattern.nextRun(new Date(after))?.getTime() ?? null
   } catch (error) {

@@ -1,5 +1,3 @@
-// Locks that were granted together. Each is a lock like any other; the group is lost with the first of them, and releases
-// those that are left in one call.
 import type { NamedGrant } from '../calls/acquisition.ts'
 import type { HoldfastError } from '../shared/errors.ts'
 import { checkOptions } from '../shared/option-table.ts'
@@ -29,17 +27,17 @@ export class HeldGroup implements LockGroup {
   }
 
   get signal(): AbortSignal {
-    // After a suspension the clock may know of a loss before any timer has fired.
+    // Check the clock first: after a suspension, a deadline may have passed before any timer has fired.
     this.remainingMs()
     return this.#controller.signal
   }
 
-  /** Why one of the locks was lost; null if none was. */
+  /** The error with which one of the locks was lost; null if none was. */
   get loss(): HoldfastError | null {
     return this.locks.find((lock) => lock.loss !== null)?.loss ?? null
   }
 
-  /** Why one of the locks has to be handed over; null if none was revoked. */
+  /** The error with which one of the locks was revoked; null if none was. */
   get revocation(): HoldfastError | null {
     return this.locks.find((lock) => lock.revocation !== null)?.revocation ?? null
   }
@@ -57,7 +55,8 @@ export class HeldGroup implements LockGroup {
     const { signal, timeoutMs } = options
     const locks: NamedGrant[] = []
     let answer: Promise<(grant: NamedGrant) => boolean> | null = null
-    // Each lock decides at once whether it has anything to send. The call leaves when all have.
+    // Each lock decides synchronously whether it needs a release, and one request in the next microtask covers them
+    // all.
     const together = async (grant: NamedGrant): Promise<boolean> => {
       locks.push(grant)
       answer ??= Promise.resolve().then(() =>
@@ -75,7 +74,7 @@ export class HeldGroup implements LockGroup {
     await this.release()
   }
 
-  /** Those that were not released, unless all were. */
+  /** The locks that have not been released, or all locks once every one has been. */
   #counting(): readonly HeldLock[] {
     const left = this.locks.filter((lock) => lock.remainingMs() > 0 || lock.loss !== null)
     return left.length > 0 ? left : this.locks

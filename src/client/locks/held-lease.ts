@@ -1,6 +1,6 @@
-// Something held until a deadline, a lock or a session, and how it ends: its lease manager or the clock says that it is
-// lost, or its holder gives it up. Every question is answered by the clock at that moment, not by whether a timer has
-// fired. So after a suspension the first question finds the truth, and the signal aborts then at the latest.
+// The local state of a held lock or session: held, lost or released. Every query compares the deadline with the clock
+// instead of relying on a timer. After the machine was suspended, the first query therefore detects the loss and aborts
+// the signal.
 import type { Period } from '../shared/clock.ts'
 import { lockLost, revoked } from '../shared/endings.ts'
 import type { HoldfastError } from '../shared/errors.ts'
@@ -10,11 +10,11 @@ import { allowManyListeners } from '../shared/stop-signal.ts'
 export type LeaseEvents = Required<Pick<Lease, 'lost' | 'revoked'>>
 
 export interface HeldLeaseParts {
-  /** In words: `lock jobs/nightly`. */
+  /** A description for error messages, such as `lock jobs/nightly`. */
   readonly what: string
   readonly facts: { readonly lock?: string; readonly token?: number; readonly session?: string }
   hold(events: LeaseEvents): LeaseHandle
-  /** Called once when it is lost, before the signal aborts. */
+  /** Called once when the lease is lost, before the signal aborts. */
   onLost(reason: HoldfastError): void
 }
 
@@ -34,16 +34,16 @@ const noLimits: readonly LeaseHandle[] = []
 
 export class HeldLease {
   readonly #parts: HeldLeaseParts
-  /** Created when somebody first asks for the signal; most locks are released before that. */
+  /** Created on first use of `signal`, because most locks are released without it. */
   #controller: AbortController | null = null
   #state: State
   /**
-   * Why the signal aborted although it is still held: its client, session or campaign is closing, its caller wants
-   * to stop, or it was revoked.
+   * Why the signal aborted while the lease is still held: the client, session or campaign is closing, the caller
+   * aborted, or the lease was revoked.
    */
   #interruption: HoldfastError | null = null
   #revocation: HoldfastError | null = null
-  /** Further leases that end it, whatever happens to the one that keeps it alive. */
+  /** Additional deadlines that end this lease even if its renewals succeed. */
   #limits: readonly LeaseHandle[] = noLimits
 
   constructor(parts: HeldLeaseParts) {
@@ -63,13 +63,13 @@ export class HeldLease {
     return this.#controller.signal
   }
 
-  /** Why it was lost; null while it is held, and after it was given up. */
+  /** The error with which the lease was lost; null while it is held and after it was released. */
   get loss(): HoldfastError | null {
     this.remainingMs()
     return this.#state.kind === 'lost' ? this.#state.reason : null
   }
 
-  /** Why the work under it has to stop although it was still held; null unless it was revoked. */
+  /** The error that asks the holder to stop because of a revocation; null unless the lease was revoked. */
   get revocation(): HoldfastError | null {
     this.remainingMs()
     return this.#revocation
@@ -78,7 +78,7 @@ export class HeldLease {
   remainingMs(): number {
     if (this.#state.kind !== 'held') return 0
     let remainingMs = this.#state.handle.remainingMs()
-    // That call reads the renewer's messages, which may add a limit or report the loss.
+    // The call above processes the renewer's messages, which may add a limit or report the loss.
     for (const limit of this.#limits) remainingMs = Math.min(remainingMs, limit.remainingMs())
     if (this.#state.kind !== 'held') return 0
     if (remainingMs > 0) return remainingMs
@@ -86,12 +86,12 @@ export class HeldLease {
     return 0
   }
 
-  /** Until when it is held, as far as we know. */
+  /** The latest known validity period. */
   get valid(): Period {
     return this.#state.kind === 'held' ? this.#state.handle.valid() : notYetRenewed.valid()
   }
 
-  /** Throws unless it is certainly held, and also when the work with it has to stop. */
+  /** Throws if the lease is not certainly held, or if its holder has been asked to stop. */
   assertHeld(): void {
     this.remainingMs()
     const state = this.#state
@@ -101,7 +101,7 @@ export class HeldLease {
       throw lockLost({ ...this.#parts.facts, what: this.#parts.what, why: 'it was released' })
   }
 
-  /** After a revocation, the holder keeps the reason that its signal already has. */
+  /** Marks the lease as lost. If it was revoked before, the revocation remains the reason, as on its signal. */
   lose(cause: HoldfastError): void {
     if (this.#state.kind !== 'held') return
     const reason = this.#revocation ?? cause
@@ -110,7 +110,7 @@ export class HeldLease {
     this.#controller?.abort(reason)
   }
 
-  /** Tells whoever works with it to stop. It stays held until it is given up. */
+  /** Aborts the signal to stop the holder's work. The lease remains held until it is released. */
   interrupt(reason: HoldfastError): void {
     if (this.#state.kind !== 'held') return
     this.#interruption ??= reason
@@ -118,8 +118,8 @@ export class HeldLease {
   }
 
   /**
-   * Tells the holder to stop. It stays held until it is given up, or until its deadline. `limit` watches that deadline if
-   * the lease that keeps it alive is still extended.
+   * Aborts the signal because of a revocation. The lease remains held until it is released or reaches its deadline.
+   * `limit` enforces that deadline when the underlying session is still being renewed.
    */
   revoke(reason: string | undefined, limit?: (events: LeaseEvents) => LeaseHandle): void {
     if (this.#state.kind !== 'held' || this.#revocation !== null) return
@@ -128,14 +128,14 @@ export class HeldLease {
     this.interrupt(this.#revocation)
   }
 
-  /** Adds a lease that is never renewed, and whose loss is the loss of this one. */
+  /** Adds a deadline in the form of a lease that is never renewed. When that lease is lost, so is this one. */
   limitBy(hold: (events: LeaseEvents) => LeaseHandle): void {
     const limit = hold(this.#events())
     limit.letRunOut()
     this.#limits = [...this.#limits, limit]
   }
 
-  /** Stops renewing it. */
+  /** Stops renewing the lease, without reporting a loss. */
   giveUp(): void {
     if (this.#state.kind !== 'held') return
     const { handle } = this.#state
@@ -144,12 +144,12 @@ export class HeldLease {
     for (const limit of this.#limits) limit.forget()
   }
 
-  /** Stops renewing it. It is lost at its deadline, as if no node could be reached any more. */
+  /** Stops renewing the lease. It is reported as lost at its deadline, as during an outage. */
   letRunOut(): void {
     if (this.#state.kind === 'held') this.#state.handle.letRunOut()
   }
 
-  /** Replaces the way in which it is kept alive. `before` is for the lease that follows. */
+  /** Replaces the underlying renewal. `hold` receives the current validity period as `before`. */
   renewBy(hold: (events: LeaseEvents, before: Period) => LeaseHandle): void {
     const before = this.valid
     this.#renewBy((events) => hold(events, before))
@@ -163,7 +163,7 @@ export class HeldLease {
     if (this.#state.kind !== 'held') return
     const before = this.#state.handle
     const handle = hold(this.#events())
-    // The new one may have found out that it is lost.
+    // Registering the new lease may already have reported a loss.
     if (this.#state.kind === 'held') this.#state = { kind: 'held', handle }
     before.forget()
   }

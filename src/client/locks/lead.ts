@@ -1,5 +1,3 @@
-// Leading as a function: it runs while this client leads, and again in every later term of office. If it fails, the
-// office goes to the next candidate, and this one joins the end of the line after a pause.
 import { isPermanent, leaderMetadata, pauseBeforeCampaign } from './campaign.ts'
 import type { ClientContext } from './client-context.ts'
 import { isHoldfastError } from '../shared/errors.ts'
@@ -12,7 +10,10 @@ export interface Leading {
   readonly work: ClientWork<unknown>
 }
 
-/** Resolves when the work has returned while it led, or when the caller or the client wants to stop. */
+/**
+ * Runs `work` during each leadership term. If it fails, the client steps down, backs off and queues again. Resolves
+ * when the work returns while still leading, or when the caller or the client stops the campaign.
+ */
 export async function lead(context: ClientContext, { name, options, work }: Leading): Promise<void> {
   const { signal, onError = warn } = options
   const asked = { ...options, waitMs: Infinity, metadata: leaderMetadata(options) }
@@ -29,7 +30,7 @@ export async function lead(context: ClientContext, { name, options, work }: Lead
       if (isOver()) return
       if (!hasBegun && isPermanent(error)) throw error
       if (hasBegun) failures = 0
-      // To lose the office is no failure of the work.
+      // Losing leadership is not reported as an error of the work.
       const wasLost = isHoldfastError(error) && error.code === 'lock_lost' && error.details.lock === name
       if (hasBegun && !wasLost) onError(error)
     }

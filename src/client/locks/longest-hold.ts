@@ -1,5 +1,3 @@
-// A lock with a longest hold has a second deadline, which no renewal moves, and of which the renewals of a session know
-// nothing (H58). It is watched like the first, as a lease that runs out, so `onLost` works with a blocked event loop, too.
 import type { LockGrant, NamedGrant } from '../calls/acquisition.ts'
 import type { LeaseHandle } from '../renewal/lease-manager.ts'
 import { leftMs, marginMs } from '../shared/clock.ts'
@@ -11,12 +9,12 @@ import type { LockLease } from './lock.ts'
 
 interface Bounded extends NamedGrant {
   readonly granted: Pick<LockGrant, 'sentAt' | 'maxValidForMs'>
-  /** At most the longest hold. It decides the margin. */
+  /** Determines the safety margin. It is at most the maximum hold time. */
   readonly ttlMs: number
   readonly onLost: OnLost
 }
 
-/** Whether nothing certain is left of the longest hold, because the answer was so late. */
+/** Whether the grant arrived so late that no more than the safety margin is left of its maximum hold time. */
 export function isUsedUp({ environment }: ClientContext, { sentAt, maxValidForMs }: LockGrant, ttlMs: number): boolean {
   return (
     maxValidForMs !== undefined &&
@@ -24,7 +22,11 @@ export function isUsedUp({ environment }: ClientContext, { sentAt, maxValidForMs
   )
 }
 
-/** `lease` itself if the grant has no longest hold. */
+/**
+ * Adds the grant's maximum hold time, if it has one, as a second deadline. No renewal extends it, and session renewals
+ * do not report it (H58). It is registered as a lease that is never renewed, so `onLost` works even if the event loop
+ * is blocked.
+ */
 export function withLongestHold(
   { leases, environment: { clock } }: ClientContext,
   lease: LockLease,
@@ -38,13 +40,14 @@ export function withLongestHold(
   return {
     ...lease,
     hold: ({ lost, revoked }, validity) => {
-      // Renewals of the lock itself end at the same moment, and may notice it first.
+      // The lock's own lease expires at the same moment and may report it first. Attribute that to the maximum hold
+      // time.
       const isOver = (): boolean => leftMs(longest, clock.now()) <= 2 * marginMs(ttlMs)
       const renewed = lease.hold(
         { lost: (reason) => lost(isOver() && !('endedBy' in reason.details) ? overdue() : reason), revoked },
         validity,
       )
-      // Counted from now, so that no renewal is due before the renewer has heard that there are none.
+      // Count from now, so that no renewal falls due before the renewer learns that this lease is not to be renewed.
       const sentAt = clock.now()
       const what = { kind: 'lock', lock, token } as const
       const last = leases.hold({
@@ -68,7 +71,7 @@ export function withLongestHold(
       }
     },
     ended: (held) => {
-      // Otherwise the process still has to end by that deadline.
+      // With `exit` or `kill`, keep the deadline, because the process must still end by then.
       if (onLost === 'abort') bound?.forget()
       lease.ended(held)
     },

@@ -1,6 +1,3 @@
-// The locks that this program holds itself. Locks are not re-entrant: work that asks for the lock under which it runs
-// waits for itself, and nobody but the client can tell it so. The client cannot know whether it was the same work that
-// asked, so it says what it knows and never refuses.
 import { TransientMap } from '../../base/transient.ts'
 import { HoldfastError, isHoldfastError } from '../shared/errors.ts'
 import type { AcquireAsked, LockGrant } from '../calls/acquisition.ts'
@@ -14,7 +11,7 @@ interface Named {
 
 export class OwnLocks {
   readonly #tokens = new TransientMap<string, readonly number[]>()
-  /** Locks for which a long wait was reported since this program has them. */
+  /** The locks for which a possible self-deadlock has been reported since this client acquired them. */
   readonly #reported = new Set<string>()
 
   add({ name, token }: Named): void {
@@ -31,14 +28,14 @@ export class OwnLocks {
     }
   }
 
-  /** True once for each lock that this program has, however many calls wait for it. */
+  /** Whether to report a long wait for this lock. True once per held lock, however many calls wait for it. */
   isToReport(name: string): boolean {
     if (this.#reported.has(name) || !this.has(name)) return false
     this.#reported.add(name)
     return true
   }
 
-  /** Also true under `holdfast run`, which tells its command what it holds. */
+  /** Whether this client holds the lock, or the process runs under `holdfast run` with that lock. */
   has(name: string, token?: number): boolean {
     const held = this.#tokens.get(name)
     if (held !== undefined && (token === undefined || held.includes(token))) return true
@@ -49,7 +46,9 @@ export class OwnLocks {
 
 const why = 'this program holds it itself, and work that asks for the lock under which it runs waits for itself'
 
-/** Asks for a lock. If this program has it, the error says so, and `onTrouble` hears of it when the wait gets long. */
+/**
+ * Sends an acquire. If this client holds the lock itself, the error says so and a long wait is reported to `onTrouble`.
+ */
 export async function askFor(
   { operations, ownLocks, options }: ClientContext,
   asked: Omit<AcquireAsked, 'timeoutMs' | 'waits'> & Terms,
@@ -65,7 +64,7 @@ export async function askFor(
   } catch (error) {
     if (!isHoldfastError(error) || (error.code !== 'lock_held' && error.code !== 'wait_timeout')) throw error
     const { code, details } = error
-    // Whoever meant seconds sees it here.
+    // State the wait with its unit, which helps a caller who passed seconds instead of milliseconds.
     const message = error.message.replace(' in time', ` within ${asked.waitMs} ms`)
     const isOwn = details.holders?.some(({ token }) => ownLocks.has(details.lock ?? lock, token)) === true
     if (message === error.message && !isOwn) throw error

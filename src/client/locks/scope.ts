@@ -1,6 +1,6 @@
-// Clients, sessions and candidacies are scopes: calls are made inside them. When a scope ends, its calls are cancelled
-// with the reason, and no new one can start. A call also ends with its caller's signal. Listeners are removed from that
-// signal as soon as the call is over, because it may live as long as the process.
+// A cancellation scope for the calls of a client, session or campaign. Ending the scope cancels its calls with a reason
+// and prevents new ones. A call is also canceled by its caller's signal. That signal may live as long as the process,
+// so the listener is removed when the call ends.
 import { TransientSet } from '../../base/transient.ts'
 import { aborted } from '../shared/endings.ts'
 import type { HoldfastError } from '../shared/errors.ts'
@@ -10,7 +10,7 @@ import type { StopSignal } from '../shared/stop-signal.ts'
 /** An `AbortSignal`, or the signal of an enclosing call. */
 export type CallerSignal = StopSignal & { readonly reason?: unknown }
 
-/** The options of a call that may be part of another call. */
+/** The options of a call that may be nested in another call. */
 export type Nested<Options> = Omit<Options, 'signal'> & { readonly signal?: CallerSignal | undefined }
 
 export class Scope {
@@ -26,12 +26,12 @@ export class Scope {
     return this.#calls.size === 0
   }
 
-  /** Throws the reason why the scope has ended, as a new error each time. */
+  /** If the scope has ended, throws its reason as a new error. */
   throwIfOver(): void {
     if (this.#over !== null) throw this.#over()
   }
 
-  /** Ends the scope. Only the first call counts. */
+  /** Ends the scope and cancels its calls. Calling it again has no effect. */
   end(why: () => HoldfastError): void {
     if (this.#over !== null) return
     this.#over = why
@@ -39,8 +39,8 @@ export class Scope {
   }
 
   /**
-   * Runs a call inside the scope. The call has to obey its signal, and has to give back whatever it obtains too late:
-   * if it resolves, its result is passed on, even if the scope or the caller's signal has ended meanwhile.
+   * Runs a call inside the scope. The call must honor its signal and release anything that it obtains after
+   * cancellation: if it resolves, its result is returned even if the scope has ended or the caller has aborted.
    */
   async run<Result>(caller: CallerSignal | undefined, call: (signal: StopSignal) => Promise<Result>): Promise<Result> {
     this.throwIfOver()
@@ -57,7 +57,7 @@ export class Scope {
     try {
       return await call(stopper)
     } catch (error) {
-      // If the call was cancelled, that is the reason to report, whatever error it ended with.
+      // For a canceled call, report the cancellation instead of the call's own error.
       throw reason ?? error
     } finally {
       leave()
@@ -66,7 +66,7 @@ export class Scope {
     }
   }
 
-  /** Resolves once no call is under way. */
+  /** Resolves once no call is pending. */
   idle(): Promise<void> {
     return new Promise((resolve) => {
       this.#idle.push(resolve)

@@ -1,10 +1,10 @@
-// Another client can revoke or break a lock, or release it by its token. A lock in a session is not renewed by itself, so
-// its holder learns of that from the renewals of the session.
+// Detects locks that were taken from a session: revoked, broken, or released by another client that had the token. Such
+// locks are not renewed individually, so the session's renewals must reveal the loss.
 //
-// From cluster version 5 on, a renewal lists the locks that were taken, and the holder acts on it at once. A revoked lock
-// keeps the deadline that the session had before that renewal (H72). Older clusters have no such list, and a long one may
-// lack locks that were broken. So when a renewal says that the session has lost more locks than before (H49), or has
-// fewer than the client, the client also asks the store which ones are missing, and why.
+// From cluster version 5 on, a renewal lists the taken locks, and the client acts on the list at once. A revoked lock
+// keeps the deadline that the session had before that renewal (H72). Older clusters send no list, and a long list may
+// omit broken locks. So if a renewal reports more lost locks than before (H49), or fewer requests than the client has
+// locks, the client also asks the cluster which locks are missing and why.
 import type { NamedGrant } from '../calls/acquisition.ts'
 import type { LeaseHandle } from '../renewal/lease-manager.ts'
 import type { TakenLease } from '../renewal/renewal-state.ts'
@@ -22,10 +22,10 @@ import type { LeaseEvents } from './held-lease.ts'
 import type { HeldLock } from './lock.ts'
 import type { Scope } from './scope.ts'
 
-/** The work goes on until it is told, so the reason is asked for only briefly, and only of so many locks. */
+/** Limits on looking up why locks ended. They are tight because the work continues until its holder is notified. */
 const explainMaxMs = 500
 const explainedMax = 100
-/** For a lease without a deadline. Unlike `Infinity`, it survives the way to the renewer as JSON. */
+/** The duration of a lease without a deadline. Unlike `Infinity`, it survives being sent to the renewer as JSON. */
 const foreverMs = Number.MAX_SAFE_INTEGER
 
 interface Watched {
@@ -35,11 +35,13 @@ interface Watched {
 }
 
 export class TakenLocks {
-  /** How many the session has lost, by the renewals so far. */
+  /** The number of locks that the session has lost, according to its renewals. */
   count = 0
   readonly #context: ClientContext
   readonly #watched: Watched
-  /** By token. An entry is kept while a request is under way, because its grant may arrive after the renewal. */
+  /**
+   * Taken locks by token. Entries are kept while an acquire is pending, because its grant may arrive after the renewal.
+   */
   readonly #listed = new Map<number, TakenLease>()
   #isInDoubt = false
   #isComparing = false
@@ -49,7 +51,7 @@ export class TakenLocks {
     this.#watched = watched
   }
 
-  /** `before` is the deadline that the session had before this renewal. */
+  /** Processes a session renewal. `before` is the session's deadline before this renewal. */
   renewed(said: Renewed, { before, onLost }: { readonly before: Period; readonly onLost: OnLost }): void {
     const { locks, scope } = this.#watched
     const listed = this.#listed
@@ -63,7 +65,7 @@ export class TakenLocks {
       void scope.run(undefined, (signal) => this.#compare(onLost, signal))
   }
 
-  /** Why these grants, which have just arrived, must not be used; null if no renewal has listed any of them. */
+  /** Returns the loss error if a renewal has already listed one of these new grants as taken, and otherwise null. */
   lossOf(grants: readonly NamedGrant[]): HoldfastError | null {
     for (const grant of grants) {
       const listed = this.#listed.get(grant.token)
@@ -72,14 +74,16 @@ export class TakenLocks {
     return null
   }
 
-  /** Must be called for each new lock. If its loss ends the process, the renewer has to know its token. */
+  /** Must be called for each new lock. If losing the lock ends the process, the renewer has to know its token. */
   watch(lock: HeldLock, onLost: OnLost): void {
     if (onLost !== 'abort')
       lock.limitBy(this.#leaseFor(lock, { from: this.#context.environment.clock.now(), ms: foreverMs }, onLost))
     this.#applyListed(lock, onLost)
   }
 
-  /** A grant has arrived that was asked for at this `count`. It may be the one that was lost meanwhile. */
+  /**
+   * Notes a new grant that was requested at this loss count. If the count has changed, the grant may be the lost lock.
+   */
   grantedSince(count: number): void {
     this.#isInDoubt ||= count !== this.count
   }
@@ -105,7 +109,7 @@ export class TakenLocks {
 
   async #compare(onLost: OnLost, signal: StopSignal): Promise<void> {
     const { session, locks } = this.#watched
-    // A lock granted while we ask may be missing from the answer.
+    // Snapshot the locks first, because one that is granted during the request may be missing from the response.
     const known = [...locks]
     this.#isInDoubt = false
     this.#isComparing = true
@@ -120,7 +124,7 @@ export class TakenLocks {
       )
     } catch (error) {
       if (!isHoldfastError(error)) throw error
-      // The next renewal causes another attempt.
+      // Try again after the next renewal.
       this.#isInDoubt = true
     } finally {
       this.#isComparing = false
@@ -133,7 +137,7 @@ export class TakenLocks {
         { lock, token },
         { signal, timeoutMs: explainMaxMs },
       )
-      // Older clusters do not tell, and know no other way.
+      // Older clusters send no `endedBy`. There, a release is the only way to take a lock from a session.
       return { endedBy, reason }
     } catch (error) {
       if (!isHoldfastError(error)) throw error
@@ -142,11 +146,12 @@ export class TakenLocks {
   }
 
   #lose(held: HeldLock, ending: StoreEnding, onLost: OnLost): void {
-    // Locks that we are releasing ourselves are missing, too. Only one that still counts as held was taken away.
+    // Locks that this client is releasing are also missing. Only a lock that still counts as held was taken away.
     if (held.remainingMs() === 0) return
     held.lose(this.#lossBy({ lock: held.name, token: held.token }, ending))
     if (onLost === 'abort') return
-    // A lease with nothing left ends the process like any that is lost. The session keeps its other locks until then.
+    // Register an expired lease, which ends the process like any lost lease. The session keeps its other locks until
+    // then.
     const valid = { from: this.#context.environment.clock.now(), ms: onLost === 'kill' ? 0 : marginMs(held.ttlMs) }
     const hold = this.#leaseFor(held, valid, onLost)
     hold({ lost: () => {} }).remainingMs()

@@ -1,6 +1,6 @@
-// The lease of a session in which a request waits in line. Nothing is held yet, so a deadline is no reason to give up
-// the place: while the cluster has no leader its time stands still, and the session outlives the outage. So when its
-// lease is lost, the store is asked whether the session has ended.
+// The lease of a dedicated session whose request is still queued. No lock is held yet, so a missed deadline is no
+// reason to give up the queue position: cluster time stops while there is no leader, and the session survives the
+// outage. When the local deadline passes, the client asks the cluster whether the session still exists.
 import type { Terms } from '../calls/operations.ts'
 import { laterOf } from '../shared/clock.ts'
 import type { Period, Timers } from '../shared/clock.ts'
@@ -18,13 +18,13 @@ import { isUseful } from './take-lock.ts'
 export interface WaitingLeaseParts {
   readonly environment: Timers & { random(): number }
   hold(lost: (reason: HoldfastError) => void, validity: Validity): LeaseHandle
-  /** Rejects with `session_ended` or `session_unknown` if the store no longer has it. */
+  /** Rejects with `session_ended` or `session_unknown` if the session no longer exists. */
   renew(signal: StopSignal): Promise<Validity>
-  /** Called once, when the store no longer has it. */
+  /** Called once, when the cluster reports that the session no longer exists. */
   lost(reason: HoldfastError): void
 }
 
-/** The store keeps the session for what is left of its TTL after the outage, so it is asked often. */
+/** The maximum retry delay. It is short because after an outage the session survives only for the rest of its TTL. */
 const askAgainMs = 500
 
 export class WaitingLease implements LeaseHandle {
@@ -37,7 +37,7 @@ export class WaitingLease implements LeaseHandle {
     this.#handle = this.#hold(validity)
   }
 
-  /** It lasts until `lost` is called. */
+  /** The lease has no local deadline. It lasts until `lost` is called. */
   remainingMs(): number {
     return Infinity
   }
@@ -76,8 +76,8 @@ export class WaitingLease implements LeaseHandle {
 }
 
 /**
- * Renews a session that exists for one lock, outside the renewer. Rejects with `session_ended` if a lock was taken from
- * it, because the renewal then says nothing about that lock.
+ * Renews a dedicated session directly, without the renewer. Rejects with `session_ended` if a lock was taken from the
+ * session, because the renewal then proves nothing about its lock.
  */
 export async function renewForOne(
   { operations }: ClientContext,
@@ -92,13 +92,13 @@ interface Granted extends Terms {
   readonly session: string
   readonly ttlMs: number
   readonly granted: Validity
-  /** Until when the session is held, as far as we know. */
+  /** The latest known validity period of the session. */
   readonly known: Period
 }
 
 /**
- * How long a lock is held that was granted after a wait. After an outage, neither the grant nor the last renewal shows
- * that the session is still there, so it is renewed first. Null if that fails.
+ * Determines the validity of a lock that was granted after a wait. After an outage, neither the grant nor the last
+ * renewal proves that the session still exists, so it is renewed first. Returns null if that fails.
  */
 export async function validAfterWait(
   context: ClientContext,

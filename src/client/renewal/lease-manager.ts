@@ -1,6 +1,6 @@
-// Leases as the user's thread sees them. Another thread renews them (renewer.ts), whatever this one is doing. This one
-// knows until when each lease is valid, and tells its user when it no longer is. Before it concludes anything it reads
-// the other thread's messages, because after a blocked event loop there may be renewals that it has not seen yet.
+// Tracks leases on the user's thread while the renewer (renewer.ts) renews them in another. The manager knows each
+// lease's deadline and notifies the holder when a lease is lost. It always processes the renewer's pending messages
+// before it declares a loss, because after a blocked event loop there may be renewals that it has not seen yet.
 import { TransientMap } from '../../base/transient.ts'
 import type { RenewalHint } from '../calls/calls-connection.ts'
 import { laterOf, leftMs, lookEveryMs, marginMs, wasSuspended } from '../shared/clock.ts'
@@ -10,122 +10,124 @@ import type { HoldfastError } from '../shared/errors.ts'
 import type { FromRenewer, LeaseName, LeaseToRenew, Renewed, ToRenewer, WhyLost } from './renewer-messages.ts'
 import type { OnLost, Trouble } from '../shared/types.ts'
 
-/** The exit code of a process that lost a lock taken with `onLost: 'exit'`. */
+/** The exit code of a process that lost a lock acquired with `onLost: 'exit'`. */
 export const lostExitCode = 75
 
 export interface RenewalOptions {
-  /** Read when the first lease is held. */
+  /** The endpoints to renew at. This property is read when the first lease is held. */
   readonly endpoints: readonly string[]
-  /** The cluster behind the endpoints, if an answer has named it. Read together with them. */
+  /** The cluster ID, if a response has reported it. It is read together with `endpoints`. */
   readonly cluster?: string | null
-  /** Go straight to the leader when an answer names it. */
+  /** Whether to send renewals directly to the leader once a response has named it. */
   readonly followLeader: boolean
 }
 
-/** Something that was granted for a time and has to be renewed. */
+/** A lock or session that was granted for a limited time and must be renewed. */
 export interface Lease {
   readonly what: LeaseName
   readonly ttlMs: number
-  /** Just before sending the request whose answer granted it. */
+  /** The time just before the granting request was sent. */
   readonly sentAt: Instant
   readonly validForMs: number
   /**
-   * If this lease replaces one for the same thing: how long that one is valid. The later deadline counts, because a
-   * renewal may have been answered since `sentAt`.
+   * The validity of the lease that this one replaces, for the same lock or session. The later deadline applies, because
+   * a renewal may have succeeded since `sentAt`.
    */
   readonly before?: Period | undefined
   readonly onLost: OnLost
   /**
-   * Called once: when a node says that the lease is over, or at the latest a margin before the deadline. Never called
-   * after `forget`, or before `hold` has returned.
+   * Called once, when a node reports that the lease has ended, or at the latest one safety margin before the deadline.
+   * It is never called after `forget` or before `hold` has returned.
    */
   readonly lost: (reason: HoldfastError) => void
-  /** Called when a node says that the lease was revoked, possibly more than once. It is held until its deadline. */
+  /**
+   * Called, possibly repeatedly, when a node reports that the lease was revoked. It remains held until its deadline.
+   */
   readonly revoked?: (reason: string | undefined) => void
-  /** Called when a session was renewed. `before` is the deadline that it had until then. */
+  /** Called when a session was renewed. `before` is its previous deadline. */
   readonly renewed?: (renewal: Renewed, before: Period) => void
-  /** Called when less than a third of its TTL is left and its renewals fail. */
+  /** Called when renewals are failing and less than a third of the TTL remains. */
   readonly late?: (trouble: Trouble) => void
 }
 
 export interface LeaseHandle {
   /**
-   * Time until the lease counts as lost; 0 if it does, and `lost` has been called then. Only looks at a clock; sends
-   * nothing.
+   * The time until the lease counts as lost. If it returns 0 for a lost lease, `lost` has been called. It only reads
+   * the clock and sends no request.
    */
   remainingMs(): number
-  /** The deadline, from the newest renewal that was answered. */
+  /** The validity period from the most recent successful renewal. */
   valid(): Period
-  /** Stops renewing the lease. Nothing happens at its deadline. */
+  /** Stops renewing the lease, without any action at its deadline. */
   forget(): void
   /**
-   * Stops renewing the lease, which is then lost at its deadline with all that `onLost` asks for, even if the manager
-   * has been closed by then. It does not keep the process alive.
+   * Stops renewing the lease, which is then lost at its deadline and triggers `onLost`, even if the manager has been
+   * closed by then. Such a lease does not keep the process alive.
    */
   letRunOut(): void
 }
 
 export interface LeaseManager {
   hold(lease: Lease): LeaseHandle
-  /** The endpoints belong to another cluster now: everything that is held is lost. */
+  /** Reports that the endpoints now belong to another cluster, which loses all leases. */
   moveTo(cluster: string): void
-  /** Renews the leases that the hint names without waiting until they are due. */
+  /** Renews the leases that the hint names immediately. */
   hint(hint: RenewalHint): void
-  /** Forgets everything but the leases that are to run out. */
+  /** Forgets all leases, except those that were left to expire. */
   close(): Promise<void>
 }
 
-/** The link to the renewer. */
+/** The message channel to the renewer. */
 export interface RenewerLink {
   post(message: ToRenewer): void
-  /** The next message that `received` has not been given yet; undefined if there is none. */
+  /** Synchronously takes the next message not yet delivered to `received`; undefined if there is none. */
   receive(): FromRenewer | undefined
   close(): Promise<void>
 }
 
 export interface LinkEvents {
   received(message: FromRenewer): void
-  /** The renewer is gone. */
+  /** The renewer has crashed or exited. */
   broke(): void
 }
 
 export interface LeaseManagerParts {
   readonly clock: Clock
-  /** A set timer keeps the process alive, so the process lives as long as anything is held. */
+  /** A pending timer keeps the process alive, so the process runs for as long as any lease is held. */
   setTimer(delayMs: number, fire: () => void): { cancel(): void }
   connect(events: LinkEvents): RenewerLink
-  /** Ends the process in an orderly way, with its exit handlers. */
+  /** Exits the process normally, running its exit handlers. */
   exit(code: number): void
 }
 
 interface ManagedLease {
   readonly id: number
   readonly lease: Lease
-  /** The deadline, from the newest renewal that was answered. */
+  /** The validity period from the most recent successful renewal. */
   valid: Period
-  /** Why its renewals were last said to be late, and for which deadline: this thread may notice the loss first. */
+  /** The last reported renewal failure and the deadline it applied to, in case this thread detects the loss first. */
   late?: { readonly valid: Period; readonly why: string | null }
 }
 
-/** The pause before the renewer is restarted doubles until it says something, in case it breaks as soon as it starts. */
+/** The delay before restarting the renewer. It doubles until the renewer sends a message, to slow down a crash loop. */
 const reconnectAfterMs = { first: 100, max: 10_000 }
 
 export class RenewingLeaseManager implements LeaseManager {
   readonly #parts: LeaseManagerParts
-  /** Null until something is held, and while there is no renewer. */
+  /** Null until the first lease is held, and while the renewer is down. */
   #link: RenewerLink | null = null
   readonly #held = new TransientMap<number, ManagedLease>()
-  /** The renewer watches their deadlines, so no timer here has to. */
+  /** Leases that were left to expire. The renewer enforces their deadlines, so they need no timer here. */
   readonly #runningOut = new Map<number, ManagedLease>()
   #lastId = 0
   /**
-   * One timer for all leases, set while anything is held. One per lease would take a fifth of what a short lock costs
-   * the client.
+   * One timer for all leases, set while any is held. A timer per lease would add a fifth to the client's CPU cost of a
+   * short lock.
    */
   #timer: { cancel(): void } | null = null
   /**
-   * When the timer fires, and the earliest time at which a lease may be over. Both are on the monotonic clock, so they
-   * are only right if the machine has not been suspended since `#awakeSince`.
+   * When the timer fires, and the earliest time at which a lease can expire. Both use the monotonic clock, so they are
+   * only correct if the machine has not been suspended since `#awakeSince`.
    */
   #looksAtMs = 0
   #endsAtMs = Infinity
@@ -133,7 +135,7 @@ export class RenewingLeaseManager implements LeaseManager {
   #reconnectAfterMs = reconnectAfterMs.first
   #stage: 'idle' | 'connected' | 'broken' | 'closed' = 'idle'
   #isClosing = false
-  /** A lease is lost that ends the process. */
+  /** Set once a lease is lost whose `onLost` ends the process. */
   #isDoomed = false
 
   constructor(parts: LeaseManagerParts) {
@@ -182,7 +184,7 @@ export class RenewingLeaseManager implements LeaseManager {
     await this.#closeLink()
   }
 
-  /** The renewer stays for as long as it may have to end the process. */
+  /** Stops the renewer, unless it may still have to kill the process. */
   async #closeLink(): Promise<void> {
     if (this.#isDoomed) return
     for (const { lease } of this.#runningOut.values()) if (lease.onLost !== 'abort') return
@@ -202,7 +204,7 @@ export class RenewingLeaseManager implements LeaseManager {
     }
   }
 
-  /** The next renewer is told of everything that is still held, with the deadlines known here. */
+  /** Restarts the renewer after a delay. The new one receives all held leases with the deadlines known here. */
   #reconnect(): void {
     if (this.#stage !== 'connected') return
     this.#link = null
@@ -240,7 +242,7 @@ export class RenewingLeaseManager implements LeaseManager {
 
   #forget(id: number): void {
     this.#drop(id)
-    // Also for a lost lease, whose `onLost` action would otherwise still happen.
+    // Notify the renewer even of a lost lease, or it would still carry out the lease's `onLost` action.
     this.#link?.post({ kind: 'forget', id })
     if (this.#isClosing && this.#held.size === 0) void this.#closeLink()
   }
@@ -276,7 +278,10 @@ export class RenewingLeaseManager implements LeaseManager {
     this.#timer = this.#parts.setTimer(delayMs, () => this.#look())
   }
 
-  /** The other thread also looks for a suspension, but it may not be scheduled first when the machine wakes up. */
+  /**
+   * Checks the deadlines. The renewer also detects suspensions, but may not be scheduled first when the machine
+   * resumes.
+   */
   #look(): void {
     const now = this.#parts.clock.now()
     const wasAsleep = wasSuspended({ from: this.#awakeSince, to: now })
@@ -289,11 +294,11 @@ export class RenewingLeaseManager implements LeaseManager {
         const remainingMs = this.#remainingMs(id)
         if (remainingMs > 0) endsAtMs = Math.min(endsAtMs, now.monotonicMs + remainingMs)
       }
-      // A lease that a `lost` callback has added was not looked at.
+      // If a `lost` callback added a lease, the loop may have missed it, so check again at once.
       if (lastId === this.#lastId) this.#endsAtMs = endsAtMs
       else this.#endsAtMs = now.monotonicMs
     } finally {
-      // A `lost` callback may throw. The other leases are then looked at soon all the same.
+      // Reschedule even if a `lost` callback threw, so that the other leases are still checked.
       if (this.#held.size > 0) this.#lookInTime(now)
     }
   }

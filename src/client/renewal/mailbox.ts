@@ -1,21 +1,21 @@
-// A mailbox in shared memory, from the user's thread to the thread that renews. A message port wakes the other thread
-// for every message, and on a busy machine that is most of what a short lock costs its client. Messages here are read
-// when the other thread next looks, and it need not wake up before a lease is due. A message is available as soon as it
-// is written, even if the writer's event loop is blocked. One thread writes, one reads.
+// A single-producer, single-consumer ring buffer in shared memory, from the user's thread to the renewal thread. A
+// message port wakes the receiver for every message, which on a busy machine dominates the client's cost of a short
+// lock. The renewal thread polls this buffer instead, and need not wake before a lease is due. A message is readable as
+// soon as it is written, even if the writer's event loop is blocked.
 
 const headerBytes = 16
 const lengthBytes = 4
 
 export interface Mailbox {
   readonly memory: SharedArrayBuffer
-  /** False if there is no room; nothing is written then. */
+  /** Appends a message. Returns false, without writing anything, if the buffer is full. */
   put(text: string): boolean
-  /** The oldest text; undefined if there is none. */
+  /** Removes and returns the oldest message; undefined if there is none. */
   take(): string | undefined
   isEmpty(): boolean
-  /** Called by the reader before it sleeps: from now on the writer has to wake it. False if something has come meanwhile. */
+  /** Called by the reader before it sleeps, so that the writer must wake it. Returns false if a message has arrived. */
   fallAsleep(): boolean
-  /** Whether the reader is asleep and the writer has to wake it. True only once per sleep. */
+  /** Whether the reader is asleep and the writer must wake it. Returns true only once per sleep. */
   isToBeWoken(): boolean
 }
 
@@ -23,13 +23,13 @@ export interface Mailbox {
 export function openMailbox(memoryOrBytes: SharedArrayBuffer | number): Mailbox {
   const memory = typeof memoryOrBytes === 'number' ? new SharedArrayBuffer(headerBytes + memoryOrBytes) : memoryOrBytes
   const [puts, takes, asleep] = [0, 1, 2]
-  /** The writer's and the reader's position, equal if the mailbox is empty, and the flag for sleep. */
+  /** The write position, the read position (equal if the mailbox is empty), and the reader's sleep flag. */
   const header = new Int32Array(memory, 0, headerBytes / 4)
   const bytes = Buffer.from(memory, headerBytes)
   const size = bytes.length
   const usedBytes = (): number => (Atomics.load(header, puts) - Atomics.load(header, takes) + size) % size
 
-  /** Returns where the next text begins. */
+  /** Writes one length-prefixed message and returns the position after it. */
   const write = (at: number, text: string, length: number): number => {
     const end = at + lengthBytes + length
     if (end <= size) {
@@ -54,7 +54,7 @@ export function openMailbox(memoryOrBytes: SharedArrayBuffer | number): Mailbox 
       // One byte always stays free, or a full mailbox would look empty.
       if (lengthBytes + length >= size - usedBytes()) return false
       const end = write(Atomics.load(header, puts), text, length)
-      // The position is stored after the bytes, so a reader that sees it sees them too.
+      // Store the position after the bytes, so that a reader that sees the position also sees the bytes.
       Atomics.store(header, puts, end)
       return true
     },
@@ -69,7 +69,7 @@ export function openMailbox(memoryOrBytes: SharedArrayBuffer | number): Mailbox 
     isEmpty: () => usedBytes() === 0,
     fallAsleep: () => {
       Atomics.store(header, asleep, 1)
-      // A message written before the flag was set wakes nobody, so look again.
+      // A message written before the flag was set triggers no wake-up, so check again.
       return usedBytes() === 0 || Atomics.exchange(header, asleep, 0) === 0
     },
     isToBeWoken: () => Atomics.exchange(header, asleep, 0) === 1,

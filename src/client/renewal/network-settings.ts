@@ -1,6 +1,3 @@
-// What a program has set for its connections: the authorities that it trusts, TLS versions, the order of addresses.
-// Node.js keeps all of this per thread, so the thread that renews locks gets a copy. Otherwise a program could take
-// locks and never renew them.
 import dns from 'node:dns'
 import net from 'node:net'
 import tls from 'node:tls'
@@ -11,17 +8,20 @@ export interface NetworkSettings {
   readonly ciphers: string
   readonly addressOrder: ReturnType<typeof dns.getDefaultResultOrder>
   readonly triesAllAddresses: boolean
-  /** Certificates in PEM. Null where Node.js cannot tell; there, trust belongs to the whole process. */
+  /** Trusted CA certificates in PEM. Null on Node.js versions that cannot list them, where trust is process-wide. */
   readonly authorities: readonly string[] | null
 }
 
-/** Since Node.js 22.19 and 24.5. */
+/** These functions exist since Node.js 22.19 and 24.5. */
 interface TrustFunctions {
   getCACertificates?(kind: 'default'): string[]
   setDefaultCACertificates?(certificates: readonly string[]): void
 }
 
-/** `isSecure`: whether there are TLS connections. The list of authorities is long, and useless without them. */
+/**
+ * Captures this thread's settings. The long list of CA certificates is included only if `isSecure` says that TLS is
+ * used.
+ */
 export function networkSettings({ isSecure }: { readonly isSecure: boolean }): NetworkSettings {
   const trust: typeof tls & TrustFunctions = tls
   const canSet = trust.setDefaultCACertificates !== undefined

@@ -1,18 +1,18 @@
-// The messages to the renewing thread, as they go through its mailbox or its port. They are flat, because copying an
-// object costs time for every name in it. Measured at the port: a `hold` takes 5.5 us as an object and 1.6 us as a
-// list, a `forget` 1.8 and 0.6 us.
+// A compact encoding of the messages to the renewal thread. They are flat arrays, because copying an object costs time
+// for each property name. Measured at the message port, a `hold` takes 5.5 us as an object and 1.6 us as an array, and
+// a `forget` 1.8 and 0.6 us.
 import type { RenewalHint } from '../calls/calls-connection.ts'
 import type { LeaseName, ToRenewer } from './renewer-messages.ts'
 import type { OnLost } from '../shared/types.ts'
 
 export type Packed =
-  /** Forget this lease. */
+  /** `forget`: the lease ID. */
   | number
-  /** The endpoints belong to this cluster now. */
+  /** `moved`: the ID of the new cluster. */
   | string
   | readonly [
       id: number,
-      /** 0 for a session. */
+      /** The lock's token, or 0 for a session. */
       token: number,
       lockOrSession: string,
       ttlMs: number,
@@ -21,13 +21,13 @@ export type Packed =
       validForMs: number,
       onLost: OnLost,
     ]
-  /** This lease was given up. */
+  /** `givenUp`: the lease was reported as lost. */
   | readonly [id: number]
-  /** This lease is to run out. */
+  /** `runOut`: the lease is left to expire. */
   | readonly [id: number, runsOut: true]
   | RenewalHint
 
-/** Means nothing by itself: it wakes the thread to read its mailbox. */
+/** A message without content that wakes the renewal thread to read its mailbox. */
 export const wakeUp: Packed = 0
 
 export function packed(message: ToRenewer): Packed {

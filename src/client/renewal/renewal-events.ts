@@ -1,4 +1,3 @@
-// What the state machine that renews leases hears, and what it asks for.
 import type { NodeAnswer } from './renewal-answers.ts'
 import type { FromRenewer, ToRenewer } from './renewer-messages.ts'
 
@@ -11,7 +10,7 @@ export type Action =
       readonly body: unknown
       readonly timeoutMs: number
     }
-  /** Abort this renewal: nothing more of it may be sent, and its answer is not wanted. */
+  /** Abort this renewal request: send no more of it, and ignore its response. */
   | { readonly kind: 'cancel'; readonly renewal: number }
   | { readonly kind: 'tell'; readonly message: FromRenewer }
   /** Kill this process with SIGKILL. */
@@ -25,6 +24,6 @@ export type RenewalEvent =
 
 export interface RenewalFailure {
   readonly why: string
-  /** An idle connection turned out to be broken, which says nothing about the endpoint. */
+  /** Whether an idle keep-alive connection turned out to be closed, which does not mean that the endpoint is down. */
   readonly wasStale: boolean
 }

@@ -1,4 +1,3 @@
-// What became of a renewal: each of its leases is renewed, is revoked, has ended, or is due again.
 import type { Instant } from '../shared/clock.ts'
 import { isNewer, lostInMs, makeDue, noteEnded, noteFailure, noteRenewed } from './renewed-lease.ts'
 import type { RenewedLease } from './renewed-lease.ts'
@@ -35,7 +34,8 @@ function answered(state: RenewalState, renewal: Renewal, answer: NodeAnswer, now
     switch (answerToIt.kind) {
       case 'renewed': {
         const { kind: _, ...facts } = answerToIt
-        // A lock that was revoked may have passed on at the old deadline, and is no longer listed after it (H73).
+        // The response came after the deadline. A revoked lock may have passed on by then and is no longer listed
+        // (H73).
         if (facts.lost > 0 && lostInMs(lease, now) <= 0) {
           state.toDo.push(lose(state, lease, { kind: 'deadline', lastFailure: lease.lastFailure }))
           break
@@ -46,7 +46,7 @@ function answered(state: RenewalState, renewal: Renewal, answer: NodeAnswer, now
         break
       }
       case 'revoked':
-        // Renewals continue although they promise nothing, so that the holder also learns of a break that follows.
+        // Keep renewing although it extends nothing, so that the holder also learns if the lock is later broken.
         noteRenewed(lease, { from: renewal.sentAt, ms: 0 }, now)
         state.toDo.push(tell({ kind: 'revoked', id: lease.id, reason: answerToIt.reason }))
         break
@@ -61,7 +61,7 @@ function answered(state: RenewalState, renewal: Renewal, answer: NodeAnswer, now
     }
   }
   if (renewed.length > 0) state.toDo.push(tell({ kind: 'renewed', sentAt: renewal.sentAt, leases: renewed }))
-  // The user's thread reads the renewal first, so that a lock is lost for the reason that the renewal gives.
+  // Queue these losses after the renewal message, so that the user's thread reports the reason given in the renewal.
   if (renewed.some(({ taken }) => taken !== undefined))
     for (const lease of state.leases.values()) applyTaken(state, lease, now)
   if (unheard.length > 0) return again(state, renewal, unheard, why, now)
@@ -82,7 +82,7 @@ function readAnswer(renewal: Renewal, answer: AnswerText): (what: LeaseName) => 
   }
 }
 
-/** The leases of a failed renewal are due again after a random pause, unless another renewal was answered meanwhile. */
+/** Schedules a retry with jitter for the leases of a failed renewal, unless a newer renewal has succeeded. */
 function again(
   state: RenewalState,
   renewal: Renewal,

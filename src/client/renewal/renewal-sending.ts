@@ -1,4 +1,3 @@
-// Sends a renewal: for one lock, or for all sessions that are due or soon will be.
 import { leftMs } from '../shared/clock.ts'
 import type { Instant } from '../shared/clock.ts'
 import { lostInMs, noteSent } from './renewed-lease.ts'
@@ -8,15 +7,15 @@ import { lookInTime } from './renewal-state.ts'
 import type { RenewalState } from './renewal-state.ts'
 
 /**
- * Sessions that will be due within this share of their TTL are renewed in the same call. It is half of the renewal
- * interval (a third of the TTL), so any two sessions end up in one call.
+ * Sessions that fall due within this fraction of their TTL are renewed in the same request. It is half of the renewal
+ * interval (a third of the TTL), so any two sessions end up in one batch.
  */
 const soonShare = 1 / 6
-/** The API's limit for one call. */
+/** The API's limit on sessions per batch renewal. */
 const sessionsMax = 1000
 /**
- * While a lease's renewals stay silent, another is sent every eighth of its TTL, or every 2 s if that is shorter. So it
- * never has more than six under way.
+ * The timeout of a renewal. Without a response, another is sent after an eighth of the TTL or 2 s, whichever is
+ * shorter, so a lease never has more than six in flight.
  */
 const timeoutMaxMs = 10_000
 
@@ -42,7 +41,7 @@ export function renew(state: RenewalState, first: RenewedLease, now: Instant): A
   }
 }
 
-/** All sessions that are due or soon will be. The more go together, the fewer calls there are. */
+/** Collects the sessions that are due now or soon, to renew them in as few requests as possible. */
 function sessionsDueSoon(state: RenewalState, first: RenewedLease, now: Instant): readonly RenewedLease[] {
   const found = [first]
   for (const lease of state.leases.values()) {
@@ -55,8 +54,8 @@ function sessionsDueSoon(state: RenewalState, first: RenewedLease, now: Instant)
 }
 
 /**
- * Picks another endpoint if the last one asked is silent or has failed. Silent renewals no longer count as awaited, so
- * they do not hold up others.
+ * Picks another endpoint if the previous one failed or has not responded. Unanswered renewals stop counting toward the
+ * concurrency limit, so that they do not block others.
  */
 function endpointFor(state: RenewalState, lease: RenewedLease, now: Instant): string {
   const silent = lease.underWay > 0 ? lease.asked : null

@@ -1,11 +1,10 @@
-// How leases are kept alive, as a state machine without clock, timer, I/O or promise. `take` tells it what happened,
-// and `next` says what to do now, or how long there is nothing to do. Both the renewing thread and the simulator run
-// it.
+// Lease renewal as a pure state machine, without clock, timers, I/O or promises. `handleEvent` feeds it an event, and
+// `nextAction` returns what to do now or how long to sleep. Both the renewal thread and the simulator run it.
 //
-// A lease is due again when a third of its TTL has passed since the last answered renewal was sent. One call renews all
-// sessions that are due or soon will be. If an endpoint is silent, its renewal is not abandoned; another one goes to
-// another endpoint, and any answer counts from the moment its own request was sent. Only an answer moves a deadline,
-// and never to an earlier moment.
+// A lease is due a third of its TTL after its last successful renewal was sent. One request renews all sessions that
+// are due now or soon. If an endpoint does not respond, the renewal is hedged: it stays in flight while another goes to
+// a different endpoint, and each response counts from when its own request was sent. Only a response that names the
+// same session or token moves a deadline, and never earlier.
 import type { RenewalHint } from '../calls/calls-connection.ts'
 import { leftMs, lookEveryMs } from '../shared/clock.ts'
 import type { Instant, Period } from '../shared/clock.ts'
@@ -20,12 +19,14 @@ import type { LeaseToRenew } from './renewer-messages.ts'
 import { applyTaken } from './taken-leases.ts'
 
 const awaitedMax = 64
-/** Of thousands of leases some are always due. This pause keeps us from examining all of them for each one. */
+/**
+ * The minimum interval between scans. With thousands of leases some are always due, and each would cause a full scan.
+ */
 const lookPauseMs = 10
-/** The most actions that one look collects, because a long list is slow to take from at its front. */
+/** The maximum number of actions that one scan queues, because `shift` is slow on a long array. */
 const actionsMax = 1000
 
-/** Takes in something that has happened. */
+/** Applies a message from the user's thread, or the result of a renewal. */
 export function take(state: RenewalState, event: RenewalEvent, now: Instant): void {
   switch (event.kind) {
     case 'hold':
@@ -54,7 +55,7 @@ export function take(state: RenewalState, event: RenewalEvent, now: Instant): vo
   }
 }
 
-/** Does not examine the other leases, so a lock that is taken and released at once stays cheap. */
+/** Adds a lease without scanning the others, so that a short-lived lock stays cheap. */
 function hold(state: RenewalState, lease: LeaseToRenew, now: Instant): void {
   const renewed = startRenewing(lease)
   state.leases.set(lease.id, renewed)
@@ -62,7 +63,10 @@ function hold(state: RenewalState, lease: LeaseToRenew, now: Instant): void {
   applyTaken(state, renewed, now)
 }
 
-/** A hint proves nothing by itself, and may concern another client. Only the response to a renewal counts. */
+/**
+ * Makes the hinted leases due. A hint proves nothing and may concern another client; only the renewal's response
+ * counts.
+ */
 function renewEarly(state: RenewalState, hint: RenewalHint, now: Instant): void {
   const named = new Set([...hint.tokens, ...hint.sessions])
   for (const lease of state.leases.values()) {
@@ -73,7 +77,7 @@ function renewEarly(state: RenewalState, hint: RenewalHint, now: Instant): void 
   }
 }
 
-/** Cancels every renewal that carries this lease. The other leases in them are due again. */
+/** Removes a lease and cancels every renewal that includes it. The other leases of those renewals become due again. */
 function forget(state: RenewalState, id: number, now: Instant): void {
   const lease = state.leases.get(id)
   if (lease === undefined) return
@@ -91,7 +95,7 @@ function forget(state: RenewalState, id: number, now: Instant): void {
   }
 }
 
-/** The next thing to do at once, or `sleep` if there is none. */
+/** Returns the next action to perform now, or `sleep` if there is none. */
 export function next(state: RenewalState, now: Instant): Action {
   if (state.toDo.length === 0 && (state.quiet === null || leftMs(state.quiet, now) <= 0)) state.quiet = look(state, now)
   const first = state.toDo.shift() ?? renewDue(state, now)
@@ -100,7 +104,7 @@ export function next(state: RenewalState, now: Instant): Action {
   return { kind: 'sleep', forMs: Math.max(1, quietForMs) }
 }
 
-/** Examines all leases: finds what is to be done, and how long there will be nothing more to do. */
+/** Scans all leases, queues the resulting actions, and returns the period until the next scan. */
 function look(state: RenewalState, now: Instant): Period {
   const due: { readonly lease: RenewedLease; readonly rank: number }[] = []
   let deadlineMs = state.leases.size === 0 || now.sinceBootMs === null ? Infinity : lookEveryMs
@@ -131,19 +135,19 @@ function look(state: RenewalState, now: Instant): Period {
 }
 
 /**
- * A lease whose renewal is silent is renewed first: the silent renewal no longer counts as awaited then, so this takes
- * no extra room. Then follows the lease that would be lost first. One that is nearly lost comes last: its answer would
- * come too late, and the renewal would delay the others.
+ * Orders due leases, lowest rank first. A lease with an unanswered renewal comes first, because its retry takes over
+ * that renewal's concurrency slot. Then come the leases closest to their deadline. A lease that is nearly lost comes
+ * last, because its response would arrive too late and it would delay the others.
  */
 function urgencyRank({ ttlMs, underWay }: RenewedLease, heldForMs: number): number {
   if (underWay > 0) return 0
   return heldForMs < ttlMs / 8 ? ttlMs + heldForMs : heldForMs
 }
 
-/** Null if nothing is due, or too many renewals are under way. */
+/** Starts the most urgent renewal. Returns null if none is due or too many are in flight. */
 function renewDue(state: RenewalState, now: Instant): Action | null {
   for (let lease = state.due.at(-1); lease !== undefined; lease = state.due.at(-1)) {
-    // The lease may have been forgotten, lost or renewed meanwhile.
+    // The lease may have been forgotten, lost or renewed since the scan.
     const isStillDue = state.leases.get(lease.id) === lease && lease.stage === 'held' && leftMs(lease.due, now) <= 0
     if (isStillDue && lease.underWay === 0 && state.awaited >= awaitedMax) return null
     state.due.pop()

@@ -1,8 +1,7 @@
-// The lease manager of a real process. Leases are renewed in a worker thread, so a blocked event loop in this one does
-// not delay them. The thread starts when something is first held, and needs no help from this thread's event loop to
-// begin. If it breaks (it may run out of memory), another takes its place and is told of everything that is held. If
-// none can be started (the program's start folder is gone, or Node.js may not create threads), this thread renews the
-// leases itself.
+// The production lease manager. It renews leases in a worker thread, so that a blocked event loop cannot delay
+// renewals. The thread starts with the first lease and does not depend on this thread's event loop to start. If it
+// crashes (for example, out of memory), a new one takes over all leases. If no thread can be started (the startup
+// directory is gone, or Node.js may not create threads), the current thread renews the leases itself.
 import { existsSync } from 'node:fs'
 import { MessageChannel, receiveMessageOnPort, Worker } from 'node:worker_threads'
 import type { MessagePort } from 'node:worker_threads'
@@ -32,7 +31,7 @@ export interface WorkerData extends RenewerSetup {
   readonly network: NetworkSettings
 }
 
-/** Room for what a few thousand short locks write between two looks of the other thread. */
+/** The mailbox size: enough for the messages of a few thousand short locks between two polls. */
 const mailboxBytes = 512 * 1024
 
 export function workerLeaseManager(renewal: RenewalOptions, credentials = noCredentials): LeaseManager {
@@ -67,12 +66,12 @@ export function workerLeaseManager(renewal: RenewalOptions, credentials = noCred
 }
 
 /**
- * The program of the thread, as a file or as a text, in the order in which they are tried. A bundler may have left out
- * the file, or changed it so that it does not run. Without either, a client would lose its locks whenever its event
- * loop is blocked, so it fails at once instead.
+ * Lists the sources of the worker's code, a file and an embedded string, in the order in which they are tried. A
+ * bundler may have omitted or broken the file. If neither exists, this throws, because the client would otherwise lose
+ * its locks whenever its event loop is blocked.
  */
 function threadPrograms(): (URL | string)[] {
-  // Some bundlers make it undefined.
+  // Some bundlers leave `import.meta.url` undefined.
   const here: unknown = import.meta.url
   const hasFile = typeof here === 'string' && existsSync(new URL('./renewal-worker.js', import.meta.url))
   const programs = [
@@ -103,7 +102,7 @@ function connectToThisThread(options: RenewerSetup, events: LinkEvents): Renewer
 }
 
 interface ThreadEvents extends LinkEvents {
-  /** No thread can be started, so there is no use in trying again; `broke` comes next. */
+  /** The thread could not be started from this source, so retrying it is pointless. `crashed` is called next. */
   neverBegan(error: unknown): void
 }
 
@@ -117,11 +116,11 @@ function connectToThread(program: URL | string, options: RenewerSetup, events: T
     name: 'holdfast renewals',
     workerData,
     transferList: [port2],
-    // The flags of this process are not meant for the thread: no loaders, no inspector.
+    // Do not pass this process's flags, such as loaders or the inspector, to the thread.
     execArgv: [],
     env: { ...process.env, NODE_OPTIONS: '' },
-    // It prints nothing. Otherwise Node.js would open our own output for it, which makes a pipe non-blocking for
-    // everybody who shares it.
+    // The thread prints nothing. Without these options Node.js would open this process's stdout for it, which makes a
+    // pipe non-blocking for every process that shares it.
     stdout: true,
     stderr: true,
   })
@@ -138,8 +137,8 @@ function connectToThread(program: URL | string, options: RenewerSetup, events: T
   }
   const ended = (why: string): void =>
     broke(() => warn(`the thread that renews locks ended (${why}); starting another`))
-  // We do not use `online`, because it comes before the thread has found its files. These may be inside an archive, or
-  // may have been replaced by a deployment.
+  // Wait for a message instead of `online`, which fires before the thread has loaded its modules. Loading can fail if
+  // they are inside an archive or a deployment has replaced them.
   worker.once('message', () => (hasBegun = true))
   worker.on('error', (error) => (hasBegun ? ended(error.message) : broke(() => events.neverBegan(error))))
   worker.on('exit', (code) => ended(`exit code ${code}`))
@@ -147,8 +146,8 @@ function connectToThread(program: URL | string, options: RenewerSetup, events: T
   port1.unref()
   return {
     post: (message) => {
-      // Once the mailbox has been full, everything goes through the port. The thread reads the mailbox first, so the
-      // order is kept.
+      // Once the mailbox has overflowed, all messages use the port. The thread drains the mailbox first, which
+      // preserves their order.
       isFull ||= !mailbox.put(JSON.stringify(packed(message)))
       if (isFull) port1.postMessage(packed(message))
       else if (mailbox.isToBeWoken()) port1.postMessage(wakeUp)

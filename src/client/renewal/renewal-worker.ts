@@ -1,8 +1,8 @@
-// The thread that renews leases: the state machine with a real clock, timers, HTTP, and messages from the user's
-// thread. This thread also kills the process when a lock with `onLost: 'kill'` is lost while the user's thread is busy.
+// The entry point of the renewal thread. It runs the renewer with the real clock, timers and HTTP, and kills the
+// process if a lock with `onLost: 'kill'` is lost while the user's thread is blocked.
 //
-// While locks come and go, the thread looks into its mailbox at short intervals, which is soon enough for any renewal
-// or deadline. When nothing has come for a while it sleeps until it is woken.
+// While messages keep arriving, the thread polls its mailbox often enough for any renewal or deadline. After a quiet
+// period it sleeps until the user's thread wakes it.
 import { parentPort, receiveMessageOnPort, workerData } from 'node:worker_threads'
 import { Exchanges, processParts } from '../calls/exchanges.ts'
 import { unpacked, wakeUp } from './packed-messages.ts'
@@ -15,11 +15,11 @@ import { renewingProcess } from './renewing-process.ts'
 
 const { port, mailbox: memory, network, credentials, ...options }: WorkerData = workerData
 useNetworkSettings(network)
-/** Short compared with the shortest TTL. */
+/** The mailbox polling interval, which is short compared with the minimum TTL. */
 const lookEveryMs = 25
 const looksUntilSleep = 40
 const mailbox = openMailbox(memory)
-/** Messages that came as events of the port and have not been processed yet. */
+/** Messages that arrived as port events and have not been processed yet. */
 const arrived: Packed[] = []
 
 const exchanges = new Exchanges(processParts(credentials))
@@ -60,7 +60,7 @@ function fromMailbox(): Packed | undefined {
   return text === undefined ? undefined : JSON.parse(text)
 }
 
-/** Reads from the port directly, without waiting for its event. */
+/** Reads from the port synchronously, without waiting for its `message` event. */
 function read(): Packed | undefined {
   for (;;) {
     const received: { readonly message: Packed } | undefined = receiveMessageOnPort(port)

@@ -1,35 +1,32 @@
-// One lease as the renewer sees it: how long it is valid, when to renew it next, and what became of its last renewals.
-// The deadline comes from the newest answered renewal and counts from just before that was sent. It never moves to an
-// earlier moment.
 import { laterOf, leftMs, marginMs } from '../shared/clock.ts'
 import type { Instant, Period } from '../shared/clock.ts'
 import type { LeaseToRenew } from './renewer-messages.ts'
 
 export interface RenewedLease extends LeaseToRenew {
-  /** The deadline. */
+  /** The validity period, whose end is the deadline. */
   valid: Period
-  /** When the last answered renewal was sent, or the request that granted the lease. */
+  /** When the last successful renewal, or else the granting request, was sent. */
   renewedFrom: Instant
-  /** When the next renewal is sent. */
+  /** The period after which the next renewal is sent. */
   due: Period
-  /** Renewals under way. */
+  /** The number of renewals in flight. */
   underWay: number
-  /** Failed renewals since the last one that was answered. */
+  /** The number of failed renewals since the last successful one. */
   failures: number
   lastFailure: string | null
-  /** Its user was told that the renewals are late. */
+  /** Whether the holder has been warned that renewals are late. */
   isLate: boolean
-  /** The endpoint of the last renewal; null once a renewal was answered. */
+  /** The endpoint of the last renewal; null once a renewal has succeeded. */
   asked: string | null
-  /** `running_out`: it is not renewed any more, but will be lost at its deadline. */
+  /** `running_out` means that the lease is no longer renewed and will be lost at its deadline. */
   stage: 'held' | 'running_out' | 'lost'
-  /** When to kill the process; null if losing the lease does not end it, or if it has been killed. */
+  /** When to kill the process; null if losing the lease does not end it, or the kill has been issued. */
   endAt: Period | null
 }
 
 /**
- * Written field by field, because `...lease` followed by this many fields takes V8 twenty times as long. That would be
- * most of what a short lock costs.
+ * Creates the renewer's record of a lease. The fields are copied one by one, because V8 takes twenty times as long for
+ * `...lease` followed by this many fields, which would dominate the cost of a short lock.
  */
 export function startRenewing(lease: LeaseToRenew): RenewedLease {
   const { id, what, ttlMs, valid, onLost } = lease
@@ -40,7 +37,7 @@ export function startRenewing(lease: LeaseToRenew): RenewedLease {
     valid,
     onLost,
     renewedFrom: valid.from,
-    // A third of the TTL after the grant. A lease that replaces an older one may have less left, and must not wait.
+    // Due a third of the TTL after the grant, or sooner if the lease replaces an older one and has less time left.
     due: { from: valid.from, ms: Math.max(0, Math.min(ttlMs / 3, valid.ms - ttlMs / 2)) },
     underWay: 0,
     failures: 0,
@@ -52,24 +49,26 @@ export function startRenewing(lease: LeaseToRenew): RenewedLease {
   }
 }
 
-/** Killing starts a little before the deadline, because timers fire late and a process takes time to end. */
+/**
+ * The time to kill the process: shortly before the deadline, because timers fire late and a process takes time to die.
+ */
 function lastMoment({ ttlMs }: LeaseToRenew, valid: Period): Period {
   return { from: valid.from, ms: valid.ms - marginMs(ttlMs) / 10 }
 }
 
-/** How long the lease still counts as held. */
+/** The time until the lease counts as lost, which is one safety margin before its deadline. */
 export function lostInMs({ valid, ttlMs }: RenewedLease, now: Instant): number {
   return leftMs(valid, now) - marginMs(ttlMs)
 }
 
-/** Whether it has just become late: renewals have failed or are silent, and less than a third of the TTL is left. */
+/** Returns true once when renewals have failed or gone unanswered and less than a third of the TTL remains. */
 export function becomesLate(lease: RenewedLease, heldForMs: number): boolean {
   if (lease.isLate || heldForMs >= lease.ttlMs / 3 || (lease.failures === 0 && lease.underWay < 2)) return false
   lease.isLate = true
   return true
 }
 
-/** A renewal was sent to `endpoint`. If it stays silent, the next one goes to another endpoint as well. */
+/** Records a renewal sent to `endpoint`, and schedules a hedged renewal at another endpoint in case of no response. */
 export function noteSent(lease: RenewedLease, endpoint: string, now: Instant): void {
   lease.underWay++
   lease.asked = endpoint
@@ -78,7 +77,7 @@ export function noteSent(lease: RenewedLease, endpoint: string, now: Instant): v
 
 const silenceMaxMs = 2000
 
-/** A renewal was answered. `answered` starts when it was sent. */
+/** Records a successful renewal. The new validity period starts when its request was sent. */
 export function noteRenewed(lease: RenewedLease, answered: Period, now: Instant): void {
   lease.valid = laterOf(lease.valid, answered, now)
   if (lease.endAt !== null) lease.endAt = lastMoment(lease, lease.valid)
@@ -92,8 +91,8 @@ export function noteRenewed(lease: RenewedLease, answered: Period, now: Instant)
 }
 
 /**
- * The lease is due again after a pause. `share` (full jitter) is the part of the allowed pause, which grows with every
- * failure.
+ * Records a failed renewal and schedules a retry with exponential backoff. `share` is the random fraction of the
+ * backoff to wait (full jitter).
  */
 export function noteFailure(lease: RenewedLease, failed: { why: string; share: number }, now: Instant): void {
   lease.failures++
@@ -103,27 +102,29 @@ export function noteFailure(lease: RenewedLease, failed: { why: string; share: n
 }
 
 /**
- * A node said that the lease has ended, so somebody else may hold it already. The process does not get until the
- * deadline, only enough time to exit by itself.
+ * Records that a node reported the lease as ended. Another client may already hold the lock, so the process gets only
+ * enough time to exit by itself, not the time until the deadline.
  */
 export function noteEnded(lease: RenewedLease, now: Instant): void {
   const graceMs = lease.onLost === 'kill' ? 0 : marginMs(lease.ttlMs)
   if (lease.endAt !== null) lease.endAt = { from: now, ms: Math.min(graceMs, leftMs(lease.endAt, now)) }
 }
 
-/** A lock that its session kept alive was revoked, so it lasts no longer than the session's deadline at that time. */
+/** Limits a revoked lock of a session to the deadline that the session had at the revocation. */
 export function cutShort(lease: RenewedLease, valid: Period, now: Instant): void {
   if (leftMs(valid, now) >= leftMs(lease.valid, now)) return
   lease.valid = valid
   if (lease.endAt !== null) lease.endAt = lastMoment(lease, valid)
 }
 
-/** Whether a renewal sent at this time is newer than the last answered one. */
+/** Whether a renewal sent at this time is newer than the last successful one. */
 export function isNewer({ renewedFrom }: RenewedLease, sentAt: Instant): boolean {
   return sentAt.monotonicMs > renewedFrom.monotonicMs
 }
 
-/** A renewal was cancelled or not sent, or a node asks for one, and no endpoint is to blame. */
+/**
+ * Makes the lease due now without penalizing an endpoint: its renewal was canceled or not sent, or a node sent a hint.
+ */
 export function makeDue(lease: RenewedLease, now: Instant): void {
   lease.asked = null
   lease.due = { from: now, ms: 0 }

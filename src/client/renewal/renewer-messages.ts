@@ -1,12 +1,12 @@
-// The messages between the user's thread and the thread that renews leases. Each lease has a number that is never
-// reused, so a message about a lease that was forgotten meanwhile matches nothing and does no harm.
+// The messages between the user's thread and the renewer, and the events and actions of the renewer's state machine.
+// Lease IDs are never reused, so a message about a lease that has since been forgotten is harmless.
 import type { TakenGrant } from '../calls/answers.ts'
 import type { RenewalHint } from '../calls/calls-connection.ts'
 import type { Instant, Period } from '../shared/clock.ts'
 import type { EndedBy } from '../../base/enums.ts'
 import type { OnLost } from '../shared/types.ts'
 
-/** The lock or session that is kept alive, as its renewal names it. */
+/** Identifies the lock or session in a renewal request. */
 export type LeaseName =
   | { readonly kind: 'lock'; readonly lock: string; readonly token: number }
   | { readonly kind: 'session'; readonly session: string }
@@ -15,52 +15,52 @@ export interface LeaseToRenew {
   readonly id: number
   readonly what: LeaseName
   readonly ttlMs: number
-  /** Counts from the sending of the request whose answer granted it. */
+  /** The validity period, counted from when the granting request was sent. */
   readonly valid: Period
   readonly onLost: OnLost
 }
 
 export type ToRenewer =
   | { readonly kind: 'hold'; readonly lease: LeaseToRenew }
-  /** Nothing more is sent for this lease, and nothing happens at its deadline. */
+  /** Stop renewing this lease, and take no action at its deadline. */
   | { readonly kind: 'forget'; readonly id: number }
-  /** Nothing more is sent for this lease, but it is lost at its deadline, with what its `onLost` asks for. */
+  /** Stop renewing this lease, but lose it at its deadline and apply its `onLost`. */
   | { readonly kind: 'runOut'; readonly id: number }
-  /** The user was told that this lease is lost. It is not renewed any more, but what its `onLost` asks for still happens. */
+  /** The holder has been told that this lease is lost. Stop renewing it, but still apply its `onLost`. */
   | { readonly kind: 'givenUp'; readonly id: number }
-  /** A node suggests renewing these leases now, because something was taken from them. */
+  /** A node suggests renewing these leases now, because a lock was taken from them. */
   | { readonly kind: 'hint'; readonly hint: RenewalHint }
-  /** The endpoints belong to another cluster now. All leases so far have ended. */
+  /** The endpoints now belong to another cluster, so all existing leases have ended. */
   | { readonly kind: 'moved'; readonly cluster: string }
 
 export type FromRenewer =
   | { readonly kind: 'renewed'; readonly sentAt: Instant; readonly leases: readonly Renewed[] }
-  /** The lease is still held, but its renewals fail. */
+  /** The lease is still held, but its renewals are failing. */
   | { readonly kind: 'late'; readonly id: number; readonly why: string | null }
-  /** The lease is held until its deadline, which no renewal moves any more. */
+  /** The lease was revoked. It is held until its current deadline, which no renewal extends. */
   | { readonly kind: 'revoked'; readonly id: number; readonly reason: string | undefined }
   | { readonly kind: 'lost'; readonly id: number; readonly why: WhyLost }
 
 export interface Renewed {
   readonly id: number
-  /** Counts from `sentAt`. */
+  /** How long the lease is valid, counted from `sentAt`. */
   readonly validForMs: number
-  /** How many locks a session holds or waits for; null for a lock. */
+  /** The number of locks that a session holds or waits for; null for a lock. */
   readonly requests: number | null
-  /** How many locks were taken from a session so far. */
+  /** The total number of locks that have been taken from a session. */
   readonly lost: number
-  /** The recent ones, to which `validForMs` does not apply; absent if there are none. */
+  /** The recently taken locks, to which `validForMs` does not apply; absent if there are none. */
   readonly taken?: readonly TakenGrant[]
 }
 
 export type WhyLost =
-  /** The deadline is near and no renewal was answered. `lastFailure` says why the last one failed. */
+  /** No renewal succeeded before the safety margin. `lastFailure` says why the last one failed. */
   | { readonly kind: 'deadline'; readonly lastFailure: string | null }
-  /** Most endpoints belong to another cluster than the one that granted it. */
+  /** Most endpoints now belong to a different cluster than the one that granted the lease. */
   | { readonly kind: 'moved' }
   | ReportedEnd
 
-/** A node said that the lease is over. */
+/** A node's report that the lease has ended. */
 export interface ReportedEnd {
   readonly kind: 'ended'
   /** An error code of the API. */

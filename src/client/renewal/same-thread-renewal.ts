@@ -1,6 +1,5 @@
-// A lease manager without a thread, for simulated worlds in which nothing blocks and time is a number. It has the same
-// two halves, which exchange their messages through two queues. In a real process a blocked event loop would lose what
-// it keeps.
+// Runs the lease manager and the renewer in one thread, connected by two queues. Simulations use this, and so does a
+// process that cannot start a worker thread, although a blocked event loop then loses its leases.
 import type { FromRenewer, ToRenewer } from './renewer-messages.ts'
 import { RenewingLeaseManager } from './lease-manager.ts'
 import type { LeaseManager, RenewalOptions, LinkEvents, RenewerLink } from './lease-manager.ts'
@@ -11,7 +10,7 @@ import { sendBy } from './renewal-exchange.ts'
 
 export interface SameThreadParts {
   readonly environment: Pick<Platform, 'clock' | 'setTimer' | 'random' | 'exchange'>
-  /** For `onLost`: an orderly exit, and an immediate end. */
+  /** The actions of `onLost`: a normal exit, and an immediate kill. */
   readonly exit: (code: number) => void
   readonly kill: () => void
 }

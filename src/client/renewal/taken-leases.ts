@@ -1,6 +1,3 @@
-// Applies the `taken` list of a session renewal to the leases of single locks in that session. Such a lock has a lease here
-// only to watch a deadline of its own, or because its loss must end the process even if the user's thread is blocked.
-// The user's thread applies the same list to its own locks (locks/taken-locks.ts).
 import type { TakenGrant } from '../calls/answers.ts'
 import { leftMs } from '../shared/clock.ts'
 import type { Instant } from '../shared/clock.ts'
@@ -9,10 +6,12 @@ import type { RenewedLease } from './renewed-lease.ts'
 import { lookInTime, lose } from './renewal-state.ts'
 import type { RenewalState } from './renewal-state.ts'
 
-/** A lease may arrive just after the renewal that listed its lock, so the list outlives its deadlines by this long. */
+/**
+ * How long a taken lock is remembered past its deadline, because its lease may arrive after the renewal that listed it.
+ */
 const keptMs = 60_000
 
-/** Must be called before the renewal extends the session. */
+/** Records the `taken` list of a session renewal. Must be called before that renewal extends the session. */
 export function noteTaken(
   state: RenewalState,
   session: RenewedLease,

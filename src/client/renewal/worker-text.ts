@@ -1,3 +1,3 @@
-// The program of the renewing thread as one text, for programs that were bundled into a file and have no others beside
-// it. scripts/pack/worker-text.mjs writes it into the package; without packing there is none.
+// The source code of the renewal thread as a string, for applications that are bundled into a single file.
+// scripts/pack/worker-text.mjs fills it in when the package is built; otherwise it is null.
 export const workerText: string | null = null

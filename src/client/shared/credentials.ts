@@ -1,5 +1,5 @@
-// The client's key, and whom it trusts. Both may be in files that others exchange while the program runs, as Kubernetes
-// does with tokens, so each thread reads them again by itself. No message contains a key.
+// The client's access key and trusted CA certificates. Both may come from files that are rotated while the process
+// runs, as Kubernetes does with tokens, so each thread rereads them itself. No error message contains a key.
 import { readFileSync, statSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { parseEndpoint } from './endpoint-list.ts'
@@ -10,15 +10,15 @@ const rereadMs = 1000
 
 export type CredentialOptions = Pick<ClientOptions, 'endpoints' | 'key' | 'keyFile' | 'caFile'>
 
-/** A text as it was at the start, and the file in which a newer one may be. */
+/** The initial value, and the file from which it can be reloaded. */
 interface Source {
   readonly text: string
   readonly file: string | null
 }
 
-/** Plain data, for the thread that renews. */
+/** The credentials as plain data, which can be passed to the renewal thread. */
 export interface CredentialSources {
-  /** The origins that the user has named. */
+  /** The configured endpoints, as origins. */
   readonly endpoints: readonly string[]
   readonly key: Source | null
   readonly authorities: Source | null
@@ -26,10 +26,10 @@ export interface CredentialSources {
 
 export const noCredentials: CredentialSources = { endpoints: [], key: null, authorities: null }
 
-/** From the options or, where they are silent, the environment. Throws `invalid_option`. */
+/** Takes the credentials from the options, or else from environment variables. Throws `invalid_option`. */
 export function resolveCredentials(options: CredentialOptions, variables = process.env): CredentialSources {
   const given = (name: string, value: unknown): Given | null => (value === undefined ? null : { name, value })
-  // An empty variable counts as none: docker compose passes on what is not set as empty.
+  // Treat an empty variable as unset, because Docker Compose passes unset variables as empty strings.
   const variable = (name: string): Given | null => given(name, variables[name]?.trim() || undefined)
   const [key, keyFile] =
     options.key === undefined && options.keyFile === undefined
@@ -52,7 +52,7 @@ export class Credentials {
   readonly #endpoints: readonly string[]
   readonly #key: KeptText | null
   readonly #authorities: KeptText | null
-  /** Whether the key may change. */
+  /** Whether the key comes from a file and may therefore change. */
   readonly hasKeyFile: boolean
 
   constructor({ endpoints, key, authorities }: CredentialSources = noCredentials) {
@@ -62,17 +62,22 @@ export class Credentials {
     this.hasKeyFile = hasKeyFile({ key })
   }
 
-  /** Null without one. `ageMaxMs`: how long ago its file may have been read. */
+  /** Returns the key, or null if there is none. The key file is reread if the last read is older than `ageMaxMs`. */
   key(ageMaxMs = rereadMs): string | null {
     return this.#key?.read(ageMaxMs) ?? null
   }
 
-  /** Any answer can name an address, and only a certificate says who is there. */
+  /**
+   * The key goes only to configured endpoints and TLS addresses, because any response can name an address as the
+   * leader.
+   */
   maySendTo(endpoint: string): boolean {
     return this.#key === null || endpoint.startsWith('https:') || this.#endpoints.includes(endpoint)
   }
 
-  /** For a new connection. With a key, certificates are checked even if the process has turned that off. */
+  /**
+   * The TLS options for a new connection. With a key, certificates are verified even if the process has disabled that.
+   */
   tlsOptions(): { readonly ca?: string; readonly rejectUnauthorized?: true } {
     return {
       ...(this.#authorities && { ca: this.#authorities.read(0) }),
@@ -97,7 +102,7 @@ const keys: Content = {
 }
 const certificates: Content = { what: 'certificates in PEM', form: /-----END (?:TRUSTED )?CERTIFICATE-----/ }
 
-/** While the file is gone or has something else in it, the last good text stays. */
+/** A value that is reloaded from its file. While the file is missing or invalid, the last valid value is kept. */
 class KeptText {
   readonly #file: string | null
   readonly #content: Content
@@ -128,18 +133,18 @@ function sourceOfKey({ name, value }: Given): Source {
 function sourceIn({ name, value }: Given, content: Content): Source {
   if (typeof value !== 'string' || /hf_\w{40}|eyJ[\w-]+\.eyJ|-----BEGIN/.test(value))
     throw invalid(name, 'must be the name of a file, not its content')
-  // The program may change its folder later.
+  // Resolve the path now, because the process may change its working directory.
   const file = resolve(value)
   const text = textIn(file, content)
   if (typeof text !== 'string') throw invalid(name, `${value} ${text.why}`)
-  // A pipe, as from `<(command)`, can be read only once.
+  // Do not reload a pipe, such as `<(command)`, which can be read only once.
   return { text, file: statSync(file, { throwIfNoEntry: false })?.isFile() === false ? null : file }
 }
 
 function textIn(file: string, { what, form }: Content): string | { readonly why: string } {
   try {
     const bytes = readFileSync(file)
-    // PowerShell writes UTF-16. Trimming takes away the byte order mark, too.
+    // PowerShell writes UTF-16. `trim` also removes the byte order mark.
     const text = bytes.toString(bytes[0] === 0xff ? 'utf16le' : 'utf8').trim()
     return form.test(text) ? text : { why: `must contain ${what}` }
   } catch (error) {

@@ -1,20 +1,19 @@
-// The errors that say why a lock, session, election or client has ended, in one place because many files need them.
 import { HoldfastError, isHoldfastError } from './errors.ts'
 import type { EndedBy } from '../../base/enums.ts'
 
-/** `what`: the client, a session or an election. */
+/** The error for using a closed client, session or election, which `what` names. */
 export function closed(what: string): HoldfastError {
   return new HoldfastError('closed', `${what} was closed`)
 }
 
-/** The `reason` of an `AbortSignal`, if it has one, becomes the cause. */
+/** The error for an aborted call. The signal's `reason`, if any, becomes its cause. */
 export function aborted(signal: object | undefined): HoldfastError {
   const cause = signal !== undefined && 'reason' in signal ? signal.reason : undefined
   return new HoldfastError('aborted', "aborted by the caller's signal", { cause })
 }
 
 export interface Loss {
-  /** The lock or session, in words. */
+  /** The lock or session as it is named in the error message. */
   readonly what: string
   readonly why: string
   readonly lock?: string
@@ -25,13 +24,15 @@ export interface Loss {
   readonly cause?: unknown
 }
 
-/** What the store says of a token that holds no more. */
+/** The cluster's explanation of why a token no longer holds its lock. */
 export interface StoreEnding {
   readonly endedBy?: EndedBy | null | undefined
   readonly reason?: string | undefined
 }
 
-/** `otherwise` is for the usual ends. A reason is quoted: a line break in it must not forge a line in a log. */
+/**
+ * Describes how a grant ended, using `otherwise` for ordinary causes. The reason is quoted to prevent log injection.
+ */
 export function howEnded(
   { endedBy = null, reason }: StoreEnding,
   otherwise: string,
@@ -47,7 +48,7 @@ export function lockLost({ what, why, cause, ...details }: Loss): HoldfastError 
   return new HoldfastError('lock_lost', `${what} is no longer held: ${why}`, { details, cause })
 }
 
-/** A revoked lock or session is still held until its deadline, but the work under it has to stop. */
+/** The error for a revoked lock or session, which is held until its deadline although the work under it must stop. */
 export function revoked(
   named: Pick<Loss, 'what' | 'lock' | 'token' | 'session'>,
   reason: string | undefined,
@@ -60,7 +61,7 @@ export function isRevocation(reason: unknown): boolean {
   return isHoldfastError(reason) && reason.code === 'lock_lost' && reason.details.endedBy === 'revoked'
 }
 
-/** The error for a request in a session that is over. */
+/** The error for a request in a session that has ended. */
 export function sessionEnded(session: string, cause: unknown): HoldfastError {
   const details = { session }
   return new HoldfastError('session_ended', `session ${session} has ended: open a new one`, { details, cause })

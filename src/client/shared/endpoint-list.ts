@@ -1,5 +1,5 @@
-// Parses the addresses of nodes: the client's `endpoints` option, and the lists in HOLDFAST_ENDPOINTS and `--endpoints`.
-// Every function returns origins as `new URL(..).origin` writes them, and throws an `invalid_option` that names the cause.
+// Parses node addresses from the `endpoints` option, HOLDFAST_ENDPOINTS and `--endpoints`. The parsers return origins
+// in the form of `new URL(..).origin`, and throw an `invalid_option` that names the cause.
 import { invalid, mustBe } from './invalid.ts'
 
 const example = 'http://10.0.0.1:7100'
@@ -50,7 +50,7 @@ export function originOf(text: string): string | null {
   return hostname === '' || `${username}${password}${search}${hash}` !== '' || pathname !== '/' ? null : origin
 }
 
-/** Mistakes that the URL parser would accept as a host name, or reject without a reason. */
+/** Typing mistakes that the URL parser would accept as a host name, or reject without an explanation. */
 const misspellings: readonly (readonly [RegExp, string])[] = [
   [/["'`\u2018-\u201f]/, 'contains a quotation mark; write the addresses without quotes or brackets'],
   [/^[^/]*=/, 'has a name before the address; leave out "name=", and use the HTTP port of the node'],

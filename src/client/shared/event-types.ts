@@ -1,37 +1,37 @@
-// What users of the client see of events. docs/events.md says when each happens.
+// The public types of `watch` and `observe`. docs/events.md describes when each event occurs.
 import type { EndedBy, HolderEventType, WaiterEventType } from '../../base/enums.ts'
 import type { Holder } from './errors.ts'
 import type { Waiter } from './types.ts'
 
-/** The name of one lock, or how the names of many begin. */
+/** The locks to watch: one lock by name, or all locks whose names start with `prefix`. */
 export type Watched = string | { readonly prefix: string }
 
 export interface ObserveOptions {
-  /** Ends the loop, without an error. */
+  /** Ends the iteration without an error when it aborts. */
   readonly signal?: AbortSignal | undefined
 }
 
 export interface WatchOptions extends ObserveOptions {
-  /** The `id` of the last event of an earlier watch, to go on after it. Default: begin with a `reset`. */
+  /** Resumes an earlier watch after the event with this `id`. By default the watch starts with a `reset`. */
   readonly after?: string | null | undefined
-  /** Whether a `reset` is followed by the present state, as `held` and `waiting`. Default: true. */
+  /** Whether each `reset` is followed by the current state, as `held` and `waiting` events. Default: true. */
   readonly state?: boolean | undefined
 }
 
 export type WatchEvent = HolderEvent | WaiterEvent | SyncEvent
 
 interface Identified {
-  /** The same at every node. Null where a watch cannot go on: from `reset` until `synced`. */
+  /** A cursor for `after`, valid at every node. It is null from `reset` until `synced`, where a watch cannot resume. */
   readonly id: string | null
 }
 
 export interface HolderEvent extends Identified {
   readonly type: HolderEventType
   readonly lock: string
-  /** After the event. */
+  /** The number of waiters after the event. */
   readonly queueLength: number
   readonly holder: Holder
-  /** Present if the grant has ended. */
+  /** How the grant ended; present only if it has. */
   readonly endedBy?: EndedBy | undefined
   /** The reason that was given for revoking or breaking the lock. */
   readonly reason?: string | undefined
@@ -40,12 +40,15 @@ export interface HolderEvent extends Identified {
 export interface WaiterEvent extends Identified {
   readonly type: WaiterEventType
   readonly lock: string
-  /** After the event. */
+  /** The number of waiters after the event. */
   readonly queueLength: number
   readonly waiter: Pick<Waiter, 'sequence' | 'session' | 'owner' | 'waitedMs' | 'mode' | 'permits' | 'limit'>
 }
 
 export interface SyncEvent extends Identified {
-  /** `reset`: events were missed, so forget what you knew. `synced`: the watch has caught up, at its start or again. */
+  /**
+   * `reset`: events may have been missed, so discard your state. `synced`: the watch has caught up after a start or
+   * reset.
+   */
   readonly type: 'reset' | 'synced'
 }

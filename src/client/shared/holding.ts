@@ -1,4 +1,3 @@
-// The options that bound a hold, and those for ending the hold of somebody else. Clusters know them from version 4 on.
 import type { limits } from '../../api/limits.ts'
 import type { Holder } from './errors.ts'
 import { mustBe } from './invalid.ts'
@@ -7,44 +6,47 @@ import type { CallOptions } from './types.ts'
 
 export interface HoldingOptions {
   /**
-   * The lock is lost this long after the grant, although its client lives and renews: for work that may hang. Its
-   * `signal` aborts before, and `onLost` applies. 1000 to 86,400,000, or 0 for no limit. Default: that of the session
-   * or client, or else no limit.
+   * The maximum hold time, as a guard against work that hangs. The lock is lost this long after the grant even if it is
+   * still being renewed: its `signal` aborts shortly before, and `onLost` applies. 1000 to 86,400,000, or 0 for no
+   * limit. Default: the session's or client's setting, or else no limit.
    */
   readonly maxHoldMs?: number | undefined
   /**
-   * If the lock ends without a release, nobody gets it for this long, so that late writes can arrive at a resource that
-   * cannot check tokens. At most 3,600,000. Default: that of the session or client, or else 0.
+   * If the lock ends without a release, it stays unavailable for this long. This gives delayed writes time to reach a
+   * resource that cannot check fencing tokens. At most 3,600,000. Default: the session's or client's setting, or else
+   * 0.
    */
   readonly lockDelayMs?: number | undefined
 }
 
 export interface BreakOptions extends CallOptions {
-  /** For the holder's error, and for those who watch. At most 256 characters. */
+  /** An explanation that appears in the holder's error and in watch events. At most 256 characters. */
   readonly reason?: string | undefined
-  /** Only the holder with this token. Default: all who hold the lock. */
+  /** Affects only the holder with this token. Default: all holders of the lock. */
   readonly token?: number | undefined
 }
 
 export type RevokeOptions = BreakOptions
 
 export interface Revoked {
-  /** How many holders of the lock are revoked, by this call or an earlier one; 0 if it was free. */
+  /** The number of holders that are now revoked, by this call or an earlier one; 0 if the lock was free. */
   readonly revoked: number
-  /** Time until the last of them loses the lock, unless it releases the lock earlier. */
+  /** The time until the last revoked holder loses the lock, unless it releases the lock earlier. */
   readonly endsInMs: number
-  /** The first ten of them. */
+  /** The first ten revoked holders. */
   readonly holders: readonly Holder[]
-  /** How many sessions were revoked with all their locks, because they cannot give up a single one. */
+  /**
+   * The number of sessions that were revoked with all their locks, because their clients cannot give up a single lock.
+   */
   readonly sessionCount: number
-  /** The first ten of those sessions, each with the number of its locks. */
+  /** The first ten of those sessions, each with its number of locks. */
   readonly sessions: readonly { readonly session: string; readonly requests: number }[]
 }
 
 export interface Broken {
-  /** How many had the lock; 0 if it was free. */
+  /** The number of holders that lost the lock; 0 if it was free. */
   readonly ended: number
-  /** The first ten of them. */
+  /** The first ten holders that lost the lock. */
   readonly holders: readonly Holder[]
 }
 
@@ -60,7 +62,7 @@ function checkRange(option: string, ms: number, min: number, max: number): void 
     throw mustBe(option, `a whole number of milliseconds from ${min} to ${max}`, ms)
 }
 
-/** Fills in the defaults of a client or session. */
+/** Fills in `maxHoldMs` and `lockDelayMs` from the defaults of a client or session. */
 export function withHoldingDefaults<Options extends HoldingOptions>(
   options: Options,
   defaults: HoldingOptions,
@@ -70,7 +72,7 @@ export function withHoldingDefaults<Options extends HoldingOptions>(
   return { ...options, maxHoldMs, lockDelayMs }
 }
 
-/** A TTL beyond the longest hold would only make the margin before the deadline too wide for it. */
+/** Caps the TTL at the maximum hold time. A longer TTL would only make the safety margin too wide for that time. */
 export function ttlWithin(ttlMs: number, { maxHoldMs = 0 }: HoldingOptions): number {
   return maxHoldMs === 0 ? ttlMs : Math.min(ttlMs, maxHoldMs)
 }

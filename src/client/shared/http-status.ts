@@ -1,9 +1,7 @@
-// The HTTP status with which a web application answers if a call of the client fails in one of its handlers. Frameworks
-// take it from the error. It speaks to visitors, to whom a mistake in a call of ours is no mistake of theirs.
 import type { ErrorCode } from './errors.ts'
 
 const busy: ReadonlySet<string> = new Set<ErrorCode>(['lock_held', 'wait_timeout'])
-/** Bugs of the program, or of a node. */
+/** Codes that indicate a bug in the calling program or in a node. */
 const bugs: ReadonlySet<string> = new Set<ErrorCode>([
   'invalid_option',
   'invalid_request',
@@ -21,6 +19,6 @@ const bugs: ReadonlySet<string> = new Set<ErrorCode>([
 export function statusFor(code: string): 409 | 423 | 500 | 503 {
   if (code === 'already_done' || code === 'attempts_exhausted') return 409
   if (busy.has(code)) return 423
-  // Everything else passes: an outage, a limit, a lock that was lost.
+  // All other errors are temporary: an outage, a quota or a lost lock.
   return bugs.has(code) ? 500 : 503
 }

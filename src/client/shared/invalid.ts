@@ -1,4 +1,3 @@
-// The error for a wrong argument. It says what was expected, with its unit, and what was given instead.
 import { inspect } from 'node:util'
 import { HoldfastError } from './errors.ts'
 
@@ -8,7 +7,7 @@ export function invalid(option: string, rule: string, cause?: unknown): Holdfast
   return new HoldfastError('invalid_option', `${option}: ${rule}`, cause === undefined ? {} : { cause })
 }
 
-/** `rule` goes on after "must be". */
+/** The error for an invalid argument: "`option`: must be `rule`, not `given`". The rule should state the unit. */
 export function mustBe(option: string, rule: string, given: unknown): HoldfastError {
   return invalid(option, `must be ${rule}, not ${shown(given)}`)
 }

@@ -1,56 +1,62 @@
-// The types that users of `client.once` and `client.schedule` see. What types.ts says of all types holds here, too.
+// The public types of `once` and `schedule`. The conventions in types.ts apply here too.
 import type { HeldRun, RunInfo } from './runs.ts'
 import type { ClientLock, WithLockOptions } from './types.ts'
 
 export interface OnceOptions extends Omit<WithLockOptions, 'once' | 'mode' | 'limit' | 'permits'> {
-  /** How long to stand by while others are at it. Default: until the run is done or given up. */
+  /**
+   * How long to wait as a standby while another client executes the run. Default: until it is done or out of attempts.
+   */
   readonly waitMs?: number | undefined
 }
 
 export interface RunAttempt {
   readonly lock: ClientLock
   readonly token: number
-  /** Work that returns after this has aborted may have stopped halfway, so its run does not count as done. */
+  /**
+   * Aborts when the work must stop. Work that returns after that may be incomplete, so its run does not count as done.
+   */
   readonly signal: AbortSignal
   readonly run: HeldRun
 }
 
-/** The run is done when this returns, and the attempt has failed when it throws. */
+/** The work of one attempt at a run. Returning completes the run, and throwing fails the attempt. */
 export type RunWork<Result> = (attempt: RunAttempt) => Promise<Result> | Result
 
-/** The run is done: by this call, or as `run` says. */
+/**
+ * The result of `once`: either this call executed the work, or another had completed the run, which `run` describes.
+ */
 export type Ran<Result> =
   | { readonly ran: true; readonly result: Result }
   | { readonly ran: false; readonly run: RunInfo }
 
 /**
- * When a job is due:
+ * The schedule of a job, in one of three forms:
  *
  * - a cron expression with an IANA time zone, such as `{ cron: '30 2 * * *', timeZone: 'Europe/Berlin' }`;
- * - a cron expression alone, which is in UTC, whatever the zone of the machine;
- * - a function that returns the first planned time later than `after`, or null if there is none. It must plan the same
- *   times on every machine, whenever it is asked.
+ * - a cron expression alone, which is evaluated in UTC regardless of the machine's time zone;
+ * - a function that returns the first scheduled time later than `after`, or null if there is none. It must return the
+ *   same times on every machine, whenever it is called.
  */
 export type When = string | { readonly cron: string; readonly timeZone: string } | ((after: Date) => Date | null)
 
 export type ScheduledWork = (attempt: RunAttempt & { readonly plannedAt: Date }) => unknown
 
 export interface ScheduleOptions extends Omit<OnceOptions, 'waitMs'> {
-  /** A new schedule begins with the last run that was due within so long before, unless that is done. Default: 0. */
+  /** On startup, also executes the latest run that was due within this time, unless it is already done. Default: 0. */
   readonly catchUpMs?: number | undefined
-  /** How long this client pauses before it tries a run again; twice as long each time. Default: 10,000. */
+  /** The delay before this client retries a failed run. It doubles after each failure. Default: 10,000. */
   readonly retryMs?: number | undefined
-  /** Ends the schedule, and asks work under way to stop. */
+  /** Stops the schedule when it aborts, and asks any running work to stop. */
   readonly signal?: AbortSignal | undefined
-  /** Called when an attempt of this client has failed, or a run was given up. Default: a process warning. */
+  /** Called when an attempt of this client fails, or a run exhausts its attempts. Default: a process warning. */
   readonly onError?: ((error: unknown) => void) | undefined
 }
 
-/** Keeps the process alive until it is stopped, its client is closed, or no more runs are planned. */
+/** A running schedule. It keeps the process alive until it is stopped, its client is closed, or no runs remain. */
 export interface Schedule extends AsyncDisposable {
   readonly name: string
   /** When the next run is due; null if there will be none. */
   readonly next: Date | null
-  /** Begins nothing more. Resolves when work under way has ended by itself, so that work must not wait for it. */
+  /** Stops starting new runs. Resolves when any running work has finished, so the work itself must not await it. */
   stop(): Promise<void>
 }

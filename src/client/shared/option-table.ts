@@ -1,6 +1,9 @@
-// The options of every public call, each with the check of its value. An option that a call lists takes effect. One that
-// only other calls list is ignored with a process warning, because programs pass one object to several calls. Any other
-// name is a typo and is rejected: `ttl` or `onlost` would give a lock that behaves differently from what its user expects.
+// Lists the options of every public method with their validators, so that mistakes are reported before anything is
+// sent.
+//
+// An option that a method lists takes effect. An option that only other methods list is ignored with a process warning,
+// because programs pass one object to several methods. Any other name is rejected as a typo: ignoring `ttl` or `onlost`
+// would produce a lock that behaves differently than intended.
 import type { ObserveOptions, WatchOptions } from './event-types.ts'
 import { checkHolding } from './holding.ts'
 import type { BreakOptions, HoldingOptions, RevokeOptions } from './holding.ts'
@@ -33,10 +36,10 @@ import type {
   TryAcquireOptions,
 } from './types.ts'
 
-/** Throws `invalid_option`. It is only called for an option that is not undefined. */
+/** Validates one option and throws `invalid_option`. It is not called for undefined values. */
 type Check = (value: unknown, given: { readonly name: string; readonly options: TryAcquireOptions }) => void
 
-/** The compiler finds an option of the public type that is missing in the table. */
+/** A validator for each option of a public type, so that the compiler reports an option missing from the table. */
 type Checks<Options> = Readonly<Record<keyof Options, Check>>
 
 const checkedWhereUsed: Check = () => {}
@@ -65,7 +68,7 @@ const minHoldMs = rule(
   `a number of milliseconds from 0 to ${ttlMaxMs}`,
   (ms) => Number(ms) >= 0 && Number(ms) <= ttlMaxMs,
 )
-/** A long wait gets a session of its own, so every length is allowed. */
+/** Any wait is allowed, because a long one gets a dedicated session. */
 const waitMs: Check = (value) => checkWait(value, { hasSession: true })
 const value: Check = (given) => checkMetadata({ value: given })
 
@@ -78,7 +81,7 @@ const oneLock = {
   once: running,
   maxAttempts: running,
 }
-/** `lead` waits forever, so a time limit on top of the wait would mean nothing. */
+/** `lead` waits forever, so it has no use for `timeoutMs`. */
 const { timeoutMs: _timeoutMs, ...withoutTimeout } = oneLock
 const multiLock = {
   ...grant,
@@ -144,7 +147,7 @@ const checkedCalls = {
   'election.proclaim': call,
 }
 
-/** These calls give something up, which a wrong option must not prevent. Even an unknown name only causes a warning. */
+/** An invalid option must not prevent a release, so for these methods even an unknown name only causes a warning. */
 const ending = { signal: checkedWhereUsed, timeoutMs: checkedWhereUsed } satisfies Checks<CallOptions>
 const endingCalls = {
   'lock.release': { ...ending, outcome: checkedWhereUsed } satisfies Checks<ReleaseOptions>,
@@ -162,11 +165,11 @@ export type OptionName = { [Name in CallName]: keyof (typeof table)[Name] }[Call
 const optionNames: ReadonlySet<string> = new Set(Object.values(table).flatMap((checks) => Object.keys(checks)))
 const warned = new Set<string>()
 
-/** Throws `invalid_option` for a wrong value or an unknown name, and warns of options that this call ignores. */
+/** Throws `invalid_option` for an invalid value or unknown name, and warns about options that this method ignores. */
 export function checkOptions(called: CallName, options: unknown): void {
   const isEnding = Object.hasOwn(endingCalls, called)
   if (typeof options !== 'object' || options === null) {
-    // A bare TTL, which other clients accept, would otherwise count as no options at all.
+    // Reject a bare number: other lock libraries take a TTL here, and it would otherwise be treated as no options.
     if (isEnding) return
     throw mustBe('options', 'an object', options)
   }
@@ -189,7 +192,7 @@ function unknownOption(called: CallName, name: string): Error {
 }
 
 function warnOnce(called: CallName, name: string): void {
-  // Unknown names share one warning per call, so that the set stays small.
+  // Unknown names share one warning per method, which bounds the size of the set.
   const key = optionNames.has(name) ? `${called} ${name}` : called
   if (warned.has(key)) return
   warned.add(key)

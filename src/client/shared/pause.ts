@@ -1,9 +1,8 @@
-// A pause that a signal can cut short.
 import { aborted } from './endings.ts'
 import type { StopSignal } from './stop-signal.ts'
 import type { Timers } from './clock.ts'
 
-/** Rejects with `aborted` if the signal fires. */
+/** Resolves after `delayMs`, or rejects with `aborted` if the signal aborts first. */
 export function pause(
   environment: Timers,
   { delayMs, signal }: { readonly delayMs: number; readonly signal: StopSignal | undefined },

@@ -1,45 +1,46 @@
-// Runs of jobs, as far as every lock can be taken for one: the types that users see, and the checks of their options.
 import type { limits } from '../../api/limits.ts'
 import type { EndedBy, RunOutcome, RunState } from '../../base/enums.ts'
 import { invalid, mustBe } from './invalid.ts'
 import type { CallOptions, ShareOptions } from './types.ts'
 
-/** Clusters know these from version 4 on. */
+/** Options for acquiring a lock for one run of a job. They require cluster version 4. */
 export interface RunOptions {
   /**
-   * Names a run of the job that the lock stands for, such as a date: 1 to 128 bytes. The lock is granted for it until
-   * one holder has done it. From then on the call rejects with `already_done`.
+   * The name of a run of the job that this lock represents, such as a date: 1 to 128 bytes. The lock is granted for
+   * this run until one holder completes it. After that, the call rejects with `already_done`.
    */
   readonly once?: string | undefined
-  /** After so many attempts that failed or were lost, calls reject with `attempts_exhausted`: 1 to 1000. Default: 3. */
+  /**
+   * After this many failed or lost attempts at the run, calls reject with `attempts_exhausted`. 1 to 1000. Default: 3.
+   */
   readonly maxAttempts?: number | undefined
 }
 
 export interface ReleaseOptions extends CallOptions {
   /**
-   * Of a lock taken with `once`. Default: `done`. If you say `done` yourself, that is sent even when the lock was lost,
-   * and counts unless the next attempt has begun.
+   * The outcome of the run, for a lock acquired with `once`. Default: `done`. An explicit `done` is sent even if the
+   * lock was lost, and is accepted unless the next attempt has started.
    */
   readonly outcome?: RunOutcome | undefined
 }
 
-/** The run that a lock is held for. */
+/** The job run for which a lock is held. */
 export interface HeldRun {
   readonly name: string
-  /** From 1. After the first, somebody may have done a part of the work, or all of it. */
+  /** The attempt number, starting at 1. On a later attempt, an earlier holder may have done some or all of the work. */
   readonly attempt: number
 }
 
-/** A run with its last attempt, at the time of the answer. */
+/** A job run and its latest attempt, at the time of the response. */
 export interface RunInfo extends HeldRun {
-  /** A later version may have other states. */
+  /** The state of the run. A later cluster version may add states. */
   readonly state: RunState
   readonly maxAttempts: number
   readonly owner: string | null
   readonly token: number
-  /** In UTC, as `toISOString` writes it. For people: it comes from the clock of a node. */
+  /** When the attempt started, as an ISO 8601 string in UTC. For display only: it comes from a node's clock. */
   readonly startedAt: string
-  /** Both are absent while it is running. */
+  /** When the attempt ended. This and `endedBy` are absent while it is running. */
   readonly endedAt?: string | undefined
   readonly endedBy?: EndedBy | undefined
 }
@@ -47,7 +48,7 @@ export interface RunInfo extends HeldRun {
 export const runAttemptsMax: (typeof limits)['runAttemptsMax'] = 1000
 const runBytesMax = 128
 
-/** The run in a grant or a holder of the API; null if it has none. */
+/** Extracts the run from a grant or holder in an API response; null if it has none. */
 export function heldRunIn({
   run,
   attempt,
@@ -58,7 +59,7 @@ export function heldRunIn({
   return run === undefined || attempt === undefined ? null : { name: run, attempt }
 }
 
-/** Throws `invalid_option`. */
+/** Throws `invalid_option` if `once` or `maxAttempts` is invalid or conflicts with the lock mode. */
 export function checkRun({ once, maxAttempts, mode = 'exclusive', limit }: RunOptions & ShareOptions): void {
   if (once === undefined) {
     if (maxAttempts !== undefined) throw invalid('maxAttempts', 'makes sense only with `once`')

@@ -1,5 +1,3 @@
-// Several exclusive locks at once, as users see them, and the check of what they ask for. Clusters know this from
-// version 4 on.
 import type { limits } from '../../api/limits.ts'
 import { invalid, mustBe } from './invalid.ts'
 import { checkLockName } from './options.ts'
@@ -8,21 +6,23 @@ import type { CallOptions, ClientLock, ShareOptions, WithLockOptions } from './t
 
 export type AcquireAllOptions = Omit<WithLockOptions, keyof ShareOptions | keyof RunOptions>
 
-/** Locks that were granted together. One that is released by itself no longer counts for the group. */
+/** Exclusive locks that were acquired atomically. A lock that is released individually leaves the group. */
 export interface LockGroup extends AsyncDisposable {
-  /** In the order of the names that were asked for. Each has its own token. */
+  /** The locks, in the order of the requested names. Each has its own fencing token. */
   readonly locks: readonly ClientLock[]
-  /** Aborts before anybody else can hold any of them. The others stay held until they are released. */
+  /**
+   * Aborts before another client can acquire any of the locks. The remaining locks stay held until they are released.
+   */
   readonly signal: AbortSignal
-  /** How much longer all are certainly held, less a margin; 0 once one is lost, or all are released. */
+  /** How much longer all locks are certainly held, minus a safety margin; 0 once one is lost or all are released. */
   remainingMs(): number
-  /** Throws `lock_lost` unless all are certainly held now. */
+  /** Throws `lock_lost` unless all locks are certainly held now. */
   assertHeld(): void
-  /** Gives back in one step all that are still held. Rejects as `release` of a lock does, if it would for any of them. */
+  /** Releases all remaining locks in one request. Rejects if `Lock.release` would reject for any of them. */
   release(options?: CallOptions): Promise<void>
 }
 
-/** `tokens` are those of `locks`. */
+/** The function that `withLocks` runs. `tokens` holds the fencing token of each of the `locks`, in the same order. */
 export type GroupWork<Result> = (held: {
   readonly locks: readonly ClientLock[]
   readonly tokens: readonly number[]
@@ -31,7 +31,7 @@ export type GroupWork<Result> = (held: {
 
 const locksMax: typeof limits.locksPerRequestMax = 64
 
-/** The first name and the others. Throws `invalid_option`. */
+/** Validates the names of a multi-lock, and splits them into the first and the others. Throws `invalid_option`. */
 export function checkSeveral(names: readonly string[]): readonly [string, readonly string[]] {
   if (!Array.isArray(names)) throw mustBe('locks', 'an array of names', names)
   if (names.length < 1 || names.length > locksMax)

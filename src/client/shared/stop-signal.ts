@@ -1,25 +1,25 @@
-// Signals that end an exchange or a pause from outside. A user's `AbortSignal` is one. For the client's own use there
-// is a lighter one: an AbortController for every acquire costs more than everything else that the client does for it
-// (30 us on the benchmark machine), and is almost never needed.
+// Cancellation signals and a cancelable delay. A user's `AbortSignal` is a `StopSignal`, but internally the client uses
+// the lighter `Stopper`: an AbortController per acquire would cost more than everything else the client does for it (30
+// us on the benchmark machine), and is almost never needed.
 import { setMaxListeners } from 'node:events'
 
-/** The part of `AbortSignal` that we need. */
+/** The subset of `AbortSignal` that the client uses. */
 export interface StopSignal {
   readonly aborted: boolean
   addEventListener(event: 'abort', listener: () => void, options: { readonly once: true }): void
   removeEventListener(event: 'abort', listener: () => void): void
 }
 
-/** One signal may serve hundreds of calls or locks. This keeps Node.js from warning of a leak after ten listeners. */
+/** Disables Node's leak warning at ten listeners, because one signal may serve hundreds of calls or locks. */
 export function allowManyListeners(signal: StopSignal): void {
   if (signal instanceof AbortSignal) setMaxListeners(0, signal)
 }
 
 export class Stopper implements StopSignal {
   aborted = false
-  /** Most have no other listener. */
+  /** The first listener is stored inline, because most stoppers have no other. */
   #first: (() => void) | null = null
-  /** A set, because thousands of calls may share one stopper, and each removes its own listener. */
+  /** Further listeners. This is a set because thousands of calls may share one stopper, and each removes its own. */
   #later: Set<() => void> | null = null
 
   stop(): void {
@@ -55,10 +55,10 @@ interface Relay {
 const relays = new WeakMap<AbortSignal, Relay>()
 
 /**
- * Calls `listener` when the caller's signal fires. Returns a function that ends this.
+ * Calls `listener` when the signal aborts, and returns a function that unsubscribes.
  *
- * An `AbortSignal` searches all its listeners for each one that is added, and thousands of waits may share a signal. So
- * all of them share one listener, which is removed with the last of them.
+ * Adding a listener to an `AbortSignal` scans all its listeners, and thousands of waits may share one signal. They
+ * therefore share a single native listener, which is removed when the last of them unsubscribes.
  */
 export function listenTo(signal: StopSignal, listener: () => void): () => void {
   if (!(signal instanceof AbortSignal)) {

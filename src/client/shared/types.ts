@@ -1,7 +1,7 @@
-// The types that users of the client see: locks, sessions, elections, and their options. All durations are in
-// milliseconds. Promises reject with a `HoldfastError` (errors.ts) and nothing else, except for errors thrown by the
-// user's own functions, which pass through unchanged. An option that is `undefined` counts as absent, so an optional
-// `AbortSignal` can be handed on as it is, also under `exactOptionalPropertyTypes`.
+// The public types of locks, sessions and elections, and their options. All durations are in milliseconds. Promises
+// reject only with a `HoldfastError` (errors.ts), except that errors from the user's own functions pass through
+// unchanged. An `undefined` option counts as absent, so an optional `AbortSignal` can be passed on as is, even with
+// `exactOptionalPropertyTypes`.
 import type { Mode, WaitsFor } from '../../base/enums.ts'
 import type { HoldfastError, Holder } from './errors.ts'
 import type { HeldRun, ReleaseOptions, RunOptions } from './runs.ts'
@@ -9,102 +9,124 @@ import type { HoldingOptions } from './holding.ts'
 import type { AcquireAllOptions, LockGroup } from './several.ts'
 
 /**
- * What happens when a lock is lost: when its deadline comes and no renewal has been answered, or when the cluster says
- * that it has ended. In every case `signal` aborts first. A revoked lock aborts its `signal` at once, and is lost at its
- * deadline unless it is released before.
+ * What the client does when a lock is lost, either because no renewal succeeded before its deadline or because the
+ * cluster reports that it has ended. In every case the lock's `signal` aborts first.
  *
- * - `abort`: nothing more happens.
- * - `exit`: the process exits with code `lostExitCode`. If its event loop is blocked until the deadline, it is killed.
- *   In a worker thread only that thread exits, as with any `process.exit` there.
- * - `kill`: the process gets SIGKILL at the deadline, from a thread that a blocked event loop cannot delay. The first
- *   process of a container cannot be killed by a signal; a fault ends it instead (exit code 133).
+ * - `abort`: nothing else happens.
+ * - `exit`: the process exits with `lostExitCode`, or is killed if its event loop stays blocked until the deadline. In
+ *   a worker thread only that thread exits, as with any `process.exit` there.
+ * - `kill`: the process receives SIGKILL at the deadline, from a thread that a blocked event loop cannot delay. PID 1
+ *   of a container cannot be killed by a signal, so a fault ends it instead (exit code 133).
+ *
+ * A revoked lock aborts its `signal` at once, but is only lost if it has not been released by its deadline.
  */
 export type OnLost = 'abort' | 'exit' | 'kill'
 
-/** `maxHoldMs` and `lockDelayMs` are defaults for every lock and election of this client, except adopted locks. */
+/**
+ * The options of a `LockClient`. `maxHoldMs` and `lockDelayMs` are defaults for all its locks and elections, except
+ * adopted locks.
+ */
 export interface ClientOptions extends HoldingOptions {
-  /** `http://host:port` of each node. One is enough to start with; name all of them, so that the client survives losing one. */
+  /**
+   * The URLs of the nodes, such as `http://10.0.0.1:7100`. One is enough, but list all so that the client can fail
+   * over.
+   */
   readonly endpoints: readonly string[]
-  /** An access key or a signed token, for a cluster that asks who calls. Default: HOLDFAST_KEY. */
+  /** An access key or signed token, for a cluster that requires authentication. Default: HOLDFAST_KEY. */
   readonly key?: string | undefined
-  /** A file with the key instead, which is read again when it changes. Default: HOLDFAST_KEY_FILE. */
+  /**
+   * A file that contains the key, as an alternative to `key`. It is reloaded when it changes. Default:
+   * HOLDFAST_KEY_FILE.
+   */
   readonly keyFile?: string | undefined
-  /** A file with the only authorities to trust for `https://`. Default: HOLDFAST_CA_FILE, or else those of Node.js. */
+  /**
+   * A PEM file with the only CA certificates to trust for `https://`. Default: HOLDFAST_CA_FILE, or else Node's CAs.
+   */
   readonly caFile?: string | undefined
-  /** Shown to others as the `owner` of everything this client holds. Default: host name and process id. */
+  /** A label that other clients see as the `owner` of this client's locks. Default: the host name and process ID. */
   readonly owner?: string | undefined
-  /** How long a lock or session outlives its last renewal: 1000 to 86,400,000. Default: 30,000. */
+  /** How long a lock or session survives after its last renewal: 1000 to 86,400,000 ms. Default: 30,000. */
   readonly ttlMs?: number | undefined
-  /** What happens when a lock is lost. Default: `abort`. */
+  /** What the client does when a lock is lost. Default: `abort`. */
   readonly onLost?: OnLost | undefined
-  /** Time limit of a call, including all retries; a call that waits for a lock gets `waitMs` on top. Default: 15,000. */
+  /** The timeout of a call, including all retries. An acquire gets `waitMs` in addition. Default: 15,000. */
   readonly timeoutMs?: number | undefined
-  /** Send calls straight to the leader once an answer has named it. Default: true. */
+  /** Whether to send calls directly to the leader once a response has named it. Default: true. */
   readonly followLeader?: boolean | undefined
-  /** Called when something goes wrong that may still pass, and when it has. Default: a process warning. */
+  /** Called on problems that may be temporary, such as an outage, and on recovery. Default: a process warning. */
   readonly onTrouble?: ((trouble: Trouble) => void) | undefined
 }
 
-/** Later versions may tell of more kinds. */
+/** A problem or recovery that is reported to `onTrouble`. Later versions may add kinds. */
 export interface Trouble {
   /**
-   * - `unreachable`: for three seconds no node could be used. Calls go on trying until their timeout. Also
+   * - `unreachable`: no node has been usable for three seconds. Calls keep retrying until their timeout. This is also
    *   reported when a watch waits for a valid key in `keyFile`.
-   * - `renewal_late`: two thirds of a TTL have passed since the last renewal of a lock or session. It is still held.
-   * - `recovered`: the cluster answers again.
-   * - `waits_for_itself`: a call has waited for most of a minute for a lock that this client holds itself. Locks are not
-   *   re-entrant, so work must not ask for the lock under which it runs.
+   * - `renewal_late`: two thirds of the TTL have passed since a lock or session was last renewed. It is still held.
+   * - `recovered`: the cluster is responding again.
+   * - `waits_for_itself`: a call has waited almost a minute for a lock that this client holds. Locks are not reentrant,
+   *   so work must not acquire the lock under which it runs.
    */
   readonly kind: 'unreachable' | 'renewal_late' | 'recovered' | 'waits_for_itself'
-  /** The whole story in a sentence, for a log. */
+  /** A one-sentence description, suitable for a log. */
   readonly message: string
-  /** The lock that is renewed late, or waited for. */
+  /** The name of the lock that is being renewed late or waited for. */
   readonly lock?: string
-  /** The session whose renewal is late. */
+  /** The ID of the session that is being renewed late. */
   readonly session?: string
 }
 
 export interface CallOptions {
-  /** Cancels the call: it rejects with `aborted`, and anything it may have obtained is given back. */
+  /** Cancels the call when it aborts. The call rejects with `aborted`, and anything that it acquired is released. */
   readonly signal?: AbortSignal | undefined
-  /** As in `ClientOptions`. For an acquire, this time is added to `waitMs`. */
+  /**
+   * The timeout of this call, including retries. For an acquire it is added to `waitMs`. Default: the client's setting.
+   */
   readonly timeoutMs?: number | undefined
 }
 
-/** Beside whom a lock is held. By default alone. Clusters know this from version 3 on. */
+/** Options for read-write locks and semaphores. By default a lock is exclusive. They require cluster version 3. */
 export interface ShareOptions {
-  /** `shared`: beside all others who hold it so, as readers do. `permits`: see `limit`, which implies it. */
+  /**
+   * `exclusive` (the default) allows one holder. `shared` allows any number of shared holders, like the read side of a
+   * read-write lock. `permits` makes the lock a semaphore and is implied by `limit`.
+   */
   readonly mode?: Mode | undefined
-  /** Beside others, as long as no more than so many permits are held. All who want permits must name the same limit. */
+  /**
+   * Makes the lock a semaphore with this many permits in total. All requests for the semaphore must use the same limit.
+   */
   readonly limit?: number | undefined
-  /** How many permits to take. Default: 1. */
+  /** The number of semaphore permits to acquire. Default: 1. */
   readonly permits?: number | undefined
 }
 
 export interface AcquireOptions extends CallOptions, HoldingOptions, ShareOptions, RunOptions {
-  /** How long to wait in the queue. 0 tries once, `Infinity` waits forever. Default: 60,000. */
+  /**
+   * How long to wait in the queue. 0 fails at once if the lock is held, and `Infinity` waits forever. Default: 60,000.
+   */
   readonly waitMs?: number | undefined
   /**
-   * How long the lock outlives its last renewal, not how long it can be held: 1000 to 86,400,000. Default: the client's.
+   * How long the lock survives after its last renewal: 1000 to 86,400,000 ms. The client renews it automatically, so
+   * this does not limit how long you can hold it. Default: the client's setting.
    */
   readonly ttlMs?: number | undefined
-  /** Shown to others; default: the client's. */
+  /** A label that other clients see as the lock's `owner`. Default: the client's setting. */
   readonly owner?: string | undefined
-  /** Shown to others; at most 4 KiB as JSON. */
+  /** Data that other clients see with the holder. At most 4 KiB as JSON. */
   readonly metadata?: Readonly<Record<string, unknown>> | undefined
-  /** Default: the client's. */
+  /** What the client does when this lock is lost. Default: the client's setting. */
   readonly onLost?: OnLost | undefined
   /**
-   * Keeps the lock for at least this long after the grant, even if it is released sooner, and even if this process ends.
-   * For jobs that must not run twice within a period.
+   * The minimum hold time. The lock stays unavailable for at least this long after the grant, even if it is released
+   * earlier or this process exits. Use it for jobs that must not run twice within a period.
    */
   readonly minHoldMs?: number | undefined
 }
 
 export interface TryAcquireOptions extends Omit<AcquireOptions, 'waitMs'> {
   /**
-   * Retries after random pauses. Each is drawn between 0 and a bound that doubles from `minMs` (default 100) to `maxMs`
-   * (default 5000, or `minMs` if that is longer). Default: one attempt.
+   * Makes up to `attempts` attempts, with exponential backoff. Each delay is random between 0 and a bound that doubles
+   * from `minMs` (default 100) to `maxMs` (default 5000, or `minMs` if that is larger). Default: one attempt.
    */
   readonly retry?:
     | {
@@ -119,132 +141,150 @@ export interface WithLockOptions extends AcquireOptions {}
 
 export interface TryWithLockOptions extends TryAcquireOptions {}
 
-/** Any `Work` will do. */
+/** The function that `withLock` runs. It is like `Work`, which is also accepted, but receives a `ClientLock`. */
 export type ClientWork<Result> = (held: {
   readonly lock: ClientLock
   readonly token: number
   readonly signal: AbortSignal
 }) => Promise<Result> | Result
 
-/** What became of `tryWithLock`: the work ran, or somebody else had the lock. */
+/** The result of `tryWithLock`: either the work ran, or the lock was unavailable. */
 export type Tried<Result> = { readonly ran: true; readonly result: Result } | { readonly ran: false }
 
-/** The work to do under a lock. `signal` aborts when the lock is lost, and also when the caller or the client wants to stop. */
+/**
+ * A function to run under a lock. `token` is the fencing token. `signal` aborts when the lock is lost or revoked, when
+ * the caller's signal aborts, and when the client is closed.
+ */
 export type Work<Result> = (held: {
   readonly lock: Lock
   readonly token: number
   readonly signal: AbortSignal
 }) => Promise<Result> | Result
 
-/** A held lock. The client renews it until it is released or lost, and keeps the process alive meanwhile. */
+/** A held lock. The client renews it, and keeps the process alive, until it is released or lost. */
 export interface Lock extends AsyncDisposable {
   readonly name: string
-  /** Fencing token: pass it to every resource that the lock guards. Of a lock held beside others, see `fence`. */
+  /** The fencing token. Pass it to every resource that the lock protects. For a shared lock, see `ClientLock.fence`. */
   readonly token: number
-  /** The sequence number of the request that was granted. Later requests have higher ones. */
+  /** The sequence number of the granted request. Later requests have higher numbers. */
   readonly sequence: number
   /**
-   * Aborts before anybody else can hold the lock, unless an operator takes it by force, as `break` does. If the lock was
-   * lost or revoked, the reason is a `HoldfastError` `lock_lost`. Release a revoked lock as soon as the work has stopped.
+   * Aborts before another client can acquire the lock, unless it is taken by force, as with `break`. If the lock was
+   * lost or revoked, the reason is a `HoldfastError` with code `lock_lost`. Release a revoked lock as soon as the work
+   * has stopped.
    */
   readonly signal: AbortSignal
-  /** How much longer the lock is certainly held, less a margin; 0 once it is lost or released. Renewals extend it. */
+  /**
+   * How much longer the lock is certainly held, minus a safety margin; 0 once it is lost or released. Renewals extend
+   * it.
+   */
   remainingMs(): number
-  /** Throws `lock_lost` if the lock was revoked or is not certainly held now. Only looks at a clock; sends nothing. */
+  /**
+   * Throws `lock_lost` if the lock was revoked or is not certainly held now. It reads the clock and sends no request.
+   */
   assertHeld(): void
   /**
-   * Gives the lock back; calling it again is safe. Rejects with `lock_lost` if the lock had ended before, and with
-   * `outcome_unknown` if no node confirmed the release.
+   * Releases the lock. It is safe to call more than once. Rejects with `lock_lost` if the lock had already ended, and
+   * with `outcome_unknown` if no node confirmed the release.
    */
   release(options?: CallOptions): Promise<void>
 }
 
-/** A lock as the client gives it. `Lock` has only what the first release had, because programs implement it, too. */
+/**
+ * The lock that `LockClient` returns. `Lock` keeps only the members of release 0.1.0, because programs also implement
+ * it.
+ */
 export interface ClientLock extends Lock {
   readonly mode: Mode
   /**
-   * What a resource can compare. Of an exclusive lock, the token. Of a shared lock, a number for reading only, which all
-   * who share the lock have in common: see `readingToken` of `holdfast/guard`. Of permits null: no resource can tell a
-   * former holder from the present ones.
+   * The number that a protected resource should check.
+   *
+   * - For an exclusive lock, it equals `token`.
+   * - For a shared lock, it is valid only for reads and is common to all current holders. See `readingToken` in
+   *   `holdfast/guard`.
+   * - For a semaphore, it is null, because a resource cannot distinguish former holders from current ones.
    */
   readonly fence: number | null
   /**
-   * Goes from `exclusive` to `shared` without letting go: others who want to share the lock get it, too. There is no way
-   * back: `mode` is `shared` from this call on, even if it rejects. `fence` is null until a call succeeds, and calling
-   * again is safe. Rejects with `not_exclusive` if the lock has permits.
+   * Downgrades an exclusive lock to shared mode without releasing it, so that other readers can acquire it too.
+   *
+   * This cannot be undone: `mode` is `shared` from this call on, even if the call rejects. `fence` is null until a call
+   * succeeds, and retrying is safe. Rejects with `not_exclusive` for a semaphore.
    */
   downgrade(options?: CallOptions): Promise<void>
-  /** Null unless it was taken with `once`. */
+  /** The job run for which the lock is held; null unless it was acquired with `once`. */
   readonly run: HeldRun | null
   /**
-   * As in `Lock`. Only this call says that a run is done: if the lock is disposed of before, or its client or session
-   * is closed, the attempt has failed.
+   * Releases the lock like `Lock.release`. For a lock acquired with `once`, only this call marks the run as done. If
+   * the lock is disposed of first, or its client or session is closed, the attempt counts as failed.
    */
   release(options?: ReleaseOptions): Promise<void>
   /**
-   * Replaces the metadata that others see, at most 4 KiB as JSON. Its `value` is that of a leader. Calls take effect in
-   * their order. Clusters know this from version 4 on.
+   * Replaces the metadata that other clients see (at most 4 KiB as JSON). In an election, its `value` field is the
+   * leader's value. Updates take effect in call order. Requires cluster version 4.
    */
   proclaim(metadata: Readonly<Record<string, unknown>>, options?: CallOptions): Promise<void>
 }
 
-/** `maxHoldMs` and `lockDelayMs` are defaults for the locks of this session. */
+/** The options of a session. `maxHoldMs` and `lockDelayMs` are defaults for its locks. */
 export interface SessionOptions extends CallOptions, HoldingOptions {
-  /** How long the session and all its locks outlive their last renewal. Default: the client's. */
+  /** How long the session and all its locks survive after its last renewal. Default: the client's setting. */
   readonly ttlMs?: number | undefined
-  /** The default `owner` of its locks. Default: the client's. */
+  /** The default `owner` of the session's locks. Default: the client's setting. */
   readonly owner?: string | undefined
-  /** Shown to others; default: `owner`. */
+  /** A name that other clients see in session listings. Default: `owner`. */
   readonly name?: string | undefined
-  /** Shown to others; at most 4 KiB as JSON. */
+  /** Data that other clients see with the session. At most 4 KiB as JSON. */
   readonly metadata?: Readonly<Record<string, unknown>> | undefined
-  /** Default: the client's. */
+  /** What the client does when the session or one of its locks is lost. Default: the client's setting. */
   readonly onLost?: OnLost | undefined
 }
 
-/** A lock in a session has the session's TTL and `onLost`. */
+/** Acquire options inside a session, where the session determines `ttlMs` and `onLost`. */
 export type InSession<Options> = Omit<Options, 'ttlMs' | 'onLost'>
 
-/** Keeps many locks alive with one renewal; they are all lost with the session. Disposing of it closes it. */
+/** Keeps many locks alive with one renewal. If the session is lost, so are all its locks. Disposing of it closes it. */
 export interface Session extends AsyncDisposable {
-  /** The session's id in the HTTP API and in `holdfast sessions`. */
+  /** The session's ID in the HTTP API and in `holdfast sessions`. */
   readonly id: string
-  /** Aborts when the session, and with it all its locks, may be lost. */
+  /** Aborts when the session, and therefore all its locks, may have been lost. */
   readonly signal: AbortSignal
-  /** How much longer the session is certainly alive, less a margin; 0 once it is lost or closed. */
+  /** How much longer the session is certainly alive, minus a safety margin; 0 once it is lost or closed. */
   remainingMs(): number
   /** Throws `lock_lost` unless the session is certainly alive now. */
   assertHeld(): void
-  /** Like `acquire` of the client. The lock lives until it is released or the session ends. */
+  /** Like `LockClient.acquire`. The lock is held until it is released or the session ends. */
   acquire(name: string, options?: InSession<AcquireOptions>): Promise<ClientLock>
-  /** Like `tryAcquire` of the client: null if somebody else held the lock at every attempt. */
+  /** Like `LockClient.tryAcquire`. Resolves to null if the lock was held at every attempt. */
   tryAcquire(name: string, options?: InSession<TryAcquireOptions>): Promise<ClientLock | null>
-  /** Releases all its locks and leaves all queues. */
+  /** Closes the session, which releases all its locks and cancels its queued requests. */
   close(options?: CallOptions): Promise<void>
 }
 
-/** A session as the client gives it. `Session` has only what the first release had, because programs implement it, too. */
+/**
+ * The session that `LockClient` returns. `Session` keeps only the members of 0.1.0, because programs also implement it.
+ */
 export interface ClientSession extends Session {
-  /** Like `acquireAll` of the client. */
+  /** Like `LockClient.acquireAll`. The locks are held until they are released or the session ends. */
   acquireAll(names: readonly string[], options?: InSession<AcquireAllOptions>): Promise<LockGroup>
 }
 
 export interface AdoptOptions extends CallOptions, Pick<AcquireOptions, 'ttlMs' | 'onLost'> {}
 
-/** A request in a lock's queue. */
+/** A request that is waiting in a lock's queue. */
 export interface Waiter {
-  /** 1 is next. */
+  /** The queue position, where 1 is next. */
   readonly position: number
   readonly sequence: number
   readonly session: string | null
-  /** The name that the waiting client gave itself. */
+  /** The `owner` label that the waiting client chose. */
   readonly owner: string | null
   readonly waitedMs: number
-  /** What is in its way, when it gives up, and whether a call waits for it now. Older clusters do not tell. */
+  /** What is blocking the request. Older clusters omit this, `waitEndsInMs` and `attended`. */
   readonly waitsFor?: WaitsFor | undefined
   readonly waitEndsInMs?: number | undefined
   readonly attended?: boolean | undefined
-  /** Absent in answers of the first release. */
+  /** The requested mode. Nodes of release 0.1.0 omit it. */
   readonly mode?: Mode | undefined
   readonly permits?: number | undefined
   readonly limit?: number | undefined
@@ -252,21 +292,23 @@ export interface Waiter {
 
 export interface SeveralWaiter extends Waiter {
   readonly locks: readonly string[]
-  /** Those that it cannot have now. */
+  /** The requested locks that are currently unavailable. */
   readonly busy: readonly string[]
 }
 
-/** Who holds a lock and who waits for it, at the time of the answer. */
+/** The holders and waiters of a lock, at the time of the response. */
 export interface LockInfo {
   readonly lock: string
-  /** Empty if the lock is free. */
+  /** The current holders; empty if the lock is free. */
   readonly holders: readonly Holder[]
-  /** How many share the lock; absent if nobody does. Of many, `holders` has only the first. */
+  /**
+   * The number of holders that share the lock; absent if it is not shared. `holders` may list only the first of them.
+   */
   readonly holderCount?: number | undefined
   readonly queueLength: number
-  /** The first in line; of a long queue not all. */
+  /** The waiters in queue order. For a long queue, only the first are listed. */
   readonly queue: readonly Waiter[]
-  /** How many want it together with other locks, and the first of them; absent if nobody does. */
+  /** The number of multi-lock requests that are waiting for this lock; absent if there are none. */
   readonly severalCount?: number | undefined
   readonly waitingForSeveral?: readonly SeveralWaiter[] | undefined
 }
@@ -275,71 +317,74 @@ export interface LeadOptions extends Omit<
   AcquireOptions,
   'waitMs' | 'timeoutMs' | keyof ShareOptions | keyof RunOptions
 > {
-  /** Returned to anybody who asks for the leader, such as an address. At most 4 KiB as JSON. */
+  /** The leader's value, such as its address, which `leader` and `observe` return. At most 4 KiB as JSON. */
   readonly value?: unknown
-  /** Ends the candidacy: the work is asked to stop, and the office given up when it has ended. */
+  /** Ends the campaign when it aborts. The work is asked to stop, and leadership is released once it has. */
   readonly signal?: AbortSignal | undefined
-  /** Called when the work has thrown. Default: a process warning. */
+  /** Called when the work throws. Default: a process warning. */
   readonly onError?: ((error: unknown) => void) | undefined
 }
 
 export interface LeaderInfo {
-  /** Fencing token of this term of office. A later leader has a higher one. */
+  /** The fencing token of this leadership term. Each later leader has a higher one. */
   readonly token: number
-  /** The `owner` that the leader's client gave. */
+  /** The `owner` label of the leader's client. */
   readonly owner: string | null
-  /** The `value` that the leader campaigned with, or has proclaimed since. */
+  /** The `value` with which the leader campaigned, or which it has proclaimed since. */
   readonly value: unknown
 }
 
 export interface ElectOptions extends HoldingOptions, Pick<AcquireOptions, 'metadata' | 'timeoutMs'> {
-  /** Returned to anybody who asks for the leader, such as an address. At most 4 KiB as JSON. */
+  /** The leader's value, such as its address, which `leader` and `observe` return. At most 4 KiB as JSON. */
   readonly value?: unknown
-  /** How long after its last renewal a crashed leader is replaced. Default: the client's. */
+  /** How long after its last renewal a crashed leader is replaced. Default: the client's setting. */
   readonly ttlMs?: number | undefined
-  /** Shown to others; default: the client's. */
+  /** A label that other clients see as the leader's `owner`. Default: the client's setting. */
   readonly owner?: string | undefined
-  /** Called at the start of every term of office. The term is over when `lock.signal` aborts. */
+  /** Called each time this candidate becomes the leader. Its leadership ends when `lock.signal` aborts. */
   readonly onElected?: ((lock: Lock) => void) | undefined
   /**
-   * Called when leadership was lost or revoked, not when `resign` gave it up. The candidate then campaigns again by
-   * itself. Revoked leadership is handed over once the promises that this and `onElected` return have settled.
+   * Called when leadership is lost or revoked, but not after `resign`. The candidate then campaigns again
+   * automatically. Revoked leadership is handed over once the promises returned by this callback and `onElected` have
+   * settled.
    */
   readonly onLost?: ((reason: HoldfastError) => void) | undefined
-  /** Resigns when it aborts. */
+  /** Resigns from the election when it aborts. */
   readonly signal?: AbortSignal | undefined
 }
 
-/** A candidate. It campaigns at once, and again whenever it loses its office, until it resigns. */
+/** A candidate in a leader election. It campaigns at once, and again whenever it loses leadership, until it resigns. */
 export interface Election extends AsyncDisposable {
   readonly name: string
-  /** The current term of office; null while this candidate is not the leader. */
+  /** The lock that represents this candidate's leadership; null while it is not the leader. */
   readonly office: Lock | null
   /**
-   * Resolves with the current or the next term of office. Rejects with `closed` after `resign`, or with the error that
-   * made the campaign impossible.
+   * Resolves with the leadership lock as soon as this candidate is the leader. Rejects with `closed` after `resign`, or
+   * with the error that made campaigning impossible.
    */
   elected(): Promise<Lock>
-  /** Campaigns again after `resign`; does nothing if a campaign is running. */
+  /** Campaigns again after `resign`. Does nothing if a campaign is already running. */
   campaign(): void
-  /** Gives up the office, or the place in line. */
+  /** Gives up leadership, or leaves the queue if this candidate is not the leader. */
   resign(options?: CallOptions): Promise<void>
 }
 
-/** A candidate as the client gives it. `Election` has only what the first release had. */
+/** The candidate that `LockClient.elect` returns. `Election` keeps only the members of release 0.1.0. */
 export interface ClientElection extends Election {
-  /** Changes the leader's `value`, also for its later terms of office. Rejects with `lock_lost` unless it leads. */
+  /**
+   * Changes the leader's `value`, also for later terms. Rejects with `lock_lost` if this candidate is not the leader.
+   */
   proclaim(value: unknown, options?: CallOptions): Promise<void>
 }
 
-/** Something that the client tried to end, without any node confirming it. It ends by itself, after its TTL at the latest. */
+/** A lock, session or request whose release no node confirmed. It expires by itself, after its TTL at the latest. */
 export interface Unconfirmed {
   readonly what: 'lock' | 'session' | 'request'
-  /** The lock's name. For a session its id, or, if it never got one, the name it was to have. */
+  /** The lock's name or the session's ID. For a session that never got an ID, its requested name. */
   readonly name: string
 }
 
 export interface Closed {
-  /** Empty if everything was given back. */
+  /** Everything whose release was not confirmed; empty after a clean close. */
   readonly unconfirmed: readonly Unconfirmed[]
 }

@@ -1,11 +1,9 @@
-// Reads the server-sent events of a node. Events that users are not shown, such as those of a later version, still move
-// the cursor.
 import { LineError, LineReader } from '../../base/lines.ts'
 import { isHolder } from '../calls/answers.ts'
 import { isCount, isRecord, isText, orAbsent, orNull, shapeOf } from '../calls/shapes.ts'
 import type { WatchEvent } from '../shared/event-types.ts'
 
-/** No event is nearly as long. */
+/** The limit for one line of the stream. Real events are far smaller. */
 const lineBytesMax = 1024 * 1024
 
 const ofLock = { lock: isText, queueLength: isCount }
@@ -33,9 +31,9 @@ const shapes = new Map<unknown, (event: unknown) => boolean>(
 )
 
 export class EventParser {
-  /** Where to go on after the events that were returned; null to begin again. */
+  /** The position from which to resume after the returned events; null to start over. */
   cursor: string | null
-  /** Something came that no node sends. Nothing more is read. */
+  /** Set when the stream contained malformed data. The parser then ignores all further input. */
   isBroken = false
   readonly #lines = new LineReader(lineBytesMax)
   #id = ''
@@ -45,7 +43,7 @@ export class EventParser {
     this.cursor = cursor
   }
 
-  /** Returns the events that have become complete. */
+  /** Consumes a chunk and returns the events that it completes. */
   take(chunk: Uint8Array): readonly WatchEvent[] {
     const events: WatchEvent[] = []
     try {

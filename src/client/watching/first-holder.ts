@@ -1,10 +1,8 @@
-// Who holds one lock, from its events: at the start, and whenever that is another or has other metadata. The moment
-// between a holder and the next in line is no change, because nobody could have found the lock free.
 import type { Holder } from '../shared/errors.ts'
 import type { Batch } from './subscription.ts'
 
 export interface FirstHolder {
-  /** Of several the one that has held longest; null if the lock is free. */
+  /** The longest-standing holder; null if the lock is free. */
   readonly holder: Holder | null
   readonly queueLength: number
 }
@@ -25,7 +23,7 @@ export async function* firstHolders(batches: AsyncIterable<Batch>): AsyncGenerat
         queueLength = 0
         isSynced = false
       } else if (event.type === 'synced') {
-        // New holders may have come between those of the state.
+        // Sort by token, because new grants may have been interleaved with the events of the initial state.
         holders = new Map([...holders].sort(([a], [b]) => a - b))
         isSynced = true
       }

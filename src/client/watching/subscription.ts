@@ -1,7 +1,8 @@
-// The events of some locks for as long as they are wanted: one stream after another, at whichever node answers, each
-// going on after the last event of the one before. Only a refusal ends it; an outage may last as long as it likes.
+// A resumable subscription to lock events, and the parsing of those events. It opens one stream after another at any
+// available node, each resuming after the last event received. It survives outages of any length and fails only if the
+// cluster rejects it.
 //
-// Nodes of the first release have no events. There a single lock is read again and again, and each change is a reset.
+// Nodes of release 0.1.0 have no event stream. There a single lock is polled, and each change is reported as a reset.
 import type { LockNow } from '../calls/answers.ts'
 import type { ByteStream } from '../calls/byte-stream.ts'
 import type { Operations } from '../calls/operations.ts'
@@ -13,12 +14,12 @@ import type { StopSignal } from '../shared/stop-signal.ts'
 import { EventParser } from './event-parser.ts'
 import type { Watched, WatchEvent, WatchOptions } from '../shared/event-types.ts'
 
-/** A node says something every three seconds. */
+/** The idle timeout of a stream. A node sends a heartbeat every three seconds. */
 const silenceMaxMs = 10_000
 const pauseMinMs = 100
 const pauseMaxMs = 2000
 const pollDefaultMs = 1000
-/** After so many the nodes are asked for events again, because they may have been upgraded. */
+/** After this many polls the event stream is tried again, because the nodes may have been upgraded. */
 const pollsMax = 30
 
 export interface SubscriptionParts {
@@ -29,15 +30,15 @@ export interface SubscriptionParts {
 export interface SubscriptionTerms extends Omit<WatchOptions, 'signal'> {
   readonly watched: Watched
   readonly signal: StopSignal
-  /** How often nodes without events are asked. */
+  /** The polling interval for nodes without an event stream. */
   readonly pollMs?: number
-  /** Called once for each outage that outlasts the time limit of a call. */
+  /** Called once for each outage that outlasts the timeout of a call. */
   readonly onOutage?: (error: HoldfastError) => void
   /** Called once when the key from a file is rejected, and with null when events arrive again. */
   readonly onKeyRejected?: (error: HoldfastError | null) => void
 }
 
-/** Events that arrived together. */
+/** Events that arrived in the same chunk. */
 export type Batch = readonly WatchEvent[]
 
 export class Subscription implements AsyncIterable<Batch> {
@@ -45,11 +46,11 @@ export class Subscription implements AsyncIterable<Batch> {
   readonly #terms: SubscriptionTerms
   #cursor: string | null
   #hasBegun = false
-  /** Attempts since something was last heard. */
+  /** The number of connection attempts since data was last received. */
   #failures = 0
   #isOutageTold = false
   #isKeyRejected = false
-  /** What the last poll found; null after a stream. */
+  /** A fingerprint of the last poll's result; null after a stream was opened. */
   #polled: string | null = null
 
   constructor(parts: SubscriptionParts, terms: SubscriptionTerms) {
@@ -58,7 +59,7 @@ export class Subscription implements AsyncIterable<Batch> {
     this.#cursor = terms.after ?? null
   }
 
-  /** Ends when the signal fires. Throws a HoldfastError if the cluster refuses. */
+  /** Ends when the signal aborts. Throws a HoldfastError if the cluster rejects the subscription. */
   async *[Symbol.asyncIterator](): AsyncGenerator<Batch, void> {
     const { signal } = this.#terms
     while (!signal.aborted) {
@@ -88,14 +89,14 @@ export class Subscription implements AsyncIterable<Batch> {
 
   #onFailure(error: unknown): void {
     if (!isHoldfastError(error) || error.code === 'invalid_option') throw error
-    // The cursor came from a node, so the cluster has been restored since.
+    // A node issued this cursor, so its rejection means that the cluster was restored from a backup. Start over.
     if (this.#hasBegun && error.code === 'invalid_request' && error.details.field === 'after') {
       this.#cursor = null
       return
     }
-    // During an upgrade only some nodes have events.
+    // During a rolling upgrade, only some nodes have the event stream.
     if (this.#hasBegun && error.code === 'not_found') return
-    // A token in a file may be renewed after the old one has expired.
+    // Keep retrying, because an expired token in the key file may still be replaced.
     if (this.#hasBegun && error.code === 'unauthenticated' && this.#parts.environment.hasKeyFile === true) {
       if (!this.#isKeyRejected) this.#terms.onKeyRejected?.(error)
       this.#isKeyRejected = true

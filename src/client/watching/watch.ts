@@ -1,5 +1,5 @@
-// Watching locks and observing a leader, as loops in the hands of users. A loop begins with its first step, and ends
-// when it is left, when its signal aborts, or when the client is closed.
+// Implements `watch` and `observe` as async generators. A generator subscribes on its first iteration, and ends when
+// the loop is left, its signal aborts, or the client is closed.
 import { checkCall } from '../locks/arguments.ts'
 import type { ClientContext } from '../locks/client-context.ts'
 import type { Holder } from '../shared/errors.ts'
@@ -59,13 +59,15 @@ function subscribe(context: ClientContext, terms: SubscriptionTerms): Subscripti
   })
 }
 
-/** Nobody leads while the lock rests. */
+/** Converts a holder to a leader. There is no leader while the lock is free or in cooldown. */
 export function leaderOf(holder: Holder | null): LeaderInfo | null {
   if (holder === null || holder.mode === 'resting') return null
   return { token: holder.token, owner: holder.owner, value: holder.metadata?.['value'] ?? null }
 }
 
-/** To the client's scope the loop is a call that ends at once when it is cancelled, whatever the loop's body is doing. */
+/**
+ * Runs a generator in the client's scope, as a call that ends at once on cancellation even if the loop body is busy.
+ */
 async function* whileWanted<Item>(
   { scope }: ClientContext,
   { signal: caller }: ObserveOptions,
@@ -93,7 +95,7 @@ function checkWatched(watched: unknown): void {
   else {
     const prefix = 'prefix' in watched ? watched.prefix : undefined
     if (typeof prefix !== 'string') throw mustBe('prefix', 'a string', prefix)
-    // These are no names, but names can begin so.
+    // These strings are not valid lock names, but they are valid prefixes.
     if (!['', '.', '..'].includes(prefix)) checkLockName(prefix)
   }
 }
