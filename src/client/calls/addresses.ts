@@ -1,5 +1,5 @@
 import { request } from 'node:http'
-import type { Agent } from 'node:http'
+import { Agent } from 'node:http'
 import { request as tlsRequest } from 'node:https'
 import type { Timers } from '../shared/clock.ts'
 import { PlainAgent, SecureAgent } from './connections.ts'
@@ -14,6 +14,7 @@ export interface Address {
   readonly credentials: Credentials
 }
 
+/** Parses endpoints into addresses, and owns the connection pools that they share. */
 export class Addresses {
   readonly #agent: PlainAgent
   readonly #tlsAgent: SecureAgent

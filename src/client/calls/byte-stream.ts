@@ -6,6 +6,7 @@ export interface ByteSource {
   close(): void
 }
 
+/** A streamed response body. It is read on demand, so a slow reader causes backpressure instead of using memory. */
 export class ByteStream implements ByteSource {
   readonly #source: ByteSource
   #endRead: (nothing: null) => void = () => {}
@@ -16,14 +17,17 @@ export class ByteStream implements ByteSource {
   }
 
   /** Wraps the body of an event stream or a file download. Returns null for any other response. */
-  static of(answer: IncomingMessage): ByteStream | null {
+  static of(response: IncomingMessage): ByteStream | null {
     if (
-      answer.statusCode !== 200 ||
-      !/^(?:text\/event|application\/octet)-stream\b/i.test(answer.headers['content-type'] ?? '')
+      response.statusCode !== 200 ||
+      !/^(?:text\/event|application\/octet)-stream\b/i.test(response.headers['content-type'] ?? '')
     )
       return null
-    const chunks: AsyncIterator<Uint8Array, undefined> = answer[Symbol.asyncIterator]()
-    return new ByteStream({ read: async () => (await chunks.next()).value ?? null, close: () => void answer.destroy() })
+    const chunks: AsyncIterator<Uint8Array, undefined> = response[Symbol.asyncIterator]()
+    return new ByteStream({
+      read: async () => (await chunks.next()).value ?? null,
+      close: () => void response.destroy(),
+    })
   }
 
   /**

@@ -20,7 +20,7 @@ const isRenewalHint = shapeOf({ tokens: listOf(isCount), sessions: listOf(isText
 export type RenewalHint = Checked<typeof isRenewalHint>
 
 export interface ExchangeEnds {
-  answer(answer: ExchangeAnswer): void
+  response(response: ExchangeAnswer): void
   fail(error: ExchangeError): void
 }
 
@@ -185,7 +185,7 @@ export class CallsConnection {
     // Reconnect: behind a proxy, a new connection may reach a node that has a leader.
     if (isRecord(body) && body['code'] === 'no_leader') this.retire()
     const retryAfterMs = typeof retryAfterS === 'number' ? retryAfterS * 1000 : null
-    call.ends.answer({ status, body, cluster: this.#cluster, leader: this.#leader, retryAfterMs })
+    call.ends.response({ status, body, cluster: this.#cluster, leader: this.#leader, retryAfterMs })
   }
 
   #onNews({ cluster, leader, closed, renew }: Readonly<Record<string, unknown>>): void {

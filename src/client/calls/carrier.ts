@@ -21,6 +21,7 @@ const openMs = 1500
 /** How long plain HTTP is used before the upgrade is tried again. */
 const declinedMs = 10_000
 
+/** Sends exchanges to one endpoint, over the multiplexed connection or plain HTTP. */
 export class Carrier {
   readonly #address: Address
   readonly #time: Time
@@ -69,7 +70,7 @@ export class Carrier {
 
   #alone(asked: ExchangeRequest, ends: ExchangeEnds): void {
     exchangeAlone(asked, this.#address, this.#time).then(
-      (answer) => ends.answer(answer),
+      (response) => ends.response(response),
       (error: ExchangeError) => ends.fail(error),
     )
   }
@@ -100,11 +101,13 @@ export class Carrier {
     }
     const tooLong = this.#time.setTimer(openMs, decline)
     opening = this.#ask()
-    opening.on('upgrade', (_answer: IncomingMessage, socket: Duplex, first: Buffer) => connection.begin(socket, first))
-    opening.on('response', (answer: IncomingMessage) => {
+    opening.on('upgrade', (_response: IncomingMessage, socket: Duplex, first: Buffer) =>
+      connection.begin(socket, first),
+    )
+    opening.on('response', (response: IncomingMessage) => {
       // Drain the response, so that its keep-alive connection can be reused.
-      answer.resume()
-      answer.once('end', decline)
+      response.resume()
+      response.once('end', decline)
     })
     opening.on('error', (error: Error) => {
       if (opening === null) return

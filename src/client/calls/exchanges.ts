@@ -16,6 +16,7 @@ export function processParts(credentials?: CredentialSources): ExchangeParts {
   return { ...systemTimers, clock: systemClock, addresses: new Addresses(systemTimers, new Credentials(credentials)) }
 }
 
+/** The transports of one thread, one for each endpoint. */
 export class Exchanges {
   /** Called when a node suggests renewing leases early. */
   onHint: (hint: RenewalHint) => void = () => {}
@@ -29,7 +30,7 @@ export class Exchanges {
   /** Sends the request through its endpoint's transport. Rejects with an ExchangeError. */
   exchange(asked: ExchangeRequest): Promise<ExchangeAnswer> {
     const carrier = this.#carrierTo(asked.endpoint)
-    return new Promise((answer, fail) => carrier.exchange(asked, { answer, fail }))
+    return new Promise((response, fail) => carrier.exchange(asked, { response, fail }))
   }
 
   /** Closes all connections. */

@@ -4,6 +4,10 @@ import type { Trouble } from '../shared/types.ts'
 
 const reportAfterMs = 3000
 
+/**
+ * Reports to `onTrouble` that no endpoint is responding, long before any call times out. It needs no timer, because it
+ * sees every attempt and a failing call makes one every few seconds.
+ */
 export class Health {
   readonly #clock: Clock
   readonly #tell: (trouble: Trouble) => void

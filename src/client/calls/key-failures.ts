@@ -1,8 +1,9 @@
-import type { Credentials } from '../shared/credentials.ts'
+import { Credentials } from '../shared/credentials.ts'
 import type { ExchangeEnds } from './calls-connection.ts'
 import { ExchangeError } from './exchange.ts'
 import type { ExchangeRequest } from './exchange.ts'
 
+/** The failure for an address that is not trusted with the key. The call continues at another endpoint. */
 export function keyWithheld({ endpoint }: ExchangeRequest): ExchangeError {
   const message = `${endpoint}: not asked, because the key goes only to endpoints and to addresses with TLS`
   return new ExchangeError('refused', message, { mayBeDone: false })
@@ -19,8 +20,8 @@ export function againWithNewKey(
 ): ExchangeEnds {
   const sent = credentials.key(Infinity)
   return {
-    answer: (answer) => {
-      if (answer.status !== 401 || credentials.key(0) === sent) ends.answer(answer)
+    response: (response) => {
+      if (response.status !== 401 || credentials.key(0) === sent) ends.response(response)
       else
         ends.fail(new ExchangeError('lost', `${endpoint}: the key has changed`, { mayBeDone: false, wasStale: true }))
     },

@@ -1,11 +1,13 @@
 import { elapsedMs } from '../shared/clock.ts'
 import type { Clock, Instant } from '../shared/clock.ts'
-import type { HoldfastError } from '../shared/errors.ts'
+import { HoldfastError } from '../shared/errors.ts'
 
+/** Request fields that older clusters reject. */
 export type NewerField = 'pollMs' | 'minHoldMs' | 'supportsRevoke'
 
 const offerAgainMs = 600_000
 
+/** Tracks which fields the cluster has rejected. Each is tried again later, because the cluster may be upgraded. */
 export class NewerFields {
   readonly #clock: Clock
   readonly #refusedAt = new Map<string, Instant>()

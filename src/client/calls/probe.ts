@@ -15,6 +15,10 @@ type Readiness = 'ready' | 'unready' | 'silent'
 /** `worse` means that another node responded while this one did not, or is ready while this one is not. */
 export type Finding = Readiness | 'worse'
 
+/**
+ * Checks a node's `/readyz`. Latency also depends on the network and on this process, so a node that is slow or unready
+ * is compared with other nodes instead of being judged by a timeout alone.
+ */
 export class Probe {
   readonly #environment: Platform
   readonly #stopper = new Stopper()
@@ -58,7 +62,7 @@ export class Probe {
     const signal: StopSignal = this.#stopper
     if (signal.aborted) return 'silent'
     try {
-      const answer = await this.#environment.exchange({
+      const response = await this.#environment.exchange({
         endpoint,
         method: 'GET',
         path: '/readyz',
@@ -66,8 +70,8 @@ export class Probe {
         signal,
       })
       // A node that rejects new work (`disk_low`, `overloaded`) still serves its pending calls.
-      const code = problemIn(answer)?.code
-      return answer.status === 503 && code !== 'disk_low' && code !== 'overloaded' ? 'unready' : 'ready'
+      const code = problemIn(response)?.code
+      return response.status === 503 && code !== 'disk_low' && code !== 'overloaded' ? 'unready' : 'ready'
     } catch (error) {
       if (!(error instanceof ExchangeError)) throw error
       if (error.wasStale && mayRepeat) return this.#ask(endpoint, { mayRepeat: false })

@@ -97,11 +97,11 @@ export function problemIn({ status, body }: Pick<ExchangeAnswer, 'status' | 'bod
 }
 
 /** Converts an error response; null if it is not a Holdfast error. `about` is added to the error's details. */
-export function refusalIn(answer: ExchangeAnswer, about: CommonDetails): ProblemMeaning | null {
-  const { status, body } = answer
-  const code = problemIn(answer)?.code
+export function refusalIn(response: ExchangeAnswer, about: CommonDetails): ProblemMeaning | null {
+  const { status, body } = response
+  const code = problemIn(response)?.code
   if (code === undefined || !isRecord(body)) return null
-  const meaning = meaningOf(code, answer)
+  const meaning = meaningOf(code, response)
   const detail = body['detail']
   if (meaning === null || !isText(detail)) return null
   const said = detailsIn(body)

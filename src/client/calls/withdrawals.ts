@@ -6,6 +6,7 @@ import type { Instant } from '../shared/clock.ts'
 import { isHoldfastError } from '../shared/errors.ts'
 import { Stopper } from '../shared/stop-signal.ts'
 
+/** A request that the client abandoned without learning its outcome, and that may therefore have been granted. */
 export type GivenUp =
   | {
       readonly kind: 'request'
@@ -41,6 +42,10 @@ interface Withdrawal {
   readonly since: Instant
 }
 
+/**
+ * Withdraws abandoned requests in the background, with retries. A request that cannot be withdrawn expires by itself;
+ * until then, `close` reports it as unconfirmed.
+ */
 export class Withdrawals {
   readonly #parts: CallParts
   readonly #timeoutMs: number

@@ -4,7 +4,7 @@ import { takeLock } from '../locks/own-session.ts'
 import { workUnder } from '../locks/with-lock.ts'
 import { lockLost } from '../shared/endings.ts'
 import { isHoldfastError } from '../shared/errors.ts'
-import type { OnceOptions, Ran, RunWork } from '../shared/job-types.ts'
+import type { OnceOptions, OnceResult, RunWork } from '../shared/job-types.ts'
 
 export interface AskedRun<Result> {
   readonly name: string
@@ -18,7 +18,7 @@ export async function runOnce<Result>(
   context: ClientContext,
   { name, run, work, options }: AskedRun<Result>,
   waitSignal = options.signal,
-): Promise<Ran<Result>> {
+): Promise<OnceResult<Result>> {
   const { waitMs = Infinity } = options
   let lock: HeldLock
   // Catch `already_done` only from the wait. If the work throws it, it concerns another job and must propagate.

@@ -1,7 +1,7 @@
 import type { NamedGrant } from '../calls/acquisition.ts'
 import type { HoldfastError } from '../shared/errors.ts'
 import { checkOptions } from '../shared/option-table.ts'
-import type { LockGroup } from '../shared/several.ts'
+import type { LockGroup } from '../shared/types.ts'
 import { allowManyListeners } from '../shared/stop-signal.ts'
 import type { ClientContext } from './client-context.ts'
 import type { HeldLock } from './lock.ts'
@@ -9,6 +9,7 @@ import type { EndOptions } from './open-resources.ts'
 
 export type HeldLocks = readonly [HeldLock, ...HeldLock[]]
 
+/** The locks of a multi-lock. The group is lost as soon as one of them is, and releases the rest in one request. */
 export class HeldGroup implements LockGroup {
   readonly locks: HeldLocks
   readonly #context: ClientContext
@@ -54,15 +55,15 @@ export class HeldGroup implements LockGroup {
     checkOptions('group.release', options)
     const { signal, timeoutMs } = options
     const locks: NamedGrant[] = []
-    let answer: Promise<(grant: NamedGrant) => boolean> | null = null
+    let response: Promise<(grant: NamedGrant) => boolean> | null = null
     // Each lock decides synchronously whether it needs a release, and one request in the next microtask covers them
     // all.
     const together = async (grant: NamedGrant): Promise<boolean> => {
       locks.push(grant)
-      answer ??= Promise.resolve().then(() =>
-        this.#context.operations.endings.releaseAll({ locks, session: this.#session, signal, timeoutMs }),
+      response ??= Promise.resolve().then(() =>
+        this.#context.operations.releaseAll({ locks, session: this.#session, signal, timeoutMs }),
       )
-      return (await answer)(grant)
+      return (await response)(grant)
     }
     const ends = await Promise.allSettled(
       this.locks.map((lock) => lock.release({ by: () => together({ lock: lock.name, token: lock.token }) })),

@@ -133,7 +133,7 @@ export class TakenLocks {
 
   async #endOf({ name: lock, token }: HeldLock, signal: StopSignal): Promise<StoreEnding> {
     try {
-      const { endedBy = 'released', reason } = await this.#context.operations.endings.endOf(
+      const { endedBy = 'released', reason } = await this.#context.operations.endOf(
         { lock, token },
         { signal, timeoutMs: explainMaxMs },
       )

@@ -2,6 +2,10 @@ import dns from 'node:dns'
 import net from 'node:net'
 import tls from 'node:tls'
 
+/**
+ * The application's TLS and DNS settings. Node.js keeps them per thread, so the renewal thread needs a copy. Otherwise
+ * the application could acquire locks and then fail to renew them.
+ */
 export interface NetworkSettings {
   readonly minVersion: tls.SecureVersion
   readonly maxVersion: tls.SecureVersion

@@ -1,6 +1,7 @@
-import type { NodeAnswer } from './renewal-answers.ts'
+import type { ExchangeAnswer } from '../calls/exchange.ts'
 import type { FromRenewer, ToRenewer } from './renewer-messages.ts'
 
+/** An output of the renewal state machine, which the renewer performs. */
 export type Action =
   | {
       readonly kind: 'send'
@@ -17,10 +18,14 @@ export type Action =
   | { readonly kind: 'kill' }
   | { readonly kind: 'sleep'; readonly forMs: number }
 
+/** An input of the renewal state machine. */
 export type RenewalEvent =
   | ToRenewer
-  | { readonly kind: 'answered'; readonly renewal: number; readonly answer: NodeAnswer }
+  | { readonly kind: 'answered'; readonly renewal: number; readonly response: NodeAnswer }
   | { readonly kind: 'failed'; readonly renewal: number; readonly failure: RenewalFailure }
+
+/** A response with the headers that name the cluster and its leader. */
+export type NodeAnswer = Omit<ExchangeAnswer, 'retryAfterMs'>
 
 export interface RenewalFailure {
   readonly why: string

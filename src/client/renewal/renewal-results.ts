@@ -2,29 +2,30 @@ import type { Instant } from '../shared/clock.ts'
 import { isNewer, lostInMs, makeDue, noteEnded, noteFailure, noteRenewed } from './renewed-lease.ts'
 import type { RenewedLease } from './renewed-lease.ts'
 import { readLockAnswer, readSessionsAnswer } from './renewal-answers.ts'
-import type { AnswerText, NodeAnswer, RenewalAnswer } from './renewal-answers.ts'
-import type { RenewalEvent, RenewalFailure } from './renewal-events.ts'
+import type { AnswerText, RenewalAnswer } from './renewal-answers.ts'
+import type { NodeAnswer, RenewalEvent, RenewalFailure } from './renewal-events.ts'
 import { endRenewal, leasesOf, lookInTime, lose, loseAll, tell } from './renewal-state.ts'
 import type { Renewal, RenewalState } from './renewal-state.ts'
 import type { LeaseName, Renewed } from './renewer-messages.ts'
 import { applyTaken, noteTaken } from './taken-leases.ts'
 
+/** Applies the result of a renewal: each of its leases is renewed, revoked, ended, or due again. */
 export function takeResult(state: RenewalState, event: Extract<RenewalEvent, { renewal: number }>, now: Instant): void {
   const renewal = state.renewals.get(event.renewal)
   if (renewal === undefined) return
   endRenewal(state, event.renewal, renewal)
   const leases = leasesOf(state, renewal)
-  if (event.kind === 'answered') answered(state, renewal, event.answer, now)
+  if (event.kind === 'answered') answered(state, renewal, event.response, now)
   else failed(state, renewal, event.failure, now)
   for (const lease of leases) lookInTime(state, lease, now)
 }
 
-function answered(state: RenewalState, renewal: Renewal, answer: NodeAnswer, now: Instant): void {
+function answered(state: RenewalState, renewal: Renewal, response: NodeAnswer, now: Instant): void {
   const { cluster } = state.endpoints
-  if (state.endpoints.isForeign(renewal.endpoint, answer))
+  if (state.endpoints.isForeign(renewal.endpoint, response))
     return again(state, renewal, leasesOf(state, renewal), 'the answer came from another cluster', now)
   if (cluster !== null && cluster !== state.endpoints.cluster) return loseAll(state, now)
-  const said = readAnswer(renewal, answer)
+  const said = readAnswer(renewal, response)
   const renewed: Renewed[] = []
   const unheard: RenewedLease[] = []
   let why = ''
@@ -65,7 +66,7 @@ function answered(state: RenewalState, renewal: Renewal, answer: NodeAnswer, now
   if (renewed.some(({ taken }) => taken !== undefined))
     for (const lease of state.leases.values()) applyTaken(state, lease, now)
   if (unheard.length > 0) return again(state, renewal, unheard, why, now)
-  state.endpoints.answered(renewal.endpoint, answer)
+  state.endpoints.answered(renewal.endpoint, response)
 }
 
 function failed(state: RenewalState, renewal: Renewal, failure: RenewalFailure, now: Instant): void {
@@ -74,10 +75,10 @@ function failed(state: RenewalState, renewal: Renewal, failure: RenewalFailure, 
   for (const lease of leases) if (isNewer(lease, renewal.sentAt)) makeDue(lease, now)
 }
 
-function readAnswer(renewal: Renewal, answer: AnswerText): (what: LeaseName) => RenewalAnswer {
-  const ofSession = renewal.of === 'sessions' ? readSessionsAnswer(answer) : null
+function readAnswer(renewal: Renewal, response: AnswerText): (what: LeaseName) => RenewalAnswer {
+  const ofSession = renewal.of === 'sessions' ? readSessionsAnswer(response) : null
   return (what) => {
-    if (what.kind === 'lock') return readLockAnswer(answer, what)
+    if (what.kind === 'lock') return readLockAnswer(response, what)
     return ofSession === null ? { kind: 'unusable', why: 'the answer is for something else' } : ofSession(what.session)
   }
 }

@@ -19,6 +19,7 @@ const sessionsMax = 1000
  */
 const timeoutMaxMs = 10_000
 
+/** Starts a renewal of one lock, or of all sessions that are due now or soon. */
 export function renew(state: RenewalState, first: RenewedLease, now: Instant): Action {
   const leases = first.what.kind === 'lock' ? [first] : sessionsDueSoon(state, first, now)
   const endpoint = endpointFor(state, first, now)

@@ -2,6 +2,7 @@ import { laterOf, leftMs, marginMs } from '../shared/clock.ts'
 import type { Instant, Period } from '../shared/clock.ts'
 import type { LeaseToRenew } from './renewer-messages.ts'
 
+/** The renewer's record of one lease: its deadline, its next renewal and the results of its recent ones. */
 export interface RenewedLease extends LeaseToRenew {
   /** The validity period, whose end is the deadline. */
   valid: Period

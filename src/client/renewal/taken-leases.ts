@@ -23,6 +23,11 @@ export function noteTaken(
   for (const grant of grants) taken.set(grant.token, { grant, valid: taken.get(grant.token)?.valid ?? session.valid })
 }
 
+/**
+ * Shortens or ends a lock's lease if a session renewal listed the lock as taken. A lock in a session has a lease here
+ * only to enforce a deadline of its own, or because its loss must end the process even if the user's thread is blocked.
+ * The user's thread applies the same list to its lock objects (locks/taken-locks.ts).
+ */
 export function applyTaken(state: RenewalState, lease: RenewedLease, now: Instant): void {
   const taken = lease.what.kind === 'lock' ? state.taken.get(lease.what.token) : undefined
   if (taken === undefined || lease.stage === 'lost') return

@@ -4,13 +4,15 @@ import type { Holder } from './errors.ts'
 import type { Waiter } from './types.ts'
 
 /** The locks to watch: one lock by name, or all locks whose names start with `prefix`. */
-export type Watched = string | { readonly prefix: string }
+export type WatchTarget = string | { readonly prefix: string }
 
+/** The options of `observe`. */
 export interface ObserveOptions {
   /** Ends the iteration without an error when it aborts. */
   readonly signal?: AbortSignal | undefined
 }
 
+/** The options of `watch`. */
 export interface WatchOptions extends ObserveOptions {
   /** Resumes an earlier watch after the event with this `id`. By default the watch starts with a `reset`. */
   readonly after?: string | null | undefined
@@ -18,6 +20,7 @@ export interface WatchOptions extends ObserveOptions {
   readonly state?: boolean | undefined
 }
 
+/** An event that `watch` yields. Checking `type` narrows it. */
 export type WatchEvent = HolderEvent | WaiterEvent | SyncEvent
 
 interface Identified {
@@ -25,6 +28,7 @@ interface Identified {
   readonly id: string | null
 }
 
+/** An event about a holder of a lock, such as a grant or a release. */
 export interface HolderEvent extends Identified {
   readonly type: HolderEventType
   readonly lock: string
@@ -37,6 +41,7 @@ export interface HolderEvent extends Identified {
   readonly reason?: string | undefined
 }
 
+/** An event about a request in a lock's queue. */
 export interface WaiterEvent extends Identified {
   readonly type: WaiterEventType
   readonly lock: string
@@ -45,6 +50,7 @@ export interface WaiterEvent extends Identified {
   readonly waiter: Pick<Waiter, 'sequence' | 'session' | 'owner' | 'waitedMs' | 'mode' | 'permits' | 'limit'>
 }
 
+/** An event about the state of the watch itself. */
 export interface SyncEvent extends Identified {
   /**
    * `reset`: events may have been missed, so discard your state. `synced`: the watch has caught up after a start or
@@ -52,3 +58,6 @@ export interface SyncEvent extends Identified {
    */
   readonly type: 'reset' | 'synced'
 }
+
+/** @deprecated Use `WatchTarget`. */
+export type Watched = WatchTarget

@@ -1,54 +1,7 @@
 import type { limits } from '../../api/limits.ts'
-import type { Holder } from './errors.ts'
 import { mustBe } from './invalid.ts'
 import { ttlMaxMs, ttlMinMs } from './options.ts'
-import type { CallOptions } from './types.ts'
-
-export interface HoldingOptions {
-  /**
-   * The maximum hold time, as a guard against work that hangs. The lock is lost this long after the grant even if it is
-   * still being renewed: its `signal` aborts shortly before, and `onLost` applies. 1000 to 86,400,000, or 0 for no
-   * limit. Default: the session's or client's setting, or else no limit.
-   */
-  readonly maxHoldMs?: number | undefined
-  /**
-   * If the lock ends without a release, it stays unavailable for this long. This gives delayed writes time to reach a
-   * resource that cannot check fencing tokens. At most 3,600,000. Default: the session's or client's setting, or else
-   * 0.
-   */
-  readonly lockDelayMs?: number | undefined
-}
-
-export interface BreakOptions extends CallOptions {
-  /** An explanation that appears in the holder's error and in watch events. At most 256 characters. */
-  readonly reason?: string | undefined
-  /** Affects only the holder with this token. Default: all holders of the lock. */
-  readonly token?: number | undefined
-}
-
-export type RevokeOptions = BreakOptions
-
-export interface Revoked {
-  /** The number of holders that are now revoked, by this call or an earlier one; 0 if the lock was free. */
-  readonly revoked: number
-  /** The time until the last revoked holder loses the lock, unless it releases the lock earlier. */
-  readonly endsInMs: number
-  /** The first ten revoked holders. */
-  readonly holders: readonly Holder[]
-  /**
-   * The number of sessions that were revoked with all their locks, because their clients cannot give up a single lock.
-   */
-  readonly sessionCount: number
-  /** The first ten of those sessions, each with its number of locks. */
-  readonly sessions: readonly { readonly session: string; readonly requests: number }[]
-}
-
-export interface Broken {
-  /** The number of holders that lost the lock; 0 if it was free. */
-  readonly ended: number
-  /** The first ten holders that lost the lock. */
-  readonly holders: readonly Holder[]
-}
+import type { HoldingOptions } from './types.ts'
 
 export const lockDelayMaxMs: typeof limits.lockDelayMaxMs = 3_600_000
 
@@ -76,3 +29,6 @@ export function withHoldingDefaults<Options extends HoldingOptions>(
 export function ttlWithin(ttlMs: number, { maxHoldMs = 0 }: HoldingOptions): number {
   return maxHoldMs === 0 ? ttlMs : Math.min(ttlMs, maxHoldMs)
 }
+
+// Re-exported for the CLI.
+export type { Broken, HoldingOptions, RevokeResult as Revoked } from './types.ts'

@@ -1,7 +1,8 @@
 // The public types of `once` and `schedule`. The conventions in types.ts apply here too.
-import type { HeldRun, RunInfo } from './runs.ts'
+import type { HeldRun, RunInfo } from './errors.ts'
 import type { ClientLock, WithLockOptions } from './types.ts'
 
+/** The options of `once`. */
 export interface OnceOptions extends Omit<WithLockOptions, 'once' | 'mode' | 'limit' | 'permits'> {
   /**
    * How long to wait as a standby while another client executes the run. Default: until it is done or out of attempts.
@@ -9,13 +10,17 @@ export interface OnceOptions extends Omit<WithLockOptions, 'once' | 'mode' | 'li
   readonly waitMs?: number | undefined
 }
 
+/** The argument that the work of `once` and `schedule` receives. */
 export interface RunAttempt {
+  /** The job's lock, which is held during the attempt. */
   readonly lock: ClientLock
+  /** The fencing token of this attempt. */
   readonly token: number
   /**
    * Aborts when the work must stop. Work that returns after that may be incomplete, so its run does not count as done.
    */
   readonly signal: AbortSignal
+  /** The name of the run and the number of this attempt. */
   readonly run: HeldRun
 }
 
@@ -25,7 +30,7 @@ export type RunWork<Result> = (attempt: RunAttempt) => Promise<Result> | Result
 /**
  * The result of `once`: either this call executed the work, or another had completed the run, which `run` describes.
  */
-export type Ran<Result> =
+export type OnceResult<Result> =
   | { readonly ran: true; readonly result: Result }
   | { readonly ran: false; readonly run: RunInfo }
 
@@ -39,8 +44,10 @@ export type Ran<Result> =
  */
 export type When = string | { readonly cron: string; readonly timeZone: string } | ((after: Date) => Date | null)
 
+/** The work of a scheduled job. `plannedAt` is the scheduled time of the run, not the time at which it started. */
 export type ScheduledWork = (attempt: RunAttempt & { readonly plannedAt: Date }) => unknown
 
+/** The options of `schedule`. */
 export interface ScheduleOptions extends Omit<OnceOptions, 'waitMs'> {
   /** On startup, also executes the latest run that was due within this time, unless it is already done. Default: 0. */
   readonly catchUpMs?: number | undefined
@@ -54,9 +61,13 @@ export interface ScheduleOptions extends Omit<OnceOptions, 'waitMs'> {
 
 /** A running schedule. It keeps the process alive until it is stopped, its client is closed, or no runs remain. */
 export interface Schedule extends AsyncDisposable {
+  /** The name of the job. */
   readonly name: string
   /** When the next run is due; null if there will be none. */
   readonly next: Date | null
   /** Stops starting new runs. Resolves when any running work has finished, so the work itself must not await it. */
   stop(): Promise<void>
 }
+
+/** @deprecated Use `OnceResult`. */
+export type Ran<Result> = OnceResult<Result>

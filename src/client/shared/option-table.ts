@@ -6,7 +6,22 @@
 // would produce a lock that behaves differently than intended.
 import type { ObserveOptions, WatchOptions } from './event-types.ts'
 import { checkHolding } from './holding.ts'
-import type { BreakOptions, HoldingOptions, RevokeOptions } from './holding.ts'
+import type {
+  AcquireAllOptions,
+  AcquireOptions,
+  AdoptOptions,
+  BreakOptions,
+  CallOptions,
+  ClientOptions,
+  ElectOptions,
+  HoldingOptions,
+  InSession,
+  LeadOptions,
+  ReleaseOptions,
+  RevokeOptions,
+  SessionOptions,
+  TryAcquireOptions,
+} from './types.ts'
 import { invalid, mustBe } from './invalid.ts'
 import type { OnceOptions, ScheduleOptions } from './job-types.ts'
 import {
@@ -22,19 +37,6 @@ import {
   ttlMaxMs,
 } from './options.ts'
 import { checkRun } from './runs.ts'
-import type { ReleaseOptions } from './runs.ts'
-import type { AcquireAllOptions } from './several.ts'
-import type {
-  AcquireOptions,
-  AdoptOptions,
-  CallOptions,
-  ClientOptions,
-  ElectOptions,
-  InSession,
-  LeadOptions,
-  SessionOptions,
-  TryAcquireOptions,
-} from './types.ts'
 
 /** Validates one option and throws `invalid_option`. It is not called for undefined values. */
 type Check = (value: unknown, given: { readonly name: string; readonly options: TryAcquireOptions }) => void

@@ -1,49 +1,7 @@
 import type { limits } from '../../api/limits.ts'
-import type { EndedBy, RunOutcome, RunState } from '../../base/enums.ts'
+import type { HeldRun } from './errors.ts'
 import { invalid, mustBe } from './invalid.ts'
-import type { CallOptions, ShareOptions } from './types.ts'
-
-/** Options for acquiring a lock for one run of a job. They require cluster version 4. */
-export interface RunOptions {
-  /**
-   * The name of a run of the job that this lock represents, such as a date: 1 to 128 bytes. The lock is granted for
-   * this run until one holder completes it. After that, the call rejects with `already_done`.
-   */
-  readonly once?: string | undefined
-  /**
-   * After this many failed or lost attempts at the run, calls reject with `attempts_exhausted`. 1 to 1000. Default: 3.
-   */
-  readonly maxAttempts?: number | undefined
-}
-
-export interface ReleaseOptions extends CallOptions {
-  /**
-   * The outcome of the run, for a lock acquired with `once`. Default: `done`. An explicit `done` is sent even if the
-   * lock was lost, and is accepted unless the next attempt has started.
-   */
-  readonly outcome?: RunOutcome | undefined
-}
-
-/** The job run for which a lock is held. */
-export interface HeldRun {
-  readonly name: string
-  /** The attempt number, starting at 1. On a later attempt, an earlier holder may have done some or all of the work. */
-  readonly attempt: number
-}
-
-/** A job run and its latest attempt, at the time of the response. */
-export interface RunInfo extends HeldRun {
-  /** The state of the run. A later cluster version may add states. */
-  readonly state: RunState
-  readonly maxAttempts: number
-  readonly owner: string | null
-  readonly token: number
-  /** When the attempt started, as an ISO 8601 string in UTC. For display only: it comes from a node's clock. */
-  readonly startedAt: string
-  /** When the attempt ended. This and `endedBy` are absent while it is running. */
-  readonly endedAt?: string | undefined
-  readonly endedBy?: EndedBy | undefined
-}
+import type { RunOptions, ShareOptions } from './types.ts'
 
 export const runAttemptsMax: (typeof limits)['runAttemptsMax'] = 1000
 const runBytesMax = 128
@@ -81,3 +39,7 @@ export function checkRunName(name: unknown): void {
   const rule = `the name of a run (1 to ${runBytesMax} bytes, no control characters, no white space at either end)`
   throw mustBe('once', rule, name)
 }
+
+// Re-exported for the CLI.
+export type { RunInfo } from './errors.ts'
+export type { RunOptions } from './types.ts'

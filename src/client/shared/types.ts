@@ -2,11 +2,8 @@
 // reject only with a `HoldfastError` (errors.ts), except that errors from the user's own functions pass through
 // unchanged. An `undefined` option counts as absent, so an optional `AbortSignal` can be passed on as is, even with
 // `exactOptionalPropertyTypes`.
-import type { Mode, WaitsFor } from '../../base/enums.ts'
-import type { HoldfastError, Holder } from './errors.ts'
-import type { HeldRun, ReleaseOptions, RunOptions } from './runs.ts'
-import type { HoldingOptions } from './holding.ts'
-import type { AcquireAllOptions, LockGroup } from './several.ts'
+import type { Mode, RunOutcome, WaitsFor } from '../../base/enums.ts'
+import type { HeldRun, Holder, HoldfastError } from './errors.ts'
 
 /**
  * What the client does when a lock is lost, either because no renewal succeeded before its deadline or because the
@@ -76,6 +73,7 @@ export interface Trouble {
   readonly session?: string
 }
 
+/** The options that every call to the cluster accepts. */
 export interface CallOptions {
   /** Cancels the call when it aborts. The call rejects with `aborted`, and anything that it acquired is released. */
   readonly signal?: AbortSignal | undefined
@@ -83,6 +81,22 @@ export interface CallOptions {
    * The timeout of this call, including retries. For an acquire it is added to `waitMs`. Default: the client's setting.
    */
   readonly timeoutMs?: number | undefined
+}
+
+/** Limits on how a lock is held and handed over. They require cluster version 4. */
+export interface HoldingOptions {
+  /**
+   * The maximum hold time, as a guard against work that hangs. The lock is lost this long after the grant even if it is
+   * still being renewed: its `signal` aborts shortly before, and `onLost` applies. 1000 to 86,400,000, or 0 for no
+   * limit. Default: the session's or client's setting, or else no limit.
+   */
+  readonly maxHoldMs?: number | undefined
+  /**
+   * If the lock ends without a release, it stays unavailable for this long. This gives delayed writes time to reach a
+   * resource that cannot check fencing tokens. At most 3,600,000. Default: the session's or client's setting, or else
+   * 0.
+   */
+  readonly lockDelayMs?: number | undefined
 }
 
 /** Options for read-write locks and semaphores. By default a lock is exclusive. They require cluster version 3. */
@@ -100,7 +114,34 @@ export interface ShareOptions {
   readonly permits?: number | undefined
 }
 
-export interface AcquireOptions extends CallOptions, HoldingOptions, ShareOptions, RunOptions {
+/** Options for acquiring a lock for one run of a job. They require cluster version 4. */
+export interface RunOptions {
+  /**
+   * The name of a run of the job that this lock represents, such as a date: 1 to 128 bytes. The lock is granted for
+   * this run until one holder completes it. After that, the call rejects with `already_done`.
+   */
+  readonly once?: string | undefined
+  /**
+   * After this many failed or lost attempts at the run, calls reject with `attempts_exhausted`. 1 to 1000. Default: 3.
+   */
+  readonly maxAttempts?: number | undefined
+}
+
+/** The options that describe the requested grant. They are sent to the cluster under these names. */
+export interface LockOptions extends HoldingOptions, ShareOptions, RunOptions {
+  /** A label that other clients see as the lock's `owner`. Default: the client's setting. */
+  readonly owner?: string | undefined
+  /** Data that other clients see with the holder. At most 4 KiB as JSON. */
+  readonly metadata?: Readonly<Record<string, unknown>> | undefined
+  /**
+   * The minimum hold time. The lock stays unavailable for at least this long after the grant, even if it is released
+   * earlier or this process exits. Use it for jobs that must not run twice within a period.
+   */
+  readonly minHoldMs?: number | undefined
+}
+
+/** The options of `acquire`. All durations are in milliseconds. */
+export interface AcquireOptions extends CallOptions, LockOptions {
   /**
    * How long to wait in the queue. 0 fails at once if the lock is held, and `Infinity` waits forever. Default: 60,000.
    */
@@ -110,19 +151,11 @@ export interface AcquireOptions extends CallOptions, HoldingOptions, ShareOption
    * this does not limit how long you can hold it. Default: the client's setting.
    */
   readonly ttlMs?: number | undefined
-  /** A label that other clients see as the lock's `owner`. Default: the client's setting. */
-  readonly owner?: string | undefined
-  /** Data that other clients see with the holder. At most 4 KiB as JSON. */
-  readonly metadata?: Readonly<Record<string, unknown>> | undefined
   /** What the client does when this lock is lost. Default: the client's setting. */
   readonly onLost?: OnLost | undefined
-  /**
-   * The minimum hold time. The lock stays unavailable for at least this long after the grant, even if it is released
-   * earlier or this process exits. Use it for jobs that must not run twice within a period.
-   */
-  readonly minHoldMs?: number | undefined
 }
 
+/** The options of `tryAcquire`, which never queues. */
 export interface TryAcquireOptions extends Omit<AcquireOptions, 'waitMs'> {
   /**
    * Makes up to `attempts` attempts, with exponential backoff. Each delay is random between 0 and a bound that doubles
@@ -137,8 +170,10 @@ export interface TryAcquireOptions extends Omit<AcquireOptions, 'waitMs'> {
     | undefined
 }
 
+/** The options of `withLock`. Aborting `signal` cancels the wait, or asks the running work to stop. */
 export interface WithLockOptions extends AcquireOptions {}
 
+/** The options of `tryWithLock`. Aborting `signal` cancels the attempts, or asks the running work to stop. */
 export interface TryWithLockOptions extends TryAcquireOptions {}
 
 /** The function that `withLock` runs. It is like `Work`, which is also accepted, but receives a `ClientLock`. */
@@ -149,7 +184,7 @@ export type ClientWork<Result> = (held: {
 }) => Promise<Result> | Result
 
 /** The result of `tryWithLock`: either the work ran, or the lock was unavailable. */
-export type Tried<Result> = { readonly ran: true; readonly result: Result } | { readonly ran: false }
+export type TryResult<Result> = { readonly ran: true; readonly result: Result } | { readonly ran: false }
 
 /**
  * A function to run under a lock. `token` is the fencing token. `signal` aborts when the lock is lost or revoked, when
@@ -163,6 +198,7 @@ export type Work<Result> = (held: {
 
 /** A held lock. The client renews it, and keeps the process alive, until it is released or lost. */
 export interface Lock extends AsyncDisposable {
+  /** The name of the lock. */
   readonly name: string
   /** The fencing token. Pass it to every resource that the lock protects. For a shared lock, see `ClientLock.fence`. */
   readonly token: number
@@ -195,6 +231,7 @@ export interface Lock extends AsyncDisposable {
  * it.
  */
 export interface ClientLock extends Lock {
+  /** The mode in which the lock is held. */
   readonly mode: Mode
   /**
    * The number that a protected resource should check.
@@ -225,6 +262,41 @@ export interface ClientLock extends Lock {
    */
   proclaim(metadata: Readonly<Record<string, unknown>>, options?: CallOptions): Promise<void>
 }
+
+/** The options of `ClientLock.release`. */
+export interface ReleaseOptions extends CallOptions {
+  /**
+   * The outcome of the run, for a lock acquired with `once`. Default: `done`. An explicit `done` is sent even if the
+   * lock was lost, and is accepted unless the next attempt has started.
+   */
+  readonly outcome?: RunOutcome | undefined
+}
+
+/** The options of `acquireAll` and `withLocks`. A multi-lock is always exclusive and cannot belong to a job run. */
+export type AcquireAllOptions = Omit<WithLockOptions, keyof ShareOptions | keyof RunOptions>
+
+/** Exclusive locks that were acquired atomically. A lock that is released individually leaves the group. */
+export interface LockGroup extends AsyncDisposable {
+  /** The locks, in the order of the requested names. Each has its own fencing token. */
+  readonly locks: readonly ClientLock[]
+  /**
+   * Aborts before another client can acquire any of the locks. The remaining locks stay held until they are released.
+   */
+  readonly signal: AbortSignal
+  /** How much longer all locks are certainly held, minus a safety margin; 0 once one is lost or all are released. */
+  remainingMs(): number
+  /** Throws `lock_lost` unless all locks are certainly held now. */
+  assertHeld(): void
+  /** Releases all remaining locks in one request. Rejects if `Lock.release` would reject for any of them. */
+  release(options?: CallOptions): Promise<void>
+}
+
+/** The function that `withLocks` runs. `tokens` holds the fencing token of each of the `locks`, in the same order. */
+export type GroupWork<Result> = (held: {
+  readonly locks: readonly ClientLock[]
+  readonly tokens: readonly number[]
+  readonly signal: AbortSignal
+}) => Promise<Result> | Result
 
 /** The options of a session. `maxHoldMs` and `lockDelayMs` are defaults for its locks. */
 export interface SessionOptions extends CallOptions, HoldingOptions {
@@ -269,28 +341,73 @@ export interface ClientSession extends Session {
   acquireAll(names: readonly string[], options?: InSession<AcquireAllOptions>): Promise<LockGroup>
 }
 
+/** The options of `adopt`. The adopted lock is renewed with `ttlMs` from then on. */
 export interface AdoptOptions extends CallOptions, Pick<AcquireOptions, 'ttlMs' | 'onLost'> {}
+
+/** The options of `break`. */
+export interface BreakOptions extends CallOptions {
+  /** An explanation that appears in the holder's error and in watch events. At most 256 characters. */
+  readonly reason?: string | undefined
+  /** Affects only the holder with this token. Default: all holders of the lock. */
+  readonly token?: number | undefined
+}
+
+/** The options of `revoke`. */
+export type RevokeOptions = BreakOptions
+
+/** The result of `revoke`. */
+export interface RevokeResult {
+  /** The number of holders that are now revoked, by this call or an earlier one; 0 if the lock was free. */
+  readonly revoked: number
+  /** The time until the last revoked holder loses the lock, unless it releases the lock earlier. */
+  readonly endsInMs: number
+  /** The first ten revoked holders. */
+  readonly holders: readonly Holder[]
+  /**
+   * The number of sessions that were revoked with all their locks, because their clients cannot give up a single lock.
+   */
+  readonly sessionCount: number
+  /** The first ten of those sessions, each with its number of locks. */
+  readonly sessions: readonly { readonly session: string; readonly requests: number }[]
+}
+
+/** The result of `break`. */
+export interface BreakResult {
+  /** The number of holders that lost the lock; 0 if it was free. */
+  readonly ended: number
+  /** The first ten holders that lost the lock. */
+  readonly holders: readonly Holder[]
+}
 
 /** A request that is waiting in a lock's queue. */
 export interface Waiter {
   /** The queue position, where 1 is next. */
   readonly position: number
+  /** The sequence number of the request. Later requests have higher numbers. */
   readonly sequence: number
+  /** The ID of the request's session; null if it has none. */
   readonly session: string | null
   /** The `owner` label that the waiting client chose. */
   readonly owner: string | null
+  /** How long the request has been waiting. */
   readonly waitedMs: number
   /** What is blocking the request. Older clusters omit this, `waitEndsInMs` and `attended`. */
   readonly waitsFor?: WaitsFor | undefined
+  /** The time until the wait times out. */
   readonly waitEndsInMs?: number | undefined
+  /** Whether a call is currently waiting for the response to this request. */
   readonly attended?: boolean | undefined
   /** The requested mode. Nodes of release 0.1.0 omit it. */
   readonly mode?: Mode | undefined
+  /** For a semaphore: the number of permits requested. */
   readonly permits?: number | undefined
+  /** For a semaphore: its total number of permits. */
   readonly limit?: number | undefined
 }
 
-export interface SeveralWaiter extends Waiter {
+/** A waiting multi-lock request, as made by `acquireAll`. */
+export interface MultiLockWaiter extends Waiter {
+  /** All locks that the request wants. */
   readonly locks: readonly string[]
   /** The requested locks that are currently unavailable. */
   readonly busy: readonly string[]
@@ -298,6 +415,7 @@ export interface SeveralWaiter extends Waiter {
 
 /** The holders and waiters of a lock, at the time of the response. */
 export interface LockInfo {
+  /** The name of the lock. */
   readonly lock: string
   /** The current holders; empty if the lock is free. */
   readonly holders: readonly Holder[]
@@ -305,14 +423,17 @@ export interface LockInfo {
    * The number of holders that share the lock; absent if it is not shared. `holders` may list only the first of them.
    */
   readonly holderCount?: number | undefined
+  /** The total number of waiters in the queue. */
   readonly queueLength: number
   /** The waiters in queue order. For a long queue, only the first are listed. */
   readonly queue: readonly Waiter[]
   /** The number of multi-lock requests that are waiting for this lock; absent if there are none. */
   readonly severalCount?: number | undefined
-  readonly waitingForSeveral?: readonly SeveralWaiter[] | undefined
+  /** The first of the multi-lock requests that are waiting for this lock; absent if there are none. */
+  readonly waitingForSeveral?: readonly MultiLockWaiter[] | undefined
 }
 
+/** The options of `lead`. */
 export interface LeadOptions extends Omit<
   AcquireOptions,
   'waitMs' | 'timeoutMs' | keyof ShareOptions | keyof RunOptions
@@ -325,6 +446,7 @@ export interface LeadOptions extends Omit<
   readonly onError?: ((error: unknown) => void) | undefined
 }
 
+/** The leader of an election. */
 export interface LeaderInfo {
   /** The fencing token of this leadership term. Each later leader has a higher one. */
   readonly token: number
@@ -334,6 +456,7 @@ export interface LeaderInfo {
   readonly value: unknown
 }
 
+/** The options of `elect`. */
 export interface ElectOptions extends HoldingOptions, Pick<AcquireOptions, 'metadata' | 'timeoutMs'> {
   /** The leader's value, such as its address, which `leader` and `observe` return. At most 4 KiB as JSON. */
   readonly value?: unknown
@@ -355,6 +478,7 @@ export interface ElectOptions extends HoldingOptions, Pick<AcquireOptions, 'meta
 
 /** A candidate in a leader election. It campaigns at once, and again whenever it loses leadership, until it resigns. */
 export interface Election extends AsyncDisposable {
+  /** The name of the election, which is also the name of its lock. */
   readonly name: string
   /** The lock that represents this candidate's leadership; null while it is not the leader. */
   readonly office: Lock | null
@@ -384,7 +508,20 @@ export interface Unconfirmed {
   readonly name: string
 }
 
-export interface Closed {
+/** The result of `LockClient.close`. */
+export interface CloseResult {
   /** Everything whose release was not confirmed; empty after a clean close. */
   readonly unconfirmed: readonly Unconfirmed[]
 }
+
+/** @deprecated Use `TryResult`. */
+export type Tried<Result> = TryResult<Result>
+
+/** @deprecated Use `CloseResult`. */
+export type Closed = CloseResult
+
+/** @deprecated Use `BreakResult`. */
+export type Broken = BreakResult
+
+/** @deprecated Use `MultiLockWaiter`. */
+export type SeveralWaiter = MultiLockWaiter

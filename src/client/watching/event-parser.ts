@@ -30,6 +30,7 @@ const shapes = new Map<unknown, (event: unknown) => boolean>(
   } satisfies Record<WatchEvent['type'], unknown>),
 )
 
+/** Parses a node's server-sent events. Event types that a later version added are skipped, but advance the cursor. */
 export class EventParser {
   /** The position from which to resume after the returned events; null to start over. */
   cursor: string | null

@@ -7,6 +7,10 @@ export interface FirstHolder {
   readonly queueLength: number
 }
 
+/**
+ * Yields a lock's first holder initially and whenever it or its metadata changes. The gap in a handover to the next
+ * waiter is not reported, because no client could have found the lock free.
+ */
 export async function* firstHolders(batches: AsyncIterable<Batch>): AsyncGenerator<FirstHolder, void> {
   let holders = new Map<number, Holder>()
   let queueLength = 0

@@ -12,7 +12,7 @@ import { pause } from '../shared/pause.ts'
 import { listenTo } from '../shared/stop-signal.ts'
 import type { StopSignal } from '../shared/stop-signal.ts'
 import { EventParser } from './event-parser.ts'
-import type { Watched, WatchEvent, WatchOptions } from '../shared/event-types.ts'
+import type { WatchTarget, WatchEvent, WatchOptions } from '../shared/event-types.ts'
 
 /** The idle timeout of a stream. A node sends a heartbeat every three seconds. */
 const silenceMaxMs = 10_000
@@ -28,7 +28,7 @@ export interface SubscriptionParts {
 }
 
 export interface SubscriptionTerms extends Omit<WatchOptions, 'signal'> {
-  readonly watched: Watched
+  readonly watched: WatchTarget
   readonly signal: StopSignal
   /** The polling interval for nodes without an event stream. */
   readonly pollMs?: number

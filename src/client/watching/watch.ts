@@ -12,12 +12,12 @@ import type { LeaderInfo } from '../shared/types.ts'
 import { firstHolders } from './first-holder.ts'
 import { Subscription } from './subscription.ts'
 import type { SubscriptionTerms } from './subscription.ts'
-import type { ObserveOptions, Watched, WatchEvent, WatchOptions } from '../shared/event-types.ts'
+import type { ObserveOptions, WatchTarget, WatchEvent, WatchOptions } from '../shared/event-types.ts'
 
 /** Throws `invalid_option` or `closed`. */
 export function watch(
   context: ClientContext,
-  watched: Watched,
+  watched: WatchTarget,
   options: WatchOptions,
 ): AsyncGenerator<WatchEvent, void> {
   checkWatched(watched)

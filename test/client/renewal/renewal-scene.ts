@@ -1,4 +1,4 @@
-// Drives the state machine that renews leases: time is virtual, actions are recorded, and the test gives the answers.
+// Drives the renewal state machine in virtual time. It records the actions, and the test supplies the responses.
 import type { Instant } from '../../../src/client/shared/clock.ts'
 import type { FromRenewer, LeaseName } from '../../../src/client/renewal/renewer-messages.ts'
 import { createRenewalState } from '../../../src/client/renewal/renewal-state.ts'
@@ -13,7 +13,7 @@ export const [a, b, c] = ['http://a:1', 'http://b:1', 'http://c:1'] as const
 
 export class Scene {
   now = 0
-  /** Suspended so far. */
+  /** The total time that the simulated machine has been suspended. */
   suspendedMs = 0
   readonly sent: Sent[] = []
   readonly cancelled: number[] = []
@@ -21,7 +21,7 @@ export class Scene {
   readonly killedAt: number[] = []
   /** When leases were reported as late. */
   readonly lateAt: number[] = []
-  /** How long the machine wants to sleep. */
+  /** How long the state machine last asked to sleep. */
   sleepMs = Infinity
   readonly state
 
@@ -47,7 +47,7 @@ export class Scene {
     return this.act()
   }
 
-  /** Records its actions until it wants to sleep. */
+  /** Records the state machine's actions until it asks to sleep. */
   act(): this {
     for (;;) {
       const action = next(this.state, this.instant)
@@ -71,7 +71,7 @@ export class Scene {
     }
   }
 
-  /** Lets time pass, and wakes the machine whenever it asked for that. */
+  /** Advances time, and runs the state machine whenever its sleep ends. */
   pass(ms: number): this {
     const until = this.now + ms
     while (this.now + this.sleepMs <= until) {
@@ -83,17 +83,17 @@ export class Scene {
     return this
   }
 
-  /** Answers the last renewal, unless another is given. */
+  /** Responds to the last renewal, unless another is given. */
   answer({ renewal = this.last.renewal, ...more }: Partial<Answer> = {}): this {
-    const answer = { status: 200, body: this.good(), cluster: null, leader: null, ...more }
-    return this.take({ kind: 'answered', renewal, answer })
+    const response = { status: 200, body: this.good(), cluster: null, leader: null, ...more }
+    return this.take({ kind: 'answered', renewal, response })
   }
 
   fail({ renewal = this.last.renewal, why = 'refused', wasStale = false } = {}): this {
     return this.take({ kind: 'failed', renewal, failure: { why, wasStale } })
   }
 
-  /** The answer of a node that knows all leases of the last renewal. */
+  /** The body of a successful response to the last renewal. */
   good(validForMs = 2990): unknown {
     const { body } = this.last
     if (isRecord(body) && Array.isArray(body['sessions'])) {
@@ -136,7 +136,7 @@ export function session(id: number): LeaseName {
   return { kind: 'session', session: `s-${id}` }
 }
 
-/** The leases that a renewal is for, as far as its request names them. */
+/** The sessions or the token that a renewal request names. */
 export function namesIn({ path, body }: Pick<Sent, 'path' | 'body'>): readonly string[] {
   if (!isRecord(body)) return [path]
   return Array.isArray(body['sessions']) ? body['sessions'].map(String) : [`token ${String(body['token'])}`]

@@ -1,17 +1,17 @@
-// Nodes that the testing kit does not have: those of the first release, and those of a restored cluster.
+// Tests subscriptions against nodes that the testing kit cannot simulate: release 0.1.0, and a restored cluster.
 import t from 'tap'
 import { ByteStream } from '../../../src/client/calls/byte-stream.ts'
 import { HoldfastError } from '../../../src/client/shared/errors.ts'
 import { Stopper } from '../../../src/client/shared/stop-signal.ts'
 import { Subscription } from '../../../src/client/watching/subscription.ts'
 import type { SubscriptionParts } from '../../../src/client/watching/subscription.ts'
-import type { Watched } from '../../../src/client/shared/event-types.ts'
+import type { WatchTarget } from '../../../src/client/shared/event-types.ts'
 
 const notFound = new HoldfastError('not_found', '', { details: { status: 404 } })
 const synced = (id: string): string => `id: ${id}\ndata: {"type":"synced"}\n\n`
 
-/** Each attempt gets the next of the answers, and pauses take no time. Returns what was asked and heard. */
-async function follow(watched: Watched, answers: (string | Error)[]): Promise<readonly string[]> {
+/** Gives each attempt the next scripted response, without delays. Returns a log of the requests and events. */
+async function follow(watched: WatchTarget, answers: (string | Error)[]): Promise<readonly string[]> {
   const story: string[] = []
   const signal = new Stopper()
   let polls = 0
@@ -51,7 +51,7 @@ t.test('nodes without events are polled for one lock, until they have been upgra
   await t.rejects(follow({ prefix: 'x' }, [notFound]), { code: 'not_found' })
 })
 
-t.test('a watch outlasts an outage, which is told once, and begins again in a restored cluster', async (t) => {
+t.test('a watch survives an outage, reports it once, and starts over in a restored cluster', async (t) => {
   const down = new HoldfastError('unreachable', '')
   const restored = new HoldfastError('invalid_request', '', { details: { status: 400, field: 'after' } })
   t.same(await follow('x', [synced('c.7.0'), down, down, restored, synced('d.1.0')]), [
