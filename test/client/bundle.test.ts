@@ -1,4 +1,4 @@
-// Programs that a bundler has put into one file: the renewing thread comes along.
+// Checks that the renewal thread still works when a bundler has put the application into one file.
 import t from 'tap'
 import { buildSync } from 'esbuild'
 import { execFile } from 'node:child_process'
@@ -22,7 +22,7 @@ client.acquire('bundled').then(async (lock) => {
 })
 `
 
-t.test('a program in one file renews its locks while its event loop is blocked', async (t) => {
+t.test('a bundled application renews its locks while its event loop is blocked', async (t) => {
   const folder = t.testdir()
   copyClient(join(folder, 'src'))
   writeFileSync(join(folder, 'package.json'), '{"type":"module"}')

@@ -1,10 +1,16 @@
-// The compiled client by itself, as a deployment or a bundler has it.
+// Copies the compiled client without the server, as in a deployment or a bundler's input.
 import { cpSync } from 'node:fs'
 import { join } from 'node:path'
 import { compiled } from '../support/compiled.ts'
 
-/** Files beside the folder of the client that it needs. */
-export const besideClient = ['lookup.js', 'unique-id.js', 'lines.js', 'transient.js', 'tls/why-untrusted.js']
+/** The files outside src/client that the client imports. */
+export const besideClient = [
+  'base/lookup.js',
+  'base/unique-id.js',
+  'base/lines.js',
+  'base/transient.js',
+  'tls/why-untrusted.js',
+]
 
 export function copyClient(folder: string) {
   for (const part of ['client', ...besideClient])

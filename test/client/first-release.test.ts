@@ -1,4 +1,4 @@
-// Types as programs written for version 0.1.0 use them. That they compile is the test.
+// Uses the public types as programs written for release 0.1.0 do. The main check is that this file compiles.
 import t from 'tap'
 import { HoldfastError, LockClient } from '../../src/client/index.ts'
 import type { ClientOptions, Lock, Work } from '../../src/client/index.ts'
@@ -25,7 +25,7 @@ class OurClient extends LockClient {
 
 type Options = ConstructorParameters<typeof OurClient>[0]
 
-t.test('types of the first release mean what they did', async (t) => {
+t.test('code written against the types of 0.1.0 still compiles and works', async (t) => {
   const options: Options = { endpoints: ['http://127.0.0.1:1'] }
   const work: Work<number> = ({ token, lock }) => token + lock.sequence
   const lock: Lock = new OurLock()

@@ -1,4 +1,4 @@
-// What an import of `holdfast/client` loads: files of the client, modules of Node.js and croner, nothing else.
+// Checks that `holdfast/client` loads only the client's own files, Node.js built-ins and croner.
 import t from 'tap'
 import { buildSync } from 'esbuild'
 import { readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -23,7 +23,7 @@ t.test('the client imports no package but croner, and no code of the server', as
   )
 })
 
-t.test('if the program of the renewal thread is missing, the constructor of the client says so', async (t) => {
+t.test('the constructor throws if the code of the renewal thread is missing', async (t) => {
   const bundled = t.testdir()
   copyClient(bundled)
   writeFileSync(join(bundled, 'package.json'), '{"type":"module"}')

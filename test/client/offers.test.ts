@@ -1,4 +1,4 @@
-// What the client offers beside taking and releasing locks.
+// Tests the client's other features: `tryWithLock`, `adopt`, `inspect`, default endpoints and error messages.
 import t from 'tap'
 import { LockClient } from '../../src/client/index.ts'
 import type { Locks } from '../../src/client/index.ts'

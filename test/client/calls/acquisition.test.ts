@@ -12,7 +12,7 @@ const ready: Scripted = { status: 200, body: { ready: true } }
 
 const onTrouble = (): void => {}
 
-/** `answer` answers acquires. All other requests get the answers of a healthy node. */
+/** The callback scripts the responses to acquires. All other requests get the responses of a healthy node. */
 function start(answer: (request: Sent, count: number) => Scripted, options: Partial<ClientOptions> = {}) {
   let count = 0
   const world = new VirtualEnvironment((request) => {
@@ -45,7 +45,7 @@ t.test('all attempts of an acquire carry one request id, and lead to one grant',
   t.equal(world.pendingTimers, 0)
 })
 
-t.test('a node that does not take a newer field yet is asked without it, also after a lost attempt', async (t) => {
+t.test('a field that an older node rejects is omitted from the retry, also after a lost attempt', async (t) => {
   for (const field of ['pollMs', 'minHoldMs']) {
     const { world, operations, acquires, withdrawals } = start((request, count) => {
       if (count === 0) return { fails: 'lost' }
@@ -55,13 +55,13 @@ t.test('a node that does not take a newer field yet is asked without it, also af
     await world.run(operations.settled({ timeoutMs: 1000 }))
     const ids = acquires().map(({ fields }) => fields['requestId'])
     t.equal(ids.length, 3)
-    // Only the minimum hold is part of what was asked for.
+    // Only `minHoldMs` changes the meaning of the request, so only it needs a new ID.
     t.equal(new Set(ids).size, field === 'pollMs' ? 1 : 2, field)
     t.equal(withdrawals().length, field === 'pollMs' ? 0 : 1)
   }
 })
 
-t.test('an acquire ignores another cluster that answers at the address of the leader', async (t) => {
+t.test("an acquire ignores a response from another cluster at the leader's address", async (t) => {
   const stranger = 'http://127.0.0.1:7101'
   const { world, operations, acquires } = start((request) => {
     const cluster = request.endpoint === stranger ? 'theirs' : 'ours'
@@ -102,7 +102,7 @@ t.test('while a request in a session waits, the client polls with the same id un
   t.equal(world.nowMs, 5 * 50_000 + 1, 'no call takes a minute: many proxies would cut it')
 })
 
-t.test('a node that answers "still waiting" at once does not make the client spin', async (t) => {
+t.test('a node that responds "still waiting" at once does not cause a busy loop', async (t) => {
   const { world, operations, acquires } = start((request) => ({ ...stillWaiting(request), afterMs: 1 }))
   await t.rejects(world.run(operations.acquire({ lock: 'x', session: 's-1', waitMs: 60_000 })), {
     code: 'outcome_unknown',
@@ -110,7 +110,7 @@ t.test('a node that answers "still waiting" at once does not make the client spi
   t.ok(acquires().length < 200, `${acquires().length}`)
 })
 
-t.test('if a grant ended before its answer arrived, the client asks again with a new request id', async (t) => {
+t.test('if a grant ended before its response arrived, the client retries with a new request ID', async (t) => {
   const { world, operations, acquires } = start((request, count) => {
     if (count === 0) return { fails: 'lost' }
     return count === 1 ? problem(409, 'already_released', { token: 4, endedBy: 'unclaimed' }) : granted(request, 8)
@@ -121,7 +121,7 @@ t.test('if a grant ended before its answer arrived, the client asks again with a
   t.not(ids[1], ids[2])
 })
 
-t.test('an answer with another request id, another lock or a malformed token is not accepted', async (t) => {
+t.test('a response with another request ID, another lock or a malformed token is not accepted', async (t) => {
   for (const more of [{ requestId: 'somebody-elses-request' }, { lock: 'y' }, { token: '5' }]) {
     const { world, operations, acquires } = start((request, count) => {
       const { status, body } = granted(request)
@@ -132,7 +132,7 @@ t.test('an answer with another request id, another lock or a malformed token is 
   }
 })
 
-t.test('an acquire that is aborted before its answer arrives is withdrawn', async (t) => {
+t.test('an acquire that is aborted before its response arrives is withdrawn', async (t) => {
   for (const session of [undefined, 's-1']) {
     const { world, operations, acquires, withdrawals } = start(() => 'silence')
     const giveUp = new AbortController()
@@ -151,7 +151,7 @@ t.test('an acquire that is aborted before its answer arrives is withdrawn', asyn
   }
 })
 
-t.test('an acquire is withdrawn if it timed out, or was refused after an earlier attempt was lost', async (t) => {
+t.test('an acquire is withdrawn if it timed out, or was rejected after an earlier attempt was lost', async (t) => {
   const late = start(() => 'silence', { timeoutMs: 2000 })
   await t.rejects(late.world.run(late.operations.acquire({ lock: 'x', waitMs: 1000 })), { code: 'outcome_unknown' })
   t.ok(late.world.nowMs <= 3000)
@@ -164,7 +164,7 @@ t.test('an acquire is withdrawn if it timed out, or was refused after an earlier
   t.equal(refused.withdrawals().length, 1)
 })
 
-t.test('an acquire that no node can have received, or that was answered, is not withdrawn', async (t) => {
+t.test('an acquire is not withdrawn if no node can have received it, or if it got a response', async (t) => {
   const down = start(() => ({ fails: 'refused' }))
   await t.rejects(down.world.run(down.operations.acquire({ lock: 'x', waitMs: 0 })), { code: 'unreachable' })
   const held = start(() => problem(423, 'lock_held', { holders: [], queueLength: 2 }))
@@ -237,7 +237,7 @@ t.test('settled() reports requests that could not be withdrawn, except those tha
   t.same(await second.world.run(second.operations.settled({ timeoutMs: 300 })), [])
 })
 
-t.test('if the opening of a session is aborted, the client repeats it and closes the session', async (t) => {
+t.test('if opening a session is aborted, the client resends the request and closes the session', async (t) => {
   const opened: Scripted = { status: 200, body: { session: 's-7', ttlMs: 5000, validForMs: 4900 } }
   let posts = 0
   const world = new VirtualEnvironment(({ method }) => {
@@ -255,7 +255,7 @@ t.test('if the opening of a session is aborted, the client repeats it and closes
   t.same(world.sent.at(-1)?.path, '/v1/sessions/s-7')
 })
 
-t.test('a client leaves a node that hangs during a wait early enough to keep its place in the queue', async (t) => {
+t.test('a waiter fails over from a hung node in time to keep its queue position', async (t) => {
   let hangsFromMs = Infinity
   const world = new VirtualEnvironment((request) => {
     const { endpoint, path, atMs } = request
@@ -275,7 +275,7 @@ t.test('a client leaves a node that hangs during a wait early enough to keep its
   t.equal(world.pendingTimers, 0)
 })
 
-t.test('a node that keeps answering calls is not probed', async (t) => {
+t.test('a node that keeps serving calls is not probed', async (t) => {
   const { world, operations } = start((request, count) => ({ ...granted(request), afterMs: 150 * (count + 1) }), {
     endpoints: [a],
   })
@@ -310,39 +310,33 @@ t.test('a leader whose machine is gone delays calls by about half a second', asy
   }
 })
 
-t.test(
-  'a wait without a session polls as well, and a cluster that does not know that is asked for the whole wait',
-  async (t) => {
-    for (const isOld of [false, true]) {
-      const { world, operations, acquires } = start((request) => {
-        const { pollMs, waitMs } = request.fields
-        if (isOld && pollMs !== undefined) return problem(400, 'invalid_request', { field: 'pollMs' })
-        if (!isOld && Number(waitMs) > 60_000) return stillWaiting(request)
-        return { ...granted(request), afterMs: 20_000 }
-      })
-      await world.run(operations.acquire({ lock: 'x', waitMs: 150_000 }))
-      await world.run(operations.acquire({ lock: 'x', waitMs: 150_000 }))
-      const polls = acquires().map(({ fields }) => fields['pollMs'])
-      const each = isOld ? [50_000, undefined, undefined] : [50_000, 50_000, undefined, 50_000, 50_000, undefined]
-      t.same(polls, each, 'the last call may take the rest of the wait')
-      if (isOld) t.equal(acquires()[1]?.atMs, 1, 'at once')
-      t.ok(acquires().every(({ timeoutMs }) => isOld || timeoutMs < 60_000))
-    }
-  },
-)
-
-t.test(
-  'many waits at one node share one readiness check that comes more and more rarely, down to every five seconds',
-  async (t) => {
-    const { world, operations } = start((request) => ({ ...granted(request), afterMs: 40_000 }), {
-      endpoints: [a],
+t.test('a wait without a session uses long polls, or a single request on a cluster without pollMs', async (t) => {
+  for (const isOld of [false, true]) {
+    const { world, operations, acquires } = start((request) => {
+      const { pollMs, waitMs } = request.fields
+      if (isOld && pollMs !== undefined) return problem(400, 'invalid_request', { field: 'pollMs' })
+      if (!isOld && Number(waitMs) > 60_000) return stillWaiting(request)
+      return { ...granted(request), afterMs: 20_000 }
     })
-    const calls = Array.from({ length: 50 }, () => operations.acquire({ lock: 'x', waitMs: 100_000 }))
-    await world.run(Promise.all(calls))
-    const looks = world.sent.filter(({ path }) => path === '/readyz').length
-    t.equal(looks, 5 + 6, 'five in the first 6.2 s')
-  },
-)
+    await world.run(operations.acquire({ lock: 'x', waitMs: 150_000 }))
+    await world.run(operations.acquire({ lock: 'x', waitMs: 150_000 }))
+    const polls = acquires().map(({ fields }) => fields['pollMs'])
+    const each = isOld ? [50_000, undefined, undefined] : [50_000, 50_000, undefined, 50_000, 50_000, undefined]
+    t.same(polls, each, 'the last call may take the rest of the wait')
+    if (isOld) t.equal(acquires()[1]?.atMs, 1, 'at once')
+    t.ok(acquires().every(({ timeoutMs }) => isOld || timeoutMs < 60_000))
+  }
+})
+
+t.test('waits at one node share one readiness probe, whose interval grows to five seconds', async (t) => {
+  const { world, operations } = start((request) => ({ ...granted(request), afterMs: 40_000 }), {
+    endpoints: [a],
+  })
+  const calls = Array.from({ length: 50 }, () => operations.acquire({ lock: 'x', waitMs: 100_000 }))
+  await world.run(Promise.all(calls))
+  const looks = world.sent.filter(({ path }) => path === '/readyz').length
+  t.equal(looks, 5 + 6, 'five in the first 6.2 s')
+})
 
 t.test('invalid options are rejected before anything is sent', async (t) => {
   const { world, operations } = start((request) => granted(request))

@@ -4,7 +4,7 @@ import { problem } from '../../support/client/virtual-environment.ts'
 import type { Scripted } from '../../support/client/virtual-environment.ts'
 import { a, asked, b, c, endpoints, letGo, released, start } from './scripted-endpoints.ts'
 
-t.test('a call moves on from an endpoint that refuses, disconnects, hangs or answers nonsense', async (t) => {
+t.test('a call fails over from an endpoint that refuses, disconnects, hangs or sends garbage', async (t) => {
   for (const bad of [{ fails: 'refused' }, { fails: 'lost' }, { fails: 'bad_answer' }, 'silence'] as const) {
     const { world, operations } = start(({ endpoint }) => (endpoint === c ? released : bad))
     await world.run(operations.release(letGo))
@@ -61,7 +61,7 @@ t.test('a read has no effect, so it fails as unreachable, never as outcome_unkno
   await t.rejects(world.run(operations.lock('x')), { code: 'unreachable' })
 })
 
-t.test('a refusal that a retry would not change is thrown at once', async (t) => {
+t.test('a final rejection is thrown without a retry', async (t) => {
   const { world, operations } = start(() => problem(412, 'token_stale', { token: 5, endedBy: 'expired' }))
   await t.rejects(world.run(operations.release(letGo)), {
     code: 'token_stale',
@@ -76,7 +76,7 @@ t.test('an internal error of the server is not retried', async (t) => {
   t.equal(world.sent.length, 1)
 })
 
-t.test('an endpoint that asks for a pause is left alone for that time, and the others are tried', async (t) => {
+t.test('an endpoint that sends Retry-After is avoided for that time, and the others are tried', async (t) => {
   const { world, operations } = start(({ endpoint, atMs }) =>
     atMs < 2500 ? problem(503, endpoint === b ? 'overloaded' : 'no_leader') : released,
   )
@@ -103,7 +103,7 @@ t.test('an endpoint with a long Retry-After is skipped while the others fail', a
   t.same(asked(world), [a, b, c, b, c, b, c])
 })
 
-t.test('a leader that answers outcome_unknown is not asked again at once', async (t) => {
+t.test('a leader that responds with outcome_unknown does not get the next attempt', async (t) => {
   const { world, operations } = start((_, count) =>
     count === 1 ? { ...problem(503, 'outcome_unknown'), leader: b } : { ...released, leader: b },
   )
@@ -113,13 +113,13 @@ t.test('a leader that answers outcome_unknown is not asked again at once', async
   t.not(asked(world)[2], b)
 })
 
-t.test('if every Retry-After ends after the timeout, the refusal is thrown at once', async (t) => {
+t.test('if every Retry-After ends after the timeout, the rejection is thrown at once', async (t) => {
   const { world, operations } = start(() => ({ ...problem(503, 'disk_low'), retryAfterMs: 30_000 }))
   await t.rejects(world.run(operations.release(letGo)), { code: 'disk_low', details: { status: 503 } })
   t.ok(world.nowMs < 1000, `${world.nowMs}`)
 })
 
-t.test('if an idle connection was closed, the call is repeated at once at the same endpoint', async (t) => {
+t.test('if an idle connection was closed, the call is retried at once at the same endpoint', async (t) => {
   const stale: Scripted = { fails: 'lost', wasStale: true, afterMs: 0 }
   const { world, operations } = start((_, count) => (count === 1 ? stale : { ...released, leader: b, afterMs: 0 }))
   await world.run(operations.release(letGo))
@@ -128,7 +128,7 @@ t.test('if an idle connection was closed, the call is repeated at once at the sa
   t.equal(world.nowMs, 0, 'without a pause')
 })
 
-t.test('pauses between attempts are random, from zero to a bound that doubles up to a second', async (t) => {
+t.test('the backoff between attempts is random, from zero to a bound that doubles up to a second', async (t) => {
   const { world, operations } = start(() => ({ fails: 'refused', afterMs: 0 }), { endpoints: [a] })
   world.chances = [0.5, 0.999999]
   await t.rejects(world.run(operations.release(letGo)), { code: 'unreachable' })
@@ -136,7 +136,7 @@ t.test('pauses between attempts are random, from zero to a bound that doubles up
   t.same(gaps.slice(0, 8), [25, 25, 100, 100, 400, 400, 1000, 500])
 })
 
-t.test('a signal aborts a call before it is sent, while it is under way, and between attempts', async (t) => {
+t.test('a signal aborts a call before it is sent, while it is in flight, and between attempts', async (t) => {
   const before = start(() => released)
   const reason = new Error('changed my mind')
   await t.rejects(before.world.run(before.operations.release({ ...letGo, signal: AbortSignal.abort(reason) })), {
@@ -158,13 +158,13 @@ t.test('a signal aborts a call before it is sent, while it is under way, and bet
   }
 })
 
-t.test('a call that is not idempotent is not repeated once it may have taken effect', async (t) => {
+t.test('a call that is not idempotent is not retried once it may have taken effect', async (t) => {
   const { world, operations } = start((_, count) => (count < 2 ? problem(503, 'no_leader') : { fails: 'lost' }))
   await t.rejects(world.run(operations.post('/v1/cluster/transfer', {})), { code: 'outcome_unknown' })
   t.equal(world.sent.length, 3)
 })
 
-t.test('an answer with wrong types, or about another lock or token, counts as a failure', async (t) => {
+t.test('a response with wrong types, or about another lock or token, counts as a failure', async (t) => {
   const wrong = [
     { lock: 'x', token: 6, ttlMs: 1000, validForMs: 900 },
     { lock: 'y', token: 5, ttlMs: 1000, validForMs: 900 },
@@ -186,7 +186,7 @@ t.test('an answer with wrong types, or about another lock or token, counts as a 
   }
 })
 
-t.test('a refusal with a code of a later version is thrown at once, with that code', async (t) => {
+t.test('a 4xx error with an unknown code is thrown at once, with that code', async (t) => {
   const type = 'urn:holdfast:error:lock_closed'
   const { world, operations } = start(() => problem(409, 'lock_closed', { type, token: 5 }))
   await t.rejects(world.run(operations.release(letGo)), {
@@ -197,7 +197,7 @@ t.test('a refusal with a code of a later version is thrown at once, with that co
   t.equal(world.sent.length, 1)
 })
 
-t.test('an error of the server with a code of a later version is retried like an outage', async (t) => {
+t.test('a 5xx error with an unknown code is retried like an outage', async (t) => {
   const moving = problem(503, 'moving', { type: 'urn:holdfast:error:moving' })
   const { world, operations } = start(({ endpoint }) => (endpoint === a ? moving : released))
   await world.run(operations.release(letGo))
@@ -207,7 +207,7 @@ t.test('an error of the server with a code of a later version is retried like an
   await t.rejects(down.world.run(down.operations.lock('x')), { code: 'unreachable', message: /moving/ })
 })
 
-t.test('words of a later version, and new fields, do not spoil an answer', async (t) => {
+t.test('unknown enum values and fields in a response are accepted', async (t) => {
   const reader = { session: null, owner: 'r', token: 4, sequence: 3, heldMs: 1, expiresInMs: 9, metadata: null }
   const holders = [{ ...reader, mode: 'shared', fence: 4 }]
   const held = start(() => problem(423, 'lock_held', { holders, queueLength: 0, retry: 'later' }))
@@ -232,14 +232,14 @@ t.test('a detail that this version cannot read is left out of the error', async 
   t.same(error instanceof HoldfastError ? error.details : null, { lock: 'x', status: 423, queueLength: 2 })
 })
 
-t.test('an error response that is not a problem of Holdfast is a bad answer', async (t) => {
+t.test('an error response that is not from Holdfast fails as bad_answer', async (t) => {
   for (const body of [{ code: 'no_such_code', detail: 'x' }, { code: 'token_stale' }, { error: 'not found' }, null]) {
     const { world, operations } = start(() => ({ status: 404, body }))
     await t.rejects(world.run(operations.lock('x')), { code: 'bad_answer' })
   }
 })
 
-t.test('validForMs counts from when the answered attempt was sent', async (t) => {
+t.test('validForMs counts from when the successful attempt was sent', async (t) => {
   const body = { lock: 'x', token: 5, ttlMs: 1000, validForMs: 990 }
   const { world, operations } = start(({ endpoint }) =>
     endpoint === a ? 'silence' : { status: 200, body, afterMs: 700 },

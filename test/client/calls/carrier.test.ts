@@ -1,4 +1,4 @@
-// How calls share a connection, and what happens where the way to a node does not let it through.
+// Tests the multiplexed connection, and the fallback to plain HTTP when a node or proxy does not support it.
 import t from 'tap'
 import type { Test } from 'tap'
 import type { Socket } from 'node:net'
@@ -27,7 +27,7 @@ function start(t: Test): Exchange {
     })
 }
 
-/** Switches the protocol, and then treats each line as `onCall` says. Other requests get `{}`. */
+/** Accepts the upgrade, and then passes each request line to `onCall`. */
 function node(onCall: (socket: Socket, id: number, line: string) => void): Manners {
   return (socket, _count) => {
     socket.removeAllListeners('data')
@@ -44,7 +44,7 @@ function node(onCall: (socket: Socket, id: number, line: string) => void): Manne
 const say = (socket: Socket, id: number, rest = '"status":200,"body":{}'): void =>
   void socket.write(`{"id":${id},${rest}}\n`)
 
-t.test('calls share one connection, and their answers may come in any order', async (t) => {
+t.test('calls share one connection, and their responses may arrive in any order', async (t) => {
   const waiting: number[] = []
   const server = await startHostileServer(
     t,
@@ -64,7 +64,7 @@ t.test('calls share one connection, and their answers may come in any order', as
   t.equal(server.connections(), 1)
 })
 
-t.test('an answer without a body, and one that asks to wait, read as they do over HTTP', async (t) => {
+t.test('an empty response and a retry delay are reported as they are over plain HTTP', async (t) => {
   const server = await startHostileServer(
     t,
     node((socket, id) => say(socket, id, id === 1 ? '"status":204' : '"status":503,"retryAfterS":30,"body":{}')),
@@ -74,19 +74,19 @@ t.test('an answer without a body, and one that asks to wait, read as they do ove
   t.match(await exchange(server.url), { status: 503, retryAfterMs: 30_000 })
 })
 
-t.test('a read has a connection of its own, because its answer may be long', async (t) => {
+t.test('a read is not multiplexed, because its response may be large', async (t) => {
   const server = await startHostileServer(t, (socket) => void socket.write(http({ body: '{"n":1}' })))
   t.match(await start(t)(server.url, { method: 'GET', body: undefined }), { body: { n: 1 } })
   t.match(server.requests, [/^GET \/v1\/sessions/])
 })
 
-t.test('a call for operators is a request of its own', async (t) => {
+t.test('an operator call is not multiplexed', async (t) => {
   const server = await startHostileServer(t, (socket) => void socket.write(http({ body: '{"n":1}' })))
   t.match(await start(t)(server.url, { path: '/v1/cluster/transfer' }), { body: { n: 1 } })
   t.match(server.requests, [/^POST \/v1\/cluster\/transfer/])
 })
 
-t.test('where no protocol can be switched, each call is a request', async (t) => {
+t.test('if the upgrade fails, calls fall back to plain HTTP', async (t) => {
   const ways: Readonly<Record<string, (socket: Socket) => void>> = {
     'a node that knows no such path': (socket) => void socket.write(http({ status: '404 Not Found' })),
     'a proxy that removes the offer': (socket) => void socket.write(http({ status: '426 Upgrade Required' })),
@@ -114,14 +114,14 @@ t.test('where no protocol can be switched, each call is a request', async (t) =>
   }
 })
 
-t.test('a call with little time does not spend all of it on a connection that does not open', async (t) => {
+t.test('a call with a short timeout falls back in time if the connection does not open', async (t) => {
   const server = await startHostileServer(t, (socket) => {
     if (server.requests.at(-1)?.startsWith('GET /v1/calls') !== true) socket.write(http({ body: '{"n":1}' }))
   })
   t.match(await start(t)(server.url, { timeoutMs: 1000 }), { body: { n: 1 } })
 })
 
-t.test('when the connection breaks, all its calls may have been done, and the next opens another', async (t) => {
+t.test('when the connection breaks, its calls have an unknown outcome, and the next call reconnects', async (t) => {
   let calls = 0
   const server = await startHostileServer(
     t,
@@ -138,7 +138,7 @@ t.test('when the connection breaks, all its calls may have been done, and the ne
   t.equal(server.connections(), 2)
 })
 
-t.test('a connection that was closed while it was idle says nothing about the node', async (t) => {
+t.test('a connection that was closed while idle is reported as stale', async (t) => {
   let calls = 0
   const server = await startHostileServer(
     t,
@@ -152,7 +152,7 @@ t.test('a connection that was closed while it was idle says nothing about the no
   await t.rejects(exchange(server.url), { name, kind: 'lost', mayBeDone: true, wasStale: true })
 })
 
-t.test('a call without an answer is cancelled, and a connection that is silent altogether gets no more', async (t) => {
+t.test('a call that times out is canceled, and a completely silent connection is retired', async (t) => {
   const lines: string[] = []
   const server = await startHostileServer(
     t,
@@ -170,7 +170,7 @@ t.test('a call without an answer is cancelled, and a connection that is silent a
   await t.rejects(patient, { name, kind: 'silent' })
 })
 
-t.test('behind a proxy, a node without a leader gets no more calls', async (t) => {
+t.test('a no_leader response retires the connection, so that a proxy can pick another node', async (t) => {
   const server = await startHostileServer(
     t,
     node((socket, id) => {
@@ -183,7 +183,7 @@ t.test('behind a proxy, a node without a leader gets no more calls', async (t) =
   t.match(await exchange(server.url), { status: 200 })
 })
 
-t.test('an answer that no node gives closes the connection', async (t) => {
+t.test('a malformed response closes the connection', async (t) => {
   for (const says of ['{"id":1\n', '\u0000\n', 'x'.repeat(2_000_000)]) {
     const server = await startHostileServer(
       t,

@@ -4,7 +4,7 @@ import { resolveOptions } from '../../../src/client/shared/options.ts'
 import { problem, VirtualEnvironment } from '../../support/client/virtual-environment.ts'
 import { a, asked, b, c, endpoints, letGo, onTrouble, released, start } from './scripted-endpoints.ts'
 
-t.test('an endpoint that now belongs to another cluster is not believed', async (t) => {
+t.test('responses from an endpoint that now belongs to another cluster are ignored', async (t) => {
   let other = b
   const { world, operations } = start(({ endpoint }) => ({
     ...released,
@@ -20,41 +20,38 @@ t.test('an endpoint that now belongs to another cluster is not believed', async 
   t.equal(alone.operations.clusterId, 'theirs')
 })
 
-t.test(
-  'a client follows when more than half of its endpoints belong to another cluster, and says so once',
-  async (t) => {
-    const moves: string[] = []
-    let restored: string[] = []
-    const world = new VirtualEnvironment(({ endpoint }) => ({
-      ...released,
-      cluster: restored.includes(endpoint) ? 'restored' : 'ours',
-    }))
-    const options = resolveOptions({ endpoints, onTrouble })
-    const operations = new Operations({ environment: world, options, moved: (cluster) => moves.push(cluster) })
-    const use = async (): Promise<void> => {
-      for (let n = 0; n < 6; n++) await world.run(operations.release(letGo))
-    }
-    await use()
-    restored = [a]
-    await use()
-    t.same(moves, [])
-    restored = [a, b]
-    world.nowMs += 60_000
-    await use()
-    t.same(moves, ['restored'])
-    restored = [a, b, c]
-    await use()
-    t.same(moves, ['restored'])
-  },
-)
+t.test('a client switches clusters when most endpoints report a new one, and reports that once', async (t) => {
+  const moves: string[] = []
+  let restored: string[] = []
+  const world = new VirtualEnvironment(({ endpoint }) => ({
+    ...released,
+    cluster: restored.includes(endpoint) ? 'restored' : 'ours',
+  }))
+  const options = resolveOptions({ endpoints, onTrouble })
+  const operations = new Operations({ environment: world, options, moved: (cluster) => moves.push(cluster) })
+  const use = async (): Promise<void> => {
+    for (let n = 0; n < 6; n++) await world.run(operations.release(letGo))
+  }
+  await use()
+  restored = [a]
+  await use()
+  t.same(moves, [])
+  restored = [a, b]
+  world.nowMs += 60_000
+  await use()
+  t.same(moves, ['restored'])
+  restored = [a, b, c]
+  await use()
+  t.same(moves, ['restored'])
+})
 
-t.test('once an answer names the leader, later calls go there', async (t) => {
+t.test('once a response names the leader, later calls go there', async (t) => {
   const { world, operations } = start(() => ({ ...released, leader: c }))
   for (let n = 0; n < 3; n++) await world.run(operations.release(letGo))
   t.same(asked(world), [a, c, c])
 })
 
-t.test('with followLeader: false the endpoints take turns', async (t) => {
+t.test('with followLeader: false, calls rotate among the endpoints', async (t) => {
   const { world, operations } = start(() => ({ ...released, leader: c }), { followLeader: false })
   for (let n = 0; n < 4; n++) await world.run(operations.release(letGo))
   t.same(asked(world), [a, b, c, a])

@@ -23,7 +23,7 @@ function start(t: Test): (endpoint: string, more?: Partial<ExchangeRequest>) => 
     )
 }
 
-t.test('an answer has a status, a JSON body, the cluster, the leader and a time from Retry-After', async (t) => {
+t.test('a response has a status, a JSON body, the cluster, the leader and the Retry-After time', async (t) => {
   const exchange = start(t)
   const headers = ['Holdfast-Cluster: 0af3', 'Holdfast-Leader: http://c:7101', 'Retry-After: 30', 'x-other: 1']
   const body = '{"code":"no_leader","detail":"\u00fc"}'
@@ -85,7 +85,7 @@ t.test('a response that no node would send fails as bad_answer, with the right m
   }
 })
 
-t.test('half an answer counts as lost if the connection ends, and as silent if it stays open', async (t) => {
+t.test('a partial response counts as lost if the connection ends, and as silent if it stays open', async (t) => {
   const half = http({ body: '{"token": 1', length: 100 })
   const ends: Readonly<Record<string, Manners>> = {
     'it ends in the body': (socket) => void socket.end(half),
@@ -109,7 +109,7 @@ t.test('half an answer counts as lost if the connection ends, and as silent if i
   }
 })
 
-t.test('an answer that trickles in is cut off at the timeout', async (t) => {
+t.test('a response that trickles in is cut off at the timeout', async (t) => {
   let drops = 0
   const server = await startHostileServer(t, (socket) => {
     socket.write(http({ body: '{', length: 1_000_000 }))
@@ -171,7 +171,7 @@ t.test('an idle connection that the server had closed is distinguished from one 
   )
 })
 
-t.test('a signal aborts an exchange before it is sent, and while it waits for the answer', async (t) => {
+t.test('a signal aborts an exchange before it is sent, and while it waits for the response', async (t) => {
   const exchange = start(t)
   const server = await startHostileServer(t, () => {})
   await t.rejects(exchange(server.url, { signal: AbortSignal.abort() }), { name, kind: 'aborted', mayBeDone: false })
@@ -183,7 +183,7 @@ t.test('a signal aborts an exchange before it is sent, and while it waits for th
   await until('the connection is gone, so that the node knows', async () => server.open() === 0)
 })
 
-t.test('a signal that aborts after the answer has no effect, and keeps no listener', async (t) => {
+t.test('a signal that aborts after the response has no effect, and keeps no listener', async (t) => {
   const exchange = start(t)
   const server = await startHostileServer(t, (socket) => void socket.write(http()))
   const later = new AbortController()
@@ -209,7 +209,7 @@ t.test('a signal that aborts after the answer has no effect, and keeps no listen
   t.equal(server.connections(), 1)
 })
 
-t.test('the answer to a GET may be large, the answer to a POST may not', async (t) => {
+t.test('the response to a GET may be large, but the response to a POST may not', async (t) => {
   const exchange = start(t)
   const body = JSON.stringify({ text: 'x'.repeat(3 * 1024 * 1024) })
   const server = await startHostileServer(t, (socket) => void socket.write(http({ body })))

@@ -1,4 +1,4 @@
-// Waits that are longer than a connection may last: the lock gets a session of its own.
+// Tests waits that are longer than one request allows, for which the client opens a dedicated session.
 import t from 'tap'
 import { setTimeout as wait } from 'node:timers/promises'
 import { ExchangeError } from '../../../src/client/calls/exchange.ts'
@@ -75,7 +75,7 @@ t.test('if the session of a long wait is lost, so is the lock', async (t) => {
   await lock.release()
 })
 
-t.test('an aborted long wait leaves no place in the queue and no session', async (t) => {
+t.test('an aborted long wait leaves no queued request and no session', async (t) => {
   const { client, other, queued, member, leases, meddle } = await startWorld(t)
   await other().acquire('left')
   const abort = new AbortController()
@@ -112,7 +112,7 @@ t.test('an abort while the session is being opened leaves no session', async (t)
   t.same((await member.app.inject('/v1/sessions')).json().sessions, [])
 })
 
-t.test('a release that nobody confirmed may be repeated', async (t) => {
+t.test('an unconfirmed release may be retried', async (t) => {
   const { client, meddle, free, leases } = await startWorld(t)
   const lock = await client.acquire('unconfirmed', { waitMs })
   meddle(() => new Promise(() => {}))
@@ -123,7 +123,7 @@ t.test('a release that nobody confirmed may be repeated', async (t) => {
   await free('unconfirmed')
 })
 
-t.test('if somebody else releases a lock that has its own session, the client ends that session', async (t) => {
+t.test('if another client releases a lock that has a dedicated session, the client closes that session', async (t) => {
   const { client, member, leases } = await startWorld(t)
   const sessions = async (): Promise<string[]> =>
     (await member.app.inject('/v1/sessions')).json().sessions.map(({ session }: { session: string }) => session)

@@ -9,7 +9,7 @@ const [a, b] = endpoints
 const ready = { status: 200, body: { ready: true } }
 const onTrouble = (): void => {}
 
-t.test('a probe whose connection was stale is repeated, unless nobody waits any more', async (t) => {
+t.test('a probe on a stale connection is retried, unless no call is waiting any more', async (t) => {
   for (const [waits, probes] of [
     [true, 2],
     [false, 1],
@@ -25,7 +25,7 @@ t.test('a probe whose connection was stale is repeated, unless nobody waits any 
   }
 })
 
-t.test('a wait leaves a node that is not ready at once if another is, and otherwise after five seconds', async (t) => {
+t.test('a wait leaves an unready node at once if another is ready, and otherwise after five seconds', async (t) => {
   for (const { unready, untilMs, code = 'no_leader', leavesByMs } of [
     { unready: [a], untilMs: 4000, leavesByMs: 300 },
     { unready: [a], untilMs: 7000, code: 'disk_low', leavesByMs: null },
@@ -44,7 +44,7 @@ t.test('a wait leaves a node that is not ready at once if another is, and otherw
   }
 })
 
-t.test('on a network on which all nodes are far away, a call stays where it is', async (t) => {
+t.test('a call does not fail over if all nodes are equally slow', async (t) => {
   const world = new VirtualEnvironment((request) =>
     request.path === '/readyz' ? { ...ready, afterMs: 1500 } : { ...granted(request), afterMs: 3000 },
   )

@@ -1,4 +1,4 @@
-// Calls on virtual time to three endpoints whose responses a test scripts.
+// Sets up `Operations` in virtual time, with three endpoints whose responses the test scripts.
 import { Operations } from '../../../src/client/calls/operations.ts'
 import { resolveOptions } from '../../../src/client/shared/options.ts'
 import type { ClientOptions } from '../../../src/client/shared/types.ts'

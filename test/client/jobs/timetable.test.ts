@@ -2,7 +2,7 @@ import t from 'tap'
 import { lastDue, runNameOf, timetableOf } from '../../../src/client/jobs/timetable.ts'
 import type { When } from '../../../src/client/index.ts'
 
-// Nothing may depend on the zone of the machine.
+// Use an unusual time zone, to show that no result depends on the machine's zone.
 process.env['TZ'] = 'America/St_Johns'
 
 const hour = 3_600_000
@@ -22,19 +22,19 @@ t.test('runs are named by their planned time in UTC', async (t) => {
   t.same(planned(fullHours, '2026-12-24T12:00Z', 1), ['2026-12-24T13:00:00Z'])
 })
 
-t.test('a nightly job runs once in the night without its time, and once in the night that has it twice', async (t) => {
+t.test('a nightly job runs exactly once when daylight saving time starts and when it ends', async (t) => {
   const nightly = berlin('30 2 * * *')
   t.same(planned(nightly, '2027-03-27T12:00Z', 2), ['2027-03-28T01:00:00Z', '2027-03-29T00:30:00Z'])
   t.same(planned(nightly, '2027-10-30T12:00Z', 2), ['2027-10-31T00:30:00Z', '2027-11-01T01:30:00Z'])
 })
 
-t.test('so does each time of a job that has several in a day', async (t) => {
+t.test('a twice-daily job runs once per scheduled time across daylight saving changes', async (t) => {
   const twiceDaily = berlin('30 2,14 * * *')
   t.same(planned(twiceDaily, '2027-03-27T20:00Z', 2), ['2027-03-28T01:00:00Z', '2027-03-28T12:30:00Z'])
   t.same(planned(twiceDaily, '2027-10-30T20:00Z', 2), ['2027-10-31T00:30:00Z', '2027-10-31T13:30:00Z'])
 })
 
-t.test('an hourly job runs every hour through both changes', async (t) => {
+t.test('an hourly job runs every hour across both daylight saving changes', async (t) => {
   for (const day of ['2027-03-28', '2027-10-31'])
     t.same(
       planned(berlin('30 * * * *'), `${day}T00:00Z`, 3),
@@ -42,7 +42,7 @@ t.test('an hourly job runs every hour through both changes', async (t) => {
     )
 })
 
-t.test('machines that start at any time around a change of the clocks plan the same runs', async (t) => {
+t.test('machines that start at any time around a daylight saving change schedule the same runs', async (t) => {
   const changes = {
     'Europe/Berlin': ['2027-03-28T01:00Z', '2027-10-31T01:00Z'],
     'America/Santiago': ['2027-04-04T03:00Z', '2027-09-05T04:00Z'],
@@ -82,7 +82,7 @@ t.test('the last run that was due is found in few steps, also after years', asyn
   t.ok(steps < 100)
 })
 
-t.test('a plan that cannot be read, or fires never or constantly, is refused with the cause', async (t) => {
+t.test('a schedule that is malformed, or fires never or constantly, is rejected with the cause', async (t) => {
   const wrong: Readonly<Record<string, readonly unknown[]>> = {
     'never fires': ['0 0 30 2 *', '0 0 0 1 1 * 2020', () => null],
     'fires constantly': [

@@ -2,7 +2,7 @@ import t from 'tap'
 import { setTimeout as wait } from 'node:timers/promises'
 import { gate, lost, ManualLeaseManager, startWorld } from '../../support/client/client-world.ts'
 
-t.test('close() gives back all locks, sessions, waits and leaderships', async (t) => {
+t.test('close() ends all locks, sessions, waits and campaigns', async (t) => {
   const { client, other, queued, free, leases, member } = await startWorld(t)
   const lock = await client.acquire('a lock')
   const session = await client.session()
@@ -68,7 +68,7 @@ t.test('close() reports what it could not confirm', async (t) => {
   )
 })
 
-t.test('close() also reports the session of a long wait if nobody confirmed its end', async (t) => {
+t.test('close() also reports the session of a long wait if closing it was not confirmed', async (t) => {
   const { client, other, queued, meddle, leases } = await startWorld(t, { timeoutMs: 60 })
   await other().acquire('busy')
   const waiting = client.acquire('busy', { waitMs: Infinity })
@@ -80,7 +80,7 @@ t.test('close() also reports the session of a long wait if nobody confirmed its 
   t.same(await closing, { unconfirmed: [{ what: 'session', name: what.kind === 'session' ? what.session : '' }] })
 })
 
-t.test('a lock that is granted while the client closes is given back', async (t) => {
+t.test('a lock that is granted while the client closes is released', async (t) => {
   const { client, free, meddle, leases } = await startWorld(t)
   const [asked, go] = [gate(), gate()]
   meddle(async ({ path }, pass) => {
@@ -218,7 +218,7 @@ t.test('await using closes a client at the end of the block', async (t) => {
   await free('block')
 })
 
-t.test('close() retries ends that nobody confirmed, and reports those that fail again', async (t) => {
+t.test('close() retries unconfirmed releases, and reports those that fail again', async (t) => {
   for (const isBack of [true, false]) {
     const { client, meddle, free, member } = await startWorld(t, { timeoutMs: 600 })
     const lock = await client.acquire('lock')
@@ -242,7 +242,7 @@ t.test('close() retries ends that nobody confirmed, and reports those that fail 
   }
 })
 
-t.test('close() waits for ends that are already under way', async (t) => {
+t.test('close() waits for releases that are already in flight', async (t) => {
   const { client, meddle } = await startWorld(t, { timeoutMs: 600 })
   const session = await client.session()
   const election = client.elect('office')

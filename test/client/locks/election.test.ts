@@ -89,7 +89,7 @@ t.test('the onLost option applies to an elected leader, not to a candidate that 
   t.match(leases.held, [{ onLost: 'exit' }])
 })
 
-t.test('resign() leaves no lock, no place in the queue and no session behind', async (t) => {
+t.test('resign() leaves no lock, no queued request and no session behind', async (t) => {
   const { client, other, queued, free, member, leases } = await startWorld(t)
   const holder = await other().acquire('left')
   const inLine = client.elect('left')
@@ -149,7 +149,7 @@ t.test('a campaign continues while no node can be reached', async (t) => {
   t.ok(failures > 3)
 })
 
-t.test('if the nodes reject a campaign for good, elected() throws their refusal', async (t) => {
+t.test('if the cluster permanently rejects a campaign, elected() throws that error', async (t) => {
   const { client, meddle } = await startWorld(t)
   meddle(() => Promise.resolve(refused))
   const election = client.elect('hopeless')

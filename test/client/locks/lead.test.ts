@@ -1,4 +1,4 @@
-// Leading as a function.
+// Tests `LockClient.lead`, which runs a function while the client is the leader.
 import t from 'tap'
 import { eventually } from '../../http/calling.ts'
 import { gate, startWorld } from '../../support/client/client-world.ts'
@@ -6,7 +6,7 @@ import { gate, startWorld } from '../../support/client/client-world.ts'
 const untilAborted = (signal: AbortSignal): Promise<void> =>
   new Promise((_, reject) => signal.addEventListener('abort', () => reject(signal.reason)))
 
-t.test('work runs while its client leads, and again after the office was lost', async (t) => {
+t.test('work runs while its client leads, and again after leadership was lost and regained', async (t) => {
   const { client, other, leases, member } = await startWorld(t)
   const tokens: number[] = []
   const leading = client.lead('scheduler', async ({ token, signal }) => {
@@ -67,7 +67,7 @@ t.test('if the work throws, the error is reported and another candidate may lead
   t.equal(terms, 2, 'and work that returns has ended its candidacy')
 })
 
-t.test('a candidate leaves the line when its signal aborts', async (t) => {
+t.test('a candidate leaves the queue when its signal aborts', async (t) => {
   const { client, other, queued } = await startWorld(t)
   const holder = await other().acquire('line')
   const abort = new AbortController()

@@ -1,11 +1,11 @@
-// Broken locks, and answers that are lost or late at that very moment.
+// Tests locks that are broken or revoked while a response is lost or delayed.
 import { once } from 'node:events'
 import t from 'tap'
 import { gate, startWorld } from '../../support/client/client-world.ts'
 
 const unknown = { status: 503, body: { code: 'outcome_unknown', detail: 'it may or may not have been done' } }
 
-t.test('H56 who has lost the answer and one of several locks gives back the others, and asks anew', async (t) => {
+t.test('H56 after a lost response and a broken lock, a multi-lock releases the rest and retries', async (t) => {
   const { client, meddle } = await startWorld(t)
   const session = await client.session()
   meddle(async (_, go) => {
@@ -18,14 +18,14 @@ t.test('H56 who has lost the answer and one of several locks gives back the othe
   for (const { name, token } of locks) t.match((await client.inspect(name)).holders, [{ token }])
 })
 
-t.test('H57 a break whose answer is lost is not sent again', async (t) => {
+t.test('H57 a break whose response is lost is not retried', async (t) => {
   const { client, meddle, sent } = await startWorld(t)
   meddle(async (_, go) => ({ ...(await go()), ...unknown }))
   await t.rejects(client.break('x'), { code: 'outcome_unknown' })
   t.equal(sent.filter((call) => call.endsWith('/break')).length, 1)
 })
 
-t.test('H57 a revocation is sent again only if it names its token', async (t) => {
+t.test('H57 a revocation is retried only if it names its token', async (t) => {
   const { client, meddle, sent } = await startWorld(t)
   const { token } = await client.acquire('x')
   const loseOneAnswer = () => meddle(async (_, go) => (meddle(null), { ...(await go()), ...unknown }))
@@ -36,7 +36,7 @@ t.test('H57 a revocation is sent again only if it names its token', async (t) =>
   t.equal(sent.filter((call) => call.endsWith('/revoke')).length, 3)
 })
 
-t.test('H73 a grant that arrives after the renewal that listed it as revoked is given back', async (t) => {
+t.test('H73 a grant that arrives after the renewal that listed it as revoked is released', async (t) => {
   const { client, meddle, leases, free } = await startWorld(t)
   const session = await client.session()
   meddle(async (_, go) => {
@@ -52,7 +52,7 @@ t.test('H73 a grant that arrives after the renewal that listed it as revoked is 
   await t.resolves(free('early'))
 })
 
-t.test('H73 a long wait does not use a grant that was revoked while its session was out of touch', async (t) => {
+t.test('H73 a long wait does not use a grant that was revoked while its session was not being renewed', async (t) => {
   const { client, meddle, leases, other } = await startWorld(t)
   const operator = other()
   let first = 0
@@ -68,7 +68,7 @@ t.test('H73 a long wait does not use a grant that was revoked while its session 
   t.ok((await client.acquire('late', { waitMs: Infinity })).token > first)
 })
 
-t.test('H49 a lock is found broken although its grant arrives after the renewal that told of it', async (t) => {
+t.test('H49 a break is detected even if the grant arrives after the renewal that reported the loss', async (t) => {
   const { client, meddle, leases } = await startWorld(t)
   const session = await client.session()
   const compared = gate()

@@ -5,7 +5,7 @@ import { closed } from '../../../src/client/shared/endings.ts'
 import { Endpoints } from '../../../src/client/calls/endpoints.ts'
 import { Withdrawals } from '../../../src/client/calls/withdrawals.ts'
 
-/** OpenResources on a clock that the test moves. `open` ends them all without confirmation, and names the open ones. */
+/** Creates OpenResources with a manual clock. `open` tries to release them all and lists the unconfirmed ones. */
 function resources() {
   const clock = { nowMs: 0, now: () => ({ monotonicMs: clock.nowMs, sinceBootMs: null }) }
   const setTimer = () => ({ cancel: () => {} })
@@ -27,7 +27,7 @@ function lock(name: string, looked = () => {}): OpenResource {
   }
 }
 
-t.test('a lock whose end nobody confirmed counts as open until its TTL is over', async (t) => {
+t.test('a lock with an unconfirmed release is reported until its TTL has passed', async (t) => {
   const { clock, own, open } = resources()
   own.markUnconfirmed(lock('early'))
   clock.nowMs = 10_000

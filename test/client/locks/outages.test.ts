@@ -1,17 +1,16 @@
-// What outages and closing do to those who hold a lock or wait for one. Time is virtual, the cluster and the client are
-// real.
+// Tests how outages and `close` affect holders and waiters, with a real cluster and client in virtual time.
 import t from 'tap'
 import type { LockClient } from '../../../src/client/index.ts'
 import { TestCluster } from '../../../src/testing/index.ts'
 
-/** No node reaches another, so there is no leader, and cluster time stands still. */
+/** Partitions every node from the others, so that there is no leader and cluster time stops. */
 async function outage(cluster: TestCluster, forMs: number): Promise<void> {
   const cuts = cluster.nodes.slice(1).map((node) => cluster.partition([node]))
   await cluster.advance(forMs)
   for (const cut of cuts) await cut.heal()
 }
 
-t.test('an outage longer than the TTL does not cost a waiter its place in line', async (t) => {
+t.test('a waiter keeps its queue position through an outage longer than the TTL', async (t) => {
   await using cluster = await TestCluster.start({ time: 'virtual' })
   const lock = await cluster.client({ ttlMs: 120_000 }).acquire('line')
   const served: string[] = []
@@ -30,7 +29,7 @@ t.test('an outage longer than the TTL does not cost a waiter its place in line',
   t.same(served, ['first', 'second'])
 })
 
-t.test('nor one that waits in a session of its own, be it for a lock or for an office', async (t) => {
+t.test('long waits and candidates keep their queue positions through an outage longer than the TTL', async (t) => {
   await using cluster = await TestCluster.start({ time: 'virtual' })
   for (const ttlMs of [2000, 10_000]) {
     const lock = await cluster.client({ ttlMs: 120_000 }).acquire('long line')
@@ -55,7 +54,7 @@ t.test('nor one that waits in a session of its own, be it for a lock or for an o
   }
 })
 
-t.test('a lock that becomes free right after an outage is surely held by the next in line', async (t) => {
+t.test('a lock that becomes free right after an outage is granted to the next waiter with a valid lease', async (t) => {
   await using cluster = await TestCluster.start({ time: 'virtual' })
   // `expiresInMs` is up to a second too long, and the lock must not be free before the outage.
   for (const leftMs of [1100, 1500, 2500]) {
@@ -73,7 +72,7 @@ t.test('a lock that becomes free right after an outage is surely held by the nex
   }
 })
 
-t.test('a client that was cut off for longer than its TTL goes to the end of the line', async (t) => {
+t.test('a client that was cut off for longer than its TTL goes to the end of the queue', async (t) => {
   await using cluster = await TestCluster.start({ time: 'virtual' })
   const lock = await cluster.client({ ttlMs: 120_000 }).acquire('line')
   const served: string[] = []
@@ -95,7 +94,7 @@ t.test('a client that was cut off for longer than its TTL goes to the end of the
   t.same(served, ['second', 'first'])
 })
 
-t.test('a candidate that has lived through outages in line stays in office when it is elected', async (t) => {
+t.test('a candidate that waited through outages remains the leader once it is elected', async (t) => {
   await using cluster = await TestCluster.start({ time: 'virtual' })
   const ttlMs = 10_000
   const incumbent = await cluster.client({ ttlMs: 120_000 }).acquire('office')
@@ -115,7 +114,7 @@ t.test('a candidate that has lived through outages in line stays in office when 
   t.same(ends, [])
 })
 
-t.test('work that goes on after close() ends its process when its lock is lost', async (t) => {
+t.test('work that continues after close() ends its process when its lock is lost', async (t) => {
   await using cluster = await TestCluster.start({ time: 'virtual', nodes: 1 })
   for (const waitMs of [1000, Infinity]) {
     const ends: string[] = []
@@ -133,7 +132,7 @@ t.test('work that goes on after close() ends its process when its lock is lost',
   }
 })
 
-t.test('work that ends after close(), but before its lock is lost, ends nothing', async (t) => {
+t.test('work that ends after close(), but before its lock is lost, does not end the process', async (t) => {
   await using cluster = await TestCluster.start({ time: 'virtual', nodes: 1 })
   const ends: string[] = []
   const client = cluster.client({ ttlMs: 10_000, onLost: 'kill', onProcessEnd: (how) => ends.push(how) })

@@ -1,11 +1,11 @@
-// Locks are not re-entrant, and a program that waits for itself is told so.
+// Tests the diagnosis of self-deadlocks, which occur because locks are not reentrant.
 import t from 'tap'
 import type { Trouble } from '../../../src/client/index.ts'
 import { TestCluster } from '../../../src/testing/index.ts'
 
 const itself = /waits for itself/
 
-t.test('work that asks for the lock under which it runs is told that it waits for itself', async (t) => {
+t.test('acquiring a lock that the client already holds fails with a self-deadlock hint', async (t) => {
   await using cluster = await TestCluster.start({ time: 'virtual', nodes: 1 })
   const client = cluster.client()
   const session = await cluster.until(client.session())
@@ -21,7 +21,7 @@ t.test('work that asks for the lock under which it runs is told that it waits fo
     }
 })
 
-t.test('a program is not told so of a lock that somebody else holds, or that it has given back', async (t) => {
+t.test('there is no self-deadlock hint for a lock that was released and is held by another client', async (t) => {
   await using cluster = await TestCluster.start({ time: 'virtual', nodes: 1 })
   const client = cluster.client()
   const before = await client.acquire('given back')
@@ -32,7 +32,7 @@ t.test('a program is not told so of a lock that somebody else holds, or that it 
   t.notMatch(error, { message: itself })
 })
 
-t.test('a long wait for a lock of one’s own is reported once, before it is over', async (t) => {
+t.test("a long wait for the client's own lock is reported once, while it is still waiting", async (t) => {
   await using cluster = await TestCluster.start({ time: 'virtual', nodes: 1 })
   const troubles: Trouble[] = []
   const client = cluster.client({ onTrouble: (trouble) => troubles.push(trouble) })
@@ -45,7 +45,7 @@ t.test('a long wait for a lock of one’s own is reported once, before it is ove
   await cluster.until(client.close({ timeoutMs: 1000 }))
 })
 
-t.test('a program that runs under holdfast run is told so of the lock of that run', async (t) => {
+t.test('a process under holdfast run gets the self-deadlock hint for the lock of that run', async (t) => {
   await using cluster = await TestCluster.start({ time: 'virtual', nodes: 1 })
   const { token } = await cluster.client().acquire('outer')
   const { HOLDFAST_LOCK, HOLDFAST_TOKEN } = process.env

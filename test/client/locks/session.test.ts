@@ -75,7 +75,7 @@ t.test('when a session is lost, so are its locks and waits', async (t) => {
   await session.close()
 })
 
-t.test('if somebody else releases a lock of a session, only that lock is lost', async (t) => {
+t.test('if another client releases a lock of a session, only that lock is lost', async (t) => {
   const { client, leases, member } = await startWorld(t)
   const session = await client.session()
   const [kept, taken] = [await session.acquire('kept'), await session.acquire('taken')]
@@ -89,7 +89,7 @@ t.test('if somebody else releases a lock of a session, only that lock is lost', 
   session.assertHeld()
 })
 
-t.test('a session that is closed no longer asks which locks it has', async (t) => {
+t.test('closing a session aborts its pending query for its locks', async (t) => {
   const { client, leases, meddle } = await startWorld(t)
   const session = await client.session()
   await session.acquire('asked about')
@@ -106,7 +106,7 @@ t.test('a session that is closed no longer asks which locks it has', async (t) =
   t.equal(signal?.aborted, true)
 })
 
-t.test('a lock that the client itself releases does not count as lost, however late the answer comes', async (t) => {
+t.test('a lock that the client itself releases does not count as lost, however late the response is', async (t) => {
   const { client, leases, meddle, sent, free } = await startWorld(t)
   const session = await client.session({ onLost: 'exit' })
   const lock = await session.acquire('given back')
@@ -141,7 +141,7 @@ t.test('when the deadline of a session passes, its locks are lost', async (t) =>
   await t.rejects(session.tryAcquire('x'), { code: 'session_ended' })
 })
 
-t.test('a grant that arrives while its session closes is given back', async (t) => {
+t.test('a grant that arrives while its session closes is released', async (t) => {
   const { client, meddle, free } = await startWorld(t)
   const session = await client.session()
   const [asked, go] = [gate(), gate()]
@@ -162,7 +162,7 @@ t.test('a grant that arrives while its session closes is given back', async (t) 
   t.same((await client.close()).unconfirmed, [])
 })
 
-t.test('a grant that arrives after the deadline of its session is given back', async (t) => {
+t.test('a grant that arrives after the deadline of its session is released', async (t) => {
   const { client, meddle, leases, sent } = await startWorld(t)
   const session = await client.session()
   meddle(async ({ path }, go) => {
@@ -190,7 +190,7 @@ t.test('a release that arrives after the end of its session succeeds', async (t)
   await free('crossing')
 })
 
-t.test('if nobody confirms a release, the client goes on trying while the session lives', async (t) => {
+t.test('an unconfirmed release is retried for as long as the session lives', async (t) => {
   const { client, meddle, free } = await startWorld(t)
   const session = await client.session()
   const lock = await session.acquire('given up')
@@ -201,7 +201,7 @@ t.test('if nobody confirms a release, the client goes on trying while the sessio
   session.assertHeld()
 })
 
-t.test('a session whose opening was answered too late is not used', async (t) => {
+t.test('a session is not used if the response that opened it arrived too late', async (t) => {
   const { client, meddle, member } = await startWorld(t)
   let openings = 0
   meddle(async ({ path }, go) => {
@@ -217,7 +217,7 @@ t.test('a session whose opening was answered too late is not used', async (t) =>
   t.same((await member.app.inject('/v1/sessions')).json().sessions, [])
 })
 
-t.test('if a session ended before its opening was answered, the client opens another', async (t) => {
+t.test('if a session ended before the response that opened it arrived, the client opens another', async (t) => {
   const { client, meddle, member } = await startWorld(t)
   let ended: string | null = null
   meddle(async (request, go) => {

@@ -4,7 +4,7 @@ import { Scope } from '../../../src/client/locks/scope.ts'
 import { tryRepeatedly } from '../../../src/client/locks/try-lock.ts'
 import { VirtualEnvironment } from '../../support/client/virtual-environment.ts'
 
-t.test('pauses between tries stay within minMs and maxMs', async (t) => {
+t.test('the backoff between attempts stays within minMs and maxMs', async (t) => {
   const pausesOf = async (retry: { attempts: number; minMs?: number; maxMs?: number }) => {
     const environment = new VirtualEnvironment(() => 'silence')
     environment.chances = [1]

@@ -31,7 +31,7 @@ t.test('if the work fails, the lock is released and the error of the work is thr
   await t.rejects(failing, { name: 'TypeError', message: 'of the work' })
   t.same(await holders('fails'), [])
 
-  // The same if the release fails as well.
+  // The work's error also wins if the release fails.
   meddle(({ path }, go) => (path.endsWith('/release') ? new Promise(() => {}) : go()))
   const both = client.withLock('fails', { timeoutMs: 50 }, ({ lock }) => {
     void lock.release({ timeoutMs: 20 }).catch(() => {})
@@ -124,7 +124,7 @@ t.test('minHoldMs counts from before the work starts, and renewals do not extend
   meddle(asFirstVersion)
   const work = client.withLock('from the start', { minHoldMs: 600_000, ttlMs: 5000 }, async ({ token }) => {
     t.ok(leases.last.validForMs > 590_000)
-    // As the lease manager would.
+    // Renew the lock as the lease manager would.
     const renewed = await member.app.inject({
       method: 'POST',
       url: '/v1/locks/from%20the%20start/renew',
@@ -163,7 +163,7 @@ t.test('minHoldMs after a long wait keeps the session of the lock', async (t) =>
   t.match(sessions, [{ ttlMs: 5000 }])
 })
 
-t.test('minHoldMs: if the lock cannot be held for so long, it is given back and the work does not start', async (t) => {
+t.test('minHoldMs: if the lease cannot be extended, the lock is released and the work does not start', async (t) => {
   const { client, meddle, holders } = await startWorld(t)
   let worked = false
   meddle((request, go) => (request.path.endsWith('/renew') ? Promise.resolve(tooMuch) : asFirstVersion(request, go)))
@@ -175,7 +175,7 @@ t.test('minHoldMs: if the lock cannot be held for so long, it is given back and 
   t.same(await holders('refused'), [])
 })
 
-t.test('minHoldMs: the lock is released after the work, and then rests for exactly that long', async (t) => {
+t.test('minHoldMs: the lock is released after the work, and stays in cooldown for exactly that long', async (t) => {
   const { client, other, sent, member } = await startWorld(t)
   await eventually(async () => ((await member.app.inject('/v1/cluster')).json().version >= 2 ? true : null))
   const began = performance.now()
@@ -187,7 +187,7 @@ t.test('minHoldMs: the lock is released after the work, and then rests for exact
   t.ok(restedMs >= 1400 && restedMs < 15_000, `${restedMs}`)
 })
 
-/** A cluster of the first version does not know the field `minHoldMs`. */
+/** Simulates cluster version 1, which rejects the field `minHoldMs`. */
 const asFirstVersion: Meddling = async ({ body }, go) => {
   if (Object(body).minHoldMs === undefined) return go()
   const refusal = { code: 'invalid_request', detail: 'is an unknown field', field: 'minHoldMs' }

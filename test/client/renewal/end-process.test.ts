@@ -3,7 +3,7 @@ import type { Test } from 'tap'
 import { spawnSync } from 'node:child_process'
 import { compiled } from '../../support/compiled.ts'
 
-/** A process whose main thread is busy, and whose other thread ends it. */
+/** A program whose main thread is busy while a worker thread kills the process. */
 const program = `
 import { Worker } from 'node:worker_threads'
 const thread = "import('${compiled('src/client/renewal/end-process.js')}').then(({ endProcess }) => endProcess())"
@@ -28,7 +28,7 @@ const inContainer = ['unshare', '--map-root-user', '--pid', '--fork', '--mount-p
 const canUnshare = spawnSync(inContainer[0] ?? '', [...inContainer.slice(1), 'true']).status === 0
 
 t.test(
-  'a thread ends its process also as the first one of a container, which ignores SIGKILL',
+  'a thread also ends a process that is PID 1 of a container and ignores SIGKILL',
   { skip: canUnshare ? false : 'this system makes no containers for its users' },
   async (t) => {
     const { status, stdout, signal } = run(t, inContainer)

@@ -1,4 +1,4 @@
-// Leases on the side of the user's thread: what it assumes, what it reports, and what it tells the renewer.
+// Tests the lease manager on the user's thread: its deadlines, its callbacks and its messages to the renewer.
 import t from 'tap'
 import type { Instant } from '../../../src/client/shared/clock.ts'
 import { HoldfastError } from '../../../src/client/shared/errors.ts'
@@ -7,18 +7,18 @@ import { RenewingLeaseManager, lostExitCode } from '../../../src/client/renewal/
 import type { LeaseHandle, Lease, LinkEvents } from '../../../src/client/renewal/lease-manager.ts'
 import { packed, unpacked } from '../../../src/client/renewal/packed-messages.ts'
 
-/** One thread on virtual time. The test plays the renewer at the other end of its link. */
+/** A lease manager in virtual time. The test plays the renewer at the other end of its link. */
 class Bench {
   now = 0
-  /** In total; null if this machine cannot tell. */
+  /** The total time suspended; null to simulate a system without a clock that includes suspension. */
   suspendedMs: number | null = null
   readonly said: ToRenewer[] = []
-  /** Sent by the renewer, and not read yet. */
+  /** Messages from the renewer that the manager has not read yet. */
   readonly unread: FromRenewer[] = []
   readonly exits: number[] = []
   readonly lost: HoldfastError[] = []
   connections = 0
-  /** The link to the renewer. */
+  /** Whether the link to the renewer was closed. */
   isClosed = false
   events: LinkEvents | null = null
   readonly #timers = new Set<{ readonly at: number; readonly fire: () => void }>()
@@ -125,7 +125,7 @@ t.test('after the event loop was blocked, unread renewals are read before a leas
   const kept = bench.hold()
   bench.block(3500)
   bench.renewed(1, 2900)
-  // Its own timer fires first.
+  // The manager's timer fires before the renewer's message is delivered.
   bench.pass(0)
   t.same(bench.lost, [])
   t.equal(kept.remainingMs(), 2900 + 2840 - 3500)
@@ -142,28 +142,31 @@ t.test('the first remainingMs() after the deadline reports the loss', async (t) 
   t.equal(bench.lost.length, 1)
 })
 
-t.test('after a suspension the lease manager checks the deadlines itself, without news from the renewer', async (t) => {
-  const bench = new Bench()
-  bench.suspendedMs = 0
-  bench.hold()
-  const forgotten = bench.hold()
-  bench.pass(1000)
-  bench.suspendedMs = 60_000
-  forgotten.forget()
-  bench.pass(99)
-  bench.pass(1)
-  t.equal(bench.lost.length, 1)
-  t.equal(bench.timers, 0, 'it stops when no lease is left')
-  const kept = bench.hold({ validForMs: 100_000, ttlMs: 100_000 })
-  bench.suspendedMs += 5000
-  bench.pass(10_000)
-  t.equal(bench.lost.length, 1, 'a lease that outlasts the suspension is kept')
-  t.ok(kept.remainingMs() > 83_000)
-  bench.pass(kept.remainingMs() - 1)
-  t.equal(bench.lost.length, 1)
-  bench.pass(100)
-  t.equal(bench.lost.length, 2, 'and is lost at its deadline, which includes the suspension')
-})
+t.test(
+  'after a suspension the lease manager checks the deadlines itself, without a message from the renewer',
+  async (t) => {
+    const bench = new Bench()
+    bench.suspendedMs = 0
+    bench.hold()
+    const forgotten = bench.hold()
+    bench.pass(1000)
+    bench.suspendedMs = 60_000
+    forgotten.forget()
+    bench.pass(99)
+    bench.pass(1)
+    t.equal(bench.lost.length, 1)
+    t.equal(bench.timers, 0, 'it stops when no lease is left')
+    const kept = bench.hold({ validForMs: 100_000, ttlMs: 100_000 })
+    bench.suspendedMs += 5000
+    bench.pass(10_000)
+    t.equal(bench.lost.length, 1, 'a lease that outlasts the suspension is kept')
+    t.ok(kept.remainingMs() > 83_000)
+    bench.pass(kept.remainingMs() - 1)
+    t.equal(bench.lost.length, 1)
+    bench.pass(100)
+    t.equal(bench.lost.length, 2, 'and is lost at its deadline, which includes the suspension')
+  },
+)
 
 t.test('an old renewal does not shorten a lease, and a renewal of another lease does not change it', async (t) => {
   const bench = new Bench()
@@ -215,7 +218,7 @@ t.test('with onLost exit, the process exits after the lost callback, even if the
   t.equal(bench.exits.length, 2)
 })
 
-t.test('if the renewer breaks, a new one gets all leases with their latest deadlines', async (t) => {
+t.test('if the renewer crashes, a new one gets all leases with their latest deadlines', async (t) => {
   const bench = new Bench()
   bench.hold()
   const other = bench.hold()
@@ -261,7 +264,7 @@ t.test('close() forgets all leases and starts no new renewer', async (t) => {
   t.same(bench.lost, [])
 })
 
-t.test('a lease that is to run out is lost at its deadline, even after close()', async (t) => {
+t.test('a lease that is left to expire is lost at its deadline, even after close()', async (t) => {
   const bench = new Bench()
   const kept = bench.hold({ onLost: 'exit' })
   kept.letRunOut()

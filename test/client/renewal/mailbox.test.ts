@@ -25,7 +25,7 @@ t.test('messages arrive complete and in order, also those that wrap around the e
   t.end()
 })
 
-t.test('a message that does not fit is refused and changes nothing', (t) => {
+t.test('a message that does not fit is rejected and changes nothing', (t) => {
   const mailbox = openMailbox(32)
   t.notOk(mailbox.put('x'.repeat(28)))
   t.ok(mailbox.put('x'.repeat(20)))

@@ -22,19 +22,16 @@ t.test('another thread can use the TLS versions, CAs and address order that this
   t.equal(settings.minVersion, 'TLSv1.3')
 })
 
-t.test(
-  'where Node.js keeps trusted authorities per thread, they are handed over, if there are TLS connections',
-  async (t) => {
-    const { getCACertificates, setDefaultCACertificates } = Object(tls)
-    t.teardown(() => Object.assign(tls, { getCACertificates, setDefaultCACertificates }))
-    const used: unknown[] = []
-    Object.assign(tls, {
-      getCACertificates: (kind: string) => [`the ${kind} ones`],
-      setDefaultCACertificates: (certificates: unknown) => used.push(certificates),
-    })
-    useNetworkSettings(networkSettings({ isSecure: false }))
-    t.same(used, [])
-    useNetworkSettings(networkSettings({ isSecure: true }))
-    t.same(used, [['the default ones']])
-  },
-)
+t.test('per-thread CA certificates are copied only if TLS is used', async (t) => {
+  const { getCACertificates, setDefaultCACertificates } = Object(tls)
+  t.teardown(() => Object.assign(tls, { getCACertificates, setDefaultCACertificates }))
+  const used: unknown[] = []
+  Object.assign(tls, {
+    getCACertificates: (kind: string) => [`the ${kind} ones`],
+    setDefaultCACertificates: (certificates: unknown) => used.push(certificates),
+  })
+  useNetworkSettings(networkSettings({ isSecure: false }))
+  t.same(used, [])
+  useNetworkSettings(networkSettings({ isSecure: true }))
+  t.same(used, [['the default ones']])
+})

@@ -1,4 +1,4 @@
-// Endpoints whose addresses belong to another cluster than before.
+// Tests renewals when endpoint addresses start to lead to a different cluster.
 import t from 'tap'
 import { a, b, Scene } from './renewal-scene.ts'
 
@@ -28,7 +28,7 @@ t.test(
   },
 )
 
-t.test('when the other thread has followed its endpoints to another cluster, all leases so far are lost', async (t) => {
+t.test("when the user's thread reports a cluster change, all existing leases are lost", async (t) => {
   const scene = new Scene({ cluster: 'ours' }).hold(1).take({ kind: 'moved', cluster: 'restored' })
   t.same(scene.lost, [1])
 })

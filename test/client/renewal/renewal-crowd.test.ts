@@ -1,9 +1,9 @@
-// Thousands of leases with a TTL of their own: the renewing thread must keep time for renewing them.
+// Checks that the renewer's bookkeeping stays cheap with thousands of leases, so that it has time to renew them.
 import t from 'tap'
 import { next, take } from '../../../src/client/renewal/renewal-steps.ts'
 import { lock, Scene } from './renewal-scene.ts'
 
-t.test('an answer does not cause a scan of the thousands of leases that wait for a free slot', async (t) => {
+t.test('a response does not cause a scan of the thousands of leases that wait for a free slot', async (t) => {
   const scene = new Scene()
   for (let id = 1; id <= 5000; id++) scene.hold(id)
   scene.pass(1000)
@@ -18,7 +18,7 @@ t.test('the more leases there are, the less often all of them are scanned', asyn
   const scene = new Scene()
   let reads = 0
   for (let id = 1; id <= 50_000; id++) {
-    // Some of them are due in every millisecond.
+    // Stagger the leases, so that some are due in every millisecond.
     const valid = { from: { monotonicMs: id / 50, sinceBootMs: id / 50 }, ms: 29_000 }
     const lease = { id, what: lock(id), ttlMs: 30_000, valid, onLost: 'abort' } as const
     take(scene.state, { kind: 'hold', lease }, valid.from)
@@ -30,7 +30,7 @@ t.test('the more leases there are, the less often all of them are scanned', asyn
   t.ok(reads < 50, `${reads} reads in a second`)
 })
 
-t.test('of thousands of leases that end together, a thousand are ended at a time, and each is told once', async (t) => {
+t.test('leases that expire together are processed a thousand at a time, and each is reported once', async (t) => {
   const scene = new Scene()
   const valid = { from: scene.instant, ms: 2000 }
   for (let id = 1; id <= 2500; id++)

@@ -99,7 +99,7 @@ function answerTo(sent: Sent): unknown {
   return { token: Number(/\d+/.exec(names[0] ?? '')?.[0]), validForMs: 5000 }
 }
 
-t.test('a deadline never moves back, and only an answer to a renewal of its lease moves it', async () => {
+t.test('a deadline never moves back, and only a response to a renewal of its lease moves it', async () => {
   const property = fc.property(steps, (drawn) => {
     const play = new Play()
     for (const step of drawn) {
@@ -156,7 +156,7 @@ t.test('without failures, one call per third of a TTL renews a lock or all sessi
       const what = isSession ? session(index + 1) : lock(index + 1)
       scene.hold(index + 1, { what, ttlMs, validForMs: ttlMs })
     }
-    // Sessions that started at different times share one call after a few thirds.
+    // Sessions that started at different times converge on one request after a few renewal intervals.
     run(scene, 10 * ttlMs, latencyMs)
     const before = scene.sent.length
     const thirds = 12
@@ -174,7 +174,7 @@ function sessionCalls(leases: readonly { readonly isSession: boolean }[]): numbe
   return leases.some(({ isSession }) => isSession) ? 1 : 0
 }
 
-/** Lets time pass. Every call is answered after `latencyMs`. */
+/** Advances time, responding to every renewal after `latencyMs`. */
 function run(scene: Scene, ms: number, latencyMs: number): void {
   const until = scene.now + ms
   for (;;) {

@@ -45,25 +45,28 @@ t.test('more sessions than fit into one call are split over several', async (t) 
   t.equal(new Set(scene.sent.flatMap(namesIn)).size, 2500)
 })
 
-t.test('if an endpoint is silent, another is asked as well, and each answer counts from its own request', async (t) => {
-  const scene = new Scene().hold(1).pass(1000 + 375)
-  t.match(scene.sent, [
-    { at: 1000, endpoint: a },
-    { at: 1375, endpoint: b },
-  ])
-  scene.answer({ renewal: 1, body: { token: 1, validForMs: 2990 } })
-  t.match(scene.told, [{ kind: 'renewed', sentAt: { monotonicMs: 1000 }, leases: [{ id: 1, validForMs: 2990 }] }])
-  scene.pass(624)
-  t.equal(scene.sent.length, 2)
-  scene.answer({ renewal: 2, body: { token: 1, validForMs: 2990 } })
-  t.match(scene.told.at(-1), { sentAt: { monotonicMs: 1375 } })
-  scene.pass(375)
-  t.equal(scene.sent.length, 2, 'the newer answer postpones the next renewal')
-  scene.pass(1)
-  t.equal(scene.last.at, 2375)
-})
+t.test(
+  'an unanswered renewal is hedged at another endpoint, and each response counts from its own request',
+  async (t) => {
+    const scene = new Scene().hold(1).pass(1000 + 375)
+    t.match(scene.sent, [
+      { at: 1000, endpoint: a },
+      { at: 1375, endpoint: b },
+    ])
+    scene.answer({ renewal: 1, body: { token: 1, validForMs: 2990 } })
+    t.match(scene.told, [{ kind: 'renewed', sentAt: { monotonicMs: 1000 }, leases: [{ id: 1, validForMs: 2990 }] }])
+    scene.pass(624)
+    t.equal(scene.sent.length, 2)
+    scene.answer({ renewal: 2, body: { token: 1, validForMs: 2990 } })
+    t.match(scene.told.at(-1), { sentAt: { monotonicMs: 1375 } })
+    scene.pass(375)
+    t.equal(scene.sent.length, 2, 'the newer answer postpones the next renewal')
+    scene.pass(1)
+    t.equal(scene.last.at, 2375)
+  },
+)
 
-t.test('a late answer to an older renewal does not shorten the lease', async (t) => {
+t.test('a late response to an older renewal does not shorten the lease', async (t) => {
   const scene = new Scene().hold(1).pass(1375)
   scene.answer({ renewal: 2, body: { token: 1, validForMs: 2990 } })
   const lease = scene.state.leases.get(1)
@@ -73,7 +76,7 @@ t.test('a late answer to an older renewal does not shorten the lease', async (t)
   t.match(lease?.due, { from: { monotonicMs: 1375 } })
 })
 
-t.test('a failed renewal is retried at the next endpoint, after a random pause that grows', async (t) => {
+t.test('a failed renewal is retried at the next endpoint, with exponential backoff', async (t) => {
   const scene = new Scene().hold(1).pass(1000).fail().pass(24)
   t.equal(scene.sent.length, 1)
   scene.pass(1).fail().pass(50).fail().pass(100)
@@ -90,7 +93,7 @@ t.test('a failed renewal is retried at the next endpoint, after a random pause t
   )
 })
 
-t.test('pauses have full jitter: they last from zero to their bound', async (t) => {
+t.test('the backoff has full jitter: it lasts from zero to its bound', async (t) => {
   let drawn = 0
   const scene = new Scene({ random: () => drawn }).hold(1).pass(1000).fail()
   t.equal(scene.last.at, 1000, 'nothing')
@@ -102,7 +105,7 @@ t.test('pauses have full jitter: they last from zero to their bound', async (t) 
   t.equal(scene.sent.length, 3)
 })
 
-t.test('a refusal that says nothing about the lease, or an answer about another one, is a failure', async (t) => {
+t.test('an error that does not end the lease, or a response about another lease, counts as a failure', async (t) => {
   const others = [
     { status: 503, body: { code: 'no_leader' } },
     { status: 400, body: { code: 'invalid_request' } },
@@ -131,7 +134,7 @@ t.test('a refusal that says nothing about the lease, or an answer about another 
   t.equal(sessions.sent.length, 3)
 })
 
-t.test('if an idle connection was closed, the renewal is repeated at once at the same endpoint', async (t) => {
+t.test('if an idle connection was closed, the renewal is retried at once at the same endpoint', async (t) => {
   const scene = new Scene().hold(1).pass(1000).fail({ wasStale: true })
   t.match(scene.sent, [
     { at: 1000, endpoint: a },
@@ -188,13 +191,13 @@ t.test('a lease that its holder has given up is not renewed, but still kills the
   t.same(scene.killedAt, [2975])
 })
 
-t.test('a lease that ended in a way of a later version is lost at once, and the reason names that way', async (t) => {
+t.test('a lease with an unknown endedBy value is lost at once, and the reason includes that value', async (t) => {
   const scene = new Scene().hold(1).pass(1000)
   scene.answer({ status: 412, body: { code: 'token_stale', endedBy: 'broken' } })
   t.match(scene.told, [{ kind: 'lost', id: 1, why: { kind: 'ended', code: 'token_stale', endedBy: 'broken' } }])
 })
 
-t.test('a refusal with a code of a later version leaves a lease held until its deadline', async (t) => {
+t.test('an error with an unknown code leaves a lease held until its deadline', async (t) => {
   const scene = new Scene().hold(1).pass(1000)
   scene.answer({ status: 403, body: { code: 'not_allowed' } }).pass(25)
   t.equal(scene.last.endpoint, b, 'another node is asked')
@@ -223,7 +226,7 @@ t.test('when a node says that a lease has ended, it is lost at once', async (t) 
   ])
 })
 
-t.test('forgetting a lease cancels its renewal under way, and no more follow', async (t) => {
+t.test('forgetting a lease cancels its renewal in flight, and no more follow', async (t) => {
   const scene = new Scene().hold(1).pass(1000).take({ kind: 'forget', id: 1 })
   t.same(scene.cancelled, [1])
   scene
@@ -234,7 +237,7 @@ t.test('forgetting a lease cancels its renewal under way, and no more follow', a
   t.same(scene.told, [])
 })
 
-t.test('if one session of a call is forgotten, the call is cancelled and repeated for the others', async (t) => {
+t.test('if one session of a batch is forgotten, the request is canceled and resent for the others', async (t) => {
   const scene = new Scene()
     .hold(1, { what: session(1) })
     .hold(2, { what: session(2) })
@@ -260,7 +263,7 @@ t.test('a suspension that is shorter than the TTL makes the renewal due', async 
   t.match(scene.sent, [{ at: 200 }])
 })
 
-t.test('renewals go to the leader that an answer names, unless that has failed', async (t) => {
+t.test('renewals go to the leader that a response names, unless that address has failed', async (t) => {
   const scene = new Scene().hold(1).pass(1000).answer({ leader: c }).pass(1000)
   t.equal(scene.last.endpoint, c)
   scene.fail().pass(25)
@@ -298,7 +301,7 @@ t.test('when renewals fail, the holder is told once, while a third of the TTL is
   t.equal(scene.lateAt.length, 1)
 })
 
-t.test('the answer of another cluster at the address of the leader is ignored', async (t) => {
+t.test("a response from another cluster at the leader's address is ignored", async (t) => {
   const scene = new Scene({ endpoints: [a] }).hold(1).pass(1000)
   scene.answer({ cluster: 'ours', leader: b }).pass(1000)
   t.equal(scene.last.endpoint, b)
@@ -323,7 +326,7 @@ t.test('many locks are renewed 64 at a time, and a silent endpoint does not hold
     scene.sent.slice(65).every(({ endpoint }) => endpoint !== a),
     'the silent endpoint is avoided',
   )
-  // Every answer makes room for another renewal.
+  // Every response frees a slot for another renewal.
   const answered = new Set([5])
   for (let at = 0; at < scene.sent.length; at++) {
     const sent = scene.sent[at]
@@ -364,7 +367,7 @@ t.test('a lost lease is removed, and sets no more timers', async (t) => {
 
 t.test('a new lease does not delay a renewal that is due for another', async (t) => {
   const scene = new Scene().hold(1).pass(1000)
-  // Both events come before the machine acts: a failure, and a new lease that is far from due.
+  // Two events arrive before the state machine acts: a failure, and a new lease that is far from due.
   const { instant, state, last } = scene
   take(state, { kind: 'failed', renewal: last.renewal, failure: { why: 'refused', wasStale: true } }, instant)
   const lease = { id: 2, what: lock(2), ttlMs: 60_000, valid: { from: instant, ms: 59_000 }, onLost: 'abort' } as const

@@ -23,13 +23,13 @@ interface Renewal {
   readonly body: unknown
 }
 
-/** A server that records renewals, and gives the answer that the test sets. */
+/** A server that records renewals and sends the response that the test sets. */
 class Renewals {
   readonly seen: Renewal[] = []
   status = 200
   answer: object = { token: 7, validForMs: 29_000 }
   readonly #server = createServer((request, answer) => {
-    // As a node that does not know connections for many calls.
+    // Behave like a node that does not support multiplexed connections.
     if (request.url === '/v1/calls') return void answer.writeHead(404).end()
     let text = ''
     request.on('data', (chunk) => (text += chunk))
@@ -70,7 +70,7 @@ function hold(leases: LeaseManager, lease: Partial<Lease> = {}): LeaseHandle {
   })
 }
 
-/** Sent so long ago that its renewal is due. */
+/** A send time so far in the past that the renewal is already due. */
 function longAgo(): Lease['sentAt'] {
   const { monotonicMs, sinceBootMs } = systemClock.now()
   return { monotonicMs: monotonicMs - 15_000, sinceBootMs: sinceBootMs === null ? null : sinceBootMs - 15_000 }
@@ -89,7 +89,7 @@ t.test('the renewal thread renews a lease that is due, and the main thread learn
   t.equal(handle.remainingMs(), 0)
 })
 
-t.test('when a node answers that a session has ended, the main thread is told', async (t) => {
+t.test('when a node reports that a session has ended, the main thread is notified', async (t) => {
   const server = new Renewals()
   server.answer = { renewed: [], gone: ['s-1'] }
   const leases = workerLeaseManager({ endpoints: [await server.listen()], followLeader: true })

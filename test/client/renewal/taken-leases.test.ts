@@ -1,4 +1,4 @@
-// What the renewer does about revoked and broken locks by itself, as it must while the user's thread is blocked.
+// Tests how the renewer handles revoked and broken locks on its own, as it must while the user's thread is blocked.
 import t from 'tap'
 import { lock, namesIn, Scene, session } from './renewal-scene.ts'
 
@@ -7,7 +7,7 @@ const renewal = (more: object) => ({
 })
 const listing = (endedBy: string) => renewal({ taken: [{ token: 7, endedBy }] })
 
-/** As the client announces a lock in a session whose loss ends the process. */
+/** Registers a session's lock as the client does when losing it must end the process. */
 function watch(scene: Scene): Scene {
   const valid = { from: scene.instant, ms: Number.MAX_SAFE_INTEGER }
   scene.take({ kind: 'hold', lease: { id: 2, what: lock(7), ttlMs: 3000, valid, onLost: 'kill' } })
@@ -30,7 +30,7 @@ t.test(
   },
 )
 
-t.test('a lock that is announced after the renewal that listed it has the old deadline, too', async (t) => {
+t.test('a lock that is registered after the renewal that listed it also gets the old deadline', async (t) => {
   const scene = new Scene()
     .hold(1, { what: session(1) })
     .pass(1000)

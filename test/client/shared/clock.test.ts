@@ -2,7 +2,7 @@
 import t from 'tap'
 import { clockOf, elapsedMs, laterOf, leftMs, marginMs, systemClock } from '../../../src/client/shared/clock.ts'
 
-/** A machine. During a suspension its monotonic clock stops, and its clock since boot runs on. */
+/** A simulated machine. During a suspension its monotonic clock stops, while its time since boot keeps running. */
 class Machine {
   monotonicMs = 1000
   bootMs = 5000
@@ -84,7 +84,7 @@ t.test('if the thread is interrupted between the readings of the two clocks, bot
   t.same(clock.now(), { monotonicMs: 80, sinceBootMs: 80 })
 })
 
-t.test('a suspension while the clocks are being read is found by the next look', async (t) => {
+t.test('a suspension while the clocks are being read is detected by the next reading', async (t) => {
   const machine = { monotonicMs: 0, bootMs: 0, wallMs: 0, suspendsInMs: 60_000 }
   const clock = clockOf({
     monotonic: () => machine.monotonicMs,

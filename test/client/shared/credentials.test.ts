@@ -1,4 +1,4 @@
-// The real client, with its renewing thread, at nodes that want keys and speak TLS.
+// Tests the real client, including its renewal thread, against nodes that require keys and TLS.
 import t from 'tap'
 import type { Test } from 'tap'
 import { once } from 'node:events'
@@ -26,7 +26,7 @@ function getWith(t: Test, options: CredentialOptions) {
   return (endpoint: string) => exchanges.exchange({ endpoint, method: 'GET', path: '/', timeoutMs: 30_000 })
 }
 
-t.test('a key is taken as people save it, and a mistake is named without the key', async (t) => {
+t.test('keys are read in common file encodings, and errors never contain the key', async (t) => {
   const folder = t.testdir({
     unix: `${key}\n`,
     windows: Buffer.from(`\ufeff${key}\r\n`, 'utf16le'),
@@ -86,7 +86,7 @@ t.test('the key goes to endpoints, and to other addresses only if their certific
   t.same(heard, [`Bearer ${key}`, `Bearer ${key}`])
 })
 
-t.test('key, certificate and authority change under a held lock and a waiting call, and cost neither', async (t) => {
+t.test('rotating the key, certificate and CA affects neither a held lock nor a waiting call', async (t) => {
   const [keyFile, caFile] = [join(t.testdir(), 'key'), join(t.testdirName, 'ca')]
   const issue = async (name: string) => {
     const ca = await authority(name)

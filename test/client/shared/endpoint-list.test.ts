@@ -53,41 +53,38 @@ t.test('the endpoints option is an array, in which every address has its scheme'
   t.throws(() => parseEndpointArray([undefined]), { message: 'must be an array of strings' })
 })
 
-t.test(
-  'any text is rejected or gives origins, and beside https:// only an explicit http:// is clear text',
-  async (t) => {
-    const parts = [
-      'https://',
-      'http://',
-      'a',
-      'b.c',
-      '7100',
-      ':',
-      ':1',
-      ',',
-      ';',
-      ' ',
-      '\n',
-      '/',
-      '\\',
-      '[::1]',
-      '=',
-      '%',
-      '?',
-    ]
-    fc.assert(
-      fc.property(fc.array(fc.constantFrom(...parts), { maxLength: 8 }), (chosen) => {
-        const list = `https://a:1,${chosen.join('')}`
-        try {
-          return parseEndpointList(list).every(
-            (origin) => new URL(origin).origin === origin && (origin.startsWith('https:') || list.includes('http://')),
-          )
-        } catch (error) {
-          return isHoldfastError(error) && error.code === 'invalid_option'
-        }
-      }),
-      { numRuns: 2000 },
-    )
-    t.pass()
-  },
-)
+t.test('any text is rejected or parsed to origins, and a list with https:// never defaults to http://', async (t) => {
+  const parts = [
+    'https://',
+    'http://',
+    'a',
+    'b.c',
+    '7100',
+    ':',
+    ':1',
+    ',',
+    ';',
+    ' ',
+    '\n',
+    '/',
+    '\\',
+    '[::1]',
+    '=',
+    '%',
+    '?',
+  ]
+  fc.assert(
+    fc.property(fc.array(fc.constantFrom(...parts), { maxLength: 8 }), (chosen) => {
+      const list = `https://a:1,${chosen.join('')}`
+      try {
+        return parseEndpointList(list).every(
+          (origin) => new URL(origin).origin === origin && (origin.startsWith('https:') || list.includes('http://')),
+        )
+      } catch (error) {
+        return isHoldfastError(error) && error.code === 'invalid_option'
+      }
+    }),
+    { numRuns: 2000 },
+  )
+  t.pass()
+})

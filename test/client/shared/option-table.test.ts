@@ -12,7 +12,7 @@ const endpoints = ['http://a:7100']
 const warnings: string[] = []
 t.intercept(process, 'emitWarning', { value: (message: string) => void warnings.push(message) })
 
-/** What the current run has observed. */
+/** The observations of the current run. */
 let trace: unknown[] = []
 const note = (what: string) => () => void trace.push(what)
 
@@ -52,7 +52,7 @@ const samples: Record<OptionName, unknown> = {
   after: 'c.1.0',
   state: false,
 }
-/** Options that are only valid or visible beside another one, which both runs get. */
+/** Options that are only valid or observable together with another option, which both runs then get. */
 const companions: Partial<Record<string, object>> = {
   permits: { limit: 3 },
   maxAttempts: { once: 'a run' },
@@ -63,7 +63,7 @@ const work = (): void => {}
 const failing = (): never => {
   throw new Error('the work failed')
 }
-/** Due just before the start, and twice after it. */
+/** A schedule that is due just before the start and twice after it. */
 const when = (after: Date) => [99_000, 101_000, 103_000].map((ms) => new Date(ms)).find((due) => due > after) ?? null
 async function elected(client: LockClient) {
   const election = client.elect('x')
@@ -109,7 +109,7 @@ const calls: Record<CallName, (client: LockClient, options: {}) => unknown> = {
   'election.resign': async (client, options) => (await elected(client)).resign(options),
 }
 
-/** A request that only has to be sent gets a final error. */
+/** Scripts the node. Requests whose result does not matter to the test get a final error. */
 function respond(request: Sent, isBusy: boolean): Scripted {
   const { path, method, fields } = request
   const grant = { lock: 'x', token: 1, ttlMs: 30_000, validForMs: 29_900 }
@@ -139,7 +139,7 @@ class Environment extends VirtualEnvironment {
   }
 }
 
-/** Makes the call, lets its leases get late and lost, and returns everything that was observed. */
+/** Makes the call, reports its leases as late and then lost, and returns everything that was observed. */
 async function observe(call: CallName, options: object, isBusy: boolean): Promise<string> {
   trace = []
   const environment = new Environment((request) => respond(request, isBusy))

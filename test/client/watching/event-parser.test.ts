@@ -34,7 +34,7 @@ t.test('wherever a stream is cut, the cursor is that of its last whole event, an
   t.doesNotThrow(() => fc.assert(property, { seed: 1, numRuns: 200 }))
 })
 
-t.test('no damage makes the parser throw', async (t) => {
+t.test('corrupt input never makes the parser throw', async (t) => {
   const bytes = streamOf(['a', 'b'])
   const junk = fc.oneof(
     fc.uint8Array(),
@@ -46,7 +46,7 @@ t.test('no damage makes the parser throw', async (t) => {
   t.doesNotThrow(() => fc.assert(property, { seed: 2, numRuns: 1000 }))
 })
 
-t.test('an event of a later version is passed over, but one that is damaged or endless is not', async (t) => {
+t.test('an unknown event type is skipped, but a malformed or oversized event breaks the stream', async (t) => {
   for (const bad of ['{"type":"granted"}\n\n', 'null\n\n', '<html>\n\n', 'x'.repeat(2 ** 21)]) {
     const parser = new EventParser(null)
     t.same(parser.take(Buffer.from(': remark\r\nid: c.1.1\r\ndata: {"type":"novel"}\r\n\r\n')), [])

@@ -1,6 +1,6 @@
-// A client and a real one-member node in one process, without sockets. What the client sends is injected into the HTTP
-// server; a test sees every exchange, and can delay it or let it fail. Nothing renews leases here: a test says when one
-// is lost. The clients have a clock of their own, so that short timeouts do not depend on the load of the machine.
+// Runs a client and a real single-node cluster in one process, without sockets. Requests are injected into the HTTP
+// server, and a test can observe, delay or fail each one. Leases are not renewed; the test decides when one is lost.
+// The clients use a virtual clock, so that short timeouts do not depend on the machine's load.
 import type { Test } from 'tap'
 import { elapsedMs } from '../../../src/client/shared/clock.ts'
 import type { Clock } from '../../../src/client/shared/clock.ts'
@@ -16,17 +16,17 @@ import { startOneMember } from '../../http/one-member.ts'
 import type { OneMember } from '../../http/one-member.ts'
 import { VirtualEnvironment } from './virtual-environment.ts'
 
-/** What a test does with an exchange. `go` passes the request to the node and returns its answer. */
+/** Intercepts an exchange. `go` forwards the request to the node and returns its response. */
 export type Meddling = (request: ExchangeRequest, go: () => Promise<ExchangeAnswer>) => Promise<ExchangeAnswer>
 
 export interface WatchedLease extends Lease {
   isForgotten: boolean
   isRunningOut: boolean
-  /** The lease manager reports it as lost. */
+  /** Reports the lease as lost. */
   lose(): void
-  /** Its deadline has passed, but no timer has fired yet. */
+  /** Simulates that the deadline has passed but no timer has fired yet. */
   runOut(): void
-  /** The lease manager reports a renewal of its session with these counts. */
+  /** Reports a session renewal with these counts. */
   renew(requests: number, lost: number): void
 }
 
@@ -36,7 +36,7 @@ export class ManualLeaseManager implements LeaseManager {
   clock: Clock | null = null
   isClosed = false
 
-  /** The leases that are kept right now. */
+  /** The leases that have not been forgotten. */
   get held(): readonly WatchedLease[] {
     return this.all.filter(({ isForgotten }) => !isForgotten)
   }
@@ -105,7 +105,7 @@ export interface World {
   holders(lock: string): Promise<readonly string[]>
   /** Waits until `count` requests are queued for the lock. */
   queued(lock: string, count: number): Promise<true>
-  /** Waits until nobody holds the lock or waits for it. */
+  /** Waits until the lock has no holders and no waiters. */
   free(lock: string): Promise<true>
 }
 
@@ -160,8 +160,8 @@ export async function startWorld(t: Test, options: Partial<ClientOptions> = {}):
 }
 
 /**
- * A millisecond passes in each turn of a real timer, but not while the node works on a request: a response always takes
- * one millisecond. Time goes on while an acquire waits in a queue.
+ * A virtual clock that advances one millisecond per tick of a real timer. It pauses while the node handles a request,
+ * so every response takes one millisecond, but it keeps running while an acquire waits in a queue.
  */
 class ClientTime extends VirtualEnvironment {
   #requests = 0
@@ -218,7 +218,7 @@ async function inject({ app }: OneMember, { method, path, body }: ExchangeReques
   }
 }
 
-/** Rejects when the exchange is given up or takes too long, even if the answer is still to come. */
+/** Rejects when the exchange is aborted or times out, even if the response is still pending. */
 function untilGivenUp(
   time: ClientTime,
   answer: Promise<ExchangeAnswer>,
@@ -238,7 +238,7 @@ function untilGivenUp(
   })
 }
 
-/** No answer arrives, and the client cannot know whether the request did. */
+/** Drops the exchange, so that the client cannot know whether the request arrived. */
 export const lost: Meddling = ({ endpoint }) =>
   Promise.reject(new ExchangeError('lost', `${endpoint}: the test cut the connection`, { mayBeDone: true }))
 

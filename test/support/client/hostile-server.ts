@@ -1,10 +1,10 @@
-// A server that listens where a node is expected. A test decides byte by byte how each request is answered, and sees
-// how many connections and requests there were. Everything is closed when the test ends.
+// A raw TCP server that stands in for a node. The test controls every byte of each response, and can count connections
+// and requests. Everything is closed when the test ends.
 import { createServer } from 'node:net'
 import type { Socket } from 'node:net'
 import type { Test } from 'tap'
 
-/** `count` is the number of earlier requests on all connections. */
+/** Responds to one request. `count` is the number of earlier requests on all connections. */
 export type Manners = (socket: Socket, count: number) => void
 
 export interface HostileServer {
@@ -12,7 +12,7 @@ export interface HostileServer {
   readonly port: number
   readonly connections: () => number
   readonly open: () => number
-  /** Head and body, as received. */
+  /** The raw requests, each with its headers and body. */
   readonly requests: readonly string[]
 }
 
@@ -57,7 +57,7 @@ export interface Spoken {
   readonly type?: string
   readonly body?: string
   readonly headers?: readonly string[]
-  /** The length of the body by default. */
+  /** The Content-Length header. Default: the length of the body. */
   readonly length?: number
 }
 

@@ -1,5 +1,5 @@
-// Environment for the client in which time is virtual and the test answers every exchange. Time stands still while
-// anything can happen without it, and then jumps to the next timer. So waiting for minutes takes no time.
+// A client environment with virtual time and scripted responses. Time stands still while any work can proceed, and then
+// jumps to the next timer, so a wait of minutes takes no real time.
 import { ExchangeError } from '../../../src/client/calls/exchange.ts'
 import type { ExchangeAnswer, ExchangeFailure, ExchangeRequest } from '../../../src/client/calls/exchange.ts'
 import type { LeaseManager } from '../../../src/client/renewal/lease-manager.ts'
@@ -17,7 +17,7 @@ export type Scripted =
       readonly retryAfterMs?: number
     }
   | { readonly fails: Exclude<ExchangeFailure, 'aborted'>; readonly afterMs?: number; readonly wasStale?: boolean }
-  /** There is neither an answer nor an end of the connection. */
+  /** No response arrives, and the connection stays open. */
   | 'silence'
 
 export interface Sent extends ExchangeRequest {
@@ -38,7 +38,7 @@ export class VirtualEnvironment implements Environment {
   #draws = 0
   #ids = 0
 
-  /** `answer` is called for every request; `count` starts at 0. */
+  /** The callback scripts the response to every request. `count` starts at 0. */
   constructor(answer: (request: Sent, count: number) => Scripted) {
     this.#answer = answer
   }
@@ -147,7 +147,7 @@ export class VirtualEnvironment implements Environment {
   }
 }
 
-/** Resolves when everything has happened that needs no time. */
+/** Resolves once all pending microtasks have run. */
 function quiet(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve))
 }
@@ -163,7 +163,7 @@ function isFields(body: unknown): body is Readonly<Record<string, unknown>> {
   return typeof body === 'object' && body !== null
 }
 
-// ---- answers of a node
+// Builders for typical responses of a node.
 
 export function granted(request: Sent, token = 1): ScriptedAnswer {
   const { requestId, session = null, ttlMs = 30_000 } = request.fields
