@@ -1,12 +1,12 @@
-// The body of an answer that goes on. It is read only on request, so a slow reader holds up its node and not our memory.
 import type { IncomingMessage } from 'node:http'
 
 export interface ByteSource {
-  /** Resolves to null at the end. */
+  /** Resolves to the next chunk, or to null at the end of the stream. */
   read(): Promise<Uint8Array | null>
   close(): void
 }
 
+/** A streamed response body. It is read on demand, so a slow reader causes backpressure instead of using memory. */
 export class ByteStream implements ByteSource {
   readonly #source: ByteSource
   #endRead: (nothing: null) => void = () => {}
@@ -16,18 +16,23 @@ export class ByteStream implements ByteSource {
     this.#source = source
   }
 
-  /** Null unless the answer is a stream of events, or a file. */
-  static of(answer: IncomingMessage): ByteStream | null {
+  /** Wraps the body of an event stream or a file download. Returns null for any other response. */
+  static of(response: IncomingMessage): ByteStream | null {
     if (
-      answer.statusCode !== 200 ||
-      !/^(?:text\/event|application\/octet)-stream\b/i.test(answer.headers['content-type'] ?? '')
+      response.statusCode !== 200 ||
+      !/^(?:text\/event|application\/octet)-stream\b/i.test(response.headers['content-type'] ?? '')
     )
       return null
-    const chunks: AsyncIterator<Uint8Array, undefined> = answer[Symbol.asyncIterator]()
-    return new ByteStream({ read: async () => (await chunks.next()).value ?? null, close: () => void answer.destroy() })
+    const chunks: AsyncIterator<Uint8Array, undefined> = response[Symbol.asyncIterator]()
+    return new ByteStream({
+      read: async () => (await chunks.next()).value ?? null,
+      close: () => void response.destroy(),
+    })
   }
 
-  /** Resolves to null when the stream has ended, is broken, or was closed. One read at a time. */
+  /**
+   * Resolves to the next chunk, or to null once the stream has ended, failed or been closed. Reads must not overlap.
+   */
   read(): Promise<Uint8Array | null> {
     if (this.#isClosed) return Promise.resolve(null)
     return new Promise((resolve) => {

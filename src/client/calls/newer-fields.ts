@@ -1,13 +1,13 @@
-// Fields of requests that only a cluster of a later version takes. The client sends them. If a node refuses one, it
-// does without for a while: the cluster may be upgraded while the client runs.
 import { elapsedMs } from '../shared/clock.ts'
 import type { Clock, Instant } from '../shared/clock.ts'
-import type { HoldfastError } from '../shared/errors.ts'
+import { HoldfastError } from '../shared/errors.ts'
 
+/** Request fields that older clusters reject. */
 export type NewerField = 'pollMs' | 'minHoldMs' | 'supportsRevoke'
 
 const offerAgainMs = 600_000
 
+/** Tracks which fields the cluster has rejected. Each is tried again later, because the cluster may be upgraded. */
 export class NewerFields {
   readonly #clock: Clock
   readonly #refusedAt = new Map<string, Instant>()
@@ -21,7 +21,10 @@ export class NewerFields {
     return from === undefined || elapsedMs({ from, to: this.#clock.now() }) > offerAgainMs
   }
 
-  /** Which of these fields the node refused; null if none. It is left out from now on. */
+  /**
+   * Returns the sent field that the error rejects, or null. That field is omitted from requests for the next ten
+   * minutes.
+   */
   refusedIn(error: HoldfastError, sent: readonly NewerField[]): NewerField | null {
     if (error.code !== 'invalid_request') return null
     const refused = sent.find((field) => field === error.details.field) ?? null

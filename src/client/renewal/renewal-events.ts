@@ -1,7 +1,7 @@
-// What the state machine that renews leases hears, and what it asks for.
-import type { NodeAnswer } from './renewal-answers.ts'
+import type { ExchangeAnswer } from '../calls/exchange.ts'
 import type { FromRenewer, ToRenewer } from './renewer-messages.ts'
 
+/** An output of the renewal state machine, which the renewer performs. */
 export type Action =
   | {
       readonly kind: 'send'
@@ -11,20 +11,24 @@ export type Action =
       readonly body: unknown
       readonly timeoutMs: number
     }
-  /** Abort this renewal: nothing more of it may be sent, and its answer is not wanted. */
+  /** Abort this renewal request: send no more of it, and ignore its response. */
   | { readonly kind: 'cancel'; readonly renewal: number }
   | { readonly kind: 'tell'; readonly message: FromRenewer }
   /** Kill this process with SIGKILL. */
   | { readonly kind: 'kill' }
   | { readonly kind: 'sleep'; readonly forMs: number }
 
+/** An input of the renewal state machine. */
 export type RenewalEvent =
   | ToRenewer
-  | { readonly kind: 'answered'; readonly renewal: number; readonly answer: NodeAnswer }
+  | { readonly kind: 'answered'; readonly renewal: number; readonly response: NodeAnswer }
   | { readonly kind: 'failed'; readonly renewal: number; readonly failure: RenewalFailure }
+
+/** A response with the headers that name the cluster and its leader. */
+export type NodeAnswer = Omit<ExchangeAnswer, 'retryAfterMs'>
 
 export interface RenewalFailure {
   readonly why: string
-  /** An idle connection turned out to be broken, which says nothing about the endpoint. */
+  /** Whether an idle keep-alive connection turned out to be closed, which does not mean that the endpoint is down. */
   readonly wasStale: boolean
 }

@@ -1,31 +1,31 @@
-// What became of a renewal: each of its leases is renewed, is revoked, has ended, or is due again.
 import type { Instant } from '../shared/clock.ts'
 import { isNewer, lostInMs, makeDue, noteEnded, noteFailure, noteRenewed } from './renewed-lease.ts'
 import type { RenewedLease } from './renewed-lease.ts'
 import { readLockAnswer, readSessionsAnswer } from './renewal-answers.ts'
-import type { AnswerText, NodeAnswer, RenewalAnswer } from './renewal-answers.ts'
-import type { RenewalEvent, RenewalFailure } from './renewal-events.ts'
+import type { AnswerText, RenewalAnswer } from './renewal-answers.ts'
+import type { NodeAnswer, RenewalEvent, RenewalFailure } from './renewal-events.ts'
 import { endRenewal, leasesOf, lookInTime, lose, loseAll, tell } from './renewal-state.ts'
 import type { Renewal, RenewalState } from './renewal-state.ts'
 import type { LeaseName, Renewed } from './renewer-messages.ts'
 import { applyTaken, noteTaken } from './taken-leases.ts'
 
+/** Applies the result of a renewal: each of its leases is renewed, revoked, ended, or due again. */
 export function takeResult(state: RenewalState, event: Extract<RenewalEvent, { renewal: number }>, now: Instant): void {
   const renewal = state.renewals.get(event.renewal)
   if (renewal === undefined) return
   endRenewal(state, event.renewal, renewal)
   const leases = leasesOf(state, renewal)
-  if (event.kind === 'answered') answered(state, renewal, event.answer, now)
+  if (event.kind === 'answered') answered(state, renewal, event.response, now)
   else failed(state, renewal, event.failure, now)
   for (const lease of leases) lookInTime(state, lease, now)
 }
 
-function answered(state: RenewalState, renewal: Renewal, answer: NodeAnswer, now: Instant): void {
+function answered(state: RenewalState, renewal: Renewal, response: NodeAnswer, now: Instant): void {
   const { cluster } = state.endpoints
-  if (state.endpoints.isForeign(renewal.endpoint, answer))
+  if (state.endpoints.isForeign(renewal.endpoint, response))
     return again(state, renewal, leasesOf(state, renewal), 'the answer came from another cluster', now)
   if (cluster !== null && cluster !== state.endpoints.cluster) return loseAll(state, now)
-  const said = readAnswer(renewal, answer)
+  const said = readAnswer(renewal, response)
   const renewed: Renewed[] = []
   const unheard: RenewedLease[] = []
   let why = ''
@@ -35,7 +35,8 @@ function answered(state: RenewalState, renewal: Renewal, answer: NodeAnswer, now
     switch (answerToIt.kind) {
       case 'renewed': {
         const { kind: _, ...facts } = answerToIt
-        // A lock that was revoked may have passed on at the old deadline, and is no longer listed after it (H73).
+        // The response came after the deadline. A revoked lock may have passed on by then and is no longer listed
+        // (H73).
         if (facts.lost > 0 && lostInMs(lease, now) <= 0) {
           state.toDo.push(lose(state, lease, { kind: 'deadline', lastFailure: lease.lastFailure }))
           break
@@ -46,7 +47,7 @@ function answered(state: RenewalState, renewal: Renewal, answer: NodeAnswer, now
         break
       }
       case 'revoked':
-        // Renewals continue although they promise nothing, so that the holder also learns of a break that follows.
+        // Keep renewing although it extends nothing, so that the holder also learns if the lock is later broken.
         noteRenewed(lease, { from: renewal.sentAt, ms: 0 }, now)
         state.toDo.push(tell({ kind: 'revoked', id: lease.id, reason: answerToIt.reason }))
         break
@@ -61,11 +62,11 @@ function answered(state: RenewalState, renewal: Renewal, answer: NodeAnswer, now
     }
   }
   if (renewed.length > 0) state.toDo.push(tell({ kind: 'renewed', sentAt: renewal.sentAt, leases: renewed }))
-  // The user's thread reads the renewal first, so that a lock is lost for the reason that the renewal gives.
+  // Queue these losses after the renewal message, so that the user's thread reports the reason given in the renewal.
   if (renewed.some(({ taken }) => taken !== undefined))
     for (const lease of state.leases.values()) applyTaken(state, lease, now)
   if (unheard.length > 0) return again(state, renewal, unheard, why, now)
-  state.endpoints.answered(renewal.endpoint, answer)
+  state.endpoints.answered(renewal.endpoint, response)
 }
 
 function failed(state: RenewalState, renewal: Renewal, failure: RenewalFailure, now: Instant): void {
@@ -74,15 +75,15 @@ function failed(state: RenewalState, renewal: Renewal, failure: RenewalFailure, 
   for (const lease of leases) if (isNewer(lease, renewal.sentAt)) makeDue(lease, now)
 }
 
-function readAnswer(renewal: Renewal, answer: AnswerText): (what: LeaseName) => RenewalAnswer {
-  const ofSession = renewal.of === 'sessions' ? readSessionsAnswer(answer) : null
+function readAnswer(renewal: Renewal, response: AnswerText): (what: LeaseName) => RenewalAnswer {
+  const ofSession = renewal.of === 'sessions' ? readSessionsAnswer(response) : null
   return (what) => {
-    if (what.kind === 'lock') return readLockAnswer(answer, what)
+    if (what.kind === 'lock') return readLockAnswer(response, what)
     return ofSession === null ? { kind: 'unusable', why: 'the answer is for something else' } : ofSession(what.session)
   }
 }
 
-/** The leases of a failed renewal are due again after a random pause, unless another renewal was answered meanwhile. */
+/** Schedules a retry with jitter for the leases of a failed renewal, unless a newer renewal has succeeded. */
 function again(
   state: RenewalState,
   renewal: Renewal,

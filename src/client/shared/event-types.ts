@@ -1,51 +1,63 @@
-// What users of the client see of events. docs/events.md says when each happens.
+// The public types of `watch` and `observe`. docs/events.md describes when each event occurs.
 import type { EndedBy, HolderEventType, WaiterEventType } from '../../base/enums.ts'
 import type { Holder } from './errors.ts'
 import type { Waiter } from './types.ts'
 
-/** The name of one lock, or how the names of many begin. */
-export type Watched = string | { readonly prefix: string }
+/** The locks to watch: one lock by name, or all locks whose names start with `prefix`. */
+export type WatchTarget = string | { readonly prefix: string }
 
+/** The options of `observe`. */
 export interface ObserveOptions {
-  /** Ends the loop, without an error. */
+  /** Ends the iteration without an error when it aborts. */
   readonly signal?: AbortSignal | undefined
 }
 
+/** The options of `watch`. */
 export interface WatchOptions extends ObserveOptions {
-  /** The `id` of the last event of an earlier watch, to go on after it. Default: begin with a `reset`. */
+  /** Resumes an earlier watch after the event with this `id`. By default the watch starts with a `reset`. */
   readonly after?: string | null | undefined
-  /** Whether a `reset` is followed by the present state, as `held` and `waiting`. Default: true. */
+  /** Whether each `reset` is followed by the current state, as `held` and `waiting` events. Default: true. */
   readonly state?: boolean | undefined
 }
 
+/** An event that `watch` yields. Checking `type` narrows it. */
 export type WatchEvent = HolderEvent | WaiterEvent | SyncEvent
 
 interface Identified {
-  /** The same at every node. Null where a watch cannot go on: from `reset` until `synced`. */
+  /** A cursor for `after`, valid at every node. It is null from `reset` until `synced`, where a watch cannot resume. */
   readonly id: string | null
 }
 
+/** An event about a holder of a lock, such as a grant or a release. */
 export interface HolderEvent extends Identified {
   readonly type: HolderEventType
   readonly lock: string
-  /** After the event. */
+  /** The number of waiters after the event. */
   readonly queueLength: number
   readonly holder: Holder
-  /** Present if the grant has ended. */
+  /** How the grant ended; present only if it has. */
   readonly endedBy?: EndedBy | undefined
   /** The reason that was given for revoking or breaking the lock. */
   readonly reason?: string | undefined
 }
 
+/** An event about a request in a lock's queue. */
 export interface WaiterEvent extends Identified {
   readonly type: WaiterEventType
   readonly lock: string
-  /** After the event. */
+  /** The number of waiters after the event. */
   readonly queueLength: number
   readonly waiter: Pick<Waiter, 'sequence' | 'session' | 'owner' | 'waitedMs' | 'mode' | 'permits' | 'limit'>
 }
 
+/** An event about the state of the watch itself. */
 export interface SyncEvent extends Identified {
-  /** `reset`: events were missed, so forget what you knew. `synced`: the watch has caught up, at its start or again. */
+  /**
+   * `reset`: events may have been missed, so discard your state. `synced`: the watch has caught up after a start or
+   * reset.
+   */
   readonly type: 'reset' | 'synced'
 }
+
+/** @deprecated Use `WatchTarget`. */
+export type Watched = WatchTarget

@@ -1,52 +1,7 @@
-// The options that bound a hold, and those for ending the hold of somebody else. Clusters know them from version 4 on.
 import type { limits } from '../../api/limits.ts'
-import type { Holder } from './errors.ts'
 import { mustBe } from './invalid.ts'
 import { ttlMaxMs, ttlMinMs } from './options.ts'
-import type { CallOptions } from './types.ts'
-
-export interface HoldingOptions {
-  /**
-   * The lock is lost this long after the grant, although its client lives and renews: for work that may hang. Its
-   * `signal` aborts before, and `onLost` applies. 1000 to 86,400,000, or 0 for no limit. Default: that of the session
-   * or client, or else no limit.
-   */
-  readonly maxHoldMs?: number | undefined
-  /**
-   * If the lock ends without a release, nobody gets it for this long, so that late writes can arrive at a resource that
-   * cannot check tokens. At most 3,600,000. Default: that of the session or client, or else 0.
-   */
-  readonly lockDelayMs?: number | undefined
-}
-
-export interface BreakOptions extends CallOptions {
-  /** For the holder's error, and for those who watch. At most 256 characters. */
-  readonly reason?: string | undefined
-  /** Only the holder with this token. Default: all who hold the lock. */
-  readonly token?: number | undefined
-}
-
-export type RevokeOptions = BreakOptions
-
-export interface Revoked {
-  /** How many holders of the lock are revoked, by this call or an earlier one; 0 if it was free. */
-  readonly revoked: number
-  /** Time until the last of them loses the lock, unless it releases the lock earlier. */
-  readonly endsInMs: number
-  /** The first ten of them. */
-  readonly holders: readonly Holder[]
-  /** How many sessions were revoked with all their locks, because they cannot give up a single one. */
-  readonly sessionCount: number
-  /** The first ten of those sessions, each with the number of its locks. */
-  readonly sessions: readonly { readonly session: string; readonly requests: number }[]
-}
-
-export interface Broken {
-  /** How many had the lock; 0 if it was free. */
-  readonly ended: number
-  /** The first ten of them. */
-  readonly holders: readonly Holder[]
-}
+import type { HoldingOptions } from './types.ts'
 
 export const lockDelayMaxMs: typeof limits.lockDelayMaxMs = 3_600_000
 
@@ -60,7 +15,7 @@ function checkRange(option: string, ms: number, min: number, max: number): void 
     throw mustBe(option, `a whole number of milliseconds from ${min} to ${max}`, ms)
 }
 
-/** Fills in the defaults of a client or session. */
+/** Fills in `maxHoldMs` and `lockDelayMs` from the defaults of a client or session. */
 export function withHoldingDefaults<Options extends HoldingOptions>(
   options: Options,
   defaults: HoldingOptions,
@@ -70,7 +25,10 @@ export function withHoldingDefaults<Options extends HoldingOptions>(
   return { ...options, maxHoldMs, lockDelayMs }
 }
 
-/** A TTL beyond the longest hold would only make the margin before the deadline too wide for it. */
+/** Caps the TTL at the maximum hold time. A longer TTL would only make the safety margin too wide for that time. */
 export function ttlWithin(ttlMs: number, { maxHoldMs = 0 }: HoldingOptions): number {
   return maxHoldMs === 0 ? ttlMs : Math.min(ttlMs, maxHoldMs)
 }
+
+// Re-exported for the CLI.
+export type { Broken, HoldingOptions, RevokeResult as Revoked } from './types.ts'

@@ -1,14 +1,16 @@
-// Who holds one lock, from its events: at the start, and whenever that is another or has other metadata. The moment
-// between a holder and the next in line is no change, because nobody could have found the lock free.
 import type { Holder } from '../shared/errors.ts'
 import type { Batch } from './subscription.ts'
 
 export interface FirstHolder {
-  /** Of several the one that has held longest; null if the lock is free. */
+  /** The longest-standing holder; null if the lock is free. */
   readonly holder: Holder | null
   readonly queueLength: number
 }
 
+/**
+ * Yields a lock's first holder initially and whenever it or its metadata changes. The gap in a handover to the next
+ * waiter is not reported, because no client could have found the lock free.
+ */
 export async function* firstHolders(batches: AsyncIterable<Batch>): AsyncGenerator<FirstHolder, void> {
   let holders = new Map<number, Holder>()
   let queueLength = 0
@@ -25,7 +27,7 @@ export async function* firstHolders(batches: AsyncIterable<Batch>): AsyncGenerat
         queueLength = 0
         isSynced = false
       } else if (event.type === 'synced') {
-        // New holders may have come between those of the state.
+        // Sort by token, because new grants may have been interleaved with the events of the initial state.
         holders = new Map([...holders].sort(([a], [b]) => a - b))
         isSynced = true
       }
