@@ -7,6 +7,7 @@ export type ServedReplica = Pick<
   Replica,
   | 'call'
   | 'read'
+  | 'longReads'
   | 'transfer'
   | 'readiness'
   | 'hasState'

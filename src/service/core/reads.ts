@@ -7,6 +7,7 @@
 // reach a cluster of an older version, pay for it.
 import type { ClusterVersion } from '../../base/ids.ts'
 import type { LockState } from '../../lockfsm/state/state.ts'
+import type { Pacer } from '../../node/host/pacer.ts'
 import type { ServedNode, ServedReplica } from '../../node/served-node.ts'
 import type { Meter } from '../../telemetry/metrics.ts'
 import type { ResultCode } from '../../telemetry/metrics.ts'
@@ -37,7 +38,6 @@ export interface Read {
 const openMax = 10_000
 /** With more long reads in the queue, the last ones would wait until after their clients time out. */
 const longMax = 100
-const pauseFromMs = 5
 
 const tooMany: Result = { problem: { code: 'overloaded', detail: 'too many reads are in progress' } }
 const interruption = new Error('this call needs a read barrier, and was not started by Reads.withBarrier')
@@ -46,8 +46,6 @@ export class Reads {
   /** Reads that wait for a read round, or in the queue of long reads. */
   open = 0
   readonly #node: ServedNode
-  /** Each entry returns true if it has more to do. */
-  readonly #long: (() => boolean)[] = []
   /** True while a call runs for the second time. Calls start synchronously, so there is at most one. */
   #isBarrierPassed = false
 
@@ -63,7 +61,7 @@ export class Reads {
     if (read.stale && !read.isLong) return void call.step()
     if (this.open >= openMax) return call.finish(tooMany)
     this.open++
-    const ready = (): void => (read.isLong ? this.#enqueue(call) : void this.#start(call))
+    const ready = (): void => (read.isLong ? this.#enqueue(call, replica.longReads) : void this.#start(call))
     if (read.stale) ready()
     else replica.read({ ready, noLeader: () => this.#reject(call, { problem: noLeader(node) }) })
   }
@@ -114,24 +112,9 @@ export class Reads {
     call.finish(result)
   }
 
-  #enqueue(call: ReadCall): void {
-    if (this.#long.length >= longMax) return this.#reject(call, tooMany)
-    this.#long.push(() => (call.hasSteps ? call.step() : this.#start(call)))
-    if (this.#long.length === 1) setImmediate(() => this.#runLong())
-  }
-
-  /**
-   * Runs one step of a long read per turn, and after a slow step pauses for as long as it took. A leader that produced
-   * many lists at once would send no heartbeats for too long, and would lose its leadership.
-   */
-  #runLong(): void {
-    const since = performance.now()
-    const hasMore = this.#long[0]?.()
-    const tookMs = performance.now() - since
-    if (hasMore !== true) this.#long.shift()
-    if (this.#long.length === 0) return
-    if (tookMs < pauseFromMs) setImmediate(() => this.#runLong())
-    else setTimeout(() => this.#runLong(), tookMs)
+  #enqueue(call: ReadCall, pacer: Pacer): void {
+    if (pacer.size >= longMax) this.#reject(call, tooMany)
+    else pacer.add(() => (call.hasSteps ? call.step() : this.#start(call)))
   }
 }
 
