@@ -31,7 +31,7 @@ t.test('for operations that do not overlap, the model alone decides', (t) => {
   t.end()
 })
 
-t.test('overlapping operations may take effect in either order, but in the same one for everybody', (t) => {
+t.test('overlapping operations may take effect in either order, but all clients see the same order', (t) => {
   t.equal(verdict(write(1, 0, 10), read(0, 1, 2)), 'linearizable')
   t.equal(verdict(write(1, 0, 10), read(1, 1, 2)), 'linearizable')
   t.equal(verdict(write(1, 0, 10), read(1, 1, 2), read(0, 3, 4)), 'broken')
@@ -39,7 +39,7 @@ t.test('overlapping operations may take effect in either order, but in the same 
   t.end()
 })
 
-t.test('an operation that was never answered may take effect at any time after its call, or never', (t) => {
+t.test('an operation without a response may take effect at any time after its call, or never', (t) => {
   t.equal(verdict(write(1, 0), read(0, 5, 6)), 'linearizable')
   t.equal(verdict(write(1, 0), read(0, 5, 6), read(1, 7, 8)), 'linearizable')
   t.equal(verdict(write(1, 0), read(1, 5, 6), read(0, 7, 8)), 'broken')
@@ -53,20 +53,20 @@ t.test('a call and a return at the same moment overlap', (t) => {
   t.end()
 })
 
-t.test('the verdict on a broken history names the operations that no order explains', (t) => {
+t.test('the verdict on a non-linearizable history names the operations that cannot be ordered', (t) => {
   const bad = read(7, 4, 5)
   const found = linearize([write(1, 0, 1), read(1, 2, 3), bad], register)
   t.match(found, { kind: 'broken', longest: { length: 2 }, stuck: [bad] })
   t.end()
 })
 
-t.test('a search that would take too long is given up as undecided', (t) => {
+t.test('a search that exceeds its state limit returns undecided', (t) => {
   const many = Array.from({ length: 24 }, (_, value) => write(value + 1, 0, 100))
   t.equal(linearize([...many, read(99, 101, 102)], register, 1000).kind, 'undecided')
   t.end()
 })
 
-t.test('neither overlapping reads nor unanswered writes are tried in all their combinations', async (t) => {
+t.test('overlapping reads and pending writes do not cause a combinatorial search', async (t) => {
   const reads = Array.from({ length: 24 }, () => read(0, 0, 100))
   const writes = Array.from({ length: 24 }, (_, number) => write(number % 4, 0))
   for (const many of [reads, writes]) t.equal(linearize([...many, read(99, 101, 102)], register, 100).kind, 'broken')
@@ -95,7 +95,10 @@ t.test('on small histories, the checker agrees with a search through every order
   t.end()
 })
 
-/** By definition: an operation that was called before every remaining return comes first, and the rest can follow. */
+/**
+ * Brute-force definition of linearizability: some operation called before the earliest return can go first, and the
+ * others can be ordered after it.
+ */
 function canBeOrdered(left: readonly Operation<Register>[], state: number): boolean {
   const firstReturn = Math.min(...left.map(({ returnedAt }) => returnedAt))
   if (firstReturn === Infinity) return true

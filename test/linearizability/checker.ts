@@ -1,66 +1,71 @@
-// Checks linearizability (Herlihy and Wing 1990): whether one order explains a concurrent history, with each operation
-// taking effect at one moment between its call and its return. It uses the search of Wing and Gong (1993) with the
-// cache of Lowe (2017), so a state that is reached again with the same operations done is explored only once. An
-// operation whose outcome is unknown has no return and stays open: it may take effect at any later moment, or never.
+// Checks linearizability (Herlihy and Wing 1990): whether the operations of a concurrent history can be put in one
+// order in which each takes effect between its call and its return. It uses the search of Wing and Gong (1993) with the
+// cache of Lowe (2017), so a state that is reached again with the same set of operations is explored only once. An
+// operation with an unknown outcome has no return and stays pending: it may take effect at any later time, or never.
 //
-// Two rules keep the search small and lose no order. A read that fits is taken at once, and nothing is tried in its
-// place. And a state is not explored again after more open operations, because those can always be left out.
+// Two pruning rules keep the search small without missing a valid order. A read that matches the current state is
+// linearized immediately, and no alternative is tried. A visited state is not explored again if only additional pending
+// operations led to it, because pending operations can always be omitted.
 
 export interface Operation<Action> {
   readonly action: Action
   readonly calledAt: number
-  /** Infinity if it was never answered, so that it may take effect at any later time, or never. */
+  /** Infinity if the operation got no response. It may then take effect at any time after its call, or never. */
   readonly returnedAt: number
 }
 
-/** The behaviour of the object when only one client uses it at a time. */
+/** The sequential specification of the object under test. */
 export interface Model<State, Action> {
   readonly initial: State
-  /** The possible states after the action with the answer that it got. None if this answer is impossible. */
+  /** Returns the possible states after the action, given its observed result. Empty if that result is impossible. */
   step(state: State, action: Action): readonly State[]
   /** Must be equal for equal states, and only for them. */
   keyOf(state: State): string
-  /** Whether the action only looks: if `step` returns the same state for it, no later order needs it. */
+  /** Whether the action is read-only when `step` returns the same state. The search then linearizes it immediately. */
   isRead?(action: Action): boolean
 }
 
 export type Verdict<Action> =
   | { readonly kind: 'linearizable'; readonly order: readonly Operation<Action>[] }
-  /** The longest order that explains a part of the history, and the operations that are not in it. */
+  /**
+   * The history is not linearizable. `longest` is the longest valid partial order, `stuck` the remaining operations.
+   */
   | {
       readonly kind: 'broken'
       readonly longest: readonly Operation<Action>[]
       readonly stuck: readonly Operation<Action>[]
     }
-  /** The search was given up after this many states, without a result. */
+  /** The search stopped without a result after exploring this many states. */
   | { readonly kind: 'undecided'; readonly states: number }
 
 /** A call or a return, in a list that is ordered by time. */
 interface Event {
-  /** The number of the operation. */
+  /** The operation's index in the history. */
   readonly number: number
   readonly isCall: boolean
   readonly at: number
-  /** The return that belongs to a call; null if the operation stays open. */
+  /** The return event that matches a call; null if the operation is pending. */
   returned: Event | null
   before: Event | null
   after: Event | null
 }
 
-/** A state that the search has reached, and what may come next. That is computed only when needed, which is rarely. */
+/** A frame of the search stack: a model state and its successors, which are computed lazily because few are needed. */
 interface Place<State> {
   readonly state: State
-  /** First the operations that must be explained and then, once all of them have been tried, the open ones. */
+  /**
+   * Candidates for the next operation: first the completed operations and, once all those were tried, the pending ones.
+   */
   calls: readonly Event[]
   tried: number
   areLastCalls: boolean
   /** The time of the first return: an operation that was called later cannot be next. */
   readonly limit: number
-  /** Results of the calls tried so far that are still to be explored. */
+  /** Successor states of the calls tried so far that are still to be explored. */
   readonly options: Option<State>[]
 }
 
-/** A state that was explored, and the operations that were done by then. */
+/** An explored state and the set of operations that had been linearized when it was reached. */
 interface Reached {
   readonly key: string
   readonly done: Int32Array
@@ -68,7 +73,7 @@ interface Reached {
 
 interface Option<State> {
   readonly call: Event
-  /** After the call has taken effect. */
+  /** The model state after the call has taken effect. */
   readonly state: State
 }
 
@@ -84,23 +89,25 @@ export function linearize<State, Action>(
 class Search<State, Action> {
   readonly #operations: readonly Operation<Action>[]
   readonly #model: Model<State, Action>
-  /** Calls and returns of answered operations. Open calls have their own list, or they would slow this one down. */
+  /**
+   * Calls and returns of completed operations. Pending calls have a separate list, which keeps this one fast to scan.
+   */
   readonly #answered: Event
   readonly #open: Event
-  /** The explored states, by a hash of the answered operations done. */
+  /** The explored states, keyed by a hash of the completed operations that had been linearized. */
   readonly #seen = new Map<number, Reached[]>()
   #states = 0
-  /** A bit for every operation that is done, 31 in each number, and a hash of the answered ones. */
+  /** A bit set of the linearized operations (31 bits per word), and a hash of the completed ones among them. */
   readonly #done: Int32Array
   #doneHash = 0
-  /** A bit for every answered operation. */
+  /** A bit set of all completed operations. */
   readonly #answeredBits: Int32Array
-  /** A number for every operation, equal for those with the same action. */
+  /** An ID for each operation's action. Operations with equal actions have equal IDs. */
   readonly #alike: readonly number[]
   /** The calls that have taken effect, in that order. */
   readonly #order: Event[] = []
   #longest: readonly number[] = []
-  /** How many answered operations are not explained yet. */
+  /** How many completed operations are not linearized yet. */
   #owed: number
 
   constructor(operations: readonly Operation<Action>[], model: Model<State, Action>) {
@@ -142,9 +149,8 @@ class Search<State, Action> {
 
   /**
    * Only an operation that was called before the first return may be next, because the returning operation must take
-   * effect before its return. Answered operations are tried first, those with the earliest returns before the others.
-   * Of open operations with the same action only the one that was called first is tried, because it can replace the
-   * others.
+   * effect before its return. Completed operations are tried first, in order of return time. Among pending operations
+   * with the same action only the earliest is tried, because it can substitute for the others.
    */
   #placeOf(state: State): Place<State> {
     const owed: Event[] = []
@@ -164,7 +170,7 @@ class Search<State, Action> {
 
   #openUntil(limit: number): readonly Event[] {
     const open = new Map<number, Event>()
-    // Calls come before returns of the same moment.
+    // A call sorts before a return with the same timestamp, so the limit is inclusive.
     for (let event = this.#open.after; event !== null && event.at <= limit; event = event.after) {
       const alike = this.#alike[event.number] ?? -1
       if (!open.has(alike)) open.set(alike, event)
@@ -199,7 +205,7 @@ class Search<State, Action> {
     return true
   }
 
-  /** Whether the operations that are done now are those of `earlier`, and perhaps further open ones. */
+  /** Whether the currently linearized operations equal the set `earlier`, apart from additional pending operations. */
   #addsOnlyOpenTo(earlier: Int32Array): boolean {
     return earlier.every(
       (bits, place) => ((this.#done[place] ?? 0) & (bits | (this.#answeredBits[place] ?? 0))) === bits,

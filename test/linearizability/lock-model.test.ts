@@ -10,7 +10,7 @@ const at = (calledAt: number, returnedAt: number, action: LockAction): LockOpera
 const never = Infinity
 const verdict = (...operations: LockOperation[]) => linearizeLock(operations).kind
 
-t.test('the value of a holder is the last that it proclaimed, also after a call without an answer', async (t) => {
+t.test("a holder's value is the last one it proclaimed, even after a proclaim without a response", async (t) => {
   const before = [
     at(0, 1, { kind: 'acquire', token: 1 }),
     at(2, never, { kind: 'proclaim', token: 1, revision: 1, said: null }),
@@ -26,7 +26,7 @@ t.test('the value of a holder is the last that it proclaimed, also after a call 
   t.equal(then({ kind: 'proclaim', token: 2, revision: 3, said: 'done' }), 'broken')
 })
 
-t.test('valid histories have an order', (t) => {
+t.test('valid histories are linearizable', (t) => {
   t.equal(
     verdict(
       at(0, 1, { kind: 'acquire', token: 1 }),
@@ -73,7 +73,7 @@ t.test('valid histories have an order', (t) => {
   t.end()
 })
 
-t.test('S1 a history with two holders at once has no order', (t) => {
+t.test('S1 a history with two concurrent holders is not linearizable', (t) => {
   t.equal(verdict(at(0, 1, { kind: 'acquire', token: 1 }), at(2, 3, { kind: 'acquire', token: 2 })), 'broken')
   t.equal(
     verdict(
@@ -87,7 +87,7 @@ t.test('S1 a history with two holders at once has no order', (t) => {
   t.end()
 })
 
-t.test('S2 a history with a token that does not grow has no order', (t) => {
+t.test('S2 a history with a token that does not increase is not linearizable', (t) => {
   const first = [at(0, 1, { kind: 'acquire', token: 5 }), at(2, 3, { kind: 'release', token: 5, said: 'released' })]
   for (const token of [4, 5]) {
     t.equal(verdict(...first, at(4, 5, { kind: 'acquire', token })), 'broken')
@@ -95,7 +95,7 @@ t.test('S2 a history with a token that does not grow has no order', (t) => {
   t.end()
 })
 
-t.test('S3 a history in which a grant or a release is forgotten has no order', (t) => {
+t.test('S3 a history that loses a grant or a release is not linearizable', (t) => {
   const granted = at(0, 1, { kind: 'acquire', token: 1 })
   const released = at(2, 3, { kind: 'release', token: 1, said: 'released' })
   t.equal(verdict(granted, at(2, 3, { kind: 'release', token: 1, said: 'stale' })), 'broken')
@@ -104,7 +104,7 @@ t.test('S3 a history in which a grant or a release is forgotten has no order', (
   t.end()
 })
 
-t.test('S6 a history with a stale read has no order', (t) => {
+t.test('S6 a history with a stale read is not linearizable', (t) => {
   const history = [
     at(0, 1, { kind: 'acquire', token: 1 }),
     at(2, 3, { kind: 'release', token: 1, said: 'released' }),
@@ -114,7 +114,7 @@ t.test('S6 a history with a stale read has no order', (t) => {
   t.end()
 })
 
-t.test('the report of a broken history shows the operations that led to the contradiction', (t) => {
+t.test('the report of a non-linearizable history shows the operations that led to the contradiction', (t) => {
   const found = linearizeLock([at(0, 1, { kind: 'acquire', token: 1 }), at(2, 3, { kind: 'acquire', token: 2 })])
   if (found.kind !== 'broken') throw new Error(found.kind)
   t.equal(tellBroken(found), '  0.0..1.0 acquire token 1\n  and then nothing explains 2.0..3.0 acquire token 2')

@@ -1,36 +1,38 @@
-// One lock with fencing tokens, as seen by clients that use it one after the other (S1, S2, S6). Several may hold it
-// together, if all share it or there are permits for all. The outcome of a call may be unknown: a grant whose answer was
-// lost has an unknown token until a read shows it.
+// The sequential model of one lock with fencing tokens (S1, S2, S6). The lock can have several holders if all use
+// shared mode, or if it is a semaphore with enough permits. The outcome of a call may be unknown: a grant whose
+// response was lost has an unknown token until a read reveals it.
 import type { Terms } from '../../src/lockfsm/state/terms.ts'
 import type { Model, Operation, Verdict } from './checker.ts'
 import { linearize } from './checker.ts'
 
-/** Beside whom somebody wants to hold the lock. */
+/** The mode in which a client holds or requests a lock: exclusive, shared, or with semaphore permits. */
 export type Share = Pick<Terms, 'mode' | 'permits' | 'limit'>
 
 export const exclusive: Share = { mode: 'exclusive', permits: 0, limit: 0 }
 export const shared: Share = { mode: 'shared', permits: 0, limit: 0 }
 
 export type LockAction =
-  /** The token that was granted; `refused`: others held the lock when the wait ended; null: not answered. */
+  /**
+   * `token` is the granted token, `refused` if the lock was still held when the wait ended, or null without a response.
+   */
   | { readonly kind: 'acquire'; readonly token: number | 'refused' | null; readonly share?: Share }
   | { readonly kind: 'release'; readonly token: number; readonly said: 'released' | 'stale' | null }
-  /** An exclusive holder lets others in. */
+  /** An exclusive holder switches to shared mode. */
   | { readonly kind: 'downgrade'; readonly token: number; readonly said: 'shared' | 'stale' | null }
-  /** A holder changes its value to that of this revision. `outdated`: it has a later one. */
+  /** A holder sets its value to the given revision. `outdated` means that it already has a later revision. */
   | {
       readonly kind: 'proclaim'
       readonly token: number
       readonly revision: number
       readonly said: 'done' | 'outdated' | 'stale' | null
     }
-  /** The holder of this token was seen with the value of this revision. */
+  /** A read returned this revision as the value of the holder with this token. */
   | { readonly kind: 'readValue'; readonly token: number; readonly revision: number }
-  /** The grant ended by itself: at its deadline, or because nobody claimed it. */
+  /** The grant ended without a release: it expired, or no client claimed it. */
   | { readonly kind: 'end'; readonly token: number }
-  /** The grant of an unanswered acquire ended in some way. */
+  /** The grant of an acquire that got no response ended, for any reason. */
   | { readonly kind: 'endUntold' }
-  /** An acquire was refused because of its run (run-model.ts), whoever held the lock. */
+  /** An acquire was rejected because of the state of its job run (run-model.ts), regardless of the lock's holders. */
   | { readonly kind: 'noRun' }
   | { readonly kind: 'check'; readonly token: number; readonly said: boolean }
   /** The token of one of the holders; null if there is none. */
@@ -41,12 +43,14 @@ export type LockOperation = Operation<LockAction>
 interface Holder {
   /** Null if no client has seen it yet. */
   readonly token: number | null
-  /** Its token is greater than this. Nothing is known of who holds the lock beside others. */
+  /**
+   * An exclusive lower bound of the holder's token. It is 0 for shared and semaphore holders, where no bound is known.
+   */
   readonly above: number
   readonly share: Share
-  /** The holder's acquire was not answered, so its grant may end at any time. */
+  /** The holder's acquire got no response, so its grant may end at any time. */
   readonly isLoose: boolean
-  /** Of its value; absent until it proclaims one. */
+  /** The revision of the holder's value; absent until it proclaims one. */
   readonly revision?: number
 }
 
@@ -88,7 +92,7 @@ export const lockModel: Model<LockModelState, LockAction> = {
         return seen(state, action.said)
     }
   },
-  // Whatever takes effect makes a new state; refusals and reads return the one that they found.
+  // Every mutation returns a new state object, while rejections and reads return the same object.
   isRead: () => true,
   keyOf: ({ holders, greatest }) =>
     [
@@ -103,12 +107,12 @@ export const lockModel: Model<LockModelState, LockAction> = {
 }
 
 /**
- * A holder whose token nobody has seen matters only when somebody sees it or is refused. So there is one at a time, or
- * the search would try all sets of them.
+ * A holder with an unknown token matters only when a read sees it or an acquire is rejected because of it. The model
+ * allows one such holder at a time, or the search would try every subset of them.
  */
 function acquire(state: LockModelState, token: number | 'refused' | null, share: Share): readonly LockModelState[] {
   const { holders, greatest } = state
-  // Also who could share the lock is refused, if somebody waits for it.
+  // Any holder justifies a rejection: even a compatible request is rejected if a waiter is queued before it.
   if (token === 'refused') return holders.length === 0 ? [] : [state]
   if (
     !fits(
@@ -123,14 +127,14 @@ function acquire(state: LockModelState, token: number | 'refused' | null, share:
   return [{ holders: [...holders, { token, above, share, isLoose }], greatest: token ?? greatest }]
 }
 
-/** Whether one can hold the lock beside others. */
+/** Whether a request in the given mode can hold the lock together with the other holders. */
 export function fits({ mode, permits, limit }: Share, others: readonly Share[]): boolean {
   if (others.length === 0) return true
   if (mode === 'exclusive' || others.some((other) => other.mode !== mode)) return false
   return mode === 'shared' || others.reduce((sum, other) => sum + other.permits, permits) <= limit
 }
 
-/** The grant of this token has ended. */
+/** Removes the holder with this token. Returns no state if there is no such holder. */
 function without({ holders, greatest }: LockModelState, token: number): readonly LockModelState[] {
   const left = holders.filter((holder) => holder.token !== token)
   return left.length === holders.length ? [] : [{ holders: left, greatest }]
@@ -149,16 +153,16 @@ function downgrade({ holders, greatest }: LockModelState, token: number): readon
 
 function proclaim(
   state: LockModelState,
-  { token, revision, said }: Extract<LockAction, { kind: 'proclaim' }>,
+  { token, revision, said: result }: Extract<LockAction, { kind: 'proclaim' }>,
 ): readonly LockModelState[] {
   const holder = state.holders.find((each) => each.token === token)
   if (holder === undefined) return []
-  if (revision < (holder.revision ?? 0)) return said === 'outdated' ? [state] : []
-  if (said === 'outdated') return []
+  if (revision < (holder.revision ?? 0)) return result === 'outdated' ? [state] : []
+  if (result === 'outdated') return []
   return [{ ...state, holders: state.holders.map((each) => (each === holder ? { ...holder, revision } : each)) }]
 }
 
-/** A client has seen that `token` holds the lock. It may be that of a holder whose token nobody knew. */
+/** A client observed that `token` holds the lock. This may reveal the token of a holder whose token was unknown. */
 function seen(state: LockModelState, token: number): readonly LockModelState[] {
   const { holders, greatest } = state
   if (holders.some((holder) => holder.token === token)) return [state]
@@ -172,7 +176,7 @@ function seen(state: LockModelState, token: number): readonly LockModelState[] {
 /** `operations` must all be on one lock. */
 export function linearizeLock(operations: readonly LockOperation[], statesMax?: number): Verdict<LockAction> {
   const granted = operations.flatMap(({ action }) => grantedBy(action) ?? [])
-  // Tokens only grow, so an order that passes over a granted one is lost, however late the search would notice it.
+  // Tokens only increase, so an order that skips a granted token cannot succeed. Prune it early.
   const step = (state: LockModelState, action: LockAction): readonly LockModelState[] =>
     lockModel
       .step(state, action)
@@ -188,7 +192,9 @@ function grantedBy(action: LockAction): number | null {
   return action.kind === 'acquire' && typeof action.token === 'number' ? action.token : null
 }
 
-/** Describes a broken history: the end of the longest order that explains a part, and what does not fit. */
+/**
+ * Describes a non-linearizable history: the end of the longest valid order, and the first operation that cannot follow.
+ */
 export function tellBroken({ longest, stuck }: Extract<Verdict<LockAction>, { kind: 'broken' }>): string {
   const [first] = stuck
     .filter(({ returnedAt }) => returnedAt < Infinity)

@@ -2,7 +2,10 @@ import t from 'tap'
 import { HistoryRecorder } from './recorder.ts'
 import type { CalledForAll } from './recorder.ts'
 
-/** How many histories no order explains, if a is read and then b while a request for both waits for its answer. */
+/**
+ * Counts the non-linearizable lock histories when locks a and b are read, in that order, during a multi-lock acquire of
+ * both.
+ */
 function broken(a: number | null, b: number | null, answer: (called: CalledForAll) => void): number {
   let now = 0
   const history = new HistoryRecorder(() => ++now)
@@ -13,13 +16,16 @@ function broken(a: number | null, b: number | null, answer: (called: CalledForAl
   return history.judge(1000).broken.length
 }
 
-t.test('whoever has seen one of several locks granted cannot find another of them free afterwards', async (t) => {
-  const granted = (called: CalledForAll) => called.granted([1, 2])
-  t.same([broken(null, null, granted), broken(null, 2, granted), broken(1, 2, granted)], [0, 0, 0])
-  t.equal(broken(1, null, granted), 1)
-})
+t.test(
+  'once a read has seen one lock of a multi-lock granted, a later read cannot find another of them free',
+  async (t) => {
+    const granted = (called: CalledForAll) => called.granted([1, 2])
+    t.same([broken(null, null, granted), broken(null, 2, granted), broken(1, 2, granted)], [0, 0, 0])
+    t.equal(broken(1, null, granted), 1)
+  },
+)
 
-t.test('a refusal of several locks needs a holder of the one that it names, and leaves none held', async (t) => {
+t.test('a rejected multi-lock requires a holder of the lock that it names, and leaves no lock held', async (t) => {
   const refused = (called: CalledForAll) => called.refused('b')
   t.equal(broken(null, null, refused), 1)
   t.equal(broken(1, null, refused), 2)

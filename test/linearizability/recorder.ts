@@ -1,19 +1,19 @@
-// Records the history of every lock as its clients see it: which calls were made when, and how they were answered. It
-// knows nothing of logs or nodes, so it works for simulated and real clients.
+// Records the history of every lock as its clients see it: the time of each call, and its response. The recorder uses
+// no logs or node state, so it works for simulated and real clients.
 import { exclusive, linearizeLock, tellBroken } from './lock-model.ts'
 import type { LockAction, LockOperation } from './lock-model.ts'
 import { RunRecorder } from './run-recorder.ts'
 
-/** An operation that was called. If repeats of one request get several answers, the first one counts. */
+/** A recorded call. If retries of one request get several responses, only the first is recorded. */
 export interface Called {
   answered(action: LockAction): void
 }
 
-/** A request for several locks. */
+/** A recorded multi-lock acquire. */
 export interface CalledForAll {
-  /** In the order of its locks. */
+  /** `tokens` are in the order of the request's locks. */
   granted(tokens: readonly number[]): void
-  /** This lock was not free. That says nothing of the others. */
+  /** Records a rejection because `lock` was not free. It implies nothing about the request's other locks. */
   refused(lock: string): void
 }
 
@@ -24,12 +24,12 @@ interface Recorded {
 }
 
 export interface Judgement {
-  /** Descriptions of the locks whose history no order explains. */
+  /** Descriptions of the lock histories that are not linearizable. */
   readonly broken: readonly string[]
   readonly operations: number
   /** How many locks have a history. */
-  readonly judged: number
-  /** For how many of them the search was given up. */
+  readonly checked: number
+  /** The number of locks for which the search hit its state limit. */
   readonly undecided: number
 }
 
@@ -45,14 +45,18 @@ export class HistoryRecorder {
     this.runs = new RunRecorder(now)
   }
 
-  /** A request with all its repeats. Until it is answered, it may be granted, and the grant may end, unnoticed. */
+  /**
+   * Records an acquire, including its retries. Until it has a response, it may be granted and end without the client
+   * knowing.
+   */
   acquire(lock: string, share = exclusive): Called {
     return this.#call(lock, { kind: 'acquire', token: null, share })
   }
 
   /**
-   * All are granted at one moment. Locks are judged one by one, so that is said by the times: once anybody has seen one
-   * of the tokens, the request has taken effect on every lock, even if its own answer comes much later.
+   * A multi-lock is granted atomically, but locks are checked one by one. The recorder expresses atomicity through
+   * return times: once any client has seen one of the tokens, the request counts as complete on every lock, even if its
+   * own response arrives much later.
    */
   acquireAll(locks: readonly string[]): CalledForAll {
     const calledAt = this.#now()
@@ -81,7 +85,7 @@ export class HistoryRecorder {
     }
   }
 
-  /** An exclusive holder lets others in. */
+  /** Records that an exclusive holder switches to shared mode. */
   downgrade(lock: string, token: number): Called {
     return this.#call(lock, { kind: 'downgrade', token, said: null })
   }
@@ -90,19 +94,19 @@ export class HistoryRecorder {
     return this.#call(lock, { kind: 'proclaim', token, revision, said: null })
   }
 
-  /** The grant ends by itself, but not before `until()`, which is called when the history is judged. */
+  /** Records that the grant may expire, but not before `until()`, which is evaluated when the history is checked. */
   endsBy(lock: string, token: number, until: () => number): void {
     this.#add(lock, { action: { kind: 'end', token }, calledAt: until, returnedAt: Infinity })
   }
 
-  /** All releases of one token are one operation, because a repeat has no further effect. */
+  /** All releases of one token are one operation, because a retry has no further effect. */
   release(lock: string, token: number): Called {
     const called = this.#releases.get(token) ?? this.#call(lock, { kind: 'release', token, said: null })
     this.#releases.set(token, called)
     return called
   }
 
-  /** Must be called before the read is sent. A read without an answer does not count as an operation. */
+  /** Must be called before the read is sent. A read without a response is not recorded. */
   look(lock: string): Called {
     const calledAt = this.#now()
     return {
@@ -125,7 +129,7 @@ export class HistoryRecorder {
       if (verdict.kind === 'undecided') undecided++
       if (verdict.kind === 'broken') broken.push(`no order explains the history of ${lock}:\n${tellBroken(verdict)}`)
     }
-    return { broken, operations, judged: this.#locks.size, undecided }
+    return { broken, operations, checked: this.#locks.size, undecided }
   }
 
   operationsOf(lock: string): readonly LockOperation[] {

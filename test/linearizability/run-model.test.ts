@@ -2,7 +2,7 @@ import t from 'tap'
 import type { RunAction } from './run-model.ts'
 import { RunRecorder } from './run-recorder.ts'
 
-const attempt = (number: number, token = number): RunAction => ({ kind: 'attempt', token, number })
+const attempt = (nth: number, token = nth): RunAction => ({ kind: 'attempt', token, number: nth })
 const unanswered: RunAction = { kind: 'attempt', token: null, number: null }
 const done = (token: number): RunAction => ({ kind: 'finish', token, outcome: 'done' })
 const failed = (token: number): RunAction => ({ kind: 'finish', token, outcome: 'failed' })
@@ -10,7 +10,7 @@ const alreadyDone = (token: number): RunAction => ({ kind: 'refused', code: 'alr
 const exhausted = (token: number): RunAction => ({ kind: 'refused', code: 'attempts_exhausted', token })
 const forget: RunAction = { kind: 'forget' }
 
-/** One after the other, with two attempts at most. */
+/** Whether the actions are a valid sequential history of a run that allows two attempts. */
 function isExplained(...actions: readonly RunAction[]): boolean {
   let now = 0
   const recorder = new RunRecorder(() => now++)
@@ -21,13 +21,13 @@ function isExplained(...actions: readonly RunAction[]): boolean {
   return recorder.broken().length === 0
 }
 
-t.test('histories of a run that keeps its rules are explained', async (t) => {
+t.test('histories that follow the rules of job runs are linearizable', async (t) => {
   t.ok(isExplained(attempt(1), failed(1), attempt(2), done(2), alreadyDone(2)))
   t.ok(isExplained(unanswered, attempt(2), exhausted(2), done(2), alreadyDone(2)), 'lost, and done late')
   t.ok(isExplained(attempt(1), forget, done(1), forget, attempt(1, 5)))
 })
 
-t.test('histories that break a rule of runs are not', async (t) => {
+t.test('histories that break a rule of job runs are not linearizable', async (t) => {
   t.notOk(isExplained(attempt(1), done(1), attempt(2)), 'run again when it is done')
   t.notOk(isExplained(attempt(1), failed(1), alreadyDone(1)), 'done by nobody')
   t.notOk(isExplained(attempt(1), attempt(2), done(1)), 'done by a former attempt')

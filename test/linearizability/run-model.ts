@@ -1,21 +1,21 @@
-// One run of a job, as seen by clients that ask for it one after the other: attempts are counted one by one up to their
-// limit, only the newest can finish the run, and nobody makes one after that. That no two attempts overlap is a matter
-// of their lock (lock-model.ts).
+// The sequential model of one run of a job. Attempts are numbered consecutively up to a limit, only the latest attempt
+// can finish the run, and a run that is done gets no further attempts. The lock's own model (lock-model.ts) checks that
+// attempts do not overlap.
 import type { Model } from './checker.ts'
 
 export type RunAction =
-  /** Token and number are null if the acquire was not answered. */
+  /** `token` and `number` are null if the acquire got no response. */
   | { readonly kind: 'attempt'; readonly token: number | null; readonly number: number | null }
   | { readonly kind: 'finish'; readonly token: number; readonly outcome: 'done' | 'failed' }
-  /** `token`: of the last attempt, as the refusal says. */
+  /** `token` is the token of the last attempt, as reported in the rejection. */
   | { readonly kind: 'refused'; readonly code: 'already_done' | 'attempts_exhausted'; readonly token: number }
   | { readonly kind: 'forget' }
 
 interface RunState {
   readonly attempts: number
-  /** Of the last attempt; null if nobody knows it. */
+  /** The token of the last attempt; null if no client has seen it. */
   readonly token: number | null
-  /** Null while the last attempt may still be under way. */
+  /** Null while the last attempt may still be in progress. */
   readonly outcome: 'done' | 'failed' | null
 }
 

@@ -4,14 +4,14 @@ import type { Operation } from './checker.ts'
 import { runModel } from './run-model.ts'
 import type { RunAction } from './run-model.ts'
 
-/** All who ask for a run must name the same limit. */
+/** Identifies a job run. All clients that request the run must use the same `maxAttempts`. */
 export interface NamedRun {
   readonly lock: string
   readonly run: string
   readonly maxAttempts: number
 }
 
-/** An operation that may take effect at any time until one of these is called. The first answer counts. */
+/** An operation that may take effect at any time until one of these methods is called. Only the first call counts. */
 export interface OpenCall {
   answered(action?: RunAction): void
   hadNoEffect(): void
@@ -39,7 +39,7 @@ export class RunRecorder {
     }
   }
 
-  /** Descriptions of the runs for which no order was found. Their histories are short, so the search always ends. */
+  /** Describes the runs that are not linearizable. Their histories are short, so the search always finishes. */
   broken(): readonly string[] {
     return [...this.#runs].flatMap(([name, { maxAttempts, operations }]) => {
       if (linearize([...operations], runModel(maxAttempts)).kind === 'linearizable') return []

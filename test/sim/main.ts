@@ -1,11 +1,15 @@
-// `npm run sim -- --seeds N [--from S]` runs N seeds, on all cores or on `--jobs J`. `--seed S` runs one seed and
-// prints everything that happens in it. `--twice` plays each seed twice and compares the runs. With `--faults disk`
-// only disks and processes fail, with `--faults members` members change in every world,
-// `--calm` has three members and few clients, and `--quiet` prints only failures and
-// totals. `--shrink` reduces a failing seed to the events that the failure needs, and prints them as a `--plan` that
-// repeats it; a run of many seeds does so for the first few failures. `--calls` plays worlds in which clients and nodes
-// share connections that carry many calls; it can be combined with `--seeds`, `--seed`, `--twice` and `--quiet`. The exit
-// code is 1 if a promise was broken.
+// The simulator's command line, `npm run sim`. The exit code is 1 if a guarantee was violated.
+//
+// - `--seeds N [--from S]` runs N seeds, on all cores or on `--jobs J`.
+// - `--seed S` runs one seed and prints its full log.
+// - `--twice` runs each seed twice and compares the traces.
+// - `--faults disk` injects only disk and process faults. `--faults members` adds membership changes to every seed.
+// - `--calm` uses three members and few clients.
+// - `--quiet` prints only failures and totals.
+// - `--shrink` reduces a failing seed to the events that the failure needs, and prints a `--plan` that replays them. A
+//   run of many seeds shrinks its first few failures automatically.
+// - `--calls` simulates real HTTP servers and clients with multiplexed connections. It can be combined with `--seeds`,
+//   `--seed`, `--twice` and `--quiet`.
 import { availableParallelism } from 'node:os'
 import { playSeeds } from './runner/workers.ts'
 import type { PlayOptions } from './runner/workers.ts'
@@ -40,7 +44,7 @@ const manner: PlayOptions = {
   twice: values.twice,
 }
 
-/** Time limits for shrinking: on request, and for each of the first failures in a run of many seeds. */
+/** The time limits for `--shrink` and for each automatic shrink, and the maximum number of automatic shrinks. */
 const [askedMs, unaskedMs, unaskedMax] = [600_000, 60_000, 3]
 
 if (values.calls) await runCalls()
@@ -73,7 +77,7 @@ function runOne(seed: string): void {
   if (values.shrink) makeSmall(failed, askedMs)
 }
 
-/** Plays a seed and prints what happens. With a plan there are few calls of clients, so they are printed, too. */
+/** Runs a seed and prints its log. A plan with events has few client calls, so those are printed, too. */
 function playLoud(seed: number | string, plan: Plan): SeedFailed | null {
   const log = values.quiet ? () => {} : (line: string) => console.log(line)
   const options: RunOptions = plan.events === undefined ? { ...plan, log } : { ...plan, log, prepare: logCalls }
@@ -107,7 +111,7 @@ async function runMany({ count, from, jobs }: { count: number; from: number; job
   const totals = new Totals(manner.twice ? 2 : 1)
   await playSeeds({
     ...{ count, from, jobs, manner },
-    told: (verdict) => {
+    onVerdict: (verdict) => {
       if (verdict.kind === 'passed') {
         totals.add(verdict.result)
         if (!values.quiet) console.log(summary(verdict.result))

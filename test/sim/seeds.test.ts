@@ -1,6 +1,6 @@
-// The seeds after those of smoke.test.ts, and worlds that are arranged to show what seeds seldom draw. Each is played
-// twice, which must give the same run, as it must in another process. The worlds must also stay wild, because checks
-// that watch a quiet cluster prove nothing.
+// Runs the seeds after those of smoke.test.ts, and scenarios tailored to events that seeds seldom draw. Each runs twice
+// and must give the same trace, also in another process. The tests also require enough load and faults, because checks
+// on a quiet cluster prove nothing.
 import t from 'tap'
 import { spawnSync } from 'node:child_process'
 import { compiled } from '../support/compiled.ts'
@@ -13,7 +13,7 @@ import type { Histories, RunResult } from './runner/run.ts'
 import type { Scenario } from './scenario/scenario.ts'
 import type { World } from './world/world.ts'
 
-// The whole file takes a minute on one core, which others may use as well.
+// The file takes a minute on one core, which may be shared with other processes.
 t.setTimeout(600_000)
 
 const seeds = [4, 5, 6, 7, 8]
@@ -22,7 +22,7 @@ const far = { delayMinMs: 1, delayMeanMs: 30, loss: 0, duplicate: 0, reorder: 0,
 
 const busy = { compaction: eager, clients: 6, faultsMs: 30_000, faultPauseMs: 800, faultMs: 1000, foundingWipes: 0 }
 
-/** Worlds that every run must include, whatever the seeds above happen to draw. The name is the seed. */
+/** Scenarios that always run, regardless of what the seeds above draw. Each name is also its seed. */
 const arranged: readonly (readonly [seed: string, change: Partial<Scenario>])[] = [
   ['empty disks at the founding', { members: 3, foundingWipes: 2, foundingCrashes: 1, faultsMs: 8000 }],
   ['an empty disk later', { members: 5, foundingWipes: 0, faults: ['wipe', 'crash'], faultPauseMs: 1500 }],
@@ -92,11 +92,11 @@ function listen(line: string): void {
   for (const [what, pattern] of Object.entries(wanted)) if (pattern.test(line)) heard.add(what)
 }
 
-t.test('further seeds break no promise, and give the same run twice', async (t) => {
+t.test('further seeds violate no guarantee, and give the same run twice', async (t) => {
   for (const seed of seeds) t.doesNotThrow(() => run(seed), `seed ${seed}`)
 })
 
-t.test('H27 worlds arranged for what seeds seldom draw, such as replaced disks, break no promise', async (t) => {
+t.test('H27 scenarios tailored to rare events, such as replaced disks, violate no guarantee', async (t) => {
   for (const [seed, change] of arranged) t.doesNotThrow(() => run(seed, change), seed)
 })
 
@@ -122,7 +122,7 @@ t.test('C18 a run that depends on more than its seed is detected, with the secon
   t.equal(played, 2)
 })
 
-t.test('the worlds are wild: there are enough operations, messages, faults and leader changes', async (t) => {
+t.test('coverage: there are enough operations, messages, faults and leader changes', async (t) => {
   const sum = (of: (result: RunResult) => number) => runs.reduce((total, result) => total + of(result), 0)
   const seconds = sum(({ simulatedMs }) => simulatedMs) / 1000
   const rates = {
@@ -145,7 +145,7 @@ t.test('the worlds are wild: there are enough operations, messages, faults and l
   )
 })
 
-t.test('the worlds are wild: every rare event occurs, such as a cut-off snapshot or a damaged disk', async (t) => {
+t.test('coverage: every rare event occurs, such as an interrupted snapshot or a damaged disk', async (t) => {
   // Random clients almost never cause these. histories/backlogs.test.ts scripts them.
   const scripted = ['unfinished breaks', 'unserved multi-locks']
   for (const kind of rareEventKinds.filter((each) => !scripted.includes(each))) {
@@ -154,19 +154,19 @@ t.test('the worlds are wild: every rare event occurs, such as a cut-off snapshot
   }
 })
 
-t.test('S6 for at least 9 of 10 locks, the search finds an order of all calls before it gives up', async (t) => {
+t.test('S6 the linearizability search reaches a verdict for at least 9 of 10 locks', async (t) => {
   const sum = (of: keyof Histories) => runs.reduce((total, { histories }) => total + histories[of], 0)
-  t.comment(`${sum('undecided')} of ${sum('judged')} are undecided`)
-  t.ok(sum('judged') >= runs.length, 'every world has locks')
-  t.ok(sum('undecided') <= sum('judged') / 10)
+  t.comment(`${sum('undecided')} of ${sum('checked')} are undecided`)
+  t.ok(sum('checked') >= runs.length, 'every world has locks')
+  t.ok(sum('undecided') <= sum('checked') / 10)
 })
 
-t.test('every kind of command is applied in some world, unless there is a reason', async (t) => {
+t.test('every kind of command is applied in some simulation, unless it is exempt', async (t) => {
   const applied = new Set(runs.flatMap(({ commandKinds }) => commandKinds))
   t.same(missingCommands(applied, whyNotSimulated), [])
 })
 
-t.test('the worlds are wild: nodes receive Raft messages in at least 50 different situations', async (t) => {
+t.test('coverage: nodes receive Raft messages in at least 50 different situations', async (t) => {
   const told = describeMessageCases(runs.map(({ messageCounts }) => messageCounts))
   t.comment(told)
   t.ok(Number.parseInt(told, 10) >= 50)

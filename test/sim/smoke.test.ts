@@ -1,4 +1,4 @@
-// A quick pass through the simulator: the first seeds, each played once. seeds.test.ts continues from there.
+// A quick test of the simulator: it runs the first seeds once each. seeds.test.ts continues from there.
 import t from 'tap'
 import { createRandom } from './engine/random.ts'
 import { runSeed } from './runner/run.ts'
@@ -7,8 +7,8 @@ import type { Scenario } from './scenario/scenario.ts'
 
 t.setTimeout(120_000)
 
-t.test('the first seeds break no promise', async (t) => {
-  // A broken promise throws, with the command that replays it.
+t.test('the first seeds violate no guarantee', async (t) => {
+  // A violation throws an error that includes the command to replay it.
   const runs = [1, 2, 3].map((seed) => runSeed(seed))
   t.ok(
     runs.some(({ grants, faults, leaderChanges }) => grants > 0 && faults > 0 && leaderChanges > 1),
@@ -16,7 +16,7 @@ t.test('the first seeds break no promise', async (t) => {
   )
 })
 
-t.test('seeds draw every kind of fault and of world often enough', async (t) => {
+t.test('seeds draw every kind of fault and scenario often enough', async (t) => {
   const scenarios = Array.from({ length: 1000 }, (_, seed) => drawScenario(createRandom(seed).fork('scenario')))
   const share = (is: (scenario: Scenario) => boolean) => scenarios.filter(is).length / scenarios.length
   for (const kind of faultKinds) t.ok(share(({ faults }) => faults.includes(kind)) > 0.02, kind)

@@ -1,4 +1,5 @@
-// S1, S2: who counts on which lock, by what its client says, beside what the nodes have in their tables.
+// Safety checks of the multiplexed-connection simulation. They compare the locks that clients believe they hold with
+// each other and with the nodes' lock tables (S1, S2), and each response with its request.
 import { assert } from '../../../src/base/assert.ts'
 import { isRevocation } from '../../../src/client/shared/endings.ts'
 import type { Lock } from '../../../src/client/shared/types.ts'
@@ -11,28 +12,28 @@ import type { Party } from './party.ts'
 
 interface Belief {
   readonly lock: Pick<Lock, 'name' | 'token' | 'signal' | 'remainingMs'>
-  readonly party: Pick<Party, 'name' | 'isOver'>
+  readonly party: Pick<Party, 'name' | 'hasExited'>
 }
 
 export class Beliefs {
   readonly #cluster: Pick<Cluster, 'hosts'>
   #held: Belief[] = []
-  /** The highest token by lock that any client was told of. */
+  /** For each lock, the highest token that any client has received. */
   readonly #told = new Map<string, number>()
-  /** The latest holder by lock that any node had, with the entry up to which that node had applied the log. */
+  /** For each lock, the latest token seen in any node's table, and that node's applied index at the time. */
   readonly #shown = new Map<string, { readonly token: number; readonly index: number }>()
-  /** Requests of which a client was told that nothing was done, with the last entry in any log then. */
+  /** Requests that were reported to their client as having no effect, with the highest log index at that time. */
   readonly #refused = new Map<string, number>()
   readonly #names: readonly string[]
   grants = 0
 
-  /** `names`: of all locks. */
+  /** `names` lists all locks of the simulation. */
   constructor(cluster: Pick<Cluster, 'hosts'>, names: readonly string[]) {
     this.#cluster = cluster
     this.#names = names
   }
 
-  /** A client was given the lock. */
+  /** Records that a client was granted a lock. */
   begins(belief: Belief): void {
     const { lock } = belief
     this.grants++
@@ -45,15 +46,15 @@ export class Beliefs {
     this.check()
   }
 
-  /** A client was told that this request was not granted and does not wait. */
+  /** Records that a client was told that its request is neither granted nor queued. */
   refused(owner: string): void {
-    // The node that answered may be gone since then, but what it had applied is in the logs of the others.
+    // The node that responded may have crashed since, but the entries it had applied are in the other nodes' logs.
     const lastIndices = this.#cluster.hosts.map(({ member }) => member.node?.replica?.core.raft.log.lastIndex ?? 0)
     const index = Math.max(...lastIndices)
     this.#refused.set(owner, index)
   }
 
-  /** Its client gives it back. */
+  /** Records that the client releases the lock. */
   ends(lock: Belief['lock']): void {
     this.#held = this.#held.filter((belief) => belief.lock !== lock)
   }
@@ -82,7 +83,7 @@ export class Beliefs {
     }
   }
 
-  /** With what this node has applied. */
+  /** Compares what clients believe about one lock with the lock table of one node. */
   #compare(name: string, belief: Belief | null, { member, replica }: { member: Member; replica: Replica }): void {
     const { holders, queue } = viewLock(replica.lock, asLockName(name))
     for (const { token, owner } of holders) {
@@ -104,7 +105,10 @@ export class Beliefs {
   }
 }
 
-/** A paused process cannot be told of a loss, but a look at its clock would show it. A revoked lock counts to its end. */
+/**
+ * Whether the client still relies on the lock. A paused process gets no loss notification, so the remaining time is
+ * checked too. A revoked lock stays valid until its deadline.
+ */
 function isCountedOn({ lock, party }: Belief): boolean {
-  return !party.isOver && (!lock.signal.aborted || isRevocation(lock.signal.reason)) && lock.remainingMs() > 0
+  return !party.hasExited && (!lock.signal.aborted || isRevocation(lock.signal.reason)) && lock.remainingMs() > 0
 }

@@ -1,10 +1,10 @@
-// Tests of the checks: for each a violation made by hand, and something similar that is right.
+// Tests the safety checks with handwritten violations and similar valid cases.
 import t from 'tap'
 import { Beliefs } from './beliefs.ts'
 import { contradictionIn } from './own-answer.ts'
 
 const fresh = () => new Beliefs({ hosts: [] }, [])
-const party = { name: 'x', isOver: false }
+const party = { name: 'x', hasExited: false }
 const lock = (token: number, leftMs = 1000) => ({
   name: 'a',
   token,
@@ -12,7 +12,7 @@ const lock = (token: number, leftMs = 1000) => ({
   remainingMs: () => leftMs,
 })
 
-t.test('S1 two clients that count on one lock are detected', async (t) => {
+t.test('S1 two clients that rely on the same lock are detected', async (t) => {
   const beliefs = fresh()
   const first = lock(1)
   beliefs.begins({ lock: first, party })
@@ -24,7 +24,7 @@ t.test('S1 two clients that count on one lock are detected', async (t) => {
   others.begins({ lock: lock(3), party })
 })
 
-t.test('S2 a token that does not grow is detected', async (t) => {
+t.test('S2 a token that does not increase is detected', async (t) => {
   const beliefs = fresh()
   const first = lock(5)
   beliefs.begins({ lock: first, party })
@@ -32,7 +32,7 @@ t.test('S2 a token that does not grow is detected', async (t) => {
   t.throws(() => beliefs.begins({ lock: lock(4), party }), /^S2/)
 })
 
-t.test('an answer to another call is detected by what it names', async (t) => {
+t.test('a response to a different request is detected by its identifying fields', async (t) => {
   const request = {
     endpoint: 'http://n1:1',
     method: 'POST',

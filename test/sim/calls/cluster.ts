@@ -1,5 +1,5 @@
-// The nodes of a world: the real ones with their HTTP servers, as holdfast/testing runs them. Here they can also be
-// paused, and cut off from clients.
+// The cluster of the multiplexed-connection simulation: real nodes with HTTP servers, as holdfast/testing runs them.
+// Here they can also be paused, and partitioned from clients.
 import { asNodeId } from '../../../src/base/ids.ts'
 import type { NodeId } from '../../../src/base/ids.ts'
 import { defaultRaftOptions } from '../../../src/raft/options.ts'
@@ -51,7 +51,7 @@ export class Cluster {
     for (const { member } of hosts) member.start()
     const cluster = new Cluster({ hosts, time, network, partitions })
     await cluster.ready()
-    // Building a server takes no virtual time, but turns of the event loop, and only the first worlds build any.
+    // Building a server takes event loop turns but no virtual time, and only the first simulations build servers.
     for (const { member } of hosts) await member.open()
     return cluster
   }
@@ -77,7 +77,7 @@ export class Cluster {
     return this.#partitions.isCut(client, member.id)
   }
 
-  /** Returns what heals it. */
+  /** Partitions `side` from all other processes. Returns a function that heals the partition. */
   cut(side: readonly (Host | Party)[]): () => void {
     const heal = this.#partitions.cut(side.map((one) => (one instanceof Party ? one : one.member.id)))
     return () => {
@@ -88,7 +88,7 @@ export class Cluster {
 
   async crash({ member, party }: Host): Promise<void> {
     await member.kill()
-    // What a paused process had before it is nobody's any more.
+    // If the killed process was paused, end the pause so that its held callbacks do not wait for the next process.
     party.resume()
   }
 

@@ -1,4 +1,5 @@
-// `npm run sim -- --calls`: seeds of worlds with connections for many calls, or one of them with all that happens in it.
+// Implements `npm run sim -- --calls`: runs many seeds of the multiplexed-connection simulation, or one with a full
+// log.
 import { playSeeds } from '../runner/workers.ts'
 import type { WorkerPlan } from '../runner/workers.ts'
 import { callsEventKinds, noCallsEvents } from './events.ts'
@@ -6,7 +7,7 @@ import { CallsSeedFailed, playCalls } from './play.ts'
 import type { CallsRun } from './play.ts'
 import { SharedServers } from './servers.ts'
 
-/** Plays the seed and prints what happens. Returns whether it broke no promise. */
+/** Runs one seed and prints its log. Returns whether it passed. */
 export async function playCallsLoud(seed: number, log: (line: string) => void): Promise<boolean> {
   const servers = new SharedServers()
   try {
@@ -21,9 +22,9 @@ export async function playCallsLoud(seed: number, log: (line: string) => void): 
   }
 }
 
-/** Returns whether no seed broke a promise. */
+/** Runs a range of seeds. Returns whether all passed. */
 export async function playManyCalls(
-  plan: Omit<WorkerPlan<CallsRun>, 'told' | 'program'>,
+  plan: Omit<WorkerPlan<CallsRun>, 'onVerdict' | 'program'>,
   { quiet }: { readonly quiet: boolean },
 ): Promise<boolean> {
   const events = noCallsEvents()
@@ -32,7 +33,7 @@ export async function playManyCalls(
   await playSeeds<CallsRun>({
     ...plan,
     program: 'test/sim/calls/worker-thread.js',
-    told: (verdict) => {
+    onVerdict: (verdict) => {
       if (verdict.kind === 'failed') {
         failed.push(verdict.seed)
         console.log(verdict.message)

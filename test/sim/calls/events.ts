@@ -1,4 +1,4 @@
-// Counts what must happen in some worlds, because a connection that never breaks at a bad moment proves nothing.
+// Counts rare events, so that tests can verify that simulated connections do break at the critical moments.
 export const callsEventKinds = [
   'connections for many calls',
   'offers that a proxy did not let through',
@@ -23,7 +23,7 @@ export type CallsEventCounts = Readonly<Record<CallsEvent, number>>
 
 export class CallsEvents {
   readonly counts: Record<CallsEvent, number> = noCallsEvents()
-  /** How often a connection breaks just after a grant was written. */
+  /** The probability that a connection breaks just after a grant response was written. */
   breaksAtGrant = 0
 
   count(what: CallsEvent): void {

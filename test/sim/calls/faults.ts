@@ -1,5 +1,5 @@
-// What goes wrong in a world: connections break or stall, nodes crash, stop, are cut off or hand over, and client
-// processes stop or die.
+// Injects faults into the multiplexed-connection simulation. Connections break or stall; nodes crash, pause, are
+// partitioned or transfer leadership; client processes pause or die.
 import type { Random } from '../engine/random.ts'
 import type { Trace } from '../engine/trace.ts'
 import type { CallsEvents } from './events.ts'
@@ -30,7 +30,7 @@ export interface FaultParts {
   readonly wires: Wires
   readonly events: CallsEvents
   readonly trace: Trace
-  /** Nobody can pause it. */
+  /** A clock that no fault can pause. */
   readonly time: Party
   clients(): readonly Party[]
   killClient(client: Party): void
@@ -119,7 +119,7 @@ export class CallsFaults {
     })
   }
 
-  /** A node from other nodes and some of the clients. */
+  /** Partitions a node, together with some clients, from the other nodes and clients. */
   #cut(host: Host): void {
     const { random, cluster, wires, events } = this.#parts
     events.count('partitions')

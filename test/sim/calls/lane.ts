@@ -1,14 +1,12 @@
-// One direction of a connection: bytes on their way. The seed cuts them into pieces at any place, and delays them. They
-// stay in order. What has not arrived when the connection breaks is lost, from any byte on.
 import type { Random } from '../engine/random.ts'
 import type { Party } from './party.ts'
 import type { WireEnd } from './wire-end.ts'
 
 export interface LaneStyle {
   readonly delayMs: number
-  /** The average length of a piece. */
+  /** The mean size of the chunks into which writes are split. */
   readonly pieceBytes: number
-  /** The sender waits while more than this is on its way. */
+  /** The sender blocks while more than this many bytes are in flight. */
   readonly windowBytes: number
 }
 
@@ -16,25 +14,29 @@ export interface LaneParts {
   readonly style: LaneStyle
   readonly random: Random
   readonly to: { readonly end: WireEnd; readonly party: Party }
-  /** Time that nobody can pause. */
+  /** A clock that no fault can pause. */
   readonly time: Party
   isCut(): boolean
-  /** Called with what was lost, and with how much of the line before it had arrived. */
+  /** Called with the lost bytes, and with the part of the current line that had already arrived. */
   lost(text: string, begun: string): void
 }
 
 interface Piece {
-  /** Null: the end of the stream. */
+  /** Null marks the end of the stream. */
   readonly bytes: Buffer | null
   readonly at: number
 }
 
+/**
+ * One direction of a connection. Writes are split into chunks of random size, which are delivered in order after random
+ * delays. When the connection breaks, the bytes in flight are lost from an arbitrary offset on.
+ */
 export class Lane {
   readonly #parts: LaneParts
   #pieces: Piece[] = []
   #bytes = 0
   #lastAt = 0
-  /** When a timer is going to look again. */
+  /** The time of the next scheduled delivery attempt. */
   #looksAt = Infinity
   #isOpen = false
   #isClosed = false
@@ -42,7 +44,7 @@ export class Lane {
   #arrivedAt = 0
   #stalledUntil = 0
   #waiting: (() => void)[] = []
-  /** What has arrived of the last line. */
+  /** The part of the current line that has been delivered. */
   #begun = ''
   #isMoving = false
 
@@ -50,7 +52,7 @@ export class Lane {
     this.#parts = parts
   }
 
-  /** What is on its way. */
+  /** The bytes in flight, as text. */
   get text(): string {
     return Buffer.concat(this.#pieces.flatMap(({ bytes }) => (bytes === null ? [] : [bytes]))).toString('latin1')
   }
@@ -59,7 +61,7 @@ export class Lane {
     return this.#bytes
   }
 
-  /** The connection is established. */
+  /** Starts delivery once the connection is established. */
   open(): void {
     this.#isOpen = true
     this.move()
@@ -83,14 +85,14 @@ export class Lane {
     this.move()
   }
 
-  /** The sender is gone. What it had sent may still arrive. */
+  /** The sender has closed its socket. Bytes that it already sent may still arrive. */
   abandoned({ isOrderly }: { readonly isOrderly: boolean }): void {
     this.#waiting = []
     if (isOrderly || this.#isClosed) return
     this.break(this.#parts.random.chance(0.5) ? this.bytes : 0)
   }
 
-  /** The receiver is gone. */
+  /** The receiver has closed its socket. Bytes in flight are lost. */
   close(): void {
     if (this.#isClosed) return
     this.#isClosed = true
@@ -98,7 +100,7 @@ export class Lane {
     this.#free()
   }
 
-  /** The connection breaks, and only this much still arrives. */
+  /** Breaks the connection. Only the next `bytesLeft` bytes are still delivered. */
   break(bytesLeft: number): void {
     if (this.#isClosed || this.#resetAt !== null) return
     this.#lose(bytesLeft)
@@ -107,19 +109,19 @@ export class Lane {
     this.move()
   }
 
-  /** Nothing arrives for a while. */
+  /** Suspends delivery for `ms`. */
   stall(ms: number): void {
     this.#stalledUntil = Math.max(this.#stalledUntil, this.#parts.time.now() + ms)
   }
 
-  /** The reader goes on. */
+  /** Ends a stall. */
   heal(): void {
     this.#stalledUntil = 0
     this.#looksAt = Infinity
     this.move()
   }
 
-  /** Delivers what is due. To be called when anything has changed. */
+  /** Schedules delivery of the chunks that are due. Call it after any change of state. */
   move(): void {
     if (this.#isMoving) return
     this.#isMoving = true
@@ -172,7 +174,7 @@ export class Lane {
     if (at > now) return this.#lookAt(at)
     const { time, to } = this.#parts
     time.stir()
-    // Node.js finishes what one event of a socket has caused before anything else happens in the process.
+    // Node.js finishes the work caused by one socket event before it handles the next, so the reset is deferred.
     setImmediate(() => {
       time.stir()
       to.end.reset()
@@ -189,7 +191,7 @@ export class Lane {
     })
   }
 
-  /** Lets the sender go on if there is room. */
+  /** Unblocks the sender if the bytes in flight fit the window. */
   #free(): void {
     if (this.#resetAt === null && !this.#isClosed && this.bytes > this.#parts.style.windowBytes) return
     const waiting = this.#waiting.splice(0)

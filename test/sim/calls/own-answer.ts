@@ -1,8 +1,9 @@
-// Whether an answer is to the call that it was given for. The client would refuse a wrong one as unusable and repeat its
-// call, so only a look at every exchange shows that answers were mixed up.
 import type { ExchangeAnswer, ExchangeRequest } from '../../../src/client/calls/exchange.ts'
 
-/** What the answer says of something that the call had named; null if all of it agrees. */
+/**
+ * Describes a field in which a response contradicts its request, or returns null. The client would discard such a
+ * response and retry, so only checking every exchange reveals that responses were mixed up.
+ */
 export function contradictionIn(request: ExchangeRequest, answer: ExchangeAnswer): string | null {
   const asked = { ...fieldsOf(request.body), ...namedIn(request.path) }
   const told = fieldsOf(answer.body)

@@ -1,5 +1,5 @@
-// One process of this simulation, a node or a client: its time, which a pause (SIGSTOP) holds back and its end stops.
-// Bytes for it wait meanwhile, too (wires.ts).
+// The clock and timers of one simulated process, a node or a client. A pause (SIGSTOP) defers its callbacks and its
+// incoming bytes, and its exit cancels them.
 import type { Timer } from '../../../src/node/host/host.ts'
 import type { Time } from '../../../src/testing/time.ts'
 
@@ -7,10 +7,10 @@ export class Party implements Time {
   readonly name: string
   readonly #time: Time
   #isPaused = false
-  #isOver = false
-  /** What came due during a pause. */
+  #hasExited = false
+  /** Callbacks that became due during a pause. */
   #held: (() => void)[] = []
-  /** When its last pause ended. */
+  /** The time at which the last pause ended. */
   resumedAt = 0
 
   constructor(name: string, time: Time) {
@@ -18,13 +18,13 @@ export class Party implements Time {
     this.#time = time
   }
 
-  /** Whether anything happens in it now. */
+  /** Whether the process is neither paused nor terminated. */
   get isRunning(): boolean {
-    return !this.#isPaused && !this.#isOver
+    return !this.#isPaused && !this.#hasExited
   }
 
-  get isOver(): boolean {
-    return this.#isOver
+  get hasExited(): boolean {
+    return this.#hasExited
   }
 
   pause(): void {
@@ -77,14 +77,14 @@ export class Party implements Time {
   }
 
   end(): void {
-    this.#isOver = true
+    this.#hasExited = true
     this.#held = []
   }
 
   #run(run: () => void): void {
-    if (this.#isOver) return
+    if (this.#hasExited) return
     if (this.#isPaused) return void this.#held.push(run)
-    // Whatever runs may write to a stream or resolve a promise, and time must wait for that.
+    // The callback may write to a stream or resolve a promise, and virtual time must not advance before that settles.
     this.#time.stir()
     run()
   }

@@ -1,6 +1,6 @@
-// One world with connections that carry many calls: real nodes with their HTTP servers, real clients, and streams of
-// bytes between them that break at any byte. After a while everything heals, the programs finish, and nothing may be
-// left in the lock table of those who have closed their clients.
+// Runs one seed of the multiplexed-connection simulation: real nodes with HTTP servers and real clients, connected by
+// byte streams that can break at any byte. Then all faults heal and the client programs finish. Closed clients must
+// leave nothing behind in the lock table.
 import { assert } from '../../../src/base/assert.ts'
 import { listLocks } from '../../../src/lockfsm/search-views.ts'
 import { listSessions, viewLock } from '../../../src/lockfsm/views.ts'
@@ -39,11 +39,11 @@ export class CallsSeedFailed extends Error {
 
 const lookEveryMs = 50
 const settlingMs = 1000
-/** The programs go on for so long after that. */
+/** How long the client programs keep running after the cluster has healed and settled. */
 const calmMs = 1500
-/** Longer than any call, with what it takes to withdraw it. */
+/** Longer than any call, including the time to withdraw it. */
 const settleMs = 60_000
-/** Whatever a dead client had ends by then: its locks and sessions with their TTL, its places in line before. */
+/** By this time a dead client's locks and sessions have reached their TTL, and its queued requests have ended. */
 const forgottenMs = 45_000
 
 interface Running {
@@ -54,11 +54,11 @@ interface Running {
 
 export interface CallsOptions {
   readonly log?: (line: string) => void
-  /** Play it twice, which must give the same run. */
+  /** Runs the seed twice and requires identical traces. */
   readonly twice?: boolean
 }
 
-/** Rejects with CallsSeedFailed if a promise is broken. */
+/** Rejects with CallsSeedFailed if a guarantee is violated. */
 export async function playCalls(
   seed: number,
   servers: SharedServers,
@@ -118,7 +118,7 @@ class CallsWorld {
   readonly #wires: Wires
   #running: Running[] = []
   #names = 0
-  /** Nothing fails any more. */
+  /** True once all faults have ended. */
   #isCalm = false
   #isOver = false
   #broken: { readonly error: unknown } | null = null
@@ -171,7 +171,7 @@ class CallsWorld {
     for (const { program } of this.#running) program.check()
   }
 
-  /** Only the first failure counts. It ends the run when time passes. */
+  /** Records the first failure. It is thrown the next time virtual time advances. */
   #breaks(error: unknown): void {
     this.#broken ??= { error }
   }
@@ -196,7 +196,7 @@ class CallsWorld {
     this.#running.push({ program, work, done: Promise.all(tasks).then(() => {}) })
   }
 
-  /** Another process takes its place. */
+  /** Kills a client process and starts a replacement. */
   #kill(party: Party): void {
     const killed = this.#running.find(({ program }) => program.party === party)
     if (killed === undefined) return
@@ -218,7 +218,10 @@ class CallsWorld {
     await this.#pass(calmMs)
   }
 
-  /** A leader may be gone without anybody knowing it yet, and what was about to break still does. */
+  /**
+   * Waits for a new commit on all nodes and a little longer: a lost leader may be undetected, and connections that were
+   * about to break still do.
+   */
   async #settle(): Promise<void> {
     const replicas = () => this.#parts.cluster.hosts.flatMap(({ member }) => member.node?.replica ?? [])
     const before = Math.max(...replicas().map(({ core }) => core.raft.log.lastIndex))
@@ -226,7 +229,7 @@ class CallsWorld {
     await this.#pass(settlingMs)
   }
 
-  /** All programs come to their end and close their clients, which leaves nothing of theirs. */
+  /** Lets all programs finish and close their clients, which must leave nothing in the lock table. */
   async #finish(): Promise<void> {
     this.#isOver = true
     let unfinished = this.#running.length
@@ -236,7 +239,7 @@ class CallsWorld {
         .then(() => program.client.close({ timeoutMs: 5000 }))
         .then(({ unconfirmed }) => {
           unfinished--
-          // What could not be withdrawn in time ends by itself.
+          // Requests that the client could not withdraw in time are left to expire.
           if (unconfirmed.length === 0) this.#leftBy(program)
         })
         .catch((error: unknown) => this.#breaks(error))
@@ -249,10 +252,11 @@ class CallsWorld {
   }
 
   /**
-   * What it took while calls failed may have had to be left to its TTL, and that does not pass while there is no leader.
+   * Checks that a closed client left nothing behind that it created after the faults ended. Earlier requests may have
+   * been left to their TTL, which does not advance while there is no leader.
    */
   #leftBy(program: Program): void {
-    // The leader may apply an entry after the node that answered.
+    // The leader may apply an entry later than the node that responded, so use the most advanced replica.
     const replicas = this.#parts.cluster.hosts.flatMap(({ member }) => member.node?.replica ?? [])
     const [replica] = replicas.toSorted((a, b) => b.appliedIndex - a.appliedIndex)
     if (replica === undefined) return
@@ -265,7 +269,7 @@ class CallsWorld {
     assert(left.length === 0, () => `${program.party.name} has closed its client, and left ${left.join()}`)
   }
 
-  /** When the locks of the dead have ended as well, nobody holds anything and no request waits. */
+  /** Checks that no holders, waiters or sessions remain once the locks of dead clients have expired. */
   async #leaveNothing(): Promise<void> {
     for (let passed = 0; ; passed += 1000) {
       const left = this.#parts.cluster.hosts.flatMap(({ member }) => leftAt(member))

@@ -1,4 +1,4 @@
-// A process with a client, from its start to its end: the client's own code on this world's clock and connections.
+// A simulated process that runs the real lock client on the simulation's clock and connections.
 import { assert } from '../../../src/base/assert.ts'
 import { exchangeAlone, ExchangeError } from '../../../src/client/calls/exchange.ts'
 import type { ExchangeAnswer, ExchangeRequest } from '../../../src/client/calls/exchange.ts'
@@ -11,7 +11,8 @@ import type { Random } from '../engine/random.ts'
 import type { Trace } from '../engine/trace.ts'
 import { contradictionIn } from './own-answer.ts'
 import type { Party } from './party.ts'
-import type { ProxyManner, Wires } from './wires.ts'
+import type { ProxyManner } from './wire.ts'
+import type { Wires } from './wires.ts'
 
 export interface ProgramParts {
   readonly party: Party
@@ -19,19 +20,19 @@ export interface ProgramParts {
   readonly wires: Wires
   readonly endpoints: readonly string[]
   readonly proxy: ProxyManner
-  /** Of the old kind: every call is a request of its own. */
+  /** The client does not multiplex: it sends every call as a separate HTTP request. */
   readonly isOld: boolean
   readonly trace: Trace
-  /** Whether nothing fails any more. */
+  /** Whether all faults have ended. */
   readonly isCalm: () => boolean
   readonly broken: (error: unknown) => void
 }
 
 type Exchange = (request: ExchangeRequest) => Promise<ExchangeAnswer>
 
-/** Who gives a node less time may miss an answer that is only delayed. */
+/** A call with a shorter timeout than this may time out on ordinary network delay. */
 const quickMs = 500
-/** Timers fire in whole milliseconds. */
+/** The allowed lateness of a timeout, because timers fire on whole milliseconds. */
 const lateMs = 2
 
 export class Program {
@@ -48,7 +49,7 @@ export class Program {
     const { party, endpoints, random } = parts
     const chance = createSeededChance(random.whole(0, 2 ** 31))
     const calls = this.#exchanges()
-    // Renewals have a thread of their own, and so a connection of their own.
+    // The real client renews on a separate thread, and therefore on a separate connection.
     const renewals = this.#exchanges()
     const common = {
       clock: { now: () => ({ monotonicMs: party.now(), sinceBootMs: null }) },
@@ -82,27 +83,30 @@ export class Program {
     this.client = new LockClient(options, environment)
   }
 
-  /** An owner for the next request, or a name for the next session, by which the lock table shows whose it is. */
+  /** Returns a unique owner or session name that identifies this program in the lock table. */
   nextOwner(): string {
     return `${this.party.name}.${this.#parts.isCalm() ? 'calm' : 'rough'}.${++this.#requests}`
   }
 
-  /** Whether this is an owner of this program, from the time when nothing failed any more. */
+  /** Whether this program created `owner` after the faults ended. */
   hasCalm(owner: string | null): boolean {
     return owner?.startsWith(`${this.party.name}.calm.`) === true
   }
 
-  /** A revoked lock may be left to its deadline, and in the calm nothing may be left behind. */
+  /**
+   * Programs revoke only during the faults: a revoked lock may stay until its deadline, and afterwards nothing may be
+   * left behind.
+   */
   get mayRevoke(): boolean {
     return !this.#parts.isCalm()
   }
 
-  /** Calls without an answer. */
+  /** Calls that have no response yet. */
   get open(): readonly ExchangeRequest[] {
     return [...this.#open.keys()]
   }
 
-  /** Ends it like SIGKILL. */
+  /** Terminates the process as SIGKILL does. */
   end(): void {
     this.party.end()
     this.#parts.wires.ended(this.party)
@@ -134,7 +138,8 @@ export class Program {
       return answer
     } catch (error) {
       trace.note(`${call}: ${error instanceof ExchangeError ? error.kind : String(error)}`)
-      // Nodes give good answers, and proxies here spoil none but those to the offer of a connection for many calls.
+      // Nodes send only valid responses, and the simulated proxies corrupt only the response to the HTTP Upgrade
+      // request.
       if (!(error instanceof ExchangeError) || /no node gives|bad_answer/.test(`${error.kind} ${error.message}`)) {
         broken(error)
       } else if (!hasReason && !this.#isClosed && error.kind !== 'aborted') {
@@ -146,7 +151,7 @@ export class Program {
     }
   }
 
-  /** Every call ends in its time, or as soon as the pause is over that it has spent that time in. */
+  /** Checks that every call ends within its timeout or, if the process was paused, as soon as it resumes. */
   check(): void {
     const { party, wires } = this.#parts
     if (!party.isRunning || party.now() === party.resumedAt) return

@@ -1,16 +1,16 @@
-// What a seed draws for a world with connections that carry many calls.
+// Draws the parameters of one multiplexed-connection simulation from its seed.
 import type { Random } from '../engine/random.ts'
 import { callsFaultKinds } from './faults.ts'
 import type { CallsFault } from './faults.ts'
 import type { LaneStyle } from './lane.ts'
-import type { ProxyManner } from './wires.ts'
+import type { ProxyManner } from './wire.ts'
 
 export interface CallsScenario {
   readonly clients: number
-  /** What each client does at once. */
+  /** The number of concurrent tasks per client. */
   readonly tasks: number
   readonly locks: readonly string[]
-  /** The share of clients that send each call by itself. */
+  /** The fraction of clients that do not multiplex their calls. */
   readonly oldClients: number
   readonly proxies: readonly ProxyManner[]
   readonly style: LaneStyle

@@ -1,5 +1,5 @@
-// The worlds with connections for many calls that run with every `npm test`. Each is played twice, which must give the
-// same run. Together they must reach every rare event.
+// The seeds of the multiplexed-connection simulation that run with every `npm test`. Each runs twice and must produce
+// the same trace. Together they must cover every rare event.
 import t from 'tap'
 import { callsEventKinds, noCallsEvents } from './events.ts'
 import { playCalls } from './play.ts'
@@ -13,7 +13,7 @@ const servers = new SharedServers()
 const events = noCallsEvents()
 t.teardown(() => servers.close())
 
-t.test('S1 S2 calls that share connections keep every promise, however these break', async (t) => {
+t.test('S1 S2 multiplexed calls keep every guarantee, however their connections break', async (t) => {
   for (const seed of seeds) {
     const run = await playCalls(seed, servers, { twice: true })
     t.ok(run.grants > 0, `seed ${seed}: ${run.calls} calls, ${run.grants} grants`)
@@ -21,6 +21,9 @@ t.test('S1 S2 calls that share connections keep every promise, however these bre
   }
 })
 
-t.test('connections break at every bad moment, such as after a grant was written and before it was read', async (t) => {
-  for (const kind of callsEventKinds) t.ok(events[kind] > 0, `${events[kind]} ${kind}`)
-})
+t.test(
+  'connections break at every critical moment, such as after a grant was written and before it was read',
+  async (t) => {
+    for (const kind of callsEventKinds) t.ok(events[kind] > 0, `${events[kind]} ${kind}`)
+  },
+)

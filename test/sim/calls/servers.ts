@@ -1,5 +1,5 @@
-// HTTP servers for the nodes of many worlds. Building one takes longer than a whole world, so each serves one process
-// after another: the node behind it changes, and everything else that it knows is the same for all.
+// A pool of HTTP servers that is shared between simulations, because building a server takes longer than a whole
+// simulation. Each server is reused for one node after another; the rest of its configuration is the same for all.
 import type { App, ServedNode } from '../../../src/service/backend.ts'
 import type { HoldfastNode } from '../../../src/node/node.ts'
 import type { HttpServers } from '../../../src/testing/member.ts'

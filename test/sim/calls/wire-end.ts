@@ -1,12 +1,12 @@
-// One end of a simulated connection, which Node.js takes for a socket: its HTTP client, its HTTP server and our own code
-// read and write it as any other.
+// A simulated TCP connection from a client to a node, optionally through a proxy. It consists of two sockets, which
+// Node.js's HTTP client and server use like real ones, and one byte stream for each direction.
 import { Duplex } from 'node:stream'
 import type { Lane } from './lane.ts'
 
 export class WireEnd extends Duplex {
-  /** As a socket has it. */
+  /** Part of the `net.Socket` interface. */
   readonly timeout = 0
-  /** Toward the other end. */
+  /** The stream to the peer socket. */
   #out: Lane | null = null
   #in: Lane | null = null
   #wantsMore = false
@@ -20,7 +20,7 @@ export class WireEnd extends Duplex {
     this.#in = lanes.in
   }
 
-  /** Whether its reader takes more. If not, what was sent stays on the way. */
+  /** Whether the reader accepts more data. Otherwise the bytes stay in flight (backpressure). */
   get wantsMore(): boolean {
     return this.#wantsMore && !this.destroyed
   }
@@ -55,7 +55,7 @@ export class WireEnd extends Duplex {
     done(error)
   }
 
-  /** Like the method of a socket, with which Node.js ends a finished connection. */
+  /** Mirrors `net.Socket.destroySoon`, which Node.js calls to close a finished connection. */
   destroySoon(): void {
     if (this.writable) this.end()
     if (this.writableFinished) this.destroy()

@@ -1,11 +1,15 @@
-// One connection of a client to a node, perhaps through a proxy: two ends, two lanes. It counts what is rare about it.
 import type { Random } from '../engine/random.ts'
 import type { CallsEvents } from './events.ts'
 import { Lane } from './lane.ts'
 import type { LaneStyle } from './lane.ts'
 import type { Party } from './party.ts'
 import { WireEnd } from './wire-end.ts'
-import type { ProxyManner } from './wires.ts'
+
+/**
+ * How a proxy treats an HTTP Upgrade request. `drops` strips the upgrade headers, as most proxies do by default.
+ * `refuses` responds with an error. `keepsBack` forwards the upgrade and then withholds all of the node's output.
+ */
+export type ProxyManner = 'transparent' | 'drops' | 'refuses' | 'keepsBack'
 
 export interface WireParts {
   readonly time: Party
@@ -19,9 +23,10 @@ export interface WireParts {
   broken(error: unknown): void
 }
 
-/** Small, so that readers that stop are soon noticed. */
+/** A small buffer, so that a stalled reader causes backpressure quickly. */
 const highWaterMark = 4096
 
+/** Joins the two sockets, applies the behavior of the proxy, and counts rare events. */
 export class Wire {
   readonly near: NearEnd
   readonly far: FarEnd
@@ -30,7 +35,7 @@ export class Wire {
   readonly #parts: WireParts
   readonly #toServer: Lane
   readonly #toClient: Lane
-  /** It has been switched to a connection for many calls. */
+  /** Whether the connection has been upgraded to the multiplexed protocol. */
   #isShared = false
 
   constructor(parts: WireParts) {
@@ -71,26 +76,26 @@ export class Wire {
     this.#toClient.move()
   }
 
-  /** Nobody stalls any more. */
+  /** Ends stalls in both directions. */
   heal(): void {
     this.#toServer.heal()
     this.#toClient.heal()
   }
 
-  /** Only some of what is on its way still arrives. */
+  /** Breaks the connection. Only a random prefix of the bytes in flight still arrives. */
   break(): void {
     const { random } = this.#parts
     this.#toServer.break(random.whole(0, this.#toServer.bytes))
     this.#toClient.break(random.whole(0, this.#toClient.bytes))
   }
 
-  /** One of the two stops reading. */
+  /** Stalls one direction, chosen at random. */
   stall(ms: number): void {
     const lane = this.#parts.random.chance(0.5) ? this.#toServer : this.#toClient
     lane.stall(ms)
   }
 
-  /** What the client writes. Returns what the proxy makes of it. */
+  /** Observes what the client writes, and returns it as modified by the proxy. */
   #asks(text: string): string {
     const { manner, events } = this.#parts
     if (this.#isShared) {
@@ -106,7 +111,7 @@ export class Wire {
     return text.replace(/^GET \S+/, 'GET /no/such/page')
   }
 
-  /** What the node writes. Returns whether the proxy lets it through. */
+  /** Observes what the node writes, and returns whether the proxy forwards it. */
   #answers(text: string): boolean {
     const { manner, events, broken } = this.#parts
     if (this.#isShared) {

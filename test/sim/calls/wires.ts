@@ -1,5 +1,5 @@
-// All connections between clients and nodes. A client's HTTP agent dials here instead of the network. On the way there
-// may be a proxy that does not let connections for many calls through.
+// The simulated network between clients and nodes. A client's HTTP agent opens its connections here. They may pass
+// through a proxy that does not support the upgrade to a multiplexed connection.
 import { Agent, request } from 'node:http'
 import type { ClientRequestArgs } from 'node:http'
 import type { Address } from '../../../src/client/calls/addresses.ts'
@@ -11,14 +11,9 @@ import type { CallsEvents } from './events.ts'
 import type { Party } from './party.ts'
 import type { LaneStyle } from './lane.ts'
 import { Wire } from './wire.ts'
+import type { ProxyManner } from './wire.ts'
 import type { WireEnd } from './wire-end.ts'
 import { Credentials } from '../../../src/client/shared/credentials.ts'
-
-/**
- * What a proxy does with the offer to switch protocols: it drops the offer, as most do unless they are told otherwise,
- * answers it by itself, or lets it through and then keeps back every line.
- */
-export type ProxyManner = 'transparent' | 'drops' | 'refuses' | 'keepsBack'
 
 export interface Host {
   readonly member: Member
@@ -44,18 +39,18 @@ export class Wires {
     this.#parts = parts
   }
 
-  /** Connections that are established, the oldest first. */
+  /** The open connections, oldest first. */
   get all(): readonly Wire[] {
     return [...this.#open]
   }
 
-  /** Whether there is a connection, perhaps not yet established. */
+  /** Whether the client has a connection to the endpoint, including one that is still being established. */
   has(client: Party, endpoint: string): boolean {
     const server = this.#parts.hostAt(endpoint)?.party
     return this.all.some((wire) => wire.client === client && wire.server === server)
   }
 
-  /** What a client needs to send its calls over these connections. */
+  /** Returns the dependencies that make a client send its calls over this network. */
   partsFor(client: Party, manner: ProxyManner): ExchangeParts {
     const clock = { now: () => ({ monotonicMs: client.now(), sinceBootMs: null }) }
     const setTimer: ExchangeParts['setTimer'] = (delayMs, fire) => client.setTimer(delayMs, fire)
@@ -67,12 +62,12 @@ export class Wires {
     }
   }
 
-  /** The process has ended, and the system closes its connections. */
+  /** Closes the connections of a terminated process, as the kernel does. */
   ended(party: Party): void {
     for (const wire of this.#open) if (wire.client === party) wire.near.destroy()
   }
 
-  /** To be called when a pause or a partition may be over. */
+  /** Resumes delivery. Call it when a pause or a partition may have ended. */
   flush(): void {
     for (const wire of this.#open) wire.move()
   }
@@ -95,7 +90,7 @@ export class Wires {
     wire.near.once('close', () => this.#open.delete(wire))
     const tryToConnect = (): void => {
       if (wire.near.destroyed) return
-      // A lost first packet is sent again.
+      // TCP retransmits a lost SYN.
       if (this.#parts.isCut(client, host) || !client.isRunning) return void time.setTimer(200, tryToConnect)
       if (!host.member.isUp) return wire.near.refused()
       wire.open()

@@ -1,12 +1,12 @@
-// What the programs of a world do with their clients: take a lock, many at once, try, open sessions, revoke locks,
-// and give up.
+// The workload of a client program: it acquires locks singly and concurrently, tries locks, opens sessions, revokes
+// locks, and aborts calls.
 import { isHoldfastError } from '../../../src/client/shared/errors.ts'
 import type { Lock } from '../../../src/client/shared/types.ts'
 import type { Random } from '../engine/random.ts'
 import type { Beliefs } from './beliefs.ts'
 import type { Program } from './program.ts'
 
-/** How a call may end while nodes and connections fail. Anything else is a fault of ours. */
+/** Error codes that a call may end with during faults. Any other error is a bug. */
 const expected: ReadonlySet<string> = new Set([
   'wait_timeout',
   'lock_held',
@@ -19,7 +19,7 @@ const expected: ReadonlySet<string> = new Set([
   'session_ended',
 ])
 
-/** They say that the request holds nothing and waits for nothing. */
+/** Error codes which guarantee that the request neither holds the lock nor is queued. */
 const nothingDone: ReadonlySet<string> = new Set(['wait_timeout', 'lock_held', 'unreachable', 'no_leader'])
 
 export interface WorkParts {
@@ -40,7 +40,7 @@ export class Work {
     this.#parts = parts
   }
 
-  /** Goes on until the world says that it is over. Rejects if a call ends as it must not. */
+  /** Runs until the simulation ends the workload. Rejects if a call fails with an unexpected error. */
   async run(): Promise<void> {
     const { random, isOver } = this.#parts
     while (!isOver()) {
@@ -74,7 +74,7 @@ export class Work {
     await this.#use(lock)
   }
 
-  /** They leave in one write, and their answers may come in one. */
+  /** Acquires several locks concurrently, so that the requests share one write and the responses may, too. */
   async #holdMany(): Promise<void> {
     const { random, locks } = this.#parts
     const some = locks.filter(() => random.chance(0.5))
@@ -82,7 +82,7 @@ export class Work {
     for (const one of settled) if (one.status === 'rejected') this.#expect(one.reason)
   }
 
-  /** Rethrows what is a fault of ours. */
+  /** Rethrows unexpected errors. */
   #expect(error: unknown): void {
     if (!isHoldfastError(error) || !expected.has(error.code)) throw error
   }
@@ -98,7 +98,7 @@ export class Work {
     if (lock !== null) await this.#use(lock)
   }
 
-  /** Such a wait has a session of its own. */
+  /** Waits without a time limit, for which the client opens a dedicated session. */
   async #waitLong(name: string): Promise<void> {
     const { program, random } = this.#parts
     const signal = this.#abortIn(random.exponential(1000))
@@ -120,7 +120,7 @@ export class Work {
     }
   }
 
-  /** Each request has an owner of its own, by which it is found in the lock table. */
+  /** Runs a request with a unique owner, which identifies it in the lock table. */
   async #asked<Result>(ask: (owner: string) => Promise<Result>): Promise<Result> {
     const owner = this.#parts.program.nextOwner()
     this.calls++
@@ -135,8 +135,8 @@ export class Work {
   }
 
   /**
-   * While calls fail, an earlier attempt of the request may still be on its way. It gets the lock if that is free by
-   * then, and the client withdraws it.
+   * Records a rejection only after the faults have ended. During faults an earlier attempt of the request may still be
+   * in flight; it gets the lock if that is free by then, and the client withdraws it.
    */
   #refused(owner: string): void {
     const { program, beliefs } = this.#parts
@@ -152,7 +152,7 @@ export class Work {
     await lock.release()
   }
 
-  /** Now and then somebody gives up a call. */
+  /** Sometimes returns a signal that aborts the call after a random delay. */
   #signal(): AbortSignal | undefined {
     const { random } = this.#parts
     return random.chance(0.7) ? undefined : this.#abortIn(random.exponential(random.pick([3, 30, 1000])))

@@ -1,4 +1,4 @@
-// One of the threads that play seeds of worlds with connections for many calls (runner/workers.ts).
+// The worker thread that runs seeds of the multiplexed-connection simulation (see runner/workers.ts).
 import { parentPort, workerData } from 'node:worker_threads'
 import { assert } from '../../../src/base/assert.ts'
 import type { PlayOptions, Verdict } from '../runner/workers.ts'
@@ -11,7 +11,7 @@ const port = parentPort
 const { twice }: PlayOptions = workerData
 const servers = new SharedServers()
 
-// Thousands of calls fail as they should, and nobody reads their stacks.
+// Thousands of calls fail as expected, and capturing their stack traces would waste time.
 Error.stackTraceLimit = 0
 
 port.on('message', (seed: number) => void play(seed).then((verdict) => port.postMessage(verdict)))

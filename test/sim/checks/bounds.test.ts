@@ -1,4 +1,4 @@
-// Memory and logs that exceed their bounds, each shown to the check once, and a settled cluster that does not.
+// Tests that the bound checks detect excess memory and log use, and accept a healthy cluster.
 import t from 'tap'
 import { assert } from '../../../src/base/assert.ts'
 import { asIndex } from '../../../src/base/ids.ts'
@@ -13,7 +13,7 @@ function raftOf({ node }: Machine): RaftState {
   return raft
 }
 
-t.test('32 a working cluster keeps to its bounds', async (t) => {
+t.test('32 a healthy cluster stays within its bounds', async (t) => {
   const { script, a, b, c } = scene({ compaction: eager })
   const checks = new BoundChecks()
   for (let times = 0; times < 20; times++) {
@@ -26,7 +26,7 @@ t.test('32 a working cluster keeps to its bounds', async (t) => {
   t.ok(raftOf(a).log.lastIndex > 80, `${raftOf(a).log.lastIndex} entries`)
 })
 
-t.test('32 entry bodies that are kept although nobody needs them are detected', async (t) => {
+t.test('32 entry payloads that stay in memory after they are needed are detected', async (t) => {
   const { script, a } = scene()
   const checks = new BoundChecks()
   const raft = raftOf(a)

@@ -1,4 +1,4 @@
-// Commands of one node on their way into the log: in order, passed over for a reason, and reordered.
+// Tests the command order check with commands that reach the log in order, legitimately skipped, and reordered.
 import t from 'tap'
 import { encodeCommand } from '../../../src/codec/command.ts'
 import { asNodeId, asProcessEpoch } from '../../../src/base/ids.ts'
@@ -37,7 +37,7 @@ t.test('H21 a command that overtakes another of its own batch is detected', asyn
   t.throws(() => apply(checks, 2, 1), /^21: n1 sent command 1 \(nodeStarted\) before 2, the log has it behind/)
 })
 
-t.test('H21 a copy of a later command that travelled alone may overtake', async (t) => {
+t.test('H21 a later command that was also sent in a batch of its own may overtake', async (t) => {
   const checks = new CommandOrderChecks()
   send(checks, 1, 1, 2)
   send(checks, 2, 2)
@@ -45,7 +45,7 @@ t.test('H21 a copy of a later command that travelled alone may overtake', async 
   t.pass('nobody objects')
 })
 
-t.test('H21 at a leader that is short of space only a command that takes room may be overtaken', async (t) => {
+t.test('H21 at a leader that is low on space, only a command that consumes space may be overtaken', async (t) => {
   const checks = new CommandOrderChecks()
   const opening = { ...numbered(1), command: openSession({ requestId: 'opening', submittedAt: 0 }) }
   const frame = { kind: 'forward', batch: 1, commands: [opening, numbered(2), numbered(3)].map(encodeCommand) } as const

@@ -1,7 +1,7 @@
-// Checks that the commands of a node reach the log in the order of their numbers (H20, H21). A command that first
-// arrives after a later one is passed over. That is no error, because its node learns of it; nor can it always be
-// avoided, because a late copy of the later command may reach a leader that refused the earlier one. But commands that
-// were only ever sent together stay in order: a frame is taken as a whole, except by a leader that is short of space.
+// Checks that a node's commands reach the log in the order of their numbers (H20, H21). A command that first arrives
+// after a later one is skipped. That is allowed, because its node learns of it, and unavoidable, because a delayed copy
+// of the later command may reach a leader that rejected the earlier one. But commands that were only ever sent together
+// must stay in order: a leader accepts a frame as a whole unless it is low on space.
 import { assert } from '../../../src/base/assert.ts'
 import { decodeCommand } from '../../../src/codec/command.ts'
 import type { Forward } from '../../../src/codec/frame.ts'
@@ -9,19 +9,19 @@ import type { NumberedCommand, CommandId } from '../../../src/lockfsm/state/comm
 import { takesRoom } from '../../../src/node/commands/submission.ts'
 
 interface OfEpoch {
-  /** The numbers that are in the log. */
+  /** The command numbers that are in the log. */
   readonly applied: Set<number>
   last: number
-  /** Which batches carried a number. */
+  /** For each command number, the batches that contained it. */
   readonly batches: Map<number, Set<number>>
-  /** Batch and number of the copies that may have been refused alone. */
+  /** The batch and number of each command copy that may have been rejected while the rest of its batch was accepted. */
   readonly refusable: Set<string>
 }
 
 export class CommandOrderChecks {
   readonly #epochs = new Map<string, OfEpoch>()
 
-  /** A node sends commands to the member that it takes for the leader. */
+  /** Called when a node forwards commands to the member that it believes is the leader. */
   sent({ batch, commands }: Forward): void {
     let last = 0
     for (const bytes of commands) {
@@ -35,7 +35,7 @@ export class CommandOrderChecks {
     }
   }
 
-  /** A member that is short of space reads the frame: it may refuse what takes room, and take the rest. */
+  /** Called when a member that is low on space reads a frame. It may reject only the commands that consume space. */
   readWhileShort({ batch, commands }: Forward): void {
     for (const { commandId, command } of commands.map(decodeCommand))
       if (takesRoom(command)) this.#ofEpoch(commandId).refusable.add(`${batch} ${commandId.number}`)

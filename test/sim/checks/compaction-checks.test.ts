@@ -1,4 +1,4 @@
-// Forbidden writes and checkpoints, each shown once to checks that have seen a settled cluster with checkpoints.
+// Tests that the compaction checks detect invalid writes and checkpoints in a settled cluster.
 import t from 'tap'
 import { assert } from '../../../src/base/assert.ts'
 import { asClusterTime, asIndex, asTerm, firstClusterVersion } from '../../../src/base/ids.ts'
@@ -88,6 +88,6 @@ t.test('7 a snapshot of uncommitted entries, or one that drops committed entries
 
 t.test('S7 a checkpoint whose state differs from the reference is detected', async (t) => {
   const { checks, b } = settled()
-  // The reference has gone on since the mark, but is taken for what it was then.
+  // The reference table has advanced past the checkpoint marker, but the checks took it as the state at the marker.
   t.throws(() => checks.stored(b), /^S7: checkpoint \d+ of n\d is \d+ of \d+, not/)
 })

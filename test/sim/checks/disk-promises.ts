@@ -1,6 +1,6 @@
-// What disks have promised by the messages sent in their name: votes, acknowledgements, and the terms that they have
-// spoken in (C10, C11). Promises belong to a disk, not to a member: a disk that replaces a lost one knows nothing of
-// them, and may promise nothing before it is a voter (H28).
+// Tracks the Raft promises made on behalf of each disk: votes, acknowledgments, and the terms of its messages (C10,
+// C11). Promises belong to a disk, not to a member. A replacement disk does not know those of the lost disk, and must
+// not vote or acknowledge before it is a voter (H28).
 import { assert } from '../../../src/base/assert.ts'
 import { asIndex, asTerm } from '../../../src/base/ids.ts'
 import type { DiskId, Index, NodeId, Term } from '../../../src/base/ids.ts'
@@ -10,14 +10,14 @@ import type { DurableDisk } from '../../../src/testing/memory-disk.ts'
 import type { Machine } from '../machines/machine.ts'
 
 interface Promised {
-  /** The latest term that the disk has spoken in, even if its process ended since. */
+  /** The highest term of any message sent for this disk, across process restarts. */
   term: Term
-  /** Its newest acknowledgement that counts. */
+  /** The latest acknowledgment that the disk sent as a voter. */
   ackTerm: Term
   ackIndex: Index
 }
 
-/** A message, and the disk that its sender speaks for. */
+/** A Raft message and the disk on whose behalf it is sent. */
 export interface Spoken {
   readonly voter: VoterProof | null
   readonly message: Message
@@ -58,13 +58,13 @@ export class DiskPromises {
     return diskId === null ? asTerm(0) : this.#promisedBy(diskId).term
   }
 
-  /** Whether the disk has truthfully acknowledged the log of `term` up to `index`. */
+  /** Whether the disk has validly acknowledged the log of `term` up to `index`. */
   hasAcknowledged(diskId: DiskId, term: Term, index: Index): boolean {
     const { ackTerm, ackIndex } = this.#promisedBy(diskId)
     return ackTerm === term && ackIndex >= index
   }
 
-  /** Whether the disk has lost something that it promised. */
+  /** Whether the disk has lost a term, vote or entry that it had promised. */
   hasForgotten({ meta, hardState, lastIndex }: Pick<DurableDisk, 'meta' | 'hardState' | 'lastIndex'>): boolean {
     if (meta === null) return true
     const { term, ackTerm, ackIndex } = this.#promisedBy(meta.diskId)
@@ -73,7 +73,7 @@ export class DiskPromises {
     return currentTerm < term || vote !== votedFor || (currentTerm === ackTerm && lastIndex < ackIndex)
   }
 
-  /** A fault removed what the disk had promised. The disk cannot know that; its peers must tell it. */
+  /** Resets the expected term after a fault removed promised data. The node cannot detect that loss; its peers must. */
   excuse({ meta, hardState }: DurableDisk): void {
     if (meta === null) return
     const promised = this.#promisedBy(meta.diskId)
@@ -88,7 +88,7 @@ export class DiskPromises {
       stored !== null || index < start.index,
       () => `11: ${from.id} acknowledges entry ${index}, which is not on its disk`,
     )
-    // If the log starts later, or soon will, the entry is in the applied state.
+    // If the log starts after this index, or soon will, the entry is covered by the applied state.
     const isInLog = raft !== undefined && stored !== null && index >= raft.log.start.index
     assert(!isInLog || termAt(raft.log, index) === stored, () => `11: ${from.id} acknowledges another entry`)
   }

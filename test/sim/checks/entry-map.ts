@@ -1,5 +1,5 @@
-// A map by (index, term), which identifies an entry across members. It consists of maps of integers, because a string
-// key for every entry looked up after every turn would be half the cost of a check.
+// A map keyed by (index, term), which identifies a log entry across members. It nests integer-keyed maps, because
+// building a string key for every lookup would be half the cost of the checks that run after each turn.
 import type { Index, Term } from '../../../src/base/ids.ts'
 
 interface EntryName {

@@ -3,7 +3,7 @@ import { eventsOf, Mirror } from '../../lockfsm/mirror.ts'
 import { Table } from '../../lockfsm/table.ts'
 import { EventChecks } from './events.ts'
 
-t.test('an event that is lost, repeated or under another cursor is detected', async (t) => {
+t.test('an event that is lost, duplicated or sent with the wrong cursor is detected', async (t) => {
   const [table, checks] = [new Table(), new EventChecks()]
   table.entry(
     null,

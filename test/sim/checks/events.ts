@@ -1,5 +1,5 @@
-// Checks events (C28). Those of the reference must explain its table, and a listener must be sent exactly these, in
-// their order and under their cursors, at whichever members it listens.
+// Checks lock events (C28). Replaying the reference table's events must reproduce that table. A listener must receive
+// exactly those events, in order and with the right cursors, whichever members it connects to.
 import { assert } from '../../../src/base/assert.ts'
 import type { LockEvent } from '../../../src/lockfsm/state/event.ts'
 import type { LockState } from '../../../src/lockfsm/state/state.ts'
@@ -11,14 +11,14 @@ export class EventChecks {
   readonly mirror = new Mirror()
   readonly #byIndex = new Map<number, readonly LockEvent[]>()
 
-  /** The reference has applied the entry at `index`. */
+  /** Called after the reference table has applied the entry at `index`. */
   applied(state: LockState, index: number): void {
     const events = eventsOf(state)
     this.#byIndex.set(index, events)
     for (const event of events) this.mirror.take(event)
   }
 
-  /** A listener to this prefix, whose last item had the cursor `from`, is sent the next. */
+  /** Checks the next item sent to a listener on `prefix`, whose previous item had the cursor `from`. */
   sent(prefix: string, from: Cursor | null, { cursor: to, event }: Item): void {
     if (from === null) return
     if (to === null) return assert(event.type === 'reset', () => `C28: ${event.type} has no cursor`)

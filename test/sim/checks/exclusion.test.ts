@@ -1,4 +1,4 @@
-// Two clients and one lock: what each may count on, and when both do at once.
+// Tests the mutual exclusion check with clients whose holds do and do not overlap.
 import t from 'tap'
 import { runSeed } from '../runner/run.ts'
 import type { World } from '../world/world.ts'
@@ -19,14 +19,14 @@ function checksAt(now: number): ExclusionChecks {
   return new ExclusionChecks(() => clock.now)
 }
 
-t.test('S1 two clients that count on a lock at the same time are detected', async (t) => {
+t.test('S1 two clients that rely on a lock at the same time are detected', async (t) => {
   const checks = checksAt(0)
   checks.begin(belief('X', 1, 100))
   clock.now = 99
   t.throws(() => checks.begin(belief('Y', 2, 200)), /^S1: Y \(token 2\) and X \(token 1\) both count on x/)
 })
 
-t.test('S1 a second client is detected while the first counts on an extended grant', async (t) => {
+t.test('S1 a second client is detected while the first relies on a renewed grant', async (t) => {
   const checks = checksAt(0)
   let until = 100
   checks.begin({ ...belief('X', 1, 0), until: () => until })
@@ -46,7 +46,7 @@ t.test('S1 clients may hold the lock one after the other', async (t) => {
   t.pass('nobody objects')
 })
 
-t.test('S1 a grant that is heard of too late to count on is not held against anybody', async (t) => {
+t.test('S1 a grant that has already expired when its response arrives is no violation', async (t) => {
   const checks = checksAt(0)
   checks.begin(belief('X', 1, 100))
   clock.now = 50
@@ -54,14 +54,14 @@ t.test('S1 a grant that is heard of too late to count on is not held against any
   t.throws(() => checks.begin(belief('Z', 3, 60)), /^S1: /)
 })
 
-t.test('S1 an end that names another token ends nothing', async (t) => {
+t.test('S1 ending a hold with a different token has no effect', async (t) => {
   const checks = checksAt(0)
   checks.begin(belief('X', 2, 100))
   checks.end(belief('X', 1, 100))
   t.throws(() => checks.begin(belief('Y', 3, 100)), /^S1: /)
 })
 
-t.test('S1 clients may share a lock, or have permits of it, but not more than there are', async (t) => {
+t.test('S1 clients may share a lock, or hold semaphore permits up to the limit', async (t) => {
   const checks = checksAt(0)
   checks.begin({ ...belief('X', 1, 100), share: shared })
   checks.begin({ ...belief('Y', 2, 100), share: shared })
@@ -72,7 +72,7 @@ t.test('S1 clients may share a lock, or have permits of it, but not more than th
   t.throws(() => checks.begin({ ...belief('Y', 5, 100, other), share: two }), /^S1: /)
 })
 
-t.test('S1 clients that count on locks for longer than they may are detected in a whole world', async (t) => {
+t.test('S1 clients that rely on locks for too long are detected in a full simulation', async (t) => {
   const prepare = ({ lockChecks: { beliefs } }: World): void => {
     const begin = beliefs.begin.bind(beliefs)
     beliefs.begin = (held) => begin({ ...held, until: () => held.until() + 60_000 })

@@ -1,6 +1,6 @@
-// Exclusion as clients see it (S1 with S5): no client believes that it holds a lock beside others who cannot share it. A belief
-// begins with the answer that grants the lock. It ends when the client asks for the end, or when the assured time has
-// passed on the client's own clock. Logs and nodes play no part.
+// Checks mutual exclusion as clients see it (S1 with S5): two clients never believe that they hold a lock in
+// incompatible modes. A belief begins with the grant response. It ends when the client requests the release, or when
+// the guaranteed time has passed on the client's own clock. The check uses no logs or node state.
 import { assert } from '../../../src/base/assert.ts'
 import type { LockName, Token } from '../../../src/base/ids.ts'
 import { fits } from '../../linearizability/lock-model.ts'
@@ -10,9 +10,9 @@ export interface Belief {
   readonly client: string
   readonly lock: LockName
   readonly token: Token
-  /** Changes when an exclusive holder lets others in. */
+  /** Changes when an exclusive holder downgrades to shared mode. */
   readonly share: Share
-  /** Virtual time until which the client counts on the lock. */
+  /** The virtual time until which the client relies on the lock. */
   until(): number
 }
 
@@ -40,7 +40,7 @@ export class ExclusionChecks {
     )
   }
 
-  /** The client asks for the end, or learns of it: from now on it no longer counts on the lock. */
+  /** Records that the client no longer relies on the lock, because it is releasing it or has learned that it ended. */
   end({ lock, token, client }: Omit<Belief, 'until' | 'share'>): void {
     const left = (this.#beliefs.get(lock) ?? []).filter((held) => held.token !== token || held.client !== client)
     this.#beliefs.set(lock, left)

@@ -1,14 +1,13 @@
-// How often the checks that walk a whole lock table run. A world that runs them after every entry spends most of its
-// time there, and gains only the exact entry that broke something: wrong counters, differing records and broken indexes
-// stay wrong until the next check, and there is always one at the end. Errors that could heal before that (a free lock
-// with a waiter, say) are caught in the worlds that check every entry, one in eight, and by the checks that always
-// follow every entry (lifetimes.ts, answers.ts, reads.ts).
+// Decides how often the checks that scan a whole lock table run. Running them after every entry dominates the run time
+// and only pinpoints the faulty entry: wrong counters, differing records and broken indexes persist until the next
+// check, and one always runs at the end. Transient errors, such as a free lock with a waiter, are caught by the one
+// simulation in eight that checks every entry, and by the checks that always do (lifetimes.ts, responses.ts, reads.ts).
 import type { Random } from '../engine/random.ts'
 
 export interface CheckFrequency {
   /** The invariants of the lock table are checked once per this many entries. */
   readonly entries: number
-  /** Members are compared, and checkpoints recounted, once per this many marks. */
+  /** Members are compared, and checkpoint digests recomputed, once per this many checkpoint markers. */
   readonly marks: number
 }
 

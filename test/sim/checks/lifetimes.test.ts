@@ -1,5 +1,5 @@
-// Each promise that lifetimes.ts checks is broken once, by changing the table behind the back of its log or by changing
-// its reported outcomes. Beside it stands an innocent case that looks much the same.
+// Violates each guarantee that lifetimes.ts checks, by modifying the table outside its log or by altering the reported
+// outcomes. Similar valid cases must pass.
 import t from 'tap'
 import { asClusterTime, asRequestId, asToken } from '../../../src/base/ids.ts'
 import { changeRequest, changeSession } from '../../../src/lockfsm/state/changes.ts'
@@ -32,7 +32,7 @@ function tellOfAnother(table: ObservedTable, change: Partial<Granted>): void {
     })
 }
 
-/** The lock loses its holder although nobody asked for it. */
+/** Removes the lock's holder without any command. */
 function loseHolder(table: ObservedTable): void {
   holderOf(table).lock.holder = null
   table.state.locks.delete(lockNamed('x'))
@@ -61,14 +61,14 @@ t.test('S1 a renewal after the end is detected', async (t) => {
   t.throws(() => table.renewGrant(token), /^S1: token 1 was renewed after its end/)
 })
 
-t.test('S2 a token that is given twice is detected', async (t) => {
+t.test('S2 a token that is issued twice is detected', async (t) => {
   const table = new ObservedTable()
   table.release(table.hold().token)
   table.state.nextToken = asToken(1)
   t.throws(() => table.hold(), /^S2: token 1 was given to/)
 })
 
-t.test('S2 a token that is given again to the same request is detected', async (t) => {
+t.test('S2 a token that is issued again to the same request is detected', async (t) => {
   const table = new ObservedTable()
   const requestId = 'the-same-00000000'
   const { token } = table.hold({ requestId })
@@ -86,7 +86,7 @@ t.test('S2 a token below an earlier one is detected', async (t) => {
   t.throws(() => table.hold({ lock: 'y' }), /^S2: token 3 was given after 7/)
 })
 
-t.test('S2 a repeat may be told the same token', async (t) => {
+t.test('S2 a retry may receive the same token', async (t) => {
   const table = new ObservedTable()
   const requestId = 'the-same-00000000'
   table.hold({ requestId })
@@ -101,7 +101,7 @@ t.test('S4 a request that is granted twice is detected', async (t) => {
   t.throws(() => table.hold({ lock: 'y' }), /^S4: request null the-same-00000000 was granted tokens 1 and 9/)
 })
 
-t.test('S4 a request that is repeated after it was forgotten may be granted again', async (t) => {
+t.test('S4 a request that is retried after its tombstone expired may be granted again', async (t) => {
   const table = new ObservedTable()
   const requestId = 'the-same-00000000'
   table.release(table.hold({ requestId }).token)
@@ -117,7 +117,7 @@ t.test('S5 a grant that ends without a reason is detected', async (t) => {
   t.throws(() => table.at(29_500), /^S5: token 1 ended at 29500/)
 })
 
-t.test("S5 a session's grant that is given back too soon is detected", async (t) => {
+t.test("S5 a session's grant that is released automatically too soon is detected", async (t) => {
   const table = new ObservedTable()
   table.hold({ session: table.open() })
   table.entry(20_000, [])
@@ -125,7 +125,7 @@ t.test("S5 a session's grant that is given back too soon is detected", async (t)
   t.throws(() => table.at(20_001), /^S5: token 1 ended at 20001, 20001 ms after the grant/)
 })
 
-t.test('S5 a grant that nobody attends may be given back', async (t) => {
+t.test('S5 a grant that no attempt waits for may be released automatically', async (t) => {
   const table = new ObservedTable()
   const requestId = 'unattended-000000'
   table.withdraw(table.acquire({ requestId }), requestId)
@@ -141,14 +141,14 @@ t.test('S5 a session that ends before its deadline is detected', async (t) => {
   t.throws(() => table.at(1000), /^S5: session s-1 ended at 1000, its deadline is 30000/)
 })
 
-t.test('S5 an answer that promises time beyond the deadline is detected', async (t) => {
+t.test('S5 a response that guarantees time beyond the deadline is detected', async (t) => {
   const table = new ObservedTable()
   table.retellResults((result) => ('validForMs' in result ? { ...result, validForMs: result.ttlMs } : result))
   t.throws(() => table.hold(), /^S5: 30000 ms assured, 29925 ms are left/)
   t.throws(() => table.open(), /^S5: 30000 ms assured, 29925 ms are left/)
 })
 
-t.test('S5 an answer to a waiter whose promised time counts from the grant is detected', async (t) => {
+t.test('S5 a response to a waiter whose guaranteed time counts from the grant is detected', async (t) => {
   const table = new ObservedTable()
   const { token } = table.hold({ ttlMs: 60_000 })
   table.acquire({ waitMs: 50_000, ttlMs: 30_000 })
@@ -193,7 +193,7 @@ t.test('L1 a grant that outlives its deadline is detected', async (t) => {
   t.throws(() => table.at(30_000), /^L1: token 1 holds x after its end/)
 })
 
-t.test('L1 a renewed grant or session lives on', async (t) => {
+t.test('L1 a renewed grant or session outlives its original deadline', async (t) => {
   const table = new ObservedTable()
   const id = table.open()
   const { token } = table.hold()

@@ -1,7 +1,8 @@
-// Tracks the lives of grants and sessions independently of the lock table, from the openings, grants, renewals and ends
-// in the log. Every grant must begin after those before have ended, unless they can hold the lock together (S1), have a higher token than all others (S2), be
-// the only one of its request (S4), and go to the first in the queue (L2), never to an ended session. Nothing may end
-// before its deadline in cluster time, or outlive it, unless a client asked for the end or nobody attended.
+// Tracks the lifetimes of grants and sessions from the log, independently of the lock table. A grant must be compatible
+// with all live grants of its lock (S1), have a higher token than all earlier grants (S2), be the only grant of its
+// request (S4), and go to the first waiter (L2), never to an ended session. A multi-lock request must get all its locks
+// in one entry. Grants and sessions must end at their deadline in cluster time, and earlier only if a client requested
+// it or they were never claimed.
 import { assert } from '../../../src/base/assert.ts'
 import type { ClusterTime, Index, LockName, RequestId, SessionId, Token } from '../../../src/base/ids.ts'
 import type { NumberedCommand } from '../../../src/lockfsm/state/command.ts'
@@ -16,14 +17,14 @@ import { isFurtherPart } from '../../../src/lockfsm/rules/several.ts'
 import { checkAllOrNone, isPartOf, lockByLock } from './several.ts'
 import { isRightful } from './owners.ts'
 
-/** When something ended, in virtual time and in cluster time, and whether a client had asked for it. */
+/** When a grant or session ended, in virtual time and in cluster time, and whether a client requested it. */
 export interface End {
   readonly at: number
   readonly time: ClusterTime
-  readonly asked: boolean
+  readonly wasRequested: boolean
 }
 
-/** A grant as the log gave it. */
+/** A grant as recorded in the log. */
 export interface Grant {
   readonly lock: LockName
   readonly session: SessionId | null
@@ -33,11 +34,11 @@ export interface Grant {
   readonly grantedAt: ClusterTime
   /** The end of the grant's own TTL; null if it belongs to a session. */
   deadline: number | null
-  /** Until when it can be held, however often it is renewed. */
+  /** The end of the maximum hold time, which renewals do not extend. */
   lastAt: number
-  /** It was renewed by its token, so it is never given back as unclaimed. */
+  /** The grant was renewed by its token, so it is never released as unclaimed. */
   claimed: boolean
-  /** Changes when an exclusive holder lets others in. */
+  /** Changes when an exclusive holder downgrades to shared mode. */
   share: Share
   ended: End | null
 }
@@ -59,7 +60,7 @@ export interface AppliedEntry {
   readonly at: number
 }
 
-/** A session's grant is given back by itself after it was unattended for this long. */
+/** A session's grant is released automatically after no attempt has waited for it for this long. */
 const unattendedGrantMs = 30_000
 
 export class LifetimeChecks {
@@ -67,11 +68,11 @@ export class LifetimeChecks {
   readonly sessions = new Map<SessionId, SessionLifetime>()
   readonly #live = new Set<Grant>()
   readonly #liveSessions = new Map<SessionId, SessionLifetime>()
-  /** Grants that this entry has ended. */
+  /** Grants that ended in the current entry. */
   #endedNow: Grant[] = []
   #sessionsEndedNow: SessionId[] = []
   readonly #byRequest = new Map<string, Grant>()
-  /** For every request, the latest time at which a node took in one of its attempts, among those that are in the log. */
+  /** For every request, the latest time at which a node accepted one of its logged attempts. */
   readonly #submittedAt = new Map<string, ClusterTime>()
   readonly #carriedAt = new Map<string, ClusterTime>()
   #lastToken = 0
@@ -107,9 +108,9 @@ export class LifetimeChecks {
       this.#checkValidity(`${to.node}/${to.epoch}/${to.number}`, result, entry)
   }
 
-  /** Everything past its deadline ends before the entry's commands (DESIGN 4). */
+  /** Ends all expired sessions and grants. Expiry precedes the entry's commands (DESIGN 4). */
   #passTime(entry: AppliedEntry): void {
-    const end: End = { at: entry.at, time: entry.time, asked: false }
+    const end: End = { at: entry.at, time: entry.time, wasRequested: false }
     for (const [session, life] of this.#liveSessions) {
       if (life.deadline <= entry.time) this.#endSession(session, life, end)
     }
@@ -119,8 +120,8 @@ export class LifetimeChecks {
   }
 
   /**
-   * S5: a revocation takes no time from a grant. Returns the final deadline of each grant that the entry revokes, which may
-   * include a renewal in the same entry.
+   * S5: a revocation must not shorten a grant. Returns the final deadline of each grant that the entry revokes, which
+   * may include a renewal in the same entry.
    */
   #checkRevocations({ state, time }: AppliedEntry): ReadonlyMap<Token, number> {
     const revoked = new Map<Token, number>()
@@ -142,7 +143,7 @@ export class LifetimeChecks {
   /** Records what the entry's commands opened, renewed and ended. */
   #follow(entry: AppliedEntry): void {
     const { outcomes, commands, time } = entry
-    const end: End = { at: entry.at, time, asked: true }
+    const end: End = { at: entry.at, time, wasRequested: true }
     for (const { result } of outcomes) this.#followOutcome(result, end)
     for (const { commandId, command } of commands) {
       if (command.kind !== 'closeSession' && command.kind !== 'revokeSession' && command.kind !== 'acquire') continue
@@ -151,7 +152,7 @@ export class LifetimeChecks {
         ({ to }) => to.node === commandId.node && to.epoch === commandId.epoch && to.number === commandId.number,
       )
       if (life === undefined || command.session === null || own === undefined) continue
-      // An acquire that names a session shows that its client knows the id.
+      // An acquire that names a session claims it, because it proves that the client knows the session ID.
       if (command.kind === 'acquire') life.claimed ||= own.result.kind !== 'refused'
       else this.#endSession(command.session, life, end)
     }
@@ -192,12 +193,12 @@ export class LifetimeChecks {
     }
   }
 
-  /** Whatever has ended must have a reason, and whatever has a reason to end must have ended. */
+  /** Checks that sessions and grants are gone from the table if and only if they had a reason to end. */
   #checkEnds({ state, time, at }: AppliedEntry): void {
     for (const [session, life] of this.#liveSessions) {
       if (isLive(state, session)) continue
       assert(!life.claimed, () => `S5: session ${session} ended at ${time}, its deadline is ${life.deadline}`)
-      this.#endSession(session, life, { at, time, asked: false })
+      this.#endSession(session, life, { at, time, wasRequested: false })
     }
     for (const session of this.#sessionsEndedNow) {
       assert(!isLive(state, session), () => `L1: session ${session} lives on at ${time}, after its end`)
@@ -212,11 +213,11 @@ export class LifetimeChecks {
         givenBack,
         () => `S5: token ${grant.token} ended at ${time}, ${heldMs} ms after the grant, without a reason`,
       )
-      this.#end(grant, { at, time, asked: false })
+      this.#end(grant, { at, time, wasRequested: false })
     }
   }
 
-  /** Records what this entry granted, whether or not anybody is told. */
+  /** Records the grants made by this entry, including those that produce no outcome for any client. */
   #noteGrants(entry: AppliedEntry): void {
     const { state, index, time, outcomes, at } = entry
     const begun = new Map<Token, Grant>()
@@ -245,13 +246,13 @@ export class LifetimeChecks {
       const { lock, session, requestId, token, mode, permits = 0, limit = 0 } = result
       if (begun.has(token) || this.#isKnown(result, time)) continue
       const share = { mode, permits, limit }
-      const ended = { at, time, asked: true }
+      const ended = { at, time, wasRequested: true }
       begun.set(token, { ...common, lock, session, requestId, token, deadline: null, lastAt: Infinity, share, ended })
     }
     for (const grant of [...begun.values()].sort((a, b) => a.token - b.token)) this.#begin(grant, time)
   }
 
-  /** S2: a token belongs to one grant. A client may be told of it until the entry that ended it, never later. */
+  /** S2: a token belongs to one grant. An outcome may report it up to the entry that ended the grant, never later. */
   #isKnown(
     { token, lock, session, requestId }: Pick<Grant, 'token' | 'lock' | 'session' | 'requestId'>,
     toldAt: ClusterTime | null,
@@ -288,12 +289,12 @@ export class LifetimeChecks {
     if (grant.ended === null) this.#live.add(grant)
   }
 
-  /** S4, H15: a request is granted again only if a client asked again after its grant had ended. */
+  /** S4, H15: a request is granted again only if a client retried it after its grant had ended. */
   #checkOnce(grant: Grant): void {
     const key = keyOf(grant)
     const before = this.#byRequest.get(key)
     if (before === undefined) return
-    // The further locks of a request were asked for with its first.
+    // The additional locks of a multi-lock request share the submission time of its first lock.
     const askedAt = this.#submittedAt.get(key.replace(/\+\d+$/, '')) ?? 0
     const again = before.ended !== null && askedAt > before.ended.time
     assert(
@@ -302,7 +303,7 @@ export class LifetimeChecks {
     )
   }
 
-  /** H3: no answer promises more than the time left, counted from the entry that carried the attempt, less 1/400. */
+  /** H3: no response guarantees more than the remaining time, counted from the attempt's entry, less 1/400. */
   #checkValidity(commandId: string, result: Result, { time }: AppliedEntry): void {
     if (result.kind === 'sessionOpened')
       this.#checkAssured(result.validForMs, this.sessions.get(result.session)?.deadline, time)

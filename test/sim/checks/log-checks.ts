@@ -1,16 +1,18 @@
-// Checks the log of a single member (the parts of `checkState` that walk it), and only when it has changed: most turns
-// add nothing to it, and it is long. Entries are never modified in place, and replacements go to the end, so a log
-// whose ends and sums are the same has not changed.
 import type { Entry } from '../../../src/raft/entry.ts'
 import { checkLog } from '../../../src/raft/invariants.ts'
 import type { Log } from '../../../src/raft/log.ts'
 
+/**
+ * Runs the part of `checkState` that scans one member's log, but only if the log has changed, because most turns do not
+ * touch it. Entries are never modified in place and replacements are appended, so a log with the same first and last
+ * entry and the same totals is unchanged.
+ */
 export class LogChecks {
   #first: Entry | undefined
   #last: Entry | undefined
   #sums: readonly number[] = []
 
-  /** Throws if the parts of the log contradict each other. */
+  /** Throws if the log's fields are inconsistent. */
   check(log: Log): void {
     const { start, lastIndex, lastTime, spans, window, windowBytes } = log
     const [first, last] = [window[0], window.at(-1)]

@@ -1,5 +1,5 @@
-// A lock table that shows every entry to the checks as it is applied, for the tests of the checks. A test changes what
-// they are shown, or changes the table behind the back of its log, and only the check under test sees it.
+// A lock table for testing the checks: it passes every applied entry to them. A test injects a violation by altering
+// the outcomes that the checks see, or by modifying the table outside its log.
 import { asClusterTime, asIndex } from '../../../src/base/ids.ts'
 import { apply } from '../../../src/lockfsm/apply.ts'
 import type { NumberedCommand } from '../../../src/lockfsm/state/command.ts'
@@ -10,9 +10,9 @@ import type { AppliedEntry } from './lifetimes.ts'
 
 export class ObservedTable extends Table {
   readonly lives = new LifetimeChecks()
-  /** All entries so far, as they were shown. */
+  /** All entries so far, as the checks saw them. */
   readonly entries: AppliedEntry[] = []
-  /** What the checks are shown of the outcomes of the next entries. */
+  /** Transforms the outcomes of later entries before the checks see them. */
   retell: (outcomes: readonly Outcome[]) => readonly Outcome[] = (outcomes) => outcomes
   /** Called for every entry. */
   watch: (entry: AppliedEntry) => void = () => {}
@@ -28,7 +28,7 @@ export class ObservedTable extends Table {
     return outcomes
   }
 
-  /** From now on every result is shown as `change` returns it. */
+  /** Transforms every later result with `change` before the checks see it. */
   retellResults(change: (result: Result) => Result): void {
     this.retell = (outcomes) => outcomes.map(({ to, result }) => ({ to, result: change(result) }))
   }

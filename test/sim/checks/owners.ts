@@ -1,4 +1,5 @@
-// The actors of clients/intruder.ts. With a limit of 0 they never come to own anything, so none of their commands may count.
+// The identities that clients/intruder.ts uses. Their quota of 0 keeps them from owning anything, so none of their
+// commands may have an effect.
 import type { Actor, NumberedCommand } from '../../../src/lockfsm/state/command.ts'
 
 export const intruders = {

@@ -1,4 +1,4 @@
-// Answers whose promise the log then broke, and the same answers with a log that keeps them.
+// Tests the guarantee checks with responses that the log later contradicts, and with logs that honor them.
 import t from 'tap'
 import { asRequestId, asToken } from '../../../src/base/ids.ts'
 import type { SessionId, Token } from '../../../src/base/ids.ts'
@@ -16,19 +16,19 @@ function scene(): { table: ObservedTable; checks: PromiseChecks } {
 const grant = (token: Token, until: number) => ({ token, session: null, until })
 const life = (session: SessionId, until: number) => ({ token: null, session, until })
 
-t.test('S3 an answer with a token that was never granted is detected', async (t) => {
+t.test('S3 a response with a token that was never granted is detected', async (t) => {
   const { table, checks } = scene()
   checks.assured(grant(table.hold().token, 1000))
   t.throws(() => checks.assured(grant(asToken(7), 1000)), /^S3: nobody was ever granted the answered token 7/)
 })
 
-t.test('S3 an answer with a session that was never opened is detected', async (t) => {
+t.test('S3 a response with a session that was never opened is detected', async (t) => {
   const { table, checks } = scene()
   checks.assured(life(sessionNamed(table.open()), 1000))
   t.throws(() => checks.assured(life(sessionNamed('s-9'), 1000)), /^S3: the answered session s-9 was never opened/)
 })
 
-t.test('S5 a grant that ends before its promised time is detected; one that ends at it is not', async (t) => {
+t.test('S5 a grant that ends before its guaranteed time is detected; one that ends at that time passes', async (t) => {
   const { table, checks } = scene()
   const { token } = table.hold({ ttlMs: 1000 })
   table.at(1000)
@@ -36,7 +36,7 @@ t.test('S5 a grant that ends before its promised time is detected; one that ends
   t.throws(() => checks.assured(grant(token, 1001)), /^S5: token 1 ended at 1000.0 ms, promised until 1001.0 ms/)
 })
 
-t.test('S5 a session that ends before its promised time is detected', async (t) => {
+t.test('S5 a session that ends before its guaranteed time is detected', async (t) => {
   const { table, checks } = scene()
   const session = sessionNamed(table.open(1000))
   table.at(1000)
@@ -44,7 +44,7 @@ t.test('S5 a session that ends before its promised time is detected', async (t) 
   t.throws(() => checks.assured(life(session, 1001)), /^S5: session s-1 ended at 1000.0 ms/)
 })
 
-t.test('S5 a grant with a session is promised only for as long as both last', async (t) => {
+t.test('S5 a grant in a session is guaranteed only for as long as both last', async (t) => {
   const { table, checks } = scene()
   const session = sessionNamed(table.open(1000))
   const { token } = table.hold({ session })
@@ -76,7 +76,7 @@ t.test('S3 an acknowledged closing of a session that did not happen is detected'
   checks.sessionClosed(sessionNamed(session))
 })
 
-t.test('S4 a cancelled request that comes back while it is remembered is detected', async (t) => {
+t.test('S4 a canceled request that is granted before its tombstone expires is detected', async (t) => {
   const { table, checks } = scene()
   const requestId = 'cancelled-0000000'
   const name = { lock: lockNamed('x'), session: null, requestId: asRequestId(requestId) }
@@ -89,7 +89,7 @@ t.test('S4 a cancelled request that comes back while it is remembered is detecte
   t.throws(() => again.table.hold({ requestId }), /^S4: request cancelled-0000000 .* but is granted/)
 })
 
-t.test('S4 a cancelled request may be repeated once it is forgotten', async (t) => {
+t.test('S4 a canceled request may be retried once its tombstone has expired', async (t) => {
   const { table, checks } = scene()
   const requestId = 'cancelled-0000000'
   checks.cancelled({ lock: lockNamed('x'), session: null, requestId: asRequestId(requestId) })

@@ -1,5 +1,5 @@
-// The invariants across members. Each is violated once in a settled cluster, by changing what a member has in memory or
-// on disk, or by sending messages in its name. The same cluster without changes is the innocent case.
+// Tests the Raft invariant checks. Each invariant is violated in a settled cluster by changing a member's memory or
+// disk, or by forging its messages. The unchanged cluster must pass.
 import t from 'tap'
 import { assert } from '../../../src/base/assert.ts'
 import { asDiskId, asIndex, asWriteNumber, asTerm } from '../../../src/base/ids.ts'
@@ -26,7 +26,7 @@ interface Scene {
   readonly committed: Entry[]
 }
 
-/** A settled cluster, and checks that have seen all of it once. */
+/** Creates a settled cluster, and checks that have seen each member once. */
 function scene(): Scene {
   const script = new Script().found()
   script.hold(script.leader)
@@ -46,7 +46,7 @@ function raftOf({ node }: Machine): RaftState {
   return raft
 }
 
-/** `machine` leads `term` with an empty log, as if it knew nothing. */
+/** Forces `machine` to become the leader of `term` with an empty log. */
 function leadFromNothing(machine: Machine, term: number): void {
   const raft = raftOf(machine)
   const { self, options, random, now, diskId, configuration } = raft
@@ -58,7 +58,7 @@ function leadFromNothing(machine: Machine, term: number): void {
   becomeLeader(raft, [])
 }
 
-/** The leader makes an entry that nobody else has. */
+/** Makes the leader append an entry that no other member has. */
 function proposeAlone(machine: Machine): RaftState {
   const raft = raftOf(machine)
   const { core } = machine.node?.replica ?? {}
@@ -79,7 +79,7 @@ function freshDisk(): MemoryDisk {
   return new MemoryDisk({ schedule: () => {}, random: () => 0 })
 }
 
-t.test('a settled cluster passes, and its log is handed on once and in order', async (t) => {
+t.test('a settled cluster passes, and each committed entry is reported once and in order', async (t) => {
   const { checks, committed, script } = scene()
   for (const machine of script.world.machines) checks.turned(machine)
   t.strictSame(
@@ -181,7 +181,7 @@ t.test('6 an entry that is committed on a minority of disks is detected', async 
 })
 
 t.test(
-  'H28, 6 an acknowledgement is accepted only from the current disk, and only while that disk is a voter',
+  'H28, 6 an acknowledgment is accepted only from the current disk, and only while that disk is a voter',
   async (t) => {
     const { script, checks, a, b, c } = scene()
     for (const other of [b, c]) script.world.network.cut(other.id, a.id)
@@ -233,7 +233,7 @@ t.test('8 an entry of an earlier term that is committed by counting is detected'
   t.throws(() => checks.turned(a), /^8: n\d commits entry \d+ of an earlier term by counting/)
 })
 
-t.test('9 a commit index that goes back is detected', async (t) => {
+t.test('9 a commit index that decreases is detected', async (t) => {
   const { checks, b } = scene()
   const raft = raftOf(b)
   raft.commitIndex = asIndex(raft.commitIndex - 1)
@@ -241,7 +241,7 @@ t.test('9 a commit index that goes back is detected', async (t) => {
   t.throws(() => checks.turned(b), /^9: the commit index of n\d went back/)
 })
 
-t.test('9 a member that forgets in a restart a term that it has spoken in is detected', async (t) => {
+t.test('9 a member that restarts with a lower term than it has sent is detected', async (t) => {
   const { script, a } = scene()
   const fresh = new RaftChecks(script.world.machines, () => {})
   const { currentTerm } = raftOf(a)
@@ -281,7 +281,7 @@ t.test('11 a message in a term that is not stored is detected, unless it is abou
   t.throws(word, /^11: n\d speaks in a term it has not stored/)
 })
 
-t.test('11 an acknowledgement of an entry that is not on disk is detected', async (t) => {
+t.test('11 an acknowledgment of an entry that is not on disk is detected', async (t) => {
   const { checks, a, b } = scene()
   const { currentTerm: term, log } = raftOf(b)
   checks.sent(b, a.id, {
@@ -293,7 +293,7 @@ t.test('11 an acknowledgement of an entry that is not on disk is detected', asyn
   t.throws(lie, /^11: n\d acknowledges entry \d+, which is not on its disk/)
 })
 
-t.test('11 an acknowledgement of another entry than the one on disk is detected', async (t) => {
+t.test('11 an acknowledgment of an entry that differs from the one on disk is detected', async (t) => {
   const { checks, a, b } = scene()
   const { currentTerm: term, log } = raftOf(b)
   log.spans.push({ term: asTerm(term + 1), firstIndex: log.lastIndex })
@@ -303,7 +303,7 @@ t.test('11 an acknowledgement of another entry than the one on disk is detected'
 
 t.test('14 an entry that an older leader commits and a later one lacks is detected', async (t) => {
   const { script, checks, a, b, c } = scene()
-  // What a sends arrives and is stored, but no answer reaches a.
+  // The followers receive and store the leader's entries, but their responses do not reach it.
   for (const other of [b, c]) script.world.network.cut(other.id, a.id)
   proposeAlone(a)
   script.pass(100)
@@ -321,7 +321,7 @@ t.test('17 an entry that counts as durable but is not on disk is detected', asyn
   t.throws(() => checks.turned(b), /^17: n\d lost entry \d+/)
 })
 
-t.test('17 a tail or a term that should be on disk and is not is detected', async (t) => {
+t.test('17 a log tail or a term that is missing from the disk is detected', async (t) => {
   const tail = scene()
   const { log, durability } = raftOf(tail.b)
   const last = log.window.at(-1)
@@ -336,7 +336,7 @@ t.test('17 a tail or a term that should be on disk and is not is detected', asyn
   t.throws(() => checks.turned(b), /^17: the disk of n\d is in another term/)
 })
 
-t.test('17 a vote that should be on disk and is not is detected', async (t) => {
+t.test('17 a vote that is missing from the disk is detected', async (t) => {
   const { checks, b } = scene()
   const raft = raftOf(b)
   raft.votedFor = b.id

@@ -1,8 +1,7 @@
-// What several members together must never do (C01-C17 of test/CATALOGUE.md). It is checked after every turn of every
-// node and whenever a frame is sent, against the disks as a power cut at that moment would leave them. The numbers are
-// those of the catalogue: 10 and 11 are in disk-promises.ts; 12, 13 and 15 are `checkState` (log-checks.ts); 16 is in
-// voter-disks.ts; 18 is the trace hash of the run. Everything is counted here and nothing taken from the core,
-// so that a mistake in the core cannot weaken a check.
+// Checks the Raft invariants across members (C01-C17 of test/CATALOGUE.md). The checks run after every event loop turn
+// of every node and whenever a frame is sent, against the disk contents that would survive a power loss. Numbers refer
+// to the catalog: 10 and 11 are in disk-promises.ts; 12, 13 and 15 are `checkState`; 16 is in voter-disks.ts; 18 is the
+// trace hash. The checks do their own counting, so that a bug in the core cannot weaken them.
 import { assert } from '../../../src/base/assert.ts'
 import { asIndex } from '../../../src/base/ids.ts'
 import type { DiskId, Index, NodeId, Term } from '../../../src/base/ids.ts'
@@ -25,7 +24,7 @@ interface SeenEntry {
   readonly entry: Entry
 }
 
-/** A member as it was when last checked; forgotten when its process ends. */
+/** A member's state at its last check. It is discarded when the member's process ends. */
 interface Seen {
   readonly raft: RaftState
   readonly log: LogChecks
@@ -33,7 +32,7 @@ interface Seen {
   appliedIndex: Index
   role: RaftState['role']['kind']
   term: Term
-  /** The end of its log. */
+  /** The index and term of the member's last log entry. */
   lastIndex: Index
   lastTerm: Term
 }
@@ -45,7 +44,7 @@ export class RaftChecks {
   readonly #machines: readonly Machine[]
   readonly #committedSink: (entry: Entry) => void
   readonly #entries = new EntryMap<SeenEntry>()
-  /** By index, from 1. Nothing in this list may ever change (7). */
+  /** The committed log, starting at index 1. Its entries must never change (7). */
   readonly #committed: Entry[] = []
   readonly #seen = new Map<NodeId, Seen>()
   readonly #currentDisk = new VoterDisks()
@@ -65,12 +64,12 @@ export class RaftChecks {
     return this.#committed[index - 1] ?? null
   }
 
-  /** Whether the machine has the disk that counts, according to the committed entries. */
+  /** Whether the machine has the disk that the committed configuration names for it. */
   hasVoterDisk(machine: Machine): boolean {
     return this.#currentDisk.isCommitted(machine)
   }
 
-  /** 3: the same (index, term) is the same entry after the same prefix, on every disk. */
+  /** 3 (log matching): on every disk, the same index and term mean the same entry and the same prefix. */
   written(machine: Machine, batch: LogBatch): void {
     const first = batch.entries[0]
     if (first === undefined) return
@@ -110,7 +109,7 @@ export class RaftChecks {
     checkMemoryIsDisk(machine, raft)
   }
 
-  /** The process may have applied and answered something in the turn in which it ended. */
+  /** Runs a last check, because the process may have applied entries and responded during its final turn. */
   processEnded(machine: Machine): void {
     const raft = machine.node?.replica?.core.raft
     if (raft !== undefined) this.#checkApplied(machine, raft, this.#seenOf(machine, raft))
@@ -120,8 +119,8 @@ export class RaftChecks {
   #seenOf(machine: Machine, raft: RaftState): Seen {
     const known = this.#seen.get(machine.id)
     if (known?.raft === raft) return known
-    // 9: what a process knew before it ended is on its disk. Entries before its checkpoint were applied in an earlier
-    // life.
+    // 9: a restarted process must not fall below the term that its disk has sent. Entries before its checkpoint were
+    // applied by an earlier process.
     const begin = raft.log.start.index
     const term = this.promises.termSaid(machine.disk.durable().meta?.diskId ?? null)
     const end = { lastIndex: raft.log.lastIndex, lastTerm: lastTerm(raft.log) }
@@ -146,11 +145,11 @@ export class RaftChecks {
     seen.term = currentTerm
   }
 
-  /** 6, 8: what a leader takes for committed is on the disks of a majority, up to an entry of its own term. */
+  /** 6, 8: a leader commits only an entry of its own term that is on a majority of disks. */
   #checkCommit(machine: Machine, raft: RaftState, seen: Seen, ledBefore: boolean): void {
     const { commitIndex } = raft
     assert(commitIndex >= seen.commitIndex, () => `9: the commit index of ${machine.id} went back`)
-    // What a new leader learned as a follower, in the same turn, was counted by others.
+    // A commit index that a new leader learned as a follower in the same turn was decided by the previous leader.
     const counts = ledBefore || (raft.role.kind === 'leader' && commitIndex >= raft.role.termStart)
     if (counts && commitIndex > seen.commitIndex) {
       const term = termAt(raft.log, commitIndex)
@@ -158,7 +157,8 @@ export class RaftChecks {
         term === raft.currentTerm,
         () => `8: ${machine.id} commits entry ${commitIndex} of an earlier term by counting`,
       )
-      // It may have changed the members in this turn, before the commit or after it.
+      // The leader may have changed the membership in this turn, before or after the commit, so try both
+      // configurations.
       const counted = [...new Set([raft.log.lastIndex, Math.max(commitIndex, seen.lastIndex)])].map((end) => {
         const voters = this.#currentDisk.for(machine, raft, end)
         return {
@@ -175,7 +175,7 @@ export class RaftChecks {
     seen.commitIndex = commitIndex
   }
 
-  /** Whether the disk in force of a member has what this leader has just committed, or had it when it said so (H28). */
+  /** Whether the member's current disk has, or has acknowledged, the entry that this leader just committed (H28). */
   #holds(machine: Machine, currentDisk: DiskId | undefined, { commitIndex, currentTerm }: RaftState): boolean {
     if (currentDisk === undefined) return false
     if (this.promises.hasAcknowledged(currentDisk, currentTerm, commitIndex)) return true
@@ -184,7 +184,7 @@ export class RaftChecks {
     return commitIndex < firstIndex || entryAt(commitIndex)?.term === currentTerm
   }
 
-  /** 14: every later leader has what an older leader still commits. */
+  /** 14: when a leader of an older term commits an entry, every leader of a later term has that entry. */
   #checkLaterLeaders(machine: Machine, { currentTerm, commitIndex }: RaftState): void {
     for (const { id, node } of this.#machines) {
       const other = node?.replica?.core.raft
@@ -198,9 +198,11 @@ export class RaftChecks {
     }
   }
 
-  /** 5, 7: every member applies the same entries. The first to apply an entry hands it on. */
+  /**
+   * 5, 7: every member applies the same entries. An entry is reported as committed when the first member applies it.
+   */
   #checkApplied(machine: Machine, raft: RaftState, seen: Seen): void {
-    // A snapshot stands for the entries that were skipped: states are compared in compaction-checks.ts and replicas.ts.
+    // Entries covered by a snapshot are skipped here. compaction-checks.ts and replicas.ts compare the states.
     if (raft.log.start.index > seen.appliedIndex) seen.appliedIndex = raft.log.start.index
     for (let index = asIndex(seen.appliedIndex + 1); index <= raft.appliedIndex; index = asIndex(index + 1)) {
       const entry = entryOf(machine, raft, index)
@@ -219,7 +221,6 @@ export class RaftChecks {
   }
 }
 
-/** 2: what a leader had at the end of its log stays there for as long as its term lasts. */
 /**
  * The term of an entry on disk, or of the one before the start of the log; null if there is none. The log in memory
  * cannot tell: it may start after a snapshot that arrived after this write was requested, and whose install waits for
@@ -229,12 +230,15 @@ function termOnDisk(disk: DurableDisk, index: Index): Term | null {
   return index === disk.start.index ? disk.start.term : (disk.entryAt(index)?.term ?? null)
 }
 
+/** 2: a leader never removes entries from its own log during its term. */
 function checkAppendOnly({ id }: Machine, { log, currentTerm }: RaftState, seen: Seen): void {
   const isKept = seen.lastIndex < log.start.index || termAt(log, seen.lastIndex) === seen.lastTerm
   assert(isKept, () => `2: ${id} leads term ${currentTerm} and drops entry ${seen.lastIndex} of its own log`)
 }
 
-/** 17: what the node takes for durable would survive a power cut. With no write under way that is everything. */
+/**
+ * 17: the entries that a node considers durable survive a power loss. With no write in progress, disk equals memory.
+ */
 function checkMemoryIsDisk(machine: Machine, { durability, log, currentTerm, votedFor }: RaftState): void {
   const disk = machine.disk.durable()
   const { durableIndex, underWay } = durability

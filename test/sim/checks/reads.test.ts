@@ -1,4 +1,4 @@
-// Reads that show what never was, was not yet, or no longer was; and correct reads of the past.
+// Tests the read checks with fabricated, premature and stale reads, and with correct reads of past states.
 import t from 'tap'
 import { asIndex, asToken } from '../../../src/base/ids.ts'
 import { lockNamed } from '../../lockfsm/table.ts'
@@ -33,11 +33,11 @@ t.test('S6 correct reads of any moment pass', async (t) => {
   t.pass('nobody objects')
 })
 
-t.test('S6 a read older than what a client had been told before it began is detected', async (t) => {
+t.test('S6 a read older than a response that a client had received before it began is detected', async (t) => {
   t.throws(() => history().checkRead(read(2, 3, 1, 1)), /^S6: a read saw entry 2, but 3 was answered before/)
 })
 
-t.test('S6 a read that shows a holder who does not hold is detected', async (t) => {
+t.test('S6 a read that returns the wrong holder is detected', async (t) => {
   t.throws(() => history().checkRead(read(3, 3, 1, 0)), /^S6: x at entry 3: read token 1 .* but it was token 2/)
 })
 

@@ -1,5 +1,3 @@
-// Checks that a request for several locks gets them all in one entry, and passes nobody who waited before it (L2). To
-// the other checks each of its locks is a grant like any other.
 import { assert } from '../../../src/base/assert.ts'
 import type { Token } from '../../../src/base/ids.ts'
 import type { Outcome } from '../../../src/lockfsm/state/outcome.ts'
@@ -7,7 +5,9 @@ import type { AppliedEntry, Grant } from './lifetimes.ts'
 
 type RequestName = Pick<Grant, 'session' | 'requestId'>
 
-/** An outcome that speaks of several locks, as one for each. */
+/**
+ * Splits a multi-lock outcome into one outcome per lock, so that the other checks can treat each as an ordinary grant.
+ */
 export function lockByLock({ to, result }: Outcome): readonly Outcome[] {
   if (result.kind === 'releasedAll') return result.released.map((each) => ({ to, result: each }))
   const others = result.kind === 'granted' ? (result.others ?? []) : []
@@ -18,7 +18,10 @@ export function isPartOf(grant: RequestName, { session, requestId }: RequestName
   return grant.session === session && grant.requestId.split('+')[0] === requestId
 }
 
-/** `grants` must have those of this entry, whether or not anybody was told of them. */
+/**
+ * Checks that a multi-lock request gets all its locks in one entry, and overtakes no earlier waiter (L2). `grants` must
+ * include all grants of this entry, even those without an outcome.
+ */
 export function checkAllOrNone({ state, index }: AppliedEntry, grants: ReadonlyMap<Token, Grant>): void {
   for (const { holder } of state.locks.values()) {
     if (holder === null || holder.token === null || holder.terms.others === null) continue

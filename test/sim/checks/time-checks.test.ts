@@ -1,4 +1,4 @@
-// The rules of cluster time and of contact, each broken once in a settled cluster by changing its leader.
+// Violates each rule of cluster time and of check-quorum by modifying the leader of a settled cluster.
 import t from 'tap'
 import { assert } from '../../../src/base/assert.ts'
 import { asClusterTime, asIndex, asTerm } from '../../../src/base/ids.ts'
@@ -15,7 +15,7 @@ interface Scene {
   readonly role: Leader
   readonly checks: TimeChecks
   readonly look: () => void
-  /** Lets time pass and runs the checks after everything that happens. */
+  /** Advances virtual time and runs the checks after every event. */
   readonly pass: (ms: number) => void
 }
 
@@ -46,7 +46,7 @@ function scene(isGood = true): Scene {
   return { script, machine, raft, role: raft.role, checks, look: () => checks.turned(machine, raft), pass }
 }
 
-/** The leader stamps an entry this much later than its last one. */
+/** Makes the leader append an entry whose timestamp is `ms` after that of its last entry. */
 function stampLater({ raft }: Pick<Scene, 'raft'>, ms: number): void {
   const { currentTerm: term, log } = raft
   const time = asClusterTime(log.lastTime + ms)
@@ -73,9 +73,9 @@ t.test('S5 cluster time is not compared with real time if the clocks break their
   t.pass('nobody objects')
 })
 
-t.test('S5 a new leader whose first stamp is too far beyond the last entry that it found is detected', async (t) => {
+t.test('S5 a new leader whose first timestamp is too far beyond its last entry is detected', async (t) => {
   const { raft, machine, checks } = scene()
-  // What the next leader makes of the same log.
+  // Simulates the next leader, which starts from the same log.
   const { window, spans } = raft.log
   const log = { ...raft.log, window: [...window], spans: [...spans] }
   const next: RaftState = { ...raft, currentTerm: asTerm(raft.currentTerm + 1), log }
@@ -83,7 +83,7 @@ t.test('S5 a new leader whose first stamp is too far beyond the last entry that 
   t.throws(() => checks.turned(machine, next), /^S5: n\d makes cluster time run [\d.]+ ms fast/)
 })
 
-t.test('H5 a turn that counts for more than 200 ms is detected', async (t) => {
+t.test('H5 a turn that advances cluster time by more than 200 ms is detected', async (t) => {
   const { role, look } = scene()
   role.clock.time += 200
   look()
@@ -99,7 +99,7 @@ t.test('H5 an entry more than 2 s beyond the last committed one is detected', as
   t.throws(s.look, /^H5: n\d is 2001 ms ahead of what is committed/)
 })
 
-t.test('B51 a leader that has not heard a majority for long is detected', async (t) => {
+t.test('B51 a leader that has not heard from a quorum for too long is detected', async (t) => {
   const { raft, machine, look } = scene()
   raft.now += 1400
   look()

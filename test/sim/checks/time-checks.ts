@@ -1,7 +1,7 @@
-// The rules of cluster time (DESIGN 4), checked from outside after every turn of a leader. Time never runs faster than
-// real time, whoever leads. A turn counts for 200 ms at most, however long the pause before it (H5). Without commits in
-// the leader's own term, time stops 2 s ahead. Also checked is that a leader has heard a majority lately, by its own
-// clock (check-quorum).
+// Checks the rules of cluster time (DESIGN 4) after every event loop turn of a leader. Cluster time never runs faster
+// than real time, even across leaders. One turn advances it by at most 200 ms, however long the pause before it (H5).
+// It stops 2 s ahead of the last entry committed in the leader's term. The leader must also have heard from a quorum
+// recently, by its own clock (check-quorum).
 import { assert } from '../../../src/base/assert.ts'
 import type { NodeId } from '../../../src/base/ids.ts'
 import { windowFirst } from '../../../src/raft/log.ts'
@@ -9,15 +9,15 @@ import type { RaftState } from '../../../src/raft/state.ts'
 import type { Machine } from '../machines/machine.ts'
 import { EntryMap } from './entry-map.ts'
 
-/** Virtual time runs at most this much slower than a good clock. */
+/** The maximum rate of a `good` clock relative to virtual time. */
 const clockRateMax = 1.001
 const roundingMs = 2
 const turnCountsMs = 200
 const aheadMs = 2000
-/** An election timeout, and the time until the leader looks. */
+/** One election timeout plus the interval of the leader's quorum check. */
 const silentMsMax = 1500
 
-/** For a machine that leads: since when, and its clock when it was last checked. */
+/** The state of a leading machine: when its leadership began, and its cluster time at the last check. */
 interface Led {
   readonly raft: RaftState
   readonly term: number
@@ -29,16 +29,16 @@ export class TimeChecks {
   readonly #now: () => number
   readonly #isGood: boolean
   readonly #led = new Map<NodeId, Led>()
-  /** By (index, term): the smallest difference between stamp and real time in the log up to that entry. */
+  /** For each entry, the minimum of (timestamp - real time) over the log up to that entry. */
   readonly #lead = new EntryMap<number>()
 
-  /** `isGood`: clocks keep to their bound, so cluster time can be compared with real time. */
+  /** `isGood`: clock drift is within its bound, so cluster time can be compared with real time. */
   constructor(now: () => number, isGood: boolean) {
     this.#now = now
     this.#isGood = isGood
   }
 
-  /** A machine has finished a turn. */
+  /** Called after each event loop turn of a machine. */
   turned(machine: Machine, raft: RaftState): void {
     const { role } = raft
     if (role.kind !== 'leader' || machine.process === null) {
@@ -54,8 +54,8 @@ export class TimeChecks {
       this.#led.set(machine.id, { raft, term: raft.currentTerm, since, clock })
       return
     }
-    const voterSince = clock - known.clock
-    assert(voterSince <= turnCountsMs, () => `H5: in one turn the time of ${machine.id} moved by ${voterSince} ms`)
+    const advancedMs = clock - known.clock
+    assert(advancedMs <= turnCountsMs, () => `H5: in one turn the time of ${machine.id} moved by ${advancedMs} ms`)
     known.clock = clock
     this.#checkAhead(machine.id, raft, role.termStart)
     checkContact(machine, raft, known.since)
@@ -70,7 +70,10 @@ export class TimeChecks {
     assert(ahead <= aheadMs, () => `H5: ${id} is ${ahead} ms ahead of what is committed`)
   }
 
-  /** The difference between cluster time and real time may shrink, while nobody leads or a leader sleeps, but never grow. */
+  /**
+   * Cluster time minus real time may decrease, while there is no leader or the leader is paused, but must never
+   * increase.
+   */
   #noteEntries(id: NodeId, { log, currentTerm }: RaftState): void {
     if (!this.#isGood) return
     const now = this.#now() * clockRateMax
@@ -96,11 +99,11 @@ export class TimeChecks {
   }
 }
 
-/** B51: a leader that hears no majority steps down. */
+/** B51: a leader that does not hear from a quorum must step down. */
 function checkContact(machine: Machine, raft: RaftState, ledSince: number): void {
-  // The clock as of its last step: it may have jumped since, which the leader cannot have noticed yet.
+  // Use the clock as of the leader's last step. It may have jumped since, which the leader cannot have noticed yet.
   const { now } = raft
-  // A change that it has appended in this turn counts from the next.
+  // A membership change that the leader appended in this turn counts only from the next turn.
   if (raft.log.changes.some(({ index }) => index > raft.durability.durableIndex)) return
   let heard = raft.voters.includes(raft.self) ? 1 : 0
   for (const [member, heardAt] of machine.heardAt) {

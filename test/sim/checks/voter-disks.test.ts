@@ -5,7 +5,10 @@ import { appendOwn } from '../../../src/raft/propose.ts'
 import { Script } from '../world/script.ts'
 import { VoterDisks } from './voter-disks.ts'
 
-/** A leader of five appends entries that leave so many members each, whatever the core would say. Returns the check. */
+/**
+ * Forces the leader of five members to append removals that leave `counts` members each. Returns a function that runs
+ * the check.
+ */
 function shrunkTo(counts: readonly number[], isTakingOver = false): () => void {
   const script = new Script({ members: 5 }).found()
   const { leader } = script
@@ -29,7 +32,7 @@ function shrunkTo(counts: readonly number[], isTakingOver = false): () => void {
   return () => new VoterDisks().checkAppended(leader, raft, lastIndex)
 }
 
-t.test('16 a change of members that comes too early, or changes two voters, is detected', async (t) => {
+t.test('16 a membership change that comes too early, or changes two voters, is detected', async (t) => {
   t.doesNotThrow(shrunkTo([4]))
   t.throws(shrunkTo([4], true), /before a commit in its term/)
   t.throws(shrunkTo([4, 3]), /before entry \d+ is committed/)

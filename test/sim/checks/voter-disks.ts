@@ -1,5 +1,5 @@
-// Tracks who votes, and with which disk, independently of the core: by the founding record, by the committed changes,
-// and by those that a leader has in its log after them (H28, C16).
+// Tracks the voters and their disks independently of the core, from the bootstrap record, the committed membership
+// changes, and the later changes in a leader's log (H28, C16).
 import { assert } from '../../../src/base/assert.ts'
 import { asIndex } from '../../../src/base/ids.ts'
 import type { DiskId, Index, NodeId } from '../../../src/base/ids.ts'
@@ -14,15 +14,15 @@ export class VoterDisks {
   readonly #changes: Entry[] = []
   #lastIndex = 0
 
-  /** The next entry of the committed log. */
+  /** Records the next committed entry. */
   committed(entry: Entry): void {
     this.#lastIndex = entry.index
     if (isChange(entry)) this.#changes.push(entry)
   }
 
   /**
-   * Whether the machine's disk is the one in force according to all committed entries, and knows it. A disk that is
-   * named again has stored that it counted before; that earlier fact does not make it count now.
+   * Whether the committed configuration names the machine's disk, and the disk has recorded that. A former disk that is
+   * accepted again still has the record from its first time as a voter, which does not count.
    */
   isCommitted(machine: Machine): boolean {
     const named = membersAfter(this.#changes, foundersAt(machine)).find(({ id }) => id === machine.id)
@@ -32,13 +32,15 @@ export class VoterDisks {
     return naming === 0 || (meta.voterSince !== null && Math.max(meta.voterSince, start.index) >= naming)
   }
 
-  /** The disks in force by voter, for a leader whose log ended at `end`. */
+  /** Returns each voter's disk according to the leader's log up to index `end`. */
   for(machine: Machine, raft: RaftState, end: number): ReadonlyMap<NodeId, DiskId> {
     const voters = votersAfter(this.#changesUpTo(machine, raft, end), foundersAt(machine))
     return new Map(voters.map(({ id, diskId }) => [id, diskId]))
   }
 
-  /** 16: a leader changes one voter at a time, after it has committed the change before and an entry of its term. */
+  /**
+   * 16: a leader changes one voter at a time, and only after committing the previous change and an entry of its term.
+   */
   checkAppended(machine: Machine, raft: RaftState, after: Index): void {
     for (let index = asIndex(after + 1); index <= raft.log.lastIndex; index = asIndex(index + 1)) {
       const entry = entryOf(machine, raft, index)
@@ -54,7 +56,7 @@ export class VoterDisks {
   }
 
   #changesUpTo(machine: Machine, raft: RaftState, end: number): readonly Entry[] {
-    // A deposed leader has other entries than those that were committed since.
+    // A deposed leader's uncommitted entries may differ from those that were committed since.
     const shared = Math.min(this.#lastIndex, raft.commitIndex, end)
     const changes = this.#changes.filter(({ index }) => index <= shared)
     for (let index = shared + 1; index <= end; index++) {

@@ -1,6 +1,5 @@
-// One call of a client, to its usual node or to any other, with a limit to the client's patience. It also checks the
-// order of changes (S6): a command that is sent after some client has received an answer comes later in the log than
-// that answer.
+// Sends a simulated client's call to its preferred node or a random one, with a timeout. It also checks real-time order
+// (S6): a command that is sent after any client received a response must be later in the log than that response.
 import { assert } from '../../../src/base/assert.ts'
 import type { LockName, NodeId, SessionId, Token } from '../../../src/base/ids.ts'
 import type { Frontend, Reply } from '../machines/frontend.ts'
@@ -10,24 +9,24 @@ import type { Task } from '../engine/task.ts'
 import type { Timeline } from '../engine/timeline.ts'
 import type { Actor } from '../../../src/lockfsm/state/command.ts'
 
-/** What all clients of a world know between them. */
+/** State that all clients of a simulation share. */
 export interface SharedFacts {
-  /** The greatest index that any client has seen in an answer. */
+  /** The highest log index that any client has seen in a response. */
   ackedIndex: number
   operations: number
   grants: number
-  /** For every lock, the newest token that a client was told of. */
+  /** For each lock, the latest token that a client has received. */
   readonly tokens: Map<LockName, Token>
-  /** The session that a client has opened last. */
+  /** The session that was opened most recently by any client. */
   lastSession: SessionId | null
-  /** Tokens whose grants somebody wanted to end. Their holders count on nothing any more. */
+  /** Tokens for which a break was requested. Their holders no longer rely on them. */
   readonly broken: Set<Token>
-  /** Clients stop taking new work, and later close their sessions, too. */
+  /** `closing`: clients start no new jobs. `dismissed`: they have also been told to close their sessions. */
   closing: boolean
   dismissed: boolean
 }
 
-/** The usual node of a client. */
+/** A client's preferred node. */
 export interface Home {
   node: NodeId
 }
@@ -36,7 +35,7 @@ export interface CallParts {
   readonly build: Parameters<Frontend['send']>[1]['build']
   readonly waitMs: number
   readonly patienceMs: number
-  /** By default the usual node, or any. */
+  /** Defaults to the preferred node or a random one. */
   readonly node?: NodeId
 }
 
@@ -67,7 +66,7 @@ export class Caller {
     this.#actor = parts.actor
   }
 
-  /** The node for the next call: the usual one, or any. */
+  /** Picks the node for the next call: the preferred one or a random one. */
   pickNode(): NodeId {
     return this.#random.chance(0.5) ? this.#home.node : this.#random.pick(this.#nodes)
   }

@@ -1,4 +1,4 @@
-// Adversarial clients. Each has a session and some tasks, which run one job after the other (job.ts).
+// An adversarial client. It has one session and several concurrent tasks, each of which runs jobs in sequence (job.ts).
 import type { LockName, NodeId, SessionId, Token } from '../../../src/base/ids.ts'
 import type { HistoryRecorder } from '../../linearizability/recorder.ts'
 import type { EventSchedule, NextEvent } from '../scenario/events.ts'
@@ -18,7 +18,7 @@ import type { Actor } from '../../../src/lockfsm/state/command.ts'
 import { intrude } from './intruder.ts'
 import type { IntruderParts } from './intruder.ts'
 
-export interface ClientParts extends Pick<IntruderParts, 'spy'> {
+export interface ClientParts extends Pick<IntruderParts, 'leaderTable'> {
   readonly name: string
   /** Undefined for a client without an identity. */
   readonly actor: Actor | undefined
@@ -30,11 +30,17 @@ export interface ClientParts extends Pick<IntruderParts, 'spy'> {
   readonly nodes: readonly NodeId[]
   readonly locks: readonly LockName[]
   readonly style: ClientStyle
-  /** The rate of its clock against virtual time; null if the clocks are wild, so that S5 is not checked. */
+  /**
+   * The rate of the client's clock relative to virtual time; null if drift is unbounded, in which case S5 is not
+   * checked.
+   */
   readonly clockRate: number | null
   readonly shared: SharedFacts
   readonly history: HistoryRecorder
-  /** Checks, now and later, what an answer assures. Returns the virtual time until which the client counts on it. */
+  /**
+   * Checks a response's validity guarantee, now and when it ends. Returns the virtual time until which the client
+   * relies on it.
+   */
   assured(promise: { token: Token | null; session: SessionId | null; sentAt: number; validForMs: number }): number
 }
 
@@ -42,7 +48,7 @@ export class Client {
   readonly #parts: ClientParts
   readonly #home: Home
   readonly #session: ClientSession
-  /** Chance that it gives its session up after a job. Some clients keep one as long as they live (H13). */
+  /** The probability of closing or abandoning the session after a job. Some clients keep one session forever (H13). */
   readonly #leaves: number
   #busyTasks = 0
   #looks = 0
@@ -63,7 +69,7 @@ export class Client {
     for (let task = 0; task < this.#parts.style.tasks; task++) start(this.#live(task))
   }
 
-  /** Ends its session, if it has one. */
+  /** Closes the client's session, if it has one. */
   dismiss(): void {
     this.#do(this.#session.close())
   }
@@ -73,7 +79,7 @@ export class Client {
     this.#do(this.#job(`${this.#parts.name} looks ${++this.#looks}`).read(node))
   }
 
-  /** Runs one job after the other, for as long as clients take new work. */
+  /** Runs jobs in sequence until the workload ends. */
   #live(task: number): Task {
     const { schedule, random, style } = this.#parts
     const name = `${this.#parts.name}.${task}`
@@ -106,7 +112,7 @@ export class Client {
     return { ...this.#parts, name, random, session: this.#session, home: this.#home, leaves: this.#leaves }
   }
 
-  /** Runs something in parallel with its tasks. */
+  /** Runs an extra task concurrently with the client's regular tasks. */
   #do(task: Task): void {
     this.#busyTasks++
     start(task, () => this.#busyTasks--)

@@ -1,6 +1,7 @@
-// Somebody who knows every token, request id and session, and tries them at any node, also at one that is behind or has
-// just loaded a snapshot. What has an owner must not notice. Answers are checked here; the checks of lifetimes count none
-// of these commands as a reason for an end. Now and then it also revokes a key.
+// An unauthorized client that knows every token, request ID and session, and uses them at any node, including one that
+// lags or has just loaded a snapshot. Locks and sessions with an owner must be unaffected. The responses are checked
+// here, and the lifetime checks accept none of these commands as a reason for an end. The intruder sometimes also tries
+// to end an identity's waits, as revoking a key does.
 import { assert } from '../../../src/base/assert.ts'
 import type { ClusterTime, NodeId } from '../../../src/base/ids.ts'
 import type { Action, Actor } from '../../../src/lockfsm/state/command.ts'
@@ -15,16 +16,16 @@ export interface IntruderParts {
   readonly random: Random
   readonly frontend: Frontend
   readonly nodes: readonly NodeId[]
-  /** The table of the leader; null without one. */
-  readonly spy: () => LockState | null
+  /** Returns the leader's lock table; null if there is no leader. */
+  readonly leaderTable: () => LockState | null
 }
 
-export function intrude({ random, frontend, nodes, spy }: IntruderParts): void {
-  const state = spy()
+export function intrude({ random, frontend, nodes, leaderTable }: IntruderParts): void {
+  const state = leaderTable()
   const victims = state === null ? [] : ownedForGood(state)
   if (state === null || victims.length === 0) return
   const action = random.pick(attacksOn(random.pick(victims), state.time))
-  // With a name, its cancellation of a request that has ended would be remembered.
+  // Cancel anonymously, because a named identity's cancellation of an ended request would leave a tombstone.
   const by: Actor = action.kind === 'cancelRequest' ? intruders.nameless : intruders.named
   frontend.send(random.pick(nodes), {
     build: () => ({ by, ...action }),
@@ -36,7 +37,10 @@ export function intrude({ random, frontend, nodes, spy }: IntruderParts): void {
   })
 }
 
-/** Not a wait without a session: it may end and come again through a node that knows no owners yet. */
+/**
+ * Lists the requests that always have an owner. A waiter without a session is excluded: it may end and be retried
+ * through a node that does not support owners yet.
+ */
 function ownedForGood({ sessions, sessionless }: LockState): readonly Request[] {
   const inSessions = [...sessions.values()].flatMap(({ identity, requests }) =>
     identity === null ? [] : [...requests.values()],

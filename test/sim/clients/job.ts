@@ -1,36 +1,37 @@
-// One job of a client's task: it reads, or takes one or two locks, through any node, with or without the client's
-// session. It behaves as badly as real clients do: it gives up early, repeats a request at two nodes at once, sends its
-// DELETE late or not at all, dies between a grant and its release, and keeps talking to a node that is cut off. Every
-// answer is checked at once against the log (checks/). Its random choices depend on its name only (events.ts).
+// One job of a simulated client. It reads, acquires one or two locks with or without a session, or breaks or revokes a
+// lock, through any node. It misbehaves as real clients do: it times out early, sends a request to two nodes at once,
+// cancels late or never, dies while holding a lock, and keeps using a partitioned node. Every response is checked
+// against the log immediately (checks/). The job's random choices depend only on its name (scenario/events.ts).
+import type { Command } from '../../../src/lockfsm/state/command.ts'
+import type { Task } from '../engine/task.ts'
+import type { Home } from './call.ts'
+import type { ClientParts } from './clients.ts'
+import type { Granted, Result } from '../../../src/lockfsm/state/outcome.ts'
+import { checkToken, viewLock } from '../../../src/lockfsm/views.ts'
 import { assert } from '../../../src/base/assert.ts'
 import { asRequestId } from '../../../src/base/ids.ts'
 import type { LockName, NodeId, RequestId, SessionId, Token } from '../../../src/base/ids.ts'
-import type { Granted, Result } from '../../../src/lockfsm/state/outcome.ts'
-import { checkToken } from '../../../src/lockfsm/views.ts'
 import { shared } from '../../linearizability/lock-model.ts'
 import type { LockAction, Share } from '../../linearizability/lock-model.ts'
 import type { Random } from '../engine/random.ts'
 import type { Called } from '../../linearizability/recorder.ts'
 import { Caller } from './call.ts'
-import type { Home } from './call.ts'
-import { proclaimTwice } from './proclaiming.ts'
 import { factsOf } from '../checks/reads.ts'
-import { revoke } from './revoking.ts'
 import { countOn } from './session.ts'
 import type { ClientSession, SessionHandle } from './session.ts'
-import type { ClientParts } from './clients.ts'
 import { isDefinitelyNotDone } from '../machines/frontend.ts'
 import type { Reply } from '../machines/frontend.ts'
 import { sleep, start, wait } from '../engine/task.ts'
-import type { Task } from '../engine/task.ts'
 import { defaultTerms } from '../../../src/lockfsm/state/terms.ts'
 import { AskedRun, forgetRun } from './run.ts'
 
-/** `name` and `random` are those of the job. Its requests and attempts are named after it, so all names differ. */
+/**
+ * `name` and `random` belong to the job. Its requests and attempts are named after it, which makes their names unique.
+ */
 export interface JobParts extends ClientParts {
   readonly session: ClientSession
   readonly home: Home
-  /** Chance that the client gives its session up afterwards. */
+  /** The probability that the client closes or abandons its session after the job. */
   readonly leaves: number
 }
 
@@ -61,13 +62,13 @@ interface HeldGrant {
   readonly session: SessionHandle | null
   readonly run: AskedRun | null
   share: Share
-  /** The lock may rest after it. */
+  /** The lock may enter a cooldown after this grant. */
   readonly mayRest: boolean
-  /** Virtual time until which the client counts on the grant's own TTL. */
+  /** The virtual time until which the client relies on the grant's own TTL. */
   until: number
-  /** The same for the longest time that it can hold the lock. */
+  /** The virtual time at which the maximum hold time ends. */
   readonly lastUntil: number
-  /** The same by the renewals of its session; null without one. */
+  /** The virtual time until which session renewals cover the grant; null without a session. */
   readonly sessionUntil: (() => number) | null
 }
 
@@ -89,7 +90,7 @@ export class Job {
     if (random.chance(0.01)) return yield* forgetRun(this.#parts, this.#caller)
     const session = random.chance(style.withSession) ? yield* shared.get() : null
     const grant = yield* this.#acquire(random.pick(locks), session)
-    // Sometimes it takes a second lock as well, so that sessions end with several.
+    // Sometimes acquire a second lock, so that sessions end while holding more than one.
     const second = grant !== null && random.chance(0.3) ? yield* this.#acquire(random.pick(locks), session) : null
     if (grant !== null) yield* this.#hold(grant, second)
     if (session !== null && random.chance(leaves)) {
@@ -110,7 +111,7 @@ export class Job {
     const maxHoldMs = random.chance(0.05) ? random.whole(5000, 20_000) : 0
     const lockDelayMs = random.chance(0.03) ? random.whole(1, 5000) : 0
     const mayRest = minHoldMs > 0 || lockDelayMs > 0
-    // Afterwards the lock may rest, as if somebody held it of whom nobody hears.
+    // The history models a possible cooldown as an extra acquire that never gets a response.
     if (mayRest) history.acquire(lock, share)
     const times = { waitMs, pollMs, minHoldMs, maxHoldMs, lockDelayMs }
     const request = { lock, session: session?.id ?? null, requestId, ttlMs, ...times, share }
@@ -118,7 +119,7 @@ export class Job {
     const asked: Asked = { request, run, hopeful: 0 }
     const attempts = random.whole(1, 5)
     for (let attempt = 0; attempt < attempts; attempt++) {
-      // Now and then the same request is sent twice at once, to one node or to two, and one answer counts.
+      // Sometimes send the same request twice at once, to one node or two. Only one response is used.
       const node = this.#caller.pickNode()
       if (random.chance(style.twin)) start(this.#attempt(asked, random.chance(0.4) ? node : this.#caller.pickNode()))
       const { reply, until, lastUntil } = yield* this.#attempt(asked, node)
@@ -133,7 +134,7 @@ export class Job {
       if (result.kind !== 'stillWaiting' && result.kind !== 'detached') return null
       yield* sleep(timeline, random.exponential(100))
     }
-    // It gives up, and cancels the request at once, late or never.
+    // The client gives up, and cancels the request immediately, late or never.
     if (!random.chance(style.walkAway)) yield* this.#cancel(request)
     return null
   }
@@ -203,10 +204,11 @@ export class Job {
     const grants = second === null ? [first] : [first, second]
     const shortestMs = Math.min(...grants.map(({ granted }) => granted.ttlMs))
     if (random.fork('value').chance(0.1)) yield* proclaimTwice(this.#parts, this.#caller, first.granted)
-    // Sometimes it renews only shortly before the TTL ends, and would notice a grant that was given back (H10, H11).
+    // Sometimes stay idle for most of the TTL, which exposes a grant that was wrongly released early (H10, H11).
     const isIdle = first.session === null && random.chance(0.15)
     if (isIdle) yield* sleep(timeline, shortestMs * random.between(0.5, 0.95))
-    // Sometimes it hangs in a session that is still renewed, is revoked, and outlasts the deadline that it had then.
+    // Sometimes simulate a hung holder: its session is still renewed, its lock is revoked, and it outlasts its
+    // deadline.
     const hangs = first.session !== null && random.fork('hangs').chance(0.15)
     if (hangs) yield* revoke(this.#parts, this.#caller, first.lock)
     const end = timeline.now + (hangs ? 1.2 * shortestMs : isIdle ? 0 : random.exponential(style.holdMs))
@@ -217,7 +219,7 @@ export class Job {
     }
     for (const grant of grants)
       if (grant.share.mode === 'exclusive' && random.chance(0.1)) yield* this.#downgrade(grant)
-    // It dies while it holds locks, which only their TTL can free.
+    // Sometimes the client dies while holding its locks, which then only their TTL can free.
     if (random.chance(0.05)) return first.session === null ? undefined : this.#parts.session.forget()
     for (const grant of grants) {
       if (random.chance(style.twin)) start(this.#release(grant))
@@ -225,13 +227,13 @@ export class Job {
     }
   }
 
-  /** Others may share the lock from the moment it asks for that. */
+  /** Downgrades the grant. Other clients may share the lock from the moment the request is sent. */
   *#downgrade(grant: HeldGrant): Task {
     const { random, checks, history, style } = this.#parts
     const { lock, granted } = grant
     const { token } = granted
     const called = history.downgrade(lock, token)
-    // What rests afterwards is shared, too.
+    // A cooldown after a downgraded grant is in shared mode, too.
     if (grant.mayRest) history.acquire(lock, shared)
     grant.share = shared
     const reply = yield* this.#caller.call({
@@ -265,7 +267,7 @@ export class Job {
       })
       if (reply.kind !== 'outcome') continue
       if (reply.result.kind === 'released') finish?.answered()
-      // That does not say how the grant had ended.
+      // The response to a late release does not reveal how the grant had ended.
       const isLate = 'late' in reply.result
       if (!isLate) called.answered({ kind: 'release', token, said: wasEnded(reply.result) ? 'released' : 'stale' })
       if (reply.result.kind === 'released' && !isLate) checks.promises.released(token)
@@ -278,7 +280,7 @@ export class Job {
     }
   }
 
-  /** To a history that is the same as a release. */
+  /** Breaks a lock. The linearizability history records this as a release. */
   *#break(): Task {
     const { random, shared, history, style, locks } = this.#parts
     const lock = random.pick(locks)
@@ -306,7 +308,7 @@ export class Job {
       patienceMs: 1500,
     })
     if (reply.kind !== 'outcome') return true
-    // A revoked holder may work on until its deadline.
+    // A revoked holder may keep working until its deadline.
     if ('endedBy' in reply.result && reply.result.endedBy === 'revoked') return true
     if (reply.result.kind !== 'grantRenewed') {
       checks.beliefs.end({ client: name, lock, token })
@@ -334,7 +336,7 @@ export class Job {
     }
   }
 
-  /** Asks who holds a lock or, as often, whether the last token that a client was told of is still valid. */
+  /** Reads a lock's holder or, equally often, checks whether the lock's last known token is still valid. */
   *read(node: NodeId): Task {
     const { random, frontend, locks, shared, checks, timeline, history } = this.#parts
     const lock = random.pick(locks)
@@ -354,7 +356,7 @@ export class Job {
               : { kind: 'check', token: asked, said: isHeldBy(asked) }
           assert(facts.token === null || isHeldBy(facts.token), 'S6: the token of the holder is valid')
           const index = replica.appliedIndex
-          // Checked after this turn, because only then the reference has applied everything that the member has.
+          // Check after this turn, when the reference table has applied everything that the member has.
           timeline.after(0, () => checks.reads.checkRead({ lock, index, after, facts }))
         },
         reply: settle,
@@ -365,26 +367,86 @@ export class Job {
   }
 }
 
-/** Most want a lock alone. Now and then somebody names another limit than the others. */
+/** Draws a lock mode, most often exclusive. Some semaphore requests use a limit that conflicts with the others. */
 function shareBy(random: Random): Share {
   const mode = random.pick(['exclusive', 'exclusive', 'exclusive', 'shared', 'shared', 'permits'] as const)
   if (mode !== 'permits') return { mode, permits: 0, limit: 0 }
   return { mode, permits: random.whole(1, 2), limit: random.chance(0.05) ? 4 : 3 }
 }
 
-/** Whether somebody has ended the grant, with this call or before it. */
+/** Whether the grant was released or broken, by this call or an earlier one. */
 function wasEnded(result: Result): boolean {
   if (result.kind === 'released' || result.kind === 'lockBroken') return true
   return result.kind === 'refused' && result.code === 'token_stale' && ['released', 'broken'].includes(result.endedBy)
 }
 
-/** Somebody else holds the lock. */
+/** Rejection codes which imply that another client holds the lock. */
 const refusalsByOthers: ReadonlySet<string> = new Set(['lock_held', 'wait_timeout', 'limit_mismatch'])
 
-/** Records what an answer proves. A grant settles the request, a refusal only if no other attempt can still succeed. */
+/**
+ * Records a response in the history. A grant completes the request; a rejection does only if no other attempt can still
+ * succeed.
+ */
 function noteAnswer(called: Called, result: Result, hopeful: number): void {
   if (result.kind === 'granted') called.answered({ kind: 'acquire', token: result.token })
   const isRefused = result.kind === 'refused' && refusalsByOthers.has(result.code)
   if (isRefused && hopeful === 0) called.answered({ kind: 'acquire', token: 'refused' })
   if (result.kind === 'refused' && 'run' in result && hopeful === 0) called.answered({ kind: 'noRun' })
+}
+
+/**
+ * Makes a holder proclaim two values through random nodes and then read the result. Each value equals its revision, so
+ * the history can detect an outdated value (H59).
+ */
+export function* proclaimTwice(parts: ClientParts, caller: Caller, { lock, token }: Granted): Task {
+  const { random, history, frontend } = parts
+  // The order [2, 1] simulates a first value that was overtaken in transit.
+  for (const revision of random.chance(0.7) ? [1, 2] : [2, 1]) {
+    const called = history.proclaim(lock, token, revision)
+    const reply = yield* caller.call({
+      build: () => ({ kind: 'proclaim', lock, token, metadata: String(revision), revision }),
+      waitMs: 0,
+      patienceMs: 1500,
+    })
+    if (reply.kind !== 'outcome') continue
+    const code = reply.result.kind === 'refused' ? reply.result.code : null
+    // A quota error reveals nothing about the holder or its value.
+    if (code === 'quota_exceeded') continue
+    const result = code === null ? 'done' : code === 'revision_stale' ? 'outdated' : 'stale'
+    called.answered({ kind: 'proclaim', token, revision, said: result })
+  }
+  const looked = history.look(lock)
+  frontend.read(caller.pickNode(), {
+    evaluate: (replica) => {
+      const holder = viewLock(replica.lock, lock).holders.find((each) => each.token === token)
+      if (holder !== undefined) looked.answered({ kind: 'readValue', token, revision: Number(holder.metadata) })
+    },
+    reply: () => {},
+  })
+}
+
+/**
+ * Revokes a lock or a session, as an operator does. Unlike a break, a revocation relaxes no guarantee: holders rely on
+ * their locks until the deadline, and checks/exclusion.ts fails if two of them overlap.
+ */
+export function* revoke(
+  { random, shared, locks, style, actor }: ClientParts,
+  caller: Caller,
+  lock = random.pick(locks),
+): Task {
+  const token = random.chance(0.7) ? (shared.tokens.get(lock) ?? null) : null
+  const reason = random.pick([null, 'it hangs'])
+  const command: Command =
+    shared.lastSession !== null && random.chance(0.25)
+      ? { kind: 'revokeRenewals', session: shared.lastSession, reason }
+      : {
+          kind: 'revokeLock',
+          lock,
+          token,
+          reason,
+          mayRevokeAnySession: actor?.mayOperate !== false || random.chance(0.8),
+        }
+  // Some revocations are sent twice, as after a lost response.
+  for (let left = random.whole(1, 2); left > 0; left--)
+    yield* caller.call({ build: () => command, waitMs: 0, patienceMs: random.pick(style.patienceMs) })
 }

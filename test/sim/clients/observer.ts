@@ -1,5 +1,6 @@
-// A client that only listens to events. It goes from node to node with its cursor, whether or not they fail, and at
-// times stops reading. All that it is sent is compared with the log, and what it then knows with the table.
+// A client that only listens to lock events. It moves from node to node with its cursor, even without a failure, and
+// sometimes stops reading. The events that it receives are compared with the log, and the state that it derives from
+// them with the lock table.
 import { assert } from '../../../src/base/assert.ts'
 import type { Cursor, Page } from '../../../src/node/events/page.ts'
 import type { Replica } from '../../../src/node/replica.ts'
@@ -61,7 +62,7 @@ export class Observer {
     for (const item of page) {
       const from = this.#cursor
       this.#cursor = item.cursor
-      // After this turn, when the reference has applied everything that the member has.
+      // Check after this turn, when the reference table has applied everything that the member has.
       timeline.after(0, () => checks.events.sent(this.#prefix, from, item))
       this.#mirror.take(item.event)
       if (item.event.type === 'synced') this.#mirror.check(lock, this.#prefix)

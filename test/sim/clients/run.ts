@@ -1,5 +1,5 @@
-// What is added to a request of job.ts when it is for a run: which run that is, how its attempt ends, and what its
-// answers say of the history of the run. All who ask within the same seconds name the same run, as cron jobs do.
+// Extends a simulated acquire (job.ts) with a job run: it picks the run, decides how the attempt ends, and records the
+// responses in the run's history. All clients use the same run name within one period, as cron jobs do.
 import type { LockName, Token } from '../../../src/base/ids.ts'
 import type { Result } from '../../../src/lockfsm/state/outcome.ts'
 import type { Once } from '../../../src/lockfsm/state/terms.ts'
@@ -9,7 +9,7 @@ import type { Caller } from './call.ts'
 import type { ClientParts } from './clients.ts'
 
 const periodMs = 8_000
-/** After this time a request may be forgotten, so that a repeat of it makes an attempt of its own. */
+/** After this time a request's tombstone may have expired, so a retry may start a new attempt of the run. */
 const rememberedMs = 60_000
 
 export class AskedRun {
@@ -30,7 +30,10 @@ export class AskedRun {
     this.releaseKind = parts.random.chance(0.5) ? 'release' : 'releaseFailed'
   }
 
-  /** After every call. `hopeful`: how many calls for the request may have obtained a grant, or still may. */
+  /**
+   * Records the result of one call. `liveAttempts` counts the request's calls that may have obtained a grant, or still
+   * may.
+   */
   heard(result: Result | null, hopeful: number): void {
     const { timeline, history } = this.#parts
     if (timeline.now - this.#askedAt > rememberedMs) this.#mayAttempt()
@@ -43,7 +46,7 @@ export class AskedRun {
     history.runs.call(this.#named, { kind: 'refused', code, token: run.token }, this.#askedAt).answered()
   }
 
-  /** All releases of its token are one operation. */
+  /** Records the end of the attempt. All releases of its token count as one operation. */
   finish(token: Token): OpenCall {
     const outcome = this.releaseKind === 'release' ? 'done' : 'failed'
     this.#finish ??= this.#parts.history.runs.call(this.#named, { kind: 'finish', token, outcome })
@@ -55,7 +58,7 @@ export class AskedRun {
   }
 }
 
-/** An operator lets a run be done again. */
+/** Forgets a run, as an operator does to let it execute again. */
 export function* forgetRun(parts: ClientParts, caller: Caller): Task {
   const { random, locks, history, style } = parts
   const lock = random.pick(locks)

@@ -1,7 +1,7 @@
 // The session of a simulated client, shared by its tasks. The first task that needs it opens it. It is renewed in the
-// background, sometimes twice at once, until the client closes it, forgets it, or learns that it is over.
+// background, sometimes twice at once, until the client closes it, abandons it, or learns that it has ended.
 //
-// Some sessions declare support for revocation and keep a deadline for each lock. The others count every renewal for all
+// Some sessions declare support for revocation and keep a deadline for each lock. The others apply every renewal to all
 // their locks, as the clients of earlier releases do.
 import { assert } from '../../../src/base/assert.ts'
 import { asRequestId } from '../../../src/base/ids.ts'
@@ -18,19 +18,21 @@ import type { Task } from '../engine/task.ts'
 export interface SessionHandle {
   readonly id: SessionId
   readonly ttlMs: number
-  /** Virtual time until which the client counts on it. */
+  /** The virtual time until which the client relies on the session. */
   until: number
-  /** The same for each lock; null if the session has not declared support for revocation. */
+  /** The virtual time until which the client relies on each lock; null if the session does not support revocation. */
   readonly locksUntil: Map<Token, number> | null
   isOver: boolean
-  /** When the client closed it, or was told that it is over. */
+  /** When the client closed the session, or learned that it had ended. */
   overAt: number
   /** The session's own random source, so that its choices depend on its name only. */
   readonly random: Random
   readonly caller: Caller
 }
 
-/** Notes a grant in the session. Returns a function that says until when the client counts on that grant. */
+/**
+ * Records a grant in the session. Returns a function that gives the time until which the client relies on that grant.
+ */
 export function countOn(session: SessionHandle, token: Token, until: number): () => number {
   session.until = Math.max(session.until, until)
   session.locksUntil?.set(token, until)
@@ -54,7 +56,7 @@ export class ClientSession {
     return this.#current !== null
   }
 
-  /** The present session or a new one; null if none could be opened, or another task is still opening one. */
+  /** Returns the current session or opens one. Returns null if opening fails, or another task is still opening one. */
   *get(): Task<SessionHandle | null> {
     if (this.#current === null && !this.#isOpening) {
       this.#isOpening = true
@@ -65,7 +67,7 @@ export class ClientSession {
     return this.#current
   }
 
-  /** The client knows that the session is over. If it was revoked, the client counts on its locks to the last moment. */
+  /** Records that the session has ended. If it was revoked, the client relies on its locks until their deadline. */
   over(session: SessionHandle, { revoked }: Revoked = {}): void {
     if (this.#current === session) this.#current = null
     if (revoked === true) return
@@ -73,7 +75,7 @@ export class ClientSession {
     session.overAt = Math.min(session.overAt, this.#parts.timeline.now)
   }
 
-  /** Abandons the session as if the client had died: nobody renews or closes it. */
+  /** Abandons the session as a dead client would: it is neither renewed nor closed. */
   forget(): void {
     this.#current = null
   }
@@ -83,7 +85,7 @@ export class ClientSession {
     if (session === null) return
     this.over(session)
     const { id, caller } = session
-    // TTLs are random, so this is one session in three.
+    // TTLs are random, so one session in three is revoked instead of closed.
     const kind = session.ttlMs % 3 === 0 ? 'revokeSession' : 'closeSession'
     for (let attempt = 0; attempt < 3; attempt++) {
       const reply = yield* caller.call({
@@ -150,7 +152,7 @@ export class ClientSession {
     const { timeline } = this.#parts
     const { random, caller } = session
     yield* sleep(timeline, random.between(0, 100))
-    // No other renewal asks for this TTL, so the answer shows whose outcome it is (H1).
+    // A unique TTL shows whether the response belongs to this renewal (H1).
     const ttlMs = random.chance(0.8) ? session.ttlMs + (++this.#renewals % 500) : null
     const sentAt = timeline.now
     const reply = yield* caller.call({

@@ -1,5 +1,5 @@
-// A job that takes two or three locks in one request, and releases them together or one by one. It behaves as badly as
-// any other (job.ts), and others may break one of its locks.
+// A job that acquires two or three locks in one multi-lock request, and releases them together or one by one. It
+// misbehaves like the other jobs (job.ts), and other clients may break one of its locks.
 import { assert } from '../../../src/base/assert.ts'
 import { asRequestId } from '../../../src/base/ids.ts'
 import type { Acquire, Command } from '../../../src/lockfsm/state/command.ts'
@@ -17,7 +17,7 @@ import type { SessionHandle } from './session.ts'
 type Request = Omit<Acquire, 'owner' | 'submittedAt'>
 
 interface Held extends Pick<Granted, 'lock' | 'token'> {
-  /** Virtual time until which the answer lets the client count on it. */
+  /** The virtual time until which the response guarantees the grant. */
   readonly until: number
 }
 
@@ -40,7 +40,7 @@ export class SeveralJob {
     if (held.length === 0) return
     for (const grant of held) this.#believe(grant, session)
     yield* sleep(timeline, random.exponential(style.holdMs))
-    // It dies while it holds them.
+    // Sometimes the client dies while holding the locks.
     if (random.chance(0.05)) return session === null ? undefined : own.forget()
     for (const together of random.chance(0.6) ? [held] : held.map((grant) => [grant]))
       yield* this.#release(together, session)
@@ -137,13 +137,13 @@ export class SeveralJob {
     if (result?.kind !== 'releasedAll') return
     for (const { token } of result.released) checks.promises.released(token)
     for (const { token, called } of calls) {
-      // To a history a lock that was broken was released.
+      // The linearizability history records a broken lock as released.
       const isStale = result.stale.some((each) => each.token === token && each.endedBy !== 'broken')
       called.answered({ kind: 'release', token, said: isStale ? 'stale' : 'released' })
     }
   }
 
-  /** Null if no attempt was answered. */
+  /** Sends a command up to four times. Returns its result, or null if no attempt got one. */
   *#insist(command: Command): Task<Result | null> {
     const { random, style } = this.#parts
     for (let attempt = 0; attempt < 4; attempt++) {

@@ -1,8 +1,8 @@
-// Which commands the simulated nodes and clients send. A new kind of command does not compile without a line here, and
-// a test fails if no world applies it although it should.
+// Lists the command kinds that the simulation must cover. A new kind does not compile without an entry here, and a test
+// fails if no simulation applies a required kind.
 import type { Command } from '../../../src/lockfsm/state/command.ts'
 
-/** Why no world has this command; null if the worlds must have it. */
+/** For each command kind, the reason why it is not simulated; null if it must be. */
 export const whyNotSimulated: Readonly<Record<Command['kind'], string | null>> = {
   nodeStarted: null,
   nodeLost: null,

@@ -1,5 +1,4 @@
-// Received Raft messages are counted by situation. Every situation that can occur is listed, and one that cannot occur
-// is an error.
+// Tests the coverage counter for received Raft messages: it lists every possible situation and rejects impossible ones.
 import t from 'tap'
 import { asNodeId } from '../../../src/base/ids.ts'
 import { MessageCounter, messageCases, describeMessageCases } from './message-cases.ts'

@@ -1,6 +1,6 @@
-// Counts the situations in which nodes receive Raft messages: the role of the receiver, the kind of the message, and
-// the mode in which the leader among the two tracks the other (progress.ts). For messages that only leaders send, that
-// is the mode at the time of sending, otherwise the current one. Code for a situation that no seed has reached is
+// Measures coverage of the situations in which nodes receive Raft messages. A situation is the receiver's role, the
+// message kind, and the leader's replication mode for the other node (progress.ts). For messages that only leaders
+// send, the mode is taken when the message is sent, otherwise when it is received. A situation that no seed reaches is
 // untested. Every combination is possible unless `whyImpossible` gives a reason.
 import { assert } from '../../../src/base/assert.ts'
 import type { NodeId } from '../../../src/base/ids.ts'
@@ -34,7 +34,7 @@ export function whyImpossible(role: Role['kind'], kind: MessageKind, mode: Mode)
     if (role === 'leader') return mode === 'none' ? 'a leader tracks the progress of every other member' : null
     return mode === 'none' ? null : 'only a leader tracks the progress of others'
   }
-  // A member that does not lead answers that it has no read index.
+  // A non-leader also sends `readIndexResponse`, to report that it has no read index.
   return mode === 'none' && kind !== 'readIndexResponse' ? 'only leaders send it, and they wait for no write' : null
 }
 
@@ -56,13 +56,13 @@ export class MessageCounter {
     return this.#counts
   }
 
-  /** `toldBy`: the mode in which the sender tracked the receiver when it sent the message. */
+  /** `senderMode` is the sender's replication mode for the receiver when it sent the message. */
   received(by: Machine, { from, kind, toldBy }: { from: NodeId; kind: MessageKind; toldBy: Mode }): void {
     const role = by.node?.replica?.core.raft.role.kind
-    // Not a member yet, or no longer one.
+    // The receiver is not a member yet, or no longer one.
     if (role === undefined) return
     const mode = saidByLeaders.has(kind) ? toldBy : modeOf(by, from)
-    // A leader does not track those who are no members, and one that was removed resigns as it hands over.
+    // A leader does not track non-members, and a removed leader steps down while it transfers leadership.
     const members = by.node?.replica?.core.raft.configuration ?? []
     const haveChanged = members.some(({ address }) => address !== null)
     if (mode === 'none' && haveChanged && !members.some(({ id }) => id === from)) return
@@ -76,7 +76,7 @@ export class MessageCounter {
   }
 }
 
-/** The mode in which a machine tracks that member; `none` if it does not lead. */
+/** The machine's replication mode for `member`; `none` if the machine is not a leader. */
 export function modeOf({ node }: Machine, member: NodeId): Mode {
   const role = node?.replica?.core.raft.role
   return role?.kind === 'leader' ? (role.progress.get(member)?.mode ?? 'none') : 'none'

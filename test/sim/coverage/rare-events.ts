@@ -1,5 +1,5 @@
-// Counts rare events in a world, because a world in which no member needs a snapshot proves nothing about snapshots.
-// Some are recognised by the text of the nodes' reports, others by what is written to disks.
+// Counts rare events, such as snapshot installs, so that tests can verify that the simulations exercise them. Some are
+// recognized by the text of the nodes' log messages, others by disk writes.
 import type { Report } from '../../../src/node/host/host.ts'
 import type { LogBatch } from '../../../src/storage/log-store.ts'
 import { backlogKinds } from '../../lockfsm/backlogs.ts'
@@ -29,7 +29,7 @@ export const rareEventKinds = [
 export type RareEvent = (typeof rareEventKinds)[number]
 export type RareEventCounts = Readonly<Record<RareEvent, number>>
 
-/** Reports of nodes, recognised by how they begin. */
+/** Patterns that match the start of the nodes' log messages. */
 const said: readonly (readonly [RegExp, RareEvent])[] = [
   [/^sending a snapshot/, 'snapshots begun'],
   [/^stopped receiving a snapshot/, 'snapshots cut off'],
@@ -48,7 +48,10 @@ export class RareEventCounter {
     this.#counts[what]++
   }
 
-  /** A node reports something. `unanswered`: how many of its commands have no known fate at that moment. */
+  /**
+   * Called for each log message of a node. `unanswered` is the number of its commands without an outcome at that
+   * moment.
+   */
   reported({ message, details }: Report, unanswered: number): void {
     for (const [pattern, what] of said) if (pattern.test(message)) this.count(what)
     const begins = message.startsWith('member of cluster') ? (details?.['applied'] ?? 0) : 0
@@ -57,7 +60,7 @@ export class RareEventCounter {
       this.count('snapshots over commands without a result')
   }
 
-  /** A write to a log begins. */
+  /** Called when a log write begins. */
   written({ trimTo, installed }: LogBatch): void {
     if (trimTo !== null) this.count('trims')
     if (installed !== null) this.count('snapshots installed')

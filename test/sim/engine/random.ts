@@ -1,11 +1,11 @@
-// The only source of randomness in a simulated world. Streams are forked by name, so an additional draw in one part of
-// the world does not change what the others draw, and a shrunk or changed scenario stays close to the original.
+// The only source of randomness in a simulation. Streams are forked by name, so an additional draw in one component
+// does not affect the others, and a shrunk or modified scenario stays close to the original.
 
 export interface Random {
   /** A number in [0, 1). */
   next(): number
   between(min: number, max: number): number
-  /** A whole number from `min` to `max`, both included. */
+  /** An integer from `min` to `max`, inclusive. */
   whole(min: number, max: number): number
   chance(probability: number): boolean
   pick<Item>(items: readonly Item[]): Item

@@ -1,8 +1,8 @@
-// Behaviour that takes virtual time, written as sequential code: a generator that yields what it waits for. Unlike a
-// promise, it resumes within the very event that it waited for, so a run depends on its seed only.
+// Coroutines on virtual time: a task is a generator that yields what it waits for. Unlike a promise, it resumes
+// synchronously within the awaited event, so a run depends only on its seed.
 import type { Timeline } from './timeline.ts'
 
-/** Receives the function that resumes the task. It must call it exactly once, and only after it has returned. */
+/** Receives the function that resumes the task. It must call that function exactly once, and not synchronously. */
 export type Wait = (resume: () => void) => void
 export type Task<Result = void> = Generator<Wait, Result, undefined>
 

@@ -1,5 +1,5 @@
-// Virtual time: a queue of events, ordered by time and then by when they were added. Everything in a simulated world
-// happens in an event of this queue, so a run depends on its seed only.
+// Virtual time: a queue of events, ordered by time and then by insertion. Everything in a simulation runs as an event
+// of this queue, so a run depends only on its seed.
 
 interface Event {
   readonly at: number
@@ -8,9 +8,9 @@ interface Event {
 }
 
 export class Timeline {
-  /** Virtual milliseconds since the world began. */
+  /** Virtual milliseconds since the simulation began. */
   now = 0
-  /** Events that have happened. */
+  /** The number of events that have run. */
   count = 0
   #order = 0
   /** A binary heap. */

@@ -18,7 +18,7 @@ function hashOf(run: { bytes?: readonly number[]; note?: string; from?: typeof n
   return trace.hash
 }
 
-t.test('18 the trace depends on turns, writes and answers', async (t) => {
+t.test('18 the trace depends on turns, writes and responses', async (t) => {
   const hashAfter = (what: (trace: Trace) => void): string => {
     const trace = new Trace(new Timeline(), () => {})
     what(trace)

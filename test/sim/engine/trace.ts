@@ -1,6 +1,6 @@
 // A hash of everything that happens in a run: the same seed must give the same trace (C18). It covers the bytes of
-// every frame, every turn of a process, every write, every answer that a client receives, and the notes, which are also
-// logged for human readers. The hashes after each second show where two runs of one seed diverge.
+// every frame, every event loop turn, every write, every response to a client, and the notes, which are also logged. A
+// hash is saved for each second, to show where two runs of one seed diverge.
 import type { NodeId } from '../../../src/base/ids.ts'
 import type { LogBatch } from '../../../src/storage/log-store.ts'
 
@@ -45,7 +45,7 @@ export class Trace {
     this.#mix(trimTo ?? 0)
   }
 
-  /** A client receives an answer from that node, with that index of the log. */
+  /** Records that a client received a response from node `from`, with the log index of its outcome. */
   answer(from: NodeId, kind: string, index: number): void {
     this.#mixTime()
     this.#mix(answered * 256 + numberOf(from))
@@ -59,7 +59,7 @@ export class Trace {
     this.tell(text)
   }
 
-  /** Logs a line for human readers that is not part of the hash. */
+  /** Logs a line without adding it to the hash. */
   tell(text: string): void {
     this.#log(`${(this.#timeline.now / 1000).toFixed(4).padStart(9)} ${text}`)
   }

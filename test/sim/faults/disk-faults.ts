@@ -1,5 +1,5 @@
-// Disk faults while a world runs. Slow, full and failing disks keep what they have confirmed. Disks that are lost, rot
-// or lose their tail do not, and at any time only a minority is hurt in this way (data-loss.ts).
+// Injects disk faults. Slow, full and failing disks keep their synced data. Disks that are lost, corrupted or lose
+// their latest writes do not, and only a minority may be in that state at any time (data-loss.ts).
 import { assert, unreachable } from '../../../src/base/assert.ts'
 import { asIndex } from '../../../src/base/ids.ts'
 import type { FlippedBit } from '../../../src/testing/memory-disk.ts'
@@ -25,7 +25,7 @@ export type DiskFault = Extract<
   | 'revert'
 >
 
-/** Within this time the leader must notice that a member came back with less than it had acknowledged. */
+/** Within this time the leader must detect that a member restarted with fewer entries than it had acknowledged. */
 const witnessMs = 5000
 
 export class DiskFaults {
@@ -96,7 +96,10 @@ export class DiskFaults {
     }
   }
 
-  /** A synced bit flips. Unless overwritten, it is detected when it is read, at the latest at the next start. */
+  /**
+   * Flips a bit in synced data. Unless it is overwritten, the node detects it on reading, at the next start at the
+   * latest.
+   */
   #rot(victim: Machine, kind: 'rotLog' | 'rotState'): void {
     const { dataLosses, timeline } = this.#world
     const bit = kind === 'rotLog' ? this.#bitOfLog(victim) : this.#bitOfState()
@@ -123,7 +126,7 @@ export class DiskFaults {
     return { kind: 'record', place: this.#random.whole(0, 8) }
   }
 
-  /** Confirmed checkpoints are lost. If the log cannot make up for them, only the state must be replaced. */
+  /** Discards synced checkpoints. If the log cannot make up for them, only the state must be replaced, not the disk. */
   *#loseStateTail(victim: Machine): Task {
     const { dataLosses, operator } = this.#world
     operator.hold(victim)
@@ -136,11 +139,11 @@ export class DiskFaults {
   }
 
   /**
-   * Confirmed writes to the log are lost. If the leader knows of them, it must notice, and until then the node can
-   * reach no other member. If a checkpoint covers entries that are gone, the node must notice by itself. If the writes
-   * were promised and nobody can notice, the disk is taken out, because no cluster can survive that.
+   * Discards synced log writes. If the leader knew of them, it must detect the loss, and until then the node can reach
+   * only the leader. If a checkpoint covers the lost entries, the node must detect the loss itself. If the writes were
+   * promised but no node can detect their loss, the disk is replaced, because no cluster can survive that.
    *
-   * `start`: as another process, or in the same run if the whole machine went back in time.
+   * `start` restarts the node: as a new process, or with the same process epoch to simulate a reverted VM snapshot.
    */
   *#loseLogTail(victim: Machine, start = (machine: Machine): void => machine.start()): Task {
     const { dataLosses, operator, raftChecks, leader, timeline } = this.#world
@@ -157,12 +160,12 @@ export class DiskFaults {
       const durable = disk.durable()
       const { hardState, meta, state } = durable
       const hasLostItsTerm = (state.checkpoint?.term ?? 0) > hardState.currentTerm
-      // A snapshot whose installation is finished at the next start makes up for older entries.
+      // A snapshot install that completes at the next start replaces the lost older entries.
       const installed = durable.isInstalling ? (state.checkpoint?.index ?? 0) : 0
       const lastIndex = asIndex(Math.max(durable.lastIndex, installed))
-      // A stored run number is a promise, because nodes that know it refuse an earlier one. So is having joined,
-      // and so are committed entries: a leader counts its own disk without acknowledging anything. A snapshot does not
-      // hide that loss, because a new process tells its peers where its log ended before it finished the installation.
+      // A stored process epoch is a promise, because nodes that know it reject an earlier one. So is having joined, and
+      // so are committed entries: a leader counts its own disk without sending an acknowledgment. A snapshot does not
+      // hide that loss, because a new process reports where its log ended before it completed the install.
       const hasForgotten =
         raftChecks.promises.hasForgotten({ meta, hardState, lastIndex: durable.lastIndex }) ||
         meta?.epoch !== announced?.epoch ||
@@ -171,7 +174,7 @@ export class DiskFaults {
       const isSelfEvident = hasLostItsTerm || (state.checkpoint?.index ?? 0) > lastIndex
       const isWitnessed =
         hardState.currentTerm < currentTerm ? heard > 0 : hardState.currentTerm === currentTerm && lastIndex < heard
-      // Writes on which nobody relies may be lost.
+      // Losing writes that no node relies on does not count as data loss.
       if (isWitnessed || hasForgotten || isSelfEvident) dataLosses.add(victim, 'lostTail')
       if (isWitnessed) {
         raftChecks.promises.excuse(disk.durable())
@@ -204,7 +207,7 @@ export class DiskFaults {
   }
 }
 
-/** The process goes on as it was then. Before it had stored its run there was none that could go on. */
+/** Resumes the process as from a VM snapshot. If the disk has no process epoch yet, it starts a new process. */
 function goBack(machine: Machine): void {
   if (machine.disk.durable().meta === null) machine.start()
   else machine.resume()

@@ -1,4 +1,4 @@
-// One fault: which machines it hits, how, and for how long. All of that is drawn from the fault's own random source.
+// Injects one fault. Its target machines, details and duration are drawn from the fault's own random stream.
 import { unreachable } from '../../../src/base/assert.ts'
 import type { NodeId } from '../../../src/base/ids.ts'
 import { DiskFaults } from './disk-faults.ts'
@@ -10,10 +10,12 @@ import { runShort } from './shortage.ts'
 
 type Direction = readonly [from: NodeId, to: NodeId]
 
-/** Hits the next machines that come to a delicate moment. */
+/**
+ * A pending fault that hits the next machines to reach a critical moment, such as an election or a snapshot install.
+ */
 export interface Ambush {
   readonly random: Random
-  /** How many more machines it hits. */
+  /** How many more machines the fault will hit. */
   left: number
 }
 
@@ -38,14 +40,14 @@ export class Fault {
     const isCrash = this.#random.chance(0.5)
     timeline.after(this.#random.exponential(this.#random.pick([2, 20, 200])), () => {
       if (isCrash) return machine.crash(this.#random.chance(0.5))
-      // Sometimes it can still reach one other member, so that a minority has its new entries.
+      // Sometimes the leader can still reach one other member, so that only a minority has its new entries.
       const keeps = this.#random.pick(machines)
       const cutOff = machines.filter((other) => other !== machine && (other !== keeps || this.#random.chance(0.3)))
       this.#cut(cutOff.flatMap((other) => both(machine, other)))
     })
   }
 
-  /** An install has several steps, and the machine may crash between any two of them. */
+  /** Crashes a machine at a random point between the steps of a snapshot install. */
   hitInstall(machine: Machine): void {
     const { timeline, scenario } = this.#world
     const [, writeMs] = scenario.writeMs
@@ -53,11 +55,11 @@ export class Fault {
     timeline.after(this.#random.between(0, this.#random.pick([1, 2, 5]) * writeMs), () => machine.crash(isDark))
   }
 
-  /** A member that has only just received a snapshot is asked to lead. */
+  /** Transfers leadership to a member that has only just received a snapshot. */
   hitHeir(machine: Machine): void {
     const { timeline, scenario, network, leader } = this.#world
     const [, writeMs] = scenario.writeMs
-    // After the reset, the leader may hear that it has all entries before it hears that the snapshot arrived.
+    // After the reset, the leader may learn that the member has all entries before it learns that the snapshot arrived.
     if (leader !== null && this.#random.chance(0.5)) network.reset(machine.id, leader.id)
     timeline.after(this.#random.between(0, 2 * writeMs), () => this.#leadNext(machine))
   }
@@ -163,7 +165,8 @@ export class Fault {
       case 'isolate':
         return this.#cut(others.flatMap((peer) => both(victim, peer)))
       case 'isolateLeader': {
-        // Clients still reach it. What they send is never committed, and is truncated when the leader comes back.
+        // Clients still reach the isolated leader. Their commands are never committed, and are truncated when it
+        // rejoins.
         const followers = machines.filter((machine) => machine !== leader)
         return this.#cut(leader === null ? [] : followers.flatMap((follower) => both(leader, follower)))
       }
@@ -177,14 +180,16 @@ export class Fault {
       case 'cutLink':
         return this.#cut(random.chance(0.5) ? both(victim, other) : [[victim.id, other.id]])
       case 'cutLeaderFromOne':
-        // Long enough for its attempts to be removed from their requests while its clients are still connected (H12).
+        // The cut lasts until the node's attempts are removed from their requests, while its clients stay connected
+        // (H12).
         if (leader === null || leader === victim) return
         return this.#cut(
           random.chance(0.7) ? both(leader, victim) : [[victim.id, leader.id]],
           random.between(10_000, 15_000),
         )
       case 'holdLink':
-        // A request on this link arrives after a copy was granted elsewhere, released and forgotten (H15).
+        // A request on this link arrives after a copy was granted elsewhere and released, and its tombstone expired
+        // (H15).
         if (leader === null || leader === victim) return
         return this.#slow(victim, leader, { extraMs: random.between(60_000, 90_000), forMs: 120_000 })
       case 'leaderWithOne': {
@@ -207,7 +212,7 @@ export class Fault {
     }
   }
 
-  /** A member that has only just reconnected is asked to lead, before the leader knows which entries it has. */
+  /** Transfers leadership to a member that has only just reconnected, before the leader knows which entries it has. */
   #handOver(victim: Machine): void {
     const { network, timeline, leader } = this.#world
     if (leader === null || leader === victim) return
@@ -234,7 +239,7 @@ export class Fault {
     })
   }
 
-  /** `to` still receives everything from `from`, but seconds late: it follows far behind. */
+  /** Delays all frames from `from` to `to` by seconds, without losing any, so that `to` lags far behind. */
   #slow(from: Machine, to: Machine, { extraMs, forMs }: { extraMs: number; forMs: number }): void {
     const { network, timeline } = this.#world
     network.slow(from.id, to.id, extraMs)
@@ -260,8 +265,8 @@ export class Fault {
   }
 
   /**
-   * Suspends the leader for about as long as the others need to elect another, and keeps it cut off when it wakes up,
-   * so that it does not hear of the election (B67). Its clock may have stood still meanwhile.
+   * Suspends the leader for about as long as the others need to elect a new one, and keeps it partitioned when it wakes
+   * up, so that it does not learn of the election (B67). Its clock may have stopped meanwhile.
    */
   #suspend(leader: Machine | null): void {
     const { machines, timeline } = this.#world
@@ -277,7 +282,7 @@ export class Fault {
   }
 }
 
-/** `to`: null leaves the choice to the leader. */
+/** Requests a leadership transfer. If `to` is null, the leader chooses the target. */
 function askToLead({ process, node }: Machine, to: Machine | null): void {
   process?.arrive(() => node?.replica?.transfer({ to: to?.id ?? null, done: () => {} }))
 }

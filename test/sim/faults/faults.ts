@@ -1,5 +1,4 @@
-// Decides when faults happen: every few seconds one of those that the scenario allows strikes (fault.ts), and is undone
-// later.
+// Schedules faults: every few seconds it injects one of the kinds that the scenario allows (fault.ts).
 import { assert } from '../../../src/base/assert.ts'
 import type { NextEvent } from '../scenario/events.ts'
 import { Fault } from './fault.ts'
@@ -39,7 +38,7 @@ export class Faults {
     if (faults.length > 0) start(schedule.follow({ name: 'fault', draw }, (fault) => this.#strike(fault)))
   }
 
-  /** Beside the other faults, so that they strike in the middle of changes. */
+  /** Schedules membership changes independently of the other faults, so that those can occur during a change. */
   #changeMembers(): void {
     const random = this.#random.fork('changes')
     const pauseMs = random.pick([300, 1000, 3000])
@@ -48,7 +47,7 @@ export class Faults {
     start(this.#world.schedule.follow({ name: 'change', draw }, (fault) => this.#strike(fault)))
   }
 
-  /** A change takes milliseconds, so few faults would meet one by chance. */
+  /** Sometimes injects a fault while the leader writes a membership change, which is too brief to be hit by chance. */
   writesChange(machine: Machine): void {
     const { schedule, scenario, leader } = this.#world
     if (!this.#active || machine !== leader) return
@@ -76,7 +75,7 @@ export class Faults {
     this.#ambush(this.#ambushes.heirs)?.hitHeir(machine)
   }
 
-  /** Clients still read at the deposed leader, which may not know yet that there is a new one (B54, S6). */
+  /** Sends reads to the deposed leader, which may not know yet that there is a new one (B54, S6). */
   #askDeposed(machine: Machine): void {
     const deposed = this.#lastLeader
     this.#lastLeader = machine
@@ -90,7 +89,7 @@ export class Faults {
     }
   }
 
-  /** Ends the faults, and undoes everything that can be undone. */
+  /** Stops injecting faults, and heals all that can be undone. */
   stop(): void {
     this.#active = false
     const { network, machines, wiped, failures, timeline } = this.#world

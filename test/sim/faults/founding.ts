@@ -1,15 +1,15 @@
-// The first minute of a world: all members take part in founding the cluster (DESIGN 6). Processes crash at one of
-// their first steps and come back, the network is bad for a while, and now and then an empty disk replaces one that had
-// already taken part: then there may never be a cluster, but there must never be two.
+// Bootstraps a simulated cluster under faults (DESIGN 6). Processes crash during their first steps and restart, the
+// network is unreliable for a while, and sometimes an empty disk replaces one that has already taken part. In that case
+// the bootstrap may never finish, but it must never produce two clusters.
 import { assert } from '../../../src/base/assert.ts'
 import type { Machine } from '../machines/machine.ts'
 import type { World } from '../world/world.ts'
 
-/** Founds the cluster. Returns whether it succeeded. */
+/** Bootstraps the cluster. Returns whether it succeeded. */
 export function found(world: World): boolean {
   const { scenario, machines, network, timeline } = world
   const random = world.random.fork('founding')
-  // Members report their progress only once per link, because a live TCP link loses nothing (seed 100166).
+  // Disable frame loss: members report bootstrap progress only once per link, because TCP loses nothing (seed 100166).
   const { faults } = network
   network.faults = { ...faults, loss: 0, duplicate: 0, reorder: 0 }
   for (const [number, machine] of machines.entries()) {
@@ -27,7 +27,7 @@ export function found(world: World): boolean {
   for (let wipe = 0; wipe < scenario.foundingWipes; wipe++) {
     timeline.at(random.exponential(300), () => {
       const machine = random.pick(machines)
-      // After the founding the machine is a member, and its new disk must be refused.
+      // After the bootstrap the machine is a member, and its new disk must be rejected.
       if (isOver) world.wiped.add(machine.id)
       replaceDisk(world, machine)
     })
@@ -44,7 +44,7 @@ export function found(world: World): boolean {
   return isFounded
 }
 
-/** A fuse crashes only at port calls. These crashes and power cuts may also fall between two calls, during a write. */
+/** Crashes machines at random times, including during a write. A crash countdown only triggers at I/O calls. */
 function crashAtAnyMoment({ scenario, machines, timeline, random: ofWorld }: World): void {
   const random = ofWorld.fork('crashes while founding')
   for (let crash = 0; crash < scenario.foundingCrashes; crash++) {
@@ -54,7 +54,9 @@ function crashAtAnyMoment({ scenario, machines, timeline, random: ofWorld }: Wor
   }
 }
 
-/** Cuts and resets links for 8 s, in which all members have met each other several times, or until all is healed. */
+/**
+ * Cuts and resets links for 8 s, in which all members connect to each other several times, or until faults are healed.
+ */
 function disturb(world: World): void {
   const { machines, network, timeline } = world
   const random = world.random.fork('bad founding')
@@ -74,7 +76,7 @@ function replaceDisk(world: World, machine: Machine): void {
   machine.wipe()
 }
 
-/** Whether the machine's present disk took part in the founding. */
+/** Whether the machine's current disk took part in the bootstrap. */
 function isMember(world: World, machine: Machine): boolean {
   const record = world.leader?.node?.founding ?? null
   const own = record?.members.find(({ id }) => id === machine.id)

@@ -1,17 +1,17 @@
-// How founders find each other while the log has no addresses yet, and what they say when they do not.
+// Tests how initial members find each other while the log has no addresses yet, and what they log when they cannot.
 import t from 'tap'
 import type { Machine } from '../machines/machine.ts'
 import { addressOf } from '../machines/network.ts'
 import { said, scene } from './scene.ts'
 
-/** Starts it without `--members`. */
+/** Starts the machine with `--join` and without `--members`. */
 function startJoining(machine: Machine, contacts: readonly Machine[]): void {
   const addresses = new Map([[machine.id, machine.address]])
   machine.flags = { members: [], addresses, join: contacts.map(({ address }) => address) }
   machine.start()
 }
 
-t.test('founders that know each other only by --join find one that starts later', async (t) => {
+t.test('initial members that know each other only by --join find one that starts later', async (t) => {
   const { script, a, b, c } = scene()
   for (const machine of [a, b, c]) machine.crash(false)
   for (const machine of [a, b]) startJoining(machine, [a, b, c])
@@ -23,7 +23,7 @@ t.test('founders that know each other only by --join find one that starts later'
   t.ok(script.hold(c))
 })
 
-t.test('a founder without --members says whom it would not find by its log', async (t) => {
+t.test('an initial member without --members warns about the members whose address is not in its log', async (t) => {
   const { script, a, b, c } = scene()
   c.crash(false)
   startJoining(c, [a])
@@ -33,7 +33,7 @@ t.test('a founder without --members says whom it would not find by its log', asy
   t.equal(said(script, /Give it --members/), 1)
 })
 
-t.test('a node at an address that the others do not know says how to tell them', async (t) => {
+t.test('a node at an address that the others do not know logs the command that updates it', async (t) => {
   const { script, c } = scene()
   const address = addressOf(c.id, 2)
   c.crash(false)

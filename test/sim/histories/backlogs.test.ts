@@ -1,4 +1,4 @@
-// Backlogs of the lock table with whole nodes: each entry removes one record, and members fail meanwhile.
+// Tests lock table backlogs on full nodes: each entry removes only one record, and members fail meanwhile.
 import t from 'tap'
 import { asLockName } from '../../../src/base/ids.ts'
 import { hasBacklog } from '../../../src/lockfsm/rules/work.ts'
@@ -33,7 +33,7 @@ t.test('H74 the cleanup of a closed session survives a snapshot and the loss of 
   t.same([state.sessions.size, state.held], [0, 1])
 })
 
-t.test('H74 an acquire that broken holders stand in the way of is submitted again until it is granted', async (t) => {
+t.test('H74 an acquire that is blocked by holders of a broken lock is resubmitted until it is granted', async (t) => {
   const { script, a, b } = scene({ phaseWorkMax: 1, compaction: eager })
   for (let count = 0; count < 10; count++) script.hold(a, { mode: 'shared', ttlMs })
   script.ask(a, { kind: 'breakLock', lock: someLock, token: null, reason: null })

@@ -1,6 +1,6 @@
-// A client runs twice, with equal memories. Both hold the same lock with the same token, and no store can tell them
-// apart. What remains: nobody else gets the lock while one of them counts on it, unless the other gives it back, and
-// whoever comes next has a higher token.
+// Tests a client process that is cloned with its memory. Both copies hold the same lock with the same token, and no
+// store can tell them apart. Two guarantees remain: no other client gets the lock while one copy relies on it, unless
+// the other copy releases it, and the next holder has a higher token.
 import t from 'tap'
 import { createRandom } from '../engine/random.ts'
 import { ClientProcess } from '../renewal/client-process.ts'
@@ -15,7 +15,7 @@ interface Twin {
   readonly held: LeaseHandle
 }
 
-/** A holder with its clone, and somebody who waits for the lock. */
+/** Creates a holder, its clone, and a waiter for the lock. */
 function holderTwice({ script, a }: Scene) {
   const { lock, token, validForMs } = script.hold(a, { ttlMs })
   const twins = [1, 2].map((number): Twin => {
@@ -30,7 +30,7 @@ function holderTwice({ script, a }: Scene) {
 
 const isHeld = ({ held }: Twin): boolean => held.remainingMs() > 0
 
-t.test('S5 nobody gets a lock while its holder or the clone of that counts on it', async (t) => {
+t.test("S5 a lock is not granted while its holder or the holder's clone relies on it", async (t) => {
   const all = scene()
   const { script } = all
   const { twins, next } = holderTwice(all)
@@ -53,7 +53,7 @@ t.test('S5 nobody gets a lock while its holder or the clone of that counts on it
   t.notOk(heldAtGrant)
 })
 
-t.test('if a clone gives the lock back, the other learns of it at its next renewal', async (t) => {
+t.test('if one clone releases the lock, the other learns of it at its next renewal', async (t) => {
   const all = scene()
   const { script, b } = all
   const { lock, token, twins, next } = holderTwice(all)

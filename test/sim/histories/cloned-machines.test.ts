@@ -1,5 +1,5 @@
-// A machine runs twice, with equal disks and memories: a hypervisor has resumed a snapshot beside the machine that it
-// was taken of.
+// Tests a node that is cloned with its disk and memory, as when a hypervisor resumes a VM snapshot while the original
+// still runs.
 import t from 'tap'
 import { asLockName } from '../../../src/base/ids.ts'
 import type { CommandResult } from '../../../src/node/commands/submission.ts'
@@ -21,7 +21,7 @@ const acquire = {
   metadata: null,
 } as const
 
-t.test('H38 the clone of a follower ends when the others have heard more of the original', async (t) => {
+t.test('H38 the clone of a follower exits once its peers have seen the original get ahead of it', async (t) => {
   const { script, a, b, c } = scene()
   work(script, a, 3)
   script.until(() => script.isSettled, 'all is acknowledged')
@@ -40,7 +40,7 @@ t.test('H38 the clone of a follower ends when the others have heard more of the 
   t.ok(script.hold(a), 'with the original there is a majority')
 })
 
-t.test('H38 the clone of a leader ends as well, and the original or another leads', async (t) => {
+t.test('H38 the clone of a leader exits, and the original or another member leads', async (t) => {
   const { script, a, b, c } = scene()
   work(script, a, 3)
   script.until(() => script.isSettled, 'all is acknowledged')
@@ -55,37 +55,40 @@ t.test('H38 the clone of a leader ends as well, and the original or another lead
   t.ok(script.hold(b))
 })
 
-t.test('H38 whoever is cloned and whoever fails then, the clone grants nothing, and the original stays', async (t) => {
-  for (let seed = 0; seed < 12; seed++) {
-    const random = createRandom(`clone ${seed}`)
-    const script = new Script({}, `clone ${seed}`).found()
-    const { machines, timeline, failures } = script.world
-    work(script, script.leader, random.whole(0, 3))
-    const original = random.pick(machines)
-    const clone = runTwice(original, timeline)
-    let granted = 0
-    const askClone = (): void => {
-      const command = { ...acquire, requestId: script.requestId() }
-      const answer = (result: CommandResult): boolean => {
-        if (result.kind === 'outcome' && result.result.kind === 'granted') granted++
-        return true
+t.test(
+  'H38 whichever member is cloned and whichever crashes, the clone grants nothing and the original survives',
+  async (t) => {
+    for (let seed = 0; seed < 12; seed++) {
+      const random = createRandom(`clone ${seed}`)
+      const script = new Script({}, `clone ${seed}`).found()
+      const { machines, timeline, failures } = script.world
+      work(script, script.leader, random.whole(0, 3))
+      const original = random.pick(machines)
+      const clone = runTwice(original, timeline)
+      let granted = 0
+      const askClone = (): void => {
+        const command = { ...acquire, requestId: script.requestId() }
+        const answer = (result: CommandResult): boolean => {
+          if (result.kind === 'outcome' && result.result.kind === 'granted') granted++
+          return true
+        }
+        clone.machine.node?.replica?.call({ command, waitMs: 100, answer })
       }
-      clone.machine.node?.replica?.call({ command, waitMs: 100, answer })
+      const victim = random.pick(machines)
+      timeline.after(random.between(0, 3000), () => victim.crash(random.chance(0.5)))
+      while (script.now < 8000) {
+        if (clone.failure === null) askClone()
+        const node = random.pick(machines)
+        if (node.isUp) script.acquire(node, { requestId: script.requestId(), waitMs: 100, ttlMs: 1000 })
+        script.pass(random.exponential(100))
+      }
+      victim.start()
+      script.until(() => script.isSettled, 'all goes on')
+      // If the original crashed, the clone could take its place until it restarted.
+      script.until(() => clone.failure !== null, `the clone of ${original.id} ends`)
+      t.match(clone.failure?.code, /^(damaged|old_run)$/)
+      t.equal(failures.size, 0)
+      t.equal(granted, 0, 'by the clone')
     }
-    const victim = random.pick(machines)
-    timeline.after(random.between(0, 3000), () => victim.crash(random.chance(0.5)))
-    while (script.now < 8000) {
-      if (clone.failure === null) askClone()
-      const node = random.pick(machines)
-      if (node.isUp) script.acquire(node, { requestId: script.requestId(), waitMs: 100, ttlMs: 1000 })
-      script.pass(random.exponential(100))
-    }
-    victim.start()
-    script.until(() => script.isSettled, 'all goes on')
-    // If the original was the victim, the clone could stand in for it until it was back.
-    script.until(() => clone.failure !== null, `the clone of ${original.id} ends`)
-    t.match(clone.failure?.code, /^(damaged|old_run)$/)
-    t.equal(failures.size, 0)
-    t.equal(granted, 0, 'by the clone')
-  }
-})
+  },
+)

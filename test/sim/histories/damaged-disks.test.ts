@@ -1,6 +1,6 @@
-// Histories of disks that lie (H31). A node finds damage on its own disk; data that is gone without a trace is missed
-// by the peers that were told of it; data that was rightly lost counts as no loss. Also: members whose lock tables
-// differ stop (S7).
+// Tests disks that corrupt or lose synced data (H31). A node detects corruption on its own disk. Peers detect the
+// silent loss of data that the node had acknowledged. Losing unacknowledged or truncated entries is no error. Members
+// whose lock tables diverge must stop (S7).
 import t from 'tap'
 import { assert } from '../../../src/base/assert.ts'
 import { asClusterTime, asIndex, asLockName, asProcessEpoch, asTerm } from '../../../src/base/ids.ts'
@@ -21,7 +21,7 @@ const bitsOfLog: readonly FlippedBit[] = [
 for (const bit of bitsOfLog) {
   const what = bit.kind === 'entry' ? `entry ${bit.index}` : bit.kind
   t.test(
-    `a flipped bit in the log, ${what}: the node ends before it sends anything, and rejoins with a new disk`,
+    `a flipped bit in the log, ${what}: the node exits before it sends anything, and rejoins with a new disk`,
     async (t) => {
       const { script, a, b } = scene()
       const grant = script.hold(a, { ttlMs: 600_000 })
@@ -45,14 +45,14 @@ const bitsOfState: readonly FlippedBit[] = [{ kind: 'checkpoint' }, { kind: 'rec
 
 for (const bit of bitsOfState) {
   t.test(
-    `a flipped bit in the state, ${bit.kind}: the node keeps voting, serves nobody, and gets a snapshot`,
+    `a flipped bit in the state, ${bit.kind}: the node keeps voting, serves no clients, and gets a snapshot`,
     async (t) => {
       const { script, a, b, c } = scene({ compaction: eager })
       const grant = script.hold(a, { ttlMs: 600_000 })
       work(script, a)
       b.crash(true)
       t.ok(b.disk.flipBit(bit))
-      // Without it there is no majority: it must acknowledge, and a has no checkpoint to send it.
+      // With c down, the quorum needs b's acknowledgments, and the leader has no checkpoint to send it yet.
       c.crash(true)
       b.start()
       script.until(() => b.node?.replica !== null && b.node?.replica !== undefined, 'it is a member')
@@ -67,7 +67,7 @@ for (const bit of bitsOfState) {
   )
 }
 
-t.test('a minority without a state: the others go on, and members that only vote never lead', async (t) => {
+t.test('when a minority has lost its state, the others continue, and members without a state never lead', async (t) => {
   const { script, a, b, c } = scene({ members: 5, compaction: eager })
   const grant = script.hold(a, { ttlMs: 600_000 })
   work(script, a)
@@ -89,44 +89,50 @@ t.test('a minority without a state: the others go on, and members that only vote
   t.equal(script.read(c), grant.token)
 })
 
-t.test('a lost state is restored even in a quiet cluster whose leader skipped the last mark', async (t) => {
-  const { script, a, b, c } = scene({ compaction: eager })
-  work(script, a)
-  script.until(() => script.isSettled, 'all have it')
-  // It is still busy with one checkpoint when the mark for the next is applied.
-  a.disk.stall()
-  work(script, b)
-  script.pass(500)
-  a.disk.resume()
-  script.until(() => script.isSettled, 'it has caught up')
-  const { checkpoint } = a.disk.durable().state
-  t.ok(leads(a) && checkpoint !== null && checkpoint.index < c.disk.durable().start.index, 'c needs a later one')
-  c.crash(true)
-  t.ok(c.disk.flipBit({ kind: 'checkpoint' }))
-  c.start()
-  script.until(() => doesCount(c), 'it has a state again')
-  t.ok(script.hold(c))
-})
+t.test(
+  'a lost state is restored even in an idle cluster whose leader skipped the last checkpoint marker',
+  async (t) => {
+    const { script, a, b, c } = scene({ compaction: eager })
+    work(script, a)
+    script.until(() => script.isSettled, 'all have it')
+    // The leader is still writing one checkpoint when it applies the marker for the next.
+    a.disk.stall()
+    work(script, b)
+    script.pass(500)
+    a.disk.resume()
+    script.until(() => script.isSettled, 'it has caught up')
+    const { checkpoint } = a.disk.durable().state
+    t.ok(leads(a) && checkpoint !== null && checkpoint.index < c.disk.durable().start.index, 'c needs a later one')
+    c.crash(true)
+    t.ok(c.disk.flipBit({ kind: 'checkpoint' }))
+    c.start()
+    script.until(() => doesCount(c), 'it has a state again')
+    t.ok(script.hold(c))
+  },
+)
 
-t.test('the leader notices that a node lost acknowledged entries before anybody else hears the node', async (t) => {
-  const { script, a, b } = scene()
-  work(script, a, 3)
-  script.until(() => script.isSettled, 'all is acknowledged')
-  b.crash(true)
-  const before = b.disk.durable().lastIndex
-  t.ok(b.disk.loseTail('log', 2) > 0)
-  t.ok(b.disk.durable().lastIndex < before)
-  b.start()
-  script.until(() => script.world.failures.has(b.id), 'it ends')
-  const failure = script.world.failures.get(b.id)
-  t.equal(failure?.code, 'damaged')
-  t.match(failure?.message, /has lost log entries that it had confirmed/)
-})
+t.test(
+  'the leader detects that a node lost acknowledged entries before any other member hears from that node',
+  async (t) => {
+    const { script, a, b } = scene()
+    work(script, a, 3)
+    script.until(() => script.isSettled, 'all is acknowledged')
+    b.crash(true)
+    const before = b.disk.durable().lastIndex
+    t.ok(b.disk.loseTail('log', 2) > 0)
+    t.ok(b.disk.durable().lastIndex < before)
+    b.start()
+    script.until(() => script.world.failures.has(b.id), 'it ends')
+    const failure = script.world.failures.get(b.id)
+    t.equal(failure?.code, 'damaged')
+    t.match(failure?.message, /has lost log entries that it had confirmed/)
+  },
+)
 
 t.test('lost entries are noticed even if the leader and the witness restart meanwhile', async (t) => {
   const { script, a, b } = scene()
   work(script, a, 3)
-  // a stores what it knows of b with its own next batch.
+  // The leader persists what it knows of b's progress with its own next write.
   script.until(() => script.isSettled, 'all is acknowledged')
   work(script, a, 1)
   b.crash(true)
@@ -140,7 +146,7 @@ t.test('lost entries are noticed even if the leader and the witness restart mean
   t.match(script.world.failures.get(b.id)?.code, /damaged|old_run/)
 })
 
-t.test('lost entries are noticed even if the disk also forgot that its process had started', async (t) => {
+t.test('lost entries are detected even if the disk also lost its latest process epoch', async (t) => {
   const { script, a, b, c } = scene()
   b.crash(true)
   const { epoch } = b.disk.durable().meta ?? { epoch: 0 }
@@ -150,18 +156,18 @@ t.test('lost entries are noticed even if the disk also forgot that its process h
   script.until(() => script.isSettled, 'all is acknowledged')
   b.crash(true)
   while (b.disk.durable().meta?.epoch !== epoch) t.ok(b.disk.loseTail('log', 1) > 0)
-  // c does not notice: to it this may as well be a later process. But a was told of what this one lacks.
+  // c cannot tell this process from a legitimate restart, but a has acknowledgments for the lost entries.
   script.isolate(b, [c])
   b.start()
   script.until(() => script.world.failures.has(b.id), 'it ends')
   t.match(script.world.failures.get(b.id)?.code, /damaged|old_run/)
 })
 
-t.test('losing a batch that nobody was told of is no loss', async (t) => {
+t.test('losing a write whose acknowledgment no peer received is not an error', async (t) => {
   const { script, a, b } = scene()
   work(script, a, 3)
   script.until(() => script.isSettled, 'all is acknowledged')
-  // b stores the next entry, but nobody hears of it.
+  // b stores the next entry, but its acknowledgment is lost.
   const others = script.world.machines.filter((machine) => machine !== b)
   for (const other of others) script.world.network.cut(b.id, other.id)
   work(script, a, 1)
@@ -178,7 +184,7 @@ t.test('losing a batch that nobody was told of is no loss', async (t) => {
 })
 
 t.test(
-  'H31 a member that rightly truncated its log is not blamed, though the old leader remembers its acknowledgement',
+  'H31 a member that correctly truncated its log is not reported as damaged, though the old leader has its acknowledgment',
   async (t) => {
     const { script, a, b, c } = scene({ members: 5 })
     const others = script.followers.filter((machine) => machine !== b && machine !== c)
@@ -208,9 +214,9 @@ t.test(
   },
 )
 
-// ---- lock tables that differ
+// ---- diverging lock tables
 
-/** Renews a session in the lock table of one member, although nobody renewed it. */
+/** Makes one member diverge by renewing a session in its lock table without a log entry. */
 function tamper(script: Script, machine: Machine, ttlMs: number): void {
   const { lock } = script.replicaOf(machine)
   script.world.tampered.add(machine.id)
@@ -224,7 +230,7 @@ function tamper(script: Script, machine: Machine, ttlMs: number): void {
   })
 }
 
-t.test("S7 a member whose lock table differs from the majority's stops, and the others go on", async (t) => {
+t.test("S7 a member whose lock table differs from the majority's stops, and the others continue", async (t) => {
   const { script, a, b } = scene({ compaction: eager })
   script.openSession(a, 600_000)
   script.until(() => script.isSettled, 'all have it')
@@ -255,7 +261,7 @@ t.test('S7 a member that restarts with a different lock table stops as soon as i
   t.ok(script.now - since < 3000, `after ${script.now - since} ms, and without another checkpoint`)
 })
 
-t.test('S7 when no two lock tables agree, all members stop 10 s later: nobody can say which is right', async (t) => {
+t.test('S7 when no two lock tables agree, all members stop 10 s later', async (t) => {
   const { script, a, b, c } = scene({ compaction: eager })
   script.openSession(a, 600_000)
   script.until(() => script.isSettled, 'all have it')

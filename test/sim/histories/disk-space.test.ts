@@ -1,5 +1,5 @@
-// Histories of disks and memory that fill up: who refuses calls then, whose calls, and that clients can always end what they
-// began.
+// Tests nodes that run low on disk space or memory: which nodes reject which calls, and that clients can always release
+// what they hold.
 import t from 'tap'
 import { asLockName } from '../../../src/base/ids.ts'
 import { answerOf } from '../world/script.ts'
@@ -25,7 +25,7 @@ const shortages = [
 
 for (const { of, code, strike } of shortages) {
   t.test(
-    `a leader that is short of ${of} hands over to the member that is not, whose clients notice nothing`,
+    `a leader that is low on ${of} transfers leadership to a healthy member, whose clients see no errors`,
     async (t) => {
       const { script, a, b, c } = scene()
       strike(b)
@@ -40,35 +40,41 @@ for (const { of, code, strike } of shortages) {
     },
   )
 
-  t.test(`when all are short of ${of} the leader stays and work can end, until one has room again`, async (t) => {
-    const { script, a, b, c } = scene()
-    const grant = script.hold(b, { ttlMs: 600_000 })
-    for (const machine of [c, b, a]) {
-      strike(machine)
-      script.pass(15_000)
-    }
-    t.equal(script.leader.id, a.id)
-    t.equal(tryAt(script, b), code)
-    t.equal(script.release(b, grant).kind, 'outcome')
-    b.relieve()
-    script.pass(2000)
-    t.equal(tryAt(script, b), 'granted')
-  })
+  t.test(
+    `when all members are low on ${of}, the leader stays and releases succeed, and acquires resume once one has space`,
+    async (t) => {
+      const { script, a, b, c } = scene()
+      const grant = script.hold(b, { ttlMs: 600_000 })
+      for (const machine of [c, b, a]) {
+        strike(machine)
+        script.pass(15_000)
+      }
+      t.equal(script.leader.id, a.id)
+      t.equal(tryAt(script, b), code)
+      t.equal(script.release(b, grant).kind, 'outcome')
+      b.relieve()
+      script.pass(2000)
+      t.equal(tryAt(script, b), 'granted')
+    },
+  )
 
-  t.test(`a leader that is short of ${of} does not hand over to a disk that hangs, and refuses for all`, async (t) => {
-    const { script, a, b, c } = scene()
-    strike(b)
-    script.pass(15_000)
-    c.disk.slow(1e6)
-    work(script, a, 1)
-    strike(a)
-    script.pass(3000)
-    t.equal(tryAt(script, c), code)
-    t.equal(said(script, /handing over/), 0)
-  })
+  t.test(
+    `a leader that is low on ${of} does not transfer leadership to a member whose disk hangs, and rejects all acquires`,
+    async (t) => {
+      const { script, a, b, c } = scene()
+      strike(b)
+      script.pass(15_000)
+      c.disk.slow(1e6)
+      work(script, a, 1)
+      strike(a)
+      script.pass(3000)
+      t.equal(tryAt(script, c), code)
+      t.equal(said(script, /handing over/), 0)
+    },
+  )
 }
 
-t.test('a member that is short and comes to lead, again and again, refuses no call of the others', async (t) => {
+t.test('a member that is low on space and repeatedly becomes leader rejects no forwarded calls', async (t) => {
   const { script, b, c } = scene()
   b.freeBytes = 0
   script.pass(15_000)
@@ -81,7 +87,7 @@ t.test('a member that is short and comes to lead, again and again, refuses no ca
   t.equal(said(script, /handing over/), 3)
 })
 
-t.test('the member with the least memory sets the limit, and an idle table that is full gets room again', async (t) => {
+t.test('the member with the least memory sets the limit, and a full table frees space while idle', async (t) => {
   const { script, a, c } = scene()
   work(script, a, 40)
   c.memory = { ...c.memory, tableBytes: 20_000 }
@@ -91,7 +97,7 @@ t.test('the member with the least memory sets the limit, and an idle table that 
   t.equal(tryAt(script, a), 'granted')
 })
 
-t.test('a follower that is short of disk space refuses its own clients, and keeps appending', async (t) => {
+t.test('a follower that is low on disk space rejects its own clients, and keeps appending', async (t) => {
   const { script, a, b, c } = scene()
   b.freeBytes = 0
   script.until(() => b.node?.space.disk.isLow === true, 'it notices')
@@ -116,7 +122,7 @@ t.test('the log that a backup keeps is trimmed when the backup ends, or when its
     t.equal(log.start.index, start, 'it is held')
     if (isLow) a.freeBytes = 0
     else backup.close()
-    // Nobody sends a request, so there is no checkpoint.
+    // No requests are sent, so no checkpoint triggers the trim.
     script.pass(2000)
     t.ok(log.start.index > start + 60, `the log starts after ${log.start.index}`)
     backup.close()

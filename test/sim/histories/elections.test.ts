@@ -1,5 +1,5 @@
-// Histories of leaders: who is deposed without reason, who is not replaced in time (H33-H35), and what is left when the
-// whole cluster loses power (S3).
+// Tests elections: healthy leaders are not deposed, failed leaders are replaced in time (H33-H35), and acknowledged
+// data survives a power loss of the whole cluster (S3).
 import t from 'tap'
 import { assert } from '../../../src/base/assert.ts'
 import { asLockName } from '../../../src/base/ids.ts'
@@ -49,7 +49,7 @@ t.test('H34 a middlebox that resets the links of a healthy leader does not depos
   t.equal(termOf(script), term)
 })
 
-t.test('H34 nor does one that resets the links between followers, or delivers half a frame on each', async (t) => {
+t.test('H34 resets of the links between followers, and truncated frames, do not depose the leader', async (t) => {
   const script = new Script().found()
   const { leader, world, followers } = script
   const term = termOf(script)
@@ -66,30 +66,27 @@ t.test('H34 nor does one that resets the links between followers, or delivers ha
   t.equal(termOf(script), term)
 })
 
-t.test(
-  'H35 when one slow disk is under all members, a leader stays, and work resumes when the disk recovers',
-  async (t) => {
-    const script = new Script().found()
-    const { leader, world } = script
-    const term = termOf(script)
-    for (const { disk } of world.machines) disk.stall()
-    const told = script.acquire(leader, { requestId: script.requestId() })
-    script.pass(12_000)
-    t.equal(script.world.leader, leader)
-    t.equal(termOf(script), term, 'nobody campaigned')
-    for (const { disk } of world.machines) disk.resume()
-    script.pass(1000)
-    t.equal(answerOf(told), 'granted')
-  },
-)
+t.test('H35 when the disks of all members stall, the leader stays, and work resumes when they recover', async (t) => {
+  const script = new Script().found()
+  const { leader, world } = script
+  const term = termOf(script)
+  for (const { disk } of world.machines) disk.stall()
+  const told = script.acquire(leader, { requestId: script.requestId() })
+  script.pass(12_000)
+  t.equal(script.world.leader, leader)
+  t.equal(termOf(script), term, 'nobody campaigned')
+  for (const { disk } of world.machines) disk.resume()
+  script.pass(1000)
+  t.equal(answerOf(told), 'granted')
+})
 
 t.test(
-  'a member that stalled counts the heartbeats that arrived meanwhile before it gives up its leader',
+  'a member that stalled reads the heartbeats that arrived meanwhile before it times out its leader',
   async (t) => {
     const script = new Script().found()
     const { follower } = script
     script.pass(100)
-    // The event falls between two reads, so the turn that is then due has not read what arrives meanwhile.
+    // The pause begins after the poll phase, so the node's next turn has not yet read the frames that arrive meanwhile.
     follower.process?.arrive(() => {
       script.replicaOf(follower).read({ ready: () => {}, noLeader: () => {} })
       follower.process?.pauseUntil(script.now + 1500)
@@ -107,7 +104,7 @@ t.test(
   },
 )
 
-t.test('a leader that is cut off answers nothing as done, and the others go on', async (t) => {
+t.test('a partitioned leader reports no success, and the other members continue', async (t) => {
   const script = new Script().found()
   const old = script.leader
   script.isolate(old)
@@ -122,7 +119,7 @@ t.test('a leader that is cut off answers nothing as done, and the others go on',
   script.pass(10_000)
   t.match(answerOf(told), /noLeader|unknown/)
   script.heal()
-  // Commands that were given up are not sent again: the node's next command passes them over.
+  // Abandoned commands are not resent. The node's next command makes the log skip them.
   script.openSession(old, 20_000)
   script.until(() => script.isSettled, 'the old leader follows')
   t.equal(script.holder(), granted.token)

@@ -1,10 +1,9 @@
-// Histories of how a cluster is founded (H27, H32): crashes at every step, members that arrive late, disks that arrive
-// empty.
+// Tests the cluster bootstrap (H27, H32) with crashes at every step, members that start late, and empty disks.
 import t from 'tap'
 import { assert } from '../../../src/base/assert.ts'
 import { Script } from '../world/script.ts'
 
-t.test('H27 two members of three do not found a cluster, however long they wait', async (t) => {
+t.test('H27 two members of three do not bootstrap a cluster, however long they wait', async (t) => {
   const script = new Script()
   const [first, second, third] = script.world.machines
   assert(first !== undefined && second !== undefined && third !== undefined, 'three machines')
@@ -12,8 +11,7 @@ t.test('H27 two members of three do not found a cluster, however long they wait'
   third.start()
   script.pass(120_000)
   t.same([second.node?.replica, third.node?.replica], [null, null])
-  // One of them gets a new disk meanwhile. With the third member all are there, and they found a cluster with that
-  // disk.
+  // One of the two gets a new disk meanwhile. Once the last member starts, they bootstrap with that disk.
   third.wipe()
   third.start()
   script.pass(10_000)
@@ -24,7 +22,7 @@ t.test('H27 two members of three do not found a cluster, however long they wait'
 })
 
 t.test(
-  'H27 two empty disks of three found no second cluster, and their nodes end when they meet the first',
+  'H27 two empty disks of three bootstrap no second cluster, and their nodes exit when they reach the first',
   async (t) => {
     const script = new Script().found()
     const granted = script.hold(script.leader)
@@ -52,7 +50,7 @@ t.test(
   },
 )
 
-t.test('H27 one empty disk of three is refused, and the other two go on', async (t) => {
+t.test('H27 one empty disk of three is rejected, and the other two members continue', async (t) => {
   const script = new Script().found()
   const { follower } = script
   follower.wipe()
@@ -65,7 +63,7 @@ t.test('H27 one empty disk of three is refused, and the other two go on', async 
 })
 
 t.test(
-  'H32 after a crash at any step of the founding, of one member or of all, the disks can still found a cluster',
+  'H32 after a crash of one or all members at any step of the bootstrap, the disks can still bootstrap a cluster',
   async (t) => {
     let steps = 0
     for (let fuse = 0; fuse <= 60; fuse++) {
@@ -89,7 +87,7 @@ t.test(
   },
 )
 
-t.test('H32 members that restart one after the other during the founding still found a cluster', async (t) => {
+t.test('H32 members that restart one after the other during the bootstrap still form a cluster', async (t) => {
   for (let pauseMs = 0; pauseMs < 30; pauseMs++) {
     const script = new Script()
     for (const machine of script.world.machines) {
@@ -106,15 +104,18 @@ t.test('H32 members that restart one after the other during the founding still f
   t.pass()
 })
 
-t.test('H32 a member that stores the record during its own handshakes tells the others afterwards', async (t) => {
-  const script = new Script()
-  const { machines, network } = script.world
-  // Each has sent its handshakes, and hears those of the others long before the responses to its own arrive.
-  for (const from of machines) for (const to of machines) network.slow(from.id, to.id, 100)
-  for (const machine of machines) machine.start()
-  script.pass(3000)
-  t.same(
-    machines.map(({ disk }) => disk.durable().meta?.founded),
-    [true, true, true],
-  )
-})
+t.test(
+  'H32 a member that stores the bootstrap record during its own handshakes notifies the others afterwards',
+  async (t) => {
+    const script = new Script()
+    const { machines, network } = script.world
+    // Each member receives the others' handshakes long before the responses to its own.
+    for (const from of machines) for (const to of machines) network.slow(from.id, to.id, 100)
+    for (const machine of machines) machine.start()
+    script.pass(3000)
+    t.same(
+      machines.map(({ disk }) => disk.durable().meta?.founded),
+      [true, true, true],
+    )
+  },
+)

@@ -1,4 +1,4 @@
-// The cost of an idle cluster: most clusters are idle for hours every night, and simulated ones often are, too.
+// Tests the CPU and network cost of an idle cluster. Most clusters are idle for hours every night.
 import t from 'tap'
 import type { NodeId } from '../../../src/base/ids.ts'
 import { Script } from '../world/script.ts'

@@ -1,4 +1,4 @@
-// Histories of links: what a network outage costs when it closes no socket (L1, L3).
+// Tests recovery from network outages that close no socket (L1, L3).
 import t from 'tap'
 import { asNodeId } from '../../../src/base/ids.ts'
 import { answerOf, Script } from '../world/script.ts'
@@ -20,7 +20,7 @@ t.test('L3 the cluster recovers soon after the network does, however long the ou
   }
 })
 
-t.test('L3 the same after an outage that cuts off a single member in one direction', async (t) => {
+t.test('L3 the cluster recovers soon after an outage that cuts off a single member in one direction', async (t) => {
   for (const [trial, isOutward] of [true, false, true, false].entries()) {
     const script = new Script({ network: backoff }, `trial ${trial}`).found()
     const { follower, world } = script
@@ -37,7 +37,7 @@ t.test('L3 the same after an outage that cuts off a single member in one directi
   }
 })
 
-t.test('H34 a member that is paused until its links are given up is not taken for gone, and comes back', async (t) => {
+t.test('H34 a member that is paused until its links time out causes no election, and reconnects', async (t) => {
   const script = new Script().found()
   const { leader, follower, world } = script
   const term = script.replicaOf(leader).core.raft.currentTerm

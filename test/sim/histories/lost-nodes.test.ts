@@ -1,18 +1,18 @@
-// Histories of nodes that the leader loses contact with (H12): whose attempts leave the sets of waiting requests, and
-// whose must not.
+// Tests which attempts are removed from waiting requests when the leader loses contact with a node (H12).
 import t from 'tap'
 import { asLockName } from '../../../src/base/ids.ts'
 import { answerOf, someLock } from '../world/script.ts'
 import { scene } from './scene.ts'
 
-t.test("B104 a former leader's nodeLost takes no attempts once that node is back", async (t) => {
+t.test("B104 a former leader's nodeLost removes no attempts once that node is back", async (t) => {
   const { script, a, b, c } = scene()
   script.hold(c, { ttlMs: 600_000 })
   const early = script.acquire(b, { requestId: script.requestId(), waitMs: 200_000 })
   script.pass(50)
   script.isolate(b)
   script.pass(9_400)
-  // What a appends from now on reaches nobody. It leads for one more second, long enough to say that b is lost.
+  // From here on a's entries reach no other member. It leads for one more second, long enough to propose nodeLost for
+  // b.
   script.world.network.cut(a.id, c.id)
   script.until(() => script.replicaOf(a).unanswered === 1, 'a says that b is lost')
   script.isolate(a)
@@ -30,7 +30,7 @@ t.test("B104 a former leader's nodeLost takes no attempts once that node is back
   t.equal(script.world.lockChecks.state.waiting, 2, 'the queue places are kept')
 })
 
-t.test('B104 a leader that was paused before it could say that a node is lost takes no later attempts', async (t) => {
+t.test('B104 a leader that was paused before it could commit nodeLost removes no later attempts', async (t) => {
   const { script, a, b, c } = scene()
   script.hold(c, { ttlMs: 600_000 })
   script.isolate(b, [a])
@@ -52,8 +52,7 @@ t.test('H12 attempts that a lost node adds afterwards are removed, too', async (
   const { script, a, b, c } = scene()
   const { token } = script.hold(c, { ttlMs: 600_000 })
   const { session } = script.openSession(c, 80_000_000)
-  // Everything that b sends arrives 15 s late, including its answers to heartbeats, which count from when they were
-  // asked.
+  // All of b's frames arrive 15 s late. That includes its heartbeat responses, whose age counts from the heartbeat.
   script.world.network.slow(b.id, a.id, 15_000)
   script.until(() => script.committed('nodeLost').length === 1, 'b is lost')
   const told = script.acquire(b, { requestId: script.requestId(), session, waitMs: 80_000_000, pollMs: 200_000 })

@@ -1,4 +1,4 @@
-// Members that come, go and move, with whole nodes (H64 to H71), and what operators get wrong about it.
+// Tests adding, removing and moving members on full nodes (H64 to H71), including operator mistakes.
 import t from 'tap'
 import { assert } from '../../../src/base/assert.ts'
 import type { NodeId } from '../../../src/base/ids.ts'
@@ -9,7 +9,7 @@ import type { Scenario } from '../scenario/scenario.ts'
 import { answerOf, grantOf, Script } from '../world/script.ts'
 import { eager, said, takeIn, work } from './scene.ts'
 
-/** Five machines, some of which have founded a cluster. The others wait to be added. */
+/** Five machines, some of which have bootstrapped a cluster. The others wait to be added. */
 class Site {
   readonly script: Script
 
@@ -17,7 +17,7 @@ class Site {
     this.script = new Script({ members: 5, spares: 5 - founders, faults: ['changeMembers'], ...change }).found()
   }
 
-  /** The leader, the other founders, and then the rest. */
+  /** The leader, the other initial members, and then the remaining machines. */
   get machines(): readonly [Machine, Machine, Machine, Machine, Machine] {
     const [b, c, d, e] = this.script.followers
     assert(b !== undefined && c !== undefined && d !== undefined && e !== undefined, 'all five run')
@@ -47,7 +47,7 @@ class Site {
     this.script.until(() => this.voters.includes(machine.id), `${machine.id} votes`)
   }
 
-  /** Why its process ends. */
+  /** Waits until the machine's process exits, and returns its failure code. */
   endOf({ id }: Machine): string | undefined {
     const { failures } = this.script.world
     this.script.until(() => failures.has(id), `${id} ends`)
@@ -56,7 +56,7 @@ class Site {
     return code
   }
 
-  /** Starts it with an empty disk: with `--join`, or with other flags. */
+  /** Starts the machine with an empty disk, with `--join` or the given flags. */
   startEmpty(machine: Machine, flags: Partial<Machine['flags']> = {}): void {
     machine.wipe()
     this.script.world.memberChanges.letJoin(machine)
@@ -73,7 +73,7 @@ const removing = ({ id }: Machine, isForced = false): MemberRequest => ({ kind: 
 const done = { kind: 'done', isChanged: true }
 
 t.test(
-  'from one member to five and back to another one, a lock stays held and its waiter keeps its place',
+  'a lock stays held and its waiter stays queued while the cluster grows from one member to five and shrinks to another one',
   async (t) => {
     const site = new Site(1, { compaction: eager })
     const { script } = site
@@ -99,7 +99,7 @@ t.test(
   },
 )
 
-t.test('B95 the removal of the leader holds up no grant for longer than a few round trips', async (t) => {
+t.test('B95 removing the leader delays no grant for longer than a few round trips', async (t) => {
   const site = new Site(3)
   const { script } = site
   const [a, b] = site.machines
@@ -113,69 +113,75 @@ t.test('B95 the removal of the leader holds up no grant for longer than a few ro
   t.ok(longestMs < 100, `${longestMs} ms of virtual time`)
 })
 
-t.test('H64 whoever adds a member beside a dead one is told to remove first; if forced, it works', async (t) => {
-  const site = new Site(3)
-  const [a, , c, d] = site.machines
-  c.crash(true)
-  site.script.pass(600)
-  t.same(site.ask(adding(d)), { kind: 'removeFirst', silent: [c.id] })
-  site.add(d, true)
-  t.ok(site.script.hold(a))
-})
-
 t.test(
-  'H65 a member answers a candidate of which it has never heard, at the address in its introduction',
+  'H64 adding a member while another is dead is rejected with advice to remove first, and succeeds if forced',
   async (t) => {
     const site = new Site(3)
-    const { script } = site
-    const [a, b, c, d] = site.machines
-    b.crash(false)
+    const [a, , c, d] = site.machines
+    c.crash(true)
+    site.script.pass(600)
+    t.same(site.ask(adding(d)), { kind: 'removeFirst', silent: [c.id] })
     site.add(d, true)
-    t.same(site.ask(removing(c)), done)
-    const { token } = script.hold(d)
-    for (const machine of [a, c]) machine.crash(true)
-    b.start()
-    script.until(() => b.node?.replica?.leader === d.id, 'the new member leads')
-    t.equal(script.read(b), token)
+    t.ok(site.script.hold(a))
   },
 )
 
-t.test('H69 the attempts of a removed node end with that entry, and its successor in name repeats none', async (t) => {
+t.test('H65 a member responds to an unknown candidate at the address in its handshake', async (t) => {
   const site = new Site(3)
   const { script } = site
-  const [a, , c] = site.machines
-  const epoch = () => script.world.lockChecks.state.epochs.get(c.id)?.epoch ?? 0
-  const held = script.hold(a)
-  script.acquire(c, { requestId: script.requestId() })
-  script.pass(50)
-  const before = epoch()
-  c.crash(true)
+  const [a, b, c, d] = site.machines
+  b.crash(false)
+  site.add(d, true)
   t.same(site.ask(removing(c)), done)
-  script.pass(2500)
-  script.release(a, held)
-  t.equal(script.holder(), null, 'nothing is granted to nobody')
-  site.startEmpty(c)
-  site.add(c)
-  t.ok(script.hold(c))
-  t.ok(epoch() > before + 2 ** 39)
+  const { token } = script.hold(d)
+  for (const machine of [a, c]) machine.crash(true)
+  b.start()
+  script.until(() => b.node?.replica?.leader === d.id, 'the new member leads')
+  t.equal(script.read(b), token)
 })
 
-t.test('H70 B91 a removed member that comes back with its disk is told so, and disturbs nobody', async (t) => {
-  const site = new Site(3, { compaction: eager })
-  const { script } = site
-  const [a, , c, d] = site.machines
-  site.add(d)
-  for (const machine of [c, d]) {
-    machine.crash(false)
-    t.same(site.ask(removing(machine)), done)
-    work(script, a)
-    machine.start()
-    t.equal(site.endOf(machine), 'removed')
-  }
-  t.equal(script.world.raftChecks.leaders.size, 1)
-})
+t.test(
+  'H69 the attempts of a removed node end with its removal, and a new node of that name reuses no command ID',
+  async (t) => {
+    const site = new Site(3)
+    const { script } = site
+    const [a, , c] = site.machines
+    const epoch = () => script.world.lockChecks.state.epochs.get(c.id)?.epoch ?? 0
+    const held = script.hold(a)
+    script.acquire(c, { requestId: script.requestId() })
+    script.pass(50)
+    const before = epoch()
+    c.crash(true)
+    t.same(site.ask(removing(c)), done)
+    script.pass(2500)
+    script.release(a, held)
+    t.equal(script.holder(), null, 'nothing is granted to nobody')
+    site.startEmpty(c)
+    site.add(c)
+    t.ok(script.hold(c))
+    t.ok(epoch() > before + 2 ** 39)
+  },
+)
 
-t.test('H70 a new member that reads of the removal of its namesake stays', async (t) => {
+t.test(
+  'H70 B91 a removed member that restarts with its disk learns of its removal, and causes no election',
+  async (t) => {
+    const site = new Site(3, { compaction: eager })
+    const { script } = site
+    const [a, , c, d] = site.machines
+    site.add(d)
+    for (const machine of [c, d]) {
+      machine.crash(false)
+      t.same(site.ask(removing(machine)), done)
+      work(script, a)
+      machine.start()
+      t.equal(site.endOf(machine), 'removed')
+    }
+    t.equal(script.world.raftChecks.leaders.size, 1)
+  },
+)
+
+t.test('H70 a new member stays when it replays the removal of an earlier member with the same name', async (t) => {
   const site = new Site(3, { appendBytesMax: 50, compaction: { ...eager, tailBytes: 1_000_000 } })
   const [a, , c] = site.machines
   site.ask(removing(c))
@@ -191,20 +197,23 @@ t.test('H70 a new member that reads of the removal of its namesake stays', async
   t.same([said(site.script, /installed a snapshot/), c.isUp], [0, true])
 })
 
-t.test('H70 a node that was removed before it had joined, and is added again, reads of that and stays', async (t) => {
-  const site = new Site(3, { appendBytesMax: 50 })
-  const [a, , , d] = site.machines
-  site.ask(adding(d))
-  d.crash(false)
-  work(site.script, a, 6)
-  site.ask(removing(d))
-  work(site.script, a, 6)
-  d.start()
-  site.add(d)
-  t.same([said(site.script, /installed a snapshot/), d.isUp], [0, true])
-})
+t.test(
+  'H70 a node that was removed before it had joined, and is added again, stays when it replays the removal',
+  async (t) => {
+    const site = new Site(3, { appendBytesMax: 50 })
+    const [a, , , d] = site.machines
+    site.ask(adding(d))
+    d.crash(false)
+    work(site.script, a, 6)
+    site.ask(removing(d))
+    work(site.script, a, 6)
+    d.start()
+    site.add(d)
+    t.same([said(site.script, /installed a snapshot/), d.isUp], [0, true])
+  },
+)
 
-t.test('B96 a learner that lags, or comes and goes, is not promoted until it keeps up', async (t) => {
+t.test('B96 a learner that lags, or keeps disconnecting, is not promoted until it keeps up', async (t) => {
   const site = new Site(3)
   const { script } = site
   const [a, , , d] = site.machines
@@ -226,7 +235,7 @@ t.test('B96 a learner that lags, or comes and goes, is not promoted until it kee
   t.equal(site.voters.length, 4)
 })
 
-t.test('H71 B92 a member that has moved is found, also by one that was away meanwhile', async (t) => {
+t.test('H71 B92 a member that has moved is found, even by one that was down during the move', async (t) => {
   const site = new Site(5)
   const { script } = site
   const [a, b, c] = site.machines
@@ -247,11 +256,11 @@ t.test('H71 B92 a member that has moved is found, also by one that was away mean
   t.ok(script.hold(b))
 })
 
-t.test('H71 a new member is found by one that joined before it, and has no entry yet', async (t) => {
+t.test('H71 a new member is found by one that joined before it and has no log entries yet', async (t) => {
   const site = new Site(5)
   const { script } = site
   const [a, b, c, d, e] = site.machines
-  // With the names of founders, so that they dial each other before any entry has given them an address to tell.
+  // They reuse the names of initial members, so they dial each other before any entry has given them an address.
   for (const machine of [d, e]) {
     site.ask(removing(machine))
     site.endOf(machine)
@@ -268,7 +277,7 @@ t.test('H71 a new member is found by one that joined before it, and has no entry
   script.until(() => site.voters.includes(d.id), 'the first votes', 10_000)
 })
 
-t.test('a member whose move is not committed yet is still found where it is, also after a restart', async (t) => {
+t.test('a member whose move is uncommitted is still found at its old address, even after a restart', async (t) => {
   const site = new Site(1)
   const { script } = site
   const [a, b] = site.machines
@@ -301,17 +310,20 @@ t.test('when all addresses change at once, flags bring the members together agai
   for (const [member, address] of addresses) t.same(site.ask({ kind: 'move', member, address, isForced: false }), done)
 })
 
-t.test('a member that came later and has lost its disk waits until it is replaced, as a founder does', async (t) => {
-  const site = new Site(2)
-  const [a, , c] = site.machines
-  site.add(c)
-  site.startEmpty(c)
-  t.match(site.ask(adding(c)), { kind: 'alreadyMember' })
-  site.script.pass(500)
-  t.equal(said(site.script, /is a member with another disk than this one.*holdfast replace n3 [0-9a-f]{32}/), 1)
-  takeIn(site.script, c, a)
-  t.ok(site.script.hold(c))
-})
+t.test(
+  'a member that joined later and lost its disk waits until it is replaced, as an initial member does',
+  async (t) => {
+    const site = new Site(2)
+    const [a, , c] = site.machines
+    site.add(c)
+    site.startEmpty(c)
+    t.match(site.ask(adding(c)), { kind: 'alreadyMember' })
+    site.script.pass(500)
+    t.equal(said(site.script, /is a member with another disk than this one.*holdfast replace n3 [0-9a-f]{32}/), 1)
+    takeIn(site.script, c, a)
+    t.ok(site.script.hold(c))
+  },
+)
 
 t.test('a node that is added twice, under a wrong name or at a wrong address changes nothing', async (t) => {
   const site = new Site(3)
@@ -334,25 +346,28 @@ t.test('a node that is added twice, under a wrong name or at a wrong address cha
   t.equal(site.script.entries.filter(({ note }) => note?.kind === 'membersChanged').length, 2)
 })
 
-t.test('B94 two operators at once are served in turn, each by the members that the other has left', async (t) => {
-  const site = new Site(3)
-  const [a, b, c, d, e] = site.machines
-  t.match(site.askAll([b, adding(d)], [c, adding(e)], [a, adding(e)]), [
-    { kind: 'done' },
-    { kind: 'done' },
-    { kind: 'done' },
-  ])
-  site.script.until(() => site.voters.length === 5, 'both vote')
-  t.same(
-    site.askAll([b, removing(e)], [c, removing(e)]).map(({ kind }) => kind),
-    ['done', 'done'],
-  )
-  d.crash(false)
-  t.match(site.askAll([a, removing(b)], [a, removing(c)]), [done, { kind: 'noMajority' }])
-})
+t.test(
+  'B94 concurrent membership requests are served in turn, each checked against the result of the previous one',
+  async (t) => {
+    const site = new Site(3)
+    const [a, b, c, d, e] = site.machines
+    t.match(site.askAll([b, adding(d)], [c, adding(e)], [a, adding(e)]), [
+      { kind: 'done' },
+      { kind: 'done' },
+      { kind: 'done' },
+    ])
+    site.script.until(() => site.voters.length === 5, 'both vote')
+    t.same(
+      site.askAll([b, removing(e)], [c, removing(e)]).map(({ kind }) => kind),
+      ['done', 'done'],
+    )
+    d.crash(false)
+    t.match(site.askAll([a, removing(b)], [a, removing(c)]), [done, { kind: 'noMajority' }])
+  },
+)
 
 t.test(
-  'a removal that leaves no majority is refused; if forced, nothing is granted until the missing member is back',
+  'a removal that leaves no quorum is rejected; if forced, nothing is granted until the missing member is back',
   async (t) => {
     const site = new Site(3)
     const { script } = site
@@ -373,7 +388,7 @@ t.test(
   },
 )
 
-t.test('a node that is too small for what the cluster holds is not added', async (t) => {
+t.test('a node with too little memory for the lock table is not added', async (t) => {
   const site = new Site(3)
   const [a, , , d] = site.machines
   work(site.script, a, 10)

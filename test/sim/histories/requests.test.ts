@@ -1,5 +1,5 @@
-// Histories of requests, retries and cancellations (H10-H21), told end to end: clients, three nodes, and a network that
-// delays frames. X is always the client whose request it is.
+// Tests requests, retries and cancellations end to end (H10-H21), with clients, three nodes, and a network that delays
+// frames. X is the client that makes the request under test.
 import t from 'tap'
 import { asLockName } from '../../../src/base/ids.ts'
 import type { Token } from '../../../src/base/ids.ts'
@@ -7,7 +7,7 @@ import { answerOf, grantOf, someLock } from '../world/script.ts'
 import { scene } from './scene.ts'
 import type { Scene } from './scene.ts'
 
-/** Another client's grant, which X must wait for. */
+/** Grants the lock to another client, so that X must wait. */
 function occupied({ script, a }: Scene): Token {
   return script.hold(a, { ttlMs: 600_000 }).token
 }
@@ -21,7 +21,7 @@ t.test('H10 a late withdrawal does not end the wait of a retry', async (t) => {
   const requestId = script.requestId()
   const first = script.acquire(b, { requestId })
   script.pass(50)
-  // b learns that its client is gone, but its withdrawal stays in its kernel.
+  // b learns that its client is gone, but its withdrawal is held up by the partition.
   script.world.network.cut(b.id, a.id)
   first.hangUp()
   script.pass(50)
@@ -56,7 +56,7 @@ t.test('H10 a late withdrawal does not release the lock that a retry has obtaine
   t.equal(script.holder(), granted.token)
 })
 
-t.test('H11 a late copy whose client is gone takes nothing from the retry that overtook it', async (t) => {
+t.test('H11 a late copy whose client is gone does not end the grant of the retry that overtook it', async (t) => {
   const { script, a, b, c } = scene()
   const requestId = script.requestId()
   script.world.network.cut(b.id, a.id)
@@ -70,7 +70,7 @@ t.test('H11 a late copy whose client is gone takes nothing from the retry that o
   t.equal(script.holder(), granted.token)
 })
 
-t.test('H12 an attempt that was removed from its request is not answered with the grant', async (t) => {
+t.test('H12 an attempt that was removed from its request does not receive the grant', async (t) => {
   const s = scene()
   const { script, a, b, c } = s
   const token = occupied(s)
@@ -81,7 +81,7 @@ t.test('H12 an attempt that was removed from its request is not answered with th
   script.pass(50)
   script.isolate(b, [a])
   script.until(() => script.committed('nodeLost').length === 1, 'b is lost to the leader')
-  // Only now is it the first request's turn, and nobody attends it.
+  // The first request is granted only now, when it has no attempts left.
   script.release(a, { lock, token })
   script.pass(200)
   t.not(script.holder(), null, 'it was granted')
@@ -94,18 +94,21 @@ t.test('H12 an attempt that was removed from its request is not answered with th
   t.equal(repeat.token, script.holder(), 'a repeat within 30 s fetches it')
 })
 
-t.test('H12 a ninth call that repeats a granted request keeps the lock, though the first eight hung up', async (t) => {
-  const { script, a } = scene()
-  const request = { requestId: script.requestId(), ttlMs: 8000 }
-  const calls = Array.from({ length: 8 }, () => script.acquire(a, request))
-  script.pass(2)
-  for (const call of calls) call.hangUp()
-  const last = script.acquire(a, request)
-  script.until(() => last.reply !== null, 'the last is answered')
-  t.equal(answerOf(last), 'granted')
-  script.pass(7000)
-  t.not(script.holder(), null, 'nobody took it away')
-})
+t.test(
+  'H12 a ninth retry of a granted request keeps the lock, though the first eight calls disconnected',
+  async (t) => {
+    const { script, a } = scene()
+    const request = { requestId: script.requestId(), ttlMs: 8000 }
+    const calls = Array.from({ length: 8 }, () => script.acquire(a, request))
+    script.pass(2)
+    for (const call of calls) call.hangUp()
+    const last = script.acquire(a, request)
+    script.until(() => last.reply !== null, 'the last is answered')
+    t.equal(answerOf(last), 'granted')
+    script.pass(7000)
+    t.not(script.holder(), null, 'nobody took it away')
+  },
+)
 
 t.test('H12 a lost node is announced after 10 s, once per absence', async (t) => {
   const { script, a, b } = scene()
@@ -124,7 +127,7 @@ t.test('H12 a lost node is announced after 10 s, once per absence', async (t) =>
   t.equal(script.committed('nodeLost').length, 2, 'and again for the next absence')
 })
 
-t.test('H13 an attempt that was answered as unknown does not keep the grant that it gets later', async (t) => {
+t.test('H13 an attempt whose outcome was reported as unknown does not keep the grant that it gets later', async (t) => {
   const s = scene()
   const { script, a, b, c } = s
   const token = occupied(s)
@@ -143,44 +146,44 @@ t.test('H13 an attempt that was answered as unknown does not keep the grant that
   t.ok(script.now - since > 29_000, 'after 30 s in which a repeat could have fetched it')
 })
 
-t.test('H14 a grant is given back if its client hung up at that moment, although its session lives on', async (t) => {
-  const s = scene()
-  const { script, a, b, c } = s
-  const token = occupied(s)
-  const { session } = script.openSession(c, 200_000)
-  const told = script.acquire(b, { requestId: script.requestId(), session })
-  script.pass(50)
-  script.send(a, { kind: 'release', lock, token, session: null })
-  told.hangUp()
-  script.until(() => script.committed('withdraw').length >= 1, 'the attempt is withdrawn')
-  t.not(script.holder(), null)
-  script.until(() => script.holder() === null, 'it is given back', 40_000)
-  t.equal(script.world.lockChecks.lives.sessions.get(session)?.ended, null)
-})
-
 t.test(
-  'H14 without a session, an abandoned wait is forgotten after 2 s, and an abandoned grant is given back',
+  'H14 a grant is released if its client disconnected at that moment, although its session stays open',
   async (t) => {
     const s = scene()
-    const { script, a, b } = s
+    const { script, a, b, c } = s
     const token = occupied(s)
-    const told = script.acquire(b, { requestId: script.requestId() })
+    const { session } = script.openSession(c, 200_000)
+    const told = script.acquire(b, { requestId: script.requestId(), session })
     script.pass(50)
+    script.send(a, { kind: 'release', lock, token, session: null })
     told.hangUp()
-    script.pass(3000)
-    t.equal(script.world.lockChecks.state.waiting, 0)
-    script.release(a, { lock, token })
-    script.pass(100)
-    t.equal(script.holder(), null)
+    script.until(() => script.committed('withdraw').length >= 1, 'the attempt is withdrawn')
+    t.not(script.holder(), null)
+    script.until(() => script.holder() === null, 'it is given back', 40_000)
+    t.equal(script.world.lockChecks.lives.sessions.get(session)?.ended, null)
   },
 )
 
-t.test('H15 a copy that arrives after its request was forgotten is not granted to nobody', async (t) => {
+t.test('H14 without a session, an abandoned wait ends after 2 s, and an abandoned grant is released', async (t) => {
+  const s = scene()
+  const { script, a, b } = s
+  const token = occupied(s)
+  const told = script.acquire(b, { requestId: script.requestId() })
+  script.pass(50)
+  told.hangUp()
+  script.pass(3000)
+  t.equal(script.world.lockChecks.state.waiting, 0)
+  script.release(a, { lock, token })
+  script.pass(100)
+  t.equal(script.holder(), null)
+})
+
+t.test("H15 a copy that arrives after its request's tombstone expired creates no orphaned grant", async (t) => {
   const { script, a, b, c } = scene()
   // Another client's session keeps cluster time moving.
   script.openSession(c, 3_600_000)
   const requestId = script.requestId()
-  // What b sends arrives 75 s late. A cut would not do: a silent link is given up, and then nothing arrives.
+  // b's frames arrive 75 s late. A partition would not work: a silent link is closed, and its frames never arrive.
   script.world.network.slow(b.id, a.id, 75_000)
   script.pass(80_000)
   const copy = script.acquire(b, { requestId })
@@ -196,10 +199,10 @@ t.test('H15 a copy that arrives after its request was forgotten is not granted t
   t.equal(script.world.lockChecks.lives.grants.size, 1, 'one grant, ever')
 })
 
-t.test('H15 calls that a node took in while it lagged far behind are answered as not done', async (t) => {
+t.test('H15 calls that a node accepted while it lagged far behind fail and are never granted', async (t) => {
   const { script, a, b, c } = scene()
   script.openSession(c, 3_600_000)
-  // b hears everything 25 s late; what it sends arrives at once.
+  // b receives all frames 25 s late, while its own frames arrive promptly.
   script.world.network.slow(a.id, b.id, 25_000)
   script.pass(40_000)
   const told = script.acquire(b, { requestId: script.requestId(), waitMs: 0 })
@@ -229,7 +232,7 @@ t.test('H16 the announcement of a restarted node is never too old', async (t) =>
   t.equal(script.leader, a)
 })
 
-t.test('H17 a wait ends when the log says so, not when a timer does', async (t) => {
+t.test('H17 a wait ends by a log entry, not by a local timer', async (t) => {
   const s = scene()
   const { script, a, b, c } = s
   const token = occupied(s)
@@ -238,7 +241,7 @@ t.test('H17 a wait ends when the log says so, not when a timer does', async (t) 
   const stillLater = script.acquire(b, { requestId: script.requestId(), session, waitMs: 60_000, pollMs: 1000 })
   script.pass(900)
   script.isolate(b, [a])
-  // Each of them has timed out or was granted the lock by now: b cannot know which.
+  // By now each request has timed out or been granted, and b cannot know which.
   script.release(a, { lock, token })
   script.pass(3000)
   t.same([answerOf(refusedLater), answerOf(stillLater)], ['waiting', 'waiting'])
@@ -248,9 +251,9 @@ t.test('H17 a wait ends when the log says so, not when a timer does', async (t) 
   t.equal(answerOf(stillLater), 'stillWaiting')
 })
 
-t.test('H18 a command whose second sending was refused may have taken effect by its first', async (t) => {
+t.test('H18 a command whose resend was rejected may have taken effect when it was first sent', async (t) => {
   const { script, a, b } = scene()
-  // The leader appends the first sending but cannot commit it, and hands over. The second sending is refused.
+  // The leader appends the first copy but cannot commit it, and loses leadership. The second copy is rejected.
   script.isolate(
     a,
     [...script.followers].filter((machine) => machine !== b),
@@ -269,7 +272,7 @@ t.test('H20 commands lost when a link to the leader was reset are sent again bef
   const { script, a, b } = scene()
   const locks = [1, 2, 3, 4].map((number) => asLockName(`lock ${number}`))
   const told = locks.slice(0, 3).map((name) => script.acquire(b, { requestId: script.requestId(), lock: name }))
-  // They have left b, but have not arrived.
+  // The commands have left b, but have not reached the leader.
   script.until(() => script.replicaOf(b).calls.open === 3, 'b has taken them in')
   script.world.network.reset(a.id, b.id)
   script.pass(3)

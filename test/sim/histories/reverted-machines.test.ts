@@ -1,5 +1,5 @@
-// Machines that go back in time together with their memory, as a hypervisor does that resumes a snapshot. Their
-// processes notice nothing, and go on in the same run.
+// Tests machines whose disk and memory are reverted to a VM snapshot. Their processes notice nothing, and continue with
+// the same process epoch.
 import t from 'tap'
 import type { Test } from 'tap'
 import { decodeFrame, encodeFrame } from '../../../src/codec/frame.ts'
@@ -9,7 +9,7 @@ import { Script } from '../world/script.ts'
 import { leads, scene, work } from './scene.ts'
 import type { Scene } from './scene.ts'
 
-/** Sets the machine back by as many writes to its log. */
+/** Reverts the machine by the given number of log writes. */
 function revert(script: Script, machine: Machine, writes: number): void {
   machine.crash(true)
   machine.disk.loseTail('log', writes)
@@ -17,7 +17,7 @@ function revert(script: Script, machine: Machine, writes: number): void {
   machine.resume()
 }
 
-/** Everybody has acknowledged a few entries. */
+/** Creates a cluster in which all members have acknowledged a few entries. */
 function settled(members?: 5): Scene {
   const made = scene(members === undefined ? {} : { members })
   work(made.script, made.a, 3)
@@ -30,7 +30,7 @@ function ends(t: Test, script: Script, { id }: Machine): void {
   t.match(script.world.failures.get(id), { code: 'damaged', message: /gone back in time without a restart/ })
 }
 
-t.test('H38 a follower that went back in time ends, and no confirmed grant is given again', async (t) => {
+t.test('H38 a reverted follower exits, and no acknowledged grant is issued again', async (t) => {
   const { script, a, b, c } = settled()
   c.crash(false)
   const lock = asLockName('payments')
@@ -48,7 +48,7 @@ t.test('H38 a follower that went back in time ends, and no confirmed grant is gi
   t.equal(script.read(a, lock), token)
 })
 
-t.test('a leader that went back in time is refused by its followers, who elect another', async (t) => {
+t.test('a reverted leader is rejected by its followers, which elect another', async (t) => {
   const { script, a, b, c } = settled()
   revert(script, a, 3)
   ends(t, script, a)
@@ -56,7 +56,7 @@ t.test('a leader that went back in time is refused by its followers, who elect a
   t.ok(script.hold(b))
 })
 
-t.test('a voter that went back behind its vote ends before it can vote again', async (t) => {
+t.test('a voter that was reverted to before its vote exits before it can vote again', async (t) => {
   const { script, a, b } = settled(5)
   a.crash(true)
   script.until(() => script.world.machines.some((machine) => leads(machine) && machine !== a), 'another leads')
@@ -71,7 +71,7 @@ t.test('a voter that went back behind its vote ends before it can vote again', a
 })
 
 t.test(
-  'a follower of 0.1.0 does not tell where its log ends, and is found out when it denies what it had',
+  'a reverted follower of 0.1.0, whose handshake omits its last index, is detected when it rejects entries that it had',
   async (t) => {
     const script = new Script()
     script.world.network.alter = (_from, _to, bytes) => {
@@ -89,7 +89,7 @@ t.test(
   },
 )
 
-t.test('a machine that was resumed where it had stopped is not refused', async (t) => {
+t.test('a machine that was resumed where it had stopped is not rejected', async (t) => {
   const { script, b, c } = settled()
   b.crash(true)
   b.resume()

@@ -1,12 +1,12 @@
-// Histories of commands on their way to the leader: what a refusal does and does not prove, what an overload does to
-// clients that only want to end their work, and what a node that has just come back may send.
+// Tests forwarding commands to the leader: what a rejection proves, that releases succeed under overload, and what a
+// node may send just after a restart or a pause.
 import t from 'tap'
 import { decodeCommand } from '../../../src/codec/command.ts'
 import { asLockName } from '../../../src/base/ids.ts'
 import { answerOf, grantOf, Script, someLock } from '../world/script.ts'
 import type { Told } from '../world/script.ts'
 
-t.test('a refusal of a batch of an earlier process says nothing about a batch of this one', async (t) => {
+t.test("the rejection of an earlier process's batch does not affect a batch of the current process", async (t) => {
   const script = new Script().found()
   const { follower: b, leader: a } = script
   script.world.network.cut(b.id, a.id)
@@ -24,7 +24,7 @@ t.test('a refusal of a batch of an earlier process says nothing about a batch of
 })
 
 t.test(
-  'H18 a command that an overloaded leader refuses, though it may be in a log, is sent again after a pause',
+  'H18 a command that an overloaded leader rejects, though it may be in a log, is resent after a pause',
   async (t) => {
     const script = new Script().found()
     const { follower: b, leader: a } = script
@@ -51,7 +51,7 @@ t.test(
   },
 )
 
-t.test('a release is not refused because ten thousand acquires wait for a leader', async (t) => {
+t.test('a release is not rejected because ten thousand acquires wait for a leader', async (t) => {
   const script = new Script().found()
   const { follower: b } = script
   const { token } = script.hold(b, { ttlMs: 600_000 })
@@ -69,7 +69,7 @@ t.test('a release is not refused because ten thousand acquires wait for a leader
   t.equal(answerOf(release), 'released')
 })
 
-t.test('calls at a node that has just come back are answered as soon as it has caught up', async (t) => {
+t.test('calls to a node that has just restarted succeed as soon as it has caught up', async (t) => {
   const script = new Script().found()
   const { follower: b } = script
   script.openSession(script.leader, 3_000_000)
@@ -92,7 +92,7 @@ t.test('calls at a node that has just come back are answered as soon as it has c
 })
 
 t.test(
-  'H15 a request that had not left a stopped process does not leave as new when the process resumes',
+  'H15 a request that a paused process had not yet forwarded is not forwarded as new when the process resumes',
   async (t) => {
     const script = new Script().found()
     const { follower: b } = script

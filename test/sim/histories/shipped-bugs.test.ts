@@ -1,5 +1,5 @@
-// Bugs that other systems shipped (test/CATALOGUE.md), told end to end unless another history covers them: a vote that
-// the disk refused, a grant whose answer died with the leader, a member that knows everything only from a snapshot.
+// End-to-end tests for bugs that other systems shipped (test/CATALOGUE.md) and no other history covers: a vote that
+// could not be stored, a grant response lost with the leader, and a leader whose whole state came from a snapshot.
 import t from 'tap'
 import { assert } from '../../../src/base/assert.ts'
 import { asLockName } from '../../../src/base/ids.ts'
@@ -8,7 +8,7 @@ import type { Shown } from '../world/script.ts'
 import { eager, leads, said, scene, work } from './scene.ts'
 import type { Scene } from './scene.ts'
 
-/** Cuts `b` off until it needs a snapshot, and lets it install one. */
+/** Keeps `b` down until it needs a snapshot, and lets it install one. */
 function restoreBySnapshot({ script, a, b }: Scene): void {
   b.crash(true)
   work(script, a, 20)
@@ -18,9 +18,9 @@ function restoreBySnapshot({ script, a, b }: Scene): void {
 }
 
 t.test(
-  "B02 a vote that could not be stored is never sent: the voter's process ends, and the vote elects nobody",
+  "B02 a vote that could not be stored is never sent: the voter's process exits, and no leader is elected",
   async (t) => {
-    // One of them campaigns first, and so is its own voter. The other is asked for its vote.
+    // Try both followers: one campaigns first and votes for itself, and the other is asked for its vote.
     const ends = [1, 2].map((follower) => {
       const { script, a, b, c } = scene()
       const term = script.replicaOf(a).core.raft.currentTerm
@@ -41,12 +41,12 @@ t.test(
 )
 
 t.test(
-  'B97 B111 if the leader dies before it answers with a grant, a retry at any node finds that grant, once',
+  'B97 B111 if the leader dies before it responds with a grant, a retry at any node gets that same grant',
   async (t) => {
     const { script, a, b, c } = scene()
     const { session } = script.openSession(b, 20_000)
     const requestId = script.requestId()
-    // What the others send does not arrive: the entry is on their disks, but nobody knows that it is committed.
+    // The followers' acknowledgments are lost: the entry is on their disks, but no member knows that it is committed.
     for (const from of [b, c]) script.world.network.cut(from.id, a.id)
     const first = script.acquire(a, { requestId, session })
     script.pass(100)
@@ -64,34 +64,37 @@ t.test(
   },
 )
 
-t.test('B87 B105 a leader that knows everything from a snapshot has every grant, and ends what is due', async (t) => {
-  const s = scene({ compaction: eager })
-  const { script, a, b, c } = s
-  const [kept, dead] = [asLockName('kept'), asLockName('dead')]
-  const grant = script.hold(c, { lock: kept, ttlMs: 600_000 })
-  const { session } = script.openSession(c, 20_000)
-  const crashed = script.hold(c, { lock: dead, session, ttlMs: null })
-  const waiting = script.acquire(c, { requestId: script.requestId(), lock: dead })
-  restoreBySnapshot(s)
-  const renewal = script.send(b, { kind: 'renewSessions', renewals: [{ session, ttlMs: null }] })
-  script.until(() => renewal.reply !== null, 'the last word of the holder')
-  script.replicaOf(a).transfer({ to: b.id, done: () => {} })
-  script.until(() => leads(b), 'it leads')
-  t.equal(script.read(b, kept), grant.token)
-  t.equal(script.read(b, dead), crashed.token, 'the session has not ended with the leader')
-  script.until(() => waiting.reply !== null, 'the dead holder gives way', 25_000)
-  const livedMs = script.now - renewal.sentAt
-  t.ok(livedMs >= 20_000 && livedMs < 22_000, `${livedMs} ms after its last renewal`)
-  t.ok(grantOf(waiting).token > crashed.token)
-  t.equal(script.read(b, kept), grant.token)
-})
+t.test(
+  'B87 B105 a leader whose state came from a snapshot has every grant, and expires sessions on time',
+  async (t) => {
+    const s = scene({ compaction: eager })
+    const { script, a, b, c } = s
+    const [kept, dead] = [asLockName('kept'), asLockName('dead')]
+    const grant = script.hold(c, { lock: kept, ttlMs: 600_000 })
+    const { session } = script.openSession(c, 20_000)
+    const crashed = script.hold(c, { lock: dead, session, ttlMs: null })
+    const waiting = script.acquire(c, { requestId: script.requestId(), lock: dead })
+    restoreBySnapshot(s)
+    const renewal = script.send(b, { kind: 'renewSessions', renewals: [{ session, ttlMs: null }] })
+    script.until(() => renewal.reply !== null, 'the last word of the holder')
+    script.replicaOf(a).transfer({ to: b.id, done: () => {} })
+    script.until(() => leads(b), 'it leads')
+    t.equal(script.read(b, kept), grant.token)
+    t.equal(script.read(b, dead), crashed.token, 'the session has not ended with the leader')
+    script.until(() => waiting.reply !== null, 'the dead holder gives way', 25_000)
+    const livedMs = script.now - renewal.sentAt
+    t.ok(livedMs >= 20_000 && livedMs < 22_000, `${livedMs} ms after its last renewal`)
+    t.ok(grantOf(waiting).token > crashed.token)
+    t.equal(script.read(b, kept), grant.token)
+  },
+)
 
 t.test('B112 after a session has ended, no node shows it as a holder, however far behind the node is', async (t) => {
   const { script, a, b, c } = scene({ appendBytesMax: 300, compaction: { ...eager, entries: 10_000 } })
   const { session } = script.openSession(a, 20_000)
   const held = script.hold(a, { session, ttlMs: null })
   t.equal(script.read(b), held.token)
-  // b hears nothing while others work and the session is closed. It catches up in many appends.
+  // b is partitioned while the session is closed and the log grows. It then catches up in many appends.
   for (const from of [a, c]) script.world.network.cut(from.id, b.id)
   work(script, a, 40)
   t.equal(answerOf({ reply: script.ask(a, { kind: 'closeSession', session }) }), 'done')

@@ -1,5 +1,5 @@
-// Histories of members that start from checkpoints or were away for too long (H19, H30, H36): what a restart restores,
-// what may be concluded from a snapshot, and that an incomplete or wrong snapshot does no harm.
+// Tests members that restart from a checkpoint or need a snapshot (H19, H30, H36): what a restart restores, which
+// outcomes a node can infer from a snapshot, and that an incomplete or invalid snapshot does no harm.
 import t from 'tap'
 import { assert } from '../../../src/base/assert.ts'
 import { decodeFrame, encodeFrame } from '../../../src/codec/frame.ts'
@@ -10,7 +10,7 @@ import type { Script } from '../world/script.ts'
 import { answerOf, grantOf } from '../world/script.ts'
 import { eager, said, scene, work } from './scene.ts'
 
-/** Keeps `machine` away until the others have trimmed what it lacks. */
+/** Keeps `machine` down until the others have trimmed the entries that it lacks. */
 function takeAway({ script, from }: { script: Script; from: Machine }, machine: Machine): void {
   machine.crash(true)
   work(script, from, 20)
@@ -33,7 +33,7 @@ t.test('a member restarts from its checkpoint, and replays the entries after it'
 })
 
 t.test(
-  'H30 after a power cut of all members at any moment, every answered grant is there, and tokens still grow',
+  'H30 after a power loss of all members at any moment, every acknowledged grant survives, and tokens still increase',
   async (t) => {
     let restartsFromCheckpoints = 0
     for (let delayMs = 0; delayMs < 40; delayMs++) {
@@ -41,7 +41,7 @@ t.test(
       const grants = [1, 2, 3, 4].map((number) =>
         script.hold(a, { lock: asLockName(`lock ${number}`), ttlMs: 600_000 }),
       )
-      // A write is under way to every disk.
+      // Start a write to every disk.
       for (let count = 0; count < 4; count++) script.acquire(b, { requestId: script.requestId(), waitMs: 0 })
       script.pass(delayMs / 4)
       for (const machine of script.world.machines) machine.crash(true)
@@ -62,7 +62,7 @@ t.test(
 t.test('a member that makes a checkpoint while its disk still trims keeps no more log than the others', async (t) => {
   const { script, a, b } = scene({ compaction: { ...eager, tailBytes: 300 } })
   const acquire = () => script.acquire(a, { requestId: script.requestId(), waitMs: 0 })
-  /** Writes entries until B has one on disk that asks for a checkpoint, and has not applied it yet. */
+  /** Writes entries until B has a checkpoint marker on disk that it has not applied yet. */
   const untilNextCheckpointEntry = (): void => {
     const hasOne = (): boolean => {
       const durable = b.disk.durable()
@@ -95,7 +95,7 @@ t.test('a member that makes a checkpoint while its disk still trims keeps no mor
   t.equal(b.disk.durable().firstIndex, a.disk.durable().firstIndex)
 })
 
-t.test('a member that was away gets a snapshot while the others go on, and serves afterwards', async (t) => {
+t.test('a member that was down gets a snapshot while the others continue, and serves afterwards', async (t) => {
   const { script, a, b } = scene({ compaction: eager })
   const grant = script.hold(b, { lock: asLockName('kept'), ttlMs: 600_000 })
   takeAway({ script, from: a }, b)
@@ -139,12 +139,12 @@ t.test(
 )
 
 t.test(
-  'H19 after a snapshot, attempts that are in a set continue, and all others are answered as unknown',
+  'H19 after a snapshot, attempts that are in an attempt set continue, and all others get an unknown outcome',
   async (t) => {
     const { script, a, b, c } = scene({ compaction: eager })
     const held = script.hold(c, { ttlMs: 600_000 })
     const other = script.hold(b, { lock: asLockName('other'), ttlMs: 600_000 })
-    // b is heard but hears nothing, so it will not see entry by entry what becomes of its commands.
+    // b can send but not receive, so it will not see the entries with the outcomes of its commands.
     for (const from of [a, c]) script.world.network.cut(from.id, b.id)
     const waits = script.acquire(b, { requestId: script.requestId() })
     const granted = script.acquire(b, { requestId: script.requestId(), lock: asLockName('free'), ttlMs: 600_000 })
@@ -167,9 +167,9 @@ t.test(
   },
 )
 
-// ---- streams that are not as they should be
+// ---- invalid snapshot streams
 
-/** Passes what `from` sends to `to` through `change`, until that returns null once. */
+/** Replaces the first frame for which `change` returns frames. All other frames pass unchanged. */
 function alter(script: Script, change: (frame: LinkFrame) => readonly LinkFrame[] | null): void {
   const { network } = script.world
   network.alter = (_from, _to, bytes) => {
@@ -219,7 +219,7 @@ for (const [what, change] of Object.entries(lies)) {
   })
 }
 
-t.test('a snapshot of another cluster is refused', async (t) => {
+t.test('a snapshot of another cluster is rejected', async (t) => {
   const { script, a, b } = scene({ compaction: eager })
   takeAway({ script, from: a }, b)
   alter(script, (frame) => (frame.kind === 'snapshotOffer' ? [{ ...frame, clusterId: otherCluster }] : null))
@@ -249,7 +249,7 @@ t.test('a snapshot that is interrupted at any frame, by its link or by either en
   t.ok(cutOff >= 12, `${cutOff} were interrupted`)
 })
 
-t.test('a crash between any two effects of an install leaves a disk that can go on', async (t) => {
+t.test('a crash between any two I/O calls of a snapshot install leaves a usable disk', async (t) => {
   let crashed = 0
   for (let fuse = 0; fuse < 32; fuse++) {
     const { script, a, b } = scene({ compaction: eager })

@@ -1,9 +1,9 @@
-// What happens to waiting clients when a node stops in order, and to acquires at a node that cannot serve yet.
+// Tests waiting clients during a node's graceful shutdown, and acquires at a node that is not ready yet.
 import t from 'tap'
 import { assert } from '../../../src/base/assert.ts'
 import { answerOf, Script, someLock } from '../world/script.ts'
 
-t.test('a node that stops in order answers waits with a session 202, and all others as unknown', async (t) => {
+t.test('a graceful shutdown responds 202 to waiters with a session, and unknown outcome to all others', async (t) => {
   const script = new Script().found()
   const node = script.follower
   const { token } = script.hold(script.leader, { ttlMs: 600_000 })
@@ -19,7 +19,7 @@ t.test('a node that stops in order answers waits with a session 202, and all oth
   t.equal(script.holder(), token)
 })
 
-t.test('H13 a client that a stopping node answered 202 is not granted the lock without knowing it', async (t) => {
+t.test('H13 a client that got 202 from a stopping node and never retries does not keep the lock', async (t) => {
   const script = new Script().found()
   const node = script.follower
   const { token } = script.hold(script.leader, { ttlMs: 600_000 })
@@ -30,7 +30,7 @@ t.test('H13 a client that a stopping node answered 202 is not granted the lock w
   script.until(() => told.reply !== null, 'it is answered')
   t.equal(answerOf(told), 'stillWaiting')
   script.until(() => !node.isUp, 'it ends', 3000)
-  // The client does not come back, and nobody repeats the request.
+  // The client never retries the request.
   script.release(script.leader, { lock: someLock, token })
   script.pass(200)
   t.not(script.holder(), null, 'the place was kept, so it is its turn')
@@ -38,7 +38,7 @@ t.test('H13 a client that a stopping node answered 202 is not granted the lock w
   t.equal(script.world.lockChecks.lives.sessions.get(session)?.ended, null)
 })
 
-t.test('a leader that stops hands over first, so the cluster is not without a leader for long', async (t) => {
+t.test('a stopping leader transfers leadership first, so the cluster is only briefly without a leader', async (t) => {
   const script = new Script().found()
   const old = script.leader
   old.stop()
@@ -52,7 +52,7 @@ t.test('a leader that stops hands over first, so the cluster is not without a le
   t.ok(script.hold(script.leader))
 })
 
-t.test('a node under load, with a slow disk and nobody to hand over to, still stops', async (t) => {
+t.test('a node under load, with a slow disk and no member to transfer leadership to, still stops', async (t) => {
   const script = new Script({ writeMs: [5, 40] }).found()
   const node = script.leader
   for (const other of script.followers) other.crash(true)
@@ -68,10 +68,10 @@ t.test('a node under load, with a slow disk and nobody to hand over to, still st
   script.until(() => script.world.leader !== null && script.isSettled, 'all are back')
 })
 
-t.test('new calls at a stopping node are refused as if there were no leader', async (t) => {
+t.test('new calls at a stopping node are rejected as if there were no leader', async (t) => {
   const script = new Script().found()
   const node = script.leader
-  // Nobody takes over, so the stop takes some time.
+  // No follower can take over, so the shutdown takes some time.
   for (const other of script.followers) other.process?.pauseUntil(script.now + 5000)
   node.stop()
   script.pass(10)
@@ -102,10 +102,10 @@ t.test('a node that is catching up holds acquires back until it is ready', async
   t.equal(answerOf(release), 'done')
 })
 
-t.test('a node that is not ready within 3 s refuses acquires as if there were no leader', async (t) => {
+t.test('a node that is not ready within 3 s rejects acquires as if there were no leader', async (t) => {
   const script = new Script().found()
   const node = script.follower
-  // It hears what is committed, but cannot apply entries that are not on its own disk.
+  // The node learns the commit index, but cannot apply entries that are not on its own disk.
   node.disk.stall()
   for (let count = 0; count < 600; count++) script.release(script.leader, script.hold(script.leader))
   t.match(script.replicaOf(node).readiness(), { ready: false, reason: 'catching up' })

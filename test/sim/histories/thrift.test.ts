@@ -1,11 +1,12 @@
-// What a busy cluster saves, and that nobody waits long for it.
+// Tests thrifty replication: a busy leader batches entries for members that the quorum does not need, without delaying
+// clients for long.
 import t from 'tap'
 import { defaultCompaction } from '../../../src/node/checkpoints/compaction.ts'
 import type { Machine } from '../machines/machine.ts'
 import type { Script } from '../world/script.ts'
 import { scene, work } from './scene.ts'
 
-/** A leads and has a busy client. C is a little further away than B. */
+/** Creates a cluster in which A leads and has a busy client. C has a slightly higher latency than B. */
 function busy() {
   const network = { delayMinMs: 0.1, delayMeanMs: 0, loss: 0, duplicate: 0, reorder: 0, backoff: false }
   const cluster = scene({ network, writeMs: [0.3, 0.3], compaction: defaultCompaction })
@@ -15,7 +16,7 @@ function busy() {
   return cluster
 }
 
-/** How often each of these disks writes meanwhile. */
+/** Counts each machine's disk writes while `during` runs. */
 function writesOf(script: Script, machines: readonly Machine[], during: () => void) {
   const count = (machine: Machine) => script.replicaOf(machine).core.disk.writes
   const before = machines.map(count)
@@ -29,7 +30,7 @@ function workMs(script: Script, node: Machine) {
   return script.now - before
 }
 
-t.test('a member that commits do not need writes many entries at a time, and soon has all', async (t) => {
+t.test('a member that the quorum does not need writes entries in batches, and soon has them all', async (t) => {
   const { script, a, b, c } = busy()
   const [ofB = 0, ofC = 0] = writesOf(script, [b, c], () => work(script, a, 50))
   t.equal(ofB, 100)
@@ -38,15 +39,18 @@ t.test('a member that commits do not need writes many entries at a time, and soo
   t.equal(script.replicaOf(c).core.raft.log.lastIndex, script.replicaOf(a).core.raft.log.lastIndex)
 })
 
-t.test('when the needed member falls silent, the other takes its place within milliseconds', async (t) => {
-  const { script, a, b } = busy()
-  const usualMs = workMs(script, a)
-  script.isolate(b)
-  const moreMs = workMs(script, a) - usualMs
-  t.ok(moreMs < 15, `twenty calls took ${moreMs} ms more`)
-})
+t.test(
+  'when the member that the quorum uses falls silent, the other takes its place within milliseconds',
+  async (t) => {
+    const { script, a, b } = busy()
+    const usualMs = workMs(script, a)
+    script.isolate(b)
+    const moreMs = workMs(script, a) - usualMs
+    t.ok(moreMs < 15, `twenty calls took ${moreMs} ms more`)
+  },
+)
 
-t.test('a member that has become the faster one is needed again', async (t) => {
+t.test('a member that has become the faster one is used for the quorum again', async (t) => {
   const { script, a, b, c } = busy()
   script.world.network.slow(a.id, b.id, 1.5)
   work(script, a, 20)
@@ -63,7 +67,7 @@ t.test('a member with clients of its own gets every entry at once', async (t) =>
   t.ok(ofC >= 39, `${ofC} writes`)
 })
 
-t.test('renewals that wait to leave together do not wake their node one by one', async (t) => {
+t.test('renewals that wait to be sent as a batch do not wake their node one by one', async (t) => {
   const { script, b } = scene()
   const { session } = script.openSession(b, 10_000)
   const { trace } = script.world

@@ -1,12 +1,12 @@
-// Histories of time and expiry (H1-H9). Each is a way in which a weaker design takes a lock from a living holder, or
-// leaves it with a dead one.
+// Tests cluster time and expiry (H1-H9). In each history a weaker design would take a lock from a live holder, or leave
+// it with a dead one.
 import t from 'tap'
 import { assert } from '../../../src/base/assert.ts'
 import { asLockName } from '../../../src/base/ids.ts'
 import { answerOf, grantOf, Script } from '../world/script.ts'
 import type { Told } from '../world/script.ts'
 
-/** What the answer to a renewal said about its session. */
+/** Returns the session's entry in a renewal response. */
 function renewed({ reply }: Told): { ttlMs: number; validForMs: number } {
   assert(reply?.kind === 'outcome' && reply.result.kind === 'sessionsRenewed', 'the renewal is answered')
   const [renewal] = reply.result.renewals
@@ -19,14 +19,14 @@ function endOf(script: Script, session: Parameters<Script['renew']>[1]): number 
   return script.world.lockChecks.lives.sessions.get(session)?.ended?.at ?? Infinity
 }
 
-t.test('H1 a renewal is not answered by another node’s renewal of the same session', async (t) => {
+t.test("H1 a renewal does not get the result of another node's renewal of the same session", async (t) => {
   const script = new Script().found()
   const { leader } = script
   const [b, c] = script.followers
   assert(b !== undefined && c !== undefined, 'two followers')
   const { session } = script.openSession(leader, 10_000)
   script.pass(400)
-  // What b sends stays in its kernel, but b hears everything.
+  // b's outgoing frames are held back, but it still receives everything.
   script.world.network.cut(b.id, leader.id)
   const throughB = script.renew(b, session, 12_000)
   const throughC = script.renew(c, session, 11_000)
@@ -84,7 +84,7 @@ t.test('H2 a command that is read after a stall is not stamped with a time from 
 t.test('H4 only entries move cluster time: a new leader starts at the time of the last entry', async (t) => {
   const script = new Script().found()
   const last = script.clusterTime
-  // No record has a deadline, so nothing is written, but heartbeats continue.
+  // No record has a deadline, so no entries are written, but heartbeats continue.
   script.pass(5000)
   t.same(
     script.world.machines.map((machine) => script.replicaOf(machine).clusterTime),
@@ -98,7 +98,7 @@ t.test('H4 only entries move cluster time: a new leader starts at the time of th
   t.equal(log.window.find(({ term }) => term === currentTerm)?.time, last, 'not 5 s later')
 })
 
-t.test('H5 nobody expires because all nodes were frozen for 20 s', async (t) => {
+t.test('H5 no session expires because all nodes were frozen for 20 s', async (t) => {
   const script = new Script().found()
   const { session } = script.openSession(script.leader, 5000)
   const before = script.clusterTime
@@ -113,7 +113,7 @@ t.test('H5 nobody expires because all nodes were frozen for 20 s', async (t) => 
   t.ok(script.clusterTime - before < 3000, `cluster time moved by ${script.clusterTime - before} ms`)
 })
 
-t.test('H5 nobody expires because all disks stalled for 20 s', async (t) => {
+t.test('H5 no session expires because all disks stalled for 20 s', async (t) => {
   const script = new Script().found()
   const { session } = script.openSession(script.leader, 5000)
   const before = script.clusterTime
@@ -138,7 +138,7 @@ t.test('H7 when a leader dies silently, a dead session does not get a second ful
   script.leader.crash(false)
   script.until(() => endOf(script, session) < Infinity, 'the session ends')
   const late = endOf(script, session) - openedAt - 10_000
-  // L1: one election and 1 s. The longest election timeout is a second.
+  // L1 allows one election plus 1 s. The longest election timeout is 1 s.
   t.ok(late < 2000, `it ended ${late} ms after its TTL`)
 })
 

@@ -1,6 +1,6 @@
-// A machine that runs a second time: a hypervisor has resumed a snapshot beside the machine that it was taken of. Both
-// have the same disk and memory, so they take themselves for the same process of the same member. The clone has an
-// address of its own. It reaches the other members, and nobody dials it. The checks watch only the original.
+// Clones a machine, as when a hypervisor resumes a VM snapshot while the original still runs. Both have the same disk
+// and memory, so both act as the same process of the same member. The clone has its own address: it can dial the other
+// members, but they never dial it. The checks observe only the original.
 import { assert } from '../../../src/base/assert.ts'
 import { asIndex } from '../../../src/base/ids.ts'
 import type { Failure } from '../../../src/node/host/host.ts'
@@ -11,11 +11,11 @@ import type { Machine } from './machine.ts'
 
 export interface Clone {
   readonly machine: Machine
-  /** Why its process has ended; null while it runs. */
+  /** Why the clone's process exited; null while it runs. */
   failure: Failure | null
 }
 
-/** Starts a clone of a machine whose log begins with its first entry. Virtual time passes while its disk is written. */
+/** Starts a clone of a machine whose log is untrimmed. Virtual time advances while the disk is copied. */
 export function runTwice(original: Machine, timeline: Timeline): Clone {
   const clone: Clone = {
     machine: original.clone((failure) => (clone.failure = failure)),

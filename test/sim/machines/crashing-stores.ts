@@ -1,5 +1,5 @@
-// The stores of a machine as its process sees them. Before each call the process may crash (its fuse), and the checks
-// are notified of everything that becomes durable.
+// Wraps a machine's log and state stores, so that the process can crash before any call (see `crashCountdown`), and the
+// checks are notified of all durable writes.
 import type { LogBatch, LogStore } from '../../../src/storage/log-store.ts'
 import type { CheckpointWriter, StateInstall, StateStore } from '../../../src/storage/state-store.ts'
 import type { SimProcess } from './process.ts'

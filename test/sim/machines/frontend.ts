@@ -1,5 +1,5 @@
-// Connects clients and nodes in place of HTTP: a request travels, the node's process takes it in, and its answer
-// travels back. Either side may be gone by then, and a node notices only later that a client has hung up.
+// Connects simulated clients to nodes in place of HTTP. Requests and responses are delayed in transit, either side may
+// be gone when they arrive, and a node learns of a client's disconnect only after a delay.
 import { asClusterTime, firstClusterVersion } from '../../../src/base/ids.ts'
 import type { ClusterTime, ClusterVersion, NodeId } from '../../../src/base/ids.ts'
 import type { Actor, Command } from '../../../src/lockfsm/state/command.ts'
@@ -12,26 +12,26 @@ import type { SimProcess } from './process.ts'
 import type { Timeline } from '../engine/timeline.ts'
 
 /**
- * What a client receives: an answer, or `broken` if the connection was refused or reset, so that the outcome is
- * unknown. `atStop`: the answer came from a node that was shutting down.
+ * What a client receives: a response, or `broken` if the connection was refused or reset and the outcome is unknown.
+ * `atStop` is true if the node was shutting down.
  */
 export type Reply = { readonly kind: 'broken' } | (CommandResult & { readonly atStop?: boolean })
 
-/** Whether a reply promises that the command had no effect and never will. */
+/** Whether a reply guarantees that the command had no effect and never will. */
 export function isDefinitelyNotDone(reply: Reply): reply is Extract<Reply, { kind: 'notDone' }> {
   return reply.kind === 'notDone'
 }
 
 /** One request on one connection. */
 export interface Exchange {
-  /** The client hangs up: it receives nothing more, and the node learns of it a little later. */
+  /** Disconnects the client. It receives nothing more, and the node learns of it after a delay. */
   hangUp(): void
 }
 
 interface Connection {
   readonly machine: Machine
   readonly process: SimProcess
-  /** The mark of the attempt that it carries. */
+  /** The tag of the attempt that this connection carries. */
   mark: string | null
   clientGone: boolean
   serverSawClose: boolean
@@ -45,14 +45,14 @@ export class Frontend {
   readonly #timeline: Timeline
   readonly #random: Random
   readonly #connections = new Set<Connection>()
-  /** Called for every command that reaches a node (null: a read), and for every answer that reaches its client. */
+  /** Hooks for every command that reaches a node (null for a read), and every response that reaches its client. */
   asked: (node: NodeId, command: Command | null) => void = () => {}
   heard: (from: NodeId, answer: CommandResult) => void = () => {}
-  /** The chance that an answer is delayed, and for how long at most. */
+  /** The probability that a response is delayed, and the maximum delay. */
   slowAnswers = { chance: 0, msMax: 0 }
-  /** The chance that a node learns late that a client has hung up, and how late at most. */
+  /** The probability that a node learns late of a client's disconnect, and the maximum delay. */
   slowHangUps = { chance: 0, msMax: 0 }
-  /** Marks of attempts that were answered with a grant, whether or not the client received the answer. */
+  /** The tags of attempts to which a node sent a grant, whether or not the client received it. */
   readonly grantsBegun = new Set<string>()
 
   constructor(parts: { machines: readonly Machine[]; timeline: Timeline; random: Random }) {
@@ -61,7 +61,7 @@ export class Frontend {
     this.#random = parts.random
   }
 
-  /** Sends a command. `build` receives the cluster time that the node has applied when it takes the request in. */
+  /** Sends a command. `build` receives the node's applied cluster time at the moment it accepts the request. */
   send(
     node: NodeId,
     request: {
@@ -88,7 +88,7 @@ export class Frontend {
     })
   }
 
-  /** A linearizable read: `evaluate` runs at the node once it may answer. */
+  /** Sends a linearizable read. `evaluate` runs at the node once it may respond. */
   read(node: NodeId, request: { evaluate(replica: Replica): void; reply(reply: 'done' | 'failed'): void }): Exchange {
     const reply = (answer: Reply) => request.reply(answer.kind === 'outcome' ? 'done' : 'failed')
     return this.#exchange(node, reply, (replica, connection) => {
@@ -106,7 +106,7 @@ export class Frontend {
     })
   }
 
-  /** A process has ended, and with it all client connections to it. */
+  /** Breaks all client connections to a process that has ended. */
   processEnded(process: SimProcess): void {
     for (const connection of this.#connections) {
       if (connection.process !== process) continue
@@ -163,7 +163,7 @@ export class Frontend {
     return { machine, process, ...state, abandon: () => {}, broken: () => {} }
   }
 
-  /** The node answers. Returns whether it began to, whether or not the client receives it. */
+  /** Sends the node's response. Returns whether it was sent, regardless of whether the client receives it. */
   #answer(connection: Connection, reply: (reply: Reply) => void, answer: CommandResult): boolean {
     if (connection.serverSawClose || !connection.process.alive) return false
     connection.answered = true
@@ -186,13 +186,16 @@ export class Frontend {
   }
 }
 
-/** The mark that tells attempts apart in the log. Clients write it into a text field of the command. */
+/** Returns the unique tag that identifies an attempt in the log. Clients put it in a text field of the command. */
 export function markOf(command: Command): string | null {
   if (command.kind === 'acquire') return command.owner
   return command.kind === 'openSession' ? command.name : null
 }
 
-/** As the API does before the version that brings them, it leaves out a declaration and closes a session without force. */
+/**
+ * Adapts a command to an older cluster version as the API does: it drops `supportsRevoke`, and turns a session
+ * revocation into a close.
+ */
 function inVersion(command: Command, version = firstClusterVersion): Command {
   if (command.kind === 'openSession' && version < firstWith.revoke) return { ...command, supportsRevoke: false }
   return command.kind === 'revokeSession' && version < firstWith.holdingRules
@@ -200,7 +203,9 @@ function inVersion(command: Command, version = firstClusterVersion): Command {
     : command
 }
 
-/** The first version of the cluster that knows all of the command. Until a node has heard of it, its API refuses. */
+/**
+ * The minimum cluster version for a command. A node's API rejects the command until the node has reached that version.
+ */
 function versionFor(command: Command): ClusterVersion {
   if (command.kind === 'revokeLock' || command.kind === 'revokeRenewals') return firstWith.revoke
   if (command.by !== undefined) return firstWith.owners

@@ -1,5 +1,5 @@
-// One simulated link: two ends in two processes, two streams of frames between them, and kernel buffers for frames that
-// cannot leave yet. network.ts decides what the network between them does at any moment.
+// One simulated TCP link between two nodes: two ends, a stream of frames in each direction, and kernel buffers for
+// frames that cannot be sent yet. network.ts decides the state of the network between them.
 import { decodeFrame } from '../../../src/codec/frame.ts'
 import { FrameReader, FrameWriter } from '../../../src/node/links/frame.ts'
 import type { NodeId } from '../../../src/base/ids.ts'
@@ -12,11 +12,11 @@ import type { Timeline } from '../engine/timeline.ts'
 const frameBytesMax = 16 * 1024 * 1024
 const heldBytesMax = 64 * 1024 * 1024
 
-/** The node and the process in which one end lives. */
+/** The node and the process that own one end of a link. */
 export interface Place {
   readonly node: NodeId
   readonly process: SimProcess
-  /** Nobody observes what it sends. */
+  /** The checks do not observe frames sent from this end. Used for clones. */
   readonly isUnseen?: boolean
 }
 
@@ -25,7 +25,7 @@ export interface Medium {
   readonly timeline: Timeline
   readonly random: Random
   readonly faults: NetworkFaults
-  /** Frames that arrived. */
+  /** The number of frames delivered. */
   arrived: number
   isCut(from: NodeId, to: NodeId): boolean
   /** The delay of a frame that is sent now. */
@@ -96,7 +96,7 @@ export class Connection {
     for (const end of [this.#from, this.#to]) if (end?.place.node === from) end.breakOff()
   }
 
-  /** The process at `node` is gone. Its end is closed at once, the other one when a reset gets through. */
+  /** Handles the death of the process at `node`. Its end closes at once, and the other end when the reset arrives. */
   endDied(node: NodeId): void {
     for (const end of [this.#from, this.#to]) {
       if (end === null || end.place.node !== node || end.place.process.alive) continue
@@ -114,7 +114,7 @@ export class Connection {
     for (const end of [this.#from, this.#to]) if (end?.place.node === from) end.hurry()
   }
 
-  /** A cut has healed, or an end has died: the kernels send what they hold. */
+  /** Sends the frames in both kernel buffers. Called when a partition heals or an end dies. */
   flushHeld(): void {
     this.#from.flushHeld()
     this.#to?.flushHeld()
@@ -131,20 +131,20 @@ class End implements Link {
   receivedBytes = 0
   #handlers: LinkHandlers | null
   #isDead = false
-  /** Frames that have arrived but were not read yet are discarded. */
+  /** If true, frames that have arrived but were not read yet are discarded. */
   #isVoid = false
   #held: Parcel[] = []
   #heldBytes = 0
-  /** The arrivals of frames in flight, in the order of sending. */
+  /** The delivery callbacks of the frames in flight, in send order. */
   readonly #underWay = new Set<() => void>()
   #lastArrival = 0
-  /** When its kernel retransmits what it holds. */
+  /** The time at which the kernel retransmits its buffered frames. */
   #retransmitsAt = 0
   #closeSent = false
-  /** The process has given the link up: its kernel answers every further frame with a reset. */
+  /** The process has aborted the link, so its kernel responds to every further frame with a reset. */
   #isAborted = false
   #breaksOff = false
-  /** Reads everything after a broken frame as a stream of bytes. */
+  /** After a corrupted frame, parses all further input as a raw byte stream. */
   #broken: FrameReader | null = null
 
   constructor(network: Medium, place: Place, toward: NodeId, handlers: LinkHandlers | null) {
@@ -195,8 +195,8 @@ class End implements Link {
   }
 
   /**
-   * Nothing more is sent, and the handlers are called in the process's next poll phase. Before an orderly end, frames
-   * that have already arrived are still read; a reset or a close from this end discards them.
+   * Closes this end and calls the handlers in the process's next poll phase. On an orderly close, frames that have
+   * already arrived are still read. A reset or a local close discards them.
    */
   closedBy(why: LinkClosed['why'], inOrder = false): void {
     if (this.isClosed) return
@@ -208,7 +208,7 @@ class End implements Link {
     })
   }
 
-  /** The next frame is cut short or damaged. */
+  /** Truncates or corrupts the next frame. */
   breakOff(): void {
     this.#breaksOff = true
   }
@@ -221,7 +221,10 @@ class End implements Link {
     this.#tellClosed()
   }
 
-  /** Only an end that tried to send in vain backs off. One that had nothing to send does not know of the outage. */
+  /**
+   * Delays retransmission, as TCP's backoff does. An end with nothing to send has not noticed the outage and is
+   * unaffected.
+   */
   backOff(until: number): void {
     if (this.#held.length === 0 && !this.#closeSent) return
     this.#retransmitsAt = until
@@ -276,7 +279,7 @@ class End implements Link {
     this.#deliverAt(this.#arrivalTime(), () => this.other?.receivePart(part))
   }
 
-  /** When a frame that is sent now arrives: never before one that was sent earlier. */
+  /** The arrival time of a frame that is sent now. It never precedes that of an earlier frame. */
   #arrivalTime(): number {
     const delayMs = this.#network.delay(this.place.node, this.#toward)
     this.#lastArrival = Math.max(this.#lastArrival, this.#network.timeline.now + delayMs)
@@ -285,14 +288,14 @@ class End implements Link {
 
   #deliverAt(at: number, run: () => void): void {
     const arrival = () => {
-      // `hurry` may have delivered it already.
+      // `endDelay` may have delivered the frame already.
       if (this.#underWay.delete(arrival)) run()
     }
     this.#underWay.add(arrival)
     this.#network.timeline.at(at, arrival)
   }
 
-  /** The link is no longer slow: all frames in flight arrive soon. */
+  /** Ends a slow period: all frames in flight arrive soon. */
   hurry(): void {
     this.#lastArrival = 0
     for (const arrival of this.#underWay) this.#network.timeline.at(this.#arrivalTime(), arrival)
@@ -321,7 +324,7 @@ class End implements Link {
     })
   }
 
-  /** Tells the other end that this one is gone, if the network lets it through. */
+  /** Sends a reset to the other end, unless the network is partitioned. */
   #reset(): void {
     const { other, place } = this
     if (!this.#isAborted || other === null || other.isClosed || this.#network.isCut(place.node, this.#toward)) return
@@ -335,12 +338,18 @@ class End implements Link {
   }
 }
 
-/** H18 counts on a link to deliver commands at most once: a refusal of the copy would deny what the first had done. */
+/**
+ * Forwarded commands are never duplicated. H18 relies on that: rejecting the copy would hide the effect of the
+ * original.
+ */
 function mayArriveTwice(frame: Uint8Array): boolean {
   return decodeFrame(frame).kind !== 'forward'
 }
 
-/** Spares the length field: a frame that claims to be longer than it is looks like silence, which is another fault. */
+/**
+ * Flips a bit outside the length field, because an overlong length would look like a silent link, which is a different
+ * fault.
+ */
 function withFlippedBit(framed: Buffer, place: number): Buffer {
   const bytes = Buffer.from(framed)
   const afterLength = Math.max(4, place)

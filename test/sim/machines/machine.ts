@@ -30,18 +30,18 @@ export interface MachineParts {
   readonly faults: ProcessFaults
   readonly writeMs: readonly [number, number]
   readonly events: MachineEvents
-  /** Milliseconds since 1970, for the ids of its disks; null if nothing depends on them. */
+  /** Milliseconds since 1970, used in disk IDs; null if nothing depends on them. */
   readonly wallClock: (() => number) | null
 }
 
 export interface MachineEvents {
-  /** The node has finished a turn of its loop, so its state is consistent and may be checked. */
+  /** The node has finished an event loop turn, so its state is consistent and may be checked. */
   turned(machine: Machine): void
-  /** A write begins. */
+  /** A log write begins. */
   writes(machine: Machine, batch: LogBatch): void
-  /** A checkpoint, or a snapshot, has become its durable state. */
+  /** A checkpoint or a snapshot has become the machine's durable state. */
   stateStored(machine: Machine): void
-  /** Its process ended, but the node is still there in its last state. `failure`: why the process ended by itself. */
+  /** The process has ended, and its node can still be inspected. `failure` is the reason if it exited on its own. */
   ended(machine: Machine, failure: Failure | null): void
   report(machine: Machine, report: Report): void
 }
@@ -52,25 +52,27 @@ export class Machine {
   readonly id: NodeId
   readonly clock: ClockFault
   readonly faults: ProcessFaults
-  /** The flags of its next process. Scripts can also choose the release, which is otherwise drawn at random. */
+  /**
+   * The flags of the machine's next process. Scripts can also choose the release, which is otherwise drawn at random.
+   */
   flags: Pick<NodeSetup, 'members' | 'addresses' | 'join'> & Partial<Pick<NodeSetup, 'program' | 'finalizeAfterMs'>>
   disk: MemoryDisk
   process: SimProcess | null = null
   node: HoldfastNode | null = null
-  /** Its process was asked to stop, and has not ended yet. */
+  /** A graceful shutdown is in progress. */
   isStopping = false
-  /** A write was made to fail: the process may end because of it. */
+  /** A write failure was injected, so the process is allowed to exit because of it. */
   mayFailToWrite = false
   #isFull = false
-  /** Free space on its disk. 0 counts as low. */
+  /** Free disk space. 0 counts as low. */
   freeBytes = 1e9
-  /** What is free of its memory, and how much of it the lock table may have. */
+  /** The machine's free memory, and the amount available to the lock table. */
   memory = ampleMemory
   /** When the process last read a frame from each peer, on its own clock. */
   readonly heardAt = new Map<NodeId, number>()
   /** How many processes have been started so far. */
   starts = 0
-  /** The entries of all checkpoints and snapshots that have been its durable state. */
+  /** The log indexes of all checkpoints and snapshots that the machine has stored. */
   readonly checkpoints: Index[] = []
   readonly #parts: MachineParts
   readonly #random: Random
@@ -85,7 +87,7 @@ export class Machine {
     this.disk = this.#newDisk()
   }
 
-  /** Where its next process listens. */
+  /** The address at which the machine's next process listens. */
   get address(): string {
     return this.flags.addresses.get(this.id) ?? addressOf(this.id)
   }
@@ -94,21 +96,22 @@ export class Machine {
     return this.process?.alive === true
   }
 
-  /** Starts a process on the present disk. With a fuse, it crashes after that many port calls. */
+  /** Starts a process on the current disk. With `crashCountdown`, it crashes after that many I/O calls. */
   start(fuse: number | null = null): void {
     this.#start(fuse, false)
   }
 
   /**
-   * Goes on in the run that the present disk tells of, as a machine does that was set back to a snapshot with its
-   * memory. A process cannot be copied, so this is a new one that takes itself for the former: it has the same run, and
-   * counts its commands anew.
+   * Simulates resuming a VM snapshot that includes memory. A JavaScript process cannot be copied, so this starts a new
+   * one with the process epoch that is stored on the disk. It numbers its commands from the start.
    */
   resume(): void {
     this.#start(null, true)
   }
 
-  /** Another machine for the same member, with an empty disk, an address that nobody knows, and no checks. */
+  /**
+   * Creates a second machine for the same member, with an empty disk, an address unknown to its peers, and no checks.
+   */
   clone(ended: (failure: Failure | null) => void): Machine {
     const { network } = this.#parts
     const events = { turned: () => {}, writes: () => {}, stateStored: () => {}, report: () => {} }
@@ -135,7 +138,7 @@ export class Machine {
         turned: () => events.turned(this),
         report: (report) => events.report(this, report),
       },
-      // The first number decides by how much the run grows.
+      // The first random number sets the extra increase of the process epoch, which must be 0 for a resumed process.
       drawn: isResumed ? [0] : [],
       wallClock: this.#parts.wallClock,
     })
@@ -153,7 +156,7 @@ export class Machine {
     this.#parts.events.stateStored(this)
   }
 
-  /** Does the same as main.ts: a damaged state is thrown away, any other damage ends the process. */
+  /** Starts the node as src/main.ts does: a damaged state is discarded, and any other damage ends the process. */
   #boot(process: SimProcess, isResumed: boolean): void {
     const { timeline, network, events, programs } = this.#parts
     try {
@@ -205,7 +208,7 @@ export class Machine {
     }
   }
 
-  /** The process reads a frame. */
+  /** Records that the process read a frame from this peer. */
   heard(from: NodeId): void {
     if (this.process !== null) this.heardAt.set(from, this.process.now())
   }
@@ -217,7 +220,7 @@ export class Machine {
     process.arrive(() => {
       if (this.isStopping) return
       this.isStopping = true
-      // The callback is not used, because it is called by a promise, outside virtual time: `#closed` ends the process.
+      // The callback would run from a promise, outside virtual time, so `#closed` ends the process instead.
       node.stop(() => {})
     })
   }
@@ -241,13 +244,13 @@ export class Machine {
     this.disk.free()
   }
 
-  /** It is short of nothing any more. */
+  /** Ends any shortage of disk space or memory. */
   relieve(): void {
     this.freeBytes = 1e9
     this.memory = ampleMemory
   }
 
-  /** SIGKILL. With `dark` the machine loses power, so that its peers get no resets. */
+  /** Kills the process, as SIGKILL does. With `isPowerLoss`, its peers get no TCP resets. */
   crash(dark: boolean): void {
     const { process } = this
     if (process === null || !process.alive) return
@@ -255,21 +258,23 @@ export class Machine {
     this.#processEnded(process, null, dark)
   }
 
-  /** Puts a disk that was taken out before in place of the present one. */
+  /** Replaces the current disk with one that was removed earlier. */
   mount(disk: MemoryDisk): void {
     this.crash(false)
     this.#isFull = false
     this.disk = disk
   }
 
-  /** Puts an empty disk in place of the present one. */
+  /** Replaces the current disk with an empty one. */
   wipe(): void {
     this.crash(false)
     this.#isFull = false
     this.disk = this.#newDisk()
   }
 
-  /** The node has closed its disk, which is the last thing it does. The process exits once its answers have left. */
+  /**
+   * Closing the log is the last step of a shutdown. The process exits 20 ms later, once its responses have been sent.
+   */
   #closed(process: SimProcess): void {
     this.#parts.timeline.after(20, () => {
       if (process.alive) this.crash(false)
@@ -291,7 +296,7 @@ export class Machine {
     return new MemoryDisk({
       schedule: (delayMs, run) => {
         timeline.after(delayMs, () => {
-          // Before the first start, a disk may be filled.
+          // A clone's disk is written before the machine has a process.
           if (this.process === null) run()
           else this.process.arrive(run)
         })
@@ -305,7 +310,9 @@ export class Machine {
   }
 }
 
-/** The log as the process found it that stored the newest run. */
+/**
+ * Wraps the log so that it reports the previous process epoch. The starting node then derives the stored epoch again.
+ */
 function beforeItsRun(log: LogStore): LogStore {
   const { meta } = log.stored
   assert(meta !== null, 'a disk with a run')

@@ -1,10 +1,10 @@
-// The simulated network behind the Wire port. A link is a pair of directed streams, as in TCP: frames arrive in order
-// for as long as it lives. What can go wrong:
+// The simulated network between nodes. A link is a pair of directed streams, as in TCP: frames arrive in order for as
+// long as it is open. The possible faults are:
 // - One direction between two machines is cut. Frames wait in the kernel until it heals, or for up to as long again.
 // - One direction is so slow that one end lags far behind the other.
 // - A link is reset while frames are in flight, one of them perhaps half sent. A frame arrives with a flipped bit.
-// - A process dies, and its kernel resets its links or, after a power cut, stays silent.
-// - In some worlds, which are worse than TCP ever is, single frames are lost, duplicated or reordered.
+// - A process dies, and its kernel resets its links or, after a power loss, stays silent.
+// - In some simulations single frames are lost, duplicated or reordered, which TCP never does.
 import { assert } from '../../../src/base/assert.ts'
 import { asNodeId } from '../../../src/base/ids.ts'
 import type { NodeId } from '../../../src/base/ids.ts'
@@ -16,10 +16,10 @@ import type { Random } from '../engine/random.ts'
 import type { Timeline } from '../engine/timeline.ts'
 
 export interface NetworkFaults {
-  /** The delay of a frame is the first plus a random part, whose mean is the second. */
+  /** A frame's delay is `delayMinMs` plus an exponentially distributed part with the mean `delayMeanMs`. */
   readonly delayMinMs: number
   readonly delayMeanMs: number
-  /** Chances for each frame. With TCP all are 0. */
+  /** Probabilities per frame. With TCP all three are 0. */
   readonly loss: number
   readonly duplicate: number
   readonly reorder: number
@@ -42,9 +42,9 @@ export function addressOf(node: NodeId, port = 1): string {
 export interface Attachment {
   wireOf(node: NodeId, process: SimProcess, listensAt: string): Wire
   powered(node: NodeId): void
-  /** Its kernel resets its links, unless the whole machine went dark. */
+  /** The kernel resets the links of the ended process, unless the machine lost power. */
   processEnded(node: NodeId, dark: boolean): void
-  /** For a second machine with the name of another: it reaches all others, and nobody can dial it. */
+  /** Returns the attachment for a cloned machine, which can dial all others but cannot be dialed. */
   besides(): Attachment
 }
 
@@ -57,9 +57,9 @@ export class SimNetwork implements Medium, Attachment {
   readonly timeline: Timeline
   readonly random: Random
   faults: NetworkFaults
-  /** Replaces a frame by others, for histories in which a peer lies. */
+  /** Replaces a frame with others, for tests in which a peer sends invalid frames. */
   alter: (from: NodeId, to: NodeId, bytes: Uint8Array) => readonly Uint8Array[] = (_from, _to, bytes) => [bytes]
-  /** Frames that were handed to a link, and frames that arrived. */
+  /** The numbers of frames sent and delivered. */
   sent = 0
   arrived = 0
   readonly #observer: FrameObserver
@@ -71,7 +71,7 @@ export class SimNetwork implements Medium, Attachment {
   readonly #connections = new Set<Connection>()
   /** Machines that can reach only one other, and which one. */
   readonly #confined = new Map<NodeId, NodeId>()
-  /** Machines without power: nothing answers there, not even with a reset. */
+  /** Machines without power. They send nothing, not even a reset. */
   readonly #dark = new Set<NodeId>()
 
   constructor(parts: { timeline: Timeline; random: Random; faults: NetworkFaults; observer: FrameObserver }) {
@@ -137,9 +137,9 @@ export class SimNetwork implements Medium, Attachment {
   }
 
   /**
-   * Makes one direction slow for frames that are sent from now on. The extra delay grows by one second per second, as
-   * when a queue fills; a sudden delay would be an outage, and the nodes would give the link up. 0 ends it, and frames
-   * in flight arrive soon.
+   * Slows one direction for frames that are sent from now on. The extra delay grows by one second per second, as when a
+   * queue fills; a sudden delay would look like an outage, and the nodes would close the link. An `extraMs` of 0 ends
+   * it, and frames in flight arrive soon.
    */
   slow(from: NodeId, to: NodeId, extraMs: number): void {
     if (extraMs === 0) return this.#hurry(from, to)
@@ -183,7 +183,7 @@ export class SimNetwork implements Medium, Attachment {
     for (const connection of this.#connections) connection.endDied(node)
   }
 
-  /** The machine has power again: it answers with a reset to peers that still send to its dead process. */
+  /** Restores power. The machine then sends a reset to peers that still send to its dead process. */
   powered(node: NodeId): void {
     this.#dark.delete(node)
     for (const connection of this.#connections) connection.flushHeld()

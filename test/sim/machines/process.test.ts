@@ -1,4 +1,4 @@
-// The clock of a simulated process, as its timers and the code that measures time see it.
+// Tests the clock and timers of a simulated process across pauses and suspensions.
 import t from 'tap'
 import { SimProcess } from './process.ts'
 import { createRandom } from '../engine/random.ts'

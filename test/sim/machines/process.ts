@@ -1,8 +1,7 @@
-// One simulated process: the event loop of Node.js as libuv runs it. First it fires due timers, then it reads
-// everything that has arrived (frames, completed writes, clients), then it runs what was deferred; a stall may fall
-// between any two of these phases. Frames that arrive while the process is paused wait in its sockets and are read when
-// it resumes, after its timers have fired. A node that does not allow for this order expires every session (DESIGN 7,
-// H2, H5).
+// One simulated process with libuv's event loop. Each iteration fires due timers, then reads everything that has
+// arrived (frames, completed writes, client requests), then runs deferred callbacks. A stall may occur between any two
+// phases. Frames that arrive during a pause wait in the sockets and are read only after the timers have fired. A node
+// that ignored this order would expire every session after a pause (DESIGN 7, H2, H5).
 import type { Failure, Host, Report, Timer } from '../../../src/node/host/host.ts'
 import type { Random } from '../engine/random.ts'
 import type { Timeline } from '../engine/timeline.ts'
@@ -14,12 +13,12 @@ export interface ClockFault {
 }
 
 export interface ProcessFaults {
-  /** Chance that a stall follows a phase of the loop, and its maximal length. */
+  /** The probability of a stall after a phase of the loop, and its maximum length. */
   stallChance: number
   stallMsMax: number
 }
 
-/** Thrown by a port to end the process in the middle of whatever it is doing. */
+/** Thrown from an I/O call to end the process in the middle of an operation. */
 export class ProcessEnd extends Error {
   override readonly name = 'ProcessEnd'
   readonly failure: Failure | null
@@ -31,19 +30,19 @@ export class ProcessEnd extends Error {
 }
 
 interface LoopTimer {
-  /** On the process's own clock. */
+  /** The due time on the process's own clock. */
   readonly due: number
   readonly fire: () => void
 }
 
-/** Timers, sockets, deferred calls. */
+/** The phases of the event loop: timers, poll, and deferred callbacks. */
 const phases = 3
 
 export class SimProcess implements Host {
   alive = true
-  /** Port calls that remain until a planned crash; null if none is planned. */
+  /** The number of I/O calls until a planned crash; null if none is planned. */
   fuse: number | null = null
-  /** What `random` gives first. */
+  /** Preset values that `random` returns first. */
   readonly #drawn: number[]
   readonly #wallClock: (() => number) | null
   readonly #timeline: Timeline
@@ -55,13 +54,13 @@ export class SimProcess implements Host {
   #arrived: (() => void)[] = []
   #deferred: (() => void)[] = []
   #pausedUntil = 0
-  /** Until then the clock stands still, like everything else. */
+  /** The end of the current suspension, during which the process's clock is stopped. */
   #asleepUntil = 0
   #phase: 'idle' | 'running' = 'idle'
   #wake = Infinity
-  /** The time of a wake-up for a timer that is already on the timeline. It stays valid when other events come first. */
+  /** The time of a timer wake-up that is already on the timeline. It stays valid when other events come first. */
   #armedAt = Infinity
-  /** One function for all wake-ups, because a world has millions of them. */
+  /** One closure for all wake-ups, because a simulation has millions of them. */
   readonly #awake: () => void
 
   constructor(parts: {
@@ -87,7 +86,7 @@ export class SimProcess implements Host {
     }
   }
 
-  // ---- the host of a node
+  // ---- the Host interface, used by the node
 
   now(): number {
     return this.#timeline.now * this.#clock.rate + this.#clock.offset
@@ -129,27 +128,27 @@ export class SimProcess implements Host {
     throw new ProcessEnd(failure)
   }
 
-  // ---- the world around it
+  // ---- controls, used by the simulation
 
-  /** Something has arrived from the process's sockets or disk. It is handled in the next poll phase. */
+  /** Queues a socket or disk event for the next poll phase. */
   arrive(run: () => void): void {
     if (!this.alive) return
     this.#arrived.push(run)
     this.#schedule()
   }
 
-  /** Every port must call this: a planned crash happens here, between two effects. */
+  /** Every simulated I/O call must call this first. It crashes the process when the crash countdown reaches zero. */
   burn(): void {
     if (this.fuse === null) return
     if (this.fuse-- <= 0) throw new ProcessEnd(null)
   }
 
-  /** SIGSTOP, or a frozen machine: nothing runs before `until`, and whatever arrives is kept. */
+  /** Pauses the process, as SIGSTOP does. Nothing runs before `until`, and incoming events are queued. */
   pauseUntil(until: number): void {
     this.#pausedUntil = Math.max(this.#pausedUntil, until)
   }
 
-  /** The machine sleeps, and its monotonic clock stands still: when it wakes up, no time has passed for it. */
+  /** Suspends the machine. Its monotonic clock stops, so no time has passed for the process when it wakes up. */
   suspendUntil(until: number): void {
     const since = Math.max(this.#timeline.now, this.#asleepUntil)
     // The clock is set back at once, because nothing reads it before the machine wakes up.
@@ -244,11 +243,11 @@ export class SimProcess implements Host {
     const limit = this.now() + 1e-6
     if (!this.#timers.some((timer) => timer.due <= limit)) return
     const due = this.#timers.filter((timer) => timer.due <= limit).sort((a, b) => a.due - b.due)
-    // A timer that fired before may have cancelled the next.
+    // An earlier timer's callback may have canceled this timer.
     for (const timer of due) if (this.#drop(timer)) timer.fire()
   }
 
-  /** Whether the timer was still there. */
+  /** Removes a timer, and returns whether it was still pending. */
   #drop(timer: LoopTimer): boolean {
     const place = this.#timers.indexOf(timer)
     if (place < 0) return false
@@ -257,7 +256,7 @@ export class SimProcess implements Host {
   }
 
   #poll(): void {
-    // Whatever arrives meanwhile is left for the next iteration.
+    // Events that arrive during this phase wait for the next iteration.
     const arrived = this.#arrived
     if (arrived.length > 0) this.#arrived = []
     for (const run of arrived) run()
@@ -265,7 +264,7 @@ export class SimProcess implements Host {
 
   #check(): void {
     const deferred = this.#deferred
-    // The node defers its turns: without a deferred call, it has only learned that something is on its disk.
+    // The node runs its turns as deferred callbacks. Without one it has only seen a write complete, which is no turn.
     if (deferred.length === 0) return
     this.#deferred = []
     for (const run of deferred) run()

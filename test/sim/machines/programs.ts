@@ -1,6 +1,6 @@
-// Chooses the release that each process runs. In some worlds the members start with earlier releases and are upgraded
-// and rolled back one by one during the faults, until the leader finalizes the upgrade. In the end all run the newest.
-// An earlier release is simulated by the current code, limited to the cluster versions of that release.
+// Chooses the release that each process runs. In some simulations the members start with earlier releases and are
+// upgraded and rolled back one by one during the faults, until the leader finalizes the upgrade. In the end all run the
+// newest. An earlier release is simulated by the current code, limited to the cluster versions of that release.
 import type { Program } from '../../../src/codec/introduction.ts'
 import { firstProgram } from '../../../src/codec/introduction.ts'
 import type { ClusterVersion } from '../../../src/base/ids.ts'
@@ -13,20 +13,21 @@ import type { Machine } from './machine.ts'
 export const previousProgram: Program = { release: '0.2.0', knows: asClusterVersion(4) }
 export const newestProgram: Program = { release: '2.0.0', knows: newestClusterVersion }
 
-/** Each world with mixed releases uses one of these sets besides the newest release. */
+/** A simulation with mixed releases uses one of these sets besides the newest release. */
 const earlierSets = [[firstProgram], [previousProgram], [firstProgram, previousProgram]]
 
 export class Programs {
   readonly #timeline: Timeline
   readonly #random: Random
   readonly #earlier: readonly Program[]
-  /** By then every process is upgraded. */
+  /** The virtual time by which every process is upgraded. */
   readonly #until: number
   readonly finalizeAfterMs: number
 
   /**
-   * `faultsMs`: how long processes may be stopped; 0 for a world without faults. `isTcp`: false if the network reorders
-   * frames. Then an old answer of 0.1.0 cannot be told from one of a machine that went back in time.
+   * `faultsMs` is the period in which processes may be stopped; 0 without faults. `isTcp` is false if the network
+   * reorders frames. Releases are then not mixed, because a delayed response from 0.1.0 looks like one from a reverted
+   * machine.
    */
   constructor(parts: { timeline: Timeline; random: Random; faultsMs: number; isTcp: boolean }) {
     this.#timeline = parts.timeline
@@ -37,7 +38,7 @@ export class Programs {
     this.#earlier = isMixed ? parts.random.pick(earlierSets) : []
   }
 
-  /** The program for a process that starts now with a log of that version; an older one ends again before long. */
+  /** Picks a release that can open a log of `version`. A process with an earlier release is stopped again soon. */
   next(machine: Machine, version: ClusterVersion): Program {
     const usable = this.#earlier.filter(({ knows }) => knows >= version)
     if (usable.length === 0 || this.#timeline.now >= this.#until || this.#random.chance(0.4)) return newestProgram

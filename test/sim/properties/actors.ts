@@ -1,5 +1,5 @@
-// The clients of a schedule: what each is doing, and what it asks for next. Every call is kept for the judge, and
-// recorded as the line of TypeScript that makes it.
+// The clients of a partition schedule. Every call is recorded for the checker, and printed as the line of TypeScript
+// that reproduces it.
 import { assert } from '../../../src/base/assert.ts'
 import { asIndex, asRequestId } from '../../../src/base/ids.ts'
 import type { SessionId, Token } from '../../../src/base/ids.ts'
@@ -12,19 +12,19 @@ import type { ClientName } from './schedule.ts'
 
 const sessionTtlMs = 8000
 const grantTtlMs = 5000
-/** The longest that a request waits. */
+/** The maximum wait of a request. */
 export const waitMs = 8000
-/** An attempt with a session is answered after this time, and its place is kept. */
+/** An attempt with a session gets a response after this time, and its request stays queued. */
 const pollMs = 2000
 
 interface Attempt {
-  /** Its name in the printed script. */
+  /** The attempt's variable name in the printed script. */
   readonly name: string
   readonly told: Told
 }
 
 interface Grant {
-  /** The name of the attempt that was told of the grant. */
+  /** The name of the attempt that received the grant. */
   readonly name: string
   readonly token: Token
 }
@@ -32,9 +32,9 @@ interface Grant {
 interface Actor {
   readonly name: ClientName
   session: SessionId | null
-  /** The client's current request; null when it wants nothing. All its attempts carry the same id. */
+  /** The client's current request, or null. All its attempts use the same request ID. */
   request: { readonly id: string; readonly attempts: Attempt[] } | null
-  /** Its last released grant, which it may release again. */
+  /** The client's last released grant, which it may release again. */
   released: Grant | null
   requests: number
   attempts: number
@@ -45,7 +45,7 @@ export class Actors {
   readonly #script: Script
   readonly #print: (line: string) => void
   readonly #actors: ReadonlyMap<ClientName, Actor>
-  /** Calls whose clients no longer listen. */
+  /** Calls whose clients have disconnected. */
   readonly #hungUp = new Set<Spoken>()
 
   constructor(script: Script, print: (line: string) => void) {
@@ -65,7 +65,7 @@ export class Actors {
     this.calls.push({ kind: 'openSession', client, told: { reply, sentAt, repliedAt: script.now } })
   }
 
-  /** Sends a new request, or repeats the client's current one with the same id. */
+  /** Sends a new request, or retries the client's current one with the same ID. */
   ask(client: ClientName, at: Machine): void {
     const actor = this.#actor(client)
     const { session } = actor
@@ -79,25 +79,25 @@ export class Actors {
     this.calls.push({ kind: 'ask', client, request: id, told })
   }
 
-  /** Hangs up the client's oldest unanswered call. */
+  /** Disconnects the client's oldest pending call. */
   hangUp(client: ClientName): void {
     const open = this.#openAttempts(client)[0]
     if (open !== undefined) this.#hangUpOne(open)
   }
 
-  /** Hangs up all of the client's calls, and repeats its request. */
+  /** Disconnects all of the client's calls, and retries its request. */
   retry(client: ClientName, at: Machine): void {
     for (const attempt of this.#openAttempts(client)) this.#hangUpOne(attempt)
     this.ask(client, at)
   }
 
-  /** The client's next call will be a new request. */
+  /** Abandons the client's request, so that its next call is a new request. */
   giveUp(client: ClientName): void {
     for (const attempt of this.#openAttempts(client)) this.#hangUpOne(attempt)
     this.#actor(client).request = null
   }
 
-  /** Releases the client's grant or, if it has done that, releases the same one again. */
+  /** Releases the client's grant or, if it has none, releases its previous grant again. */
   release(client: ClientName, at: Machine): void {
     const actor = this.#actor(client)
     const grant = grantOf(actor) ?? actor.released
@@ -140,7 +140,7 @@ export class Actors {
     for (const [client, actor] of this.#actors) if (grantOf(actor) !== null) this.release(client, at)
   }
 
-  /** Calls that were never answered, although the client still listens. */
+  /** Calls that have no response although their client is still connected. */
   get unanswered(): readonly Call[] {
     return this.calls.filter((call) => {
       if (call.kind === 'read') return call.told.token === 'waiting'
@@ -148,7 +148,7 @@ export class Actors {
     })
   }
 
-  /** Long enough for the API, and easy to tell apart. */
+  /** Creates a request whose ID is long enough for the API and easy to recognize. */
   #newRequest(actor: Actor): NonNullable<Actor['request']> {
     const { name, session } = actor
     const id = `${name}-${++actor.requests}-0000000000000000`
@@ -177,7 +177,7 @@ export class Actors {
   }
 }
 
-/** The grant that the client has been told of. */
+/** The grant that the client has received for its current request, if any. */
 function grantOf({ request }: Actor): Grant | null {
   for (const { name, told } of request?.attempts ?? []) {
     const { reply } = told

@@ -1,11 +1,11 @@
-// The store as its clients see it: who was told what, and when. Logs, nodes and the simulator's checks play no part in
-// this judgement. A client counts on the lock from an answer that grants or renews it until the assured time has passed
-// on its own clock, or until it asks for the end. These times alone show which histories are impossible.
+// Checks a history using only the clients' calls, responses and their times, without logs or node state. A client
+// relies on the lock from a response that grants or renews it until the guaranteed time has passed on its own clock, or
+// until it sends a release. These intervals alone show which histories are impossible.
 import type { Shown, Told } from '../world/script.ts'
 import type { Token } from '../../../src/base/ids.ts'
 import type { ClientName } from './schedule.ts'
 
-/** One call of a client: the question is here, the answer is in `told`. */
+/** One call of a client. `tracked` holds its response and timestamps. */
 export type Call =
   | { readonly kind: 'ask'; readonly client: ClientName; readonly request: string; readonly told: Spoken }
   | { readonly kind: 'renewGrant'; readonly client: ClientName; readonly token: Token; readonly told: Spoken }
@@ -16,7 +16,7 @@ export type Call =
 
 export type Spoken = Pick<Told, 'reply' | 'sentAt' | 'repliedAt'>
 
-/** A period in which a client counts on the lock. */
+/** A period in which a client relies on the lock. */
 export interface Belief {
   readonly client: ClientName
   readonly token: Token
@@ -32,7 +32,7 @@ interface Granting {
   readonly repliedAt: number
 }
 
-/** Sentences that say what breaks S1, S2, S3 or S5. A good history has none. */
+/** Describes each violation of S1, S2, S3 or S5. A correct history has none. */
 export function violationsIn(calls: readonly Call[]): readonly string[] {
   const beliefs = beliefsOf(calls)
   const grants = grantsOf(calls)
@@ -45,7 +45,7 @@ export function violationsIn(calls: readonly Call[]): readonly string[] {
   ]
 }
 
-/** S1: nobody counts on the lock while another client does. */
+/** S1: no two clients rely on the lock at the same time. */
 function overlaps(beliefs: readonly Belief[]): string[] {
   const found: string[] = []
   for (const [position, a] of beliefs.entries()) {
@@ -57,7 +57,7 @@ function overlaps(beliefs: readonly Belief[]): string[] {
   return found
 }
 
-/** S2: a client that first asked when a token was already known gets a greater one. */
+/** S2: a request that was first sent after a token was known gets a greater token. */
 function tokensOutOfOrder(calls: readonly Call[], grants: readonly Granting[]): string[] {
   const firstAsked = new Map<string, number>()
   for (const call of calls) {
@@ -73,7 +73,7 @@ function tokensOutOfOrder(calls: readonly Call[], grants: readonly Granting[]): 
   )
 }
 
-/** S2: a client that counts on a token has the greatest one that any client has been told of. */
+/** S2: when a client starts to rely on a token, no client has received a greater one. */
 function lateTokens(beliefs: readonly Belief[], grants: readonly Granting[]): string[] {
   return beliefs.flatMap((belief) =>
     grants
@@ -82,7 +82,7 @@ function lateTokens(beliefs: readonly Belief[], grants: readonly Granting[]): st
   )
 }
 
-/** S3, S6: every read shows what was acknowledged, for as long as that was assured. */
+/** S3, S6: every read returns the acknowledged holder for as long as its grant is guaranteed. */
 function lostHolds(calls: readonly Call[], beliefs: readonly Belief[]): string[] {
   const found: string[] = []
   for (const call of calls) {
@@ -102,10 +102,10 @@ function isReleasedBy(told: Spoken, at: number): boolean {
   return told.repliedAt <= at && resultOf(told)?.kind === 'released'
 }
 
-/** S5: no client is told that its grant is over before its time, unless it ended the grant itself. */
+/** S5: no client learns that its grant has ended before the guaranteed time, unless it released the grant. */
 function earlyEnds(calls: readonly Call[]): string[] {
   const found: string[] = []
-  // Leaves out the releases: a call that is answered before the assured time must not find it over.
+  // Ignore releases here, so that a release that completes within the guaranteed time must find its grant alive.
   const assured = beliefsOf(calls.filter(({ kind }) => kind !== 'release'))
   for (const call of calls) {
     if (call.kind === 'read' || call.kind === 'ask' || call.kind === 'openSession') continue
@@ -123,7 +123,7 @@ function earlyEnds(calls: readonly Call[]): string[] {
   return found
 }
 
-/** Why the answer says that a grant or session is over, if its client did not end it; otherwise null. */
+/** The reason that a response gives for the end of a grant or session; null if it is alive or its client ended it. */
 function endIn(told: Spoken): string | null {
   const result = resultOf(told)
   if (result?.kind === 'refused' && result.code === 'token_stale') {
@@ -134,7 +134,7 @@ function endIn(told: Spoken): string | null {
   return renewal !== undefined && 'refusal' in renewal ? renewal.refusal : null
 }
 
-/** When each client counted on the lock, in order of beginning. */
+/** The periods in which each client relied on the lock, sorted by start time. */
 export function beliefsOf(calls: readonly Call[]): readonly Belief[] {
   const beliefs: Belief[] = []
   for (const { client, token, repliedAt } of firstAnswers(grantsOf(calls))) {
@@ -149,7 +149,7 @@ export function beliefsOf(calls: readonly Call[]): readonly Belief[] {
   return beliefs.toSorted((a, b) => a.from - b.from)
 }
 
-/** The period for which an answer assures its client of `token`; null if it says nothing about it. */
+/** The period for which a response guarantees `token` to its client; null if it does not concern that token. */
 function assuranceOf(call: Call, token: Token): { from: number; until: number } | null {
   const result = call.kind === 'read' ? null : resultOf(call.told)
   if (result === null) return null

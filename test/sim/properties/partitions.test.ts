@@ -1,7 +1,6 @@
-// The property that matters most in a lock store. Whatever is cut off, heals, crashes, freezes and comes back, and
-// whatever clients repeat at other nodes meanwhile: no two clients hold a lock at once, tokens grow, what was
-// acknowledged stays, and the healed cluster grants again. PARTITIONS=5000 plays more schedules than the few of a
-// normal run; PARTITIONS_SEED repeats those of a failure.
+// The central property of a lock store. Under any sequence of partitions, crashes, pauses, restarts and client retries,
+// no two clients hold a lock at once, tokens increase, acknowledged grants survive, and the healed cluster grants
+// again. PARTITIONS=5000 runs more schedules than the default; PARTITIONS_SEED replays those of a failure.
 import { fc } from '../../support/fast-check.ts'
 import t from 'tap'
 import { play, ScheduleFailed } from './play.ts'
@@ -13,7 +12,7 @@ const given = process.env['PARTITIONS_SEED']
 // A long run, or shrinking a failure, exceeds tap's time limit for a test.
 t.setTimeout(process.env['PARTITIONS'] === undefined ? 240_000 : 0)
 
-t.test(`S1 S2 S3 L3: ${count} schedules of partitions break no promise, and every cluster recovers`, async (t) => {
+t.test(`S1 S2 S3 L3: ${count} schedules of partitions violate no guarantee, and every cluster recovers`, async (t) => {
   const drawn = new Map<Step['kind'], number>()
   let [leaders, grants, answers] = [0, 0, 0]
   const property = fc.property(schedules, (schedule) => {
@@ -34,7 +33,9 @@ t.test(`S1 S2 S3 L3: ${count} schedules of partitions break no promise, and ever
   t.ok(leaders > 1.3 * count, 'leaders changed')
 })
 
-/** What a person needs: the broken promise, how to reproduce it, the steps in words, and a script for test/sim/histories. */
+/**
+ * Builds a failure report: the violation, how to reproduce it, the steps in words, and a script for test/sim/histories.
+ */
 function storyOf({ seed, numRuns, numShrinks, counterexample, errorInstance }: fc.RunDetails<[Schedule]>) {
   if (!(errorInstance instanceof ScheduleFailed)) throw errorInstance
   const { message, script } = errorInstance

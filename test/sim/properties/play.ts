@@ -1,7 +1,6 @@
-// Plays a schedule on a cluster of real nodes, heals it, and then demands what a healed cluster owes: a leader, every
-// member up to date, an answer to every call, and the lock for a new client at every node. Every step that did
-// something is recorded as the line of TypeScript that does just that, so a failure can be pasted into a test of a
-// history.
+// Runs a schedule on a simulated cluster, heals the cluster, and checks that it recovers: it has a leader, all members
+// are up to date, every call gets a response, and a new client can get the lock through every node. Every effective
+// step is recorded as a line of TypeScript, so a failure can be pasted into a scripted history.
 import { assert, unreachable } from '../../../src/base/assert.ts'
 import type { Machine } from '../machines/machine.ts'
 import { Script } from '../world/script.ts'
@@ -13,14 +12,14 @@ import type { Schedule, Step, Where } from './schedule.ts'
 export interface Played {
   readonly calls: readonly Call[]
   readonly leaders: number
-  /** Grants that a client of the schedule was told of. */
+  /** The number of grants that the schedule's clients received. */
   readonly grants: number
 }
 
-/** Thrown when the schedule breaks a promise. */
+/** Thrown when a schedule violates a guarantee. */
 export class ScheduleFailed extends Error {
   override readonly name = 'ScheduleFailed'
-  /** The schedule as a test of a history. */
+  /** The schedule as TypeScript for a scripted history. */
   readonly script: string
 
   constructor(reason: string, script: string, cause: unknown) {
@@ -29,7 +28,7 @@ export class ScheduleFailed extends Error {
   }
 }
 
-/** Plays the schedule and judges it. */
+/** Runs the schedule and checks its history. */
 export function play(schedule: Schedule): Played {
   const player = new Player(schedule)
   try {
@@ -55,7 +54,7 @@ class Player {
   play(): Played {
     const script = this.#script
     const { members, withSession, steps } = this.#schedule
-    this.lines.push(`const script = new Script(${members === 3 ? '' : '{ members: 5 }'}).found()`)
+    this.lines.push(`const script = new Script(${members === 3 ? '' : '{ members: 5 }'}).bootstrap()`)
     this.lines.push(`const [${script.world.machines.map(({ id }) => id).join(', ')}] = script.world.machines`)
     script.found()
     for (const name of withSession) this.#actors.openSession(name)
@@ -75,7 +74,7 @@ class Player {
 
   // ---- steps
 
-  /** Does what the step says, if there is something to do. */
+  /** Executes a step, unless it does not apply in the current state. */
   #step(step: Step): void {
     switch (step.kind) {
       case 'pass':
@@ -104,7 +103,7 @@ class Player {
   }
 
   #pass(ms: number): void {
-    this.lines.push(`script.pass(${ms})`)
+    this.lines.push(`script.advance(${ms})`)
     this.#script.pass(ms)
   }
 
@@ -164,7 +163,7 @@ class Player {
     else actors.renew(step.client, at)
   }
 
-  // ---- the end
+  // ---- recovery
 
   /** Undoes every fault. A moment later there must be a leader, and all others must be up to date. */
   #heal(): void {
@@ -192,7 +191,7 @@ class Player {
     this.#readAll()
   }
 
-  /** S3: every node shows the same holder, which is the client that counts on the lock. */
+  /** S3: reads the holder at every node. The checker then requires it to be the client that relies on the lock. */
   #readAll(): void {
     const { machines } = this.#script.world
     for (const machine of machines) this.#actors.read(machine)
@@ -204,12 +203,12 @@ class Player {
     assert(answered, 'L3: reads are answered within 2.5 s')
   }
 
-  /** L1, L3: every holder releases the lock or has died, so a new client gets it, at every node. */
+  /** L1, L3: once every holder has released the lock or expired, a new client must get it through every node. */
   #askAll(): void {
     const script = this.#script
     const { machines } = script.world
     this.#actors.letGo(script.leader)
-    // Waiting calls time out, or are granted and released: nobody renews any more.
+    // Nothing is renewed any more, so waiting calls time out, or are granted and then expire.
     this.#pass(waitMs + 7000)
     const [silent] = this.#actors.unanswered
     assert(silent === undefined, () => `L3: a call to ${silent?.kind} was never answered`)

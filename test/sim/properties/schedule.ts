@@ -1,10 +1,10 @@
-// What fast-check draws for the property of partitions: a cluster, three clients and a list of steps. A schedule is
-// plain data, and every step makes sense wherever it stands: what it names is looked up when it is played, and if there
-// is nothing to do, nothing is done. So shrinking may remove any part of it.
+// The fast-check generator for the partition property: a cluster size, three clients and a list of steps. A schedule is
+// plain data, and every step is valid at any position: its target is resolved when it runs, and a step that does not
+// apply is skipped. Shrinking can therefore remove any part of it.
 import { fc } from '../../support/fast-check.ts'
 import { unreachable } from '../../../src/base/assert.ts'
 
-/** A machine by its position (modulo their number), or whichever leads at that moment. */
+/** Selects a machine by its index (modulo the number of machines), or the current leader. */
 export type Where = number | 'leader'
 
 export const clientNames = ['x', 'y', 'z'] as const
@@ -12,7 +12,7 @@ export type ClientName = (typeof clientNames)[number]
 
 export type Step =
   | { readonly kind: 'pass'; readonly ms: number }
-  // Steps of the network and the machines.
+  // Network and machine faults.
   | { readonly kind: 'isolate'; readonly at: Where }
   | { readonly kind: 'cutLink'; readonly from: Where; readonly to: Where }
   | { readonly kind: 'cutOneWay'; readonly from: Where; readonly to: Where }
@@ -22,7 +22,7 @@ export type Step =
   | { readonly kind: 'restart'; readonly at: Where }
   | { readonly kind: 'pause'; readonly at: Where; readonly ms: number }
   | { readonly kind: 'read'; readonly at: Where }
-  // Steps of a client. A client that asks again while its request is open uses the same request id.
+  // Client steps. A client that asks again while its request is open reuses the request ID.
   | { readonly kind: 'ask'; readonly client: ClientName; readonly at: Where }
   | { readonly kind: 'retry'; readonly client: ClientName; readonly at: Where }
   | { readonly kind: 'release'; readonly client: ClientName; readonly at: Where }
@@ -37,14 +37,14 @@ export interface Schedule {
   readonly steps: readonly Step[]
 }
 
-/** From a moment up to the time after which a node is given up as lost (H12). */
+/** Durations from 2 ms to more than the time after which the leader declares a node lost (H12). */
 const ms = fc.constantFrom(2, 10, 50, 300, 1500, 4000, 12_000)
 const where: fc.Arbitrary<Where> = fc.oneof(
   { withCrossShrink: true },
   { weight: 2, arbitrary: fc.constant('leader') },
   { weight: 3, arbitrary: fc.nat(4) },
 )
-/** The first client does most, so that it often has several attempts under way. */
+/** The first client acts most often, so that it often has several attempts in flight. */
 const client = fc.constantFrom<ClientName[]>('x', 'x', 'x', 'y', 'y', 'z')
 
 const step: fc.Arbitrary<Step> = fc.oneof(

@@ -1,7 +1,7 @@
-// A client process in the simulated world: two event loops on one clock, the user's thread with the real lease manager
-// and the renewal thread with the real renewer. Either may be blocked while the other runs, or both may be stopped. The
-// machine may be suspended: then its monotonic clock stands still, while the clock that counts suspensions runs on. The
-// network between it and the nodes may lose or delay messages in either direction.
+// A simulated client process with two event loops on one clock: the user's thread runs the real lease manager, and the
+// renewal thread runs the real renewer. Either loop may be blocked, or both stopped. The machine may be suspended,
+// which stops its monotonic clock but not its boot-time clock. The network to the nodes may lose or delay messages in
+// either direction. The simulator has no HTTP, so the renewer's requests are translated to commands.
 import type { Clock } from '../../../src/client/shared/clock.ts'
 import type { FromRenewer, ToRenewer } from '../../../src/client/renewal/renewer-messages.ts'
 import { RenewingLeaseManager } from '../../../src/client/renewal/lease-manager.ts'
@@ -17,10 +17,10 @@ import type { Random } from '../engine/random.ts'
 import type { World } from '../world/world.ts'
 
 export interface ClientNetwork {
-  /** Chances that a request is lost, and that an answer is. */
+  /** The probabilities that a request and a response are lost. */
   lostRequests: number
   lostAnswers: number
-  /** Mean one-way delay: normally `farMs`, more while a fault lasts. */
+  /** The mean one-way delay: normally `baseDelayMs`, and more during a fault. */
   delayMs: number
   readonly farMs: number
   /** Nodes that the client cannot reach, and that cannot reach the client. */
@@ -35,7 +35,7 @@ export interface ClientCall {
   readonly waitMs: number
   readonly timeoutMs: number
   readonly isSwallowed?: boolean
-  readonly heard: (reply: Reply) => void
+  readonly onReply: (reply: Reply) => void
 }
 
 /** How long a broken connection takes to be noticed. */
@@ -90,7 +90,7 @@ export class ClientProcess {
     this.worker.kill()
   }
 
-  /** Runs something on the user's thread as soon as that is free. */
+  /** Runs a callback on the user's thread as soon as that thread is free. */
   inMain(run: () => void): void {
     this.main.arrive(() => this.#turn(run))
   }
@@ -119,7 +119,7 @@ export class ClientProcess {
 
   /** A call from the user's thread. */
   call(call: ClientCall): void {
-    this.#exchange(this.main, { ...call, heard: (reply) => this.#turn(() => call.heard(reply)) })
+    this.#exchange(this.main, { ...call, onReply: (reply) => this.#turn(() => call.onReply(reply)) })
   }
 
   #turn(run: () => void): void {
@@ -178,7 +178,7 @@ export class ClientProcess {
       waitMs: 0,
       timeoutMs,
       isSwallowed,
-      heard: (reply) => {
+      onReply: (reply) => {
         const answer = answerTo(command, reply)
         if (answer === null) ends.failed({ why: reply.kind, wasStale: false })
         else ends.answered({ ...answer, cluster: null, leader: this.#leaderUrl })
@@ -191,9 +191,9 @@ export class ClientProcess {
     return leader === null ? null : `http://${leader.id}`
   }
 
-  /** Calls `heard` once, on the loop that asked, unless the call was cancelled. */
+  /** Sends a call, and passes its reply to `onReply` once, on the calling loop, unless the call was canceled. */
   #exchange(loop: SimProcess, call: ClientCall): { cancel(): void } {
-    const { node, build, waitMs, timeoutMs, isSwallowed = false, heard } = call
+    const { node, build, waitMs, timeoutMs, isSwallowed = false, onReply } = call
     const { timeline, frontend } = this.#world
     const random = this.#random
     const { lostRequests, lostAnswers, delayMs, cut } = this.network
@@ -203,7 +203,7 @@ export class ClientProcess {
       if (isOver) return
       isOver = true
       timer.cancel()
-      heard(reply)
+      onReply(reply)
     }
     const timer = loop.setTimer(timeoutMs, () => {
       hangUp()
@@ -214,7 +214,7 @@ export class ClientProcess {
       timeline.after(delayMs === 0 ? 0 : random.exponential(delayMs), () => loop.arrive(() => settle(reply)))
     }
     if (!random.chance(lostRequests) && !cut.has(node) && !isSwallowed) {
-      // A call that was cancelled or timed out meanwhile is not sent.
+      // A call that was canceled or timed out meanwhile is not sent.
       timeline.after(delayMs === 0 ? 0 : random.exponential(delayMs), () => {
         if (!isOver) hangUp = hangUpOf(frontend.send(node, { build, waitMs, reply: arrives }))
       })

@@ -1,5 +1,5 @@
-// Disturbs the processes and the network of lease holders from time to time: event loops are blocked, machines
-// suspended, nodes unreachable, requests and answers lost or late, processes killed and restarted.
+// Injects faults into lease holders: blocked event loops, suspended machines, unreachable nodes, lost or delayed
+// requests and responses, and killed processes, which are then restarted.
 import type { LeaseHolder, HolderCounts } from './lease-holder.ts'
 import type { Random } from '../engine/random.ts'
 import { sleep } from '../engine/task.ts'

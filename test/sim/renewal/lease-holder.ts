@@ -1,8 +1,7 @@
-// A user of the client's real lease manager. It takes locks, with or without a session, counts on them for as long as
-// the lease manager says so, and usually releases them. It checks that nobody else is granted a lock on which this
-// client still counts. More strictly: when one of its grants has ended in the log, the lease manager has told the
-// client, unless its thread was blocked before that and will hear of the loss first when it resumes. And with `onLost:
-// 'kill'` the process is dead by then, whatever its thread was doing.
+// A simulated user of the client's real lease manager. It acquires locks, with or without a session, relies on them for
+// as long as the lease manager allows, and usually releases them. It checks that by the time a grant has ended in the
+// log, the lease manager has reported the loss. If the user's thread is blocked, the loss must be visible as soon as it
+// resumes. With `onLost: 'kill'` the process must be dead by then, even if its thread was blocked.
 import { assert } from '../../../src/base/assert.ts'
 import { asRequestId } from '../../../src/base/ids.ts'
 import type { LockName, SessionId, Token } from '../../../src/base/ids.ts'
@@ -83,13 +82,13 @@ export class LeaseHolder {
     for (let task = 0; task < 2; task++) start(this.#live(this.process))
   }
 
-  // ---- the promise
+  // ---- checks
 
   /** Must be called after every entry of the log. */
   check(): void {
     const { main, worker, isAlive, resumedAt } = this.process
-    // No timer fires when a suspension ends. A client that asks the lease manager gets the truth at once; one that does
-    // not is told the next time the lease manager looks at the clock.
+    // No timer fires when a suspension ends. A client that queries the lease manager sees the loss at once; otherwise
+    // it is notified at the lease manager's next clock check.
     if (this.#world.timeline.now - resumedAt < 1.1 * lookEveryMs) return
     for (const held of this.#held) {
       if (!isAlive) return
@@ -103,7 +102,7 @@ export class LeaseHolder {
     }
   }
 
-  /** The user's thread is about to run. */
+  /** Called before the user's thread runs. Checks that no ended grant still appears valid. */
   #beginTurn(): void {
     for (const held of this.#held) {
       for (const token of held.tokens) {
@@ -123,7 +122,7 @@ export class LeaseHolder {
     assert(false, () => `S5: ${this.name} counts on token ${token} of ${grant?.lock}, which has ended, ${what}`)
   }
 
-  // ---- what it does
+  // ---- workload
 
   *#live(process: ClientProcess): Task {
     const random = this.#random
@@ -176,14 +175,14 @@ export class LeaseHolder {
 
   *#use(lock: LockName, token: Token, held: Held): Task {
     const end = this.process.main.now() + this.#random.exponential(this.#style.holdMs)
-    // Killing is for holders that do not react, so this one ignores the loss.
+    // `onLost: 'kill'` is meant for holders that do not react, so such a holder ignores the loss.
     const listens = held.onLost !== 'kill'
     while (this.process.main.now() < end && !(listens && held.isLost)) {
       yield* this.#pause(Math.min(50, end - this.process.main.now() + 1))
     }
     held.tokens.delete(token)
     if (held !== this.#session?.held) this.#forget(held)
-    // Sometimes it never releases the lock, as if it had died.
+    // Sometimes the holder never releases the lock, as if it had died.
     if (!this.#random.chance(0.05)) yield* this.#release(lock, token)
   }
 
@@ -236,7 +235,7 @@ export class LeaseHolder {
     yield* this.#insist({ build: () => ({ kind: 'closeSession', session: session.id }) })
   }
 
-  /** From now on, this client no longer counts on these grants. */
+  /** Stops renewing the lease. The client no longer relies on its grants. */
   #forget(held: Held): void {
     held.kept.forget()
     this.#held.delete(held)
@@ -272,9 +271,9 @@ export class LeaseHolder {
     }
   }
 
-  *#call(call: Omit<ClientCall, 'node' | 'heard'>): Task<Reply> {
+  *#call(call: Omit<ClientCall, 'node' | 'onReply'>): Task<Reply> {
     const node = this.#random.pick(this.#world.machines).id
-    return yield* wait<Reply>((settle) => this.process.call({ ...call, node, heard: settle }))
+    return yield* wait<Reply>((settle) => this.process.call({ ...call, node, onReply: settle }))
   }
 
   *#pause(ms: number): Task {

@@ -1,10 +1,9 @@
-// Translates the HTTP calls of the real renewer for the simulator, which has no HTTP: a POST becomes a command, and the
-// node's answer becomes a status and a body, as in src/http.
 import { asLockName, asSessionId, asToken } from '../../../src/base/ids.ts'
 import type { Command } from '../../../src/lockfsm/state/command.ts'
 import type { Result } from '../../../src/lockfsm/state/outcome.ts'
 import type { Reply } from '../machines/frontend.ts'
 
+/** Translates one of the renewer's HTTP requests to a command. */
 export function commandOf({ path, body }: { readonly path: string; readonly body: unknown }): Command {
   const fields: Readonly<Record<string, unknown>> = JSON.parse(JSON.stringify(body))
   const { sessions } = { sessions: fields['sessions'] }
@@ -20,7 +19,7 @@ export function commandOf({ path, body }: { readonly path: string; readonly body
   return { kind: 'renewGrant', lock, token: asToken(Number(fields['token'])), ttlMs: null }
 }
 
-/** null if there was no answer. */
+/** Translates a node's reply to an HTTP status and body, as src/http does. Returns null if there was no response. */
 export function answerTo(command: Command, reply: Reply): { readonly status: number; readonly body: unknown } | null {
   if (reply.kind === 'broken') return null
   if (reply.kind === 'outcome') return ofResult(command, reply.result)

@@ -1,5 +1,5 @@
-// One seed of the property of renewals: a cluster with its faults, and holders of leases with theirs. After every
-// entry of the log, it checks which locks the users still count on.
+// Runs one seed of the renewal property: a cluster and several lease holders, both under faults. After every log entry
+// it checks the locks that the holders still rely on.
 import { Faults } from '../faults/faults.ts'
 import { found } from '../faults/founding.ts'
 import { LeaseHolder } from './lease-holder.ts'
@@ -14,7 +14,7 @@ import { World } from '../world/world.ts'
 
 const runMs = 15_000
 
-/** Throws if a promise is broken. */
+/** Throws if a guarantee is violated. */
 export function play(seed: number, log: (line: string) => void = () => {}): HolderCounts {
   const random = createRandom(`renewal ${seed}`)
   const scenario = scenarioOf(random)

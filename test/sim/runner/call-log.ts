@@ -1,9 +1,8 @@
-// Logs the calls of clients in words, for worlds small enough to read everything.
 import type { Command } from '../../../src/lockfsm/state/command.ts'
 import type { CommandResult } from '../../../src/node/commands/submission.ts'
 import type { World } from '../world/world.ts'
 
-/** From now on, logs every call that reaches a node and every answer that reaches a client. */
+/** Logs every later call that reaches a node and every response that reaches a client. Meant for small simulations. */
 export function logCalls({ frontend, trace }: World): void {
   const { heard } = frontend
   frontend.asked = (node, command) => trace.tell(`${node} is asked: ${wordsOf(command)}`)

@@ -1,6 +1,3 @@
-// A well-behaved client for a healed cluster: it must be able to take and release every lock through every member (C30,
-// C31). Now and then a middlebox resets the links between that node and the leader at the worst moment: what was in
-// flight must be sent again over the new links, and no outcome may be unknown (H20).
 import { assert } from '../../../src/base/assert.ts'
 import { asRequestId } from '../../../src/base/ids.ts'
 import type { LockName, NodeId } from '../../../src/base/ids.ts'
@@ -10,7 +7,11 @@ import type { Task } from '../engine/task.ts'
 import type { World } from '../world/world.ts'
 import { defaultTerms } from '../../../src/lockfsm/state/terms.ts'
 
-/** Takes and releases every lock through every one of `nodes`, then calls `finished`. */
+/**
+ * Acquires and releases every lock through each of `nodes`, then calls `finished` (C30, C31). Sometimes the node's
+ * links to the leader are reset during a call. The node must then resend its commands, and no outcome may be unknown
+ * (H20).
+ */
 export function probe(world: World, nodes: readonly NodeId[], finished: () => void): void {
   start(takeAll(world, nodes), finished)
 }

@@ -1,17 +1,17 @@
-// One healed world that comes to rest, and several that each fail to in one way: the checks must be able to fail.
+// Tests the recovery checks with one healthy cluster and several that each fail to recover in one way.
 import t from 'tap'
 import { scene } from '../histories/scene.ts'
 import { probe } from './probe.ts'
 import { checkRecovery } from './recovery.ts'
 
-t.test('29-32 a healthy cluster comes to rest', async (t) => {
+t.test('29-32 a healthy cluster passes the recovery checks', async (t) => {
   const { script, a } = scene()
   script.release(a, script.hold(a))
   checkRecovery(script.world, script.world.machines)
   t.ok(script.committed('acquire').length > 3, 'and the lock was taken through every node')
 })
 
-t.test('S7 at rest all members have applied the same entries, so that all can be compared', async (t) => {
+t.test('S7 after recovery all members have applied the same entries, so that all can be compared', async (t) => {
   const { script, b } = scene()
   // This follower lags a little behind the others.
   const { world, leader } = script
@@ -50,13 +50,13 @@ t.test('30 a lock that is not granted is detected', async (t) => {
   t.throws(() => script.pass(60_000), new RegExp(`^30: lock 0 is not granted through ${a.id}`))
 })
 
-t.test('31 a call that is never answered is detected', async (t) => {
+t.test('31 a call that never gets a response is detected', async (t) => {
   const { script } = scene()
   Object.assign(script.world.frontend, { send: () => ({ hangUp: () => {} }) })
   t.throws(() => checkRecovery(script.world, script.world.machines), /^31: a call was never answered/)
 })
 
-t.test('32 commands that are kept for ever are detected', async (t) => {
+t.test('32 commands that are kept forever are detected', async (t) => {
   const { script, b } = scene()
   Object.defineProperty(script.replicaOf(b), 'unanswered', { value: 1 })
   t.throws(

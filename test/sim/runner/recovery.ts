@@ -1,5 +1,5 @@
-// The checks of a healed world (C29-C32): it must come to rest with one leader, every call settled and every lock free.
-// All members must have the same log and accept new work, and none may keep anything that is no longer needed.
+// Checks that a healed cluster recovers (C29-C32). It must become idle with one leader, no pending calls and no held
+// locks. All members must have the same log, accept new work, and retain nothing that is no longer needed.
 import { assert } from '../../../src/base/assert.ts'
 import type { NodeId } from '../../../src/base/ids.ts'
 import { checkLogLength } from '../checks/bounds.ts'
@@ -7,12 +7,12 @@ import type { Machine } from '../machines/machine.ts'
 import { probe } from './probe.ts'
 import type { World } from '../world/world.ts'
 
-/** Lets the world come to rest and checks all of this. `members` must be a majority, healed and connected. */
+/** Stops the workload and checks the recovery. `members` must be a healed and connected majority. */
 export function checkRecovery(world: World, members: readonly Machine[]): void {
   const { timeline, clients, facts, lockChecks } = world
   facts.closing = true
   const idle = () => clients.every((client) => !client.busy)
-  // A node that was asked to stop serves nobody until it has ended and started again.
+  // A node that is shutting down serves no clients until it has exited and restarted.
   const haveStopped = () => world.machines.every(({ isStopping }) => !isStopping)
   assert(
     world.run(timeline.now + 240_000, () => idle() && world.leader !== null && haveStopped()),
@@ -40,14 +40,14 @@ export function checkRecovery(world: World, members: readonly Machine[]): void {
     world.run(timeline.now + 120_000, () => probed),
     '31: a call was never answered',
   )
-  // Every node has sent a command by now, so the log has passed over those that it had given up or lost.
+  // Every node has sent a command by now, so the log has skipped any that the node had abandoned or lost.
   const isSettled = ({ node }: Machine) => node?.replica?.unanswered === 0 && node.replica.calls.open === 0
   assert(
     world.run(timeline.now + 10_000, () => members.every(isSettled)),
     '32: a member keeps commands whose fate is unknown',
   )
   for (const machine of members) checkLogLength(machine, world.scenario.compaction)
-  // The probe has added entries, and members can be compared only after the same one (S7).
+  // The probe has added entries, and members can be compared only at the same index (S7).
   converge(world, members)
 }
 
@@ -58,7 +58,10 @@ function converge(world: World, members: readonly Machine[]): void {
   assert(world.run(timeline.now + 60_000, haveConverged), '29: the members did not converge')
 }
 
-/** All calls are settled, but sessions live on: no unanswered attempt may keep a grant (H13, H14). */
+/**
+ * With all calls finished and sessions still open, no attempt may keep a grant that its client never received (H13,
+ * H14).
+ */
 function attendNothing(world: World): void {
   const { frontend, lockChecks, timeline } = world
   const epochOf = (id: NodeId) => (world.machine(id).isUp ? (lockChecks.state.epochs.get(id)?.epoch ?? null) : null)

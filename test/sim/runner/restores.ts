@@ -1,7 +1,7 @@
-// What comes after the end of a world whose cluster is lost: others are founded from its backups and theirs, and each
-// is lost in turn. Each must start above every number that was given out before it (S2). Some begin their founding,
-// cannot reach each other, and finish it only after another cluster was founded elsewhere and was lost. Then they can
-// only warn, and the operator has to begin again.
+// Simulates disaster recovery at the end of a run. New clusters are bootstrapped from backups of the lost cluster and
+// of each other, and each is lost in turn. Each must start above every token and sequence number issued before (S2).
+// Some bootstraps are partitioned and finish only after another cluster was restored elsewhere and lost. Such a cluster
+// can only log a warning, and the operator has to start over.
 import { assert } from '../../../src/base/assert.ts'
 import type { FirstCounters } from '../../../src/lockfsm/state/state.ts'
 import { toRestorable } from '../../../src/node/membership/restore.ts'
@@ -12,14 +12,14 @@ import { found } from '../faults/founding.ts'
 import { World } from '../world/world.ts'
 import { checkRecovery } from './recovery.ts'
 
-/** What all clusters share: real time, the backups, and the highest numbers that any of them has given out. */
+/** State shared by all clusters: the wall clock, the backups, and the highest counters that any of them has issued. */
 interface Earth {
   now: number
   readonly backups: Restorable[]
   given: FirstCounters
 }
 
-/** Does as its scenario says: most worlds have no restores. */
+/** Runs as many restores as the scenario specifies, which is usually none. */
 export function restoreRepeatedly(lost: World): void {
   const { restores } = lost.scenario
   if (restores === 0 || lost.leader === null) return
@@ -50,11 +50,11 @@ function restore(lost: World, earth: Earth, random: Random, name: string): void 
     const cutOff = random.chance(0.5) ? site.machines : site.machines.slice(-1)
     for (const { id } of cutOff) for (const other of site.machines) cut(site, id, other.id)
     site.timeline.at(random.between(1000, 15_000), () => {
-      // Other troubles of the founding may have healed the cuts. Nobody founds a cluster beside one that runs.
+      // Other bootstrap faults may have healed the partition. An operator would not restore beside a running cluster.
       if (site.machines.some(({ disk }) => disk.durable().meta?.founded === true)) return site.network.healAll()
       earth.now = beganAt + site.timeline.now
       restore(lost, earth, random.fork('elsewhere'), `${name}, elsewhere`)
-      // Whoever restores a cluster, uses it and loses it needs longer than a founding may take without a warning.
+      // Restoring, using and losing a cluster takes longer than the threshold of the slow-bootstrap warning.
       earth.now += random.between(60_000, 3_600_000)
       beganAt = earth.now - site.timeline.now
       site.network.healAll()
@@ -73,9 +73,9 @@ function restore(lost: World, earth: Earth, random: Random, name: string): void 
   }
   assert(isAbove, () => `S2: a restored cluster begins at token ${first?.firstToken}, after ${earth.given.token}`)
   backUp(site, earth)
-  // It finds its numbers again, in the founding record or in its log.
+  // A restarted node must recover the first counters from the bootstrap record or its log.
   random.pick(site.machines).crash(false)
-  // Whatever troubled the founding is over, and who was down is started.
+  // Heal the bootstrap faults, and start the machines that are down.
   new Faults(site).stop()
   checkRecovery(site, site.machines)
   backUp(site, earth)
@@ -89,7 +89,7 @@ function cut({ network }: World, a: World['machines'][number]['id'], b: World['m
   network.cut(b, a)
 }
 
-/** Nobody uses the bytes of a file here, only the numbers in it. */
+/** Records a backup. No file is written, because only the backup's counters matter here. */
 function backUp(world: World, { backups }: Earth): void {
   const founding = world.leader?.node?.founding ?? null
   assert(founding !== null, 'a cluster with a leader was founded')

@@ -1,5 +1,5 @@
-// Runs one seed: draws its world, founds the cluster, lets faults happen under load, heals everything, checks that the
-// cluster comes to rest and works again (C29-C31), and finally compares all members.
+// Runs one seed: draws its scenario, bootstraps the cluster, injects faults under load, heals everything, checks that
+// the cluster recovers (C29-C31), and finally compares all members.
 import { assert } from '../../../src/base/assert.ts'
 import type { Events } from '../scenario/events.ts'
 import { Observer } from '../clients/observer.ts'
@@ -19,11 +19,11 @@ import { describe, drawScenario } from '../scenario/scenario.ts'
 import { World } from '../world/world.ts'
 import type { Judgement } from '../../linearizability/recorder.ts'
 
-/** Limits the search for an order of calls. A lock that needs more states is counted as undecided. */
+/** The state limit of the linearizability search. A lock that needs more states is counted as undecided. */
 const historyStatesMax = 20_000
 
-/** For how many locks an order of all calls was searched, and for how many of them the search was given up. */
-export type Histories = Pick<Judgement, 'judged' | 'undecided'>
+/** How many lock histories were checked for linearizability, and how many of them were undecided. */
+export type Histories = Pick<Judgement, 'checked' | 'undecided'>
 
 export interface RunResult {
   readonly seed: number | string
@@ -42,16 +42,16 @@ export interface RunResult {
   readonly trace: string
 }
 
-/** A promise was broken, or the world did not come to rest. */
+/** Thrown when a guarantee was violated, or the cluster did not recover. */
 export class SeedFailed extends Error {
   override readonly name = 'SeedFailed'
   readonly seed: number | string
   readonly plan: Plan
-  /** The broken promise as a sentence, which begins with the tag of the promise if there is one. */
+  /** The message of the violation. It begins with the guarantee's tag, such as `S1`, if there is one. */
   readonly reason: string
-  /** The events that had happened until then. */
+  /** The faults and client jobs that had started before the failure. */
   readonly events: Events
-  /** The time that was left until the world would have been healed; 0 if it had been. */
+  /** The time from the failure until the faults would have been healed; 0 if they already were. */
   readonly leftMs: number
 
   constructor(failure: { seed: number | string; plan: Plan; world: World; at: number; cause: unknown }) {
@@ -70,11 +70,11 @@ export class SeedFailed extends Error {
 }
 
 export interface RunOptions extends Plan {
-  /** Receives a line for everything that a human reader may want to follow. */
+  /** Receives the simulation's log lines. */
   readonly log?: (line: string) => void
-  /** Receives the world before anything has happened in it, to observe it or to break something. */
+  /** Receives the world before the simulation starts, to observe it or to inject a bug. */
   readonly prepare?: (world: World) => void
-  /** Skips the checks of the healed world, for a search for failures that occur before. */
+  /** Skips the recovery checks, to speed up the search for a failure that occurs before them. */
   readonly isLeftHealed?: boolean
 }
 
@@ -131,7 +131,7 @@ function play(seed: number | string, options: RunOptions): Played {
   return { result, world, plan }
 }
 
-/** The closing line of a run. */
+/** The summary line of a run. */
 export function summary(result: RunResult): string {
   const { seed, simulatedMs, operations, grants, faults, leaderChanges, rareEvents, trace } = result
   return (
@@ -141,7 +141,7 @@ export function summary(result: RunResult): string {
 }
 
 function live(world: World, isLeftHealed: boolean): Histories {
-  const none = { judged: 0, undecided: 0 }
+  const none = { checked: 0, undecided: 0 }
   if (!found(world)) return none
   const faults = new Faults(world)
   for (const client of world.clients) client.start()
@@ -162,28 +162,28 @@ function live(world: World, isLeftHealed: boolean): Histories {
   if (isLeftHealed) return none
   if (world.scenario.faults.includes('changeMembers')) world.memberChanges.addEverybody()
   const members = world.machines.filter(({ id }) => !world.wiped.has(id))
-  // With too many wiped disks, the other members must wait for ever, and do no harm.
+  // If too many disks were wiped, there is no quorum, and the other members must wait forever without doing harm.
   if (members.length * 2 > world.machines.length) checkRecovery(world, members)
   compareReplicas(world)
   restoreRepeatedly(world)
   return judgeHistory(world)
 }
 
-/** One listens to all locks, and one to the first. */
+/** Starts two event listeners: one for all locks, and one for the first lock. */
 function startObservers({ timeline, random, frontend, lockChecks, machines, facts, locks }: World): void {
   const parts = { timeline, frontend, checks: lockChecks, nodes: machines.map(({ id }) => id), shared: facts }
   for (const prefix of ['', ...locks.slice(0, 1)])
     start(new Observer({ ...parts, random: random.fork(`observer of ${prefix}`) }, prefix).run())
 }
 
-/** S1, S2, S3, S6 as clients see them: one order of their calls explains every answer. */
+/** S1, S2, S3, S6 as clients see them: the history of their calls must be linearizable. */
 function judgeHistory({ history }: World): Histories {
-  const { broken, judged, undecided } = history.judge(historyStatesMax)
+  const { broken, checked, undecided } = history.judge(historyStatesMax)
   assert(broken.length === 0, () => `linearizability: ${broken.join('\n')}`)
-  return { judged, undecided }
+  return { checked, undecided }
 }
 
-/** L3, H34: if links are reset and nothing worse happens, the leader stays. */
+/** L3, H34: if link resets are the only faults, the leader must not change. */
 function checkStability({ scenario, raftChecks, machines }: World): void {
   const { faults, network, faultPauseMs, stallChance, clocks, foundingCrashes, foundingTrouble } = scenario
   const wereUpgraded = machines.some(({ starts }) => starts > 1)
@@ -200,7 +200,10 @@ function checkStability({ scenario, raftChecks, machines }: World): void {
   assert(!isCalm || !onlyResets || leaders === 1, () => `L3: ${leaders} leaders, although links were only reset`)
 }
 
-/** A node may end by itself only if a fault gave it a reason. All nodes but strangers may be started again. */
+/**
+ * A node may exit on its own only if a fault justifies it. It may then be restarted, unless its disk is unknown to the
+ * cluster.
+ */
 function judgeEnd({ failures, wiped, dataLosses, memberChanges }: World, machine: Machine): void {
   const failure = failures.get(machine.id)
   if (failure === undefined) return

@@ -5,7 +5,7 @@ import type { Plan } from '../scenario/plan.ts'
 import { shrink } from './shrink.ts'
 import type { World } from '../world/world.ts'
 
-// The tests play dozens of worlds, on a machine that may be busy.
+// The tests run dozens of simulations, on a machine that may be busy.
 t.setTimeout(600_000)
 
 const short: Plan = { change: { faultsMs: 6000, faultPauseMs: 500, foundingWipes: 0 } }
@@ -20,7 +20,7 @@ function failureOf(play: () => void): SeedFailed {
   throw new Error('it should fail')
 }
 
-/** Makes the world break a promise as soon as all of these events have happened. */
+/** Makes the simulation fail with `tag` as soon as all the `needed` events have happened. */
 function breaks(tag: string, needed: readonly string[]): (world: World) => void {
   return ({ schedule, trace }) => {
     const turn = trace.turn.bind(trace)
@@ -31,7 +31,7 @@ function breaks(tag: string, needed: readonly string[]): (world: World) => void 
   }
 }
 
-t.test('C18 replaying everything that happened in a world as a plan gives the same run', async (t) => {
+t.test('C18 replaying all events of a simulation as a plan gives the same run', async (t) => {
   for (const seed of [1, 8]) {
     const worlds: World[] = []
     const prepare = (world: World): void => void worlds.push(world)
@@ -64,7 +64,7 @@ t.test('a failing seed shrinks to the events that its failure needs, and the pla
   t.ok((change?.faultsMs ?? Infinity) < 6000, 'and ends soon after the failure')
 })
 
-t.test('a smaller world that breaks another promise does not count as the same failure', async (t) => {
+t.test('a smaller plan that violates a different guarantee does not count as the same failure', async (t) => {
   const prepare = (world: World): void => {
     breaks('S1', ['fault 1 crash', 'fault 3 crash'])(world)
     breaks('S2', ['fault 3 crash', 'fault 4 crash'])(world)

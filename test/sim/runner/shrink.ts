@@ -1,6 +1,6 @@
-// Shrinks a failing seed by delta debugging: leaves out events and troubles of its world, piece by piece, as long as it
-// still breaks the same promise. Each omission shifts everything else, if only by microseconds, so a smaller world that
-// passes is played again with other delays before it is given up.
+// Shrinks a failing seed by delta debugging: it removes events and adverse conditions for as long as the run still
+// violates the same guarantee. Each removal shifts all timing, if only by microseconds, so a candidate that passes is
+// retried with other delays before it is discarded.
 import type { Events } from '../scenario/events.ts'
 import type { Plan } from '../scenario/plan.ts'
 import { isSameData } from '../checks/same-data.ts'
@@ -11,10 +11,10 @@ import { drawScenario } from '../scenario/scenario.ts'
 import type { Scenario } from '../scenario/scenario.ts'
 import type { World } from '../world/world.ts'
 
-/** How often a smaller world is played before it is given up. */
+/** How often a candidate is run before it is discarded. */
 const playsMax = 3
 
-/** The troubles that a world can have, and the changes that remove them. */
+/** The adverse conditions that a scenario can have, each with the change that removes it. */
 const troubles: Readonly<Record<string, (scenario: Scenario) => Partial<Scenario>>> = {
   'five members': () => ({ members: 3 }),
   'wild clocks': () => ({ clocks: 'good' }),
@@ -43,7 +43,7 @@ export function shrink(failed: SeedFailed, budgetMs: number, prepare: RunOptions
   return shrinker
 }
 
-/** A smaller world. */
+/** A reduced version of the failing simulation. */
 interface Attempt {
   readonly events: Events
   readonly troubles: readonly string[]
@@ -88,7 +88,10 @@ class Shrinker implements Shrunk {
     return Object.keys(this.#smallest.events).length + this.#smallest.troubles.length
   }
 
-  /** Tries one part after the other, the earliest events first, because most of them do not matter for the failure. */
+  /**
+   * Splits the events into `parts` chunks and tries to remove each, earliest first, because most early events are
+   * irrelevant.
+   */
   #leaveOutPartsOf(parts: number): void {
     const events = Object.keys(this.#smallest.events)
     const size = Math.ceil(events.length / parts)
@@ -111,14 +114,14 @@ class Shrinker implements Shrunk {
       const failed = playToFail(seed, { ...smaller, prepare: this.#prepare, isLeftHealed: leftMs > 0 })
       if (failed === null || promiseOf(failed) !== promiseOf(this.failed)) continue
       this.failed = failed
-      // Nothing after the failure is needed, except for a second of reserve: a smaller world may fail later.
+      // Drop the time after the failure, except for a margin of 1 s, because a smaller plan may fail later.
       const faultsMs = Math.min(attempt.faultsMs, attempt.faultsMs - failed.leftMs + 1000)
       this.#smallest = { ...attempt, events: failed.events, faultsMs }
       return
     }
   }
 
-  /** How the attempt's scenario differs from what the seed draws. */
+  /** The fields in which the candidate's scenario differs from the one that the seed draws. */
   #changeFor({ troubles: left, faultsMs }: Attempt): Partial<Scenario> {
     let scenario: Scenario = { ...this.#drawn, ...this.#given, faultsMs }
     for (const [trouble, without] of Object.entries(troubles)) {
@@ -149,7 +152,7 @@ function groupsOf(events: Events): readonly (readonly string[])[] {
   return [...groups.values()]
 }
 
-/** The tag of the broken promise, or if there is none, the whole reason without numbers. */
+/** The tag of the violated guarantee or, without a tag, the whole message with its numbers removed. */
 function promiseOf({ reason }: SeedFailed): string {
   const [tag] = /^([A-Z]?\d+|linearizability)(?=:)/.exec(reason) ?? []
   return tag ?? reason.replace(/\d+/g, '')

@@ -1,4 +1,4 @@
-// The totals of a run of many seeds: its last lines.
+// Formats the simulator's output: the totals after a run of many seeds, and the log of client calls.
 import { rareEventKinds, noRareEvents, describeRareEvents } from '../coverage/rare-events.ts'
 import { describeMessageCases } from '../coverage/message-cases.ts'
 import type { MessageCounts } from '../coverage/message-cases.ts'
@@ -15,14 +15,14 @@ export class Totals {
   readonly failed: number[] = []
   readonly #rareEvents = noRareEvents()
   readonly #messageCounts: MessageCounts[] = []
-  #judged = 0
+  #checked = 0
   #undecided = 0
   #passed = 0
   #simulatedMs = 0
   #operations = 0
   #grants = 0
   #frames = 0
-  /** How often each seed is played. The speed takes it into account. */
+  /** How often each seed is run. The reported speed accounts for it. */
   readonly #plays: number
 
   constructor(plays: number) {
@@ -36,7 +36,7 @@ export class Totals {
     this.#grants += grants
     this.#frames += frames
     this.#messageCounts.push(messageCounts)
-    this.#judged += histories.judged
+    this.#checked += histories.checked
     this.#undecided += histories.undecided
     for (const kind of rareEventKinds) this.#rareEvents[kind] += rareEvents[kind]
   }
@@ -53,7 +53,7 @@ export class Totals {
         `${this.#speed(cpuMs)} times real time per core; per simulated second ${perSecond(this.#operations)} ` +
         `operations and ${perSecond(this.#frames)} messages`,
       describeRareEvents(this.#rareEvents),
-      `${this.#judged - this.#undecided} of ${this.#judged} lock histories have an order; no verdict on the others`,
+      `${this.#checked - this.#undecided} of ${this.#checked} lock histories have an order; no verdict on the others`,
       describeMessageCases(this.#messageCounts),
     ]
   }

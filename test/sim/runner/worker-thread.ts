@@ -1,4 +1,4 @@
-// One of the threads that play seeds: it receives seeds, plays them and posts a verdict on each.
+// The worker thread of the simulator: it receives seeds, runs them and posts a verdict for each.
 import { parentPort, workerData } from 'node:worker_threads'
 import { assert } from '../../../src/base/assert.ts'
 import type { PlayOptions, Verdict } from './workers.ts'

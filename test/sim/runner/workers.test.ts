@@ -1,4 +1,4 @@
-// Seeds played on several threads give the same runs, in the same order, as one after the other; and their totals.
+// Tests that seeds give the same results in the same order on several threads as on one, and tests their totals.
 import t from 'tap'
 import { playSeeds } from './workers.ts'
 import type { Verdict } from './workers.ts'
@@ -10,9 +10,9 @@ t.setTimeout(600_000)
 const verdicts: Verdict[] = []
 const alone = runSeed(9)
 
-t.test('threads play the same runs as a single one, and report them in the order of the seeds', async (t) => {
+t.test('threads produce the same runs as a single one, and report them in the order of the seeds', async (t) => {
   const manner = { only: null, twice: false } as const
-  await playSeeds({ from: 9, count: 3, jobs: 2, manner, told: (verdict) => verdicts.push(verdict) })
+  await playSeeds({ from: 9, count: 3, jobs: 2, manner, onVerdict: (verdict) => verdicts.push(verdict) })
   t.same(
     verdicts.map(({ kind, seed }) => `${seed} ${kind}`),
     ['9 passed', '10 passed', '11 passed'],
@@ -21,7 +21,7 @@ t.test('threads play the same runs as a single one, and report them in the order
   t.equal(first?.kind === 'passed' && first.result.trace, alone.trace)
 })
 
-t.test('the totals show what was played and what failed', async (t) => {
+t.test('the totals show how much was simulated and what failed', async (t) => {
   const totals = new Totals(2)
   totals.add({ ...alone, simulatedMs: 1_800_000, operations: 700, grants: 50 })
   totals.add({ ...alone, simulatedMs: 1_800_000, operations: 300, grants: 40 })
@@ -33,8 +33,8 @@ t.test('the totals show what was played and what failed', async (t) => {
 
 t.test('an error in the callback that reports results ends the whole run and its threads', async (t) => {
   const manner = { only: null, twice: false } as const
-  const told = () => {
+  const onVerdict = () => {
     throw new Error('nobody listens')
   }
-  await t.rejects(playSeeds({ from: 9, count: 1, jobs: 1, manner, told }), /nobody listens/)
+  await t.rejects(playSeeds({ from: 9, count: 1, jobs: 1, manner, onVerdict }), /nobody listens/)
 })

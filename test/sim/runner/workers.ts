@@ -1,14 +1,14 @@
-// Plays many seeds on several cores. Each thread takes the next seed when it is free. Verdicts are reported in the
-// order of the seeds, so the same command prints the same, however many cores there are.
+// Runs many seeds on several cores. Each thread takes the next seed when it is free. Verdicts are reported in seed
+// order, so the output does not depend on the number of cores.
 import { Worker } from 'node:worker_threads'
 import { compiled } from '../../support/compiled.ts'
 import type { RunResult } from './run.ts'
 import type { Only } from '../scenario/scenario.ts'
 
-/** How the seeds of a command are played. */
+/** Options that apply to all seeds of a command. */
 export interface PlayOptions {
   readonly only: Only | null
-  /** 18: every seed is played twice, which must give the same run. */
+  /** 18: runs every seed twice and requires identical traces. */
   readonly twice: boolean
 }
 
@@ -28,13 +28,13 @@ export interface WorkerPlan<Result> {
   readonly count: number
   readonly jobs: number
   readonly manner: PlayOptions
-  /** The program of each thread: it receives seeds and posts a verdict on each. Default: whole simulated clusters. */
+  /** The module that each thread runs: it receives seeds and posts verdicts. Defaults to the cluster simulation. */
   readonly program?: string
   /** Called once for every seed, in the order of the seeds. */
-  readonly told: (verdict: Verdict<Result>) => void
+  readonly onVerdict: (verdict: Verdict<Result>) => void
 }
 
-/** Plays all seeds. Rejects if a thread fails without a verdict, or if `told` throws. */
+/** Runs all seeds. Rejects if a thread fails without a verdict, or if `onVerdict` throws. */
 export async function playSeeds<Result = RunResult>(parts: WorkerPlan<Result>): Promise<void> {
   const queue = new Queue(parts)
   await Promise.all(Array.from({ length: Math.min(parts.jobs, parts.count) }, () => work(queue, parts)))
@@ -62,12 +62,12 @@ class Queue<Result> {
       const next = this.#early.get(this.#toTell)
       if (next === undefined) return
       this.#early.delete(this.#toTell++)
-      this.#parts.told(next)
+      this.#parts.onVerdict(next)
     }
   }
 }
 
-/** A world produces much garbage and keeps little, so a larger young generation saves time in the garbage collector. */
+/** A simulation produces much short-lived garbage, so a larger young generation reduces garbage collection time. */
 const resourceLimits = { maxYoungGenerationSizeMb: 128 }
 
 async function work<Result>(

@@ -1,10 +1,10 @@
-// The events of a world and their times: every fault and every job of a client, each with its own name. A seed draws
-// them one by one while the world runs, and the schedule records them. A plan is such a record, or a part of one, and
-// then only its events happen. The details of an event are drawn by its name, so they do not depend on other events.
+// Schedules and records a simulation's events: its faults and client jobs, each with a unique name. Normally they are
+// drawn from the seed as the simulation runs. With a plan, which is all or part of such a record, only the planned
+// events happen. An event's details are drawn from its name, so they do not depend on other events.
 import type { Task } from '../engine/task.ts'
 import type { Timeline } from '../engine/timeline.ts'
 
-/** When each begins, in virtual milliseconds. */
+/** The start time of each event by name, in virtual milliseconds. */
 export type Events = Readonly<Record<string, number>>
 
 export interface NextEvent {
@@ -27,7 +27,7 @@ export class EventSchedule {
   readonly #planned: Events | null
   readonly #happened: Record<string, number> = {}
 
-  /** Without a plan everything is drawn. */
+  /** If `planned` is null, all events are drawn from the seed. */
   constructor(timeline: Timeline, planned: Events | null) {
     this.#timeline = timeline
     this.#planned = planned
@@ -45,7 +45,7 @@ export class EventSchedule {
     return true
   }
 
-  /** Runs each event at its time, or when the one before has finished. `act` returns whether to go on. */
+  /** Runs each event at its time, or when the previous one has finished. `act` returns whether to continue. */
   *follow({ name, draw }: EventSource, act: (what: string) => Task<boolean> | boolean): Task {
     for (const [what, at] of this.#planned === null ? this.#drawn(draw) : eventsOf(this.#planned, name)) {
       yield (resume) => this.#timeline.at(at, resume)

@@ -1,18 +1,18 @@
-// How a world differs from what its seed draws, as plain data. A seed and its plan give the same run on a command line
-// and in a test.
+// A plan overrides parts of what a seed draws. It is plain data, so a seed and its plan give the same run on the
+// command line and in a test.
 import type { Events } from './events.ts'
 import type { Only, Scenario } from './scenario.ts'
 
 export interface Plan {
   readonly only?: Only | null
   readonly change?: Partial<Scenario>
-  /** All faults, and all jobs of clients. */
+  /** The only faults and client jobs that happen. */
   readonly events?: Events
-  /** Every number draws other delays for frames, writes and turns; 0 gives those of the seed. */
+  /** Selects different random delays for frames, writes and turns. 0 gives the seed's own delays. */
   readonly noise?: number
 }
 
-/** The command that plays it and prints everything that happens. */
+/** The command that replays the seed and plan with a full log. */
 export function commandOf(seed: number | string, { only, ...plan }: Plan): string {
   const worlds = { disk: '--faults disk ', members: '--faults members ', calm: '--calm ', any: '' }[only ?? 'any']
   const text = JSON.stringify(plan)

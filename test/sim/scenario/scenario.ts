@@ -1,14 +1,13 @@
-// What a seed draws before anything happens: how large the cluster is, how bad its network, disks and clocks are, how
-// its clients behave, and which faults may occur. This is swarm testing: each seed has a random subset of the faults,
-// because faults hide each other. A world in which everything fails at once rarely reaches the states in which the
-// subtle ones matter. Some worlds have only one or two kinds and see them often, and a few outlast what nodes remember
-// of requests.
+// Draws a scenario from a seed: the cluster size, the quality of its network, disks and clocks, the behavior of its
+// clients, and the fault kinds. This is swarm testing: each seed gets a random subset of the faults, because faults
+// mask each other, and a run in which everything fails rarely reaches the states where subtle faults matter. Some
+// scenarios have only one or two kinds and inject them often, and a few run longer than the lifetime of tombstones.
 import type { Events } from './events.ts'
 import type { CompactionOptions } from '../../../src/node/checkpoints/compaction.ts'
 import type { NetworkFaults } from '../machines/network.ts'
 import type { Random } from '../engine/random.ts'
 
-/** Each world draws one or two of these, or about a third of them. */
+/** Each scenario draws one or two of these fault kinds, or about a third of them. */
 const commonKinds = [
   'crash',
   'crashBetweenEffects',
@@ -38,7 +37,7 @@ const commonKinds = [
   'clockJump',
 ] as const
 
-/** Drawn separately and less often, because they would get in the way of the others. */
+/** Fault kinds that are drawn separately and less often, because they would mask the others. */
 const kindsDrawnApart = [
   'wipe',
   'slowedDisk',
@@ -71,10 +70,10 @@ export const diskFaultKinds = [
   'loseTail',
 ] as const satisfies readonly FaultKind[]
 
-/** The process faults that accompany them when only disks are to fail. */
+/** The process faults that `--faults disk` combines with the disk faults. */
 const crashKinds = ['crash', 'crashBetweenEffects', 'crashAll', 'powerLoss', 'stop', 'away', 'hitInstalls'] as const
 
-/** How the clients of a world behave. Every single choice is drawn from these values. Times are in milliseconds. */
+/** The parameters from which the clients draw each of their choices. Times are in milliseconds. */
 export interface ClientStyle {
   /** Concurrent tasks of one client, which share its session. */
   readonly tasks: number
@@ -82,21 +81,21 @@ export interface ClientStyle {
   readonly holdMs: number
   readonly waitMs: readonly number[]
   readonly ttlMs: readonly [number, number]
-  /** Chance that a task reads instead of asking for a lock. */
+  /** The probability that a job reads instead of acquiring a lock. */
   readonly reads: number
-  /** Chance that a request has a session. */
+  /** The probability that a request has a session. */
   readonly withSession: number
-  /** Chance that a request or a renewal is sent twice at once. */
+  /** The probability that a request or a renewal is sent twice at once. */
   readonly twin: number
-  /** Chance that a client that gives up does not cancel its request. */
+  /** The probability that a client that gives up does not cancel its request. */
   readonly walkAway: number
-  /** How long a client waits for answers that should come at once. */
+  /** Client timeouts for calls that should return immediately. */
   readonly patienceMs: readonly number[]
 }
 
 export interface Scenario {
   readonly members: 3 | 5
-  /** Where members change: how many of them take no part in the founding, and wait to be added. */
+  /** With membership changes: how many machines take no part in the bootstrap, and wait to be added. */
   readonly spares?: number
   readonly clients: number
   readonly locks: number
@@ -105,7 +104,7 @@ export interface Scenario {
   readonly faultsMs: number
   readonly faultPauseMs: number
   readonly faults: readonly FaultKind[]
-  /** Mean length of cuts and pauses. */
+  /** The mean duration of partitions and pauses. */
   readonly faultMs: number
   readonly network: NetworkFaults
   /** Payload bytes of one append. If small, a follower gets the entries of a term one by one. */
@@ -113,29 +112,34 @@ export interface Scenario {
   /** When checkpoints are made, and how much of the log before them is kept. */
   readonly compaction: CompactionOptions
   readonly writeMs: readonly [number, number]
-  /** `good`: within 1/1000 of each other, as S5 requires. `wild`: anything, and S5 is not checked. */
+  /**
+   * `good`: clock rates are within 1/1000 of real time, as S5 requires. `wild`: drift is unbounded, and S5 is not
+   * checked.
+   */
   readonly clocks: 'good' | 'wild'
   readonly stallChance: number
   readonly stallMsMax: number
-  /** Chances that an answer, or the notice that a client has hung up, takes up to 10 s. */
+  /** The probabilities that a response, or the notice of a client's disconnect, is delayed by up to 10 s. */
   readonly slowAnswerChance: number
   readonly slowHangUpChance: number
-  /** Processes that crash at one of their first steps, while the cluster is founded. */
+  /** The number of processes that crash during their first steps of the bootstrap. */
   readonly foundingCrashes: number
-  /** Disks that are replaced by empty ones while the cluster is founded. */
+  /** The number of disks that are replaced with empty ones during the bootstrap. */
   readonly foundingWipes: number
-  /** Cuts and resets while the cluster is founded. */
+  /** Whether links are cut and reset during the bootstrap. */
   readonly foundingTrouble: boolean
-  /** How many clusters are founded from backups when this one is lost, each after the one before was lost. */
+  /** How many clusters are restored from backups after this one is lost, each after the previous one was lost. */
   readonly restores: number
-  /** The lock table's budget per phase of an entry. Worlds are small, so only a tiny one leaves backlogs. */
+  /**
+   * The lock table's work budget per phase of an entry. Simulated tables are small, so only a tiny one causes backlogs.
+   */
   readonly phaseWorkMax?: number
 }
 
 /**
- * `disk`: only disks and processes fail. `calm`: three members and few clients, as in most real clusters, with the same
- * faults; such worlds run much faster, so `--plan` can make them last for hours. `members`: any faults, and members
- * change among them.
+ * Restricts the scenarios that seeds draw. `disk`: only disks and processes fail. `calm`: three members and few
+ * clients, as in most real clusters, with the usual faults; these run much faster, so `--plan` can make them last for
+ * hours. `members`: any faults, plus membership changes.
  */
 export type Only = 'disk' | 'calm' | 'members'
 
@@ -143,25 +147,27 @@ export function onlyNamed(name: string | undefined): Only | null {
   return name === 'disk' || name === 'calm' || name === 'members' ? name : null
 }
 
-/** Draws the scenario of a seed: any world, or only one of the given kind. */
+/** Draws the scenario of a seed, optionally restricted to one profile. */
 export function drawScenario(random: Random, only: Only | null = null): Scenario {
   const drawn = drawAll(random)
   const ofMembers = random.fork('member changes')
-  // Not where there are few kinds of faults, so that such worlds remain.
+  // Scenarios with few fault kinds get no membership changes, so that they stay simple.
   const hasChanges = drawn.faults.length > 2 && ofMembers.chance(0.4)
   if (only === 'members' || (only === null && hasChanges)) return withMemberChanges(drawn, ofMembers)
   if (only === null) return drawn
   return only === 'disk' ? withDisksOnly(drawn, random.fork('only disks')) : calmed(drawn, random.fork('calm'))
 }
 
-/** Without disks that stay empty for ever: here the operator makes every machine a member again in the end. */
+/**
+ * Adds membership changes. It removes `wipe`, which is permanent, because here every machine must end up as a member.
+ */
 function withMemberChanges(drawn: Scenario, random: Random): Scenario {
   const members = random.chance(0.7) ? 5 : 3
   const faults = [...drawn.faults.filter((kind) => kind !== 'wipe'), 'changeMembers' as const]
   return { ...drawn, members, spares: random.pick([0, 1, 2, 2, members - 1]), faults, foundingWipes: 0 }
 }
 
-/** How many machines found the cluster. */
+/** The number of initial members. */
 export function foundersIn({ members, spares = 0, faults }: Scenario): number {
   return faults.includes('changeMembers') ? Math.max(1, members - spares) : members
 }
@@ -191,7 +197,7 @@ function calmed(drawn: Scenario, random: Random): Scenario {
 function drawAll(random: Random): Scenario {
   const clocks = random.chance(0.75) ? 'good' : 'wild'
   const isLong = random.chance(0.07)
-  // Most worlds have TCP. In some, single frames are also lost, duplicated or reordered.
+  // Most scenarios behave like TCP. In some, single frames are also lost, duplicated or reordered.
   const lossy = random.chance(0.15)
   return {
     members: random.chance(0.65) ? 3 : 5,
@@ -234,8 +240,8 @@ function drawAll(random: Random): Scenario {
 }
 
 /**
- * Ranges from a checkpoint every few entries without any log before it, so that a member that was away for a second
- * needs a snapshot, to a single checkpoint in a world.
+ * Ranges from a checkpoint every few entries with no retained log, so that a member needs a snapshot after a second's
+ * absence, to a single checkpoint per simulation.
  */
 function drawCompaction(random: Random): CompactionOptions {
   const entries = random.pick([4, 8, 15, 30, 60, 300])
@@ -248,7 +254,7 @@ function drawCompaction(random: Random): CompactionOptions {
   }
 }
 
-/** Half of the worlds have none, and the others only some, so that other faults have their turn. */
+/** Half of the scenarios have no disk faults, and the others only some, so that other faults are exercised too. */
 function drawDiskFaults(random: Random): readonly FaultKind[] {
   if (random.chance(0.5)) return []
   return ([...diskFaultKinds, 'away', 'hitInstalls'] as const).filter(
@@ -256,12 +262,12 @@ function drawDiskFaults(random: Random): readonly FaultKind[] {
   )
 }
 
-/** Only where other disks fail, so that there are still worlds with few kinds of faults. */
+/** Adds VM snapshot reverts, but only to scenarios with other disk faults, so that some keep few fault kinds. */
 function withReverts(random: Random, faults: readonly FaultKind[]): readonly FaultKind[] {
   return faults.length > 0 && random.chance(0.3) ? [...faults, 'revert'] : faults
 }
 
-/** On request or for a shortage, and only where other faults depose leaders and stop members. */
+/** Adds leadership transfers, on request or through a shortage, to scenarios that have more than two fault kinds. */
 function withHandOvers(random: Random, faults: readonly FaultKind[]): readonly FaultKind[] {
   if (faults.length <= 2) return faults
   return [
@@ -319,7 +325,7 @@ export function isTcp({ loss, duplicate, reorder }: Scenario['network']): boolea
   return loss + duplicate + reorder === 0
 }
 
-/** One line that says what was drawn, or which events the plan has in place of the drawn ones. */
+/** Describes the scenario in one line. With a plan, it lists the planned events instead of the fault kinds. */
 export function describe(scenario: Scenario, events: Events | null): string {
   const { network, writeMs, style, foundingWipes, foundingCrashes, compaction } = scenario
   const founding = [
@@ -334,7 +340,7 @@ export function describe(scenario: Scenario, events: Events | null): string {
     `disk ${writeMs.join('-')} ms`,
     `a checkpoint every ${compaction.entries} entries, ${compaction.logBytes} bytes, ${compaction.records} records; ${compaction.tailBytes} bytes of log kept before it, up to ${compaction.heldBytesMax} for snapshots`,
     scenario.stallChance > 0 ? `stalls up to ${scenario.stallMsMax} ms` : 'no stalls',
-    founding.length > 0 ? `founded with ${founding.join(', ')}` : 'founded without trouble',
+    founding.length > 0 ? `bootstrapped with ${founding.join(', ')}` : 'bootstrapped without faults',
     ...(scenario.phaseWorkMax === undefined ? [] : [`a budget of ${scenario.phaseWorkMax} per phase`]),
     ...(scenario.restores > 0 ? [`then restored ${scenario.restores} times`] : []),
     events === null

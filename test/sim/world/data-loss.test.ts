@@ -1,10 +1,10 @@
-// The limit of the fault model: at any time, only a minority of the disks may have lost data that they had confirmed.
+// Tests the limit of the fault model: at any time, only a minority of the disks may have lost synced data.
 import t from 'tap'
 import type { NodeId } from '../../../src/base/ids.ts'
 import { askToTakeIn, remount, scene, takeIn, wipe } from '../histories/scene.ts'
 import { DataLosses } from './data-loss.ts'
 
-t.test('at most one disk of three and two of five may be hurt, including disks that are lost for good', async (t) => {
+t.test('at most one disk of three and two of five may lose data, including permanently lost disks', async (t) => {
   for (const [members, most] of [
     [3, 1],
     [5, 2],
@@ -33,7 +33,7 @@ t.test('a lost disk counts as lost data until its replacement is a member', asyn
   t.same(dataLosses.left, [])
 })
 
-t.test('a damaged state counts as lost data until the disk has a sound one again', async (t) => {
+t.test('a damaged state counts as lost data until the disk has a valid state again', async (t) => {
   const { script, a, b } = scene()
   const { dataLosses } = script.world
   dataLosses.add(b, 'rottenState')

@@ -1,6 +1,6 @@
-// Tracks which disks of a world have lost data that they had confirmed. At any time that may be only a minority of the
-// members, which is all that Holdfast promises to survive (S3). A loss ends when the machine is a full member
-// again: restarted since, on a disk that may vote, with a state of its own.
+// Tracks which disks have lost synced data. At any time they must be a minority of the members, which is all that
+// Holdfast guarantees to survive (S3). A loss ends when the machine is a full member again: it has restarted, its disk
+// may vote, and it has a valid state.
 import type { NodeId } from '../../../src/base/ids.ts'
 import { isVoter } from '../../../src/raft/members.ts'
 import type { MemoryDisk } from '../../../src/testing/memory-disk.ts'
@@ -12,20 +12,20 @@ interface Hurt {
   readonly machine: Machine
   readonly loss: DataLoss
   readonly disk: MemoryDisk
-  /** How often its process had started by then: only a later process has noticed the damage. */
+  /** The machine's start count at the time of the loss. Only a later process has noticed the damage. */
   readonly starts: number
 }
 
 export class DataLosses {
   readonly #voters: () => readonly NodeId[]
-  /** Machines whose disk is lost for good. */
+  /** Machines whose disk is permanently lost. */
   readonly #wiped: ReadonlySet<NodeId>
   readonly #hasVoterDisk: (machine: Machine) => boolean
   readonly #hurt = new Map<NodeId, Hurt>()
 
   /**
-   * `voters`: those on which the cluster can count. `hasVoterDisk`: whether a machine has the disk that counts, according
-   * to the committed entries.
+   * `voters` returns the voters that are not being removed. `hasVoterDisk` returns whether a machine has the disk that
+   * the committed configuration names.
    */
   constructor(
     voters: () => readonly NodeId[],
@@ -37,7 +37,7 @@ export class DataLosses {
     this.#hasVoterDisk = hasVoterDisk
   }
 
-  /** Whether the disk of `machine` may be hurt, so that still only a minority is. */
+  /** Whether the disk of `machine` may lose data while the affected disks remain a minority. */
   mayLoseData(machine: Machine): boolean {
     this.#forgetHealed()
     const { size } = new Set([...this.#wiped, ...this.#hurt.keys(), machine.id])
@@ -48,7 +48,7 @@ export class DataLosses {
     this.#hurt.set(machine.id, { machine, loss, disk: machine.disk, starts: machine.starts })
   }
 
-  /** The machine is no member any more, and its disk was thrown away. */
+  /** Clears the loss of a machine that was removed from the cluster and whose disk was discarded. */
   forget(machine: Machine): void {
     this.#hurt.delete(machine.id)
   }
@@ -57,7 +57,7 @@ export class DataLosses {
     return this.#hurt.get(machine.id)?.loss ?? null
   }
 
-  /** The machines that are still hurt. */
+  /** The machines that have not yet recovered from a data loss. */
   get left(): readonly NodeId[] {
     this.#forgetHealed()
     return [...this.#hurt.keys()]
@@ -69,7 +69,8 @@ export class DataLosses {
 }
 
 function isWhole({ machine, loss, disk, starts }: Hurt): boolean {
-  // It looks sound until it meets a node that remembers more; then it is replaced.
+  // A disk that lost its log tail looks healthy until it meets a peer that knows better. Only replacing it ends the
+  // loss.
   if (loss === 'lostTail' && machine.disk === disk) return false
   const replica = machine.isUp ? (machine.node?.replica ?? null) : null
   if (replica === null || machine.starts <= starts) return false

@@ -1,6 +1,6 @@
-// Operators who add, remove and move the members of a world, several at once and at any node. They keep to one rule:
-// the disks that have lost data stay a minority of the voters (data-loss.ts). A removed machine keeps its disk for a
-// while, and then waits with an empty one to be added again.
+// Simulates operators who add, remove and move members, concurrently and through any node. They follow one rule: disks
+// that have lost data stay a minority of the voters (data-loss.ts). A removed machine keeps its disk for a while, and
+// then waits with an empty one to be added again.
 import { assert } from '../../../src/base/assert.ts'
 import type { NodeId } from '../../../src/base/ids.ts'
 import type { MemberRequest, MemberResult } from '../../../src/node/operators/member-requests.ts'
@@ -24,17 +24,17 @@ const rareEvents = {
 export class MemberChanges {
   readonly #world: World
   readonly #random: Random
-  /** By the committed entries. */
+  /** The membership according to the committed entries. */
   #members: readonly { readonly id: NodeId; readonly isLearner: boolean }[]
   /** Requests to remove a member that may still be carried out. */
   readonly #removals = new Set<MemberRequest>()
   readonly #removed = new Set<Machine>()
-  /** Those that may hear of a removal that nobody has applied yet, or that was undone at once. */
+  /** Machines that may learn of a removal that no member has applied yet, or that was undone immediately. */
   readonly #dismissed = new Set<Machine>()
-  /** A process that stalls carries a request out however long ago it was asked. */
+  /** Requests without a response. A stalled process still executes them, however old they are. */
   readonly #unanswered = new Set<{ readonly by: SimProcess }>()
   #lastPort = 1
-  /** Whether removed machines get empty disks, and moved ones their addresses. Histories do that themselves. */
+  /** Whether this class wipes removed machines and restarts moved ones. Scripted histories do that themselves. */
   #isAttended = false
 
   constructor(world: World) {
@@ -47,7 +47,7 @@ export class MemberChanges {
     return this.#members.filter(({ isLearner }) => !isLearner).map(({ id }) => id)
   }
 
-  /** The voters that nobody is about to remove. */
+  /** The voters that have no pending removal. */
   get lastingVoters(): readonly NodeId[] {
     return this.voters.filter((id) => ![...this.#removals].some(({ member }) => member === id))
   }
@@ -56,12 +56,12 @@ export class MemberChanges {
     return this.#members.some(({ id }) => id === machine.id)
   }
 
-  /** Whether the machine was removed, and has not been cleared out since. */
+  /** Whether the machine was removed and still has its old disk. */
   hasRemovedDisk(machine: Machine): boolean {
     return this.#removed.has(machine)
   }
 
-  /** Whether the machine has a reason to end as removed. Of a removal that was undone it hears only once. */
+  /** Whether the machine may exit as removed. A removal that was undone justifies only one such exit. */
   mayEndAsRemoved(machine: Machine): boolean {
     return this.hasRemovedDisk(machine) || this.#dismissed.delete(machine)
   }
@@ -108,7 +108,7 @@ export class MemberChanges {
       this.voters.length === machines.length &&
       world.leader !== null &&
       ![...this.#unanswered].some(({ by }) => by.alive)
-    // For some seconds in a row, because requests whose outcome is unknown may still be carried out.
+    // The cluster must stay complete for five seconds, because requests with an unknown outcome may still be executed.
     for (let wholeFor = 0; wholeFor < 5; wholeFor = isWhole() ? wholeFor + 1 : 0) {
       assert(
         timeline.now < until,
@@ -120,7 +120,10 @@ export class MemberChanges {
     }
   }
 
-  /** A node can learn of its entry from one that has committed it, and still reads older ones from its disk. */
+  /**
+   * Tracks changes that a node has committed but not applied, since other nodes can learn of them while it still reads
+   * older entries from disk.
+   */
   turned(raft: RaftState): void {
     const { operator, raftChecks } = this.#world
     if (raft.commitIndex <= raftChecks.lastCommitted) return
@@ -136,7 +139,7 @@ export class MemberChanges {
     this.#members = configuration
     this.#world.rareEvents.count(rareEvents[change])
     if (named !== undefined) operator.asked.add(named.diskId)
-    // As docs/members.md says: a single founder would found another cluster with an empty disk.
+    // As docs/members.md warns, a sole initial member would bootstrap a second cluster after losing its disk.
     for (const each of machines) if (each.flags.members.length === 1) this.letJoin(each)
     if (!this.#isAttended) return
     const later = (act: () => void): void => timeline.after(this.#random.exponential(1500), act)
@@ -149,7 +152,7 @@ export class MemberChanges {
     this.#removed.add(machine)
     this.letJoin(machine)
     later(() => {
-      // One that was removed before it had joined can be added again as it is.
+      // A machine that was removed before it had joined can be added again without a wipe.
       if (!this.#removed.delete(machine)) return
       if (this.isMember(machine)) return void this.#dismissed.add(machine)
       this.#dismissed.delete(machine)
@@ -157,7 +160,7 @@ export class MemberChanges {
     })
   }
 
-  /** From its next start on the machine has `--join`, and listens at `address`. */
+  /** Configures the machine to use `--join` and listen at `address` from its next start. */
   letJoin(machine: Machine, address = machine.address): void {
     const { machines } = this.#world
     machine.flags = { members: [], addresses: new Map([[machine.id, address]]), join: [] }
@@ -165,13 +168,13 @@ export class MemberChanges {
     for (const each of machines) if (each.flags.members.length === 0) each.flags = { ...each.flags, join }
   }
 
-  /** Those that wait to be added may know no other address than its former one. */
+  /** Restarts the moved machine, and those waiting to be added, which may know only its old address. */
   #restartMoved(moved: Machine): void {
     for (const machine of this.#world.machines) if (machine === moved || machine.node?.founding === null) machine.stop()
   }
 
   #add(asked: Machine, { id, address }: Machine, isForced: boolean): void {
-    // Its disk is about to be thrown away.
+    // The disk of a removed machine is about to be discarded.
     if (this.#removed.has(this.#world.machine(id))) return
     this.ask(asked, { kind: 'add', member: id, address, isForced })
   }

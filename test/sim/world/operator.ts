@@ -1,6 +1,6 @@
-// Keeps the machines of a world running, as a human operator would: restarts processes, replaces disks that were found
-// damaged, and, when the new disk is refused, has a member accept it, as the node's advice says (DESIGN 6, "Coming back
-// after a wipe"). It does nothing else, because that could hide damage that the nodes fail to detect.
+// Simulates a human operator. It restarts processes, replaces disks that were reported as damaged, and asks a member to
+// accept a rejected new disk, as the node's error advises (DESIGN 6, "Coming back after a wipe"). It does nothing else,
+// because that could hide damage that the nodes fail to detect.
 import { assert } from '../../../src/base/assert.ts'
 import type { DiskId } from '../../../src/base/ids.ts'
 import type { Failure } from '../../../src/node/host/host.ts'
@@ -11,14 +11,14 @@ import { sleep, start, wait } from '../engine/task.ts'
 import type { Task } from '../engine/task.ts'
 import type { World } from './world.ts'
 
-/** Longer than a node takes to answer that the outcome is unknown. */
+/** The operator's timeout. It is longer than a node takes to report an unknown outcome. */
 const answerMs = 8000
 
 export class Operator {
   /** Disks that members were asked to accept. */
   readonly asked = new Set<DiskId>()
   readonly #replaced = new Set<DiskId>()
-  /** Sound disks that were taken out of machines. */
+  /** Healthy disks that were removed from their machines. */
   readonly #takenOut = new Map<Machine, MemoryDisk>()
   readonly #exchanges: Random
   readonly #world: World
@@ -50,7 +50,7 @@ export class Operator {
     if (!this.#held.has(machine) && !this.#world.failures.has(machine.id)) machine.start()
   }
 
-  /** A process ended: by itself, with that failure, or by a fault (null). */
+  /** Handles the end of a process. `failure` is the reason if it exited on its own, and null if a fault killed it. */
   ended(machine: Machine, failure: Failure | null): void {
     if (failure === null) return this.#startLater(machine)
     const { dataLosses, wiped, rareEvents } = this.#world
@@ -71,19 +71,19 @@ export class Operator {
         if (!wiped.has(machine.id)) start(this.#bringBack(machine))
         return
       case 'removed':
-        // A supervisor may start it again, to no avail.
+        // A process supervisor may restart a removed node, which then exits again.
         return this.#startLater(machine)
       case 'diverged':
         return
     }
   }
 
-  /** A node with `--join` does not end as a stranger, but says that it waits. */
+  /** Handles a node with `--join` and an unknown disk, which logs that it is waiting instead of exiting. */
   waitsWithNewDisk(machine: Machine): void {
     if (this.#world.dataLosses.of(machine) !== null) start(this.#bringBack(machine))
   }
 
-  /** Throws away all disks of a machine that was removed. */
+  /** Discards all disks of a machine that was removed. */
   clearOut(machine: Machine): void {
     this.#takenOut.delete(machine)
     this.#world.failures.delete(machine.id)
@@ -91,19 +91,21 @@ export class Operator {
     this.replaceDisk(machine)
   }
 
-  /** Puts an empty disk in place of the present one. */
+  /** Replaces the machine's disk with an empty one. */
   replaceDisk(machine: Machine): void {
     this.#world.note(`operator: ${machine.id} gets an empty disk`)
     machine.wipe()
     this.#startLater(machine)
   }
 
-  /** Whether members are being asked to accept the machine's present disk, which must stay in place until then. */
+  /** Whether members are being asked to accept the machine's current disk, which must stay in place until then. */
   isBringing(machine: Machine): boolean {
     return this.#bringing.has(machine)
   }
 
-  /** Replaces a sound disk by an empty one, or by the machine's former disk, which members must then accept again. */
+  /**
+   * Replaces a healthy disk with an empty one, or with the machine's former disk, which members must then accept again.
+   */
   exchangeDisk(machine: Machine): void {
     const { disk } = machine
     const former = this.#takenOut.get(machine)
@@ -114,7 +116,7 @@ export class Operator {
       this.#world.note(`operator: ${machine.id} gets a disk that it has had`)
       this.#world.rareEvents.count('disks named again')
       machine.mount(former)
-      // Members are asked to accept the disk now, or only when it has been refused.
+      // The operator asks members to accept the disk either now, or only after it has been rejected.
       if (this.#exchanges.chance(0.7)) start(this.#bringBack(machine))
       this.#startLater(machine)
     }
@@ -128,7 +130,7 @@ export class Operator {
     this.#world.timeline.after(this.#random.exponential(this.pauseMs), () => this.visit(machine))
   }
 
-  /** Asks members until one answers that the disk was accepted. */
+  /** Asks random members to accept the machine's disk until one confirms it. */
   *#bringBack(machine: Machine): Task {
     if (this.#bringing.has(machine)) return
     this.#bringing.add(machine)
@@ -156,7 +158,7 @@ export class Operator {
       const replica = member.node?.replica ?? null
       timeline.after(replica === null ? 1 : answerMs, () => settle('unknown'))
       if (replica === null) return
-      // From here on the disk may be accepted, whatever the answer is.
+      // From here on the disk may be accepted, whatever the response is.
       this.asked.add(diskId)
       member.process?.arrive(() =>
         replica.replace({ member: id, diskId, done: (result) => timeline.after(1, () => settle(result)) }),

@@ -1,5 +1,5 @@
-// A world without chance: network and disks take one millisecond, there are no clients, and nothing happens except what
-// a test does. All checks of the simulator run. The tests in histories/ and properties/ drive their clusters with it.
+// Lets a test drive a simulated cluster step by step. Network and disk operations take one millisecond, and there are
+// no random clients or faults. All checks of the simulator run. The tests in histories/ and properties/ use it.
 import { assert } from '../../../src/base/assert.ts'
 import { asLockName, asRequestId } from '../../../src/base/ids.ts'
 import type { LockName, RequestId, SessionId, Token } from '../../../src/base/ids.ts'
@@ -52,16 +52,16 @@ const quiet: Scenario = {
   restores: 0,
 }
 
-/** A call and its answer. */
+/** A call and its response. */
 export interface Told extends Exchange {
-  /** null until it is answered. */
+  /** Null until the response arrives. */
   readonly reply: Reply | null
   readonly sentAt: number
-  /** Virtual time of the answer; Infinity until it comes. */
+  /** The virtual time of the response; Infinity until it arrives. */
   readonly repliedAt: number
 }
 
-/** A read and its answer. */
+/** A read and its response. */
 export interface Shown {
   /** The token of the holder; null if there is none. */
   readonly token: Token | null | 'failed' | 'waiting'
@@ -71,7 +71,7 @@ export interface Shown {
 
 export class Script {
   readonly world: World
-  /** The log lines of the world. */
+  /** The log lines of the simulation. */
   readonly lines: string[] = []
   /** The committed log. */
   readonly entries: Entry[] = []
@@ -82,7 +82,7 @@ export class Script {
     this.world.onEntry = (entry) => this.entries.push(entry)
   }
 
-  /** Starts all members and waits until they have founded their cluster, one leads and all others follow. */
+  /** Starts all members, and waits until they have bootstrapped the cluster and follow one leader. */
   found(): this {
     for (const machine of this.world.machines) machine.start()
     this.until(
@@ -162,7 +162,7 @@ export class Script {
 
   // ---- clients
 
-  /** Sends a command to a node as a new client. The result receives the answer when it comes. */
+  /** Sends a command to a node as a new client. The returned object is updated when the response arrives. */
   send(node: Machine, command: Command | ((submittedAt: Acquire['submittedAt']) => Command), waitMs = 0): Told {
     const told = { reply: null as Reply | null, sentAt: this.now, repliedAt: Infinity }
     let mark: string | null = null
@@ -183,7 +183,7 @@ export class Script {
     return Object.assign(told, exchange)
   }
 
-  /** S4: an attempt is answered with its outcome in the log, and after "not done" it never takes effect. */
+  /** S4: an attempt's response matches its outcome in the log, and after "not done" the attempt never takes effect. */
   #judgeAnswer(mark: string, reply: Reply): void {
     const { answers } = this.world.lockChecks
     if (isDefinitelyNotDone(reply)) answers.definitelyNotDone(mark, reply.code)
@@ -191,7 +191,7 @@ export class Script {
     if (reply.atStop !== true || reply.result.kind !== 'stillWaiting') answers.answered(mark, reply.result)
   }
 
-  /** S3, S5: what was acknowledged has happened, and what was assured lasts. */
+  /** S3, S5: an acknowledged release has happened, and a grant or session lasts for its guaranteed time. */
   #judgeResult(result: Result, sentAt: number): void {
     const { promises } = this.world.lockChecks
     if (result.kind === 'released') promises.released(result.token)
@@ -213,7 +213,7 @@ export class Script {
     this.world.timeline.at(promise.until, check)
   }
 
-  /** Sends a command and waits for its answer. */
+  /** Sends a command and waits for its response. */
   ask(node: Machine, command: Parameters<Script['send']>[1], waitMs = 0): Reply {
     const told = this.send(node, command, waitMs)
     this.until(() => told.reply !== null, 'an answer')
@@ -221,7 +221,7 @@ export class Script {
     return told.reply
   }
 
-  /** Asks for a lock without waiting for the answer. Each attempt has a mark, so the checks can tell them apart. */
+  /** Sends an acquire without waiting for the response. Each attempt has a unique tag for the checks. */
   acquire(node: Machine, request: Partial<Acquire> & { readonly requestId: RequestId }): Told {
     const waitMs = request.waitMs ?? 60_000
     const pollMs = request.pollMs ?? waitMs
@@ -275,7 +275,7 @@ export class Script {
     return this.send(node, { kind: 'renewSessions', renewals: [{ session, ttlMs }] })
   }
 
-  /** Reads who holds `lock`, without waiting for the answer. */
+  /** Reads the holder of `lock`, without waiting for the response. */
   beginRead(node: Machine, lock = someLock): Shown {
     const read = { token: 'waiting' as Shown['token'], sentAt: this.now, repliedAt: Infinity }
     const after = this.world.facts.ackedIndex
@@ -295,7 +295,7 @@ export class Script {
     return read
   }
 
-  /** Reads who holds `lock`. Returns the token, null if nobody does, or 'failed' if there was no answer. */
+  /** Reads the holder of `lock`. Returns its token, null if the lock is free, or 'failed' if the read failed. */
   read(node: Machine, lock = someLock): Token | null | 'failed' {
     const read = this.beginRead(node, lock)
     this.until(() => read.token !== 'waiting', 'an answer to a read')
@@ -308,7 +308,7 @@ export class Script {
 
   // ---- the log
 
-  /** The commands of a kind in the committed log, without repetitions. */
+  /** The commands of one kind in the committed log, without duplicates. */
   committed(kind: Command['kind']): readonly NumberedCommand[] {
     const found = new Map<string, NumberedCommand>()
     for (const { payload } of this.entries) {
@@ -333,7 +333,7 @@ export class Script {
 
 export const someLock = asLockName('lock 0')
 
-/** The answer in one word: the kind of its outcome, or the kind of the answer if it has no outcome. */
+/** Summarizes a reply in one word: its error code, or else the kind of its outcome or of the reply itself. */
 export function answerOf({ reply }: Pick<Told, 'reply'>): string {
   if (reply === null) return 'waiting'
   if (reply.kind === 'notDone') return reply.code

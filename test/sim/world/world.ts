@@ -1,5 +1,5 @@
-// A whole cluster in one process on virtual time: machines with real nodes, a network, clients, and the checks that
-// watch all of them. It offers everything that can be done to the cluster; faults/ decides when.
+// A world is one simulated cluster on virtual time: machines with real nodes, a network, clients, and the checks that
+// observe them. It provides the operations on the cluster; faults/ decides when to use them.
 import { asLockName, asNodeId } from '../../../src/base/ids.ts'
 import { assert } from '../../../src/base/assert.ts'
 import { decodeFrame } from '../../../src/codec/frame.ts'
@@ -42,16 +42,18 @@ import { Timeline } from '../engine/timeline.ts'
 import { Trace } from '../engine/trace.ts'
 import { Programs } from '../machines/programs.ts'
 
-/** Small windows, so that nodes often read old bodies back from disk. */
+/** Small windows, so that nodes often read old entries back from disk. */
 const raftOptions = { ...defaultRaftOptions, windowBytesMax: 4096, inflightMessagesMax: 8 }
 
-/** What a world does on request instead of what its seed draws. */
+/** Overrides for what the seed would draw. */
 export interface Course {
-  /** null: everything is drawn. */
+  /** The planned faults and client jobs; null draws them from the seed. */
   readonly events: Events | null
-  /** Every number draws other delays for frames, writes and turns; 0 gives those of the seed. */
+  /** Selects different random delays for frames, writes and turns. 0 gives the seed's own delays. */
   readonly noise: number
-  /** The backup from which the cluster is founded, and the wall clock of its machines; null for an empty cluster. */
+  /**
+   * The backup from which the cluster is bootstrapped, and the wall clock of its machines; null for an empty cluster.
+   */
   readonly restored?: { readonly backup: Restorable; readonly wallClock: () => number } | null
 }
 
@@ -75,7 +77,7 @@ export class World {
   readonly #boundChecks = new BoundChecks()
   readonly clients: readonly Client[]
   readonly locks: readonly LockName[]
-  /** What clients asked and were answered, for the linearizability check at the end. */
+  /** The clients' calls and responses, for the linearizability check at the end. */
   readonly history = new HistoryRecorder(() => this.timeline.now)
   readonly facts: SharedFacts = {
     ackedIndex: 0,
@@ -87,7 +89,7 @@ export class World {
     closing: false,
     dismissed: false,
   }
-  /** Machines that lost their disk when the cluster might already know it: they must be refused, and stay out. */
+  /** Machines that lost a disk that the cluster might already know. They must be rejected permanently. */
   readonly wiped = new Set<NodeId>()
   readonly dataLosses: DataLosses
   readonly operator: Operator
@@ -96,7 +98,7 @@ export class World {
   readonly messageCounts = new MessageCounter()
   /** Members whose lock table was changed on purpose, which must be detected. */
   readonly tampered = new Set<NodeId>()
-  /** Why processes ended by themselves. */
+  /** The failures with which processes exited on their own. */
   readonly failures = new Map<NodeId, Failure>()
   faults = 0
   /** The virtual time at which faults stop; Infinity until that is known. */
@@ -107,7 +109,7 @@ export class World {
   onNewLeader: (machine: Machine) => void = () => {}
   /** Called when a machine begins to receive a snapshot, and when it has adopted the lock table of the snapshot. */
   onSnapshot: (machine: Machine) => void = () => {}
-  /** Called when a machine begins to write a change of members. */
+  /** Called when a machine begins to write a membership change. */
   onChange: (machine: Machine) => void = () => {}
   /** Called for every entry when the first member has applied it. */
   onEntry: (entry: Entry) => void = () => {}
@@ -199,7 +201,7 @@ export class World {
     return new Client({
       name,
       actor: hasIdentity ? { identity: name, mayOperate: false, limit: null } : undefined,
-      spy: () => this.leader?.node?.replica?.lock ?? null,
+      leaderTable: () => this.leader?.node?.replica?.lock ?? null,
       timeline: this.timeline,
       schedule: this.schedule,
       random,
@@ -215,7 +217,10 @@ export class World {
     })
   }
 
-  /** S5: what an answer assures must not end before its time. Returns that time, or 0 if the clocks are wild. */
+  /**
+   * S5: checks that a grant or session lasts for its guaranteed time. Returns that time, or 0 if clock drift is
+   * unbounded.
+   */
   #assured(
     promise: { token: Token | null; session: SessionId | null; sentAt: number; validForMs: number },
     clockRate: number | null,
@@ -339,7 +344,7 @@ export class World {
     this.lockChecks.replicas.compareAt(machine.id, replica.appliedIndex, replica.lock)
   }
 
-  /** H27: only members of the one cluster serve. A disk that comes up empty later is none until it is accepted. */
+  /** H27: only members of the one cluster serve. A disk that starts empty later must not serve until it is accepted. */
   #checkMember({ id, node, disk }: Machine): void {
     assert(!this.wiped.has(id), () => `H27: ${id} serves with a disk that came too late`)
     const { clusterId = null, members = [] } = node?.founding ?? {}
