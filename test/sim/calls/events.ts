@@ -1,6 +1,6 @@
 // Counts rare events, so that tests can verify that simulated connections do break at the critical moments.
 export const callsEventKinds = [
-  'connections for many calls',
+  'multiplexed connections',
   'offers that a proxy did not let through',
   'connections whose lines a proxy kept back',
   'grants lost with a connection',

@@ -120,7 +120,7 @@ export class Wire {
     }
     if (!text.startsWith('HTTP/1.1 101 ')) return true
     this.#isShared = true
-    events.count(manner === 'keepsBack' ? 'connections whose lines a proxy kept back' : 'connections for many calls')
+    events.count(manner === 'keepsBack' ? 'connections whose lines a proxy kept back' : 'multiplexed connections')
     return true
   }
 

@@ -8,6 +8,11 @@ import { wait } from '../engine/task.ts'
 import type { Task } from '../engine/task.ts'
 import type { Timeline } from '../engine/timeline.ts'
 import type { Actor } from '../../../src/lockfsm/state/command.ts'
+import type { HistoryRecorder } from '../../linearizability/recorder.ts'
+import type { EventSchedule } from '../scenario/events.ts'
+import type { LockChecks } from '../checks/lock-checks.ts'
+import type { ClientStyle } from '../scenario/scenario.ts'
+import type { IntruderParts } from './intruder.ts'
 
 /** State that all clients of a simulation share. */
 export interface SharedFacts {
@@ -29,6 +34,32 @@ export interface SharedFacts {
 /** A client's preferred node. */
 export interface Home {
   node: NodeId
+}
+
+export interface ClientParts extends Pick<IntruderParts, 'leaderTable'> {
+  readonly name: string
+  /** Undefined for a client without an identity. */
+  readonly actor: Actor | undefined
+  readonly timeline: Timeline
+  readonly schedule: EventSchedule
+  readonly random: Random
+  readonly frontend: Frontend
+  readonly checks: LockChecks
+  readonly nodes: readonly NodeId[]
+  readonly locks: readonly LockName[]
+  readonly style: ClientStyle
+  /**
+   * The rate of the client's clock relative to virtual time; null if drift is unbounded, in which case S5 is not
+   * checked.
+   */
+  readonly clockRate: number | null
+  readonly shared: SharedFacts
+  readonly history: HistoryRecorder
+  /**
+   * Checks a response's validity guarantee, now and when it ends. Returns the virtual time until which the client
+   * relies on it.
+   */
+  assured(promise: { token: Token | null; session: SessionId | null; sentAt: number; validForMs: number }): number
 }
 
 export interface CallParts {

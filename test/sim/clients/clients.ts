@@ -1,48 +1,14 @@
 // An adversarial client. It has one session and several concurrent tasks, each of which runs jobs in sequence (job.ts).
-import type { LockName, NodeId, SessionId, Token } from '../../../src/base/ids.ts'
-import type { HistoryRecorder } from '../../linearizability/recorder.ts'
-import type { EventSchedule, NextEvent } from '../scenario/events.ts'
-import type { Home, SharedFacts } from './call.ts'
-import type { LockChecks } from '../checks/lock-checks.ts'
+import type { NodeId } from '../../../src/base/ids.ts'
+import type { NextEvent } from '../scenario/events.ts'
+import type { ClientParts, Home } from './call.ts'
 import { ClientSession } from './session.ts'
 import { Job } from './job.ts'
 import type { JobParts } from './job.ts'
 import { SeveralJob } from './several-job.ts'
-import type { Frontend } from '../machines/frontend.ts'
-import type { Random } from '../engine/random.ts'
-import type { ClientStyle } from '../scenario/scenario.ts'
 import { start } from '../engine/task.ts'
 import type { Task } from '../engine/task.ts'
-import type { Timeline } from '../engine/timeline.ts'
-import type { Actor } from '../../../src/lockfsm/state/command.ts'
 import { intrude } from './intruder.ts'
-import type { IntruderParts } from './intruder.ts'
-
-export interface ClientParts extends Pick<IntruderParts, 'leaderTable'> {
-  readonly name: string
-  /** Undefined for a client without an identity. */
-  readonly actor: Actor | undefined
-  readonly timeline: Timeline
-  readonly schedule: EventSchedule
-  readonly random: Random
-  readonly frontend: Frontend
-  readonly checks: LockChecks
-  readonly nodes: readonly NodeId[]
-  readonly locks: readonly LockName[]
-  readonly style: ClientStyle
-  /**
-   * The rate of the client's clock relative to virtual time; null if drift is unbounded, in which case S5 is not
-   * checked.
-   */
-  readonly clockRate: number | null
-  readonly shared: SharedFacts
-  readonly history: HistoryRecorder
-  /**
-   * Checks a response's validity guarantee, now and when it ends. Returns the virtual time until which the client
-   * relies on it.
-   */
-  assured(promise: { token: Token | null; session: SessionId | null; sentAt: number; validForMs: number }): number
-}
 
 export class Client {
   readonly #parts: ClientParts

@@ -4,8 +4,7 @@
 // against the log immediately (checks/). The job's random choices depend only on its name (scenario/events.ts).
 import type { Command } from '../../../src/lockfsm/state/command.ts'
 import type { Task } from '../engine/task.ts'
-import type { Home } from './call.ts'
-import type { ClientParts } from './clients.ts'
+import type { ClientParts, Home } from './call.ts'
 import type { Granted, Result } from '../../../src/lockfsm/state/outcome.ts'
 import { checkToken, viewLock } from '../../../src/lockfsm/views.ts'
 import { assert } from '../../../src/base/assert.ts'

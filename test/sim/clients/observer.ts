@@ -7,7 +7,7 @@ import type { Replica } from '../../../src/node/replica.ts'
 import { Mirror } from '../../lockfsm/mirror.ts'
 import { sleep } from '../engine/task.ts'
 import type { Task } from '../engine/task.ts'
-import type { ClientParts } from './clients.ts'
+import type { ClientParts } from './call.ts'
 
 type ObserverParts = Pick<ClientParts, 'timeline' | 'random' | 'frontend' | 'checks' | 'nodes' | 'shared'>
 

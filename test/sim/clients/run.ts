@@ -5,8 +5,7 @@ import type { Result } from '../../../src/lockfsm/state/outcome.ts'
 import type { Once } from '../../../src/lockfsm/state/terms.ts'
 import type { NamedRun, OpenCall } from '../../linearizability/run-recorder.ts'
 import type { Task } from '../engine/task.ts'
-import type { Caller } from './call.ts'
-import type { ClientParts } from './clients.ts'
+import type { Caller, ClientParts } from './call.ts'
 
 const periodMs = 8_000
 /** After this time a request's tombstone may have expired, so a retry may start a new attempt of the run. */

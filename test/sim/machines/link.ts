@@ -4,7 +4,6 @@ import { decodeFrame } from '../../../src/codec/frame.ts'
 import { FrameReader, FrameWriter } from '../../../src/node/links/frame.ts'
 import type { NodeId } from '../../../src/base/ids.ts'
 import type { Link, LinkClosed, LinkHandlers } from '../../../src/node/links/wire.ts'
-import type { NetworkFaults } from './network.ts'
 import type { SimProcess } from './process.ts'
 import type { Random } from '../engine/random.ts'
 import type { Timeline } from '../engine/timeline.ts'
@@ -18,6 +17,18 @@ export interface Place {
   readonly process: SimProcess
   /** The checks do not observe frames sent from this end. Used for clones. */
   readonly isUnseen?: boolean
+}
+
+export interface NetworkFaults {
+  /** A frame's delay is `delayMinMs` plus an exponentially distributed part with the mean `delayMeanMs`. */
+  readonly delayMinMs: number
+  readonly delayMeanMs: number
+  /** Probabilities per frame. With TCP all three are 0. */
+  readonly loss: number
+  readonly duplicate: number
+  readonly reorder: number
+  /** TCP's retransmissions back off: after a cut, a surviving link stays silent for up to as long as the cut was. */
+  readonly backoff: boolean
 }
 
 /** What a link needs from its network. */

@@ -10,22 +10,10 @@ import { asNodeId } from '../../../src/base/ids.ts'
 import type { NodeId } from '../../../src/base/ids.ts'
 import type { Link, LinkHandlers, Wire } from '../../../src/node/links/wire.ts'
 import { Connection } from './link.ts'
-import type { Medium, Place } from './link.ts'
+import type { Medium, NetworkFaults, Place } from './link.ts'
 import type { SimProcess } from './process.ts'
 import type { Random } from '../engine/random.ts'
 import type { Timeline } from '../engine/timeline.ts'
-
-export interface NetworkFaults {
-  /** A frame's delay is `delayMinMs` plus an exponentially distributed part with the mean `delayMeanMs`. */
-  readonly delayMinMs: number
-  readonly delayMeanMs: number
-  /** Probabilities per frame. With TCP all three are 0. */
-  readonly loss: number
-  readonly duplicate: number
-  readonly reorder: number
-  /** TCP's retransmissions back off: after a cut, a surviving link stays silent for up to as long as the cut was. */
-  readonly backoff: boolean
-}
 
 /** Sees every frame when it is sent. Returns a function to call when the process at the other end reads it. */
 export type FrameObserver = (from: NodeId, to: NodeId, bytes: Uint8Array) => () => void

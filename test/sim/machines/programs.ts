@@ -8,7 +8,6 @@ import { asClusterVersion } from '../../../src/base/ids.ts'
 import { newestClusterVersion } from '../../../src/lockfsm/state/version.ts'
 import type { Random } from '../engine/random.ts'
 import type { Timeline } from '../engine/timeline.ts'
-import type { Machine } from './machine.ts'
 
 export const previousProgram: Program = { release: '0.2.0', knows: asClusterVersion(4) }
 export const newestProgram: Program = { release: '2.0.0', knows: newestClusterVersion }
@@ -39,7 +38,7 @@ export class Programs {
   }
 
   /** Picks a release that can open a log of `version`. A process with an earlier release is stopped again soon. */
-  next(machine: Machine, version: ClusterVersion): Program {
+  next(machine: { readonly starts: number; stop(): void }, version: ClusterVersion): Program {
     const usable = this.#earlier.filter(({ knows }) => knows >= version)
     if (usable.length === 0 || this.#timeline.now >= this.#until || this.#random.chance(0.4)) return newestProgram
     const { starts } = machine

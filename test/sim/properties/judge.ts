@@ -78,7 +78,7 @@ function lateTokens(beliefs: readonly Belief[], grants: readonly Granting[]): st
   return beliefs.flatMap((belief) =>
     grants
       .filter(({ repliedAt, token }) => repliedAt <= belief.from && token > belief.token)
-      .map(({ token }) => `S2: ${textOf(belief)}, but token ${token} was told before`),
+      .map(({ token }) => `S2: ${textOf(belief)}, but token ${token} was received before`),
   )
 }
 
