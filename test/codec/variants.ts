@@ -19,7 +19,7 @@ import {
   asToken,
 } from '../../src/base/ids.ts'
 import type { Command } from '../../src/lockfsm/state/command.ts'
-import type { StateRecord } from '../../src/lockfsm/state/records.ts'
+import type { StateRecord } from '../../src/lockfsm/state/record-types.ts'
 import { defaultTerms, alone } from '../../src/lockfsm/state/terms.ts'
 import type { Message } from '../../src/raft/message.ts'
 

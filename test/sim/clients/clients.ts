@@ -1,48 +1,20 @@
-// Adversarial clients. Each has a session and some tasks, which run one job after the other (job.ts).
-import type { LockName, NodeId, SessionId, Token } from '../../../src/base/ids.ts'
-import type { HistoryRecorder } from '../../linearizability/recorder.ts'
-import type { EventSchedule, NextEvent } from '../scenario/events.ts'
-import type { Home, SharedFacts } from './call.ts'
-import type { LockChecks } from '../checks/lock-checks.ts'
+// An adversarial client. It has one session and several concurrent tasks, each of which runs jobs in sequence (job.ts).
+import type { NodeId } from '../../../src/base/ids.ts'
+import type { NextEvent } from '../scenario/events.ts'
+import type { ClientParts, Home } from './call.ts'
 import { ClientSession } from './session.ts'
 import { Job } from './job.ts'
 import type { JobParts } from './job.ts'
 import { SeveralJob } from './several-job.ts'
-import type { Frontend } from '../machines/frontend.ts'
-import type { Random } from '../engine/random.ts'
-import type { ClientStyle } from '../scenario/scenario.ts'
 import { start } from '../engine/task.ts'
 import type { Task } from '../engine/task.ts'
-import type { Timeline } from '../engine/timeline.ts'
-import type { Actor } from '../../../src/lockfsm/state/command.ts'
 import { intrude } from './intruder.ts'
-import type { IntruderParts } from './intruder.ts'
-
-export interface ClientParts extends Pick<IntruderParts, 'spy'> {
-  readonly name: string
-  /** Undefined for a client without an identity. */
-  readonly actor: Actor | undefined
-  readonly timeline: Timeline
-  readonly schedule: EventSchedule
-  readonly random: Random
-  readonly frontend: Frontend
-  readonly checks: LockChecks
-  readonly nodes: readonly NodeId[]
-  readonly locks: readonly LockName[]
-  readonly style: ClientStyle
-  /** The rate of its clock against virtual time; null if the clocks are wild, so that S5 is not checked. */
-  readonly clockRate: number | null
-  readonly shared: SharedFacts
-  readonly history: HistoryRecorder
-  /** Checks, now and later, what an answer assures. Returns the virtual time until which the client counts on it. */
-  assured(promise: { token: Token | null; session: SessionId | null; sentAt: number; validForMs: number }): number
-}
 
 export class Client {
   readonly #parts: ClientParts
   readonly #home: Home
   readonly #session: ClientSession
-  /** Chance that it gives its session up after a job. Some clients keep one as long as they live (H13). */
+  /** The probability of closing or abandoning the session after a job. Some clients keep one session forever (H13). */
   readonly #leaves: number
   #busyTasks = 0
   #looks = 0
@@ -63,7 +35,7 @@ export class Client {
     for (let task = 0; task < this.#parts.style.tasks; task++) start(this.#live(task))
   }
 
-  /** Ends its session, if it has one. */
+  /** Closes the client's session, if it has one. */
   dismiss(): void {
     this.#do(this.#session.close())
   }
@@ -73,7 +45,7 @@ export class Client {
     this.#do(this.#job(`${this.#parts.name} looks ${++this.#looks}`).read(node))
   }
 
-  /** Runs one job after the other, for as long as clients take new work. */
+  /** Runs jobs in sequence until the workload ends. */
   #live(task: number): Task {
     const { schedule, random, style } = this.#parts
     const name = `${this.#parts.name}.${task}`
@@ -106,7 +78,7 @@ export class Client {
     return { ...this.#parts, name, random, session: this.#session, home: this.#home, leaves: this.#leaves }
   }
 
-  /** Runs something in parallel with its tasks. */
+  /** Runs an extra task concurrently with the client's regular tasks. */
   #do(task: Task): void {
     this.#busyTasks++
     start(task, () => this.#busyTasks--)
