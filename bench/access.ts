@@ -7,27 +7,27 @@ import { createKey } from '../src/access/keys.ts'
 import { LockClient } from '../src/client/index.ts'
 import { until } from '../test/support/processes/process-cluster.ts'
 import { authority, certificate } from '../test/support/tls/test-certificates.ts'
-import { add, nothing, run, turnSeconds } from './client.ts'
+import { add, zeroTotals, run, turnSeconds } from './client.ts'
 import { BenchCluster } from './cluster.ts'
-import type { Gathering } from './report.ts'
+import type { Collector } from './report.ts'
 
 const inFlight = 64
 
 export async function measureAccess(
   { rounds, loadSeconds }: { rounds: number; loadSeconds: number },
-  gathering: Gathering,
+  collector: Collector,
 ): Promise<void> {
   const { tlsFlags, accessFile, caFile, key } = await writeFiles()
   // Each of the nine nodes and each data directory registers an exit listener.
   process.setMaxListeners(20)
   // Start new processes each round: the variance between identical processes exceeds the overhead of access control.
   for (let round = 0; round < rounds; round++) {
-    await using plain = await contender([], {})
-    await using tls = await contender(tlsFlags, { caFile })
-    await using keys = await contender([...tlsFlags, '--access-file', accessFile], { caFile, key })
+    await using plain = await startCandidate([], {})
+    await using tls = await startCandidate(tlsFlags, { caFile })
+    await using keys = await startCandidate([...tlsFlags, '--access-file', accessFile], { caFile, key })
     for (let turn = 0; turn < loadSeconds / turnSeconds; turn++)
       for (const each of [plain, tls, keys]) await each.takeTurn()
-    gathering.add(`access, C = ${inFlight}, CPU of nodes and caller per pair`, {
+    collector.add(`access, C = ${inFlight}, CPU of nodes and caller per pair`, {
       plain: [plain.micros(), 'us'],
       'with TLS': [tls.micros(), 'us'],
       'with TLS, keys and rights': [keys.micros(), 'us'],
@@ -38,7 +38,7 @@ export async function measureAccess(
 }
 
 /** Starts and warms up a cluster, and connects a client to its leader. */
-async function contender(flags: readonly string[], options: { caFile?: string; key?: string }) {
+async function startCandidate(flags: readonly string[], options: { caFile?: string; key?: string }) {
   const cluster = await BenchCluster.start(3, { flags })
   const headers = { authorization: `Bearer ${options.key}` }
   const leader = await until('a leader is known', async () => {
@@ -49,7 +49,7 @@ async function contender(flags: readonly string[], options: { caFile?: string; k
   const client = new LockClient({ endpoints: [endpoint], followLeader: false, ...options })
   const pair = async (lock: string): Promise<void> => (await client.acquire(lock)).release()
   await run(pair, { cluster, inFlight, forSeconds: 5 })
-  const done = { ...nothing }
+  const done = { ...zeroTotals }
   return {
     takeTurn: async () => add(done, await run(pair, { cluster, inFlight, forSeconds: turnSeconds })),
     micros: () => (done.cpuMicros + done.nodeCpuMicros) / done.pairs,

@@ -6,11 +6,11 @@ import type { SessionId } from '../src/base/ids.ts'
 import { listJobs } from '../src/lockfsm/job-views.ts'
 import { listLocks } from '../src/lockfsm/search-views.ts'
 import type { Acquire, Command } from '../src/lockfsm/state/command.ts'
-import type { Granted } from '../src/lockfsm/state/outcome.ts'
-import { defaultTerms } from '../src/lockfsm/state/terms.ts'
+import type { GrantResult } from '../src/lockfsm/state/outcome.ts'
+import { defaultLockOptions } from '../src/lockfsm/state/terms.ts'
 import { since } from '../src/lockfsm/state/version.ts'
 import { checkToken, listSessions, sliceSession, viewLock } from '../src/lockfsm/views.ts'
-import type { Gathering } from './report.ts'
+import type { Collector } from './report.ts'
 import { TimedTable } from './timed-table.ts'
 
 type Case = (table: TimedTable) => () => void
@@ -24,21 +24,21 @@ const lock = asLockName('x')
 const operator = { identity: 'operator', mayOperate: true, limit: null }
 
 let named = 0
-const times = <Item>(count: number, make: (place: number) => Item): Item[] =>
-  Array.from({ length: count }, (_, place) => make(place))
+const times = <Item>(count: number, make: (index: number) => Item): Item[] =>
+  Array.from({ length: count }, (_, index) => make(index))
 /** Scatters consecutive numbers across the sorted index of lock names. */
-const nameOf = (place: number) => asLockName(`shard/${(place * 7919) % 1_000_003}`)
+const nameOf = (index: number) => asLockName(`shard/${(index * 7919) % 1_000_003}`)
 
 function acquire(table: TimedTable, fields: Partial<Acquire & Pick<Command, 'by'>> = {}): Command {
   const ttlMs = fields.session === undefined ? hour : null
   const request = { lock, session: null, requestId: asRequestId(`r-${++named}`), ttlMs, waitMs: 0, pollMs: 0 }
   const submittedAt = asClusterTime(table.time)
-  return { kind: 'acquire', ...defaultTerms, ...request, owner: null, metadata: null, submittedAt, ...fields }
+  return { kind: 'acquire', ...defaultLockOptions, ...request, owner: null, metadata: null, submittedAt, ...fields }
 }
 
-function hold(table: TimedTable, count: number, fields: (place: number) => Partial<Acquire>): readonly Granted[] {
+function hold(table: TimedTable, count: number, fields: (index: number) => Partial<Acquire>): readonly GrantResult[] {
   const granted = table
-    .send(times(count, (place) => acquire(table, fields(place))))
+    .send(times(count, (index) => acquire(table, fields(index))))
     .filter((each) => each.kind === 'granted')
   assert(granted.length === count, 'the locks of a case are granted')
   return granted
@@ -47,12 +47,12 @@ function hold(table: TimedTable, count: number, fields: (place: number) => Parti
 function wait(
   table: TimedTable,
   count: number,
-  fields: (place: number) => Parameters<typeof acquire>[1],
+  fields: (index: number) => Parameters<typeof acquire>[1],
   node?: string,
 ): void {
   const before = table.state.waiting
   table.send(
-    times(count, (place) => acquire(table, { ...waiting, ...fields(place) })),
+    times(count, (index) => acquire(table, { ...waiting, ...fields(index) })),
     node,
   )
   assert(table.state.waiting === before + count, 'the waits of a case are queued')
@@ -71,10 +71,10 @@ function open(table: TimedTable): SessionId {
   return session
 }
 
-const release = ({ lock, token }: Granted): Command => ({ kind: 'release', lock, token, session: null })
-const group = (place: number, size = 64) => ({
-  lock: nameOf(place * size),
-  others: times(size - 1, (other) => nameOf(place * size + other + 1)),
+const release = ({ lock, token }: GrantResult): Command => ({ kind: 'release', lock, token, session: null })
+const group = (index: number, size = 64) => ({
+  lock: nameOf(index * size),
+  others: times(size - 1, (other) => nameOf(index * size + other + 1)),
 })
 
 /** Returns a function that sends the commands and applies entries until no deferred work is left. */
@@ -89,16 +89,16 @@ const expiring = (table: TimedTable, afterMs: number) => () => {
 }
 
 /** A session with nearly as many locks as it may have, each with a lock delay. */
-function largeSession(table: TimedTable, fields: (place: number) => Partial<Acquire> = () => ({})): SessionId {
+function largeSession(table: TimedTable, fields: (index: number) => Partial<Acquire> = () => ({})): SessionId {
   const session = open(table)
-  hold(table, perSession, (place) => ({ lock: nameOf(place), session, lockDelayMs: 5000, ...fields(place) }))
+  hold(table, perSession, (index) => ({ lock: nameOf(index), session, lockDelayMs: 5000, ...fields(index) }))
   return session
 }
 
 /** Ten locks with 19,900 waiters each. */
 function longQueues(table: TimedTable, fields: Parameters<typeof acquire>[1], node?: string): void {
-  hold(table, 10, (place) => ({ lock: nameOf(place), ttlMs: 24 * hour }))
-  wait(table, perSession, (place) => ({ lock: nameOf(place % 10), ...fields }), node)
+  hold(table, 10, (index) => ({ lock: nameOf(index), ttlMs: 24 * hour }))
+  wait(table, perSession, (index) => ({ lock: nameOf(index % 10), ...fields }), node)
 }
 
 const entryCases: Readonly<Record<string, Case>> = {
@@ -106,7 +106,7 @@ const entryCases: Readonly<Record<string, Case>> = {
     sending(table, [{ kind: 'revokeSession', session: largeSession(table), by: operator }]),
   'expiry of a session, 199,000 locks with a waiter each': (table) => {
     largeSession(table, () => ({ lockDelayMs: 0 }))
-    wait(table, perSession, (place) => ({ lock: nameOf(place) }))
+    wait(table, perSession, (index) => ({ lock: nameOf(index) }))
     return expiring(table, hour)
   },
   'close, 199,000 waits': (table) => {
@@ -117,19 +117,19 @@ const entryCases: Readonly<Record<string, Case>> = {
   'close, 1,000,000 tombstones': (table) => {
     const session = open(table)
     for (let round = 0; round < 10; round++, table.time += 5000)
-      table.send(hold(table, 100_000, (place) => ({ lock: nameOf(place), session })).map(release))
+      table.send(hold(table, 100_000, (index) => ({ lock: nameOf(index), session })).map(release))
     return sending(table, [{ kind: 'closeSession', session }])
   },
   '2,000 closes, 100 locks each': (table) => {
     const sessions = openAll(table, 2000)
-    hold(table, 200_000, (place) => ({ lock: nameOf(place), session: sessions[place % 2000] ?? null }))
+    hold(table, 200_000, (index) => ({ lock: nameOf(index), session: sessions[index % 2000] ?? null }))
     return sending(
       table,
       sessions.map((session) => ({ kind: 'closeSession', session })),
     )
   },
   'expiry of 500,000 locks at once, then of their tokens': (table) => {
-    hold(table, 500_000, (place) => ({ lock: nameOf(place), lockDelayMs: 5000 }))
+    hold(table, 500_000, (index) => ({ lock: nameOf(index), lockDelayMs: 5000 }))
     return () => [hour, 5000, hour].forEach((afterMs) => expiring(table, afterMs)())
   },
   'lost node, 199,000 attempts': (table) => {
@@ -142,18 +142,18 @@ const entryCases: Readonly<Record<string, Case>> = {
   },
   '10 runs done, 19,900 standbys each': (table) => {
     const once = { run: 'tonight', maxAttempts: 3, attempt: 0, at: 1 }
-    const held = hold(table, 10, (place) => ({ lock: nameOf(place), once }))
-    wait(table, perSession, (place) => ({ lock: nameOf(place % 10), once }))
+    const held = hold(table, 10, (index) => ({ lock: nameOf(index), once }))
+    wait(table, perSession, (index) => ({ lock: nameOf(index % 10), once }))
     return sending(table, held.map(release))
   },
   '2,000 jobs forgotten, 100 runs each': (table) => {
     for (let run = 0; run < 100; run++) {
       const once = { run: String(run), maxAttempts: 3, attempt: 0, at: 1 }
-      table.send(hold(table, 2000, (place) => ({ lock: nameOf(place), once })).map(release))
+      table.send(hold(table, 2000, (index) => ({ lock: nameOf(index), once })).map(release))
     }
     return sending(
       table,
-      times(2000, (place) => ({ kind: 'forgetRuns', lock: nameOf(place), run: null })),
+      times(2000, (index) => ({ kind: 'forgetRuns', lock: nameOf(index), run: null })),
     )
   },
   '10 breaks, semaphore with 500,000 holders': (table) => {
@@ -172,8 +172,8 @@ const entryCases: Readonly<Record<string, Case>> = {
   },
   '780 multi-lock waiters for 64 locks become free': (table) => {
     const session = open(table)
-    hold(table, 780, (place) => ({ lock: group(place).lock, session }))
-    wait(table, 780, (place) => group(place))
+    hold(table, 780, (index) => ({ lock: group(index).lock, session }))
+    wait(table, 780, (index) => group(index))
     return sending(table, [{ kind: 'closeSession', session }])
   },
   '1,000 multi-lock waiters, one of their 48 locks busy': (table) => {
@@ -181,17 +181,17 @@ const entryCases: Readonly<Record<string, Case>> = {
     hold(table, 1, () => ({ lock: others.at(-1) ?? first }))
     wait(table, 1000, () => ({ lock: first, others }))
     const { nextToken } = table.state
-    const pairs = times(2000, (place): Command[] => [
+    const pairs = times(2000, (index): Command[] => [
       acquire(table, { lock: first }),
-      { kind: 'release', lock: first, token: asToken(nextToken + place), session: null },
+      { kind: 'release', lock: first, token: asToken(nextToken + index), session: null },
     ])
     return sending(table, pairs.flat())
   },
   '2,000 multi-locks of 64, taken and canceled': (table) => {
-    const requestId = (place: number) => asRequestId(`group-${place}`)
-    const takes = times(2000, (place) => acquire(table, { ...group(place), requestId: requestId(place) }))
-    const cancels = times(2000, (place): Command => {
-      return { kind: 'cancelRequest', lock: group(place).lock, session: null, requestId: requestId(place) }
+    const requestId = (index: number) => asRequestId(`group-${index}`)
+    const takes = times(2000, (index) => acquire(table, { ...group(index), requestId: requestId(index) }))
+    const cancels = times(2000, (index): Command => {
+      return { kind: 'cancelRequest', lock: group(index).lock, session: null, requestId: requestId(index) }
     })
     return sending(table, [...takes, ...cancels])
   },
@@ -205,24 +205,24 @@ const entryCases: Readonly<Record<string, Case>> = {
   '100,000 session renewals': (table) => {
     const renewals = openAll(table, 100_000).map((session) => ({ session, ttlMs: null }))
     table.time += 1000
-    const renew = (place: number): Command => ({
+    const renew = (index: number): Command => ({
       kind: 'renewSessions',
-      renewals: renewals.slice(1000 * place, 1000 * (place + 1)),
+      renewals: renewals.slice(1000 * index, 1000 * (index + 1)),
     })
     return sending(table, times(100, renew))
   },
   'all at once: expiry, close, lost node, readers, multi-locks': (table) => {
     const session = largeSession(table)
-    const writers = hold(table, 5, (place) => ({ lock: nameOf(300_000 + place), ttlMs: 24 * hour }))
-    wait(table, 99_000, (place) => ({ lock: nameOf(300_000 + (place % 5)), mode: 'shared' }))
-    wait(table, 99_000, (place) => ({ lock: nameOf(place) }), 'n2')
-    hold(table, 100_000, (place) => ({ lock: nameOf(200_000 + place), ttlMs: 1000 }))
+    const writers = hold(table, 5, (index) => ({ lock: nameOf(300_000 + index), ttlMs: 24 * hour }))
+    wait(table, 99_000, (index) => ({ lock: nameOf(300_000 + (index % 5)), mode: 'shared' }))
+    wait(table, 99_000, (index) => ({ lock: nameOf(index) }), 'n2')
+    hold(table, 100_000, (index) => ({ lock: nameOf(200_000 + index), ttlMs: 1000 }))
     table.time += 1000
     return sending(table, [
       ...writers.map(release),
       { kind: 'nodeLost', node: asNodeId('n2'), epoch: asProcessEpoch(1), number: 2 ** 40 },
       { kind: 'closeSession', session },
-      ...times(2000, (place) => acquire(table, group(5000 + place))),
+      ...times(2000, (index) => acquire(table, group(5000 + index))),
     ])
   },
 }
@@ -235,7 +235,7 @@ const revokeCases: Readonly<Record<string, Case>> = {
   },
   '250 revokes, semaphore with 500,000 sessions': (table) => {
     const sessions = openAll(table, 500_000)
-    hold(table, 500_000, (place) => ({ ...permit, session: sessions[place] ?? null }))
+    hold(table, 500_000, (index) => ({ ...permit, session: sessions[index] ?? null }))
     const revoke = { kind: 'revokeLock', lock, token: null, reason: 'stuck', mayRevokeAnySession: true } as const
     return sending(
       table,
@@ -264,7 +264,7 @@ const readCases: Readonly<Record<string, Case>> = {
     return reading(table, [() => viewLock(table.state, lock)])
   },
   'semaphore and lock list after a close of 199,000 holders': (table) => {
-    const session = largeSession(table, (place) => (place < 150_000 ? { lock, ...permit } : {}))
+    const session = largeSession(table, (index) => (index < 150_000 ? { lock, ...permit } : {}))
     table.send([{ kind: 'closeSession', session }])
     const { state } = table
     return reading(table, [
@@ -275,7 +275,7 @@ const readCases: Readonly<Record<string, Case>> = {
     ])
   },
   'list of 1,000 semaphores with 100 holders': (table) => {
-    hold(table, 100_000, (place) => ({ lock: nameOf(place % 1000), ...permit }))
+    hold(table, 100_000, (index) => ({ lock: nameOf(index % 1000), ...permit }))
     return reading(table, [() => listLocks(table.state, page)])
   },
   'session with 199,000 locks': (table) => {
@@ -294,7 +294,7 @@ const readCases: Readonly<Record<string, Case>> = {
   'list of 1,000 jobs with 100 runs': (table) => {
     for (let run = 0; run < 100; run++) {
       const once = { run: String(run), maxAttempts: 3, attempt: 0, at: 1 }
-      table.send(hold(table, 1000, (place) => ({ lock: nameOf(place), once })).map(release))
+      table.send(hold(table, 1000, (index) => ({ lock: nameOf(index), once })).map(release))
     }
     return reading(table, [() => listJobs(table.state, page)])
   },
@@ -306,7 +306,7 @@ interface Options {
   readonly isWanted: (load: string) => boolean
 }
 
-export async function measureBounds({ rounds, version, isWanted }: Options, gathering: Gathering): Promise<void> {
+export async function measureBounds({ rounds, version, isWanted }: Options, collector: Collector): Promise<void> {
   const kinds = { entry: { ...entryCases, ...(version >= since.revoke && revokeCases) }, read: readCases }
   for (let round = 0; round < rounds; round++) {
     for (const [kind, cases] of Object.entries(kinds)) {
@@ -315,7 +315,7 @@ export async function measureBounds({ rounds, version, isWanted }: Options, gath
         if (!isWanted(load)) continue
         const table = new TimedTable(version)
         const { count, longestMs, longestWithGcMs } = await table.measure(prepare(table))
-        gathering.add(load, {
+        collector.add(load, {
           longest: [longestMs, 'ms'],
           'longest, with garbage collection': [longestWithGcMs, 'ms'],
           ...(kind === 'entry' && { entries: [count, ''] }),

@@ -2,7 +2,7 @@
 import { BenchCluster } from './cluster.ts'
 import { measurePairs } from './pairs.ts'
 import { addPauses, resetPauses } from './pauses.ts'
-import type { Gathering } from './report.ts'
+import type { Collector } from './report.ts'
 
 const clients = 64
 const never = ['entries', 'records', 'log-bytes'].flatMap((what) => [`--checkpoint-${what}`, String(1e15)])
@@ -10,7 +10,7 @@ const never = ['entries', 'records', 'log-bytes'].flatMap((what) => [`--checkpoi
 /** Loads the two clusters alternately, and swaps their order in each round. */
 export async function measureCheckpointCost(
   options: { rounds: number; loadSeconds: number },
-  gathering: Gathering,
+  collector: Collector,
 ): Promise<void> {
   await using withThem = await BenchCluster.start(3, { isProbed: true })
   await using without = await BenchCluster.start(3, { flags: never, isProbed: true })
@@ -29,8 +29,8 @@ export async function measureCheckpointCost(
         seconds: options.loadSeconds,
         warmUpSeconds: 1,
       })
-      await addPauses(cluster, gathering, `C = 64 on an empty table, ${name}`)
-      gathering.add(`pairs, C = 64, on an empty table, ${name}`, {
+      await addPauses(cluster, collector, `C = 64 on an empty table, ${name}`)
+      collector.add(`pairs, C = 64, on an empty table, ${name}`, {
         pairs: [result.pairsPerSecond, '/s'],
         'pair, p99': [result.p99Ms, 'ms'],
         'CPU of all nodes per pair': [result.nodeCpuMicros, 'us'],

@@ -8,7 +8,7 @@ import { LockClient } from '../src/client/index.ts'
 import { BenchCluster, cpuSecondsOf } from './cluster.ts'
 import type { Node } from './cluster.ts'
 import { seconds } from './pairs.ts'
-import type { Gathering } from './report.ts'
+import type { Collector } from './report.ts'
 
 export interface ClientLoad {
   readonly rounds: number
@@ -20,13 +20,13 @@ export interface ClientLoad {
 /** Acquires and releases the lock with this name. */
 type Pair = (lock: string) => Promise<void>
 
-export async function measureClient(load: ClientLoad, gathering: Gathering): Promise<void> {
+export async function measureClient(load: ClientLoad, collector: Collector): Promise<void> {
   await using cluster = await BenchCluster.start(3)
   for (const inFlight of [1, 16, 64, 256]) {
     const name = `client, C = ${inFlight}`
-    if (load.isWanted(name)) await comparePairs(cluster, { ...load, inFlight, name }, gathering)
+    if (load.isWanted(name)) await comparePairs(cluster, { ...load, inFlight, name }, collector)
   }
-  if (load.isWanted('idle')) await countIdle(cluster, gathering)
+  if (load.isWanted('idle')) await countIdle(cluster, collector)
 }
 
 // ---- pairs
@@ -34,7 +34,7 @@ export async function measureClient(load: ClientLoad, gathering: Gathering): Pro
 async function comparePairs(
   cluster: BenchCluster,
   { inFlight, name, rounds, loadSeconds }: ClientLoad & { readonly inFlight: number; readonly name: string },
-  gathering: Gathering,
+  collector: Collector,
 ): Promise<void> {
   const leader = await cluster.leader()
   const agent = new Agent({ keepAlive: true, maxSockets: inFlight, noDelay: true })
@@ -47,14 +47,14 @@ async function comparePairs(
   // Warm up the JIT compiler, as in a long-running process.
   for (const pair of [bare, through]) await run(pair, { cluster, inFlight, forSeconds: 3 })
   for (let round = 0; round < rounds; round++) {
-    const [ofBare, ofClient] = [{ ...nothing }, { ...nothing }]
+    const [ofBare, ofClient] = [{ ...zeroTotals }, { ...zeroTotals }]
     // Machine speed varies within seconds, so alternate the two variants in short bursts.
     for (let turn = 0; turn < loadSeconds / turnSeconds; turn++) {
       add(ofBare, await run(bare, { cluster, inFlight, forSeconds: turnSeconds }))
       add(ofClient, await run(through, { cluster, inFlight, forSeconds: turnSeconds }))
     }
     const [bareRate, clientRate] = [ofBare.pairs / ofBare.seconds, ofClient.pairs / ofClient.seconds]
-    gathering.add(name, {
+    collector.add(name, {
       'pairs by a bare agent': [bareRate, '/s'],
       'pairs through the client': [clientRate, '/s'],
       'CPU of the caller per bare pair': [ofBare.cpuMicros / ofBare.pairs, 'us'],
@@ -69,16 +69,16 @@ async function comparePairs(
 export const turnSeconds = 0.25
 
 /** The pairs that a load completed, its duration, and the CPU time of this process and of the nodes. */
-interface Done {
+interface LoadTotals {
   pairs: number
   seconds: number
   cpuMicros: number
   nodeCpuMicros: number
 }
 
-export const nothing: Readonly<Done> = { pairs: 0, seconds: 0, cpuMicros: 0, nodeCpuMicros: 0 }
+export const zeroTotals: Readonly<LoadTotals> = { pairs: 0, seconds: 0, cpuMicros: 0, nodeCpuMicros: 0 }
 
-export function add(sum: Done, more: Readonly<Done>): void {
+export function add(sum: LoadTotals, more: Readonly<LoadTotals>): void {
   sum.pairs += more.pairs
   sum.seconds += more.seconds
   sum.cpuMicros += more.cpuMicros
@@ -89,7 +89,7 @@ export function add(sum: Done, more: Readonly<Done>): void {
 export async function run(
   pair: Pair,
   { cluster, inFlight, forSeconds }: { cluster: BenchCluster; inFlight: number; forSeconds: number },
-): Promise<Readonly<Done>> {
+): Promise<Readonly<LoadTotals>> {
   const shared = { pairs: 0, running: true }
   const [began, cpu, nodeCpu] = [performance.now(), process.cpuUsage(), cpuOf(cluster)]
   const loops = Array.from({ length: inFlight }, async (_, number) => {
@@ -128,14 +128,14 @@ function bareCall(to: { agent: Agent; leader: Node; path: string }, body: object
   const text = JSON.stringify(body)
   const headers = { 'content-type': 'application/json', 'content-length': Buffer.byteLength(text) }
   return new Promise((resolve, reject) => {
-    const sent = request({ ...leader.http, method: 'POST', path, headers, agent }, (answer) => {
+    const sent = request({ ...leader.http, method: 'POST', path, headers, agent }, (response) => {
       let received = ''
-      answer.setEncoding('utf8')
-      answer.on('data', (chunk: string) => {
+      response.setEncoding('utf8')
+      response.on('data', (chunk: string) => {
         received += chunk
       })
-      answer.on('end', () => resolve(JSON.parse(received)))
-      answer.on('error', reject)
+      response.on('end', () => resolve(JSON.parse(received)))
+      response.on('error', reject)
     })
     sent.on('error', reject)
     sent.end(text)
@@ -152,17 +152,17 @@ const idleTtlMs = 3000
 const idleThirds = 12
 const sessionLocks = 100
 
-async function countIdle(cluster: BenchCluster, gathering: Gathering): Promise<void> {
+async function countIdle(cluster: BenchCluster, collector: Collector): Promise<void> {
   await using proxy = await CountingProxy.start(await cluster.leader())
   await using client = new LockClient({ endpoints: [proxy.url], ttlMs: idleTtlMs, followLeader: false })
   {
     await using lock = await client.acquire('bench/idle')
-    gathering.add('idle, one lock', { 'requests per third of its TTL': [await proxy.perThird(), ''] })
+    collector.add('idle, one lock', { 'requests per third of its TTL': [await proxy.perThird(), ''] })
     lock.assertHeld()
   }
   await using session = await client.session()
   for (let number = 0; number < sessionLocks; number++) await session.acquire(`bench/idle-${number}`)
-  gathering.add(`idle, ${sessionLocks} locks of a session`, {
+  collector.add(`idle, ${sessionLocks} locks of a session`, {
     'requests per third of its TTL': [await proxy.perThird(), ''],
   })
   session.assertHeld()
@@ -173,7 +173,7 @@ class CountingProxy implements AsyncDisposable {
   #count = 0
   readonly #node: Node
   readonly #agent = new Agent({ keepAlive: true })
-  readonly #server = createServer((asked, answer) => this.#pass(asked, answer))
+  readonly #server = createServer((incoming, response) => this.#forward(incoming, response))
 
   private constructor(node: Node) {
     this.#node = node
@@ -203,16 +203,16 @@ class CountingProxy implements AsyncDisposable {
     await new Promise((resolve) => this.#server.close(resolve))
   }
 
-  #pass(asked: IncomingMessage, answer: ServerResponse): void {
+  #forward(incoming: IncomingMessage, response: ServerResponse): void {
     this.#count++
     // Drop the HTTP Upgrade headers, as most proxies do.
-    const { upgrade: _offer, connection: _options, ...headers } = asked.headers
-    const { method, url } = asked
+    const { upgrade: _offer, connection: _options, ...headers } = incoming.headers
+    const { method, url } = incoming
     const sent = request({ ...this.#node.http, method, path: url, headers, agent: this.#agent }, (passed) => {
-      answer.writeHead(passed.statusCode ?? 502, passed.headers)
-      passed.pipe(answer)
+      response.writeHead(passed.statusCode ?? 502, passed.headers)
+      passed.pipe(response)
     })
-    sent.on('error', () => answer.destroy())
-    asked.pipe(sent)
+    sent.on('error', () => response.destroy())
+    incoming.pipe(sent)
   }
 }

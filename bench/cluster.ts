@@ -19,7 +19,7 @@ export interface Node {
   process: ChildProcess
 }
 
-export interface Setup {
+export interface ClusterOptions {
   /** Extra command-line flags for every node. */
   readonly flags: readonly string[]
   /** Whether the nodes load the probe (pause-probe.ts). */
@@ -27,7 +27,7 @@ export interface Setup {
 }
 
 /** Resource usage since the processes started, summed over all nodes. */
-export interface Costs {
+export interface ResourceUsage {
   readonly cpuSeconds: number
   readonly logWrites: number
   readonly entries: number
@@ -40,19 +40,19 @@ const startTimeoutMs = 120_000
 
 export class BenchCluster {
   readonly nodes: readonly Node[]
-  readonly #folder: string
+  readonly #directory: string
   readonly #arguments: (id: string) => string[]
-  readonly #removeFolder = (): void => rmSync(this.#folder, { recursive: true, force: true, maxRetries: 5 })
+  readonly #removeDirectory = (): void => rmSync(this.#directory, { recursive: true, force: true, maxRetries: 5 })
 
   private constructor(nodes: readonly Node[], directory: string, arguments_: (id: string) => string[]) {
     this.nodes = nodes
-    this.#folder = directory
+    this.#directory = directory
     this.#arguments = arguments_
     // Registered now, so that it runs after the handlers that kill the nodes.
-    process.once('exit', this.#removeFolder)
+    process.once('exit', this.#removeDirectory)
   }
 
-  static async start(size: number, setup: Partial<Setup> = {}): Promise<BenchCluster> {
+  static async start(size: number, setup: Partial<ClusterOptions> = {}): Promise<BenchCluster> {
     const { flags, isProbed } = { flags: [], isProbed: false, ...setup }
     const directory = mkdtempSync(join(tmpdir(), 'holdfast-bench-'))
     const ids = Array.from({ length: size }, (_, number) => `n${number + 1}`)
@@ -87,14 +87,14 @@ export class BenchCluster {
    */
   async replaceDisk(node: Node): Promise<void> {
     rmSync(node.directory, { recursive: true, force: true })
-    const incarnation = await incarnationOfStranger(this.#arguments(node.id))
+    const incarnation = await rejectedDiskId(this.#arguments(node.id))
     const others = this.nodes.filter((other) => other !== node)
     for (let trial = 0; ; trial++) {
       const connection = new Connection((await this.leader()).http)
-      const answer = await connection.post(`/v1/cluster/members/${node.id}/replace`, JSON.stringify({ incarnation }))
+      const response = await connection.post(`/v1/cluster/members/${node.id}/replace`, JSON.stringify({ incarnation }))
       connection.close()
-      if (answer.status === 200) return
-      if (trial === 10 || others.length === 0) throw new Error(`replace: ${answer.status} ${answer.body}`)
+      if (response.status === 200) return
+      if (trial === 10 || others.length === 0) throw new Error(`replace: ${response.status} ${response.body}`)
       await pause(200)
     }
   }
@@ -109,7 +109,7 @@ export class BenchCluster {
     const child = startProcess([...usual, '--join', members, '--peer-address', address, '--http', `127.0.0.1:${port}`])
     const http = { host: '127.0.0.1', port }
     while (child.exitCode === null && (await statusOf(http, '/healthz')) === null) await pause(20)
-    return { id, http, address, directory: join(this.#folder, id), process: child }
+    return { id, http, address, directory: join(this.#directory, id), process: child }
   }
 
   /** Sends the signal and waits until the process has ended. */
@@ -140,9 +140,9 @@ export class BenchCluster {
     }
   }
 
-  async costs(): Promise<Costs> {
+  async costs(): Promise<ResourceUsage> {
     const each = await Promise.all(this.nodes.map(costsOf))
-    const sum = (pick: (costs: Costs) => number) => each.reduce((total, costs) => total + pick(costs), 0)
+    const sum = (pick: (costs: ResourceUsage) => number) => each.reduce((total, costs) => total + pick(costs), 0)
     return {
       cpuSeconds: sum((costs) => costs.cpuSeconds),
       logWrites: sum((costs) => costs.logWrites),
@@ -153,23 +153,23 @@ export class BenchCluster {
 
   async [Symbol.asyncDispose](): Promise<void> {
     for (const node of this.nodes) await this.end(node, 'SIGKILL')
-    process.off('exit', this.#removeFolder)
-    this.#removeFolder()
+    process.off('exit', this.#removeDirectory)
+    this.#removeDirectory()
   }
 }
 
 /** Starts a node whose disk the cluster will reject, and reads the disk ID from its error output. */
-async function incarnationOfStranger(arguments_: readonly string[]): Promise<string> {
+async function rejectedDiskId(arguments_: readonly string[]): Promise<string> {
   const child = spawn(process.execPath, arguments_, { stdio: ['ignore', 'ignore', 'pipe'] })
   const timer = setTimeout(() => child.kill('SIGKILL'), startTimeoutMs)
-  let said = ''
+  let stderr = ''
   child.stderr.on('data', (text: Buffer) => {
-    said += text.toString()
+    stderr += text.toString()
   })
   await new Promise((resolve) => child.once('close', resolve))
   clearTimeout(timer)
-  const incarnation = /"incarnation":"([0-9a-f]{32})"/.exec(said)?.[1]
-  if (incarnation === undefined) throw new Error(`a node with an empty disk was not refused: ${said}`)
+  const incarnation = /"incarnation":"([0-9a-f]{32})"/.exec(stderr)?.[1]
+  if (incarnation === undefined) throw new Error(`a node with an empty disk was not refused: ${stderr}`)
   return incarnation
 }
 
@@ -222,7 +222,7 @@ async function clusterView(address: Address): Promise<unknown> {
   }
 }
 
-async function costsOf({ http, process }: Node): Promise<Costs> {
+async function costsOf({ http, process }: Node): Promise<ResourceUsage> {
   const connection = new Connection(http)
   const { body } = await connection.get('/metrics')
   connection.close()

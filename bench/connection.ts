@@ -8,20 +8,20 @@ export interface Address {
   readonly port: number
 }
 
-export interface Answer {
+export interface HttpResponse {
   readonly status: number
   readonly body: string
 }
 
 /** The connection closed before the response was complete. */
-export class Broken extends Error {
+export class ConnectionClosedError extends Error {
   override readonly name = 'Broken'
 }
 
 export class Connection {
   readonly #socket: Socket
   readonly #host: string
-  #settle: { resolve(answer: Answer): void; reject(error: Error): void } | null = null
+  #settle: { resolve(response: HttpResponse): void; reject(error: Error): void } | null = null
   #received = ''
 
   constructor({ host, port }: Address) {
@@ -31,19 +31,19 @@ export class Connection {
     this.#socket.on('data', (text: string) => this.#onData(text))
     this.#socket.on('error', () => {})
     this.#socket.on('close', () => {
-      this.#settle?.reject(new Broken('connection closed'))
+      this.#settle?.reject(new ConnectionClosedError('connection closed'))
       this.#settle = null
     })
   }
 
-  post(path: string, body: string): Promise<Answer> {
+  post(path: string, body: string): Promise<HttpResponse> {
     return this.#send(
       `POST ${path} HTTP/1.1\r\nHost: ${this.#host}\r\nContent-Type: application/json\r\n` +
         `Content-Length: ${Buffer.byteLength(body)}\r\n\r\n${body}`,
     )
   }
 
-  get(path: string): Promise<Answer> {
+  get(path: string): Promise<HttpResponse> {
     return this.#send(`GET ${path} HTTP/1.1\r\nHost: ${this.#host}\r\n\r\n`)
   }
 
@@ -51,10 +51,10 @@ export class Connection {
     this.#socket.destroy()
   }
 
-  #send(text: string): Promise<Answer> {
+  #send(text: string): Promise<HttpResponse> {
     return new Promise((resolve, reject) => {
       if (this.#socket.destroyed) {
-        reject(new Broken('connection closed'))
+        reject(new ConnectionClosedError('connection closed'))
         return
       }
       this.#settle = { resolve, reject }
@@ -70,10 +70,10 @@ export class Connection {
     const length = /content-length: *(\d+)/i.exec(head)?.[1]
     const bodyEnd = headEnd + 4 + Number(length ?? 0)
     if (this.#received.length < bodyEnd) return
-    const answer = { status: Number(head.slice(9, 12)), body: this.#received.slice(headEnd + 4, bodyEnd) }
+    const response = { status: Number(head.slice(9, 12)), body: this.#received.slice(headEnd + 4, bodyEnd) }
     this.#received = this.#received.slice(bodyEnd)
     const settle = this.#settle
     this.#settle = null
-    settle?.resolve(answer)
+    settle?.resolve(response)
   }
 }

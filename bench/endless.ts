@@ -2,14 +2,14 @@
 import { BenchCluster } from './cluster.ts'
 import { diskMiB, residentMemory } from './observed.ts'
 import { measurePairs } from './pairs.ts'
-import type { Gathering } from './report.ts'
+import type { Collector } from './report.ts'
 
 const sampleSeconds = 30
 /** Earlier samples are ignored, because tombstones and retained log entries are still accumulating. */
 const settledSeconds = 120
 
 /** Samples memory and disk usage every half minute. */
-export async function measureEndless(minutes: number, gathering: Gathering): Promise<void> {
+export async function measureSoak(minutes: number, collector: Collector): Promise<void> {
   await using cluster = await BenchCluster.start(3)
   const samples = Math.max(1, Math.round((minutes * 60) / sampleSeconds))
   for (let sample = 1; sample <= samples; sample++) {
@@ -19,7 +19,7 @@ export async function measureEndless(minutes: number, gathering: Gathering): Pro
       warmUpSeconds: 0,
       seconds: sampleSeconds,
     })
-    await sampleAll(cluster, gathering, {
+    await sampleAll(cluster, collector, {
       atSeconds: sample * sampleSeconds,
       pairsPerSecond,
       isLast: sample === samples,
@@ -29,7 +29,7 @@ export async function measureEndless(minutes: number, gathering: Gathering): Pro
 
 async function sampleAll(
   { nodes }: BenchCluster,
-  gathering: Gathering,
+  collector: Collector,
   { atSeconds, pairsPerSecond, isLast }: { atSeconds: number; pairsPerSecond: number; isLast: boolean },
 ): Promise<void> {
   const each = await Promise.all(
@@ -39,15 +39,15 @@ async function sampleAll(
   console.log(
     `${String(atSeconds).padStart(4)} s ${pairsPerSecond.toFixed(0).padStart(6)} pairs/s; disk, memory MiB: ${texts.join(', ')}`,
   )
-  gathering.add('endless load, C = 64, per half minute', { pairs: [pairsPerSecond, '/s'] })
+  collector.add('endless load, C = 64, per half minute', { pairs: [pairsPerSecond, '/s'] })
   if (atSeconds < settledSeconds) return
   for (const { disk, resident } of each) {
-    gathering.add('endless load, C = 64, from the second minute on, per node', {
+    collector.add('endless load, C = 64, from the second minute on, per node', {
       'data folder': [disk, 'MiB'],
       'resident memory': [resident, 'MiB'],
     })
     if (isLast) {
-      gathering.add('endless load, C = 64, at the end, per node', {
+      collector.add('endless load, C = 64, at the end, per node', {
         'data folder': [disk, 'MiB'],
         'resident memory': [resident, 'MiB'],
       })

@@ -1,5 +1,5 @@
 // Fills a lock table over HTTP with day-long sessions and their locks, using many connections in parallel.
-import { Exchanges } from '../src/client/calls/exchanges.ts'
+import { Transports } from '../src/client/calls/exchanges.ts'
 import { Connection } from './connection.ts'
 import type { Node } from './cluster.ts'
 import { seconds } from './pairs.ts'
@@ -11,9 +11,9 @@ export async function openSessions(nodes: readonly Node[], count: number): Promi
   const sessions: string[] = []
   await inParallel(nodes, { from: 0, to: count }, async (connection, index) => {
     const body = `{"requestId":"open-${serial(index)}","ttlMs":${day}}`
-    const answer = await until2xx(connection, '/v1/sessions', body)
-    const session = /"session":"([^"]+)"/.exec(answer)?.[1]
-    if (session === undefined) throw new Error(`open: ${answer}`)
+    const response = await until2xx(connection, '/v1/sessions', body)
+    const session = /"session":"([^"]+)"/.exec(response)?.[1]
+    if (session === undefined) throw new Error(`open: ${response}`)
     sessions.push(session)
   })
   return sessions
@@ -34,15 +34,15 @@ export function holdLocks(
 
 /** Acquires `count` locks over one multiplexed connection, for benchmarks that do not measure the filling itself. */
 export async function holdLocksQuickly({ http }: Node, sessions: readonly string[], count: number): Promise<void> {
-  const exchanges = new Exchanges()
+  const exchanges = new Transports()
   const endpoint = `http://${http.host}:${http.port}`
   let next = 0
   const fill = async (): Promise<void> => {
     for (let index = next++; index < count; index = next++) {
       const body = { session: sessions[index % sessions.length], requestId: `r-${serial(index)}` }
       const path = acquirePath(index)
-      const answer = await exchanges.exchange({ endpoint, method: 'POST', path, body, timeoutMs: 60_000 })
-      if (answer.status !== 200) throw new Error(`${path}: ${JSON.stringify(answer.body)}`)
+      const response = await exchanges.exchange({ endpoint, method: 'POST', path, body, timeoutMs: 60_000 })
+      if (response.status !== 200) throw new Error(`${path}: ${JSON.stringify(response.body)}`)
     }
   }
   await Promise.all(Array.from({ length: 1000 }, fill)).finally(() => exchanges.close())
@@ -71,10 +71,10 @@ async function inParallel(
 /** Retries a request until it succeeds, and returns the response body. */
 async function until2xx(connection: Connection, path: string, body: string): Promise<string> {
   for (let trial = 1; ; trial++) {
-    const answer = await connection.post(path, body)
-    if (answer.status >= 200 && answer.status < 300) return answer.body
+    const response = await connection.post(path, body)
+    if (response.status >= 200 && response.status < 300) return response.body
     // Status 503 means that the node is overloaded or an election is in progress.
-    if (answer.status !== 503 || trial === 100) throw new Error(`${path}: ${answer.status} ${answer.body}`)
+    if (response.status !== 503 || trial === 100) throw new Error(`${path}: ${response.status} ${response.body}`)
     await seconds(0.1)
   }
 }

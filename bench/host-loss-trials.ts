@@ -5,7 +5,7 @@ import { appendFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { LockClient } from '../src/client/index.ts'
 import { NamespacedNetwork } from '../test/chaos/namespaced-network.ts'
-import { endWithStarter } from '../test/chaos/sandbox.ts'
+import { exitWithParent } from '../test/chaos/sandbox.ts'
 import { call, lockUrl, tokenIn } from '../test/support/processes/http-client.ts'
 import { until } from '../test/support/processes/process-cluster.ts'
 import { seconds } from './pairs.ts'
@@ -15,9 +15,9 @@ type Take = (lock: string) => Promise<() => Promise<unknown>>
 
 const callers = 4
 
-endWithStarter()
+exitWithParent()
 const [directory = '', trials = ''] = process.argv.slice(2)
-const network = await NamespacedNetwork.lay({ size: 3, directory, program: null })
+const network = await NamespacedNetwork.create({ size: 3, directory, program: null })
 const { nodes } = network
 for (const node of nodes) node.start()
 for (let trial = 0; trial < Number(trials); trial++) await runTrial(trial)

@@ -5,9 +5,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { runInSandbox, whyNoNamespaces } from '../test/chaos/sandbox.ts'
-import type { Gathering } from './report.ts'
+import type { Collector } from './report.ts'
 
-export async function measureHostLoss(trials: number, gathering: Gathering): Promise<void> {
+export async function measureHostLoss(trials: number, collector: Collector): Promise<void> {
   const why = whyNoNamespaces()
   if (why !== null) throw new Error(`this benchmark needs network namespaces, ip and nft: ${why}`)
   const directory = mkdtempSync(join(tmpdir(), 'holdfast-bench-'))
@@ -17,6 +17,6 @@ export async function measureHostLoss(trials: number, gathering: Gathering): Pro
   if (code !== 0) throw new Error(`the trials ended with ${code}`)
   for (const line of readFileSync(join(directory, 'outages'), 'utf8').trim().split('\n')) {
     const [who, outageMs] = line.split('\t')
-    gathering.add(`cable of the leader out, ${who}`, { 'to the next grant': [Number(outageMs), 'ms'] })
+    collector.add(`cable of the leader out, ${who}`, { 'to the next grant': [Number(outageMs), 'ms'] })
   }
 }

@@ -3,19 +3,19 @@ import { connect } from 'node:net'
 import { parentPort, workerData } from 'node:worker_threads'
 import type { Node } from './cluster.ts'
 
-export interface Crowd {
+export interface ListenerOptions {
   readonly addresses: readonly Node['http'][]
   readonly listeners: number
   readonly prefix: string
 }
 
 /** Averages over the listeners that count events. The initial reset is excluded. */
-export interface Heard {
+export interface ListenerStats {
   readonly events: number
   readonly resets: number
 }
 
-const { addresses, listeners, prefix }: Crowd = workerData
+const { addresses, listeners, prefix }: ListenerOptions = workerData
 const buffer = Buffer.alloc(256 * 1024)
 const counted = { events: 0, resets: 0 }
 
@@ -24,7 +24,7 @@ for (let opened = 0; opened < listeners; opened += addresses.length)
 
 parentPort?.postMessage('all listen')
 parentPort?.once('message', () => {
-  const heard: Heard = { events: counted.events / addresses.length, resets: counted.resets / addresses.length - 1 }
+  const heard: ListenerStats = { events: counted.events / addresses.length, resets: counted.resets / addresses.length - 1 }
   parentPort?.postMessage(heard)
 })
 

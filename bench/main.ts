@@ -26,7 +26,7 @@ import { measureMillion } from './million.ts'
 import { measurePairs } from './pairs.ts'
 import { measurePeers } from './peers/peers.ts'
 import { tableOf } from './peers/table.ts'
-import { Gathering, print, readReport, writeReport } from './report.ts'
+import { Collector, print, readReport, writeReport } from './report.ts'
 import { measureSessions } from './sessions.ts'
 import { newestClusterVersion } from '../src/lockfsm/state/version.ts'
 import { whenInterrupted } from '../test/support/commands/interrupted.ts'
@@ -51,11 +51,11 @@ const { values: options, positionals } = readFlags(import.meta.url, {
 // The exit handlers kill all child processes and remove their directories.
 whenInterrupted(() => process.exit(1))
 
-const gathering = new Gathering()
+const collector = new Collector()
 const isWanted = (load: string) => load.includes(options.only)
 
 if (positionals[0] === 'failover') await runFailover(Number(options.trials))
-else if (positionals[0] === 'host-loss') await measureHostLoss(Number(options.trials), gathering)
+else if (positionals[0] === 'host-loss') await measureHostLoss(Number(options.trials), collector)
 else if (positionals[0] === 'million') await runMillion()
 else if (positionals[0] === 'access') await runAccess()
 else if (positionals[0] === 'client') await runClient()
@@ -65,7 +65,7 @@ else if (positionals[0] === 'bounds') await runBounds()
 else if (positionals[0] === 'peers') await runPeers()
 else for (let round = 0; round < Number(options.rounds); round++) await runRound(Number(options.seconds))
 
-const report = gathering.report(new Date())
+const report = collector.report(new Date())
 print(report, options.compare === undefined ? null : readReport(options.compare))
 if (positionals[0] === 'peers') console.log(`\n${tableOf(report)}`)
 writeReport(options.json, report)
@@ -74,7 +74,7 @@ console.log(`\nThese figures are in ${options.json}. To compare a later run with
 async function runRound(seconds: number): Promise<void> {
   if (isWanted('bare Fastify')) {
     const bare = await measureBare(64, Math.min(3, seconds))
-    gathering.add('bare Fastify, C = 64', {
+    collector.add('bare Fastify, C = 64', {
       requests: [bare.requestsPerSecond, '/s'],
       'CPU of the server per request': [bare.serverCpuMicros, 'us'],
     })
@@ -91,7 +91,7 @@ async function runRound(seconds: number): Promise<void> {
       const load = `pairs, C = ${clients}, ${where}`
       if (!isWanted(load)) continue
       const result = await measurePairs(cluster, { nodes, clients, seconds, warmUpSeconds: 2 })
-      gathering.add(load, {
+      collector.add(load, {
         pairs: [result.pairsPerSecond, '/s'],
         'pair, p50': [result.p50Ms, 'ms'],
         'pair, p99': [result.p99Ms, 'ms'],
@@ -109,7 +109,7 @@ async function runRound(seconds: number): Promise<void> {
     const load = `one lock, 64 waiters, ${where}`
     if (!isWanted(load)) continue
     const result = await measureContended({ nodes, waiters: 64, seconds, warmUpSeconds: 2 })
-    gathering.add(load, {
+    collector.add(load, {
       'hand-overs': [result.handOversPerSecond, '/s'],
       'release sent to next answered, p50': [result.p50Ms, 'ms'],
       'release sent to next answered, p99': [result.p99Ms, 'ms'],
@@ -121,39 +121,39 @@ async function runMillion(): Promise<void> {
   const { locks, sessions, minutes, rounds, seconds } = options
   const counts = { locks: Number(locks), sessions: Number(sessions), minutes: Number(minutes) }
   const loads = { rounds: Number(rounds), loadSeconds: Number(seconds) }
-  await measureMillion({ ...counts, ...loads, isWanted }, gathering)
+  await measureMillion({ ...counts, ...loads, isWanted }, collector)
 }
 
 async function runAccess(): Promise<void> {
-  await measureAccess({ rounds: Number(options.rounds), loadSeconds: Number(options.seconds) }, gathering)
+  await measureAccess({ rounds: Number(options.rounds), loadSeconds: Number(options.seconds) }, collector)
 }
 
 async function runClient(): Promise<void> {
-  await measureClient({ rounds: Number(options.rounds), loadSeconds: Number(options.seconds), isWanted }, gathering)
+  await measureClient({ rounds: Number(options.rounds), loadSeconds: Number(options.seconds), isWanted }, collector)
 }
 
 async function runSessions(): Promise<void> {
   const { sessions, rounds, seconds } = options
-  await measureSessions({ sessions: Number(sessions), rounds: Number(rounds), loadSeconds: Number(seconds) }, gathering)
+  await measureSessions({ sessions: Number(sessions), rounds: Number(rounds), loadSeconds: Number(seconds) }, collector)
 }
 
 async function runListeners(): Promise<void> {
-  await measureListeners({ rounds: Number(options.rounds), loadSeconds: Number(options.seconds) }, gathering)
+  await measureListeners({ rounds: Number(options.rounds), loadSeconds: Number(options.seconds) }, collector)
 }
 
 async function runBounds(): Promise<void> {
   const version = Number(options['cluster-version'])
-  await measureBounds({ rounds: Number(options.rounds), version, isWanted }, gathering)
+  await measureBounds({ rounds: Number(options.rounds), version, isWanted }, collector)
 }
 
 async function runPeers(): Promise<void> {
-  await measurePeers({ rounds: Number(options.rounds), turnSeconds: Number(options.seconds), isWanted }, gathering)
+  await measurePeers({ rounds: Number(options.rounds), turnSeconds: Number(options.seconds), isWanted }, collector)
 }
 
 async function runFailover(trials: number): Promise<void> {
   for (const signal of ['SIGKILL', 'SIGSTOP'] as const) {
     const { outagesMs } = await measureFailover(signal, trials, 16)
     for (const outageMs of outagesMs)
-      gathering.add(`${signal} of the leader, 16 clients at the others`, { 'to the next grant': [outageMs, 'ms'] })
+      collector.add(`${signal} of the leader, 16 clients at the others`, { 'to the next grant': [outageMs, 'ms'] })
   }
 }

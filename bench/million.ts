@@ -5,13 +5,13 @@
 import { measureAddedMember } from './added-member.ts'
 import { BenchCluster } from './cluster.ts'
 import { measureCheckpointCost } from './checkpoint-cost.ts'
-import { measureEndless } from './endless.ts'
+import { measureSoak } from './endless.ts'
 import { holdLocks, holdLocksQuickly, openSessions } from './filling.ts'
 import { diskMiB, metric, probe, residentMemory } from './observed.ts'
 import { measurePairs, seconds } from './pairs.ts'
 import { addPauses, resetPauses } from './pauses.ts'
 import { measureReplacedDisk } from './replaced-disk.ts'
-import type { Gathering } from './report.ts'
+import type { Collector } from './report.ts'
 
 const pairsLoad = { clients: 64, warmUpSeconds: 1 }
 
@@ -26,14 +26,14 @@ export interface MillionOptions {
   readonly isWanted: (part: string) => boolean
 }
 
-export async function measureMillion(options: MillionOptions, gathering: Gathering): Promise<void> {
-  if (options.isWanted('held')) await measureHeld(options, gathering)
-  if (options.isWanted('member')) await measureMember(options, gathering)
-  if (options.isWanted('cost')) await measureCheckpointCost(options, gathering)
-  if (options.isWanted('endless')) await measureEndless(options.minutes, gathering)
+export async function measureMillion(options: MillionOptions, collector: Collector): Promise<void> {
+  if (options.isWanted('held')) await measureHeld(options, collector)
+  if (options.isWanted('member')) await measureMember(options, collector)
+  if (options.isWanted('cost')) await measureCheckpointCost(options, collector)
+  if (options.isWanted('endless')) await measureSoak(options.minutes, collector)
 }
 
-async function measureHeld({ locks, sessions, loadSeconds }: MillionOptions, gathering: Gathering): Promise<void> {
+async function measureHeld({ locks, sessions, loadSeconds }: MillionOptions, collector: Collector): Promise<void> {
   await using cluster = await BenchCluster.start(3, { isProbed: true })
   const opened = await openSessions(cluster.nodes, sessions)
   const before = await memoryOf(cluster)
@@ -44,12 +44,12 @@ async function measureHeld({ locks, sessions, loadSeconds }: MillionOptions, gat
     await holdLocks(cluster.nodes, opened, { from: held, to: size })
     console.log(`${size} locks held; ${((size - held) / (performance.now() - began)).toFixed(1)} a millisecond`)
     held = size
-    await addPauses(cluster, gathering, `while ${size} locks are taken`)
+    await addPauses(cluster, collector, `while ${size} locks are taken`)
     const after = await memoryOf(cluster)
     for (const [number, node] of cluster.nodes.entries()) {
       const [now, then] = [after[number], before[number]]
       if (now === undefined || then === undefined) continue
-      gathering.add(`${size} locks held in ${sessions} sessions, per node`, {
+      collector.add(`${size} locks held in ${sessions} sessions, per node`, {
         'resident memory': [now.resident.nowMiB, 'MiB'],
         'resident memory, peak': [now.resident.peakMiB, 'MiB'],
         'resident bytes per lock': [((now.resident.nowMiB - then.resident.nowMiB) * 2 ** 20) / size, 'B'],
@@ -58,15 +58,15 @@ async function measureHeld({ locks, sessions, loadSeconds }: MillionOptions, gat
       })
     }
   }
-  await measurePauses(cluster, loadSeconds, gathering, `with ${locks} held`)
-  await measureRestarts(cluster, gathering)
-  await measureReplacedDisk(cluster, gathering)
+  await measurePauses(cluster, loadSeconds, collector, `with ${locks} held`)
+  await measureRestarts(cluster, collector)
+  await measureReplacedDisk(cluster, collector)
 }
 
-async function measureMember({ locks, sessions }: MillionOptions, gathering: Gathering): Promise<void> {
+async function measureMember({ locks, sessions }: MillionOptions, collector: Collector): Promise<void> {
   await using cluster = await BenchCluster.start(3)
   await holdLocksQuickly(await cluster.leader(), await openSessions(cluster.nodes, sessions), locks)
-  await measureAddedMember(cluster, gathering)
+  await measureAddedMember(cluster, collector)
 }
 
 /** Powers of ten from 10^4 up to the requested number, and that number. */
@@ -89,7 +89,7 @@ async function memoryOf({ nodes }: BenchCluster) {
 async function measurePauses(
   cluster: BenchCluster,
   forSeconds: number,
-  gathering: Gathering,
+  collector: Collector,
   where: string,
 ): Promise<void> {
   // Warm up, and let the heap settle after the forced collection.
@@ -99,15 +99,15 @@ async function measurePauses(
   const madeBefore = await made()
   await resetPauses(cluster)
   const result = await measurePairs(cluster, { ...pairsLoad, nodes: cluster.nodes, seconds: forSeconds })
-  await addPauses(cluster, gathering, `C = 64 ${where}`)
-  gathering.add(`pairs, C = 64, ${where}`, {
+  await addPauses(cluster, collector, `C = 64 ${where}`)
+  collector.add(`pairs, C = 64, ${where}`, {
     pairs: [result.pairsPerSecond, '/s'],
     'pair, p99': [result.p99Ms, 'ms'],
     'checkpoints in that time': [(await made()) - madeBefore, ''],
   })
 }
 
-async function measureRestarts(cluster: BenchCluster, gathering: Gathering): Promise<void> {
+async function measureRestarts(cluster: BenchCluster, collector: Collector): Promise<void> {
   for (const signal of ['SIGTERM', 'SIGKILL'] as const) {
     const leader = await cluster.leader()
     const follower = cluster.nodes.find((node) => node !== leader) ?? leader
@@ -121,7 +121,7 @@ async function measureRestarts(cluster: BenchCluster, gathering: Gathering): Pro
       await cluster.ready(node)
       const readyMs = performance.now() - began
       console.log(`${who} is ready ${readyMs.toFixed(0)} ms after it was started again (${signal})`)
-      gathering.add(`restart after ${signal}, the others running`, { [`${who}, to ready`]: [readyMs / 1000, 's'] })
+      collector.add(`restart after ${signal}, the others running`, { [`${who}, to ready`]: [readyMs / 1000, 's'] })
       await seconds(3)
     }
   }

@@ -4,7 +4,7 @@ import { lstat, readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Node } from './cluster.ts'
 import { Connection } from './connection.ts'
-import type { Probed } from './pause-probe.ts'
+import type { ProbeReply } from './pause-probe.ts'
 
 const mebibyte = 2 ** 20
 
@@ -47,17 +47,17 @@ async function bytesBelow(directory: string): Promise<number> {
 }
 
 /** Queries the node's probe for the pauses since the previous query. `memory` also forces a full garbage collection. */
-export function probe({ id, process }: Node, question: 'pauses' | 'memory'): Promise<Probed> {
+export function probe({ id, process }: Node, question: 'pauses' | 'memory'): Promise<ProbeReply> {
   return new Promise((resolve, reject) => {
-    process.once('message', (answer: unknown) => {
-      if (isProbed(answer)) resolve(answer)
-      else reject(new Error(`the probe of ${id} answers ${JSON.stringify(answer)}`))
+    process.once('message', (response: unknown) => {
+      if (isProbeReply(response)) resolve(response)
+      else reject(new Error(`the probe of ${id} answers ${JSON.stringify(response)}`))
     })
     process.send(question)
   })
 }
 
-function isProbed(value: unknown): value is Probed {
+function isProbeReply(value: unknown): value is ProbeReply {
   return typeof value === 'object' && value !== null && 'pauses' in value && 'heapBytes' in value
 }
 

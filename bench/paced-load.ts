@@ -11,7 +11,7 @@ const dueMax = 20_000
 const tickMs = 2
 
 /** Throughput and latency of one measurement interval. */
-export interface Paced {
+export interface LoadStats {
   readonly pairsPerSecond: number
   /** Latency from a pair's scheduled start until the response to its release. */
   readonly p50Ms: number
@@ -32,7 +32,7 @@ export class PacedLoad {
   #begun = 0
   #latenciesMs: number[] = []
   #failed = 0
-  #lookedAt = performance.now()
+  #statsSince = performance.now()
 
   constructor(nodes: readonly Node[], pairsPerSecond: number) {
     this.#pairsPerSecond = pairsPerSecond
@@ -46,17 +46,17 @@ export class PacedLoad {
   }
 
   /** Returns the statistics since the previous call, and resets them. */
-  look(): Paced {
+  takeStats(): LoadStats {
     const now = performance.now()
     const latencies = this.#latenciesMs
     const paced = {
-      pairsPerSecond: (latencies.length * 1000) / (now - this.#lookedAt),
+      pairsPerSecond: (latencies.length * 1000) / (now - this.#statsSince),
       p50Ms: percentile(latencies, 0.5),
       p99Ms: percentile(latencies, 0.99),
       maxMs: percentile(latencies, 1),
       failed: this.#failed,
     }
-    this.#lookedAt = now
+    this.#statsSince = now
     this.#latenciesMs = []
     this.#failed = 0
     return paced

@@ -6,10 +6,10 @@ import { closeSync, openSync, readSync } from 'node:fs'
 import { createHistogram } from 'node:perf_hooks'
 
 /** The sampling interval. Shorter pauses are not detected. */
-const lookEveryMs = 2
+const sampleIntervalMs = 2
 
 /** The probe's reply to the parent process. */
-export interface Probed {
+export interface ProbeReply {
   /** Event loop pauses since the previous reply. */
   readonly pauses: Pauses
   /** Heap size after a full garbage collection if the parent sent `memory`, otherwise null. */
@@ -29,14 +29,14 @@ const paused = createHistogram()
 const computed = createHistogram()
 const schedstat = openSchedstat()
 const buffer = Buffer.alloc(64)
-let last = look()
+let last = sample()
 
 setInterval(() => {
-  const now = look()
-  record(paused, now.wallMs - last.wallMs - lookEveryMs)
+  const now = sample()
+  record(paused, now.wallMs - last.wallMs - sampleIntervalMs)
   record(computed, now.computedMs - last.computedMs)
   last = now
-}, lookEveryMs).unref()
+}, sampleIntervalMs).unref()
 
 process.on('message', (question) => {
   const pauses = {
@@ -49,12 +49,12 @@ process.on('message', (question) => {
   paused.reset()
   computed.reset()
   // Do not count the requested collection as a pause.
-  last = look()
-  process.send?.({ pauses, heapBytes } satisfies Probed)
+  last = sample()
+  process.send?.({ pauses, heapBytes } satisfies ProbeReply)
 })
 process.channel?.unref()
 
-function look() {
+function sample() {
   return { wallMs: performance.now(), computedMs: computedMs() }
 }
 

@@ -1,7 +1,7 @@
 import type { BenchCluster } from './cluster.ts'
 import { probe } from './observed.ts'
-import type { Probed } from './pause-probe.ts'
-import type { Gathering } from './report.ts'
+import type { ProbeReply } from './pause-probe.ts'
+import type { Collector } from './report.ts'
 
 type Nodes = Pick<BenchCluster, 'nodes'>
 
@@ -11,9 +11,9 @@ export async function resetPauses(cluster: Nodes): Promise<void> {
 }
 
 /** Adds each node's event loop pauses since the previous query to the report. */
-export async function addPauses(cluster: Nodes, gathering: Gathering, when: string): Promise<void> {
+export async function addPauses(cluster: Nodes, collector: Collector, when: string): Promise<void> {
   for (const { pauses } of await askAll(cluster)) {
-    gathering.add(`pauses of the event loops, ${when}, per node`, {
+    collector.add(`pauses of the event loops, ${when}, per node`, {
       longest: [pauses.maxMs, 'ms'],
       'p99.9': [pauses.p999Ms, 'ms'],
       'longest, CPU time only': [pauses.computedMaxMs, 'ms'],
@@ -22,6 +22,6 @@ export async function addPauses(cluster: Nodes, gathering: Gathering, when: stri
   }
 }
 
-function askAll({ nodes }: Nodes): Promise<readonly Probed[]> {
+function askAll({ nodes }: Nodes): Promise<readonly ProbeReply[]> {
   return Promise.all(nodes.map((node) => probe(node, 'pauses')))
 }

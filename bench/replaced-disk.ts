@@ -4,11 +4,11 @@ import type { BenchCluster } from './cluster.ts'
 import { metric, probe } from './observed.ts'
 import { PacedLoad } from './paced-load.ts'
 import { seconds } from './pairs.ts'
-import type { Gathering } from './report.ts'
+import type { Collector } from './report.ts'
 
 const pairsPerSecond = 2000
 
-export async function measureReplacedDisk(cluster: BenchCluster, gathering: Gathering): Promise<void> {
+export async function measureReplacedDisk(cluster: BenchCluster, collector: Collector): Promise<void> {
   const leader = await cluster.leader()
   const follower = cluster.nodes.find((node) => node !== leader) ?? leader
   const load = new PacedLoad(
@@ -17,21 +17,21 @@ export async function measureReplacedDisk(cluster: BenchCluster, gathering: Gath
   )
   try {
     await seconds(10)
-    load.look()
+    load.takeStats()
     await seconds(20)
-    const before = load.look()
+    const before = load.takeStats()
     await cluster.end(follower, 'SIGKILL')
     await cluster.replaceDisk(follower)
     await seconds(2)
-    load.look()
+    load.takeStats()
     await probe(leader, 'pauses')
     const began = performance.now()
     cluster.restart(follower)
     await cluster.ready(follower)
     const readySeconds = (performance.now() - began) / 1000
-    const during = load.look()
+    const during = load.takeStats()
     const { pauses } = await probe(leader, 'pauses')
-    gathering.add(`an empty disk takes a snapshot, ${pairsPerSecond} pairs/s at the others`, {
+    collector.add(`an empty disk takes a snapshot, ${pairsPerSecond} pairs/s at the others`, {
       'start to ready': [readySeconds, 's'],
       'snapshots taken': [await metric(follower, 'holdfast_snapshots_installed_total'), ''],
       'pairs before': [before.pairsPerSecond, '/s'],

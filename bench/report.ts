@@ -5,7 +5,7 @@ import { spread } from './statistics.ts'
 import type { Spread } from './statistics.ts'
 
 /** One measurement of one load, summarized over all rounds. */
-export interface Figure {
+export interface Measurement {
   readonly load: string
   readonly figure: string
   readonly unit: string
@@ -16,11 +16,11 @@ export interface Report {
   readonly at: string
   readonly machine: string
   readonly node: string
-  readonly figures: readonly Figure[]
+  readonly figures: readonly Measurement[]
 }
 
 /** Collects the measured values of all rounds. */
-export class Gathering {
+export class Collector {
   readonly #values = new Map<string, { load: string; figure: string; unit: string; values: number[] }>()
 
   add(load: string, figures: Readonly<Record<string, readonly [value: number, unit: string]>>): void {

@@ -6,13 +6,13 @@ import type { Socket } from 'node:net'
 import { BenchCluster, cpuSecondsOf } from './cluster.ts'
 import type { Node } from './cluster.ts'
 import { seconds } from './pairs.ts'
-import type { Gathering } from './report.ts'
+import type { Collector } from './report.ts'
 
 const ttlMs = 10_000
 const connectionsMax = 10_000
 /** Maximum number of connections that start at the same time. */
 const startingMax = 100
-const switching =
+const upgradeRequest =
   'GET /v1/calls HTTP/1.1\r\nHost: bench\r\nConnection: Upgrade\r\nUpgrade: holdfast-calls\r\nHoldfast-Api: 2\r\n\r\n'
 
 interface Counts {
@@ -22,20 +22,20 @@ interface Counts {
 
 export async function measureSessions(
   { sessions, rounds, loadSeconds }: { sessions: number; rounds: number; loadSeconds: number },
-  gathering: Gathering,
+  collector: Collector,
 ): Promise<void> {
   await using cluster = await BenchCluster.start(3)
   const counts: Counts = { renewals: 0, refused: 0 }
   const each = Math.ceil(sessions / connectionsMax)
   const connections = Math.ceil(sessions / each)
-  const keepers: Keeper[] = []
-  while (keepers.length < connections) {
-    const next = Array.from({ length: Math.min(startingMax, connections - keepers.length) }, (_, number) => {
-      const node = cluster.nodes[(keepers.length + number) % cluster.nodes.length]
+  const renewers: SessionRenewer[] = []
+  while (renewers.length < connections) {
+    const next = Array.from({ length: Math.min(startingMax, connections - renewers.length) }, (_, number) => {
+      const node = cluster.nodes[(renewers.length + number) % cluster.nodes.length]
       if (node === undefined) throw new Error('no node to talk to')
-      return Keeper.start(node, each, counts)
+      return SessionRenewer.start(node, each, counts)
     })
-    keepers.push(...(await Promise.all(next)))
+    renewers.push(...(await Promise.all(next)))
   }
   // Wait one TTL, so that any session that is not being renewed has expired.
   await seconds(ttlMs / 1000)
@@ -45,14 +45,14 @@ export async function measureSessions(
     await seconds(loadSeconds)
     const passed = (performance.now() - before.at) / 1000
     const cpu = cluster.nodes.map((node, number) => (cpuOf(node) - (before.cpu[number] ?? 0)) / passed)
-    gathering.add(`${each * connections} sessions with a TTL of 10 s`, {
+    collector.add(`${each * connections} sessions with a TTL of 10 s`, {
       renewals: [(counts.renewals - before.renewals) / passed, '/s'],
       'renewals refused': [counts.refused, ''],
       'processors used by the leader': [cpu[cluster.nodes.indexOf(leader)] ?? NaN, ''],
       'processors used by all nodes': [cpu.reduce((sum, one) => sum + one, 0), ''],
     })
   }
-  for (const keeper of keepers) keeper.end()
+  for (const keeper of renewers) keeper.end()
 }
 
 function cpuOf({ process }: Node): number {
@@ -60,7 +60,7 @@ function cpuOf({ process }: Node): number {
 }
 
 /** A connection that only renews its sessions. */
-class Keeper {
+class SessionRenewer {
   readonly #socket: Socket
   readonly #sessions: string[] = []
   #timer: NodeJS.Timeout | undefined
@@ -70,9 +70,9 @@ class Keeper {
     this.#socket = socket
   }
 
-  static start({ http }: Node, sessions: number, counts: Counts): Promise<Keeper> {
+  static start({ http }: Node, sessions: number, counts: Counts): Promise<SessionRenewer> {
     const socket = connect({ ...http, noDelay: true })
-    const keeper = new Keeper(socket)
+    const keeper = new SessionRenewer(socket)
     return new Promise((resolve, reject) => {
       const onLine = (line: string): void => {
         if (line.includes('"leader"') && keeper.#lastId === 0) return keeper.#open(sessions)
@@ -84,7 +84,7 @@ class Keeper {
         const session = /"session":"([^"]+)"/.exec(line)?.[1]
         if (session === undefined) return reject(new Error(`no session was opened: ${line}`))
         if (keeper.#sessions.push(session) < sessions) return
-        keeper.#keep()
+        keeper.#startRenewing()
         resolve(keeper)
       }
       let rest = ''
@@ -94,7 +94,7 @@ class Keeper {
         rest = lines.pop() ?? ''
         for (const line of lines) onLine(line)
       })
-      socket.write(switching)
+      socket.write(upgradeRequest)
     })
   }
 
@@ -107,7 +107,7 @@ class Keeper {
     for (let number = 0; number < sessions; number++) this.#call('/v1/sessions', `{"ttlMs":${ttlMs}}`)
   }
 
-  #keep(): void {
+  #startRenewing(): void {
     const sessions = this.#sessions
     const renew = (): void => this.#call(`/v1/sessions/${sessions[this.#lastId % sessions.length]}/renew`, '{}')
     this.#timer = setInterval(renew, ttlMs / 3 / sessions.length)

@@ -1,14 +1,14 @@
 // The Protocol Buffers messages of etcd's v3 API that a lock needs (etcd: api/etcdserverpb/rpc.proto).
 
 /** Builds a transaction that creates the key if it is absent, that is, if its create revision is 0. */
-export function takeLock(key: string, lease: number): Buffer {
+export function acquireRequest(key: string, lease: number): Buffer {
   const isAbsent = [varint(2, compareCreate), bytes(3, key), varint(4, 0)]
   const put = message(2, [bytes(1, key), bytes(2, ''), varint(3, lease)])
   return Buffer.concat([message(1, isAbsent), message(2, [put])])
 }
 
 /** Deletes the key only while it belongs to this lease. */
-export function giveBackLock(key: string, lease: number): Buffer {
+export function releaseRequest(key: string, lease: number): Buffer {
   const isOwn = [varint(2, compareLease), bytes(3, key), varint(8, lease)]
   const deletion = message(3, [bytes(1, key)])
   return Buffer.concat([message(1, isOwn), message(2, [deletion])])
@@ -24,10 +24,10 @@ export function lock(name: string, lease: number): Buffer {
 }
 
 /** Extracts the lock's key, which follows the response header. */
-export function lockKeyIn(answer: Buffer): Buffer {
-  const headerEnd = 2 + (answer[1] ?? 0)
-  if (answer[headerEnd] !== 0x12) throw new Error('etcd: the answer has no key')
-  return answer.subarray(headerEnd + 2, headerEnd + 2 + (answer[headerEnd + 1] ?? 0))
+export function lockKeyIn(response: Buffer): Buffer {
+  const headerEnd = 2 + (response[1] ?? 0)
+  if (response[headerEnd] !== 0x12) throw new Error('etcd: the answer has no key')
+  return response.subarray(headerEnd + 2, headerEnd + 2 + (response[headerEnd + 1] ?? 0))
 }
 
 export function unlock(key: Buffer): Buffer {
@@ -35,9 +35,9 @@ export function unlock(key: Buffer): Buffer {
 }
 
 /** Whether a transaction's condition was true. The field follows the response header. */
-export function hasSucceeded(answer: Buffer): boolean {
-  const headerEnd = 2 + (answer[1] ?? 0)
-  return answer[headerEnd] === 0x10 && answer[headerEnd + 1] === 1
+export function hasSucceeded(response: Buffer): boolean {
+  const headerEnd = 2 + (response[1] ?? 0)
+  return response[headerEnd] === 0x10 && response[headerEnd + 1] === 1
 }
 
 const compareCreate = 1

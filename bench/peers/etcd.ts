@@ -4,11 +4,11 @@ import { join } from 'node:path'
 import type { Address } from '../connection.ts'
 import { freePorts } from '../cluster.ts'
 import { metricIn } from '../observed.ts'
-import { giveBackLock, grantLease, hasSucceeded, lock, lockKeyIn, takeLock, unlock } from './etcd-messages.ts'
+import { releaseRequest, grantLease, hasSucceeded, lock, lockKeyIn, acquireRequest, unlock } from './etcd-messages.ts'
 import { GrpcConnection } from './grpc.ts'
 import { Servers } from './servers.ts'
 import { atLeader, host, locksOfClient, serverOf, spread } from './system.ts'
-import type { Connected, Contender, LockingClient, System } from './system.ts'
+import type { ClientGroup, Contender, LockingClient, System } from './system.ts'
 
 /** The default TTL of `concurrency.NewSession`. No measurement lasts that long, so leases need no renewal. */
 const leaseSeconds = 60
@@ -61,7 +61,7 @@ class EtcdCluster implements System {
     return this.#servers.pids
   }
 
-  async connect(clients: number, mode: string): Promise<Connected> {
+  async connect(clients: number, mode: string): Promise<ClientGroup> {
     const at = { servers: this.#addresses, leader: await this.#leader() }
     const count = mode === shared ? Math.min(clients, connectionsWhenShared) : clients
     const connections = await Promise.all(
@@ -110,22 +110,22 @@ class EtcdCluster implements System {
 }
 
 async function metricsOf({ port }: Address): Promise<string> {
-  const answer = await fetch(`http://${host}:${port}/metrics`)
-  return answer.text()
+  const response = await fetch(`http://${host}:${port}/metrics`)
+  return response.text()
 }
 
 class EtcdClient implements LockingClient {
   readonly #connection: GrpcConnection
   /** Requests are always the same, so they are built once. */
   readonly #requests: readonly { take: Buffer; giveBack: Buffer }[]
-  readonly #waitInLine: Buffer
+  readonly #lockRequest: Buffer
 
   constructor(index: number, { grpc, lease }: { grpc: GrpcConnection; lease: number }) {
     this.#connection = grpc
-    this.#waitInLine = lock('bench/one', lease)
+    this.#lockRequest = lock('bench/one', lease)
     this.#requests = Array.from({ length: locksOfClient }, (_, job) => {
       const key = `bench/client-${index}/job-${job}`
-      return { take: takeLock(key, lease), giveBack: giveBackLock(key, lease) }
+      return { take: acquireRequest(key, lease), giveBack: releaseRequest(key, lease) }
     })
   }
 
@@ -137,8 +137,8 @@ class EtcdClient implements LockingClient {
   }
 
   /** Uses etcd's lock service: one blocking Lock call and one Unlock call. */
-  async takeTurn(): Promise<void> {
-    const key = lockKeyIn(await this.#connection.call('/v3lockpb.Lock/Lock', this.#waitInLine))
+  async contendedPair(): Promise<void> {
+    const key = lockKeyIn(await this.#connection.call('/v3lockpb.Lock/Lock', this.#lockRequest))
     await this.#connection.call('/v3lockpb.Lock/Unlock', unlock(key))
   }
 

@@ -21,8 +21,8 @@ export class GrpcConnection {
   readonly #calls = new Map<number, Call>()
   #nextStream = 1
   /** Acknowledgements to send with the next call. */
-  #owed: Buffer[] = []
-  #keptPath: string | null = null
+  #pendingAcks: Buffer[] = []
+  #indexedPath: string | null = null
 
   constructor(address: Address) {
     this.#authority = `${address.host}:${address.port}`
@@ -54,8 +54,8 @@ export class GrpcConnection {
     const data = frameOf({ type: frame.data, flags: flag.endStream, stream }, Buffer.concat([prefix, message]))
     return new Promise((resolve, reject) => {
       this.#calls.set(stream, { resolve, reject, message: null })
-      this.#socket.write(Buffer.concat([...this.#owed, headers, data]))
-      this.#owed = []
+      this.#socket.write(Buffer.concat([...this.#pendingAcks, headers, data]))
+      this.#pendingAcks = []
     })
   }
 
@@ -68,16 +68,16 @@ export class GrpcConnection {
    * calls need only six bytes.
    */
   #headers(path: string): Buffer {
-    if (this.#keptPath === path) return keptHeaders
-    const isKept = this.#keptPath === null
-    this.#keptPath ??= path
+    if (this.#indexedPath === path) return indexedHeaders
+    const isIndexed = this.#indexedPath === null
+    this.#indexedPath ??= path
     const headers = [
       [':path', path],
       [':authority', this.#authority],
       ['content-type', 'application/grpc'],
       ['te', 'trailers'],
     ] as const
-    const literals = headers.flatMap(([name, value]) => [Buffer.from([isKept ? 0x40 : 0]), text(name), text(value)])
+    const literals = headers.flatMap(([name, value]) => [Buffer.from([isIndexed ? 0x40 : 0]), text(name), text(value)])
     return Buffer.concat([methodAndScheme, ...literals])
   }
 
@@ -96,7 +96,7 @@ export class GrpcConnection {
   }
 
   #acknowledge(type: number, payload: Buffer): void {
-    this.#owed.push(frameOf({ type, flags: flag.ack, stream: 0 }, payload))
+    this.#pendingAcks.push(frameOf({ type, flags: flag.ack, stream: 0 }, payload))
   }
 
   #fail(error: Error): void {
@@ -108,7 +108,7 @@ export class GrpcConnection {
 /** `:method: POST` and `:scheme: http`, as indexes into the HPACK static table. */
 const methodAndScheme = Buffer.from([0x83, 0x86])
 /** References to the four headers in the HPACK dynamic table, where the oldest entry has the highest index. */
-const keptHeaders = Buffer.concat([methodAndScheme, Buffer.from([0x80 | 65, 0x80 | 64, 0x80 | 63, 0x80 | 62])])
+const indexedHeaders = Buffer.concat([methodAndScheme, Buffer.from([0x80 | 65, 0x80 | 64, 0x80 | 63, 0x80 | 62])])
 
 function text(value: string): Buffer {
   return Buffer.concat([Buffer.from([value.length]), Buffer.from(value, 'latin1')])

@@ -6,7 +6,7 @@ import { BenchCluster } from '../cluster.ts'
 import type { Node } from '../cluster.ts'
 import { Connection } from '../connection.ts'
 import { atLeader, locksOfClient, serverOf, spread } from './system.ts'
-import type { Connected, Contender, LockingClient, System } from './system.ts'
+import type { ClientGroup, Contender, LockingClient, System } from './system.ts'
 
 /** The connection mode in which all callers share one `LockClient`. */
 const oneProgram = 'by `LockClient`'
@@ -35,7 +35,7 @@ class HoldfastCluster implements System {
     return this.#cluster.nodes.flatMap(({ process: { pid } }) => (pid === undefined ? [] : [pid]))
   }
 
-  async connect(clients: number, mode: string): Promise<Connected> {
+  async connect(clients: number, mode: string): Promise<ClientGroup> {
     const at = { servers: this.#cluster.nodes, leader: await this.#cluster.leader() }
     if (mode === oneProgram) return connectProgram(clients, at.leader)
     const connections = Array.from({ length: clients }, (_, number) => new Connection(serverOf(number, mode, at).http))
@@ -57,7 +57,7 @@ class HoldfastCluster implements System {
   }
 }
 
-function connectProgram(clients: number, { http: { host, port } }: Node): Connected {
+function connectProgram(clients: number, { http: { host, port } }: Node): ClientGroup {
   const client = new LockClient({ endpoints: [`http://${host}:${port}`] })
   const turn = async (lock: string): Promise<void> => {
     const held = await client.acquire(lock)
@@ -90,7 +90,7 @@ class HoldfastClient implements LockingClient {
     return this.#pair(`bench%2Fclient-${this.#number}%2Fjob-${turn % locksOfClient}`, 0)
   }
 
-  takeTurn(): Promise<void> {
+  contendedPair(): Promise<void> {
     return this.#pair('bench%2Fone', 60_000)
   }
 

@@ -9,15 +9,15 @@ const installer = fileURLToPath(new URL('../../../scripts/system-packages.mjs', 
 
 /** Returns the systems that can be measured, and prints why the others are skipped. */
 export function installMissing(contenders: readonly Contender[]): readonly Contender[] {
-  const missing = new Set(contenders.flatMap(({ needs }) => (needs === null || isThere(needs) ? [] : [needs.package])))
+  const missing = new Set(contenders.flatMap(({ needs }) => (needs === null || isInstalled(needs) ? [] : [needs.package])))
   if (missing.size > 0) spawnSync(process.execPath, [installer, ...missing], { stdio: 'inherit' })
   return contenders.filter(({ name, needs }) => {
-    if (needs === null || isThere(needs)) return true
+    if (needs === null || isInstalled(needs)) return true
     console.log(`${name} is left out because ${needs.file} is missing. On Debian: apt-get install ${needs.package}`)
     return false
   })
 }
 
-function isThere({ file }: { readonly file: string }): boolean {
+function isInstalled({ file }: { readonly file: string }): boolean {
   return existsSync(file)
 }

@@ -3,7 +3,7 @@
 // bench/README.md explains how the comparison is kept fair.
 import { cpuSecondsOf } from '../cluster.ts'
 import { seconds } from '../pairs.ts'
-import type { Gathering } from '../report.ts'
+import type { Collector } from '../report.ts'
 import { percentile } from '../statistics.ts'
 import { etcd } from './etcd.ts'
 import { holdfast } from './holdfast.ts'
@@ -19,7 +19,7 @@ export interface PeersLoad {
   isWanted(load: string): boolean
 }
 
-interface Turn {
+interface Trial {
   readonly clients: number
   /** Whether all clients queue for the same lock. */
   readonly isQueue: boolean
@@ -30,7 +30,7 @@ interface Turn {
 const settlingSeconds = 1
 const warmUpSeconds = 40
 
-export async function measurePeers(load: PeersLoad, gathering: Gathering): Promise<void> {
+export async function measurePeers(load: PeersLoad, collector: Collector): Promise<void> {
   const contenders = installMissing([holdfast, etcd, zooKeeper, ...redlocks])
   const ownLocks = [1, 16, 64, 256].flatMap((clients) =>
     contenders.flatMap((contender) => contender.modes.map((mode) => ({ clients, isQueue: false, contender, mode }))),
@@ -46,14 +46,14 @@ export async function measurePeers(load: PeersLoad, gathering: Gathering): Promi
     for (let round = 0; round < load.rounds; round++)
       for (const turn of turns) {
         const system = running.get(turn.contender)
-        if (system !== undefined) gathering.add(nameOf(turn), await measure(system, turn, load.turnSeconds))
+        if (system !== undefined) collector.add(nameOf(turn), await measure(system, turn, load.turnSeconds))
       }
   } finally {
     for (const system of running.values()) await system[Symbol.asyncDispose]()
   }
 }
 
-function nameOf({ clients, isQueue, contender, mode }: Turn): string {
+function nameOf({ clients, isQueue, contender, mode }: Trial): string {
   return `${isQueue ? `${clients} for one lock` : `C = ${clients}`}, ${contender.name}, ${mode}`
 }
 
@@ -65,19 +65,19 @@ async function startWarm(contender: Contender): Promise<System> {
   return system
 }
 
-type Figures = Parameters<Gathering['add']>[1]
+type Measurements = Parameters<Collector['add']>[1]
 
 async function measure(
   system: System,
-  turn: Pick<Turn, 'clients' | 'isQueue' | 'mode'>,
+  turn: Pick<Trial, 'clients' | 'isQueue' | 'mode'>,
   forSeconds: number,
-): Promise<Figures> {
+): Promise<Measurements> {
   await using connected = await system.connect(turn.clients, turn.mode)
   const shared = { isRunning: true, isCounting: false, latenciesMs: [] as number[] }
   const loops = connected.clients.map(async (client) => {
     for (let pair = 0; shared.isRunning; pair++) {
       const began = performance.now()
-      await (turn.isQueue ? client.takeTurn?.() : client.pair(pair))
+      await (turn.isQueue ? client.contendedPair?.() : client.pair(pair))
       if (shared.isCounting) shared.latenciesMs.push(performance.now() - began)
     }
   })

@@ -9,7 +9,7 @@ import { join } from 'node:path'
 import { freePorts } from '../cluster.ts'
 import { Servers } from './servers.ts'
 import { host, locksOfClient } from './system.ts'
-import type { Connected, Contender, LockingClient, System } from './system.ts'
+import type { ClientGroup, Contender, LockingClient, System } from './system.ts'
 
 const serverCount = 5
 const quorum = 3
@@ -54,7 +54,7 @@ class RedlockServers implements System {
   }
 
   /** All clients share one connection per server, as with `ioredis`. Separate connections are several times slower. */
-  async connect(clients: number): Promise<Connected> {
+  async connect(clients: number): Promise<ClientGroup> {
     const connections = this.#ports.map((port) => new RedisConnection(port))
     return {
       clients: Array.from({ length: clients }, (_, number) => new RedlockClient(number, connections)),
@@ -111,9 +111,9 @@ class RedlockClient implements LockingClient {
       let [agreed, refused] = [0, 0]
       for (const connection of this.#connections)
         void connection.call(request).then(
-          (answer) => {
-            if (answer === yes && ++agreed === quorum) resolve()
-            if (answer !== yes && ++refused === quorum) reject(new Error(`Redlock: refused (${answer})`))
+          (response) => {
+            if (response === yes && ++agreed === quorum) resolve()
+            if (response !== yes && ++refused === quorum) reject(new Error(`Redlock: refused (${response})`))
           },
           (error: unknown) => reject(error instanceof Error ? error : new Error('Redlock')),
         )
@@ -127,7 +127,7 @@ class RedlockClient implements LockingClient {
  */
 class RedisConnection {
   readonly #socket: Socket
-  readonly #calls: { resolve(answer: string): void; reject(error: Error): void }[] = []
+  readonly #calls: { resolve(response: string): void; reject(error: Error): void }[] = []
   #received = ''
   #unsent = ''
 

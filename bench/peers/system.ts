@@ -17,12 +17,12 @@ export interface Contender {
 export interface System extends AsyncDisposable {
   /** Process IDs of all servers. */
   readonly pids: readonly number[]
-  connect(clients: number, mode: string): Promise<Connected>
+  connect(clients: number, mode: string): Promise<ClientGroup>
   /** Returns the total number of fsyncs that the servers report, or NaN if they do not count them. */
   syncs(): Promise<number>
 }
 
-export interface Connected extends AsyncDisposable {
+export interface ClientGroup extends AsyncDisposable {
   readonly clients: readonly LockingClient[]
 }
 
@@ -30,7 +30,7 @@ export interface LockingClient {
   /** Acquires and releases one of the client's own locks, selected by `turn`. Throws if either step fails. */
   pair(turn: number): Promise<void>
   /** Queues for the lock shared by all clients and releases it immediately. Absent if the system has no queue. */
-  takeTurn?(): Promise<void>
+  contendedPair?(): Promise<void>
 }
 
 export const locksOfClient = 16

@@ -1,5 +1,5 @@
 // Formats the comparison as a Markdown table, using each system's connection mode with the best median throughput.
-import type { Figure, Report } from '../report.ts'
+import type { Measurement, Report } from '../report.ts'
 
 const columns = [
   ['pairs', 'pairs/s'],
@@ -11,7 +11,7 @@ const columns = [
 
 /** Load names have the form `C = 64, etcd, at the leader`: concurrency, system, connection mode. */
 export function tableOf(report: Report): string {
-  const fastest = new Map<string, Figure>()
+  const fastest = new Map<string, Measurement>()
   for (const figure of report.figures.filter((found) => found.figure === 'pairs')) {
     const [clients = '', system = ''] = figure.load.split(', ')
     const best = fastest.get(clients + system)
@@ -25,7 +25,7 @@ export function tableOf(report: Report): string {
   return [heads, heads.map(() => '---'), ...lines].map((cells) => `| ${cells.join(' | ')} |`).join('\n')
 }
 
-function cell(figure: Figure | undefined): string {
+function cell(figure: Measurement | undefined): string {
   if (figure === undefined) return 'not counted'
   const { median, min, max } = figure.spread
   return `${short(median)} (${short(min)}-${short(max)})`

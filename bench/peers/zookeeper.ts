@@ -9,7 +9,7 @@ import type { Address } from '../connection.ts'
 import { freePorts } from '../cluster.ts'
 import { Servers } from './servers.ts'
 import { atLeader, host, locksOfClient, serverOf, spread } from './system.ts'
-import type { Connected, Contender, LockingClient, System } from './system.ts'
+import type { ClientGroup, Contender, LockingClient, System } from './system.ts'
 import { createRequest, deleteRequest, ZooKeeperConnection } from './zookeeper-connection.ts'
 
 const jar = '/usr/share/java/zookeeper.jar'
@@ -62,7 +62,7 @@ class ZooKeeperCluster implements System {
     return this.#servers.pids
   }
 
-  async connect(clients: number, mode: string): Promise<Connected> {
+  async connect(clients: number, mode: string): Promise<ClientGroup> {
     const at = { servers: this.#addresses, leader: await this.#leader() }
     const connections = await Promise.all(
       Array.from({ length: clients }, (_, number) =>
@@ -155,7 +155,7 @@ class ZooKeeperClient implements LockingClient {
     if (givenBack !== 0) throw new Error(`ZooKeeper: the lock was not ours (${givenBack})`)
   }
 
-  async takeTurn(): Promise<void> {
+  async contendedPair(): Promise<void> {
     const own = await this.#connection.createNumbered(joinQueue)
     for (;;) {
       const waiting = (await this.#connection.childrenOf(queue)).sort()

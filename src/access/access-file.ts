@@ -36,7 +36,7 @@ export interface IssuerEntry {
 }
 
 /** Default quota per identity: a tenth of the cluster's capacity for sessions, or for locks without a session. */
-export const limitDefault = 100_000
+export const defaultQuota = 100_000
 
 export class AccessFileError extends Error {
   override readonly name = 'AccessFileError'
@@ -66,62 +66,62 @@ export function checkAccessFile(value: unknown): AccessFile {
 }
 
 /** Validates the value at a JSON path. Throws AccessFileError if it is invalid. */
-type Check = (value: unknown, place: string) => void
+type Validator = (value: unknown, path: string) => void
 
-function wrong(place: string, rule: string): never {
-  throw new AccessFileError(`${place.slice(1).replace(/(hf_\w{12})_\w+/g, '$1_..') || 'it'} ${rule}`)
+function fail(path: string, rule: string): never {
+  throw new AccessFileError(`${path.slice(1).replace(/(hf_\w{12})_\w+/g, '$1_..') || 'it'} ${rule}`)
 }
 
 const must =
-  (be: string, isMet: (value: unknown) => boolean): Check =>
-  (value, place) => {
-    if (!isMet(value)) wrong(place, value === undefined ? 'is missing' : `must be ${be}`)
+  (be: string, isMet: (value: unknown) => boolean): Validator =>
+  (value, path) => {
+    if (!isMet(value)) fail(path, value === undefined ? 'is missing' : `must be ${be}`)
   }
-const matching = (be: string, pattern: RegExp): Check =>
+const matching = (be: string, pattern: RegExp): Validator =>
   must(be, (value) => typeof value === 'string' && pattern.test(value))
 const optional =
-  (check: Check): Check =>
-  (value, place) => {
-    if (value !== undefined) check(value, place)
+  (check: Validator): Validator =>
+  (value, path) => {
+    if (value !== undefined) check(value, path)
   }
 const listOf =
-  (check: Check): Check =>
-  (value, place) => {
-    if (!Array.isArray(value)) wrong(place, 'must be a list')
-    for (const [at, each] of value.entries()) check(each, `${place}[${at}]`)
+  (check: Validator): Validator =>
+  (value, path) => {
+    if (!Array.isArray(value)) fail(path, 'must be a list')
+    for (const [at, each] of value.entries()) check(each, `${path}[${at}]`)
   }
 const byName =
-  (check: Check): Check =>
-  (value, place) => {
-    for (const [name, each] of fieldsOf(value, place)) {
+  (check: Validator): Validator =>
+  (value, path) => {
+    for (const [name, each] of fieldsOf(value, path)) {
       if (!/^[A-Za-z0-9][\w.@:-]{0,63}$/.test(name))
-        wrong(`${place}.${name}`, 'is no name: a letter or digit, then up to 63 of A-Z a-z 0-9 . _ @ : -')
-      check(each, `${place}.${name}`)
+        fail(`${path}.${name}`, 'is no name: a letter or digit, then up to 63 of A-Z a-z 0-9 . _ @ : -')
+      check(each, `${path}.${name}`)
     }
   }
 const record =
-  <Of>(checks: Readonly<Record<keyof Of, Check>>): Check =>
-  (value, place) => {
-    const fields = fieldsOf(value, place)
+  <Of>(checks: Readonly<Record<keyof Of, Validator>>): Validator =>
+  (value, path) => {
+    const fields = fieldsOf(value, path)
     for (const name of fields.keys())
       if (!Object.hasOwn(checks, name))
-        wrong(`${place}.${name}`, `is unknown; there are ${Object.keys(checks).join(', ')}`)
-    for (const [name, check] of Object.entries<Check>(checks)) check(fields.get(name), `${place}.${name}`)
+        fail(`${path}.${name}`, `is unknown; there are ${Object.keys(checks).join(', ')}`)
+    for (const [name, check] of Object.entries<Validator>(checks)) check(fields.get(name), `${path}.${name}`)
   }
 
-function fieldsOf(value: unknown, place: string): ReadonlyMap<string, unknown> {
-  if (value === undefined) wrong(place, 'is missing')
-  if (typeof value !== 'object' || value === null || Array.isArray(value)) wrong(place, 'must be an object')
+function fieldsOf(value: unknown, path: string): ReadonlyMap<string, unknown> {
+  if (value === undefined) fail(path, 'is missing')
+  if (typeof value !== 'object' || value === null || Array.isArray(value)) fail(path, 'must be an object')
   return new Map(Object.entries(value))
 }
 
 const text = matching('a text of 1 to 512 characters without control characters', /^\P{Cc}{1,512}$/u)
 const flag = must('true or false', (value) => typeof value === 'boolean')
 const scopes = optional(
-  listOf((value, place) => {
-    text(value, place)
+  listOf((value, path) => {
+    text(value, path)
     if (value !== allLocks && String(value).includes('*'))
-      wrong(place, 'is no pattern: write the name of one lock, a prefix that ends in "/", or "*" alone')
+      fail(path, 'is no pattern: write the name of one lock, a prefix that ends in "/", or "*" alone')
   }),
 )
 const key = record<KeyEntry>({
@@ -146,23 +146,23 @@ const wholeFile = record<AccessFile>({
 
 /** Checks that every key and JWT subject maps to exactly one identity, and that every issuer has a safe key source. */
 function checkReferences({ identities, issuers = {} }: AccessFile): void {
-  const places = new Map<string, string>()
-  const once = (what: string, place: string): void => {
-    const first = places.get(what)
-    if (first !== undefined) wrong(place, `is the same as ${first.slice(1)}`)
-    places.set(what, place)
+  const paths = new Map<string, string>()
+  const once = (what: string, path: string): void => {
+    const first = paths.get(what)
+    if (first !== undefined) fail(path, `is the same as ${first.slice(1)}`)
+    paths.set(what, path)
   }
   for (const [name, { issuer, keys }] of Object.entries(issuers)) {
     once(`issuer ${issuer}`, `.issuers.${name}.issuer`)
     if (keys === undefined ? !isSafeUrl(issuer) : keys.includes('://') && !isSafeUrl(keys))
-      wrong(`.issuers.${name}.keys`, 'must name a file or an https URL')
+      fail(`.issuers.${name}.keys`, 'must name a file or an https URL')
   }
   for (const [name, { keys = [], subjects = {} }] of Object.entries(identities)) {
     for (const [at, { id }] of keys.entries()) once(`key ${id}`, `.identities.${name}.keys[${at}].id`)
     for (const [issuer, list] of Object.entries(subjects)) {
-      const place = `.identities.${name}.subjects.${issuer}`
-      if (!Object.hasOwn(issuers, issuer)) wrong(place, 'is not among the issuers')
-      for (const [at, subject] of list.entries()) once(`subject ${issuer} ${subject}`, `${place}[${at}]`)
+      const path = `.identities.${name}.subjects.${issuer}`
+      if (!Object.hasOwn(issuers, issuer)) fail(path, 'is not among the issuers')
+      for (const [at, subject] of list.entries()) once(`subject ${issuer} ${subject}`, `${path}[${at}]`)
     }
   }
 }

@@ -3,27 +3,27 @@
 // the current policy.
 import type { AccessFile } from './access-file.ts'
 import type { AccessMode } from './flags.ts'
-import type { AccessParts } from './issuer-keys.ts'
+import type { AccessDeps } from './issuer-keys.ts'
 import { hashKey, keyPrefix } from './keys.ts'
 import type { HashedKey } from './keys.ts'
 import { Policy } from './policy.ts'
 import type { Identity } from './policy.ts'
-import { Tokens } from './tokens.ts'
-import type { SignedToken, Unproven } from './tokens.ts'
+import { JwtVerifier } from './tokens.ts'
+import type { VerifiedJwt, CredentialFailure } from './tokens.ts'
 
-export type Credential = { readonly kind: 'none' } | SentKey | SignedToken | Unproven
+export type Credential = { readonly kind: 'none' } | KeyCredential | VerifiedJwt | CredentialFailure
 
-interface SentKey extends HashedKey {
+interface KeyCredential extends HashedKey {
   readonly kind: 'key'
   /** Cached result, so that requests on one multiplexed connection compare the hash once per policy. */
-  last: { readonly policy: Policy; readonly standing: Standing } | null
+  cached: { readonly policy: Policy; readonly result: AuthnResult } | null
 }
 
 /** The result of checking a credential against the current policy. */
-export type Standing =
+export type AuthnResult =
   | { readonly kind: 'proven'; readonly identity: Identity }
   | { readonly kind: 'revoked'; readonly identity: Identity; readonly why: string }
-  | { readonly kind: 'none' | Unproven['kind']; readonly identity?: undefined; readonly why: string }
+  | { readonly kind: 'none' | CredentialFailure['kind']; readonly identity?: undefined; readonly why: string }
 
 export const noCredential = {
   kind: 'none',
@@ -32,14 +32,14 @@ export const noCredential = {
 
 export class Access {
   readonly mode: AccessMode
-  readonly tokens: Tokens
-  readonly #listeners = new Set<(curtailed: ReadonlySet<string>) => void>()
+  readonly jwts: JwtVerifier
+  readonly #listeners = new Set<(reduced: ReadonlySet<string>) => void>()
   #policy: Policy
 
-  constructor(mode: AccessMode, file: AccessFile, parts: AccessParts) {
+  constructor(mode: AccessMode, file: AccessFile, deps: AccessDeps) {
     this.mode = mode
-    this.tokens = new Tokens(parts)
-    this.tokens.trust(file.issuers ?? {})
+    this.jwts = new JwtVerifier(deps)
+    this.jwts.trust(file.issuers ?? {})
     this.#policy = new Policy(file)
   }
 
@@ -48,39 +48,39 @@ export class Access {
   }
 
   /** Replaces the policy with the new content of the access file, and notifies the listeners. */
-  use(file: AccessFile): void {
+  update(file: AccessFile): void {
     const before = this.#policy
     this.#policy = new Policy(file)
-    this.tokens.trust(file.issuers ?? {})
-    const curtailed = before.curtailedBy(this.#policy)
-    for (const changed of this.#listeners) changed(curtailed)
+    this.jwts.trust(file.issuers ?? {})
+    const reduced = before.identitiesReducedBy(this.#policy)
+    for (const changed of this.#listeners) changed(reduced)
   }
 
   /** Calls `changed` after each reload with the identities that lost access. Returns the unsubscribe function. */
-  whenChanged(changed: (curtailed: ReadonlySet<string>) => void): () => void {
+  onChange(changed: (reduced: ReadonlySet<string>) => void): () => void {
     this.#listeners.add(changed)
     return () => void this.#listeners.delete(changed)
   }
 
   /** Parses the Authorization header. Returns a promise only for an uncached JWT; that promise never rejects. */
-  examine(authorization: string | undefined): Credential | Promise<Credential> {
+  parseCredential(authorization: string | undefined): Credential | Promise<Credential> {
     // Schemes other than Bearer are ignored: they may be meant for a proxy.
     const sent = /^Bearer +(.+)$/i.exec(authorization ?? '')?.[1]
     if (sent === undefined) return noCredential
-    if (!sent.startsWith(keyPrefix)) return this.tokens.examine(sent)
+    if (!sent.startsWith(keyPrefix)) return this.jwts.verifyCached(sent)
     const key = hashKey(sent)
-    if (key !== null) return { kind: 'key', id: key.id, sha256: key.sha256, last: null }
+    if (key !== null) return { kind: 'key', id: key.id, sha256: key.sha256, cached: null }
     return { kind: 'wrong', why: 'the key is cut off, or has characters that do not belong to it' }
   }
 
-  standingOf(credential: Credential): Standing {
+  authenticate(credential: Credential): AuthnResult {
     switch (credential.kind) {
       case 'key':
-        if (credential.last?.policy !== this.#policy)
-          credential.last = { policy: this.#policy, standing: this.#ofKey(credential) }
-        return credential.last.standing
+        if (credential.cached?.policy !== this.#policy)
+          credential.cached = { policy: this.#policy, result: this.#authenticateKey(credential) }
+        return credential.cached.result
       case 'token':
-        return this.#ofToken(credential)
+        return this.#authenticateJwt(credential)
       case 'none':
         return noCredential
       case 'wrong':
@@ -89,8 +89,8 @@ export class Access {
     }
   }
 
-  #ofKey(key: HashedKey): Standing {
-    const known = this.#policy.ofKey(key)
+  #authenticateKey(key: HashedKey): AuthnResult {
+    const known = this.#policy.findByKey(key)
     if (known === null)
       return {
         kind: 'wrong',
@@ -102,10 +102,10 @@ export class Access {
       : { kind: 'proven', identity }
   }
 
-  #ofToken(token: SignedToken): Standing {
-    const issuer = this.tokens.issuerOf(token)
+  #authenticateJwt(token: VerifiedJwt): AuthnResult {
+    const issuer = this.jwts.issuerOf(token)
     if (typeof issuer === 'string') return { kind: 'wrong', why: issuer }
-    const identity = this.#policy.ofSubject(issuer.name, token.subject)
+    const identity = this.#policy.findBySubject(issuer.name, token.subject)
     if (identity !== null) return { kind: 'proven', identity }
     return {
       kind: 'wrong',

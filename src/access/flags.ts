@@ -34,19 +34,19 @@ export const accessOptions = [
  * Returns null if no access file is configured. `flagValue` looks up a flag; `usageError` creates the error to throw.
  */
 export function readAccessFlags(
-  given: (flag: (typeof accessOptions)[number]['flag']) => string | null,
-  wrong: (message: string) => Error,
+  flagValue: (flag: (typeof accessOptions)[number]['flag']) => string | null,
+  usageError: (message: string) => Error,
   { arePeersProven }: { readonly arePeersProven: boolean },
 ): AccessFlags | null {
-  const file = given('access-file')
-  const mode = given('access') ?? 'require'
-  if (mode !== 'report' && mode !== 'require') throw wrong(`--access: ${JSON.stringify(mode)} is not report or require`)
+  const file = flagValue('access-file')
+  const mode = flagValue('access') ?? 'require'
+  if (mode !== 'report' && mode !== 'require') throw usageError(`--access: ${JSON.stringify(mode)} is not report or require`)
   if (file === null) {
-    if (given('access') !== null) throw wrong('--access-file is missing: --access needs it')
+    if (flagValue('access') !== null) throw usageError('--access-file is missing: --access needs it')
     return null
   }
   if (mode === 'require' && !arePeersProven) {
-    throw wrong(
+    throw usageError(
       '--access: rights can be required only once members require TLS of each other (--peer-cert, and no `--peer-tls accept`), ' +
         'because whoever passes for a member can do anything. Until then give `--access report`',
     )

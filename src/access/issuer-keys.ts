@@ -10,14 +10,14 @@ import type { JSONWebKeySet, JWK, JWTVerifyGetKey } from 'jose'
 import { isSafeUrl } from './access-file.ts'
 import type { IssuerEntry } from './access-file.ts'
 
-const fetchMs = 3000
+const fetchTimeoutMs = 3000
 /** `maxAgeMs`: how long keys are used before a refresh. `cooldownMs`: the minimum time between two refreshes. */
-const timesOfFile = { keptMs: 500, restMs: 500 }
-const timesOfUrl = { keptMs: 300_000, restMs: 10_000 }
+const fileRefreshTimes = { maxAgeMs: 500, cooldownMs: 500 }
+const urlRefreshTimes = { maxAgeMs: 300_000, cooldownMs: 10_000 }
 
-export interface AccessParts {
+export interface AccessDeps {
   /** Base directory for relative file names. */
-  readonly folder: string
+  readonly directory: string
   /** Milliseconds since 1970. */
   readonly now: () => number
   readonly report: (level: 'info' | 'warn', message: string) => void
@@ -33,21 +33,21 @@ interface KeySet {
 export class IssuerKeys {
   readonly name: string
   readonly entry: IssuerEntry
-  readonly #parts: AccessParts
+  readonly #deps: AccessDeps
   /** Path of the JWKS file; null if the keys are downloaded. */
   readonly #file: string | null
   #set: KeySet | null
-  #lookedAt = -Infinity
-  #looking: Promise<void> | null = null
-  #complaint = ''
+  #refreshedAt = -Infinity
+  #refreshing: Promise<void> | null = null
+  #lastWarning = ''
 
   /** `former` is this issuer before its entry changed. Its keys stay in use until the new ones are loaded. */
-  constructor(name: string, entry: IssuerEntry, parts: AccessParts, former?: IssuerKeys) {
+  constructor(name: string, entry: IssuerEntry, deps: AccessDeps, former?: IssuerKeys) {
     this.#set = former === undefined ? null : former.#set
     this.name = name
     this.entry = entry
-    this.#parts = parts
-    this.#file = entry.keys === undefined || entry.keys.includes('://') ? null : resolve(parts.folder, entry.keys)
+    this.#deps = deps
+    this.#file = entry.keys === undefined || entry.keys.includes('://') ? null : resolve(deps.directory, entry.keys)
   }
 
   /** The key resolver for jose; null until the keys have been loaded once. */
@@ -66,16 +66,16 @@ export class IssuerKeys {
   }
 
   /** Reloads the keys if a refresh is due. Never rejects. */
-  async look({ isUrgent }: { readonly isUrgent: boolean }): Promise<void> {
-    const { keptMs, restMs } = this.#file === null ? timesOfUrl : timesOfFile
-    const nowMs = this.#parts.now()
+  async refresh({ isUrgent }: { readonly isUrgent: boolean }): Promise<void> {
+    const { maxAgeMs, cooldownMs } = this.#file === null ? urlRefreshTimes : fileRefreshTimes
+    const nowMs = this.#deps.now()
     // The clock may have been set back.
-    const isDue = Math.abs(nowMs - this.#lookedAt) >= (isUrgent || this.#complaint !== '' ? restMs : keptMs)
-    if (isDue && this.#looking === null) {
-      this.#lookedAt = nowMs
-      this.#looking = this.#load().finally(() => (this.#looking = null))
+    const isDue = Math.abs(nowMs - this.#refreshedAt) >= (isUrgent || this.#lastWarning !== '' ? cooldownMs : maxAgeMs)
+    if (isDue && this.#refreshing === null) {
+      this.#refreshedAt = nowMs
+      this.#refreshing = this.#load().finally(() => (this.#refreshing = null))
     }
-    await this.#looking
+    await this.#refreshing
   }
 
   async #load(): Promise<void> {
@@ -91,12 +91,12 @@ export class IssuerKeys {
           fingerprints: new Set(set.keys.flatMap(fingerprintsIn)),
         }
       }
-      this.#complaint = ''
+      this.#lastWarning = ''
     } catch (error) {
       const then = this.#set === null ? 'its tokens cannot be checked' : 'the old ones stay in use'
-      const complaint = `the keys of the issuer ${this.name} cannot be read, and ${then}: ${whyNot(error)}`
-      if (complaint !== this.#complaint) this.#parts.report('warn', complaint)
-      this.#complaint = complaint
+      const warning = `the keys of the issuer ${this.name} cannot be read, and ${then}: ${describeError(error)}`
+      if (warning !== this.#lastWarning) this.#deps.report('warn', warning)
+      this.#lastWarning = warning
     }
   }
 
@@ -133,13 +133,13 @@ function fingerprintsIn(key: JWK): readonly string[] {
 }
 
 async function download(url: string): Promise<string> {
-  const answer = await fetch(url, { redirect: 'error', signal: AbortSignal.timeout(fetchMs) })
-  const text = await answer.text()
-  if (answer.status !== 200) throw new Error(`${url} answers with status ${answer.status}`)
+  const response = await fetch(url, { redirect: 'error', signal: AbortSignal.timeout(fetchTimeoutMs) })
+  const text = await response.text()
+  if (response.status !== 200) throw new Error(`${url} answers with status ${response.status}`)
   return text
 }
 
-function whyNot(error: unknown): string {
+function describeError(error: unknown): string {
   // The message of a JSON syntax error quotes the input, which may be a private key.
   if (error instanceof SyntaxError) return 'they are not JSON'
   if (!(error instanceof Error)) return String(error)

@@ -5,62 +5,62 @@ import { dirname } from 'node:path'
 import { AccessFileError, parseAccessFile } from './access-file.ts'
 import { Access } from './access.ts'
 import type { AccessFlags } from './flags.ts'
-import type { AccessParts } from './issuer-keys.ts'
+import type { AccessDeps } from './issuer-keys.ts'
 
 /** Short enough for a key revocation to take full effect within a second. */
-const lookEveryMs = 250
+const pollIntervalMs = 250
 
-type KeptAccessSetup = AccessFlags & Pick<AccessParts, 'now' | 'report'>
+type ReloadingAccessOptions = AccessFlags & Pick<AccessDeps, 'now' | 'report'>
 
-export class KeptAccess {
+export class ReloadingAccess {
   readonly access: Access
-  readonly #setup: KeptAccessSetup
+  readonly #options: ReloadingAccessOptions
   /** The text that was last read, even if it was invalid. */
   #text: string | null
-  #complaint = ''
+  #lastWarning = ''
 
-  private constructor(setup: KeptAccessSetup, text: string) {
-    this.access = new Access(setup.mode, parseAccessFile(text), { folder: dirname(setup.file), ...setup })
-    this.#setup = setup
+  private constructor(options: ReloadingAccessOptions, text: string) {
+    this.access = new Access(options.mode, parseAccessFile(text), { directory: dirname(options.file), ...options })
+    this.#options = options
     this.#text = text
   }
 
   /** Rejects with AccessFileError. */
-  static async open(setup: KeptAccessSetup): Promise<KeptAccess> {
+  static async open(options: ReloadingAccessOptions): Promise<ReloadingAccess> {
     try {
-      return new KeptAccess(setup, await read(setup.file))
+      return new ReloadingAccess(options, await read(options.file))
     } catch (error) {
       if (!(error instanceof AccessFileError)) throw error
-      throw new AccessFileError(`the access file ${setup.file} cannot be used: ${error.message}`)
+      throw new AccessFileError(`the access file ${options.file} cannot be used: ${error.message}`)
     }
   }
 
   /** Starts polling. The timer does not keep the process alive. */
   start(): void {
     // Not awaited: a slow JWT issuer must not delay a key revocation.
-    void this.access.tokens.look()
-    setTimeout(() => void this.look().then(() => this.start()), lookEveryMs).unref()
+    void this.access.jwts.refreshKeys()
+    setTimeout(() => void this.reload().then(() => this.start()), pollIntervalMs).unref()
   }
 
   /** Reads the file and applies it if it has changed and is valid. */
-  async look(): Promise<void> {
-    const { file, report } = this.#setup
+  async reload(): Promise<void> {
+    const { file, report } = this.#options
     const before = this.#text
     try {
       this.#text = null
       this.#text = await read(file)
       if (this.#text === before) return
-      this.access.use(parseAccessFile(this.#text))
-      this.#complaint = ''
+      this.access.update(parseAccessFile(this.#text))
+      this.#lastWarning = ''
       report('info', `the access file ${file} was read again and is in use; its digest is ${this.access.digest}`)
     } catch (error) {
       if (!(error instanceof AccessFileError)) throw error
-      if (error.message !== this.#complaint)
+      if (error.message !== this.#lastWarning)
         report(
           'warn',
           `the access file ${file} cannot be used, and its former content stays in force: ${error.message}`,
         )
-      this.#complaint = error.message
+      this.#lastWarning = error.message
     }
   }
 }

@@ -1,14 +1,14 @@
 // An immutable index of one version of the access file, which maps access keys and JWT subjects to identities. Every
 // reload creates a new policy.
 import { hash, timingSafeEqual } from 'node:crypto'
-import { limitDefault } from './access-file.ts'
+import { defaultQuota } from './access-file.ts'
 import type { AccessFile, IdentityEntry, KeyEntry } from './access-file.ts'
 import type { HashedKey } from './keys.ts'
-import { allLocks, Rights } from './rights.ts'
+import { allLocks, Permissions } from './rights.ts'
 
 export interface Identity {
   readonly name: string
-  readonly rights: Rights
+  readonly permissions: Permissions
   readonly limit: number
 }
 
@@ -28,7 +28,7 @@ export class Policy {
   constructor(file: AccessFile) {
     this.digest = hash('sha256', JSON.stringify(file)).slice(0, 12)
     for (const [name, given] of Object.entries(file.identities)) {
-      const identity: Identity = { name, rights: rightsOf(given), limit: given.limit ?? limitDefault }
+      const identity: Identity = { name, permissions: permissionsOf(given), limit: given.limit ?? defaultQuota }
       this.#identities.set(name, identity)
       for (const entry of given.keys ?? [])
         this.#keys.set(entry.id, { identity, entry, sha256: Buffer.from(entry.sha256) })
@@ -38,32 +38,32 @@ export class Policy {
   }
 
   /** Null if there is no key with this id and this hash. */
-  ofKey({ id, sha256 }: HashedKey): Pick<KnownKey, 'identity' | 'entry'> | null {
+  findByKey({ id, sha256 }: HashedKey): Pick<KnownKey, 'identity' | 'entry'> | null {
     const known = this.#keys.get(id)
     return known !== undefined && timingSafeEqual(known.sha256, Buffer.from(sha256)) ? known : null
   }
 
-  ofSubject(issuerName: string, subject: string): Identity | null {
+  findBySubject(issuerName: string, subject: string): Identity | null {
     return this.#subjects.get(`${issuerName} ${subject}`) ?? null
   }
 
   /** The identities that lose a key, a JWT subject or the permission to hold some lock under the policy `next`. */
-  curtailedBy(next: Policy): ReadonlySet<string> {
+  identitiesReducedBy(next: Policy): ReadonlySet<string> {
     const names = new Set<string>()
     for (const { identity, entry } of this.#keys.values()) {
-      const now = next.ofKey(entry)
+      const now = next.findByKey(entry)
       const isKept = now?.identity.name === identity.name && now.entry.revoked !== true
       if (entry.revoked !== true && !isKept) names.add(identity.name)
     }
     for (const [subject, { name }] of this.#subjects) if (next.#subjects.get(subject)?.name !== name) names.add(name)
-    for (const { name, rights } of this.#identities.values()) {
-      const now = next.#identities.get(name)?.rights ?? Rights.none
+    for (const { name, permissions: rights } of this.#identities.values()) {
+      const now = next.#identities.get(name)?.permissions ?? Permissions.none
       if (!rights.scopes('hold').every((scope) => now.on('hold', scope))) names.add(name)
     }
     return names
   }
 }
 
-export function rightsOf({ read = [], hold = [], operate = [], administer }: IdentityEntry): Rights {
-  return new Rights({ read, hold, operate, administer: administer === true ? [allLocks] : [] })
+export function permissionsOf({ read = [], hold = [], operate = [], administer }: IdentityEntry): Permissions {
+  return new Permissions({ read, hold, operate, administer: administer === true ? [allLocks] : [] })
 }

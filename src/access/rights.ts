@@ -3,64 +3,64 @@
 // normalization.
 
 /** Ordered from weakest to strongest. */
-export const rightNames = ['read', 'hold', 'operate', 'administer'] as const
-export type Right = (typeof rightNames)[number]
+export const permissionNames = ['read', 'hold', 'operate', 'administer'] as const
+export type Permission = (typeof permissionNames)[number]
 
 /** The scope that covers all locks. Any other scope is a lock name or, if it ends in `/`, a prefix. */
 export const allLocks = '*'
 
-export type ScopesByRight = Readonly<Partial<Record<Right, readonly string[]>>>
+export type ScopesByPermission = Readonly<Partial<Record<Permission, readonly string[]>>>
 
 /** One lock, or all locks whose names start with a prefix. */
-export type Range = { readonly lock: string } | { readonly prefix: string }
+export type LockRange = { readonly lock: string } | { readonly prefix: string }
 
-export class Rights {
-  static readonly none = new Rights({})
-  static readonly all = new Rights({ administer: [allLocks] })
+export class Permissions {
+  static readonly none = new Permissions({})
+  static readonly all = new Permissions({ administer: [allLocks] })
 
-  readonly #scopes: Readonly<Record<Right, ReadonlySet<string>>>
+  readonly #scopes: Readonly<Record<Permission, ReadonlySet<string>>>
 
-  constructor({ read = [], hold = [], operate = [], administer = [] }: ScopesByRight) {
+  constructor({ read = [], hold = [], operate = [], administer = [] }: ScopesByPermission) {
     this.#scopes = {
-      read: widest([...read, ...hold, ...operate, ...administer]),
-      hold: widest([...hold, ...operate, ...administer]),
-      operate: widest([...operate, ...administer]),
-      administer: widest(administer),
+      read: withoutOverlaps([...read, ...hold, ...operate, ...administer]),
+      hold: withoutOverlaps([...hold, ...operate, ...administer]),
+      operate: withoutOverlaps([...operate, ...administer]),
+      administer: withoutOverlaps(administer),
     }
   }
 
-  on(right: Right, lock: string): boolean {
-    return this.under(right, lock) || this.#scopes[right].has(lock)
+  on(permission: Permission, lock: string): boolean {
+    return this.under(permission, lock) || this.#scopes[permission].has(lock)
   }
 
   /** Whether the permission covers every lock whose name starts with `prefix`. */
-  under(right: Right, prefix: string): boolean {
-    return coversPrefix(this.#scopes[right], prefix)
+  under(permission: Permission, prefix: string): boolean {
+    return coversPrefix(this.#scopes[permission], prefix)
   }
 
-  onAll(right: Right): boolean {
-    return this.#scopes[right].has(allLocks)
+  onAll(permission: Permission): boolean {
+    return this.#scopes[permission].has(allLocks)
   }
 
-  onSome(right: Right): boolean {
-    return this.#scopes[right].size > 0
+  onSome(permission: Permission): boolean {
+    return this.#scopes[permission].size > 0
   }
 
-  isSameAs(other: Rights, right: Right): boolean {
-    const [own, others] = [this.#scopes[right], other.#scopes[right]]
+  isSameAs(other: Permissions, permission: Permission): boolean {
+    const [own, others] = [this.#scopes[permission], other.#scopes[permission]]
     return own === others || (own.size === others.size && [...own].every((scope) => others.has(scope)))
   }
 
   /** The name ranges under `prefix` that the permission covers, in byte order. */
-  within(right: Right, prefix: string): readonly Range[] {
-    if (this.under(right, prefix)) return [{ prefix }]
-    const inside = this.scopes(right).filter((scope) => scope.startsWith(prefix))
+  within(permission: Permission, prefix: string): readonly LockRange[] {
+    if (this.under(permission, prefix)) return [{ prefix }]
+    const inside = this.scopes(permission).filter((scope) => scope.startsWith(prefix))
     return inside.map((scope) => (scope.endsWith('/') ? { prefix: scope } : { lock: scope }))
   }
 
   /** The scopes of the permission, including those of stronger ones. Sorted in byte order, without overlaps. */
-  scopes(right: Right): readonly string[] {
-    return [...this.#scopes[right]]
+  scopes(permission: Permission): readonly string[] {
+    return [...this.#scopes[permission]]
   }
 }
 
@@ -74,7 +74,7 @@ function coversPrefix(scopes: ReadonlySet<string>, prefix: string): boolean {
   return false
 }
 
-function widest(scopes: readonly string[]): ReadonlySet<string> {
+function withoutOverlaps(scopes: readonly string[]): ReadonlySet<string> {
   const all = new Set(scopes)
   if (all.has(allLocks)) return new Set([allLocks])
   const kept = scopes.filter((scope) => !coversPrefix(all, scope.slice(0, -1)))

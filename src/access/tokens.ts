@@ -5,17 +5,17 @@ import { hash, KeyObject } from 'node:crypto'
 import type * as Jose from 'jose'
 import type { IssuerEntry } from './access-file.ts'
 import { fingerprintOf, IssuerKeys, loadJose } from './issuer-keys.ts'
-import type { AccessParts } from './issuer-keys.ts'
+import type { AccessDeps } from './issuer-keys.ts'
 
 /** Only asymmetric signature algorithms are accepted. */
 const algorithms = ['RS256', 'RS384', 'RS512', 'PS256', 'PS384', 'PS512', 'ES256', 'ES384', 'ES512', 'EdDSA', 'Ed25519']
 /** Allowed clock skew between the issuer and this node, in seconds. */
-const toleranceS = 30
-const rememberedMax = 20_000
+const clockSkewS = 30
+const cachedMax = 20_000
 const waitingMax = 1000
 
 /** The claims of a verified JWT. Holds nothing from the access file, which may change while a connection is open. */
-export interface SignedToken {
+export interface VerifiedJwt {
   readonly kind: 'token'
   /** The `iss` claim. */
   readonly issuer: string
@@ -28,27 +28,27 @@ export interface SignedToken {
 }
 
 /** `wrong`: the credential is invalid. `unchecked`: this node cannot verify it now, but another node may. */
-export interface Unproven {
+export interface CredentialFailure {
   readonly kind: 'wrong' | 'unchecked'
   readonly why: string
 }
 
-type Examined = SignedToken | Unproven
+type JwtResult = VerifiedJwt | CredentialFailure
 
 const expired = 'the token has expired'
 const notMeantFor = ({ audience }: IssuerEntry): string => `the token is not meant for the audience ${audience}`
 
-export class Tokens {
-  readonly #parts: AccessParts
+export class JwtVerifier {
+  readonly #deps: AccessDeps
   /** Keyed by the `iss` claim. */
   #issuers: ReadonlyMap<string, IssuerKeys> = new Map()
   /** Verified JWTs by hash, oldest first. */
-  readonly #remembered = new Map<string, SignedToken>()
+  readonly #cache = new Map<string, VerifiedJwt>()
   #lastCheck: Promise<unknown> = Promise.resolve()
   #waiting = 0
 
-  constructor(parts: AccessParts) {
-    this.#parts = parts
+  constructor(deps: AccessDeps) {
+    this.#deps = deps
   }
 
   /** Sets the trusted issuers. The keys of an issuer whose entry changed are reloaded. */
@@ -56,19 +56,19 @@ export class Tokens {
     const next = Object.entries(issuers).map(([name, entry]) => {
       const known = this.#issuers.get(entry.issuer)
       const isSame = known?.name === name && known.entry.audience === entry.audience && known.entry.keys === entry.keys
-      return [entry.issuer, isSame ? known : new IssuerKeys(name, entry, this.#parts, known)] as const
+      return [entry.issuer, isSame ? known : new IssuerKeys(name, entry, this.#deps, known)] as const
     })
     this.#issuers = new Map(next)
   }
 
   /** Reloads the keys of every issuer whose refresh is due. Never rejects. */
-  async look(): Promise<void> {
-    await Promise.all([...this.#issuers.values()].map((issuer) => issuer.look({ isUrgent: false })))
+  async refreshKeys(): Promise<void> {
+    await Promise.all([...this.#issuers.values()].map((issuer) => issuer.refresh({ isUrgent: false })))
   }
 
   /** Returns the issuer of a previously verified JWT, or the reason why the JWT is no longer valid. */
-  issuerOf({ issuer: iss, audiences, fingerprint, expiresAt }: SignedToken): IssuerKeys | string {
-    if (this.#parts.now() >= expiresAt) return expired
+  issuerOf({ issuer: iss, audiences, fingerprint, expiresAt }: VerifiedJwt): IssuerKeys | string {
+    if (this.#deps.now() >= expiresAt) return expired
     const issuer = this.#issuers.get(iss)
     if (issuer?.trusts(fingerprint) !== true)
       return 'the issuer of the token, or the key that signed it, is no longer trusted'
@@ -76,30 +76,30 @@ export class Tokens {
   }
 
   /** Verifies a JWT, synchronously if it is cached or clearly invalid. Never rejects. */
-  examine(token: string): Examined | Promise<Examined> {
+  verifyCached(token: string): JwtResult | Promise<JwtResult> {
     const digest = hash('sha256', token)
-    const known = this.#remembered.get(digest)
+    const known = this.#cache.get(digest)
     if (known !== undefined && this.issuerOf(known) instanceof IssuerKeys) return known
-    const claimed = claimedIn(token)
+    const claimed = peekSigner(token)
     if (claimed === null)
       return { kind: 'wrong', why: 'what was sent is neither an access key (hf_..) nor a signed token' }
     const issuer = this.#issuers.get(claimed.issuer)
     if (issuer === undefined) return { kind: 'wrong', why: 'the issuer of the token is not in the access file' }
     if (this.#waiting >= waitingMax) return { kind: 'unchecked', why: 'too many tokens are waiting to be checked' }
-    return this.#checkInTurn(token, { digest, issuer, keyId: claimed.keyId })
+    return this.#verifySerially(token, { digest, issuer, keyId: claimed.keyId })
   }
 
-  async #checkInTurn(token: string, { digest, issuer, keyId }: Signer & { digest: string }): Promise<Examined> {
+  async #verifySerially(token: string, { digest, issuer, keyId }: Signer & { digest: string }): Promise<JwtResult> {
     this.#waiting++
-    if (!issuer.has(keyId)) await issuer.look({ isUrgent: true })
-    const check = this.#lastCheck.then(() => verify(token, issuer, this.#parts.now()))
+    if (!issuer.has(keyId)) await issuer.refresh({ isUrgent: true })
+    const check = this.#lastCheck.then(() => verify(token, issuer, this.#deps.now()))
     this.#lastCheck = check
-    const examined = await check
+    const result = await check
     this.#waiting--
-    if (examined.kind === 'token') this.#remembered.set(digest, examined)
-    const [oldest] = this.#remembered.keys()
-    if (oldest !== undefined && this.#remembered.size > rememberedMax) this.#remembered.delete(oldest)
-    return examined
+    if (result.kind === 'token') this.#cache.set(digest, result)
+    const [oldest] = this.#cache.keys()
+    if (oldest !== undefined && this.#cache.size > cachedMax) this.#cache.delete(oldest)
+    return result
   }
 }
 
@@ -109,7 +109,7 @@ interface Signer {
 }
 
 /** Reads the issuer and key ID without verifying the signature. Returns null if the text is not a JWT. */
-function claimedIn(token: string): { issuer: string; keyId: string | undefined } | null {
+function peekSigner(token: string): { issuer: string; keyId: string | undefined } | null {
   const parts = token.split('.')
   if (parts.length !== 3) return null
   try {
@@ -120,7 +120,7 @@ function claimedIn(token: string): { issuer: string; keyId: string | undefined }
   }
 }
 
-async function verify(token: string, issuer: IssuerKeys, nowMs: number): Promise<Examined> {
+async function verify(token: string, issuer: IssuerKeys, nowMs: number): Promise<JwtResult> {
   const { find, entry, name } = issuer
   if (find === null) return { kind: 'unchecked', why: `this node could not read the keys of the issuer ${name}` }
   const { jwtVerify, errors } = await loadJose()
@@ -130,7 +130,7 @@ async function verify(token: string, issuer: IssuerKeys, nowMs: number): Promise
       issuer: entry.issuer,
       audience: entry.audience,
       requiredClaims: ['exp', 'sub'],
-      clockTolerance: toleranceS,
+      clockTolerance: clockSkewS,
       currentDate: new Date(nowMs),
     })
     const { sub: subject, aud = [], exp = 0 } = payload
@@ -142,14 +142,14 @@ async function verify(token: string, issuer: IssuerKeys, nowMs: number): Promise
       audiences: [aud].flat(),
       fingerprint: fingerprintOf(KeyObject.from(key)),
       subject,
-      expiresAt: (exp + toleranceS) * 1000,
+      expiresAt: (exp + clockSkewS) * 1000,
     }
   } catch (error) {
-    return { kind: 'wrong', why: whyWrong(error, issuer, errors) }
+    return { kind: 'wrong', why: describeFailure(error, issuer, errors) }
   }
 }
 
-function whyWrong(error: unknown, { name, entry }: IssuerKeys, errors: typeof Jose.errors): string {
+function describeFailure(error: unknown, { name, entry }: IssuerKeys, errors: typeof Jose.errors): string {
   if (error instanceof errors.JWTExpired) return expired
   if (!(error instanceof errors.JWTClaimValidationFailed))
     return `the token is not signed by a key of the issuer ${name}`

@@ -120,7 +120,7 @@ export const FinalizeBody = Type.Object(
   },
   { additionalProperties: false },
 )
-export const Finalized = Type.Object({ version: count('the version that the cluster has now') })
+export const FinalizeResponse = Type.Object({ version: count('the version that the cluster has now') })
 export const ReplaceParams = Type.Object({ id: MemberId })
 export const ReplaceBody = Type.Object(
   {
@@ -131,8 +131,8 @@ export const ReplaceBody = Type.Object(
   },
   { additionalProperties: false },
 )
-export const Replaced = Type.Object({ member: MemberId, incarnation: Type.String() })
-export const Transferred = Type.Object({ leader: MemberId })
+export const ReplaceResponse = Type.Object({ member: MemberId, incarnation: Type.String() })
+export const TransferResponse = Type.Object({ leader: MemberId })
 
 const NewMemberId = Type.String({ pattern: '^[A-Za-z0-9._-]{1,32}$', description: 'member id' })
 const PeerAddress = Type.String({ maxLength: 300, description: '`host:port` at which the other members reach it' })
@@ -150,7 +150,7 @@ export const MoveMemberBody = Type.Object(
   { address: PeerAddress, force: force('although it does not answer there yet') },
   closed,
 )
-export const MemberChanged = Type.Object(
+export const MembershipChange = Type.Object(
   {
     member: MemberId,
     changed: Type.Boolean({ description: 'false if it was so already' }),
@@ -158,11 +158,11 @@ export const MemberChanged = Type.Object(
   },
   { title: 'MembershipChange' },
 )
-export const Ready = Type.Object({
+export const Readiness = Type.Object({
   ready: Type.Unsafe<true>({ type: 'boolean', enum: [true] }),
   refusing: Type.Optional(Type.String({ description: 'why all nodes refuse acquires and new sessions, if they do' })),
 })
 
-export const Healthy = Type.Object({ status: oneOf(['ok']) })
+export const Health = Type.Object({ status: oneOf(['ok']) })
 export const MetricsText = Type.String()
 export const BackupFile = Type.Unsafe<Uint8Array>({ type: 'string', format: 'binary' })

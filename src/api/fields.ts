@@ -1,5 +1,5 @@
 // Fields, query parameters and responses that several parts of the API share.
-import { holderModes, modes, waysToEnd } from '../base/enums.ts'
+import { holderModes, modes, endedByValues } from '../base/enums.ts'
 import { formatRule } from './formats.ts'
 import { limits } from './limits.ts'
 import { closed, count, formatted, oneOf, orNull, Type } from './schema.ts'
@@ -33,7 +33,7 @@ export const ValidForMs = count(
 )
 export const Mode = oneOf(modes)
 export const Permits = Type.Integer({ minimum: 1, maximum: limits.permitsMax })
-export const EndedBy = oneOf(waysToEnd)
+export const EndedBy = oneOf(endedByValues)
 
 /** A field that the header `Holdfast-Api` can mask has a second one beside it, with the real value. */
 const unmasked = (field: string) => ({
@@ -41,7 +41,7 @@ const unmasked = (field: string) => ({
 })
 export const ActualMode = Type.Optional(oneOf(modes, unmasked('mode')))
 export const ActualHolderMode = Type.Optional(oneOf(holderModes, unmasked('mode')))
-export const ActualEndedBy = Type.Optional(oneOf(waysToEnd, unmasked('endedBy')))
+export const ActualEndedBy = Type.Optional(oneOf(endedByValues, unmasked('endedBy')))
 
 export const Label = formatted('label', {
   maxLength: limits.labelMax,
@@ -55,7 +55,7 @@ export const Metadata = Type.Unsafe<Readonly<Record<string, unknown>>>({
   additionalProperties: true,
   description: `shown to others; at most ${limits.metadataBytesMax} bytes as JSON text; its numbers are doubles`,
 })
-export const ShownMetadata = Type.Unsafe<Readonly<Record<string, unknown>> | null>({
+export const MetadataOrNull = Type.Unsafe<Readonly<Record<string, unknown>> | null>({
   type: ['object', 'null'],
   additionalProperties: true,
 })
@@ -91,5 +91,5 @@ export const LocksQuery = Type.Object(
 export const Cursor = orNull(Type.String({ description: 'for the next page; null on the last' }))
 
 /** In the response to a renewal, this count tells the client when another caller has released one of its locks. */
-export const Requests = count('number of locks that it holds or waits for')
-export const Nothing = Type.Null()
+export const RequestCount = count('number of locks that it holds or waits for')
+export const NoContent = Type.Null()

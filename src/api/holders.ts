@@ -1,5 +1,5 @@
 // Schemas for the holders and waiters of a lock, as responses show them.
-import { holderModes, reasonsToWait } from '../base/enums.ts'
+import { holderModes, waitReasons } from '../base/enums.ts'
 import {
   ActualHolderMode,
   ActualMode,
@@ -8,7 +8,7 @@ import {
   Permits,
   Sequence,
   SessionId,
-  ShownMetadata,
+  MetadataOrNull,
   Token,
 } from './fields.ts'
 import { attemptFields } from './jobs.ts'
@@ -52,7 +52,7 @@ export const Holder = Type.Object(
       Type.Boolean({ description: 'with `silentMs`: it is at most half the TTL. The client renews after a third' }),
     ),
     endsInMs: Type.Optional(count('in the same reads: time until it ends however often it is renewed')),
-    metadata: ShownMetadata,
+    metadata: MetadataOrNull,
     ...share,
     ...attemptFields,
     ...revocation,
@@ -63,13 +63,13 @@ export const Holders = Type.Array(Holder, { description: 'the first ones, in the
 export const HolderCount = Type.Optional(count('how many share the lock; absent if nobody does'))
 export const QueueLength = count('number of waiting requests')
 export const Position = Type.Integer({ minimum: 1, description: '1 is next' })
-export const SeveralCount = Type.Optional(
+export const MultiLockCount = Type.Optional(
   count('how many want it together with other locks; they are not in its queue. Absent if nobody does'),
 )
 
 export const WaitedMs = count('time since it began to wait')
 export const WaitEndsInMs = count('time until it gives up')
-const WaitsFor = oneOf(reasonsToWait, {
+const WaitsFor = oneOf(waitReasons, {
   description:
     '`holder`: held in a way that leaves no room; `permits`: too few are free; `rest`: the lock rests; `queue`: there is room, but others came first; `other_lock`: another lock that it wants is not free',
 })
@@ -89,7 +89,7 @@ const waiter = {
   ...waitingShare,
 }
 export const Waiter = Type.Object(waiter, { title: 'Waiter' })
-export const SeveralWaiters = Type.Array(
+export const MultiLockWaiters = Type.Array(
   Type.Object(
     {
       ...waiter,
@@ -100,7 +100,7 @@ export const SeveralWaiters = Type.Array(
   ),
   { description: 'the first 10 who want it together with other locks' },
 )
-export const Obstacles = Type.Array(
+export const Blockers = Type.Array(
   Type.Object(
     {
       lock: Type.String(),

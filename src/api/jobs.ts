@@ -72,4 +72,4 @@ export const ForgetQuery = Type.Object(
   { run: Type.Optional(formatted('run-name', { description: 'only this run; without it, all' })) },
   closed,
 )
-export const RunsForgotten = Type.Object({ job: Type.String(), forgotten: count('how many runs') })
+export const ForgetResponse = Type.Object({ job: Type.String(), forgotten: count('how many runs') })

@@ -1,7 +1,7 @@
 // Schemas for the operations on locks and on the requests for them.
 import type { Static } from 'typebox'
-import { lockKinds, modes, waysToEnd } from '../base/enums.ts'
-import { searchedMax } from '../lockfsm/search-views.ts'
+import { lockKinds, modes, endedByValues } from '../base/enums.ts'
+import { locksScannedMax } from '../lockfsm/search-views.ts'
 import {
   ActualEndedBy,
   AppliedIndex,
@@ -15,7 +15,7 @@ import {
   Mode,
   Permits,
   RequestId,
-  Requests,
+  RequestCount,
   Sequence,
   SessionId,
   Token,
@@ -26,12 +26,12 @@ import {
   Fence,
   HolderCount,
   Holders,
-  Obstacles,
+  Blockers,
   Position,
   QueueLength,
   Reason,
-  SeveralCount,
-  SeveralWaiters,
+  MultiLockCount,
+  MultiLockWaiters,
   share,
   WaitedMs,
   WaitEndsInMs,
@@ -50,7 +50,7 @@ export const LockSearchQuery = Type.Object(
     ...LocksQuery.properties,
     only: Type.Optional(
       oneOf(lockKinds, {
-        description: `\`contended\`: somebody waits for it; \`elections\`: the metadata of its holder begins with the field \`value\`. A page looks through ${searchedMax} locks, so it may be empty and still have a cursor`,
+        description: `\`contended\`: somebody waits for it; \`elections\`: the metadata of its holder begins with the field \`value\`. A page looks through ${locksScannedMax} locks, so it may be empty and still have a cursor`,
       }),
     ),
   },
@@ -177,7 +177,7 @@ export const ProclaimBody = Type.Object({ token: Token, metadata: Metadata, revi
 
 // Responses
 
-export const Granted = Type.Object(
+export const Grant = Type.Object(
   {
     lock: Type.String(),
     token: Token,
@@ -195,7 +195,7 @@ export const Granted = Type.Object(
   },
   { title: 'Grant' },
 )
-export const StillWaiting = Type.Object(
+export const QueuePosition = Type.Object(
   {
     lock: Type.String(),
     session: orNull(SessionId),
@@ -206,9 +206,9 @@ export const StillWaiting = Type.Object(
   },
   { description: 'still waiting; the request keeps its place: repeat the call, without a session within 10 s' },
 )
-export const GrantRenewed = Type.Object({ lock: Type.String(), token: Token, ttlMs: TtlMs, validForMs: ValidForMs })
-export const Downgraded = Type.Object({ lock: Type.String(), token: Token, mode: Mode, fence: Fence })
-export const LockRevoked = Type.Object({
+export const RenewGrantResponse = Type.Object({ lock: Type.String(), token: Token, ttlMs: TtlMs, validForMs: ValidForMs })
+export const DowngradeResponse = Type.Object({ lock: Type.String(), token: Token, mode: Mode, fence: Fence })
+export const RevokeResponse = Type.Object({
   lock: Type.String(),
   revoked: count(
     'how many grants this call has revoked (at most 2,000), plus those revoked earlier (counted up to 2,000)',
@@ -216,16 +216,16 @@ export const LockRevoked = Type.Object({
   endsInMs: count('time until the last of them ends, unless its holder releases it earlier'),
   holders: Holders,
   sessionCount: count('how many sessions are revoked as a whole, because they cannot give up a single lock'),
-  sessions: Type.Array(Type.Object({ session: SessionId, requests: Requests }), {
+  sessions: Type.Array(Type.Object({ session: SessionId, requests: RequestCount }), {
     description: 'the first 10 of these sessions',
   }),
 })
-export const LockBroken = Type.Object({
+export const BreakResponse = Type.Object({
   lock: Type.String(),
   ended: count('how many had it; at most 10,000 are ended at a time'),
   holders: Holders,
 })
-export const Released = Type.Object({
+export const ReleaseResponse = Type.Object({
   lock: Type.String(),
   token: Token,
   released: Type.Unsafe<true>({ type: 'boolean', enum: [true] }),
@@ -237,7 +237,7 @@ export const Released = Type.Object({
   ),
   late: Type.Optional(Type.Boolean({ description: 'the lock had been lost before, but its run counts as done' })),
 })
-export const Checked = Type.Object({
+export const CheckResponse = Type.Object({
   valid: Type.Boolean(),
   endedBy: Type.Optional(EndedBy),
   actualEndedBy: ActualEndedBy,
@@ -250,8 +250,8 @@ export const LockView = Type.Object({
   holderCount: HolderCount,
   queueLength: QueueLength,
   queue: Type.Array(Waiter, { description: 'the first 100' }),
-  severalCount: SeveralCount,
-  waitingForSeveral: Type.Optional(SeveralWaiters),
+  severalCount: MultiLockCount,
+  waitingForSeveral: Type.Optional(MultiLockWaiters),
   appliedIndex: AppliedIndex,
 })
 export const LocksView = Type.Object({
@@ -261,7 +261,7 @@ export const LocksView = Type.Object({
       holders: Holders,
       holderCount: HolderCount,
       queueLength: QueueLength,
-      severalCount: SeveralCount,
+      severalCount: MultiLockCount,
       waitedMs: Type.Optional(count('the longest wait so far; absent if nobody waits')),
     }),
   ),
@@ -276,19 +276,19 @@ export const RequestView = Type.Object({
   queueLength: Type.Optional(QueueLength),
   waitedMs: Type.Optional(WaitedMs),
   waitEndsInMs: Type.Optional(WaitEndsInMs),
-  blockedBy: Type.Optional(Obstacles),
+  blockedBy: Type.Optional(Blockers),
   token: Type.Optional(orNull(Token)),
   endedBy: Type.Optional(
-    Type.Unsafe<Static<typeof EndedBy> | null>({ type: ['string', 'null'], enum: [...waysToEnd, null] }),
+    Type.Unsafe<Static<typeof EndedBy> | null>({ type: ['string', 'null'], enum: [...endedByValues, null] }),
   ),
   actualEndedBy: ActualEndedBy,
   appliedIndex: AppliedIndex,
 })
-export const RequestCancelled = Type.Object({
+export const CancelResponse = Type.Object({
   state: oneOf(['withdrawn', 'released', 'none'], { description: 'in every case it no longer waits or holds' }),
 })
 
-export const Proclaimed = Type.Object({ lock: Type.String(), token: Token, revision: Revision })
+export const ProclaimResponse = Type.Object({ lock: Type.String(), token: Token, revision: Revision })
 
 // Multi-locks
 
@@ -329,20 +329,20 @@ export const ReleaseAllBody = Type.Object(
 const grant = { lock: Type.String(), token: Token }
 const request = { session: orNull(SessionId), requestId: Type.String(), sequence: Sequence }
 
-export const AllGranted = Type.Object(
+export const MultiLockGrant = Type.Object(
   {
     locks: Type.Array(Type.Object(grant), { description: 'in the order of the request' }),
     ...request,
     ttlMs: TtlMs,
     validForMs: ValidForMs,
-    maxValidForMs: Granted.properties.maxValidForMs,
+    maxValidForMs: Grant.properties.maxValidForMs,
   },
   { title: 'MultiLockGrant' },
 )
-export const StillWaitingForAll = Type.Object(request, {
+export const MultiLockPending = Type.Object(request, {
   description: 'still waiting: repeat the call, without a session within 10 s',
 })
-export const AllReleased = Type.Object({
+export const ReleaseAllResponse = Type.Object({
   released: Type.Array(
     Type.Object({ ...grant, repeated: Type.Optional(Type.Boolean({ description: 'it had been released before' })) }),
   ),

@@ -1,5 +1,5 @@
 // Schemas for opening, renewing, reading and closing sessions.
-import { takenEndings, wordsOf } from '../base/enums.ts'
+import { takenReasons, enumValues } from '../base/enums.ts'
 import {
   ActualMode,
   AppliedIndex,
@@ -10,10 +10,10 @@ import {
   Mode,
   pageFields,
   RequestId,
-  Requests,
+  RequestCount,
   Sequence,
   SessionId,
-  ShownMetadata,
+  MetadataOrNull,
   Token,
   TtlMs,
   ValidForMs,
@@ -67,16 +67,16 @@ export const RenewSessionsBody = Type.Object(
   { sessions: Type.Array(SessionId, { maxItems: limits.sessionsPerRenewalMax }) },
   closed,
 )
-export const SessionOpened = Type.Object({ session: SessionId, ttlMs: TtlMs, validForMs: ValidForMs })
-const Lost = Type.Optional(
+export const OpenSessionResponse = Type.Object({ session: SessionId, ttlMs: TtlMs, validForMs: ValidForMs })
+const LostCount = Type.Optional(
   count(
     'how many of its locks were taken from it so far: revoked, broken, held for their `maxHoldMs`, or released by a call that did not name the session. Absent if none; when it grows, read the session',
   ),
 )
-const Taken = Type.Optional(
+const TakenGrants = Type.Optional(
   Type.Array(
     Type.Object(
-      { token: Token, endedBy: oneOf(wordsOf(takenEndings)), reason: Type.Optional(Reason) },
+      { token: Token, endedBy: oneOf(enumValues(takenReasons)), reason: Type.Optional(Reason) },
       { title: 'TakenGrant' },
     ),
     {
@@ -85,9 +85,9 @@ const Taken = Type.Optional(
     },
   ),
 )
-const renewal = { validForMs: ValidForMs, requests: Requests, lost: Lost, taken: Taken }
-export const SessionRenewed = Type.Object({ session: SessionId, ttlMs: TtlMs, ...renewal })
-export const SessionsRenewed = Type.Object({
+const renewal = { validForMs: ValidForMs, requests: RequestCount, lost: LostCount, taken: TakenGrants }
+export const RenewSessionResponse = Type.Object({ session: SessionId, ttlMs: TtlMs, ...renewal })
+export const RenewSessionsResponse = Type.Object({
   renewed: Type.Array(Type.Object({ session: SessionId, ...renewal })),
   gone: Type.Array(SessionId, { description: 'ended, revoked or unknown' }),
   revoked: Type.Optional(
@@ -103,7 +103,7 @@ const sessionFacts = {
   identity: Identity,
   ttlMs: TtlMs,
   expiresInMs: count('for people; up to a second too long'),
-  metadata: ShownMetadata,
+  metadata: MetadataOrNull,
   ...revocation,
 }
 export const SessionView = Type.Object({
@@ -115,7 +115,7 @@ export const SessionView = Type.Object({
   appliedIndex: AppliedIndex,
 })
 export const SessionsView = Type.Object({
-  sessions: Type.Array(Type.Object({ ...sessionFacts, requests: Requests })),
+  sessions: Type.Array(Type.Object({ ...sessionFacts, requests: RequestCount })),
   cursor: Cursor,
   appliedIndex: AppliedIndex,
 })

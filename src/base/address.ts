@@ -14,7 +14,7 @@ export function readAddress(text: string): Address | null {
   return host === undefined || port < 1 || port > 65_535 ? null : { host, port }
 }
 
-export function addressText({ host, port }: Address): string {
+export function formatAddress({ host, port }: Address): string {
   return `${host.includes(':') ? `[${host}]` : host}:${port}`
 }
 

@@ -11,7 +11,7 @@
  */
 export const modeNumbers = { exclusive: 0, shared: 1, permits: 2 } as const
 export type Mode = keyof typeof modeNumbers
-export const modes: readonly Mode[] = wordsOf(modeNumbers)
+export const modes: readonly Mode[] = enumValues(modeNumbers)
 export const defaultMode: Mode = 'exclusive'
 
 /** The mode that is reported for a holder: a lock mode, or `resting` for a lock in cooldown. */
@@ -19,7 +19,7 @@ export type HolderMode = Mode | 'resting'
 export const holderModes: readonly HolderMode[] = [...modes, 'resting']
 
 /** The reasons why a grant can end. */
-export const grantEndings = {
+export const grantEndReasons = {
   released: 0,
   expired: 1,
   session_closed: 2,
@@ -28,16 +28,16 @@ export const grantEndings = {
   max_hold: 7,
   revoked: 8,
 } as const
-export type GrantEnding = keyof typeof grantEndings
-export type EndingWithoutRelease = Exclude<GrantEnding, 'released'>
+export type GrantEndReason = keyof typeof grantEndReasons
+export type NonReleaseEndReason = Exclude<GrantEndReason, 'released'>
 
 /** The reasons why a session can lose a grant while the session itself continues. */
-export const takenEndings = {
-  released: grantEndings.released,
-  broken: grantEndings.broken,
-  revoked: grantEndings.revoked,
+export const takenReasons = {
+  released: grantEndReasons.released,
+  broken: grantEndReasons.broken,
+  revoked: grantEndReasons.revoked,
 } as const
-export type TakenEnding = keyof typeof takenEndings
+export type TakenReason = keyof typeof takenReasons
 
 /** How a request ends without a grant: a `DELETE` removes it from the queue, or arrives before it. */
 export const cancellations = { withdrawn: 4, cancelled_before_arrival: 5 } as const
@@ -57,8 +57,8 @@ export type Cancellation = keyof typeof cancellations
  *
  * A later version may add values.
  */
-export type EndedBy = GrantEnding | 'unknown'
-export const waysToEnd: readonly EndedBy[] = [...wordsOf(grantEndings), 'unknown']
+export type EndedBy = GrantEndReason | 'unknown'
+export const endedByValues: readonly EndedBy[] = [...enumValues(grantEndReasons), 'unknown']
 
 /** Event types for the holders and waiters of a lock. `held` and `waiting` describe current state, not a change. */
 export const holderEvents = [
@@ -110,10 +110,10 @@ export type Shortage = keyof typeof shortageNumbers
  *
  * A later version may add values.
  */
-export type WaitsFor = (typeof reasonsToWait)[number]
-export const reasonsToWait = ['holder', 'permits', 'rest', 'queue', 'other_lock'] as const
+export type WaitsFor = (typeof waitReasons)[number]
+export const waitReasons = ['holder', 'permits', 'rest', 'queue', 'other_lock'] as const
 
 /** Returns the keys of a value-to-number table, in declaration order. */
-export function wordsOf<Word extends string>(numbers: Readonly<Record<Word, number>>): readonly Word[] {
+export function enumValues<Word extends string>(numbers: Readonly<Record<Word, number>>): readonly Word[] {
   return Object.keys(numbers).filter((key): key is Word => key in numbers)
 }

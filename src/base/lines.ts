@@ -10,8 +10,8 @@ export class LineError extends Error {
 export class LineReader {
   readonly #bytesMax: number
   /** Chunks of the current line, whose newline has not arrived yet. */
-  #rest: Uint8Array[] = []
-  #restBytes = 0
+  #partial: Uint8Array[] = []
+  #partialBytes = 0
 
   /** Lines longer than `bytesMax` cause a LineError. */
   constructor(bytesMax: number) {
@@ -21,16 +21,16 @@ export class LineReader {
   /** Returns the lines that `chunk` completes. After it throws a LineError, the reader must not be used again. */
   take(chunk: Uint8Array): readonly string[] {
     const end = chunk.lastIndexOf(newLine)
-    const begun = chunk.subarray(end + 1)
+    const tail = chunk.subarray(end + 1)
     if (end === -1) {
-      this.#keep(begun)
+      this.#buffer(tail)
       return []
     }
     const complete = chunk.subarray(0, end)
-    const whole = this.#restBytes === 0 ? complete : Buffer.concat([...this.#rest, complete])
-    this.#rest = []
-    this.#restBytes = 0
-    this.#keep(begun)
+    const whole = this.#partialBytes === 0 ? complete : Buffer.concat([...this.#partial, complete])
+    this.#partial = []
+    this.#partialBytes = 0
+    this.#buffer(tail)
     // Decoding would replace invalid UTF-8 sequences, so two different inputs could become the same string.
     if (!isUtf8(whole)) throw new LineError('not valid UTF-8')
     const lines = textOf(whole).split('\n')
@@ -39,11 +39,11 @@ export class LineReader {
     return lines
   }
 
-  #keep(begun: Uint8Array): void {
-    if (begun.length === 0) return
-    this.#rest.push(begun)
-    this.#restBytes += begun.length
-    if (this.#restBytes > this.#bytesMax) this.#tooLong()
+  #buffer(tail: Uint8Array): void {
+    if (tail.length === 0) return
+    this.#partial.push(tail)
+    this.#partialBytes += tail.length
+    if (this.#partialBytes > this.#bytesMax) this.#tooLong()
   }
 
   #tooLong(): never {

@@ -7,21 +7,21 @@ import type { LookupFunction } from 'node:net'
 import { callbackify } from 'node:util'
 
 /** How long a result is cached: longer than the redial delay, but short enough to notice that a member has moved. */
-const keptMs = 5000
+const cacheMs = 5000
 
-const askSystem = (name: string): Promise<LookupAddress[]> => lookup(name, { all: true })
+const systemLookup = (name: string): Promise<LookupAddress[]> => lookup(name, { all: true })
 
 /** A `lookup` function for `net.connect`, which must request all addresses. Runs one lookup per name at a time. */
-export function createLookup(ask = askSystem): LookupFunction {
-  const answers = new Map<string, Promise<LookupAddress[]>>()
+export function createLookup(resolve = systemLookup): LookupFunction {
+  const cache = new Map<string, Promise<LookupAddress[]>>()
   const begin = (name: string): Promise<LookupAddress[]> => {
-    const answer = ask(name)
-    const forget = (): void => void answers.delete(name)
-    answers.set(name, answer)
-    answer.then(() => setTimeout(forget, keptMs).unref(), forget)
-    return answer
+    const result = resolve(name)
+    const forget = (): void => void cache.delete(name)
+    cache.set(name, result)
+    result.then(() => setTimeout(forget, cacheMs).unref(), forget)
+    return result
   }
-  const find = callbackify((name: string) => answers.get(name) ?? begin(name))
+  const find = callbackify((name: string) => cache.get(name) ?? begin(name))
   return (name, _options, done) => find(name, (error, addresses) => done(error, error === null ? addresses : []))
 }
 
@@ -29,11 +29,11 @@ export function createLookup(ask = askSystem): LookupFunction {
  * Resolves a host name to the one address that a server should listen on: the first that the resolver returns. For
  * `localhost` it prefers IPv4, because client configurations usually say 127.0.0.1.
  */
-export async function addressToListenAt(
+export async function resolveListenAddress(
   { host, port }: { readonly host: string; readonly port: number },
-  ask = askSystem,
+  resolve = systemLookup,
 ): Promise<{ readonly host: string; readonly port: number }> {
-  const addresses = await ask(host)
+  const addresses = await resolve(host)
   const [first] = addresses
   const ofIpv4 = host === 'localhost' ? addresses.find(({ family }) => family === 4) : undefined
   return { host: (ofIpv4 ?? first)?.address ?? host, port }

@@ -5,13 +5,13 @@ import { randomUUID } from 'node:crypto'
 import { openSync, readSync } from 'node:fs'
 
 /** Kept open, because opening /dev/urandom costs ten times as much as reading it. Null if it is unavailable. */
-let kernel: number | null | undefined
+let urandomFd: number | null | undefined
 const bytes = Buffer.alloc(16)
 
 /** Returns 32 hex digits, or a 36-character UUID if /dev/urandom is unavailable. */
 export function uniqueId(): string {
-  if (kernel === undefined) kernel = open()
-  return kernel !== null && readSync(kernel, bytes, 0, bytes.length, null) === bytes.length
+  if (urandomFd === undefined) urandomFd = open()
+  return urandomFd !== null && readSync(urandomFd, bytes, 0, bytes.length, null) === bytes.length
     ? bytes.toString('hex')
     : randomUUID()
 }

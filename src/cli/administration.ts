@@ -5,11 +5,11 @@ import type { Command } from 'commander'
 import { processEnvironment } from '../client/environment.ts'
 import { isRecord } from '../client/calls/shapes.ts'
 import { isHoldfastError } from '../client/shared/errors.ts'
-import { openStore } from './connection.ts'
+import { openConnection } from './connection.ts'
 import { Failure } from './failures.ts'
 import { withConnection, withExamples } from './flags.ts'
 import type { ConnectionFlags } from './flags.ts'
-import { askNodes, glanceMs, isLeaderless, requireOneCluster } from './nodes.ts'
+import { queryNodes, probeTimeoutMs, isLeaderless, requireOneCluster } from './nodes.ts'
 import { Output } from './output.ts'
 import { printable } from './table.ts'
 
@@ -27,8 +27,8 @@ export function addTransfer(program: Command): void {
   withConnection(command).action(async (to: string | undefined, flags: ConnectionFlags) => {
     await requireOneCluster(flags)
     await requireSuccessor(to, flags)
-    const answer = await administer(flags, '/v1/cluster/transfer', { to })
-    new Output(flags).result(answer, () => [`${printable(String(answer['leader']))} leads`])
+    const response = await sendAdminRequest(flags, '/v1/cluster/transfer', { to })
+    new Output(flags).result(response, () => [`${printable(String(response['leader']))} leads`])
   })
 }
 
@@ -42,8 +42,8 @@ export function addReplace(program: Command): void {
     .argument('<incarnation>', 'id of its new disk, from that line')
   withConnection(command).action(async (id: string, incarnation: string, flags: ConnectionFlags) => {
     await requireOneCluster(flags)
-    const answer = await administer(flags, `/v1/cluster/members/${encodeURIComponent(id)}/replace`, { incarnation })
-    new Output(flags).result(answer, () => [`${id} is a member with its new disk: if it has ended, start it again`])
+    const response = await sendAdminRequest(flags, `/v1/cluster/members/${encodeURIComponent(id)}/replace`, { incarnation })
+    new Output(flags).result(response, () => [`${id} is a member with its new disk: if it has ended, start it again`])
   })
 }
 
@@ -51,30 +51,30 @@ export function addReplace(program: Command): void {
  * Fails early if no reachable voter can take over. The cluster would only report, after a delay, an unchanged leader.
  */
 async function requireSuccessor(to: string | undefined, flags: ConnectionFlags): Promise<void> {
-  await using store = openStore(flags)
+  await using store = openConnection(flags)
   const { self, leader, members } = await store.operations.cluster()
   const wanted = members.filter(({ id }) => (to === undefined ? id !== leader : id === to))
-  const isStranger = to !== undefined && wanted.length === 0
-  if (isStranger || wanted.some(({ reachable, learner }) => reachable && learner !== true)) return
+  const isNonMember = to !== undefined && wanted.length === 0
+  if (isNonMember || wanted.some(({ reachable, learner }) => reachable && learner !== true)) return
   const who = to === undefined ? 'there is no other voter' : `${to} is no voter`
   throw new Failure('refused', `${who} that ${printable(self)} reaches. Nothing was done`)
 }
 
 /** Sends an administrative request, and replaces the default error advice, which is about locks. */
-export async function administer(
+export async function sendAdminRequest(
   flags: ConnectionFlags,
   path: string,
   body: object,
 ): Promise<Readonly<Record<string, unknown>>> {
   await requireLeader(flags)
-  await using store = openStore(flags)
-  const answer = await store.operations.post(path, body).catch((cause: unknown) => {
+  await using store = openConnection(flags)
+  const response = await store.operations.post(path, body).catch((cause: unknown) => {
     if (!isHoldfastError(cause) || (cause.code !== 'not_found' && cause.code !== 'outcome_unknown')) throw cause
-    const said = printable(cause.message.replaceAll(`${cause.code}: `, ''))
+    const detail = printable(cause.message.replaceAll(`${cause.code}: `, ''))
     const ending = cause.code === 'not_found' ? 'refused' : cause.code
-    throw new Failure(ending, `${said}. \`holdfast members\` shows who the members are`, { cause })
+    throw new Failure(ending, `${detail}. \`holdfast members\` shows who the members are`, { cause })
   })
-  if (isRecord(answer)) return answer
+  if (isRecord(response)) return response
   throw new Failure('outcome_unknown', 'the answer was not that of Holdfast. Check --endpoints')
 }
 
@@ -86,7 +86,7 @@ async function requireLeader({ endpoints, timeout }: ConnectionFlags): Promise<v
   const environment = processEnvironment({ endpoints })
   try {
     for (const until = performance.now() + timeout; performance.now() < until; await pause(pollMs))
-      if (!isLeaderless(await askNodes(environment, { endpoints, timeoutMs: Math.min(glanceMs, timeout) }))) return
+      if (!isLeaderless(await queryNodes(environment, { endpoints, timeoutMs: Math.min(probeTimeoutMs, timeout) }))) return
   } finally {
     environment.close()
   }
@@ -113,19 +113,19 @@ export function addFinalizeUpgrade(program: Command): void {
     .option('--without <id...>', 'members that are gone for good, and cannot be upgraded')
   withConnection(command).action(async (flags: FinalizeFlags) => {
     await requireOneCluster(flags)
-    await using store = openStore(flags)
+    await using store = openConnection(flags)
     const body = flags.without === undefined ? {} : { without: flags.without }
-    const answer = await store.operations.post('/v1/cluster/finalize-upgrade', body).catch((error: unknown) => {
+    const response = await store.operations.post('/v1/cluster/finalize-upgrade', body).catch((error: unknown) => {
       if (!isHoldfastError(error) || error.code !== 'not_found') throw error
       throw new Failure('refused', 'the node that answered runs Holdfast 0.1.0: upgrade every node first', {
         cause: error,
       })
     })
-    new Output(flags).result(answer, () => [versionLine(answer)])
+    new Output(flags).result(response, () => [versionLine(response)])
   })
 }
 
-function versionLine(answer: unknown): string {
-  const version = typeof answer === 'object' && answer !== null && 'version' in answer ? answer.version : '?'
+function versionLine(response: unknown): string {
+  const version = typeof response === 'object' && response !== null && 'version' in response ? response.version : '?'
   return `the cluster has version ${String(version)}`
 }

@@ -8,7 +8,7 @@ import type { Command } from 'commander'
 import type { ByteStream } from '../client/calls/byte-stream.ts'
 import { isHoldfastError } from '../client/shared/errors.ts'
 import { verifiedChecksum } from '../storage/backup-checksum.ts'
-import { openStore } from './connection.ts'
+import { openConnection } from './connection.ts'
 import { Failure, failureOf } from './failures.ts'
 import { withConnection, withExamples } from './flags.ts'
 import type { ConnectionFlags } from './flags.ts'
@@ -33,7 +33,7 @@ export function addBackup(program: Command): void {
     .argument('<file>', 'where to save it, or a folder')
     .option('--stale', 'what the node has that answers, when there is no majority any more', false)
   withConnection(command).action(async (target: string, flags: BackupFlags) => {
-    const saved = await save(target, flags).catch(explained)
+    const saved = await save(target, flags).catch(rethrowAsFileFailure)
     new Output(flags).result(saved, () => [`${printable(saved.file)}: ${bytesText(saved.bytes)}`])
   })
 }
@@ -44,7 +44,7 @@ export function addVerifyBackup(program: Command): void {
     .description('Reads a backup as a restore would, and changes nothing. It needs no cluster.')
     .argument('<file>', 'the backup')
     .option('--json', 'prints results and errors as JSON', false)
-    .action((file: string, flags: { readonly json: boolean }) => verify(file, new Output(flags)).catch(explained))
+    .action((file: string, flags: { readonly json: boolean }) => verify(file, new Output(flags)).catch(rethrowAsFileFailure))
 }
 
 async function save(target: string, flags: BackupFlags): Promise<{ file: string; bytes: number; sha256: string }> {
@@ -52,11 +52,11 @@ async function save(target: string, flags: BackupFlags): Promise<{ file: string;
   const unfinished = `${file}.${process.pid}.unfinished`
   // Only the owner may read a backup, because it contains the metadata and tokens of all locks.
   await using handle = await open(unfinished, 'wx+', 0o600)
-  removeAtSignal(unfinished)
+  removeOnSignal(unfinished)
   try {
     await requireOneCluster(flags)
-    await using store = openStore(flags)
-    const stream = await store.operations.backup({ isStale: flags.stale }).catch(withHintAtStale)
+    await using store = openConnection(flags)
+    const stream = await store.operations.backup({ isStale: flags.stale }).catch(suggestStaleFlag)
     const bytes = await copy(stream, handle, flags.timeout)
     const sha256 = await verifiedChecksum(handle)
     if (sha256 === null)
@@ -69,13 +69,13 @@ async function save(target: string, flags: BackupFlags): Promise<{ file: string;
   }
 }
 
-function withHintAtStale(cause: unknown): never {
+function suggestStaleFlag(cause: unknown): never {
   if (!isHoldfastError(cause) || cause.code !== 'no_leader') throw cause
   const { ending, message } = failureOf(cause)
   throw new Failure(ending, `${message}. Without a majority, --stale saves what one node has`, { cause })
 }
 
-function removeAtSignal(file: string): void {
+function removeOnSignal(file: string): void {
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
     process.once(signal, () => {
       rmSync(file, { force: true })
@@ -97,14 +97,14 @@ async function fileFor(target: string): Promise<string> {
 }
 
 /** Copies the stream to the file until it ends or stays idle for `idleMaxMs`. Returns the number of bytes copied. */
-async function copy(stream: ByteStream, file: FileHandle, silentMaxMs: number): Promise<number> {
+async function copy(stream: ByteStream, file: FileHandle, idleMaxMs: number): Promise<number> {
   for (let bytes = 0; ;) {
-    const silence = setTimeout(() => stream.close(), silentMaxMs)
-    const piece = await stream.read()
-    clearTimeout(silence)
-    if (piece === null) return bytes
-    await file.writeFile(piece)
-    bytes += piece.length
+    const idleTimer = setTimeout(() => stream.close(), idleMaxMs)
+    const chunk = await stream.read()
+    clearTimeout(idleTimer)
+    if (chunk === null) return bytes
+    await file.writeFile(chunk)
+    bytes += chunk.length
   }
 }
 
@@ -128,9 +128,9 @@ async function verifyChecksum(file: string, output: Output): Promise<void> {
   output.remark('only its checksum was verified. To read what is in it, install the package holdfast')
 }
 
-function explained(error: unknown): never {
-  const isOfFile = error instanceof Error && ('syscall' in error || codeOf(error) === 'backup_damaged')
-  throw isOfFile ? new Failure('bad_file', printable(error.message), { cause: error }) : error
+function rethrowAsFileFailure(error: unknown): never {
+  const isFileError = error instanceof Error && ('syscall' in error || codeOf(error) === 'backup_damaged')
+  throw isFileError ? new Failure('bad_file', printable(error.message), { cause: error }) : error
 }
 
 function codeOf(error: unknown): unknown {

@@ -4,7 +4,7 @@ import { InvalidArgumentError } from 'commander'
 import type { Command } from 'commander'
 import type { Operations } from '../client/calls/operations.ts'
 import { isHoldfastError } from '../client/shared/errors.ts'
-import { openStore } from './connection.ts'
+import { openConnection } from './connection.ts'
 import { Failure, failureOf } from './failures.ts'
 import { withConnection, withExamples } from './flags.ts'
 import type { ConnectionFlags } from './flags.ts'
@@ -24,10 +24,10 @@ interface CloseFlags extends ConnectionFlags {
 }
 
 /** A session without its metadata, which could add up to gigabytes over all sessions. */
-type Chosen = Pick<SessionSummary, 'session' | 'name' | 'requests'>
+type SelectedSession = Pick<SessionSummary, 'session' | 'name' | 'requests'>
 
 /** Concurrent requests: enough to fill batched log entries, and few enough not to starve other clients. */
-const callsMax = 64
+const concurrencyMax = 64
 
 export function addCloseSessions(program: Command): void {
   const command = withExamples(
@@ -70,9 +70,9 @@ async function closeSessions(ids: readonly string[], flags: CloseFlags): Promise
       `${JSON.stringify(wrong)} is not the id of a session: for a name use --owner. Nothing was done`,
     )
   await requireOneCluster(flags)
-  await using store = openStore(flags)
+  await using store = openConnection(flags)
   const { operations } = store
-  const sessions = await choose(operations, new Set(ids), flags)
+  const sessions = await selectSessions(operations, new Set(ids), flags)
   const output = new Output(flags)
   if (flags.dryRun) {
     const rows = sessions.map(({ session, name, requests }) => [session, name, requests])
@@ -80,7 +80,7 @@ async function closeSessions(ids: readonly string[], flags: CloseFlags): Promise
   }
   const done = flags.revoke ? 'revoked' : 'closed'
   let count = 0
-  await forEach(sessions, async ({ session }) => {
+  await forEachConcurrently(sessions, async ({ session }) => {
     if (flags.revoke) await operations.revokeSession({ session, reason: flags.reason })
     else await closeByForce(operations, session, flags)
     count++
@@ -103,28 +103,28 @@ async function closeByForce(operations: Operations, session: string, { reason }:
   }
 }
 
-async function choose(
+async function selectSessions(
   operations: Operations,
   ids: ReadonlySet<string>,
   { owner, prefix, holding }: CloseFlags,
-): Promise<readonly Chosen[]> {
-  const isChosen = ({ session, name, identity }: SessionSummary): boolean =>
+): Promise<readonly SelectedSession[]> {
+  const isSelected = ({ session, name, identity }: SessionSummary): boolean =>
     (ids.size === 0 || ids.has(session)) &&
     (owner === undefined || name === owner || identity === owner) &&
     (prefix === undefined || name?.startsWith(prefix) === true)
-  const { items } = await readPages<Chosen>(Infinity, async (page) => {
+  const { items } = await readPages<SelectedSession>(Infinity, async (page) => {
     const { sessions, cursor } = await operations.sessions(page)
     return {
-      items: sessions.filter(isChosen).map(({ session, name, requests }) => ({ session, name, requests })),
+      items: sessions.filter(isSelected).map(({ session, name, requests }) => ({ session, name, requests })),
       cursor,
     }
   })
   if (holding === undefined) return items
-  const concerned = new Set<string>()
-  await forEach(items, async ({ session, requests }) => {
-    if (requests > 0 && (await hasLock(operations, session, holding))) concerned.add(session)
+  const matching = new Set<string>()
+  await forEachConcurrently(items, async ({ session, requests }) => {
+    if (requests > 0 && (await hasLock(operations, session, holding))) matching.add(session)
   })
-  return items.filter(({ session }) => concerned.has(session))
+  return items.filter(({ session }) => matching.has(session))
 }
 
 async function hasLock(operations: Operations, session: string, prefix: string): Promise<boolean> {
@@ -138,15 +138,15 @@ async function hasLock(operations: Operations, session: string, prefix: string):
 }
 
 /** Runs `call` concurrently for the sessions. After a failure it starts no more calls and awaits those in flight. */
-async function forEach(sessions: readonly Chosen[], call: (chosen: Chosen) => Promise<void>): Promise<void> {
+async function forEachConcurrently(sessions: readonly SelectedSession[], call: (selected: SelectedSession) => Promise<void>): Promise<void> {
   const rest = sessions.values()
   const failures: unknown[] = []
   const work = async (): Promise<void> => {
-    for (const chosen of rest) {
+    for (const selected of rest) {
       if (failures.length > 0) return
-      await call(chosen).catch((error: unknown) => failures.push(error))
+      await call(selected).catch((error: unknown) => failures.push(error))
     }
   }
-  await Promise.all(Array.from({ length: callsMax }, work))
+  await Promise.all(Array.from({ length: concurrencyMax }, work))
   if (failures.length > 0) throw failures[0]
 }

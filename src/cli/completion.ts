@@ -27,7 +27,7 @@ interface Flag {
   readonly takesValue: boolean
 }
 
-interface Verb {
+interface Subcommand {
   readonly name: string
   readonly about: string
   readonly flags: readonly Flag[]
@@ -35,7 +35,7 @@ interface Verb {
   readonly runsCommand: boolean
 }
 
-function verbsOf(program: Command): readonly Verb[] {
+function subcommandsOf(program: Command): readonly Subcommand[] {
   const help = program.createHelp()
   return help.visibleCommands(program).map((command) => ({
     name: command.name(),
@@ -55,9 +55,9 @@ function verbsOf(program: Command): readonly Verb[] {
 }
 
 export function bashScript(program: Command): string {
-  const verbs = verbsOf(program)
+  const verbs = subcommandsOf(program)
   const words = (list: readonly string[]): string => list.join(' ')
-  const valued = [...new Set(verbs.flatMap(({ flags }) => flags.filter(({ takesValue }) => takesValue)).map(longOf))]
+  const flagsWithValue = [...new Set(verbs.flatMap(({ flags }) => flags.filter(({ takesValue }) => takesValue)).map(longOf))]
   const cases = verbs.map(
     ({ name, flags, choices }) => `    ${name}) words='${words([...flags.map(longOf), ...choices])}' ;;`,
   )
@@ -75,7 +75,7 @@ _holdfast() {
     fi
   done
   case $before in
-    ${valued.join('|')}) return ;;
+    ${flagsWithValue.join('|')}) return ;;
   esac
   if ((COMP_CWORD == 1)); then
     COMPREPLY=($(compgen -W '${words(verbs.map(({ name }) => name))}' -- "$word"))
@@ -92,7 +92,7 @@ complete -o default -F _holdfast holdfast
 }
 
 export function zshScript(program: Command): string {
-  const verbs = verbsOf(program)
+  const verbs = subcommandsOf(program)
   // `-S` makes zsh stop completing our flags after `--`.
   const cases = verbs.map((verb) => `      ${verb.name}) _arguments -s -S ${zshArguments(verb).join(' ')} ;;`)
   return `#compdef holdfast
@@ -105,7 +105,7 @@ _holdfast() {
     verb)
       local -a verbs
       verbs=(
-${verbs.map(({ name, about }) => `        ${quoted(`${name}:${about}`)}`).join('\n')}
+${verbs.map(({ name, about }) => `        ${shellQuote(`${name}:${about}`)}`).join('\n')}
       )
       _describe -t commands command verbs
       ;;
@@ -120,17 +120,17 @@ if [[ $funcstack[1] == _holdfast ]]; then _holdfast "$@"; else compdef _holdfast
 `
 }
 
-function zshArguments({ flags, choices, runsCommand }: Verb): readonly string[] {
-  const ofFlags = flags.map(({ long, about, takesValue }) => {
+function zshArguments({ flags, choices, runsCommand }: Subcommand): readonly string[] {
+  const flagSpecs = flags.map(({ long, about, takesValue }) => {
     const text = about.replaceAll(/[[\]:\\]/g, '\\$&')
-    return quoted(takesValue ? `${long}=[${text}]: :` : `${long}[${text}]`)
+    return shellQuote(takesValue ? `${long}=[${text}]: :` : `${long}[${text}]`)
   })
-  if (choices.length > 0) return [...ofFlags, quoted(`1: :(${choices.join(' ')})`)]
+  if (choices.length > 0) return [...flagSpecs, shellQuote(`1: :(${choices.join(' ')})`)]
   // With three colons, zsh completes the remaining words as a separate command line.
-  return runsCommand ? [...ofFlags, quoted('1: :'), quoted('*:::command:_normal')] : ofFlags
+  return runsCommand ? [...flagSpecs, shellQuote('1: :'), shellQuote('*:::command:_normal')] : flagSpecs
 }
 
-function quoted(text: string): string {
+function shellQuote(text: string): string {
   return `'${text.replaceAll("'", "'\\''")}'`
 }
 

@@ -9,7 +9,7 @@ import type { Command } from 'commander'
 import { Failure } from './failures.ts'
 import { count, withExamples } from './flags.ts'
 import { writeOut } from './output.ts'
-import { endWithParent } from './parents.ts'
+import { exitWithParent } from './parents.ts'
 import { startNode } from './serve.ts'
 import { printable } from './table.ts'
 
@@ -20,10 +20,10 @@ interface DevFlags {
 
 const host = '127.0.0.1'
 /** The port that the other commands connect to by default. */
-const usualPort = 7101
-const folder = '.holdfast'
-const usualData = `${folder}/dev`
-const lookEveryMs = 250
+const defaultPort = 7101
+const baseDirectory = '.holdfast'
+const defaultDataDirectory = `${baseDirectory}/dev`
+const pollMs = 250
 
 export function addDev(program: Command): void {
   withExamples(program.command('dev'), 'holdfast dev', 'holdfast dev --port 7111 --data /tmp/holdfast')
@@ -31,10 +31,10 @@ export function addDev(program: Command): void {
     .description(about)
     .addOption(
       new Option('--port <port>', `port on ${host} to listen on`)
-        .default(usualPort)
+        .default(defaultPort)
         .argParser(count({ min: 1, max: 65_535 })),
     )
-    .option('--data <folder>', 'where the node keeps its data', usualData)
+    .option('--data <folder>', 'where the node keeps its data', defaultDataDirectory)
     .action(dev)
 }
 
@@ -44,7 +44,7 @@ no replication: when this process ends, no locks can be taken or renewed until
 it runs again. It ends with the program that started it.`
 
 async function dev({ port, data }: DevFlags): Promise<never> {
-  endWithParent()
+  exitWithParent()
   const url = `http://${host}:${port}`
   if ((await portIfFree(port)) === null)
     throw new Failure(
@@ -53,18 +53,18 @@ async function dev({ port, data }: DevFlags): Promise<never> {
     )
   // A single node has no peers, so any free port will do as its peer port.
   const peers = `${host}:${await portIfFree(0)}`
-  if (data === usualData) hideFromGit()
+  if (data === defaultDataDirectory) hideFromGit()
   const node = ['--id', 'dev', '--members', `dev=${peers}`, '--peer-listen', peers, '--data', data]
   const level = process.env['HOLDFAST_LOG_LEVEL'] || 'warn'
   await startNode([...node, '--http', `${host}:${port}`, '--http-url', url, '--log-level', level])
-  while (!(await isReady(url))) await setTimeout(lookEveryMs)
+  while (!(await isReady(url))) await setTimeout(pollMs)
   writeOut(welcome(url, data))
   // Never resolves: the node exits the process when it shuts down.
   return new Promise(() => {})
 }
 
 function welcome(url: string, data: string): string {
-  const endpoints = url.endsWith(`:${usualPort}`) ? '' : `HOLDFAST_ENDPOINTS=${url} `
+  const endpoints = url.endsWith(`:${defaultPort}`) ? '' : `HOLDFAST_ENDPOINTS=${url} `
   return `A node for development serves at ${url}, with its data in ${printable(data)}. Take a first lock:
 
   ${endpoints}npx holdfast run hello -- echo "the lock is mine"
@@ -96,9 +96,9 @@ async function portIfFree(port: number): Promise<number | null> {
 
 /** Creates the default data directory with a .gitignore that excludes all its contents. */
 function hideFromGit(): void {
-  if (existsSync(folder)) return
-  mkdirSync(folder)
-  writeFileSync(`${folder}/.gitignore`, '*\n')
+  if (existsSync(baseDirectory)) return
+  mkdirSync(baseDirectory)
+  writeFileSync(`${baseDirectory}/.gitignore`, '*\n')
 }
 
 async function isReady(url: string): Promise<boolean> {

@@ -2,7 +2,7 @@
 // commands commonly use: 1, 2, 64-78 (sysexits), up to 101 (curl), 111 (qmail), 124-127 (timeout, xargs, docker,
 // shells), and 128 and above (signals). A node started by `holdfast serve` has its own codes.
 
-export type Ending =
+export type ExitReason =
   | 'usage'
   | 'not_acquired'
   | 'lost'
@@ -14,7 +14,7 @@ export type Ending =
   | 'cannot_run'
   | 'no_such_command'
 
-export const exitCodes: Readonly<Record<Ending, { readonly code: number; readonly meaning: string }>> = {
+export const exitCodes: Readonly<Record<ExitReason, { readonly code: number; readonly meaning: string }>> = {
   usage: { code: 112, meaning: 'an argument is missing or invalid; nothing was done' },
   not_acquired: { code: 113, meaning: 'somebody else held the lock until --wait was over; no command was started' },
   lost: { code: 114, meaning: 'the lock was lost or is not held; a command that ran under it was ended' },

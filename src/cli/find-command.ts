@@ -4,7 +4,7 @@
 import { accessSync, closeSync, constants, openSync, readSync, statSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 
-export type Found =
+export type CommandLookup =
   | { readonly kind: 'found'; readonly path: string }
   | { readonly kind: 'no_such_command' }
   | { readonly kind: 'cannot_run' }
@@ -13,11 +13,11 @@ export type Found =
 const interpreterBytesMax = 256
 const defaultPath = '/usr/local/bin:/usr/bin:/bin'
 
-export function findCommand(name: string, path = process.env['PATH'] ?? defaultPath): Found {
+export function findCommand(name: string, path = process.env['PATH'] ?? defaultPath): CommandLookup {
   if (name === '') return { kind: 'no_such_command' }
   // An empty PATH entry means the current directory.
-  const candidates = name.includes('/') ? [name] : path.split(delimiter).map((folder) => join(folder || '.', name))
-  let found: Found = { kind: 'no_such_command' }
+  const candidates = name.includes('/') ? [name] : path.split(delimiter).map((directory) => join(directory || '.', name))
+  let found: CommandLookup = { kind: 'no_such_command' }
   for (const candidate of candidates) {
     const here = check(candidate)
     if (here.kind === 'found') return here
@@ -39,7 +39,7 @@ export function interpreterOf(path: string): string | null {
   }
 }
 
-function check(candidate: string): Found {
+function check(candidate: string): CommandLookup {
   try {
     if (!statSync(candidate).isFile()) return { kind: 'cannot_run' }
   } catch {

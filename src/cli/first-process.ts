@@ -2,15 +2,15 @@
 // should terminate it, because the kernel drops unhandled ones. It also inherits all orphans, which stay zombies until
 // it reaps them. Node.js can only reap children that it spawned, so our container image runs tini as PID 1, and in
 // other containers we can only warn about zombies.
-import { Processes } from './processes.ts'
-import { endingSignals, signalCode } from './signals.ts'
+import { ProcFs } from './processes.ts'
+import { terminationSignals, signalCode } from './signals.ts'
 
-export const isFirstProcess = process.pid === 1
+export const isPid1 = process.pid === 1
 
 /** As PID 1, emulates the default action of termination signals: the process exits unless it has another listener. */
-export function exitOnSignalsAsFirstProcess(): void {
-  if (!isFirstProcess) return
-  for (const signal of endingSignals) {
+export function exitOnSignalsAsPid1(): void {
+  if (!isPid1) return
+  for (const signal of terminationSignals) {
     process.on(signal, () => {
       if (process.listenerCount(signal) === 1) process.exit(signalCode(signal))
     })
@@ -19,10 +19,10 @@ export function exitOnSignalsAsFirstProcess(): void {
 
 /** Calls `warn` once if this process is PID 1 and has inherited orphans that remain zombies. */
 export function warnOfZombies(warn: (message: string) => void): Disposable {
-  const processes = isFirstProcess ? Processes.ofThisSystem() : null
+  const processes = isPid1 ? ProcFs.ofThisSystem() : null
   let seen = new Set<number>()
   // Our own children are also zombies until Node.js reaps them, so a zombie counts only if two scans in a row see it.
-  const look = (): void => {
+  const scan = (): void => {
     const zombies = (processes?.ids() ?? []).filter((pid) => {
       const found = processes?.read(pid)
       return found?.isDead === true && found.parent === process.pid
@@ -30,12 +30,12 @@ export function warnOfZombies(warn: (message: string) => void): Disposable {
     const isOrphan = zombies.some((pid) => seen.has(pid))
     seen = new Set(zombies)
     if (!isOrphan) return
-    process.off('SIGCHLD', look)
+    process.off('SIGCHLD', scan)
     warn(
       'orphans of the command stay zombies, because holdfast is PID 1 and cannot reap them. ' +
         'Start the container with an init process, such as `docker run --init` or tini',
     )
   }
-  if (processes !== null) process.on('SIGCHLD', look)
-  return { [Symbol.dispose]: () => void process.off('SIGCHLD', look) }
+  if (processes !== null) process.on('SIGCHLD', scan)
+  return { [Symbol.dispose]: () => void process.off('SIGCHLD', scan) }
 }

@@ -2,7 +2,7 @@
 import type { Command } from 'commander'
 import { isHoldfastError } from '../client/shared/errors.ts'
 import type { Broken, Revoked } from '../client/shared/holding.ts'
-import { openStore } from './connection.ts'
+import { openConnection } from './connection.ts'
 import { durationText } from './durations.ts'
 import { Failure } from './failures.ts'
 import { count, plainText, withConnection, withExamples } from './flags.ts'
@@ -22,9 +22,9 @@ export function addRevoke(program: Command): void {
       'Tells the holders of the lock to stop, and refuses their renewals. The lock passes on when they release it, or at the deadline that they were last promised, at most one TTL from now. This command does not wait for that. A session that an older client opened cannot give up a single lock, so it is revoked with all its locks.',
     )
   withHolderFlags(command).action(async (lock: string, flags: BreakFlags) => {
-    await using store = openStore(flags)
+    await using store = openConnection(flags)
     const { reason, token } = flags
-    const revoked = await store.operations.endings.revoke(lock, { reason, token }).catch(explain('revoked', flags))
+    const revoked = await store.operations.endings.revoke(lock, { reason, token }).catch(adviseOperator('revoked', flags))
     new Output(flags).result({ lock, ...revoked }, () => revokedLines(lock, revoked).map((line) => printable(line)))
   })
 }
@@ -36,9 +36,9 @@ export function addBreak(program: Command): void {
       'Ends the grants of the lock at once, and the next waiter gets it. Prefer `holdfast revoke`: after a break the old holder works on until it finds out, for up to its TTL, so the resource must check fencing tokens. A lock delay shorter than the TTL does not prevent that overlap. Breaking a lock during its cooldown ends the cooldown.',
     )
   withHolderFlags(command).action(async (lock: string, flags: BreakFlags) => {
-    await using store = openStore(flags)
+    await using store = openConnection(flags)
     const { reason, token } = flags
-    const broken = await store.operations.endings.break(lock, { reason, token }).catch(explain('broken', flags))
+    const broken = await store.operations.endings.break(lock, { reason, token }).catch(adviseOperator('broken', flags))
     new Output(flags).result({ lock, ...broken }, () => brokenLines(lock, broken).map((line) => printable(line)))
   })
 }
@@ -56,7 +56,7 @@ function withHolderFlags(command: Command): Command {
 }
 
 /** Returns an error handler with advice for operators. The default advice for these errors addresses lock holders. */
-function explain(done: 'revoked' | 'broken', { token }: BreakFlags): (cause: unknown) => never {
+function adviseOperator(done: 'revoked' | 'broken', { token }: BreakFlags): (cause: unknown) => never {
   return (cause) => {
     const code = isHoldfastError(cause) ? cause.code : null
     const look = '`holdfast show NAME` shows who holds it now'

@@ -1,7 +1,7 @@
 // `jobs`, `runs` and `forget`: inspect and reset run-once jobs, which are locks acquired with `--once`.
 import type { Command } from 'commander'
 import type { RunInfo } from '../client/shared/runs.ts'
-import { openStore } from './connection.ts'
+import { openConnection } from './connection.ts'
 import { durationText } from './durations.ts'
 import { Failure } from './failures.ts'
 import { limitOption, withConnection, withExamples } from './flags.ts'
@@ -18,7 +18,7 @@ export function addJobs(program: Command): void {
     .argument('[prefix]', 'only jobs whose names begin with it', '')
     .addOption(limitOption())
   withConnection(command).action(async (prefix: string, flags: ConnectionFlags & { readonly limit: number }) => {
-    await using store = openStore(flags)
+    await using store = openConnection(flags)
     const { items, isCut } = await readPages(flags.limit, async (page) => {
       const { jobs, cursor } = await store.operations.jobs({ ...page, prefix })
       return { items: jobs, cursor }
@@ -36,7 +36,7 @@ export function addRuns(program: Command): void {
     .description('Lists the last hundred runs of the job, the newest first, each with its last attempt.')
     .argument('<name>', 'name of the lock')
   withConnection(command).action(async (name: string, flags: ConnectionFlags) => {
-    await using store = openStore(flags)
+    await using store = openConnection(flags)
     const job = await store.operations.job(name)
     new Output(flags).result(job, () => tableLines(runHeader, job.runs.map(runRow), { cellMax }))
   })
@@ -59,7 +59,7 @@ export function addForget(program: Command): void {
 async function forget(job: string, run: string | undefined, flags: ConnectionFlags & { all: boolean }): Promise<void> {
   // Require an explicit `--all`, so that an unset shell variable does not forget every run.
   if (flags.all === (run !== undefined)) throw new Failure('usage', 'name one run, or give --all. Nothing was sent')
-  await using store = openStore(flags)
+  await using store = openConnection(flags)
   const forgotten = await store.operations.forgetRuns({ job, run })
   if (forgotten === 0)
     throw new Failure('refused', `${printable(job)} has no such run that has ended. \`holdfast runs NAME\` lists them`)

@@ -1,6 +1,6 @@
 // `ls`, `show` and `sessions`: list and inspect the current locks and sessions.
 import type { Command } from 'commander'
-import { openStore } from './connection.ts'
+import { openConnection } from './connection.ts'
 import { limitOption, withConnection, withExamples } from './flags.ts'
 import type { ConnectionFlags } from './flags.ts'
 import { Output } from './output.ts'
@@ -31,7 +31,7 @@ export function addShow(program: Command): void {
     )
     .argument('<name>', 'name of the lock')
   withConnection(command).action(async (name: string, flags: ConnectionFlags) => {
-    await using store = openStore(flags)
+    await using store = openConnection(flags)
     const lock = await store.operations.lock(name)
     new Output(flags).result(lock, () => lockLines(lock))
   })
@@ -49,7 +49,7 @@ export function addSessions(program: Command): void {
 }
 
 async function ls(prefix: string, flags: ListFlags): Promise<number> {
-  await using store = openStore(flags)
+  await using store = openConnection(flags)
   const { items, isCut } = await readPages(flags.limit, async (page) => {
     const { locks, cursor } = await store.operations.locks({ ...page, ...(prefix === '' ? {} : { prefix }) })
     return { items: locks, cursor }
@@ -58,7 +58,7 @@ async function ls(prefix: string, flags: ListFlags): Promise<number> {
   output.result({ locks: items, isCut }, () => tableLines(lockHeader, items.map(lockRow), { cellMax }))
   if (isCut) output.remark(`only the first ${flags.limit} are shown: raise --limit to see more`)
   for (const names of lookalikes(items.map(({ lock }) => lock)))
-    output.remark(`these names look alike, but are different locks: ${names.map(spelled).join(', ')}`)
+    output.remark(`these names look alike, but are different locks: ${names.map(escapeName).join(', ')}`)
   return 0
 }
 
@@ -77,12 +77,12 @@ export function lookalikes(names: readonly string[]): readonly (readonly string[
 }
 
 /** Quotes a name and escapes its non-ASCII characters, to make invisible differences visible. */
-function spelled(name: string): string {
+function escapeName(name: string): string {
   return JSON.stringify(name).replaceAll(/[^ -~]/gu, (character) => `\\u{${character.codePointAt(0)?.toString(16)}}`)
 }
 
 async function sessions(flags: ListFlags): Promise<number> {
-  await using store = openStore(flags)
+  await using store = openConnection(flags)
   const { items, isCut } = await readPages(flags.limit, async (page) => {
     const { sessions, cursor } = await store.operations.sessions(page)
     return { items: sessions, cursor }
@@ -94,7 +94,7 @@ async function sessions(flags: ListFlags): Promise<number> {
 }
 
 async function session(id: string, flags: ConnectionFlags): Promise<number> {
-  await using store = openStore(flags)
+  await using store = openConnection(flags)
   const found = await store.operations.session(id)
   new Output(flags).result(found, () => sessionLines(found))
   return 0

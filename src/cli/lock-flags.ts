@@ -10,22 +10,22 @@ import type { RunOptions } from '../client/shared/runs.ts'
 import { Failure } from './failures.ts'
 import { count, duration, plainText } from './flags.ts'
 
-export interface HoldingFlags {
+export interface HoldLimitFlags {
   readonly maxHold?: number
   readonly lockDelay?: number
 }
 
-export interface SeveralFlags {
+export interface MultiLockFlags {
   readonly also?: readonly string[]
 }
 
-export interface ShareFlags {
+export interface ModeFlags {
   readonly shared?: true
   readonly limit?: number
   readonly permits?: number
 }
 
-export function holdingOptions(): readonly Option[] {
+export function holdLimitOptions(): readonly Option[] {
   return [
     new Option('--max-hold <duration>', 'loses the lock after this long, however often it is renewed').argParser(
       duration({ minMs: ttlMinMs, maxMs: ttlMaxMs }),
@@ -36,7 +36,7 @@ export function holdingOptions(): readonly Option[] {
   ]
 }
 
-export function holdingOf({ maxHold, lockDelay }: HoldingFlags): HoldingOptions {
+export function holdLimitsOf({ maxHold, lockDelay }: HoldLimitFlags): HoldingOptions {
   return { maxHoldMs: maxHold, lockDelayMs: lockDelay }
 }
 
@@ -46,7 +46,7 @@ export function alsoOption(): Option {
     .argParser((name: string, before: readonly string[] | undefined) => [...(before ?? []), plainText(name)])
 }
 
-export function shareOptions(): readonly Option[] {
+export function modeOptions(): readonly Option[] {
   return [
     new Option('--shared', 'holds the lock beside others who use --shared, as readers do').conflicts('limit'),
     new Option(
@@ -59,7 +59,7 @@ export function shareOptions(): readonly Option[] {
   ]
 }
 
-export function shareOf({ shared, limit, permits }: ShareFlags): ShareOptions {
+export function modeOf({ shared, limit, permits }: ModeFlags): ShareOptions {
   return { ...(shared === true ? { mode: 'shared' } : {}), limit, permits }
 }
 

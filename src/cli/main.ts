@@ -4,63 +4,63 @@
 import { CommanderError } from 'commander'
 import { exitCodes } from './exit-codes.ts'
 import { Failure, failureAsJson, failureOf } from './failures.ts'
-import { exitOnSignalsAsFirstProcess } from './first-process.ts'
+import { exitOnSignalsAsPid1 } from './first-process.ts'
 import { writeErr } from './output.ts'
-import { endWithNpx } from './parents.ts'
+import { exitWithNpx } from './parents.ts'
 import { isServe, serve } from './serve.ts'
 import { printable } from './table.ts'
 
-exitOnSignalsAsFirstProcess()
-endWithNpx()
-if (isServe(process.argv)) await serve().catch(end)
+exitOnSignalsAsPid1()
+exitWithNpx()
+if (isServe(process.argv)) await serve().catch(exitWithFailure)
 else await main()
 
 async function main(): Promise<never> {
-  process.on('uncaughtException', endAsBug)
-  process.on('unhandledRejection', endAsBug)
+  process.on('uncaughtException', exitAsBug)
+  process.on('unhandledRejection', exitAsBug)
   try {
     // Import the commands lazily, so that the signal handlers are already installed while they load.
     const { createProgram } = await import('./program.ts')
     await createProgram().parseAsync()
   } catch (error) {
-    end(error)
+    exitWithFailure(error)
   }
   // Exit explicitly, so that idle connections do not keep the process alive.
   process.exit()
 }
 
-function end(error: unknown): never {
+function exitWithFailure(error: unknown): never {
   let failure: Failure
   try {
-    failure = error instanceof CommanderError ? failureOfReading(error) : failureOf(error)
+    failure = error instanceof CommanderError ? usageFailure(error) : failureOf(error)
   } catch (bug) {
-    endAsBug(bug)
+    exitAsBug(bug)
   }
-  const own = process.argv.slice(2, process.argv.includes('--') ? process.argv.indexOf('--') : undefined)
-  const text = own.includes('--json') ? JSON.stringify(failureAsJson(failure)) : `holdfast: ${failure.message}`
+  const ownArguments = process.argv.slice(2, process.argv.includes('--') ? process.argv.indexOf('--') : undefined)
+  const text = ownArguments.includes('--json') ? JSON.stringify(failureAsJson(failure)) : `holdfast: ${failure.message}`
   writeErr(`${text.replaceAll('\n', ' ')}\n`)
   process.exit(exitCodes[failure.ending].code)
 }
 
 /** Converts a commander parse error to a usage failure. Exits directly if commander has printed the help. */
-function failureOfReading({ exitCode, message }: CommanderError): Failure {
+function usageFailure({ exitCode, message }: CommanderError): Failure {
   if (exitCode === 0) process.exit(0)
   // No command was given, and commander has printed the help.
   if (message === '(outputHelp)') process.exit(exitCodes.usage.code)
   // Redact URL passwords and access keys from the echoed arguments, because the message may end up in a log.
   const [, mistake = '', suggestion = ''] = /^(?:error: )?(.*?)(?:\n\((Did you mean [^\n]*\?)\))?$/s.exec(message) ?? []
-  const said = mistake
+  const redacted = mistake
     .replace(/\.$/, '')
     .replaceAll(/(hf_\w{12})_\w+/g, '$1_..')
     .replaceAll(/[^/\s'",]*@/g, '...@')
   return new Failure(
     'usage',
-    `${printable(`${said}. ${suggestion}`).trimEnd()} Nothing was done. \`holdfast help\` lists the commands, --help after a command its flags`,
+    `${printable(`${redacted}. ${suggestion}`).trimEnd()} Nothing was done. \`holdfast help\` lists the commands, --help after a command its flags`,
   )
 }
 
 /** Reports an unexpected error with its stack trace, and exits. */
-function endAsBug(error: unknown): never {
+function exitAsBug(error: unknown): never {
   const text = error instanceof Error ? (error.stack ?? error.message) : String(error)
   writeErr(`${text}\nholdfast: this is a bug in holdfast: please report it with the lines above\n`)
   process.exit(exitCodes.bug.code)

@@ -2,12 +2,12 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Command } from 'commander'
 import { processEnvironment } from '../client/environment.ts'
-import type { ClusterNow } from '../client/calls/answers.ts'
-import { administer } from './administration.ts'
+import type { ClusterStatus } from '../client/calls/answers.ts'
+import { sendAdminRequest } from './administration.ts'
 import { Failure } from './failures.ts'
 import { durationOrForever, withConnection, withExamples } from './flags.ts'
 import type { ConnectionFlags } from './flags.ts'
-import { askNodes, checkAdmitted, checkOneCluster } from './nodes.ts'
+import { queryNodes, checkAdmitted, checkOneCluster } from './nodes.ts'
 import { Output } from './output.ts'
 import { bytesText, printable, tableLines } from './table.ts'
 
@@ -16,7 +16,7 @@ interface ChangeFlags extends ConnectionFlags {
 }
 
 /** The timeout for querying a node. It is short because a healthy node responds immediately. */
-const answerMaxMs = 2000
+const responseMaxMs = 2000
 const pollMs = 200
 
 export function addMembers(program: Command): void {
@@ -30,28 +30,28 @@ export function addMembers(program: Command): void {
     .description(
       'Members change one at a time while the cluster works. To replace one that is gone, remove it first, then add the new one.',
     )
-  const verb = (usage: string, example: string): Command =>
+  const subcommand = (usage: string, example: string): Command =>
     withConnection(withExamples(members.command(usage, { isDefault: usage === 'ls' }), `holdfast members ${example}`))
-  verb('ls', 'ls --json').description('shows the members as the leader sees them').allowExcessArguments().action(list)
-  verb('add <id> <address>', 'add n4 10.0.0.4:7200')
+  subcommand('ls', 'ls --json').description('shows the members as the leader sees them').allowExcessArguments().action(list)
+  subcommand('add <id> <address>', 'add n4 10.0.0.4:7200')
     .description('adds a node that was started with --join, at its peer address, and waits until it votes')
     .option('--force', 'although a member does not answer', false)
     .option('--wait <duration>', 'how long to wait for it to catch up (default: 10m)', durationOrForever)
     .action(add)
-  verb('remove <id>', 'remove n2')
+  subcommand('remove <id>', 'remove n2')
     .description('removes a member, whether it runs or not')
     .option('--force', 'although the rest is no majority now: nothing is granted until it is', false)
     .action(remove)
-  verb('move <id> <address>', 'move n3 10.0.1.3:7200')
+  subcommand('move <id> <address>', 'move n3 10.0.1.3:7200')
     .description('tells the others the peer address at which a member was started with its data')
     .option('--force', 'although it does not answer there yet', false)
     .action(async (id: string, address: string, flags: ChangeFlags) => {
       const { response, unreachable } = await change(flags, `/${encodeURIComponent(id)}/move`, {
-        address: bare(address),
+        address: withoutScheme(address),
       })
       // Without `--force`, the move succeeds only if the member responded at its new address, so it is reachable.
       const still = flags.force ? unreachable : unreachable.filter((other) => other !== id)
-      report(flags, { response, unreachable: still }, `${id} is at ${bare(address)}`)
+      report(flags, { response, unreachable: still }, `${id} is at ${withoutScheme(address)}`)
     })
 }
 
@@ -67,7 +67,7 @@ async function list(flags: ConnectionFlags, { args: [verb] }: Command): Promise<
     id === leader ? 'leader' : learner === true ? 'learner' : 'voter',
     reachable ? 'yes' : 'no',
     matchIndex === null ? null : Math.max(0, commitIndex - matchIndex),
-    bare(peerUrl),
+    withoutScheme(peerUrl),
     httpUrl,
     program ?? null,
     memoryBytes === null ? null : bytesText(memoryBytes),
@@ -80,7 +80,7 @@ async function list(flags: ConnectionFlags, { args: [verb] }: Command): Promise<
 
 async function add(id: string, address: string, flags: ChangeFlags & { readonly wait?: number }): Promise<void> {
   const { wait = 600_000 } = flags
-  const changed = await change(flags, '', { id, address: bare(address) })
+  const changed = await change(flags, '', { id, address: withoutScheme(address) })
   const { response } = changed
   if (response.voters.includes(id)) return report(flags, changed, `${id} is a member already`)
   if (wait === 0) return report(flags, changed, `${id} is a learner, and will vote as soon as it keeps up`)
@@ -91,7 +91,7 @@ async function add(id: string, address: string, flags: ChangeFlags & { readonly 
     const voters = view.members.filter(({ learner }) => learner !== true).map((member) => member.id)
     if (voters.includes(id)) {
       remarkIfSmallest(id, view, flags)
-      return report(flags, { response: { ...response, voters }, unreachable: silentIn(view) }, `${id} votes`)
+      return report(flags, { response: { ...response, voters }, unreachable: unreachableIn(view) }, `${id} votes`)
     }
     if (view.self === view.leader && !view.members.some((member) => member.id === id))
       throw new Failure('refused', `${id} was removed again meanwhile`)
@@ -111,7 +111,7 @@ async function remove(id: string, flags: ChangeFlags): Promise<void> {
   report(flags, changed, `${id} is removed`)
 }
 
-function remarkIfSmallest(id: string, { members }: ClusterNow, flags: ConnectionFlags): void {
+function remarkIfSmallest(id: string, { members }: ClusterStatus, flags: ConnectionFlags): void {
   const bytes = members.find((member) => member.id === id)?.memoryBytes ?? Infinity
   if (members.every((other) => other.id === id || (other.memoryBytes ?? Infinity) > bytes))
     new Output(flags).remark(
@@ -119,37 +119,37 @@ function remarkIfSmallest(id: string, { members }: ClusterNow, flags: Connection
     )
 }
 
-interface Changed {
+interface MemberChange {
   readonly response: { readonly voters: readonly string[] }
   /** The members that the leader cannot reach. */
   readonly unreachable: readonly string[]
 }
 
-async function change(flags: ChangeFlags, path: string, body: object): Promise<Changed> {
+async function change(flags: ChangeFlags, path: string, body: object): Promise<MemberChange> {
   // This also rejects endpoints that span two clusters; otherwise the change could go to either one.
   const view = await bestView(flags)
-  const response = await administer(flags, `/v1/cluster/members${path}`, { force: flags.force, ...body })
-  if (namesVoters(response)) return { response, unreachable: silentIn(view) }
+  const response = await sendAdminRequest(flags, `/v1/cluster/members${path}`, { force: flags.force, ...body })
+  if (hasVoters(response)) return { response, unreachable: unreachableIn(view) }
   throw new Failure('outcome_unknown', 'the answer was not that of Holdfast. Check --endpoints')
 }
 
-function namesVoters(response: unknown): response is Changed['response'] {
+function hasVoters(response: unknown): response is MemberChange['response'] {
   return typeof response === 'object' && response !== null && 'voters' in response && Array.isArray(response.voters)
 }
 
 /** Returns the unreachable members. Only the leader connects to all members, so any other node's view yields none. */
-function silentIn(view: ClusterNow | null): readonly string[] {
+function unreachableIn(view: ClusterStatus | null): readonly string[] {
   if (view === null || view.self !== view.leader) return []
   return view.members.filter(({ reachable }) => !reachable).map(({ id }) => id)
 }
 
-function report(flags: ConnectionFlags, { response, unreachable }: Changed, what: string): void {
+function report(flags: ConnectionFlags, { response, unreachable }: MemberChange, what: string): void {
   const { voters } = response
   const down = voters.filter((id) => unreachable.includes(id))
-  new Output(flags).result(response, () => [`${what}. Voters: ${voters.join(', ')}; ${marginOf(voters.length, down)}`])
+  new Output(flags).result(response, () => [`${what}. Voters: ${voters.join(', ')}; ${faultToleranceText(voters.length, down)}`])
 }
 
-function marginOf(voters: number, down: readonly string[]): string {
+function faultToleranceText(voters: number, down: readonly string[]): string {
   const spare = Math.floor((voters - 1) / 2) - down.length
   if (down.length === 0) return `${spare === 0 ? 'none' : spare} of them may fail`
   const rest = spare < 0 ? 'the rest is no majority' : `${spare === 0 ? 'no other' : `${spare} more`} may fail`
@@ -160,17 +160,17 @@ function marginOf(voters: number, down: readonly string[]): string {
  * Returns the leader's view of the cluster, or else that of the most up-to-date node, or null if no member responds.
  * Fails if the nodes belong to different clusters.
  */
-async function bestView({ endpoints, timeout }: ConnectionFlags): Promise<ClusterNow | null> {
+async function bestView({ endpoints, timeout }: ConnectionFlags): Promise<ClusterStatus | null> {
   const environment = processEnvironment({ endpoints })
-  const nodes = await askNodes(environment, { endpoints, timeoutMs: Math.min(answerMaxMs, timeout) })
+  const nodes = await queryNodes(environment, { endpoints, timeoutMs: Math.min(responseMaxMs, timeout) })
   environment.close()
   checkAdmitted(nodes)
   const views = nodes.flatMap((node) => (node.kind === 'answered' && node.view.clusterId !== null ? [node.view] : []))
   const [obstacle] = nodes.flatMap((node) => (node.kind === 'silent' ? (node.detail ?? []) : []))
   if (views.length === 0 && obstacle !== undefined) throw new Failure('refused', printable(obstacle))
-  const outsider = nodes.find((node) => node.kind === 'answered')
-  if (views.length === 0 && outsider !== undefined) {
-    const why = `${printable(outsider.view.self)} is in no cluster yet, and no member answers`
+  const nonMember = nodes.find((node) => node.kind === 'answered')
+  if (views.length === 0 && nonMember !== undefined) {
+    const why = `${printable(nonMember.view.self)} is in no cluster yet, and no member answers`
     throw new Failure('unreachable', `${why}. Name a member in --endpoints (or HOLDFAST_ENDPOINTS)`)
   }
   checkOneCluster(nodes)
@@ -179,6 +179,6 @@ async function bestView({ endpoints, timeout }: ConnectionFlags): Promise<Cluste
 }
 
 /** Strips the scheme from a peer address, which `GET /v1/cluster` reports as a URL. */
-function bare(address: string): string {
+function withoutScheme(address: string): string {
   return address.replace(/^tcp:\/\//, '')
 }

@@ -1,14 +1,14 @@
 // The result of querying one node, and the functions that derive the leader and the node table from such results.
-import type { ClusterNow } from '../client/calls/answers.ts'
+import type { ClusterStatus } from '../client/calls/answers.ts'
 import { bytesText } from './table.ts'
 import type { Cell } from './table.ts'
 
-export type NodeNow =
-  | { readonly kind: 'answered'; readonly url: string; readonly view: ClusterNow }
+export type NodeStatus =
+  | { readonly kind: 'answered'; readonly url: string; readonly view: ClusterStatus }
   | { readonly kind: 'silent'; readonly url: string; readonly why: string; readonly detail?: string }
 
 /** Returns the leader that a quorum of its cluster's voters follows, or null if the responses show no such leader. */
-export function leaderOf(nodes: readonly NodeNow[]): string | null {
+export function leaderOf(nodes: readonly NodeStatus[]): string | null {
   for (const node of nodes) {
     if (node.kind === 'silent' || node.view.leader === null) continue
     const { leader, members, clusterId } = node.view
@@ -21,8 +21,8 @@ export function leaderOf(nodes: readonly NodeNow[]): string | null {
     )
     // Members count as followers if the leader is connected to them. If the leader did not respond, use the view of a
     // follower connected to it: a leader without a quorum steps down within an election timeout.
-    const led = nodes.find((other) => other.kind === 'answered' && other.view.self === leader)
-    const connected = (led?.kind === 'answered' ? led : node).view.members.filter(({ reachable }) => reachable)
+    const leaderNode = nodes.find((other) => other.kind === 'answered' && other.view.self === leader)
+    const connected = (leaderNode?.kind === 'answered' ? leaderNode : node).view.members.filter(({ reachable }) => reachable)
     if (connected.some(({ id }) => id === leader)) for (const { id } of connected) followers.add(id)
     const voters = members.filter(({ learner }) => learner !== true)
     if (voters.filter(({ id }) => followers.has(id)).length * 2 > voters.length) return leader
@@ -35,7 +35,7 @@ export const nodeHeader = ['NODE', 'ROLE', 'TERM', 'LEADER', 'COMMIT', 'APPLIED'
 /**
  * Returns one table row per node. An unresponsive node is labeled with the member id that other nodes report for it.
  */
-export function nodeRows(nodes: readonly NodeNow[]): readonly (readonly Cell[])[] {
+export function nodeRows(nodes: readonly NodeStatus[]): readonly (readonly Cell[])[] {
   const members = nodes.flatMap((node) => (node.kind === 'answered' ? node.view.members : []))
   return nodes.map((node) => {
     if (node.kind === 'answered') return viewRow(node)
@@ -44,7 +44,7 @@ export function nodeRows(nodes: readonly NodeNow[]): readonly (readonly Cell[])[
   })
 }
 
-function viewRow({ url, view }: Extract<NodeNow, { kind: 'answered' }>): readonly Cell[] {
+function viewRow({ url, view }: Extract<NodeStatus, { kind: 'answered' }>): readonly Cell[] {
   const { self, members, term, leader, commitIndex, appliedIndex, log, clusterId } = view
   const own = members.find(({ id }) => id === self)
   const role = clusterId === null ? 'founding' : own?.learner === true ? 'learner' : (own?.role ?? 'unknown')

@@ -1,6 +1,6 @@
 const pageMax = 1000
 
-export interface PageAsked {
+export interface PageRequest {
   readonly limit: number
   readonly cursor?: string
 }
@@ -13,7 +13,7 @@ interface Page<Item> {
 /** Reads pages of a list until it has `limit` items. `isCut` is true if the list has more items than that. */
 export async function readPages<Item>(
   limit: number,
-  read: (asked: PageAsked) => Promise<Page<Item>>,
+  read: (request: PageRequest) => Promise<Page<Item>>,
 ): Promise<{ readonly items: readonly Item[]; readonly isCut: boolean }> {
   const items: Item[] = []
   let cursor: string | null = null

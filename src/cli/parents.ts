@@ -1,23 +1,23 @@
 // Terminates this process when its parent exits. npx does not forward signals, so killing `npx holdfast ..` would
 // otherwise leave the lock held and its command running.
 import { existsSync, readFileSync } from 'node:fs'
-import { isFirstProcess } from './first-process.ts'
-import { endingSignals } from './signals.ts'
+import { isPid1 } from './first-process.ts'
+import { terminationSignals } from './signals.ts'
 
-const lookEveryMs = 250
+const pollMs = 250
 
 /** Sends SIGTERM to this process when its parent process has exited. */
-export function endWithParent(): void {
-  if (isFirstProcess) return
-  const parents = parentsNow()
+export function exitWithParent(): void {
+  if (isPid1) return
+  const parents = ancestorPids()
   const timer = setInterval(() => {
-    if (parentsNow() === parents) return
+    if (ancestorPids() === parents) return
     clearInterval(timer)
     process.kill(process.pid, 'SIGTERM')
-  }, lookEveryMs).unref()
+  }, pollMs).unref()
   // Control-C signals the parent and this process alike. Stop polling then: a second signal would abort a graceful
   // shutdown.
-  for (const signal of endingSignals) {
+  for (const signal of terminationSignals) {
     process.on(signal, () => {
       clearInterval(timer)
       if (process.listenerCount(signal) > 1) return
@@ -28,15 +28,15 @@ export function endWithParent(): void {
 }
 
 /** Like `exitWithParent`, but only if this process was started by npx. */
-export function endWithNpx(): void {
+export function exitWithNpx(): void {
   // All descendants of npx inherit this variable, so also check that the parent or grandparent is npx.
-  if (process.env['npm_command'] === 'exec' && parentsNow().split(' ').some(isNpx)) endWithParent()
+  if (process.env['npm_command'] === 'exec' && ancestorPids().split(' ').some(isNpx)) exitWithParent()
 }
 
 /**
  * Returns the parent's pid and, under npm, the grandparent's: npm starts programs in a shell, which may outlive npm.
  */
-function parentsNow(): string {
+function ancestorPids(): string {
   const isInShell = process.env['npm_command'] !== undefined && existsSync('/proc/self/stat')
   return `${process.ppid} ${isInShell ? parentOf(process.ppid) : ''}`
 }

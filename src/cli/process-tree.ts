@@ -8,7 +8,7 @@
 // order, and a child exists before its parent exits, so every listing contains a process of the command while any is
 // alive. The command is therefore gone if every listed process is foreign or was already dead. If a process exits
 // before we have classified it, the listing is inconclusive and we list again.
-import { Processes } from './processes.ts'
+import { ProcFs } from './processes.ts'
 import type { Process } from './processes.ts'
 
 /** The environment variable with the marks of all enclosing `holdfast run` invocations, outermost first. */
@@ -27,14 +27,14 @@ const emptyScansMax = 100
 /** Time between two scans. */
 export const scanEveryMs = 20
 
-export interface Member {
+export interface TreeProcess {
   /** The argument for `kill`: a pid, or a negated process group id. */
   readonly target: number
   readonly group: number
 }
 
 interface Scan {
-  readonly members: readonly Member[]
+  readonly members: readonly TreeProcess[]
   /** Whether an empty result proves that no process of the command is left. */
   readonly isConclusive: boolean
 }
@@ -45,7 +45,7 @@ export function isMark(text: string): boolean {
 
 export class ProcessTree {
   readonly #mark: string
-  readonly #processes: Processes | null
+  readonly #processes: ProcFs | null
   /** The command's pid, which is also its group and session id. Null before the start and once the id may be reused. */
   #leader: number | null = null
   /**
@@ -62,7 +62,7 @@ export class ProcessTree {
   #emptyScans = 0
 
   /** `mark` is the 32 hex digits that all of the command's processes inherit in `markVariable`. */
-  constructor(mark: string, processes: Processes | null = Processes.ofThisSystem()) {
+  constructor(mark: string, processes: ProcFs | null = ProcFs.ofThisSystem()) {
     if (!isMark(mark)) throw new Error(`"${mark}" marks nothing`)
     this.#mark = mark
     this.#processes = processes
@@ -90,7 +90,7 @@ export class ProcessTree {
   }
 
   /** Returns the live processes of the command. */
-  scan(): readonly Member[] {
+  scan(): readonly TreeProcess[] {
     const { members, isConclusive } =
       this.#processes === null ? this.#scanGroup() : this.#scanProcesses(this.#processes)
     if (members.length > 0) this.#emptyScans = 0
@@ -108,32 +108,32 @@ export class ProcessTree {
   /**
    * Signals the processes from a scan. The command's group is signaled as a whole, in case a process has forked since.
    */
-  signalFound(members: readonly Member[], signal: NodeJS.Signals): void {
+  signalFound(members: readonly TreeProcess[], signal: NodeJS.Signals): void {
     const targets = new Set(members.map(({ target, group }) => (group === this.#group ? -group : target)))
-    for (const target of targets) send(target, signal)
+    for (const target of targets) sendSignal(target, signal)
   }
 
   /** Signals the command's process group, as a terminal does. Returns false once the group id may have been reused. */
   signalGroup(signal: NodeJS.Signals): boolean {
     if (this.#leader === null || this.#isLeaderReaped) return false
-    send(-this.#leader, signal)
+    sendSignal(-this.#leader, signal)
     return true
   }
 
-  #scanProcesses(processes: Processes): Scan {
+  #scanProcesses(processes: ProcFs): Scan {
     if (!this.#isSessionOurs(processes)) this.#leader = null
-    const judged = new Set<number>()
+    const classified = new Set<number>()
     const ours: Process[] = []
     let conclusive = 0
     for (let listing = 0; listing < listingsMax && conclusive < conclusiveListingsMin; listing++) {
       conclusive++
       for (const pid of processes.ids()) {
-        if (judged.has(pid)) continue
+        if (classified.has(pid)) continue
         const process = processes.read(pid)
         const isGone = process === null || process.isDead
         const isOurs = process === null ? null : this.#isOurs(process, processes)
         if (isGone || isOurs === null) conclusive = 0
-        if (isGone || isOurs !== null) judged.add(pid)
+        if (isGone || isOurs !== null) classified.add(pid)
         if (process !== null && isOurs === true) ours.push(process)
       }
       if (ours.some(({ isDead }) => !isDead)) break
@@ -146,7 +146,7 @@ export class ProcessTree {
   }
 
   /** Whether the process belongs to the command, or null if that cannot be determined right now. */
-  #isOurs(process: Process, processes: Processes): boolean | null {
+  #isOurs(process: Process, processes: ProcFs): boolean | null {
     if (process.session === this.#leader || this.#known.has(identityOf(process))) return true
     return process.isDead ? null : (processes.environmentOf(process)?.includes(this.#mark) ?? null)
   }
@@ -155,7 +155,7 @@ export class ProcessTree {
    * The kernel reuses the leader's pid only after its session is empty. So the session is still the command's as long
    * as each scan finds a process in it that the previous scan also found.
    */
-  #isSessionOurs(processes: Processes): boolean {
+  #isSessionOurs(processes: ProcFs): boolean {
     if (!this.#isLeaderReaped) return true
     return [...this.#known.values()].some(({ pid }) => {
       const process = processes.read(pid)
@@ -170,7 +170,7 @@ export class ProcessTree {
 
   #scanGroup(): Scan {
     const leader = this.#leader
-    if (leader !== null && send(-leader, 0))
+    if (leader !== null && sendSignal(-leader, 0))
       return { members: [{ target: -leader, group: leader }], isConclusive: true }
     if (this.#isLeaderReaped) this.#leader = null
     return { members: [], isConclusive: true }
@@ -183,7 +183,7 @@ function identityOf({ pid, startedAt }: Process): string {
 }
 
 /** Sends a signal. Returns false if the process does not exist or we lack permission to signal it. */
-export function send(target: number, signal: NodeJS.Signals | 0): boolean {
+export function sendSignal(target: number, signal: NodeJS.Signals | 0): boolean {
   try {
     process.kill(target, signal)
     return true

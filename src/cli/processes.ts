@@ -16,28 +16,28 @@ export interface Process {
   /** The start time in clock ticks since boot. Together with `pid` it identifies a process uniquely. */
   readonly startedAt: string
   /** The process is exiting, and its environment may already be unreadable. */
-  readonly isEnding: boolean
+  readonly isExiting: boolean
   /** The process has exited but has not been reaped yet (a zombie). */
   readonly isDead: boolean
   /** The main thread has exited, so /proc shows the process as a zombie although other threads still run. */
   readonly isWithoutMainThread: boolean
 }
 
-export class Processes {
-  readonly #folder: string
+export class ProcFs {
+  readonly #directory: string
 
-  constructor(folder: string) {
-    this.#folder = folder
+  constructor(directory: string) {
+    this.#directory = directory
   }
 
   /** Returns null on systems without /proc. */
-  static ofThisSystem(): Processes | null {
-    return existsSync('/proc/self/stat') ? new Processes('/proc') : null
+  static ofThisSystem(): ProcFs | null {
+    return existsSync('/proc/self/stat') ? new ProcFs('/proc') : null
   }
 
   /** Returns all pids except our own, highest first: those are usually the newest processes and the first to exit. */
   ids(): readonly number[] {
-    const ids = readdirSync(this.#folder).map(Number)
+    const ids = readdirSync(this.#directory).map(Number)
     return ids.filter((pid) => Number.isInteger(pid) && pid !== process.pid).sort((a, b) => b - a)
   }
 
@@ -47,22 +47,22 @@ export class Processes {
    */
   environmentOf({ pid, hasNoEnvironment, isWithoutMainThread }: Process): string | null {
     if (hasNoEnvironment) return ''
-    const folder = `${this.#folder}/${pid}`
+    const directory = `${this.#directory}/${pid}`
     try {
-      const thread = isWithoutMainThread ? readdirSync(`${folder}/task`).find((id) => id !== String(pid)) : undefined
+      const thread = isWithoutMainThread ? readdirSync(`${directory}/task`).find((id) => id !== String(pid)) : undefined
       return (
-        readFileSync(thread === undefined ? `${folder}/environ` : `${folder}/task/${thread}/environ`, 'latin1') || null
+        readFileSync(thread === undefined ? `${directory}/environ` : `${directory}/task/${thread}/environ`, 'latin1') || null
       )
     } catch {
       // The /proc files of an exiting process belong to root, so a read error need not mean another user's process.
-      return this.read(pid)?.isEnding === false ? '' : null
+      return this.read(pid)?.isExiting === false ? '' : null
     }
   }
 
   /** Returns null if the process does not exist. */
   read(pid: number): Process | null {
     try {
-      const stat = readFileSync(`${this.#folder}/${pid}/stat`, 'latin1')
+      const stat = readFileSync(`${this.#directory}/${pid}/stat`, 'latin1')
       // Skip the process name, which is in parentheses and may contain any character. The state after it is field 3.
       const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
       const field = (number: number): string => fields[number - 3] ?? ''
@@ -78,7 +78,7 @@ export class Processes {
         session: Number(field(6)),
         hasNoEnvironment: (flags & kernelThreadFlag) !== 0 || isEmpty,
         startedAt: field(22),
-        isEnding: (flags & exitingFlag) !== 0 && !isWithoutMainThread,
+        isExiting: (flags & exitingFlag) !== 0 && !isWithoutMainThread,
         isDead: field(3) === 'X' || (isZombie && !isWithoutMainThread),
         isWithoutMainThread,
       }

@@ -1,6 +1,6 @@
 import type { Command } from 'commander'
 import { Proclaimer } from '../client/calls/proclaimer.ts'
-import { openStore } from './connection.ts'
+import { openConnection } from './connection.ts'
 import { count, plainText, withConnection, withExamples } from './flags.ts'
 import type { ConnectionFlags } from './flags.ts'
 import { Output } from './output.ts'
@@ -16,7 +16,7 @@ export function addProclaim(program: Command): void {
     .argument('<token>', 'the token of its holder', count({ min: 1 }))
     .argument('<value>', 'such as an address', plainText)
   withConnection(command).action(async (lock: string, token: number, value: string, flags: ConnectionFlags) => {
-    await using store = openStore(flags)
+    await using store = openConnection(flags)
     await new Proclaimer(store.operations.proclaiming, (proclamation) =>
       store.operations.proclaim(lock, token, proclamation),
     ).proclaim({ value }, {})

@@ -3,8 +3,8 @@
 // command does.
 import { constants } from 'node:os'
 
-export const endingSignals: readonly NodeJS.Signals[] = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT']
-const others: readonly NodeJS.Signals[] = ['SIGUSR1', 'SIGUSR2', 'SIGWINCH', 'SIGTSTP', 'SIGCONT']
+export const terminationSignals: readonly NodeJS.Signals[] = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT']
+const otherSignals: readonly NodeJS.Signals[] = ['SIGUSR1', 'SIGUSR2', 'SIGWINCH', 'SIGTSTP', 'SIGCONT']
 
 export type SignalReceiver = (signal: NodeJS.Signals) => void
 
@@ -15,7 +15,7 @@ export class SignalHandler implements Disposable {
   readonly #listener = (signal: NodeJS.Signals): void => this.#handle(signal)
 
   constructor() {
-    for (const signal of [...endingSignals, ...others]) process.on(signal, this.#listener)
+    for (const signal of [...terminationSignals, ...otherSignals]) process.on(signal, this.#listener)
   }
 
   /** Aborts at the first termination signal that arrives while no receiver is set. */
@@ -40,13 +40,13 @@ export class SignalHandler implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    for (const signal of [...endingSignals, ...others]) process.off(signal, this.#listener)
+    for (const signal of [...terminationSignals, ...otherSignals]) process.off(signal, this.#listener)
   }
 
   #handle(signal: NodeJS.Signals): void {
     if (this.#receiver !== null) return this.#receiver(signal)
     if (signal === 'SIGTSTP') process.kill(process.pid, 'SIGSTOP')
-    if (endingSignals.includes(signal)) this.end(signal)
+    if (terminationSignals.includes(signal)) this.end(signal)
   }
 }
 

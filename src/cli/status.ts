@@ -1,7 +1,7 @@
 // `holdfast status`: prints a table of all nodes, warns about shortages, pending upgrades and access control problems,
 // and reports in its exit code whether the cluster has a quorum.
 import type { Command } from 'commander'
-import { isRecord, isText } from '../client/calls/shapes.ts'
+import { isRecord, isString } from '../client/calls/shapes.ts'
 import { processEnvironment } from '../client/environment.ts'
 import type { Environment } from '../client/renewal/environment.ts'
 import { accessRemarks } from './access/remarks.ts'
@@ -10,13 +10,13 @@ import { Failure } from './failures.ts'
 import { withConnection, withExamples } from './flags.ts'
 import type { ConnectionFlags } from './flags.ts'
 import { leaderOf, nodeHeader, nodeRows } from './node-status.ts'
-import type { NodeNow } from './node-status.ts'
-import { askNodes, checkAdmitted, checkOneCluster } from './nodes.ts'
+import type { NodeStatus } from './node-status.ts'
+import { queryNodes, checkAdmitted, checkOneCluster } from './nodes.ts'
 import { Output } from './output.ts'
 import { bytesText, printable, tableLines } from './table.ts'
 
 /** The timeout for querying a node. It is short because a healthy node responds immediately. */
-const answerMaxMs = 2000
+const responseMaxMs = 2000
 
 export function addStatus(program: Command): void {
   const command = withExamples(program.command('status'), 'holdfast status', 'holdfast status --json')
@@ -26,9 +26,9 @@ export function addStatus(program: Command): void {
     )
   withConnection(command).action(async (flags: ConnectionFlags) => {
     const environment = processEnvironment(flags)
-    const timeoutMs = Math.min(answerMaxMs, flags.timeout)
-    const nodes = await askNodes(environment, { endpoints: flags.endpoints, timeoutMs })
-    const outsiders = await Promise.all(nodes.map((node) => whyOutside(environment, node, timeoutMs)))
+    const timeoutMs = Math.min(responseMaxMs, flags.timeout)
+    const nodes = await queryNodes(environment, { endpoints: flags.endpoints, timeoutMs })
+    const notJoinedReasons = await Promise.all(nodes.map((node) => whyNotJoined(environment, node, timeoutMs)))
     environment.close()
     const leader = leaderOf(nodes)
     const output = new Output(flags)
@@ -40,44 +40,44 @@ export function addStatus(program: Command): void {
     checkOneCluster(nodes)
     if (leader !== null) return
     checkAdmitted(nodes)
-    for (const remark of outsiders.flat()) output.remark(remark)
+    for (const remark of notJoinedReasons.flat()) output.remark(remark)
     throw new Failure('unreachable', whyNoLeader(nodes))
   })
 }
 
-function whyNoLeader(nodes: readonly NodeNow[]): string {
+function whyNoLeader(nodes: readonly NodeStatus[]): string {
   const answered = nodes.filter((node) => node.kind === 'answered')
   if (answered.length === 0)
     return 'no node answers. Check --endpoints (or HOLDFAST_ENDPOINTS); `./cluster.sh up` starts a local cluster'
-  const selves = answered.map(({ view }) => view.self)
+  const respondingIds = answered.map(({ view }) => view.self)
   const areAllUp =
     answered.length === nodes.length &&
-    answered.every(({ view }) => view.members.every(({ id }) => selves.includes(id)))
+    answered.every(({ view }) => view.members.every(({ id }) => respondingIds.includes(id)))
   return `no leader has a majority. ${areAllUp ? 'All nodes run: their logs say more' : 'Start the nodes that are down'}`
 }
 
 /** Asks a node that has not joined a cluster for the reason, which it reports at /readyz. */
-async function whyOutside(environment: Environment, node: NodeNow, timeoutMs: number): Promise<readonly string[]> {
+async function whyNotJoined(environment: Environment, node: NodeStatus, timeoutMs: number): Promise<readonly string[]> {
   if (node.kind === 'silent' || node.view.clusterId !== null) return []
-  const answer = await environment
+  const response = await environment
     .exchange({ endpoint: node.url, method: 'GET', path: '/readyz', timeoutMs })
     .catch(() => null)
-  const detail = isRecord(answer?.body) ? answer.body['detail'] : null
-  return isText(detail) ? [printable(`${node.view.self}: ${detail}`)] : []
+  const detail = isRecord(response?.body) ? response.body['detail'] : null
+  return isString(detail) ? [printable(`${node.view.self}: ${detail}`)] : []
 }
 
-function statusLines(nodes: readonly NodeNow[]): readonly string[] {
-  const rows = nodeRows(nodes).map((row, place) => [...row, memoryText(nodes[place])])
+function statusLines(nodes: readonly NodeStatus[]): readonly string[] {
+  const rows = nodeRows(nodes).map((row, index) => [...row, memoryText(nodes[index])])
   return tableLines([...nodeHeader, 'MEMORY'], rows)
 }
 
-function memoryText(node: NodeNow | undefined): string | null {
+function memoryText(node: NodeStatus | undefined): string | null {
   if (node?.kind !== 'answered' || node.view.memory === undefined) return null
   const { usedBytes, limitBytes } = node.view.memory
   return limitBytes === null ? bytesText(usedBytes) : `${bytesText(usedBytes)} of ${bytesText(limitBytes)}`
 }
 
-function shortageRemarks(node: NodeNow): readonly string[] {
+function shortageRemarks(node: NodeStatus): readonly string[] {
   if (node.kind === 'silent') return []
   const { self, leader, members } = node.view
   const shortOf = members.find(({ id }) => id === self)?.shortOf ?? null
@@ -89,7 +89,7 @@ function shortageRemarks(node: NodeNow): readonly string[] {
 /**
  * Describes the pending version upgrade as the node with the newest release sees it. Returns null if none is pending.
  */
-function upgradeRemark(nodes: readonly NodeNow[]): string | null {
+function upgradeRemark(nodes: readonly NodeStatus[]): string | null {
   const views = nodes.flatMap((node) => (node.kind === 'answered' ? [node.view] : []))
   // Use the highest version, because a restarted node reports an older one until it learns the leader's commit index.
   const reached = Math.max(...views.map(({ version = 1 }) => version))

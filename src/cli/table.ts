@@ -24,7 +24,7 @@ export function widthOf(text: string): number {
 }
 
 /** Truncates the text to at most `widthMax` columns, ending with an ellipsis if it was too long. */
-export function cut(text: string, widthMax: number): string {
+export function truncate(text: string, widthMax: number): string {
   if (widthOf(text) <= widthMax) return text
   let kept = ''
   let width = 0
@@ -44,7 +44,7 @@ export function tableLines(
   rows: readonly (readonly Cell[])[],
   { cellMax = Infinity }: { readonly cellMax?: number } = {},
 ): readonly string[] {
-  const texts = rows.map((row) => row.map((cell) => cut(printable(cell === null ? '-' : String(cell)), cellMax)))
+  const texts = rows.map((row) => row.map((cell) => truncate(printable(cell === null ? '-' : String(cell)), cellMax)))
   const all = [header, ...texts]
   // Avoid `Math.max(...)`, which overflows the stack with a few hundred thousand arguments.
   const widths = header.map((_, column) => all.reduce((width, row) => Math.max(width, widthOf(row[column] ?? '')), 0))

@@ -2,8 +2,8 @@
 // longest queues.
 import { durationText } from './durations.ts'
 import { leaderOf, nodeHeader, nodeRows } from './node-status.ts'
-import type { NodeNow } from './node-status.ts'
-import { cut, tableLines } from './table.ts'
+import type { NodeStatus } from './node-status.ts'
+import { truncate, tableLines } from './table.ts'
 import type { Cell } from './table.ts'
 import { holderState, holderText, waiterCount } from './waiting.ts'
 import type { LockSummary } from './waiting.ts'
@@ -12,7 +12,7 @@ export interface Snapshot {
   readonly at: Date
   /** The monotonic time of the snapshot in milliseconds, used to compute rates. */
   readonly monotonicMs: number
-  readonly nodes: readonly NodeNow[]
+  readonly nodes: readonly NodeStatus[]
   /** The locks that were read, or null if the cluster did not respond. */
   readonly locks: readonly LockSummary[] | null
   /** Whether there are more locks than were read. */
@@ -44,9 +44,9 @@ export function screenOf(now: Snapshot, before: Snapshot | null, size: Size): re
   // The lock and queue tables each get half of the remaining rows, plus any rows that the other table does not need.
   const held = now.locks.filter(({ holders }) => holders.length > 0).sort(byAge)
   const queues = now.locks.filter((lock) => waiterCount(lock) > 0).sort(byLength)
-  const roomRows = Math.max(2, size.rows - lines.length - 6)
-  const queueRows = Math.min(queues.length, Math.max(Math.floor(roomRows / 2), roomRows - held.length))
-  const heldRows = Math.min(held.length, roomRows - queueRows)
+  const availableRows = Math.max(2, size.rows - lines.length - 6)
+  const queueRows = Math.min(queues.length, Math.max(Math.floor(availableRows / 2), availableRows - held.length))
+  const heldRows = Math.min(held.length, availableRows - queueRows)
   const read = now.isCut ? ` of the first ${now.locks.length} by name` : ''
   lines.push(plain(''), title(`HELD ${held.length}${read}, longest first`))
   lines.push(...titled(tableLines(heldHeader, held.slice(0, heldRows).map(heldCells), { cellMax })))
@@ -127,5 +127,5 @@ function plain(text: string): Line {
 }
 
 function fit(lines: readonly Line[], { columns, rows }: Size): readonly Line[] {
-  return lines.slice(0, rows).map(({ text, isTitle }) => ({ text: cut(text, columns), isTitle }))
+  return lines.slice(0, rows).map(({ text, isTitle }) => ({ text: truncate(text, columns), isTitle }))
 }

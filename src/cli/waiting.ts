@@ -2,15 +2,15 @@
 // whether a holder is alive or what blocks a waiter; those cells are then empty.
 import type { Holder } from '../client/shared/errors.ts'
 import type { SeveralWaiter, Waiter } from '../client/shared/types.ts'
-import type { LockNow, LocksNow, SessionNow, SessionsNow } from '../client/calls/answers.ts'
+import type { LockStatus, LockPage, SessionStatus, SessionPage } from '../client/calls/answers.ts'
 import { durationText } from './durations.ts'
 import { cellMax, tableLines } from './table.ts'
 import type { Cell } from './table.ts'
 
-export type LockSummary = LocksNow['locks'][number]
-export type SessionSummary = SessionsNow['sessions'][number]
+export type LockSummary = LockPage['locks'][number]
+export type SessionSummary = SessionPage['sessions'][number]
 
-const reasons = new Map([
+const waitReasons = new Map([
   ['holder', 'the holder'],
   ['permits', 'free permits'],
   ['rest', 'the end of the rest'],
@@ -34,7 +34,7 @@ export function holderState({ mode, alive, silentMs = 0, expiresInMs, endsInMs, 
 function waitsForText(waiter: Waiter | SeveralWaiter): string | null {
   if ('busy' in waiter) return waiter.busy.length === 0 ? 'another lock' : waiter.busy.join(', ')
   const { waitsFor } = waiter
-  return waitsFor === undefined ? null : (reasons.get(waitsFor) ?? waitsFor)
+  return waitsFor === undefined ? null : (waitReasons.get(waitsFor) ?? waitsFor)
 }
 
 function givesUpText({ waitEndsInMs, attended }: Waiter): string | null {
@@ -43,7 +43,7 @@ function givesUpText({ waitEndsInMs, attended }: Waiter): string | null {
 }
 
 /** Names a holder or waiter. The authenticated identity comes first, because a client can choose any owner name. */
-function whoText({ owner, session, identity }: Pick<Holder, 'owner' | 'session' | 'identity'>): string {
+function ownerText({ owner, session, identity }: Pick<Holder, 'owner' | 'session' | 'identity'>): string {
   const name = owner ?? session
   if (identity === undefined) return name ?? 'somebody'
   return name === null ? identity : `${identity} (${name})`
@@ -51,7 +51,7 @@ function whoText({ owner, session, identity }: Pick<Holder, 'owner' | 'session' 
 
 /** Names the first holder of a lock and counts the others. */
 export function holderText({ holders, holderCount = holders.length }: LockSummary): string {
-  const first = whoText(holders[0] ?? { owner: null, session: null })
+  const first = ownerText(holders[0] ?? { owner: null, session: null })
   return holderCount > 1 ? `${first} and ${holderCount - 1} more` : first
 }
 
@@ -81,10 +81,10 @@ export function lockRow(summary: LockSummary): readonly Cell[] {
 }
 
 /** Renders the table of holders for a lock in shared mode or a semaphore. Returns no lines for an exclusive lock. */
-function sharerLines({ holders, holderCount = holders.length }: LockNow): readonly string[] {
+function holderLines({ holders, holderCount = holders.length }: LockStatus): readonly string[] {
   if (holders.every(({ fence, limit }) => fence === undefined && limit === undefined)) return []
   const rows = holders.map((holder) => [
-    whoText(holder),
+    ownerText(holder),
     modeText(holder),
     holder.token,
     durationText(holder.heldMs),
@@ -96,10 +96,10 @@ function sharerLines({ holders, holderCount = holders.length }: LockNow): readon
 }
 
 /** Renders a lock for `holdfast show`: its holders, then its waiters. */
-export function lockLines(now: LockNow): readonly string[] {
+export function lockLines(now: LockStatus): readonly string[] {
   const { holders } = now
   const state = holders[0] === undefined ? null : holderState(holders[0])
-  const lines = [...tableLines([...lockHeader, 'STATE'], [[...lockRow(now), state]]), ...sharerLines(now)]
+  const lines = [...tableLines([...lockHeader, 'STATE'], [[...lockRow(now), state]]), ...holderLines(now)]
   const metadata = holders[0]?.metadata ?? null
   if (holders.length === 0) lines.push('', 'free')
   if (metadata !== null) lines.push('', ...tableLines(['METADATA'], [[JSON.stringify(metadata)]]))
@@ -107,12 +107,12 @@ export function lockLines(now: LockNow): readonly string[] {
 }
 
 /** Renders the table of waiters. Multi-lock waiters are not in the lock's queue, so they have no position. */
-function waiterLines(now: LockNow): readonly string[] {
+function waiterLines(now: LockStatus): readonly string[] {
   const waiters = [...now.queue, ...(now.waitingForSeveral ?? [])]
   if (waiters.length === 0) return []
   const rows = waiters.map((waiter) => [
     'locks' in waiter ? null : waiter.position,
-    whoText(waiter),
+    ownerText(waiter),
     'locks' in waiter ? 'with others' : modeText(waiter),
     waiter.sequence,
     durationText(waiter.waitedMs),
@@ -135,7 +135,7 @@ export function sessionRow({
   requests,
   revoked,
 }: SessionSummary): readonly Cell[] {
-  const who = identity === undefined ? name : whoText({ owner: name, session: null, identity })
+  const who = identity === undefined ? name : ownerText({ owner: name, session: null, identity })
   return [
     session,
     who,
@@ -145,7 +145,7 @@ export function sessionRow({
   ]
 }
 
-export function sessionLines({ holds, waits, ...facts }: SessionNow): readonly string[] {
+export function sessionLines({ holds, waits, ...facts }: SessionStatus): readonly string[] {
   const lines = [...tableLines(sessionHeader, [sessionRow({ ...facts, requests: holds.length + waits.length })])]
   if (facts.metadata !== null) lines.push('', ...tableLines(['METADATA'], [[JSON.stringify(facts.metadata)]]))
   const held = holds.map(({ lock, token }) => [lock, token])

@@ -3,10 +3,10 @@
 import { spawn } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
-import type { Span } from './due.ts'
+import type { Deadline } from './due.ts'
 import { markVariable } from './process-tree.ts'
 import { writeMessage } from './watchdog-messages.ts'
-import type { Message } from './watchdog-messages.ts'
+import type { WatchdogMessage } from './watchdog-messages.ts'
 import { environmentWithoutKey } from './access/without-key.ts'
 
 const program = fileURLToPath(new URL('watchdog.js', import.meta.url))
@@ -14,10 +14,10 @@ const program = fileURLToPath(new URL('watchdog.js', import.meta.url))
  * Keeps the watchdog small: it needs about 8 MB of private memory, and shares the Node.js binary's pages with `run`.
  */
 const flags = ['--max-old-space-size=16', '--v8-pool-size=0']
-const replaceAfterMs = 200
+const restartDelayMs = 200
 
 export class WatchdogLink {
-  readonly #sent = new Map<Message['kind'], Message>()
+  readonly #sent = new Map<WatchdogMessage['kind'], WatchdogMessage>()
   #process: ChildProcess
   #isDone = false
 
@@ -50,7 +50,7 @@ export class WatchdogLink {
     this.#send({ kind: 'reaped' })
   }
 
-  sendDeadline({ at, remainingMs }: Span): void {
+  sendDeadline({ at, remainingMs }: Deadline): void {
     this.#send({ kind: 'deadline', at, remainingMs })
   }
 
@@ -61,7 +61,7 @@ export class WatchdogLink {
     this.#process.stdin?.end()
   }
 
-  #send(message: Message): void {
+  #send(message: WatchdogMessage): void {
     this.#sent.set(message.kind, message)
     this.#process.stdin?.write(writeMessage(message))
   }
@@ -78,7 +78,7 @@ export class WatchdogLink {
       if (this.#isDone) return
       setTimeout(() => {
         if (!this.#isDone) this.#process = this.#start()
-      }, replaceAfterMs).unref()
+      }, restartDelayMs).unref()
     }
     started.once('error', replace)
     started.once('exit', replace)

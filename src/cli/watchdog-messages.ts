@@ -2,7 +2,7 @@
 import type { Instant } from '../client/shared/clock.ts'
 import { isMark } from './process-tree.ts'
 
-export type Message =
+export type WatchdogMessage =
   /** The mark that every process of the command will have in its environment. */
   | { readonly kind: 'mark'; readonly mark: string }
   /** The command's pid, which is also its process group id and session id. */
@@ -14,7 +14,7 @@ export type Message =
   /** All processes of the command have exited. */
   | { readonly kind: 'done' }
 
-export function writeMessage(message: Message): string {
+export function writeMessage(message: WatchdogMessage): string {
   switch (message.kind) {
     case 'mark':
       return `mark ${message.mark}\n`
@@ -29,7 +29,7 @@ export function writeMessage(message: Message): string {
 }
 
 /** Parses a line without its newline. Returns null if it is not a valid message. */
-export function readMessage(line: string): Message | null {
+export function readMessage(line: string): WatchdogMessage | null {
   const [kind, first = '', second = '', third = ''] = line.split(' ')
   if (kind === 'done' || kind === 'reaped') return { kind }
   if (kind === 'mark' && isMark(first)) return { kind, mark: first }

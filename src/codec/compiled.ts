@@ -1,7 +1,7 @@
 import type { Field } from './layout.ts'
 import type { Reader } from './packr.ts'
 
-export interface Compiled<Of> {
+export interface CompiledLayout<Of> {
   readonly put: (value: Of, row: unknown[]) => void
   /** `known` supplies the fields that are not stored in the row. */
   readonly take: (reader: Reader, known: object) => Of
@@ -12,7 +12,7 @@ export interface Compiled<Of> {
  * command, and an object literal costs 0.1 us to create, against 1 us when filled field by field. The generated source
  * contains only field names from our own layouts.
  */
-export function compiled<Of>(fields: object, known: readonly string[]): Compiled<Of> {
+export function compileLayout<Of>(fields: object, known: readonly string[]): CompiledLayout<Of> {
   const all = Object.entries<Field<unknown>>({ ...fields })
   const literal = (count: number): string =>
     `{ ${[

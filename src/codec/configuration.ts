@@ -3,7 +3,7 @@
 import { readAddress } from '../base/address.ts'
 import type { Member, MembersChanged } from '../raft/entry.ts'
 import { disk, flag, node } from './fields.ts'
-import { addedLater, layoutOf, orNull, rowsOf, wordOf } from './layout.ts'
+import { addedLater, layoutOf, orNull, rowsOf, enumAsNumber } from './layout.ts'
 import type { Field, Fields } from './layout.ts'
 import { FormatError } from './packr.ts'
 
@@ -27,7 +27,7 @@ export const configuration = rowsOf(
 )
 
 export const membersChanged: Fields<MembersChanged> = {
-  change: wordOf({ add: 0, promote: 1, remove: 2, move: 3 }),
+  change: enumAsNumber({ add: 0, promote: 1, remove: 2, move: 3 }),
   member: node,
   configuration,
 }

@@ -4,7 +4,7 @@ import { asClusterVersion, asSequence, asSessionId, asTerm, asToken } from '../b
 import type { ClusterTime, Digest, DiskId, Index, LockName, NodeId, ProcessEpoch } from '../base/ids.ts'
 import type { ClusterId, ClusterVersion, RequestId, Sequence, SessionId, Term, Token } from '../base/ids.ts'
 import type { Actor, CommandId } from '../lockfsm/state/command.ts'
-import type { Once } from '../lockfsm/state/terms.ts'
+import type { RunOptions } from '../lockfsm/state/terms.ts'
 import { takeClusterId, takeDiskId, takeNodeId } from './identities.ts'
 import { layoutOf, listOf, noneOrOne, orNull, takeWhole } from './layout.ts'
 import type { Field } from './layout.ts'
@@ -46,4 +46,4 @@ export const metadata = text(4096)
 
 export const commandId = layoutOf<CommandId>({ node, epoch, number: count })
 export const actor = layoutOf<Actor>({ identity: orNull(identity), mayOperate: flag, limit: orNull(count) })
-export const once = noneOrOne(layoutOf<Once>({ run: label, maxAttempts: count, attempt: count, at: count }))
+export const once = noneOrOne(layoutOf<RunOptions>({ run: label, maxAttempts: count, attempt: count, at: count }))

@@ -4,9 +4,9 @@ import type { ClusterId, ClusterVersion, Digest, DiskId, Index, NodeId } from '.
 import type { Message, VoterProof } from '../raft/message.ts'
 import { clusterId, clusterVersion, count, digest, disk, flag, index, node, nodes, text } from './fields.ts'
 import { takeDiskId } from './identities.ts'
-import { introduction } from './introduction.ts'
-import type { Introduction } from './introduction.ts'
-import { addedLater, layoutOfKinds, orNull, takeWhole, textOf, wordOf } from './layout.ts'
+import { handshake } from './introduction.ts'
+import type { Handshake } from './introduction.ts'
+import { addedLater, layoutOfKinds, orNull, takeWhole, enumAsText, enumAsNumber } from './layout.ts'
 import type { Field } from './layout.ts'
 import { memberFrames } from './member-frame.ts'
 import type { Description, Inquiry, MemberFrame } from './member-frame.ts'
@@ -18,18 +18,18 @@ import type { SnapshotFrame } from './snapshot-frame.ts'
 export type Frame =
   | Hello
   | Welcome
-  | Rejected
-  | FoundingUpdate
+  | LinkRejection
+  | BootstrapUpdate
   | RaftFrame
   | Forward
-  | ForwardRefused
+  | ForwardRejection
   | TransferRequest
   | ReplaceRequest
-  | ReplaceRefused
+  | ReplaceRejection
   | DigestReport
   | SnapshotFrame
   | MemberFrame
-  | RaiseRequest
+  | UpgradeRequest
 
 /** All frames on a link: those delivered to the node, and those that the link layer handles itself. */
 export type LinkFrame = Frame | Keepalive | Inquiry | Description
@@ -39,17 +39,17 @@ export interface Hello {
   readonly kind: 'hello'
   /** The node that the dialer expects to reach. */
   readonly to: NodeId
-  readonly from: Introduction
+  readonly from: Handshake
 }
 
 /** The response that accepts a Hello. */
 export interface Welcome {
   readonly kind: 'welcome'
-  readonly from: Introduction
+  readonly from: Handshake
 }
 
 /** Rejects the link. The sender closes the connection after this frame. */
-export interface Rejected {
+export interface LinkRejection {
   readonly kind: 'rejected'
   readonly reason: RejectReason
   readonly detail: string
@@ -71,7 +71,7 @@ export const rejectReasons = [
 ] as const
 export type RejectReason = (typeof rejectReasons)[number]
 
-export interface FoundingUpdate {
+export interface BootstrapUpdate {
   readonly kind: 'foundingUpdate'
   readonly clusterId: ClusterId | null
   readonly founded: boolean
@@ -93,16 +93,16 @@ export interface Forward {
 }
 
 /** Commands of a batch that were not appended, and never will be. */
-export interface ForwardRefused {
+export interface ForwardRejection {
   readonly kind: 'forwardRefused'
   readonly batch: number
-  readonly reason: NotDoneCode
+  readonly reason: NotExecutedCode
   readonly numbers: readonly number[]
 }
 
 /** API error codes for a command that was definitely not executed. `disk_low` refers to the leader's disk. */
-const notDoneCodes = { no_leader: 0, overloaded: 1, disk_low: 2 } as const
-export type NotDoneCode = keyof typeof notDoneCodes
+const notExecutedCodes = { no_leader: 0, overloaded: 1, disk_low: 2 } as const
+export type NotExecutedCode = keyof typeof notExecutedCodes
 
 /** Asks the leader to transfer leadership to a member, or to one of its choice if `to` is null. */
 export interface TransferRequest {
@@ -117,14 +117,14 @@ export interface ReplaceRequest {
   readonly diskId: DiskId
 }
 
-export interface ReplaceRefused {
+export interface ReplaceRejection {
   readonly kind: 'replaceRefused'
   readonly member: NodeId
   readonly diskId: DiskId
-  readonly reason: ReplaceRefusal
+  readonly reason: ReplaceRejectionReason
 }
 
-const replaceRefusals = {
+const replaceRejectionReasons = {
   notLeader: 0,
   transferring: 1,
   unknownMember: 2,
@@ -132,10 +132,10 @@ const replaceRefusals = {
   underWay: 4,
   alreadyCurrent: 5,
 } as const
-export type ReplaceRefusal = keyof typeof replaceRefusals
+export type ReplaceRejectionReason = keyof typeof replaceRejectionReasons
 
 /** Asks the leader to upgrade the cluster version, ignoring the members in `without`. Success shows in the log. */
-export interface RaiseRequest {
+export interface UpgradeRequest {
   readonly kind: 'raiseRequest'
   readonly version: ClusterVersion
   readonly without: readonly NodeId[]
@@ -165,20 +165,20 @@ const voterProof: Field<VoterProof | null> = {
 }
 
 const layout = layoutOfKinds<LinkFrame>('frame', {
-  hello: [1, { to: node, from: introduction }],
-  welcome: [2, { from: introduction }],
-  rejected: [3, { reason: textOf(rejectReasons), detail: text(1000), absentAt: addedLater(orNull(index), null) }],
+  hello: [1, { to: node, from: handshake }],
+  welcome: [2, { from: handshake }],
+  rejected: [3, { reason: enumAsText(rejectReasons), detail: text(1000), absentAt: addedLater(orNull(index), null) }],
   foundingUpdate: [4, { clusterId: orNull(clusterId), founded: flag }],
   raft: [5, { voter: voterProof, message }],
   forward: [6, { batch: count, commands: { take: (reader) => reader.bytesList(listMax) } }],
   forwardRefused: [
     7,
-    { batch: count, reason: wordOf(notDoneCodes), numbers: { take: (reader) => reader.counts(listMax) } },
+    { batch: count, reason: enumAsNumber(notExecutedCodes), numbers: { take: (reader) => reader.counts(listMax) } },
   ],
   transferRequest: [8, { to: orNull(node) }],
   keepalive: [9, {}],
   replaceRequest: [10, { member: node, diskId: disk }],
-  replaceRefused: [11, { member: node, diskId: disk, reason: wordOf(replaceRefusals) }],
+  replaceRefused: [11, { member: node, diskId: disk, reason: enumAsNumber(replaceRejectionReasons) }],
   digest: [12, { index, digest }],
   // Sent only to members that support cluster version 2.
   raiseRequest: [18, { version: clusterVersion, without: nodes }],

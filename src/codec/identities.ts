@@ -8,18 +8,18 @@ const nodeIdMax = 32
  * Node IDs are interned, because millions of records contain one. This limit exceeds any cluster size, and keeps a peer
  * from exhausting memory with new IDs.
  */
-const knownMax = 32
-const known = new Map<string, NodeId>()
+const internedMax = 32
+const internedIds = new Map<string, NodeId>()
 const hexDigits = 32
 
 /** IDs are validated here because they get stored on disk, where a malformed one would later look like damage. */
 export function takeNodeId(reader: Reader): NodeId {
   const text = reader.text(nodeIdMax)
-  const met = known.get(text)
-  if (met !== undefined) return met
+  const interned = internedIds.get(text)
+  if (interned !== undefined) return interned
   if (!/^[A-Za-z0-9._-]+$/.test(text)) throw new FormatError('not a node id')
   const id = asNodeId(text)
-  if (known.size < knownMax) known.set(text, id)
+  if (internedIds.size < internedMax) internedIds.set(text, id)
   return id
 }
 

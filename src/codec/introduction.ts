@@ -13,7 +13,7 @@ import {
   type ProcessEpoch,
   type Term,
 } from '../base/ids.ts'
-import type { FoundingRecord } from '../storage/founding-store.ts'
+import type { BootstrapRecord } from '../storage/founding-store.ts'
 import { address } from './configuration.ts'
 import { clusterId, disk, epoch, flag, index, node, sequence, term, text, token } from './fields.ts'
 import { addedLater, layoutOf, noneOrOne, orNull, rowOf, rowsOf } from './layout.ts'
@@ -23,7 +23,7 @@ import { FormatError } from './packr.ts'
 /** The handshake rejects a node with a different protocol version. */
 export const protocolVersion = 4
 
-export interface Introduction {
+export interface Handshake {
   readonly version: number
   readonly node: NodeId
   readonly diskId: DiskId
@@ -33,8 +33,8 @@ export interface Introduction {
   readonly disk: LogEnd
   /** The current end of the node's log; null if its release does not report it. */
   readonly now: LogEnd | null
-  readonly founding: FoundingView
-  readonly program: Program
+  readonly founding: BootstrapView
+  readonly program: ReleaseInfo
   /** The node's peer address, for peers whose logs lack it so far. Null until the first membership change. */
   readonly address: string | null
   /** A committed index at which the node's disk belongs to a member; 0 for an initial member, or if not reported. */
@@ -48,22 +48,22 @@ export interface LogEnd {
 }
 
 /** The Holdfast release that a node runs. */
-export interface Program {
+export interface ReleaseInfo {
   /** The version of the package, as `holdfast --version` prints it. */
   readonly release: string
   /** The newest cluster version that the release supports. */
-  readonly knows: ClusterVersion
+  readonly maxVersion: ClusterVersion
 }
 
 /** The release assumed for a node whose handshake reports none. */
-export const firstProgram: Program = { release: '0.1.0', knows: firstClusterVersion }
+export const firstRelease: ReleaseInfo = { release: '0.1.0', maxVersion: firstClusterVersion }
 /** Key prefix under which the release is sent in the `limits` map. No real limit has such a name. */
-const programMark = 'program '
+const releaseKeyPrefix = 'program '
 /** Key prefix under which the current term is sent in `limits`. The value is the last index + 1, as 0 is invalid. */
-const logMark = 'log in term '
+const logKeyPrefix = 'log in term '
 
 /** A node's progress in bootstrapping the cluster (DESIGN 6, Identity). */
-export interface FoundingView {
+export interface BootstrapView {
   /** IDs of the initial members, as stored or as configured: sorted and comma-separated. */
   readonly members: string
   /** The node's configured limits. The cluster adopts those of the first member. */
@@ -73,7 +73,7 @@ export interface FoundingView {
   /** The cluster ID in the node's stored bootstrap record; null until it has stored one. */
   readonly clusterId: ClusterId | null
   /** The bootstrap record when the link opened. A disk that replaces a lost one copies it. */
-  readonly record: FoundingRecord | null
+  readonly record: BootstrapRecord | null
   /** Whether the node knows that every member has stored the bootstrap record. */
   readonly founded: boolean
 }
@@ -96,8 +96,8 @@ const limits: Field<Readonly<Record<string, number>>> = {
   },
 }
 
-const member = rowsOf(layoutOf<FoundingRecord['members'][number]>({ id: node, diskId: disk }), 100)
-const members: Field<FoundingRecord['members']> = {
+const member = rowsOf(layoutOf<BootstrapRecord['members'][number]>({ id: node, diskId: disk }), 100)
+const members: Field<BootstrapRecord['members']> = {
   ...member,
   take: (reader) => {
     const found = member.take(reader)
@@ -115,18 +115,18 @@ const sha256: Field<string> = {
   },
 }
 
-const restored = layoutOf<NonNullable<FoundingRecord['restored']>>({
+const restored = layoutOf<NonNullable<BootstrapRecord['restored']>>({
   from: clusterId,
   sha256,
   firstToken: token,
   firstSequence: sequence,
 })
-export const foundingRecord = layoutOf<FoundingRecord>({ clusterId, members, limits, restored: noneOrOne(restored) })
+export const bootstrapRecord = layoutOf<BootstrapRecord>({ clusterId, members, limits, restored: noneOrOne(restored) })
 
-type Stated = Omit<Introduction, 'program' | 'now'>
+type WireHandshake = Omit<Handshake, 'program' | 'now'>
 
-const stated = rowOf(
-  layoutOf<Stated>({
+const wireHandshake = rowOf(
+  layoutOf<WireHandshake>({
     version,
     node,
     diskId: disk,
@@ -134,13 +134,13 @@ const stated = rowOf(
     httpUrl: text(1000),
     disk: layoutOf<LogEnd>({ term, lastIndex: index }),
     founding: rowOf(
-      layoutOf<FoundingView>({
+      layoutOf<BootstrapView>({
         members: text(1000),
         limits,
         backup: orNull(sha256),
         founded: flag,
         clusterId: orNull(clusterId),
-        record: noneOrOne(foundingRecord),
+        record: noneOrOne(bootstrapRecord),
       }),
     ),
     address: addedLater(orNull(address), null),
@@ -153,35 +153,35 @@ const stated = rowOf(
  * there but rejects a handshake with any other addition. The keys are sent only after bootstrap, or 0.1.0 would copy
  * them into the bootstrap record. A release that supports only cluster version 1 omits its name, like 0.1.0.
  */
-export const introduction: WritingField<Introduction> = {
+export const handshake: WritingField<Handshake> = {
   put: ({ program, now, ...rest }, row) => {
     const { founding } = rest
-    const said = { ...founding.limits }
-    if (founding.founded && program.knows !== firstClusterVersion)
-      said[`${programMark}${program.release}`] = program.knows
-    if (founding.founded && now !== null) said[`${logMark}${now.term}`] = now.lastIndex + 1
-    stated.put({ ...rest, founding: { ...founding, limits: said } }, row)
+    const encoded = { ...founding.limits }
+    if (founding.founded && program.maxVersion !== firstClusterVersion)
+      encoded[`${releaseKeyPrefix}${program.release}`] = program.maxVersion
+    if (founding.founded && now !== null) encoded[`${logKeyPrefix}${now.term}`] = now.lastIndex + 1
+    wireHandshake.put({ ...rest, founding: { ...founding, limits: encoded } }, row)
   },
   take: (reader) => {
-    const { founding, ...rest } = stated.take(reader)
-    const said = Object.entries(founding.limits)
-    const own = Object.fromEntries(said.filter(([name]) => !name.startsWith(programMark) && !name.startsWith(logMark)))
-    return { ...rest, founding: { ...founding, limits: own }, program: programAmong(said), now: logAmong(said) }
+    const { founding, ...rest } = wireHandshake.take(reader)
+    const encoded = Object.entries(founding.limits)
+    const own = Object.fromEntries(encoded.filter(([name]) => !name.startsWith(releaseKeyPrefix) && !name.startsWith(logKeyPrefix)))
+    return { ...rest, founding: { ...founding, limits: own }, program: releaseInLimits(encoded), now: logEndInLimits(encoded) }
   },
 }
 
-function programAmong(limits: readonly (readonly [string, number])[]): Program {
-  const said = limits.find(([name]) => name.startsWith(programMark))
-  if (said === undefined) return firstProgram
-  const [name, knows] = said
-  return { release: name.slice(programMark.length), knows: asClusterVersion(knows) }
+function releaseInLimits(limits: readonly (readonly [string, number])[]): ReleaseInfo {
+  const encoded = limits.find(([name]) => name.startsWith(releaseKeyPrefix))
+  if (encoded === undefined) return firstRelease
+  const [name, maxVersion] = encoded
+  return { release: name.slice(releaseKeyPrefix.length), maxVersion: asClusterVersion(maxVersion) }
 }
 
-function logAmong(limits: readonly (readonly [string, number])[]): LogEnd | null {
-  const said = limits.find(([name]) => name.startsWith(logMark))
-  if (said === undefined) return null
-  const [name, end] = said
-  const inTerm = Number(name.slice(logMark.length))
+function logEndInLimits(limits: readonly (readonly [string, number])[]): LogEnd | null {
+  const encoded = limits.find(([name]) => name.startsWith(logKeyPrefix))
+  if (encoded === undefined) return null
+  const [name, end] = encoded
+  const inTerm = Number(name.slice(logKeyPrefix.length))
   if (!Number.isSafeInteger(inTerm) || inTerm < 0) throw new FormatError('a log in no term')
   return { term: asTerm(inTerm), lastIndex: asIndex(end - 1) }
 }

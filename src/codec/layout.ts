@@ -2,8 +2,8 @@
 // fields in the order that the layout lists them. Each variant of a union starts with a numeric tag. Tags and field
 // order are part of the format: they never change on disk, and change on the wire only with the protocol version.
 import { assert } from '../base/assert.ts'
-import { wordsOf } from '../base/enums.ts'
-import { compiled } from './compiled.ts'
+import { enumValues } from '../base/enums.ts'
+import { compileLayout } from './compiled.ts'
 import { FormatError } from './packr.ts'
 import type { Reader } from './packr.ts'
 
@@ -42,7 +42,7 @@ export type Kinds<Of extends { readonly kind: string }> = {
 
 /** Encodes a value's fields inline in the enclosing row, without nesting. */
 export function layoutOf<Of extends object>(fields: Fields<Of>): Layout<Of> {
-  const { put, take } = compiled<Of>(fields, [])
+  const { put, take } = compileLayout<Of>(fields, [])
   return { put, take: (reader) => take(reader, fields) }
 }
 
@@ -51,7 +51,7 @@ export function layoutOfKinds<Of extends { readonly kind: string }>(what: string
   const byTag: ((reader: Reader) => Of)[] = []
   for (const [kind, [tag, fields]] of Object.entries<readonly [number, object]>(kinds)) {
     assert(byTag[tag] === undefined, () => `two kinds of ${what} have the tag ${tag}`)
-    const { put, take } = compiled<Of>(fields, ['kind'])
+    const { put, take } = compileLayout<Of>(fields, ['kind'])
     byKind.set(kind, { tag, put })
     const known = { kind }
     byTag[tag] = (reader) => take(reader, known)
@@ -153,25 +153,25 @@ export function addedLater<Value>(field: Field<Value>, absent: Value): Field<Val
 }
 
 /** Encodes an enum value as its number in the table, minus `offset`. */
-export function wordOf<Word extends string>(numbers: Readonly<Record<Word, number>>, offset = 0): Field<Word> {
-  const words = new Map(wordsOf(numbers).map((word) => [numbers[word], word]))
-  assert(words.size === wordsOf(numbers).length, 'every word has a number of its own')
+export function enumAsNumber<Value extends string>(numbers: Readonly<Record<Value, number>>, offset = 0): Field<Value> {
+  const values = new Map(enumValues(numbers).map((value) => [numbers[value], value]))
+  assert(values.size === enumValues(numbers).length, 'every word has a number of its own')
   return {
-    put: (word, row) => void row.push(numbers[word] - offset),
-    take: (reader) => words.get(reader.count() + offset) ?? unknownWord(),
+    put: (value, row) => void row.push(numbers[value] - offset),
+    take: (reader) => values.get(reader.count() + offset) ?? unknownEnumValue(),
   }
 }
 
 /** Encodes an enum value as a string. */
-export function textOf<Word extends string>(words: readonly Word[]): Field<Word> {
+export function enumAsText<Value extends string>(values: readonly Value[]): Field<Value> {
   return {
     take: (reader) => {
       const text = reader.text(64)
-      return words.find((word) => word === text) ?? unknownWord()
+      return values.find((value) => value === text) ?? unknownEnumValue()
     },
   }
 }
 
-function unknownWord(): never {
+function unknownEnumValue(): never {
   throw new FormatError('an unknown word')
 }

@@ -3,14 +3,14 @@
 import type { ClusterId, ClusterVersion, DiskId, Index, NodeId } from '../base/ids.ts'
 import type { Configuration } from '../raft/entry.ts'
 import type { MemberChange } from '../raft/input.ts'
-import type { FoundingRecord } from '../storage/founding-store.ts'
+import type { BootstrapRecord } from '../storage/founding-store.ts'
 import { address, configuration } from './configuration.ts'
 import { clusterId, clusterVersion, count, disk, flag, index, node, nodes } from './fields.ts'
-import { foundingRecord } from './introduction.ts'
-import { layoutOfKinds, noneOrOne, orNull, rowOf, wordOf } from './layout.ts'
+import { bootstrapRecord } from './introduction.ts'
+import { layoutOfKinds, noneOrOne, orNull, rowOf, enumAsNumber } from './layout.ts'
 import type { Kinds } from './layout.ts'
 
-export type MemberFrame = ChangeRequest | ChangeRefused
+export type MemberFrame = ChangeRequest | ChangeRejection
 
 /** Sent instead of a Hello. The peer responds with a description of itself and closes the link. */
 export interface Inquiry {
@@ -22,9 +22,9 @@ export interface Description {
   readonly node: NodeId
   readonly diskId: DiskId
   /** The newest cluster version that the node's release supports. */
-  readonly knows: ClusterVersion
+  readonly maxVersion: ClusterVersion
   /** The bootstrap record of the node's cluster; null if it belongs to no bootstrapped cluster. */
-  readonly record: FoundingRecord | null
+  readonly record: BootstrapRecord | null
   /** Whether the node was started with `--join`, and which cluster responded at that address. */
   readonly isJoining: boolean
   readonly joins: ClusterId | null
@@ -45,15 +45,15 @@ export interface ChangeRequest {
 }
 
 /** The request was not appended, and never will be. */
-export interface ChangeRefused {
+export interface ChangeRejection {
   readonly kind: 'changeRefused'
   readonly id: number
-  readonly reason: keyof typeof refusals
+  readonly reason: keyof typeof rejectionReasons
   /** The voters that do not respond to the leader, or that lag behind. */
   readonly silent: readonly NodeId[]
 }
 
-const refusals = {
+const rejectionReasons = {
   notLeader: 0,
   transferring: 1,
   takingOver: 2,
@@ -83,8 +83,8 @@ export const memberFrames: Kinds<MemberFrame | Inquiry | Description> = {
     {
       node,
       diskId: disk,
-      knows: clusterVersion,
-      record: noneOrOne(foundingRecord),
+      maxVersion: clusterVersion,
+      record: noneOrOne(bootstrapRecord),
       isJoining: flag,
       joins: orNull(clusterId),
       index,
@@ -93,5 +93,5 @@ export const memberFrames: Kinds<MemberFrame | Inquiry | Description> = {
     },
   ],
   changeRequest: [32, { id: count, change, isForced: flag }],
-  changeRefused: [33, { id: count, reason: wordOf(refusals), silent: nodes }],
+  changeRefused: [33, { id: count, reason: enumAsNumber(rejectionReasons), silent: nodes }],
 }

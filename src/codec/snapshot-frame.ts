@@ -6,7 +6,7 @@ import type { Checkpoint, RecordBytes } from '../storage/state-store.ts'
 import { configuration } from './configuration.ts'
 import { clusterId, count, digest, index, term, time } from './fields.ts'
 import { takeHex } from './identities.ts'
-import { layoutOf, rowOf, wordOf } from './layout.ts'
+import { layoutOf, rowOf, enumAsNumber } from './layout.ts'
 import type { Field, Kinds } from './layout.ts'
 import { FormatError } from './packr.ts'
 
@@ -75,7 +75,7 @@ export const snapshotFrames: Kinds<SnapshotFrame> = {
   snapshotOffer: [13, { transfer: count, clusterId, term, checkpoint }],
   snapshotChunk: [14, { transfer: count, number: count, records }],
   snapshotEnd: [15, { transfer: count, chunks: count }],
-  snapshotReply: [16, { transfer: count, number: count, result: wordOf(replies) }],
+  snapshotReply: [16, { transfer: count, number: count, result: enumAsNumber(replies) }],
   snapshotWanted: [17, {}],
 }
 

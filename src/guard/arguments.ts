@@ -6,14 +6,14 @@ import { GuardError } from './errors.ts'
  * Options that the guards ignore. They appear when a caller spreads a lock, or the result of `fencingOf`, into the
  * options.
  */
-const besideFence = ['resource', 'token', 'confirm', 'what', 'name', 'sequence', 'ttlMs', 'minHoldMs', 'mode', 'fence']
+const ignoredLockFields = ['resource', 'token', 'confirm', 'what', 'name', 'sequence', 'ttlMs', 'minHoldMs', 'mode', 'fence']
 
 /**
  * Checks the options of a guard that takes a fence plus the options in `own`. Throws `invalid_option`, also for a
  * shared lock or a semaphore permit, which cannot protect a write.
  */
 export function checkFenceOptions(options: unknown, own: readonly string[]): void {
-  checkOptions(options, own, besideFence)
+  checkOptions(options, own, ignoredLockFields)
   const { mode = 'exclusive' } = Object(options)
   if (mode !== 'exclusive')
     throw invalidOption(
@@ -28,8 +28,8 @@ export function checkOptions(options: unknown, own: readonly string[], ignored: 
   if (typeof options !== 'object' || options === null) throw invalidOption('options', 'must be an object', options)
   for (const [name, value] of Object.entries(options)) {
     if (value === undefined || own.includes(name) || ignored.includes(name)) continue
-    const meant = own.find((one) => one.toLowerCase().startsWith(name.toLowerCase()))
-    const hint = meant === undefined ? '' : `; did you mean ${meant}?`
+    const suggestion = own.find((one) => one.toLowerCase().startsWith(name.toLowerCase()))
+    const hint = suggestion === undefined ? '' : `; did you mean ${suggestion}?`
     throw new GuardError('invalid_option', `${quoted(name)}: there is no such option${hint}`)
   }
 }
@@ -45,11 +45,11 @@ export function hasMethod(value: unknown, method: string): boolean {
 }
 
 export function invalidOption(name: string, rule: string, value: unknown): GuardError {
-  return new GuardError('invalid_option', `${name}: ${rule}, not ${shown(value)}`)
+  return new GuardError('invalid_option', `${name}: ${rule}, not ${describeValue(value)}`)
 }
 
 /** Describes any value in one line, for an error message. */
-export function shown(value: unknown): string {
+export function describeValue(value: unknown): string {
   if (typeof value === 'string') return `the string ${quoted(value)}`
   if (Array.isArray(value)) return 'an array'
   if (typeof value === 'function') return 'a function'

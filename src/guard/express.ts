@@ -1,7 +1,7 @@
 // The fencing guard as Express middleware. It needs only node:http and `next`, so it also works with Connect, Polka or
 // a plain server. Install it after authentication: otherwise an unauthorized caller could raise the highest token and
 // lock out the holder.
-import { checkFencing, pass, problemType } from './http-fencing.ts'
+import { checkFencing, checkRequest, problemType } from './http-fencing.ts'
 import type { FencingOptions, RequestWithHeaders } from './http-fencing.ts'
 
 /** The subset of `ServerResponse` that the middleware uses. */
@@ -24,13 +24,13 @@ export function expressFencing<Request extends RequestWithHeaders>(
   return (request, response, next) => {
     // `next` is called outside the promise, so that an error thrown by a later handler goes to the framework, not to
     // the guard.
-    void pass(request, options).then(
-      (passage) =>
+    void checkRequest(request, options).then(
+      (admission) =>
         setImmediate(() => {
-          if (passage.kind !== 'refused') return next()
-          response.statusCode = passage.problem.status
+          if (admission.kind !== 'refused') return next()
+          response.statusCode = admission.problem.status
           response.setHeader('Content-Type', problemType)
-          response.end(JSON.stringify(passage.problem))
+          response.end(JSON.stringify(admission.problem))
         }),
       (error: unknown) => setImmediate(next, error),
     )

@@ -1,7 +1,7 @@
 // The fencing guard as a Fastify plugin: `app.register(fastifyFencing({ resource, tokens }))`. It guards all routes in
 // the same scope, whether registered before or after it. It runs in `preHandler`, after authentication and validation:
 // otherwise an unauthorized caller could raise the highest token and lock out the holder.
-import { checkFencing, pass, problemType } from './http-fencing.ts'
+import { checkFencing, checkRequest, problemType } from './http-fencing.ts'
 import type { FencingOptions, RequestWithHeaders } from './http-fencing.ts'
 
 /** The subset of Fastify that the plugin uses, declared here so that Fastify is not a dependency. */
@@ -29,13 +29,13 @@ export function fastifyFencing<Request extends RequestWithHeaders>(
   checkFencing(options)
   const plugin: FastifyPlugin<Request> = async (app) => {
     app.addHook('preHandler', async (request, reply) => {
-      const passage = await pass(request, options)
-      if (passage.kind !== 'refused') return undefined
-      reply.code(passage.problem.status)
+      const admission = await checkRequest(request, options)
+      if (admission.kind !== 'refused') return undefined
+      reply.code(admission.problem.status)
       reply.type(problemType)
       // Send the body as a string, so that the route's response schema cannot strip fields. Returning the reply skips
       // the handler.
-      reply.send(JSON.stringify(passage.problem))
+      reply.send(JSON.stringify(admission.problem))
       return reply
     })
   }

@@ -20,10 +20,10 @@
 // for ever higher tokens, and the highest mark is never removed.
 import { randomBytes } from 'node:crypto'
 import { dirname, join } from 'node:path'
-import type { Access, Folder } from './folder.ts'
+import type { FilePermissions, FileSystem } from './folder.ts'
 
 export interface WriteAttempt {
-  readonly fileSystem: Folder
+  readonly fileSystem: FileSystem
   /**
    * The directory that holds the marks and attempts. It must exist. Its own entry is durable once it contains a mark.
    */
@@ -31,7 +31,7 @@ export interface WriteAttempt {
   readonly token: number
   readonly content: string | Uint8Array
   /** The owner and permissions for the new file, or null for the defaults. */
-  readonly access: Access | null
+  readonly access: FilePermissions | null
 }
 
 export type WriteOutcome =
@@ -65,14 +65,14 @@ async function attempt(
 }
 
 /** Durably replaces the file at `path` with the content, unless the token is stale. */
-export async function replace(whole: WriteAttempt, path: string): Promise<WriteOutcome> {
-  const outcome = await attempt(whole, (own) => whole.fileSystem.rename({ from: own, to: path }))
-  if (outcome.kind === 'acted') await whole.fileSystem.sync(dirname(path))
+export async function replace(write: WriteAttempt, path: string): Promise<WriteOutcome> {
+  const outcome = await attempt(write, (own) => write.fileSystem.rename({ from: own, to: path }))
+  if (outcome.kind === 'acted') await write.fileSystem.sync(dirname(path))
   return outcome
 }
 
 /** Records the token as seen without writing any content. The action of step 4 only removes the attempt file. */
-export function see({
+export function recordToken({
   fileSystem,
   fence,
   token,
@@ -82,7 +82,7 @@ export function see({
 
 /** Returns the highest token that has a mark among these file names, or null if there is no mark. */
 export function highestMark(names: readonly string[]): number | null {
-  const tokens = names.map(nameOf).flatMap((name) => (name?.kind === 'token' ? [name.token] : []))
+  const tokens = names.map(parseName).flatMap((name) => (name?.kind === 'token' ? [name.token] : []))
   return tokens.length === 0 ? null : Math.max(...tokens)
 }
 
@@ -93,7 +93,7 @@ async function removeLower(
 ): Promise<void> {
   for (const kind of ['write', 'token']) {
     for (const name of names) {
-      const parsed = nameOf(name)
+      const parsed = parseName(name)
       if (parsed?.kind === kind && parsed.token < token) await fileSystem.remove(join(fence, name))
     }
   }
@@ -104,7 +104,7 @@ function digits(token: number): string {
 }
 
 /** Parses the name of a mark or attempt file. Returns null for any other file. */
-function nameOf(name: string): { readonly kind: string; readonly token: number } | null {
+function parseName(name: string): { readonly kind: string; readonly token: number } | null {
   const [, kind, token] = /^(token(?=-[0-9]+$)|write)-([0-9]{16})(?:-|$)/.exec(name) ?? []
   return kind === undefined ? null : { kind, token: Number(token) }
 }

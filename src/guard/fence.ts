@@ -1,7 +1,7 @@
 // The fencing check common to all guards: whether a token may still act on a resource. A resource is the data that one
 // lock protects, under a name chosen by the user. Tokens are compared only within a resource. All guards validate names
 // and tokens here, so they accept the same values.
-import { shown } from './arguments.ts'
+import { describeValue } from './arguments.ts'
 import { GuardError, staleToken } from './errors.ts'
 
 export interface Fence {
@@ -30,13 +30,13 @@ export const resourceBytesMax = 1024
 /** Throws `invalid_token` or `invalid_option`. */
 export function checkFence(fence: Fence): void {
   if (typeof fence !== 'object' || fence === null) {
-    throw new GuardError('invalid_option', `a fence is { resource, token }, not ${shown(fence)}`)
+    throw new GuardError('invalid_option', `a fence is { resource, token }, not ${describeValue(fence)}`)
   }
   const { resource, token } = fence
   checkToken(token)
   if (!isResource(resource)) {
     const rule = `1-${resourceBytesMax} bytes of UTF-8 without control characters`
-    throw new GuardError('invalid_option', `a resource is named by a string of ${rule}, not ${shown(resource)}`)
+    throw new GuardError('invalid_option', `a resource is named by a string of ${rule}, not ${describeValue(resource)}`)
   }
 }
 
@@ -45,23 +45,23 @@ export function checkToken(token: unknown): void {
   if (isToken(token)) return
   // `holdfast run` passes the token in an environment variable, so callers often forget to convert it from a string.
   const hint = typeof token === 'string' && parseToken(token) !== null ? ': convert it with Number()' : ''
-  throw new GuardError('invalid_token', `a token is an integer from 1 to 2^53 - 1, not ${shown(token)}${hint}`)
+  throw new GuardError('invalid_token', `a token is an integer from 1 to 2^53 - 1, not ${describeValue(token)}${hint}`)
 }
 
 /**
  * Checks a token against a store. Throws if a custom store returns anything but a verdict, so that the guard fails
  * closed.
  */
-export async function verdictOn(tokens: HighestTokens, fence: Fence): Promise<Verdict> {
+export async function checkAgainstStore(tokens: HighestTokens, fence: Fence): Promise<Verdict> {
   checkFence(fence)
   const verdict: Verdict | null | undefined = await tokens.admit(fence)
   if (verdict?.kind === 'admitted' || verdict?.kind === 'stale') return verdict
-  throw new GuardError('invalid_option', `tokens: admit must resolve to a verdict, not ${shown(verdict)}`)
+  throw new GuardError('invalid_option', `tokens: admit must resolve to a verdict, not ${describeValue(verdict)}`)
 }
 
 /** Like `HighestTokens.admit`, but throws `token_stale` for a stale token. */
 export async function assertAdmitted(tokens: HighestTokens, fence: Fence): Promise<void> {
-  const verdict = await verdictOn(tokens, fence)
+  const verdict = await checkAgainstStore(tokens, fence)
   if (verdict.kind === 'stale') throw staleToken({ ...fence, highest: verdict.highest })
 }
 

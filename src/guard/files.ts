@@ -12,9 +12,9 @@ import { checkFenceOptions, checkOptions, invalidOption } from './arguments.ts'
 import { staleToken } from './errors.ts'
 import { checkFence, checkToken } from './fence.ts'
 import type { HighestTokens, Verdict } from './fence.ts'
-import { highestMark, replace, see } from './fence-folder.ts'
+import { highestMark, replace, recordToken } from './fence-folder.ts'
 import type { WriteOutcome } from './fence-folder.ts'
-import { accessOf, isFileError, makeFolder, realFolder } from './folder.ts'
+import { permissionsOf, isFileError, makeDirectory, realFileSystem } from './folder.ts'
 
 export interface GuardedFile {
   readonly path: string
@@ -27,14 +27,14 @@ export interface GuardedFile {
  * set them. Symbolic links are followed.
  */
 export async function guardedReplace(file: GuardedFile, content: string | Uint8Array): Promise<void> {
-  const given = checked(file)
+  const given = checkedPath(file)
   if (typeof content !== 'string' && !ArrayBuffer.isView(content)) {
     throw invalidOption('content', 'must be a string or bytes', content)
   }
-  const path = await placeOf(given)
-  const fence = await fenceOf(path)
-  const whole = { fileSystem: realFolder, fence, token: file.token, content, access: await accessOf(path) }
-  refuseStale(await replace(whole, path), file)
+  const path = await resolveRealPath(given)
+  const fence = await ensureFenceDirectory(path)
+  const write = { fileSystem: realFileSystem, fence, token: file.token, content, access: await permissionsOf(path) }
+  throwIfStale(await replace(write, path), file)
 }
 
 /**
@@ -42,8 +42,8 @@ export async function guardedReplace(file: GuardedFile, content: string | Uint8A
  * write the file. Readers that do not write need no guard.
  */
 export async function guardedRead(file: GuardedFile): Promise<Buffer | null> {
-  const path = await placeOf(checked(file))
-  refuseStale(await see({ fileSystem: realFolder, fence: await fenceOf(path), token: file.token }), file)
+  const path = await resolveRealPath(checkedPath(file))
+  throwIfStale(await recordToken({ fileSystem: realFileSystem, fence: await ensureFenceDirectory(path), token: file.token }), file)
   return await readFile(path).catch((error: unknown) => {
     if (isFileError(error, 'ENOENT')) return null
     throw error
@@ -62,15 +62,15 @@ export function fileTokens(options: { readonly folder: string }): HighestTokens 
       checkFence(fence)
       // Hash the resource name, because names may be too long for a file name or differ only in case.
       const name = createHash('sha256').update(fence.resource).digest('hex')
-      const place = await fenceOf(join(await realpath(folder), name))
-      const outcome = await see({ fileSystem: realFolder, fence: place, token: fence.token })
+      const fenceDirectory = await ensureFenceDirectory(join(await realpath(folder), name))
+      const outcome = await recordToken({ fileSystem: realFileSystem, fence: fenceDirectory, token: fence.token })
       return outcome.kind === 'acted' ? { kind: 'admitted' } : outcome
     },
   }
 }
 
 /** Validates the options and returns the path. Throws `invalid_token` or `invalid_option`. */
-function checked(file: GuardedFile): string {
+function checkedPath(file: GuardedFile): string {
   checkFenceOptions(file, ['path'])
   checkToken(file.token)
   return pathFrom('path', file.path)
@@ -83,7 +83,7 @@ function pathFrom(name: string, path: unknown): string {
 }
 
 /** Resolves symbolic links, so that all names of a file share one fence directory next to its real path. */
-async function placeOf(path: string): Promise<string> {
+async function resolveRealPath(path: string): Promise<string> {
   try {
     return await realpath(path)
   } catch (error) {
@@ -91,7 +91,7 @@ async function placeOf(path: string): Promise<string> {
     const folder = await realpath(dirname(path))
     // For a dangling symbolic link, the file is created at the link's target.
     const target = await readlink(path).catch(() => null)
-    return target === null ? join(folder, basename(path)) : placeOf(resolve(folder, target))
+    return target === null ? join(folder, basename(path)) : resolveRealPath(resolve(folder, target))
   }
 }
 
@@ -99,14 +99,14 @@ async function placeOf(path: string): Promise<string> {
  * Creates the file's fence directory if needed and returns its path. The directory's entry must be durable before it
  * gets a mark; if it already has one, the process that created the mark has synced the entry.
  */
-async function fenceOf(path: string): Promise<string> {
+async function ensureFenceDirectory(path: string): Promise<string> {
   const fence = `${path}.fence`
-  await makeFolder(fence)
-  if (highestMark(await realFolder.list(fence)) === null) await realFolder.sync(dirname(fence))
+  await makeDirectory(fence)
+  if (highestMark(await realFileSystem.list(fence)) === null) await realFileSystem.sync(dirname(fence))
   return fence
 }
 
-function refuseStale(outcome: WriteOutcome, { path, token }: GuardedFile): void {
+function throwIfStale(outcome: WriteOutcome, { path, token }: GuardedFile): void {
   if (outcome.kind === 'acted') return
   throw staleToken({ resource: path, token, highest: outcome.highest })
 }

@@ -5,49 +5,49 @@ import type { FileHandle } from 'node:fs/promises'
 import { dirname } from 'node:path'
 
 /** A file's owner, group and permissions. */
-export interface Access {
+export interface FilePermissions {
   readonly uid: number
   readonly gid: number
   /** The permission bits. */
   readonly mode: number
 }
 
-export interface Folder {
+export interface FileSystem {
   /** Lists a directory. Only entries that are created or removed during the listing may be missing. */
-  list(folder: string): Promise<readonly string[]>
+  list(directory: string): Promise<readonly string[]>
   /** Creates an empty file unless the file exists. */
   touch(path: string): Promise<void>
   /** Creates a file with this content and these permissions. Syncs the content, but not the directory entry. */
-  create(path: string, content: string | Uint8Array, access: Access | null): Promise<void>
+  create(path: string, content: string | Uint8Array, access: FilePermissions | null): Promise<void>
   /** Returns false if the file did not exist. */
   remove(path: string): Promise<boolean>
   /** Replaces `to`. Returns false if `from` does not exist. */
   rename(names: { readonly from: string; readonly to: string }): Promise<boolean>
   /** Makes the directory's entries durable. */
-  sync(folder: string): Promise<void>
+  sync(directory: string): Promise<void>
 }
 
-export const realFolder: Folder = {
-  list: (folder) => readdir(folder),
+export const realFileSystem: FileSystem = {
+  list: (directory) => readdir(directory),
   async touch(path) {
     // Do not open an existing file: it may belong to another user and deny us access.
-    const file = await open(path, 'wx').catch(unless('EEXIST'))
+    const file = await open(path, 'wx').catch(nullOn('EEXIST'))
     await file?.close()
   },
   async create(path, content, access) {
     const file = await open(path, 'wx', access === null ? 0o666 : 0o600)
     try {
-      if (access !== null) await giveAccess(file, access)
+      if (access !== null) await applyPermissions(file, access)
       await file.writeFile(content)
       await file.sync()
     } finally {
       await file.close()
     }
   },
-  remove: (path) => isDone(rm(path)),
-  rename: ({ from, to }) => isDone(rename(from, to)),
-  async sync(folder) {
-    const handle = await open(folder, 'r')
+  remove: (path) => succeedsUnlessMissing(rm(path)),
+  rename: ({ from, to }) => succeedsUnlessMissing(rename(from, to)),
+  async sync(directory) {
+    const handle = await open(directory, 'r')
     try {
       await handle.sync()
     } finally {
@@ -61,23 +61,23 @@ export const realFolder: Folder = {
  * write to the parent can use it, no matter which of them created it. Parents with the sticky bit, such as /tmp, are
  * excepted.
  */
-export async function makeFolder(path: string): Promise<void> {
-  const isNew = await mkdir(path).then(() => true, unless('EEXIST'))
-  const around = isNew === null ? null : await accessOf(dirname(path))
-  if (around === null || (around.mode & stickyBit) !== 0) return
-  const folder = await open(path, 'r')
+export async function makeDirectory(path: string): Promise<void> {
+  const isNew = await mkdir(path).then(() => true, nullOn('EEXIST'))
+  const parent = isNew === null ? null : await permissionsOf(dirname(path))
+  if (parent === null || (parent.mode & stickyBit) !== 0) return
+  const directory = await open(path, 'r')
   try {
-    await giveAccess(folder, around)
+    await applyPermissions(directory, parent)
   } finally {
-    await folder.close()
+    await directory.close()
   }
 }
 
 const stickyBit = 0o1000
 
 /** Returns null if the file does not exist. */
-export async function accessOf(path: string): Promise<Access | null> {
-  const found = await stat(path).catch(unless('ENOENT'))
+export async function permissionsOf(path: string): Promise<FilePermissions | null> {
+  const found = await stat(path).catch(nullOn('ENOENT'))
   return found === null ? null : { uid: found.uid, gid: found.gid, mode: found.mode & 0o7777 }
 }
 
@@ -86,7 +86,7 @@ export async function accessOf(path: string): Promise<Access | null> {
  * users can only pick one of their own groups. If the group cannot be set, the actual group gets no more permissions
  * than other users.
  */
-async function giveAccess(file: FileHandle, { uid, gid, mode }: Access): Promise<void> {
+async function applyPermissions(file: FileHandle, { uid, gid, mode }: FilePermissions): Promise<void> {
   const own = await file.stat()
   const hasGroup = own.gid === gid || (await isAllowed(file.chown(-1, gid)))
   await file.chmod(hasGroup ? mode : mode & (~0o2070 | ((mode & 0o7) << 3)))
@@ -96,7 +96,7 @@ async function giveAccess(file: FileHandle, { uid, gid, mode }: Access): Promise
 
 /** Whether a `chown` succeeded. It fails with EINVAL in a container for a user or group that has no mapped id. */
 async function isAllowed(step: Promise<void>): Promise<boolean> {
-  return (await step.then(() => true, unless('EPERM', 'EINVAL'))) ?? false
+  return (await step.then(() => true, nullOn('EPERM', 'EINVAL'))) ?? false
 }
 
 type FileErrorCode = 'ENOENT' | 'EEXIST' | 'EPERM' | 'EINVAL'
@@ -106,13 +106,13 @@ export function isFileError(error: unknown, ...codes: FileErrorCode[]): boolean 
 }
 
 /** Returns a `catch` handler that maps these error codes to null and rethrows all other errors. */
-function unless(...codes: FileErrorCode[]): (error: unknown) => null {
+function nullOn(...codes: FileErrorCode[]): (error: unknown) => null {
   return (error) => {
     if (isFileError(error, ...codes)) return null
     throw error
   }
 }
 
-async function isDone(step: Promise<void>): Promise<boolean> {
-  return (await step.then(() => true, unless('ENOENT'))) ?? false
+async function succeedsUnlessMissing(step: Promise<void>): Promise<boolean> {
+  return (await step.then(() => true, nullOn('ENOENT'))) ?? false
 }

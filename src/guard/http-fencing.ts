@@ -7,7 +7,7 @@
 // it.
 import { checkMethods, checkOptions, invalidOption } from './arguments.ts'
 import { GuardError, statuses } from './errors.ts'
-import { assertAdmitted, parseToken, verdictOn } from './fence.ts'
+import { assertAdmitted, parseToken, checkAgainstStore } from './fence.ts'
 import type { Fence, HighestTokens } from './fence.ts'
 
 export interface FencingOptions<Request> {
@@ -39,7 +39,7 @@ export interface Problem {
   readonly highest?: number
 }
 
-export type Passage =
+export type Admission =
   | { readonly kind: 'unguarded' }
   | { readonly kind: 'admitted'; readonly fencing: Fencing }
   | { readonly kind: 'refused'; readonly problem: Problem }
@@ -72,25 +72,25 @@ export function checkFencing(options: unknown): void {
 }
 
 /** Checks a request's token. Fails closed: rejects if `resource` throws or the token store cannot be reached. */
-export async function pass<Request extends RequestWithHeaders>(
+export async function checkRequest<Request extends RequestWithHeaders>(
   request: Request,
   { resource: resourceOf, tokens }: FencingOptions<Request>,
-): Promise<Passage> {
+): Promise<Admission> {
   const resource = resourceOf(request)
   if (resource === null) return { kind: 'unguarded' }
   const header = request.headers[headerName]
   if (header === undefined)
-    return refused({ code: 'token_required', detail: 'send the token of the lock you hold as `Fencing-Token`' })
+    return rejection({ code: 'token_required', detail: 'send the token of the lock you hold as `Fencing-Token`' })
   // If the header is sent twice, Node.js joins the values with a comma, and the result does not parse as a token.
   const token = typeof header === 'string' ? parseToken(header.trim()) : null
   if (token === null)
-    return refused({ code: 'invalid_token', detail: '`Fencing-Token` is one integer from 1 to 2^53 - 1, in decimal' })
+    return rejection({ code: 'invalid_token', detail: '`Fencing-Token` is one integer from 1 to 2^53 - 1, in decimal' })
   const fence = { resource, token }
-  const verdict = await verdictOn(tokens, fence)
+  const verdict = await checkAgainstStore(tokens, fence)
   if (verdict.kind === 'stale') {
     const { highest } = verdict
     const detail = 'a higher token was seen: you are not the holder any more, stop'
-    return refused({ code: 'token_stale', detail, token, ...(highest === null ? {} : { highest }) })
+    return rejection({ code: 'token_stale', detail, token, ...(highest === null ? {} : { highest }) })
   }
   const fencing = { ...fence, confirm: () => assertAdmitted(tokens, fence) }
   fencings.set(request, fencing)
@@ -104,8 +104,8 @@ const titles: Readonly<Record<Problem['code'], string>> = {
 }
 
 /** Builds the rejection. It omits the resource name, which could reveal internals of the service to the caller. */
-function refused(said: Pick<Problem, 'code' | 'detail' | 'token' | 'highest'>): Passage {
-  const { code } = said
-  const problem = { type: `urn:holdfast:error:${code}`, title: titles[code], status: statuses[code], ...said }
+function rejection(fields: Pick<Problem, 'code' | 'detail' | 'token' | 'highest'>): Admission {
+  const { code } = fields
+  const problem = { type: `urn:holdfast:error:${code}`, title: titles[code], status: statuses[code], ...fields }
   return { kind: 'refused', problem }
 }

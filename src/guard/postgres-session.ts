@@ -1,7 +1,7 @@
 // Inspects the PostgreSQL client that the caller passed in. An object with a `query` method may be a single connection
 // or a pool, and may already be in a transaction. We find out by querying the server, not by recognizing libraries.
 import { GuardError } from './errors.ts'
-import { checkMethods, hasMethod, shown } from './arguments.ts'
+import { checkMethods, hasMethod, describeValue } from './arguments.ts'
 
 /** The subset of a `pg` client or pool that the guard uses. Many libraries built on `pg` also provide it. */
 export interface PostgresQueries {
@@ -16,11 +16,11 @@ export function checkQueries(name: string, queries: unknown): void {
 }
 
 /** Runs a query and returns its first row, or null. `pg` returns `{ rows }`; many other libraries return an array. */
-export async function askRow(queries: PostgresQueries, text: string, values?: unknown[]): Promise<PostgresRow | null> {
-  const answer = await queries.query(text, values)
-  const rows: unknown = Array.isArray(answer) ? answer : Object(answer).rows
+export async function queryRow(queries: PostgresQueries, text: string, values?: unknown[]): Promise<PostgresRow | null> {
+  const result = await queries.query(text, values)
+  const rows: unknown = Array.isArray(result) ? result : Object(result).rows
   if (Array.isArray(rows)) return rows[0] ?? null
-  throw new GuardError('invalid_option', `a query must resolve to rows or { rows }, not to ${shown(answer)}`)
+  throw new GuardError('invalid_option', `a query must resolve to rows or { rows }, not to ${describeValue(result)}`)
 }
 
 /**
@@ -35,35 +35,35 @@ export const isMarkedOpen = "current_setting('holdfast.open', true) IS NOT DISTI
 
 /** Marks the open transaction of this connection, if there is one. */
 export async function markTransaction(queries: PostgresQueries, mark: string): Promise<void> {
-  await askRow(queries, markOpen, [mark])
+  await queryRow(queries, markOpen, [mark])
 }
 
 /** Like `markTransaction`, but throws `invalid_option` if this is a pool. */
 export async function markConnection(client: PostgresQueries, mark: string): Promise<void> {
   // A pool of size one behaves like a single connection until it replaces that connection, so only its properties
   // reveal it.
-  if ('totalCount' in client && 'idleCount' in client) throw isPool()
+  if ('totalCount' in client && 'idleCount' in client) throw poolError()
   // Only a single connection has a backend process id, which the server sends when the connection is established.
   if ('processID' in client && typeof client.processID === 'number') return markTransaction(client, mark)
-  const ask = (): Promise<PostgresRow | null> => askRow(client, markOpen, [mark])
+  const query = (): Promise<PostgresRow | null> => queryRow(client, markOpen, [mark])
   // A connection runs concurrent queries in sequence on one backend. A pool sends the second query to another backend.
-  const [one, other] = await Promise.all([ask(), ask()])
-  if (one?.['backend'] !== other?.['backend'] && (await answersAtOnce(client))) throw isPool()
+  const [one, other] = await Promise.all([query(), query()])
+  if (one?.['backend'] !== other?.['backend'] && (await runsConcurrently(client))) throw poolError()
 }
 
 /**
  * Whether the client runs two queries concurrently. Behind a pooler such as PgBouncer, one connection may use several
  * backends in turn, but never two at once.
  */
-async function answersAtOnce(client: PostgresQueries): Promise<boolean> {
+async function runsConcurrently(client: PostgresQueries): Promise<boolean> {
   const now = 'extract(epoch FROM clock_timestamp())::float8'
-  const ask = (): Promise<PostgresRow | null> =>
-    askRow(client, `SELECT ${now} AS begun, pg_sleep(0.1)::text, ${now} AS ended`)
-  const [one, other] = await Promise.all([ask(), ask()])
+  const query = (): Promise<PostgresRow | null> =>
+    queryRow(client, `SELECT ${now} AS begun, pg_sleep(0.1)::text, ${now} AS ended`)
+  const [one, other] = await Promise.all([query(), query()])
   return Number(one?.['begun']) < Number(other?.['ended']) && Number(other?.['begun']) < Number(one?.['ended'])
 }
 
-function isPool(): GuardError {
+function poolError(): GuardError {
   const why = 'this sends queries to several connections, and a transaction needs one: take a connection from the pool'
   return new GuardError('invalid_option', why)
 }

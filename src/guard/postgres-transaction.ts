@@ -12,7 +12,7 @@ import type { Fence } from './fence.ts'
 import { guardErrorOf } from './postgres.ts'
 import {
   SessionWatch,
-  askRow,
+  queryRow,
   checkQueries,
   errorWithState,
   isMarkedOpen,
@@ -30,7 +30,7 @@ export interface GuardedTransaction extends Fence {
   readonly idleMs?: number | undefined
 }
 
-const idleMostMs = 2_147_483_647
+const idleMaxMs = 2_147_483_647
 
 /**
  * Runs `work` in a guarded transaction. If a higher token was seen for the resource, rejects with `token_stale` without
@@ -46,7 +46,7 @@ export async function guardedTransaction<Client extends PostgresQueries, Result>
   work: (client: Client) => Promise<Result>,
 ): Promise<Result> {
   checkQueries('client', client)
-  const { idleMs = 10_000, ...fence } = checked(options)
+  const { idleMs = 10_000, ...fence } = checkedOptions(options)
   if (typeof work !== 'function') throw invalidOption('work', 'must be a function', work)
   const session = new SessionWatch(client)
   try {
@@ -81,22 +81,22 @@ export async function guardOpenTransaction(
 ): Promise<void> {
   const transaction = typeof queries === 'function' && !('query' in queries) ? { query: queries } : queries
   checkQueries('queries', transaction)
-  const { idleMs, ...fence } = checked(options)
+  const { idleMs, ...fence } = checkedOptions(options)
   const mark = randomUUID()
   await markTransaction(transaction as PostgresQueries, mark)
-  const guarded = await askGuard(transaction as PostgresQueries, { fence, idleMs, mark, onlyIf: isMarkedOpen })
+  const guarded = await callGuard(transaction as PostgresQueries, { fence, idleMs, mark, onlyIf: isMarkedOpen })
   if (guarded !== null) return
   const why = 'no transaction is open here: pass what your library gives you inside of a transaction'
   throw new GuardError('invalid_option', why)
 }
 
-function checked(options: GuardedTransaction): GuardedTransaction {
+function checkedOptions(options: GuardedTransaction): GuardedTransaction {
   checkFenceOptions(options, ['idleMs'])
   checkFence(options)
   const { resource, token, idleMs } = options
   if (idleMs === undefined) return { resource, token }
-  if (typeof idleMs === 'number' && idleMs >= 0 && idleMs <= idleMostMs) return { resource, token, idleMs }
-  throw invalidOption('idleMs', `must be a number of milliseconds from 0 to ${idleMostMs}`, idleMs)
+  if (typeof idleMs === 'number' && idleMs >= 0 && idleMs <= idleMaxMs) return { resource, token, idleMs }
+  throw invalidOption('idleMs', `must be a number of milliseconds from 0 to ${idleMaxMs}`, idleMs)
 }
 
 /** Opens a transaction, checks the token in it, and returns the transaction id. */
@@ -109,7 +109,7 @@ async function begin(client: PostgresQueries, fence: Fence, idleMs: number): Pro
   // If the marker outlived its statement, the caller already had a transaction open. Another guarded transaction may
   // also have begun concurrently, through another object that wraps the same connection.
   const onlyIf = `NOT (${isMarkedOpen}) AND coalesce(current_setting('holdfast.guarded', true), '') = ''`
-  const transaction = await askGuard(client, { fence, idleMs, mark, onlyIf }).catch(async (error: unknown) => {
+  const transaction = await callGuard(client, { fence, idleMs, mark, onlyIf }).catch(async (error: unknown) => {
     await rollBack(client)
     throw error
   })
@@ -127,7 +127,7 @@ function alreadyOpen(cause?: unknown): GuardError {
   return new GuardError('invalid_option', why, { cause })
 }
 
-interface Asked {
+interface GuardCall {
   readonly fence: Fence
   readonly idleMs: number | undefined
   readonly mark: string
@@ -136,7 +136,7 @@ interface Asked {
 }
 
 /** Calls `holdfast_guard` and returns the transaction id, or null if `onlyIf` is false. */
-async function askGuard(queries: PostgresQueries, { fence, idleMs, mark, onlyIf }: Asked): Promise<string | null> {
+async function callGuard(queries: PostgresQueries, { fence, idleMs, mark, onlyIf }: GuardCall): Promise<string | null> {
   const { resource, token } = fence
   // If the holder pauses while results are in transit, the server is blocked on sending and does not count the session
   // as idle. `tcp_user_timeout` covers that case.
@@ -151,7 +151,7 @@ async function askGuard(queries: PostgresQueries, { fence, idleMs, mark, onlyIf 
     'pg_current_xact_id()::text AS transaction',
   ]
   const text = `SELECT ${wanted.join(', ')} WHERE ${onlyIf}`
-  const row = await askRow(queries, text, [mark, resource, token, ...given]).catch((error: unknown) => {
+  const row = await queryRow(queries, text, [mark, resource, token, ...given]).catch((error: unknown) => {
     throw guardErrorOf(error, fence)
   })
   return row === null ? null : String(row['transaction'])
@@ -163,7 +163,7 @@ async function commit(client: PostgresQueries, fence: Fence, transaction: string
     const why = 'a statement had failed, and its error did not reach us: nothing was written'
     return new GuardError('not_committed', why, { details, cause })
   }
-  const open = await askRow(client, 'SELECT pg_current_xact_id_if_assigned()::text AS transaction').catch(
+  const open = await queryRow(client, 'SELECT pg_current_xact_id_if_assigned()::text AS transaction').catch(
     async (error: unknown) => {
       await rollBack(client)
       throw errorWithState(failedTransactionState, error) !== null ? failed(error) : error
@@ -181,10 +181,10 @@ async function commit(client: PostgresQueries, fence: Fence, transaction: string
  * After a failed statement, COMMIT rolls back and returns the tag ROLLBACK. If the library hides the tag, ask the
  * server.
  */
-async function isCommitted(client: PostgresQueries, answer: unknown, transaction: string): Promise<boolean> {
-  const command: unknown = Object(answer).command
+async function isCommitted(client: PostgresQueries, result: unknown, transaction: string): Promise<boolean> {
+  const command: unknown = Object(result).command
   if (typeof command === 'string') return command === 'COMMIT'
-  const row = await askRow(client, 'SELECT pg_xact_status($1::text::xid8) AS status', [transaction])
+  const row = await queryRow(client, 'SELECT pg_xact_status($1::text::xid8) AS status', [transaction])
   return row?.['status'] === 'committed'
 }
 

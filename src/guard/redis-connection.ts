@@ -41,32 +41,32 @@ const scriptSha1 = createHash('sha1').update(guardScript).digest('hex')
 export async function runScript(redis: RedisConnection, given: RedisScriptOptions): Promise<readonly unknown[]> {
   let reply: unknown
   try {
-    reply = await sent(
-      'evalsha' in redis ? redis.evalsha(scriptSha1, ...listed(given)) : redis.evalSha(scriptSha1, given),
+    reply = await requirePromise(
+      'evalsha' in redis ? redis.evalsha(scriptSha1, ...flatArguments(given)) : redis.evalSha(scriptSha1, given),
     )
   } catch (error) {
     if (!isReply(error, 'NOSCRIPT')) throw error
-    reply = await ('evalsha' in redis ? redis.eval(guardScript, ...listed(given)) : redis.eval(guardScript, given))
+    reply = await ('evalsha' in redis ? redis.eval(guardScript, ...flatArguments(given)) : redis.eval(guardScript, given))
   }
   if (Array.isArray(reply)) return reply
   // Inside MULTI, Redis only queues the script until EXEC, so the guard would never see its result.
-  if (String(reply) === 'QUEUED') throw inTransaction()
+  if (String(reply) === 'QUEUED') throw inTransactionError()
   throw new GuardError('memory_damaged', 'Redis answered the guard’s script with something else than it returns')
 }
 
-function listed({ keys, arguments: words }: RedisScriptOptions): [keyCount: number, ...keysAndArguments: RedisWord[]] {
+function flatArguments({ keys, arguments: words }: RedisScriptOptions): [keyCount: number, ...keysAndArguments: RedisWord[]] {
   return [keys.length, ...keys, ...words]
 }
 
 /**
  * Throws unless the call returned a promise. Pipeline and MULTI objects have a client's methods but return themselves.
  */
-function sent(answer: Promise<unknown>): Promise<unknown> {
-  if (hasMethod(answer, 'then')) return answer
-  throw inTransaction()
+function requirePromise(result: Promise<unknown>): Promise<unknown> {
+  if (hasMethod(result, 'then')) return result
+  throw inTransactionError()
 }
 
-function inTransaction(): GuardError {
+function inTransactionError(): GuardError {
   const why = 'redis: must be a connection of its own, not a pipeline or MULTI, whose EXEC may still run this write'
   return new GuardError('invalid_option', why)
 }

@@ -14,7 +14,7 @@ const wordsMax = 1000
  * Encodes the commands as keys and arguments for the script, excluding the guard's own key and token. The guard's key
  * is KEYS[1], so the indexes here start at 2. Throws `invalid_option`.
  */
-export function scriptWords(commands: unknown): RedisScriptOptions {
+export function encodeCommands(commands: unknown): RedisScriptOptions {
   if (!Array.isArray(commands)) throw invalidOption('commands', 'must be a list of commands', commands)
   const keys: (string | Buffer)[] = []
   const words: (string | Buffer)[] = []
@@ -25,9 +25,9 @@ export function scriptWords(commands: unknown): RedisScriptOptions {
     if (length === 0 || length > wordsMax) throw invalidOption(name, `must have 1 to ${wordsMax} words`, length)
     words.push(String(length))
     // Unlike `forEach`, this loop visits the holes of a sparse array, so they are rejected.
-    for (const [place, word] of command.entries()) {
-      if (isKey(word)) words.push(String(keys.push(keyOf(`${name}[${place}].key`, word.key)) + 1))
-      else words.push('0', wordOf(`${name}[${place}]`, word))
+    for (const [position, word] of command.entries()) {
+      if (isKey(word)) words.push(String(keys.push(keyOf(`${name}[${position}].key`, word.key)) + 1))
+      else words.push('0', wordOf(`${name}[${position}]`, word))
     }
   })
   return { keys, arguments: words }

@@ -9,7 +9,7 @@ import { checkFence } from './fence.ts'
 import type { Fence, HighestTokens, Verdict } from './fence.ts'
 import { checkConnection, isReply, runScript } from './redis-connection.ts'
 import type { RedisConnection, RedisScriptOptions, RedisWord } from './redis-connection.ts'
-import { keyOf, scriptWords, wordOf } from './redis-words.ts'
+import { keyOf, encodeCommands, wordOf } from './redis-words.ts'
 import type { RedisCommands } from './redis-words.ts'
 
 export interface GuardedSet extends Fence {
@@ -63,7 +63,7 @@ export async function guardedCommands(redis: RedisConnection, guarded: GuardedCo
   checkFenceOptions(guarded, ['commands'])
   checkFence(guarded)
   const { resource, token, commands } = guarded
-  const { verdict, replies } = await run(redis, { resource, token }, scriptWords(commands))
+  const { verdict, replies } = await run(redis, { resource, token }, encodeCommands(commands))
   if (verdict.kind === 'admitted') return replies
   throw staleToken({ resource, token, highest: verdict.highest })
 }
@@ -79,14 +79,14 @@ export function redisTokens(redis: RedisConnection): HighestTokens {
   }
 }
 
-interface Answer {
+interface ScriptResult {
   readonly verdict: Verdict
   readonly replies: unknown[]
 }
 
-async function run(redis: RedisConnection, { resource, token }: Fence, given: RedisScriptOptions): Promise<Answer> {
-  const whole = { keys: [guardKey(resource), ...given.keys], arguments: [String(token), ...given.arguments] }
-  const [first, ...replies] = await runScript(redis, whole).catch((error: unknown) => {
+async function run(redis: RedisConnection, { resource, token }: Fence, given: RedisScriptOptions): Promise<ScriptResult> {
+  const scriptInput = { keys: [guardKey(resource), ...given.keys], arguments: [String(token), ...given.arguments] }
+  const [first, ...replies] = await runScript(redis, scriptInput).catch((error: unknown) => {
     throw guardErrorOf(error, { resource, token })
   })
   // Some clients can be configured to return Buffers instead of strings.

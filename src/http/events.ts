@@ -1,15 +1,15 @@
 // Encodes events for both transports, and sends them as server-sent events. Each event is serialized once, and each page
 // is encoded once per transport, however many listeners there are.
 import type { FastifyReply, FastifyRequest } from 'fastify'
-import type { Outlet } from '../node/events/feed.ts'
-import { memoized } from '../node/events/memo.ts'
-import type { Item, Page } from '../node/events/page.ts'
+import type { EventSink } from '../node/events/feed.ts'
+import { memoize } from '../node/events/memo.ts'
+import type { PageItem, Page } from '../node/events/page.ts'
 import { eventId, showEvent } from '../service/operations/views.ts'
 
 /** Server-sent events, or a JSON array for a line of a multiplexed connection. */
 export type Framing = 'eventStream' | 'array'
 
-const textOf = memoized((event: Item['event']) => JSON.stringify(showEvent(event)))
+const textOf = memoize((event: PageItem['event']) => JSON.stringify(showEvent(event)))
 const pages: Readonly<Record<Framing, WeakMap<Page, Buffer>>> = { eventStream: new WeakMap(), array: new WeakMap() }
 
 export function encodePage(page: Page, framing: Framing, cluster: string): Buffer {
@@ -25,18 +25,18 @@ export function encodePage(page: Page, framing: Framing, cluster: string): Buffe
 }
 
 /** An empty id makes an `EventSource` forget the previous id. */
-function serverSentEvent({ cursor, event }: Item, cluster: string): string {
+function serverSentEvent({ cursor, event }: PageItem, cluster: string): string {
   return `id:${cursor === null ? '' : ` ${eventId(cluster, cursor)}`}\nevent: ${event.type}\ndata: ${textOf(event)}\n\n`
 }
 
-function objectWithId({ cursor, event }: Item, cluster: string): string {
+function objectWithId({ cursor, event }: PageItem, cluster: string): string {
   return `{"id":${cursor === null ? 'null' : `"${eventId(cluster, cursor)}"`},${textOf(event).slice(1)}`
 }
 
 /** Begins every stream: how many milliseconds an `EventSource` waits before it reconnects. */
 const retryField = 'retry: 1000\n\n'
 
-export function openEventStream(reply: FastifyReply, cluster: string): Outlet {
+export function openEventStream(reply: FastifyReply, cluster: string): EventSink {
   const { raw } = reply
   reply.hijack()
   for (const [name, value] of Object.entries(reply.getHeaders())) if (value !== undefined) raw.setHeader(name, value)

@@ -4,7 +4,7 @@ import type { FastifyReply } from 'fastify'
 import { errorRows } from '../api/errors.ts'
 import { problemBody } from '../api/problem.ts'
 import type { ProblemDetails } from '../api/problem.ts'
-import type { Outlet } from '../node/events/feed.ts'
+import type { EventSink } from '../node/events/feed.ts'
 import type { ServedNode } from '../node/served-node.ts'
 import { appliedIndex, leaderUrl } from '../service/core/node-status.ts'
 import { RawBody } from '../service/core/responder.ts'
@@ -74,7 +74,7 @@ export class HttpResponder implements Responder {
     this.#begin().send(error)
   }
 
-  openStream(cluster: string): Outlet {
+  openStream(cluster: string): EventSink {
     addCommonHeaders(this.#node, this.#reply)
     closeIfUnread(this.#reply)
     return openEventStream(this.#reply, cluster)

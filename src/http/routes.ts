@@ -1,6 +1,6 @@
 // The HTTP API: the method and path of each operation.
 import type { TSchema } from 'typebox'
-import { Nothing } from '../api/fields.ts'
+import { NoContent } from '../api/fields.ts'
 import { limits } from '../api/limits.ts'
 import type { Status } from '../service/core/responder.ts'
 import * as operations from '../service/operations/index.ts'
@@ -33,7 +33,7 @@ export const muxProtocol = 'holdfast-calls'
 /** An upgrade never reaches this route (mux/upgrade.ts). It explains the protocol to a request without an upgrade. */
 const openCalls = operation({
   name: 'openCalls',
-  permission: null,
+  requires: null,
   summary: 'Switch to a connection that carries many calls',
   responses: {},
   errors: ['protocol_not_switched'],
@@ -109,7 +109,7 @@ export const statusCodes: Readonly<Record<Status, number>> = { ok: 200, created:
 
 /** The response schemas of a route, by HTTP status code. */
 export function responseSchemas({ operation }: Route): Record<number, TSchema> {
-  if (operation === openCalls) return { 101: Nothing }
+  if (operation === openCalls) return { 101: NoContent }
   const responses = Object.entries(operation.responses)
   return Object.fromEntries(responses.map(([status, schema]) => [statusCodes[status as Status], schema]))
 }

@@ -2,7 +2,7 @@ import { assert } from '../base/assert.ts'
 import { firstHolder } from './rules/runs.ts'
 import { isUnserved } from './rules/backlog.ts'
 import { isBounded } from './rules/work.ts'
-import { isRequestOver } from './state/due.ts'
+import { hasRequestEnded } from './state/due.ts'
 import { findRun, isSettled, jobsMax, runsKept } from './state/jobs.ts'
 import type { Job, LockState, Request } from './state/state.ts'
 
@@ -20,16 +20,16 @@ export function checkJobs(state: LockState, requests: readonly Request[]): void 
     unseen += job.requestCount
   }
   for (const request of requests) {
-    const { lock, token, terms } = request
-    if (terms.once === null) continue
+    const { lock, token, options } = request
+    if (options.once === null) continue
     unseen -= 1
-    assert(byName.get(lock.name)?.requests.get(terms.once.run)?.has(request) === true, 'a job knows its requests')
+    assert(byName.get(lock.name)?.requests.get(options.once.run)?.has(request) === true, 'a job knows its requests')
     assert(token === null || firstHolder(state, lock.name) === request, 'a job has one attempt at a time')
-    const run = findRun(state, lock.name, terms.once.run)
+    const run = findRun(state, lock.name, options.once.run)
     if (run === null) continue
-    const isLeaving = isRequestOver(request, state.time) || (isBounded(state) && isUnserved(state, lock))
+    const isLeaving = hasRequestEnded(request, state.time) || (isBounded(state) && isUnserved(state, lock))
     if (isSettled(run)) assert(token === null && isLeaving, 'a settled run is not granted')
-    else assert(token === null || terms.once.attempt === run.attempt + 1, 'attempts are counted one by one')
+    else assert(token === null || options.once.attempt === run.attempt + 1, 'attempts are counted one by one')
   }
   assert(unseen === 0, 'the requests of a job live')
 }
@@ -38,9 +38,9 @@ function checkJob({ changes, nextSequence }: LockState, { name, runs, requestCou
   assert(runs.length > 0 || requestCount > 0, 'a job without runs and requests takes no memory')
   assert(runs.length <= runsKept, 'runs are limited')
   assert(new Set(runs.map((run) => run.name)).size === runs.length, 'a run has one record')
-  runs.forEach((run, place) => {
+  runs.forEach((run, index) => {
     assert(run.lock === name, 'a run is found by its job')
-    assert(run.sequence < (runs[place + 1]?.sequence ?? nextSequence), 'runs are sorted by sequence number')
-    assert(changes.runs.has(run) === run.sequence >= changes.bornFrom, 'a run is noted until the next delta')
+    assert(run.sequence < (runs[index + 1]?.sequence ?? nextSequence), 'runs are sorted by sequence number')
+    assert(changes.runs.has(run) === run.sequence >= changes.firstNewSequence, 'a run is noted until the next delta')
   })
 }

@@ -1,8 +1,8 @@
 import type { LockName } from '../base/ids.ts'
 import { sortedFrom } from './collections/sorted.ts'
-import { owned, tokenOf } from './rules/answers.ts'
+import { identityField, tokenOf } from './rules/answers.ts'
 import { firstHolder, runView } from './rules/runs.ts'
-import { isRequestOver } from './state/due.ts'
+import { hasRequestEnded } from './state/due.ts'
 import type { RunView } from './state/outcome.ts'
 import type { LockState } from './state/state.ts'
 import { isBeforePage } from './views.ts'
@@ -45,17 +45,17 @@ export function listJobs(
 /** While a run is being retried, the attempt in progress replaces the record of the previous attempt. */
 function runsOf(state: LockState, name: LockName) {
   const { runs = [], requestCount = 0 } = state.jobs.byName.get(name) ?? {}
-  const running = runUnderWay(state, name)
+  const running = runInProgress(state, name)
   // `requestCount` includes the holder, even one that has expired but has not been removed yet.
-  const waiting = requestCount - ((firstHolder(state, name)?.terms.once ?? null) === null ? 0 : 1)
+  const waiting = requestCount - ((firstHolder(state, name)?.options.once ?? null) === null ? 0 : 1)
   if (running === null) return { running: [], ended: runs, waiting }
   return { running: [running], ended: runs.filter((run) => run.name !== running.name), waiting }
 }
 
-function runUnderWay(state: LockState, lock: LockName): RunView | null {
+function runInProgress(state: LockState, lock: LockName): RunView | null {
   const holder = firstHolder(state, lock)
-  if (holder === null || holder.terms.once === null || isRequestOver(holder, state.time)) return null
-  const { run: name, attempt, maxAttempts, at: startedAt } = holder.terms.once
-  const who = { owner: holder.owner, token: tokenOf(holder), ...owned(holder.terms.identity) }
+  if (holder === null || holder.options.once === null || hasRequestEnded(holder, state.time)) return null
+  const { run: name, attempt, maxAttempts, at: startedAt } = holder.options.once
+  const who = { owner: holder.owner, token: tokenOf(holder), ...identityField(holder.options.identity) }
   return { name, state: 'running', attempt, maxAttempts, startedAt, ...who }
 }

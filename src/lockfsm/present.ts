@@ -6,22 +6,22 @@ import type { LockName } from '../base/ids.ts'
 import { isNameBefore, orderedName } from './collections/byte-order.ts'
 import { sortedFrom } from './collections/sorted.ts'
 import { tokenOf } from './rules/answers.ts'
-import { factsOf } from './rules/events.ts'
-import { holderFrom, isRest } from './rules/sharing.ts'
-import type { EventFacts } from './state/event.ts'
+import { rawEventOf } from './rules/events.ts'
+import { holderFrom, isCooldown } from './rules/sharing.ts'
+import type { RawEvent } from './state/event.ts'
 import type { Lock, LockState } from './state/state.ts'
 
 /** One lock, or all locks with a name prefix. */
 export type Selection = { readonly lock: LockName } | { readonly prefix: string }
 
-const locksAtOnce = 256
+const locksPerBatch = 256
 
 export function isSelected(selection: Selection, name: LockName): boolean {
   return 'lock' in selection ? name === selection.lock : name.startsWith(selection.prefix)
 }
 
 /** Unlike the other views, this includes requests past their deadline, because their end events are still to come. */
-export function* presentState(state: LockState, selection: Selection): Generator<EventFacts, void> {
+export function* currentStateEvents(state: LockState, selection: Selection): Generator<RawEvent, void> {
   let locks = locksAfter(state, selection, null)
   while (locks.length > 0) {
     for (const lock of locks) yield* requestsFor(state, lock)
@@ -35,25 +35,25 @@ function locksAfter(state: LockState, selection: Selection, last: Lock | null): 
   const isPassed = (lock: Lock): boolean => (last === null ? isNameBefore(lock, first) : !isNameBefore(last, lock))
   const locks: Lock[] = []
   for (const lock of sortedFrom(state.locksByName, isPassed)) {
-    if (locks.length === locksAtOnce || !isSelected(selection, lock.name)) break
+    if (locks.length === locksPerBatch || !isSelected(selection, lock.name)) break
     locks.push(lock)
   }
   return locks
 }
 
 /** Iterates without copying the holders or the queue, because a lock can have very many requests and watchers. */
-function* requestsFor(state: LockState, lock: Lock): Generator<EventFacts, void> {
+function* requestsFor(state: LockState, lock: Lock): Generator<RawEvent, void> {
   // Skip requests that arrive during the scan. They have live events, and could keep the scan from finishing.
   const { nextToken, nextSequence } = state
   for (let grant = holderFrom(lock, 0); grant !== null; grant = holderFrom(lock, tokenOf(grant) + 1)) {
     if (tokenOf(grant) >= nextToken) break
-    yield factsOf(state, isRest(grant) ? 'resting' : 'held', grant)
+    yield rawEventOf(state, isCooldown(grant) ? 'resting' : 'held', grant)
   }
-  for (let place = 0; ; place++) {
-    const wait = lock.queue.at(place)
+  for (let index = 0; ; index++) {
+    const wait = lock.queue.at(index)
     if (wait === undefined || wait.sequence >= nextSequence) return
-    yield factsOf(state, 'waiting', wait)
+    yield rawEventOf(state, 'waiting', wait)
     // Earlier waiters may have left the queue during the yield, so find the position again.
-    while (place >= 0 && (lock.queue.at(place)?.sequence ?? Infinity) > wait.sequence) place--
+    while (index >= 0 && (lock.queue.at(index)?.sequence ?? Infinity) > wait.sequence) index--
   }
 }

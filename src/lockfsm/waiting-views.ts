@@ -3,22 +3,22 @@
 import type { LockName, RequestId, Sequence, SessionId } from '../base/ids.ts'
 import type { Mode, WaitsFor } from '../base/enums.ts'
 import {
-  holdersMentioned,
-  holdersScanned,
+  holdersReportedMax,
+  holdersScannedMax,
   holderView,
   liveHolders,
-  livesUntil,
-  owned,
-  placeInLine,
-  shareOf,
+  expiryOf,
+  identityField,
+  queueIndexOf,
+  modeFieldsOf,
 } from './rules/answers.ts'
-import { awaitedBy, isFreeFor, namesOf, severalWaitsFor } from './rules/several.ts'
-import { hasRoom, isRest } from './rules/sharing.ts'
+import { awaitedLocks, isFreeFor, namesOf, multiLockWaitsFor } from './rules/several.ts'
+import { isCompatible, isCooldown } from './rules/sharing.ts'
 import { revocationOf } from './state/due.ts'
-import type { HolderView, Owned, Share } from './state/outcome.ts'
+import type { HolderView, IdentityField, ModeFields } from './state/outcome.ts'
 import type { Lock, LockState, Request } from './state/state.ts'
 
-interface Prospects {
+interface HolderLiveness {
   /** The time since the grant or its last renewal. Absent if the grant ends at `endsInMs` regardless of renewals. */
   readonly silentMs?: number
   /** True if the holder renewed within half of its TTL. Clients renew after a third. */
@@ -29,9 +29,9 @@ interface Prospects {
   readonly endsInMs?: number
 }
 
-export interface HolderDetails extends HolderView, Prospects {}
+export interface HolderDetails extends HolderView, HolderLiveness {}
 
-export interface WaiterView extends Pick<Share, 'permits' | 'limit'>, Owned {
+export interface WaiterView extends Pick<ModeFields, 'permits' | 'limit'>, IdentityField {
   readonly sequence: Sequence
   readonly position: number
   readonly session: SessionId | null
@@ -46,14 +46,14 @@ export interface WaiterView extends Pick<Share, 'permits' | 'limit'>, Owned {
   readonly waitsFor: WaitsFor
 }
 
-export interface SeveralWaiterView extends WaiterView {
+export interface MultiLockWaiterView extends WaiterView {
   readonly locks: readonly LockName[]
   /** The requested locks that are currently unavailable. */
   readonly busy: readonly LockName[]
 }
 
 /** An unavailable lock that keeps a request waiting. */
-export interface Obstacle {
+export interface BlockingLock {
   readonly lock: LockName
   readonly waitsFor: WaitsFor
   /** `holders` and `ahead` each list at most ten. */
@@ -62,8 +62,8 @@ export interface Obstacle {
   readonly aheadCount: number
 }
 
-const waitersMentioned = 10
-const obstaclesMentioned = 10
+const waitersReportedMax = 10
+const blockingLocksReportedMax = 10
 
 /** The most holders that a read scans during a backlog, when most may have ended. It exceeds the per-session quota. */
 export const holdersScannedPerRead = 250_000
@@ -71,22 +71,22 @@ export const holdersScannedPerRead = 250_000
 export function holderDetails(
   state: LockState,
   lock: Lock,
-  { max = holdersMentioned, scannedMax = holdersScannedPerRead } = {},
+  { max = holdersReportedMax, scannedMax = holdersScannedPerRead } = {},
 ): readonly HolderDetails[] {
   return liveHolders(state, lock, max, scannedMax).map((grant) => grantDetails(state, grant))
 }
 
 export function grantDetails(state: LockState, grant: Request): HolderDetails {
-  return Object.assign(holderView(state, grant), prospectsOf(state, grant))
+  return Object.assign(holderView(state, grant), livenessOf(state, grant))
 }
 
-function prospectsOf({ time }: LockState, grant: Request): Prospects {
-  if (revocationOf(grant) !== null) return { endsInMs: livesUntil(grant) - time }
-  const { since, session, terms } = grant
+function livenessOf({ time }: LockState, grant: Request): HolderLiveness {
+  if (revocationOf(grant) !== null) return { endsInMs: expiryOf(grant) - time }
+  const { since, session, options } = grant
   const { ttlMs, deadline } = session ?? grant
   if (ttlMs === null || deadline === null) return {}
-  const lastAt = terms.maxHoldMs === 0 ? null : since + terms.maxHoldMs
-  if (isRest(grant) || (session === null && deadline === lastAt)) return { endsInMs: deadline - time }
+  const lastAt = options.maxHoldMs === 0 ? null : since + options.maxHoldMs
+  if (isCooldown(grant) || (session === null && deadline === lastAt)) return { endsInMs: deadline - time }
   // Clamp at 0, because a renewal with a shorter TTL leaves the deadline unchanged.
   const silentMs = Math.max(0, time - (deadline - ttlMs))
   const alive = silentMs <= ttlMs / 2
@@ -96,53 +96,53 @@ function prospectsOf({ time }: LockState, grant: Request): Prospects {
 export function waiterView(state: LockState, lock: Lock, wait: Request): WaiterView {
   return {
     sequence: wait.sequence,
-    position: placeInLine(lock, wait) + 1,
+    position: queueIndexOf(lock, wait) + 1,
     session: wait.session?.id ?? null,
     requestId: wait.id,
     owner: wait.owner,
-    mode: wait.terms.mode,
+    mode: wait.options.mode,
     waitedMs: state.time - wait.since,
     waitEndsInMs: Math.max(0, (wait.deadline ?? 0) - state.time),
     attended: wait.attempts.length > 0,
-    waitsFor: whatFor(lock, wait),
-    ...shareOf(wait),
-    ...owned(wait.terms.identity),
+    waitsFor: waitReason(lock, wait),
+    ...modeFieldsOf(wait),
+    ...identityField(wait.options.identity),
   }
 }
 
 /** Returns the first few multi-lock waiters for this lock. */
-export function severalWaiters(state: LockState, lock: Lock): readonly SeveralWaiterView[] {
-  return severalWaitsFor(state, lock)
-    .slice(0, waitersMentioned)
+export function multiLockWaiters(state: LockState, lock: Lock): readonly MultiLockWaiterView[] {
+  return multiLockWaitsFor(state, lock)
+    .slice(0, waitersReportedMax)
     .map(({ request }) => ({
       locks: namesOf(request),
-      busy: busyFor(state, request).map(({ name }) => name),
+      busy: busyLocks(state, request).map(({ name }) => name),
       ...waiterView(state, lock, request),
     }))
 }
 
-export function obstaclesOf(state: LockState, wait: Request): readonly Obstacle[] {
-  return busyFor(state, wait)
-    .slice(0, obstaclesMentioned)
+export function blockingLocks(state: LockState, wait: Request): readonly BlockingLock[] {
+  return busyLocks(state, wait)
+    .slice(0, blockingLocksReportedMax)
     .map((lock) => {
-      const aheadCount = placeInLine(lock, wait)
+      const aheadCount = queueIndexOf(lock, wait)
       const ahead = lock.queue
-        .first(Math.min(aheadCount, waitersMentioned))
+        .first(Math.min(aheadCount, waitersReportedMax))
         .map((each) => waiterView(state, lock, each))
-      const holders = holderDetails(state, lock, { scannedMax: holdersScanned })
-      return { lock: lock.name, waitsFor: whatFor(lock, wait), holders, ahead, aheadCount }
+      const holders = holderDetails(state, lock, { scannedMax: holdersScannedMax })
+      return { lock: lock.name, waitsFor: waitReason(lock, wait), holders, ahead, aheadCount }
     })
 }
 
-function busyFor(state: LockState, wait: Request): readonly Lock[] {
-  return awaitedBy(state, wait).filter((lock) => !isFreeFor(lock, wait.sequence))
+function busyLocks(state: LockState, wait: Request): readonly Lock[] {
+  return awaitedLocks(state, wait).filter((lock) => !isFreeFor(lock, wait.sequence))
 }
 
-function whatFor(lock: Lock, { sequence, terms }: Request): WaitsFor {
+function waitReason(lock: Lock, { sequence, options }: Request): WaitsFor {
   if (isFreeFor(lock, sequence)) return 'other_lock'
-  if (hasRoom(lock, terms)) return 'queue'
-  const { holder, sharers } = lock
-  if (sharers === null) return holder === null || isRest(holder) ? 'rest' : 'holder'
-  if (sharers.resting === sharers.grants.size) return 'rest'
-  return terms.mode === 'permits' && sharers.terms.mode === 'permits' ? 'permits' : 'holder'
+  if (isCompatible(lock, options)) return 'queue'
+  const { holder, group } = lock
+  if (group === null) return holder === null || isCooldown(holder) ? 'rest' : 'holder'
+  if (group.cooldowns === group.grants.size) return 'rest'
+  return options.mode === 'permits' && group.options.mode === 'permits' ? 'permits' : 'holder'
 }

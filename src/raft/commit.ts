@@ -59,7 +59,7 @@ export function entriesToApplyLoaded(state: RaftState, entries: readonly Entry[]
 /** Emits committed entries that are not applied yet, after reading them back from disk if necessary. */
 export function applyCommitted(state: RaftState, effects: Effect[]): void {
   // A member that lost its state machine applies nothing until it has a snapshot. It can reread entries then.
-  if (!state.hasState) return forgetBodies(state, state.durability.durableIndex)
+  if (!state.hasState) return evictEntries(state, state.durability.durableIndex)
   if (state.appliedIndex === state.commitIndex || state.applyLoad !== null) return
   const from = asIndex(state.appliedIndex + 1)
   if (from < windowFirst(state.log)) {
@@ -67,10 +67,10 @@ export function applyCommitted(state: RaftState, effects: Effect[]): void {
     return
   }
   apply(state, windowSlice(state.log, { from, to: state.commitIndex, bytesMax: Infinity }), effects)
-  forgetBodies(state, asIndex(Math.min(state.appliedIndex, state.durability.durableIndex)))
+  evictEntries(state, asIndex(Math.min(state.appliedIndex, state.durability.durableIndex)))
 }
 
-function forgetBodies({ log, options }: RaftState, keepAbove: Index): void {
+function evictEntries({ log, options }: RaftState, keepAbove: Index): void {
   shrinkWindow(log, { bytesMax: options.windowBytesMax, keepAbove })
 }
 

@@ -7,11 +7,11 @@ import type { Configuration, Member } from './entry.ts'
 import type { RaftState } from './state.ts'
 
 /** The configuration of a newly bootstrapped cluster. */
-export function firstConfiguration(founders: readonly Pick<Member, 'id' | 'diskId'>[]): Configuration {
-  return ascending(founders.map(({ id, diskId }) => ({ id, diskId, address: null, isLearner: false })))
+export function initialConfiguration(initialMembers: readonly Pick<Member, 'id' | 'diskId'>[]): Configuration {
+  return sortedById(initialMembers.map(({ id, diskId }) => ({ id, diskId, address: null, isLearner: false })))
 }
 
-export function ascending(members: readonly Member[]): Configuration {
+export function sortedById(members: readonly Member[]): Configuration {
   return members.toSorted((a, b) => (a.id < b.id ? -1 : 1))
 }
 

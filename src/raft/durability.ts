@@ -23,7 +23,7 @@ export function createDurability(durableIndex: Index): Durability {
     awaitedWrite: asWriteNumber(0),
     durableIndex,
     unsynced: [],
-    underWay: [],
+    inFlight: [],
   }
 }
 
@@ -96,7 +96,7 @@ export function writeCompleted(state: RaftState, writeNumber: WriteNumber): void
     () => `write ${writeNumber} completed after ${durability.doneWrite}`,
   )
   durability.doneWrite = writeNumber
-  while ((durability.underWay[0]?.writeNumber ?? Infinity) <= writeNumber) durability.underWay.shift()
+  while ((durability.inFlight[0]?.writeNumber ?? Infinity) <= writeNumber) durability.inFlight.shift()
   while ((durability.unsynced[0]?.writeNumber ?? Infinity) <= writeNumber) {
     durability.unsynced.shift()
     const next = durability.unsynced[0]
@@ -105,8 +105,8 @@ export function writeCompleted(state: RaftState, writeNumber: WriteNumber): void
 }
 
 /** Age of the oldest write in flight, in milliseconds; 0 if there is none. */
-export function writeUnderWayMs(state: RaftState): number {
-  const oldest = state.durability.underWay[0]
+export function oldestWriteAgeMs(state: RaftState): number {
+  const oldest = state.durability.inFlight[0]
   return oldest === undefined ? 0 : state.now - oldest.since
 }
 
@@ -126,6 +126,6 @@ export function send(state: RaftState, effects: Effect[], to: NodeId, message: M
 function beginWrite(state: RaftState): WriteNumber {
   const { durability } = state
   durability.lastWrite = asWriteNumber(durability.lastWrite + 1)
-  durability.underWay.push({ writeNumber: durability.lastWrite, since: state.now })
+  durability.inFlight.push({ writeNumber: durability.lastWrite, since: state.now })
   return durability.lastWrite
 }

@@ -4,7 +4,7 @@ import { assert } from '../base/assert.ts'
 import { asTerm } from '../base/ids.ts'
 import type { Index, NodeId, Term } from '../base/ids.ts'
 import { isEligible } from './configuration.ts'
-import { persistHardState, send, writeUnderWayMs } from './durability.ts'
+import { persistHardState, send, oldestWriteAgeMs } from './durability.ts'
 import type { Effect } from './effect.ts'
 import { lastTerm } from './log.ts'
 import { isFromVoter, isVoter } from './members.ts'
@@ -32,7 +32,7 @@ export function tickElection(state: RaftState, effects: Effect[]): void {
   // Vote requests are sent only once our own vote is on disk, so the campaign cannot time out before that.
   const isUnsent = role.kind === 'candidate' && !role.grantedBy.has(state.self)
   // A node with a slow disk does not campaign, because as leader it would slow down the cluster.
-  if (!mayCampaign(state) || isUnsent || writeUnderWayMs(state) >= slowWriteMs) {
+  if (!mayCampaign(state) || isUnsent || oldestWriteAgeMs(state) >= slowWriteMs) {
     state.role = { ...role, electionDeadline: state.now + drawElectionTimeout(state) }
     return
   }

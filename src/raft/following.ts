@@ -24,7 +24,7 @@ export function onAppendEntries(state: RaftState, from: NodeId, message: AppendE
   const follower = follow(state, from, message.round)
   if (follower === null) return
   follower.leaderCommit = asIndex(Math.max(follower.leaderCommit, message.leaderCommit))
-  if (!holds(state, message.prevLogIndex, message.prevLogTerm)) {
+  if (!hasEntry(state, message.prevLogIndex, message.prevLogTerm)) {
     // The start of our log is committed, so it is a safe fallback hint: the leader has that entry, or has trimmed it.
     const hint = lastIndexNotAbove(state.log, message.prevLogIndex, message.prevLogTerm) ?? state.log.start
     const { currentTerm: term, lastHeartbeatRound: round } = state
@@ -38,7 +38,7 @@ export function onAppendEntries(state: RaftState, from: NodeId, message: AppendE
     })
     return
   }
-  keepEntries(state, message.entries, effects)
+  appendMissing(state, message.entries, effects)
   // Our log is verified only up to the last entry sent: later entries may be from another term (B20, B30). It is always
   // verified up to its start, because the leader has every committed entry.
   const verified = asIndex(Math.max(message.prevLogIndex + message.entries.length, state.log.start.index))
@@ -92,7 +92,7 @@ function follow(state: RaftState, from: NodeId, round: number): Follower | null 
 }
 
 /** §5.3: whether our log has this entry. Committed entries always match, by leader completeness (§5.4.3). */
-function holds(state: RaftState, index: Index, term: Term): boolean {
+function hasEntry(state: RaftState, index: Index, term: Term): boolean {
   const ours = termAt(state.log, index)
   if (index > state.commitIndex) return ours === term
   assert(ours === null || ours === term, () => `committed entry ${index} differs from the leader's`)
@@ -103,9 +103,9 @@ function holds(state: RaftState, index: Index, term: Term): boolean {
  * Appends the entries that we lack. Truncates only from the first conflict, because matching entries may be committed
  * (B25, B26).
  */
-function keepEntries(state: RaftState, entries: readonly Entry[], effects: Effect[]): void {
+function appendMissing(state: RaftState, entries: readonly Entry[], effects: Effect[]): void {
   const { log } = state
-  const lacking = entries.findIndex(({ index, term }) => !holds(state, index, term))
+  const lacking = entries.findIndex(({ index, term }) => !hasEntry(state, index, term))
   if (lacking < 0) return
   const fresh = lacking === 0 ? entries : entries.slice(lacking)
   const replaced = (fresh[0]?.index ?? Infinity) <= log.lastIndex

@@ -63,12 +63,12 @@ export function checkTransition(before: Summary, after: Summary): void {
 }
 
 export function checkState(state: RaftState): void {
-  checkBesideLog(state)
+  checkStateExceptLog(state)
   checkLog(state.log)
 }
 
 /** `checkState` without `checkLog`, which is the slowest check and covers the data that changes least. */
-export function checkBesideLog(state: RaftState): void {
+export function checkStateExceptLog(state: RaftState): void {
   const { log, durability } = state
   assert(state.appliedIndex <= state.commitIndex, 'only committed entries are applied')
   assert(state.commitIndex <= log.lastIndex, 'only entries of the log are committed')
@@ -160,8 +160,8 @@ function checkLeader(state: RaftState, leader: Leader): void {
   assert(knowsAll, 'a leader sends to all other members, and to nobody else')
   const { window } = state.log
   let uncommitted = 0
-  for (let place = window.length - 1; place >= 0; place--) {
-    const entry = window[place]
+  for (let position = window.length - 1; position >= 0; position--) {
+    const entry = window[position]
     if (entry === undefined || entry.index < leader.termStart || entry.index <= state.commitIndex) break
     uncommitted += entryBytes(entry)
   }

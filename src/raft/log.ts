@@ -10,7 +10,7 @@ import type { Entry, EntryNote, LogStart, MemberReplaced, MembersChanged } from 
 
 export interface Log {
   /** Index and term of the last trimmed entry; both 0 if the log was never trimmed (§7). */
-  start: LogPlace
+  start: LogPosition
   lastIndex: Index
   /** Time of the last entry. */
   lastTime: ClusterTime
@@ -23,7 +23,7 @@ export interface Log {
   readonly changes: LoggedChange[]
 }
 
-export type LogPlace = Pick<LogStart, 'index' | 'term'>
+export type LogPosition = Pick<LogStart, 'index' | 'term'>
 
 /** Consecutive entries of one term, from `firstIndex` up to the next span. */
 export interface TermSpan {
@@ -99,7 +99,7 @@ export function termAt(log: Log, index: Index): Term | null {
  * Finds the last entry at or below `index` whose term is at most `term`: the latest position at which two logs can
  * match. This lets one rejection skip whole terms (§5.3, last paragraphs). Returns null if that position was trimmed.
  */
-export function lastIndexNotAbove(log: Log, index: Index, term: Term): LogPlace | null {
+export function lastIndexNotAbove(log: Log, index: Index, term: Term): LogPosition | null {
   let end = Math.min(index, log.lastIndex)
   for (let position = log.spans.length - 1; position >= 0; position--) {
     const span = log.spans[position]
@@ -161,7 +161,7 @@ export function startAt(log: Log, index: Index): void {
 }
 
 /** Discards all entries, leaving an empty log that starts at the given position (§7). */
-export function startOver(log: Log, { index, term, time }: LogStart): void {
+export function resetTo(log: Log, { index, term, time }: LogStart): void {
   log.start = { index, term }
   log.lastIndex = index
   log.lastTime = time

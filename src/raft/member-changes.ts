@@ -5,7 +5,7 @@
 // promotion (voter-disks.ts), so it counts as soon as it stores the promotion and helps to commit that entry.
 import { unreachable } from '../base/assert.ts'
 import { hasCommittedInTerm } from './commit.ts'
-import { ascending, isChanging, isEligible, memberIn } from './configuration.ts'
+import { sortedById, isChanging, isEligible, memberIn } from './configuration.ts'
 import type { Effect, RefuseChange } from './effect.ts'
 import type { Configuration, MembersChanged } from './entry.ts'
 import type { ChangeMembers, MemberChange } from './input.ts'
@@ -62,7 +62,7 @@ function changed(members: Configuration, change: MemberChange): Configuration {
   const { member: id, diskId } = change
   switch (change.kind) {
     case 'add':
-      return ascending([...members, { id, diskId, address: change.address, isLearner: true }])
+      return sortedById([...members, { id, diskId, address: change.address, isLearner: true }])
     case 'promote':
       return members.map((member) => (member.id === id ? { ...member, isLearner: false } : member))
     case 'remove':

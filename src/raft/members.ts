@@ -81,7 +81,7 @@ function hasVoterDisk(state: RaftState): boolean {
 }
 
 /** Whether we are the leader and the current disk of `member` has responded within the minimum election timeout. */
-export function isHeard({ role, options }: RaftState, member: NodeId, now: number): boolean {
+export function isInContact({ role, options }: RaftState, member: NodeId, now: number): boolean {
   const progress = role.kind === 'leader' ? role.progress.get(member) : undefined
   return progress !== undefined && progress.roundAnswered > 0 && now - progress.contactAt < options.electionTimeoutMinMs
 }

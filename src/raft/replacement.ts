@@ -19,7 +19,7 @@ import type { RaftState } from './state.ts'
 /** Proposes `diskId` as the current disk of `member`, or rejects the request with a reason. */
 export function replaceMember(state: RaftState, request: ReplaceMember, effects: Effect[]): void {
   const { member, diskId } = request
-  const reason = whyNot(state, request)
+  const reason = whyNotReplace(state, request)
   if (reason !== null || state.role.kind !== 'leader') {
     effects.push({ kind: 'refuseReplacement', member, diskId, reason: reason ?? 'notLeader' })
     return
@@ -34,7 +34,7 @@ export function replaceMember(state: RaftState, request: ReplaceMember, effects:
   state.role.progress.set(member, createProgress(state.log.lastIndex, -Infinity))
 }
 
-function whyNot(state: RaftState, { member, diskId }: ReplaceMember): RefuseReplacement['reason'] | null {
+function whyNotReplace(state: RaftState, { member, diskId }: ReplaceMember): RefuseReplacement['reason'] | null {
   const { role, members, self } = state
   if (role.kind !== 'leader') return 'notLeader'
   if (role.transfer !== null || !isEligible(state)) return 'transferring'

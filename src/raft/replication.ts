@@ -17,7 +17,7 @@ import { assignReads, confirmReads, readsNeedRound } from './reads.ts'
 import { beginRound, roundStartedAt } from './rounds.ts'
 import { sendSnapshotIfNeeded } from './snapshot.ts'
 import type { Leader, RaftState } from './state.ts'
-import { tellWhenUpToDate } from './transfer.ts'
+import { sendTimeoutNowIfCaughtUp } from './transfer.ts'
 
 /** Sends each member whatever is due: new entries, a new commit index, or a heartbeat round. */
 export function replicate(state: RaftState, leader: Leader, effects: Effect[]): void {
@@ -73,7 +73,7 @@ function sendAppend(
   effects: Effect[],
 ): void {
   const { member, progress, entries } = append
-  const prevLogIndex = progress.mode === 'snapshot' ? knownPlace(state, progress) : asIndex(progress.nextIndex - 1)
+  const prevLogIndex = progress.mode === 'snapshot' ? knownMatchIndex(state, progress) : asIndex(progress.nextIndex - 1)
   const prevLogTerm = termAt(state.log, prevLogIndex)
   assert(prevLogTerm !== null, () => `entry ${prevLogIndex} before an append is not in the log`)
   send(state, effects, member, {
@@ -93,7 +93,7 @@ function sendAppend(
 }
 
 /** The prevLogIndex for heartbeats to a member awaiting a snapshot: its match index, or 0, which always matches. */
-function knownPlace({ log }: RaftState, { matchIndex }: Progress): Index {
+function knownMatchIndex({ log }: RaftState, { matchIndex }: Progress): Index {
   return matchIndex >= log.start.index ? matchIndex : asIndex(0)
 }
 
@@ -135,7 +135,7 @@ export function onAppendAccepted(
   progress.voterMatchIndex = asIndex(Math.max(progress.voterMatchIndex, message.matchIndex))
   advanceCommit(state, leader, effects)
   confirmReads(state, leader, effects)
-  tellWhenUpToDate(state, leader, effects)
+  sendTimeoutNowIfCaughtUp(state, leader, effects)
 }
 
 /**

@@ -9,7 +9,7 @@ import { persistSnapshot, persistTrim } from './durability.ts'
 import type { Effect } from './effect.ts'
 import type { SnapshotMeta } from './entry.ts'
 import type { SnapshotReceived } from './input.ts'
-import { startAt, startOver, termAt } from './log.ts'
+import { startAt, resetTo, termAt } from './log.ts'
 import { updateMembers } from './members.ts'
 import { awaitSnapshot, probeFrom } from './progress.ts'
 import type { Progress } from './progress.ts'
@@ -89,7 +89,7 @@ function install(state: RaftState, snapshot: SnapshotMeta, effects: Effect[]): v
   const keepsTail = termAt(log, snapshot.index) === snapshot.term
   const sameUpTo = keepsTail ? log.lastIndex : state.commitIndex
   if (keepsTail) startAt(log, snapshot.index)
-  else startOver(log, snapshot)
+  else resetTo(log, snapshot)
   if (role.kind === 'follower') {
     role.verifiedIndex = asIndex(Math.min(role.verifiedIndex, sameUpTo))
     role.acknowledgedIndex = asIndex(Math.min(role.acknowledgedIndex, sameUpTo))

@@ -9,7 +9,7 @@ import type { RaftOptions } from './options.ts'
 import { drawElectionTimeout, followerOf } from './roles.ts'
 import type { RaftState } from './state.ts'
 
-export interface RaftSetup {
+export interface RaftStartOptions {
   readonly self: NodeId
   readonly options: RaftOptions
   readonly random: () => number
@@ -25,7 +25,7 @@ export interface RaftSetup {
   readonly hasState: boolean
 }
 
-export function createRaft(setup: RaftSetup): RaftState {
+export function createRaft(setup: RaftStartOptions): RaftState {
   const { stored, applied } = setup
   const state: RaftState = {
     self: setup.self,

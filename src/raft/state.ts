@@ -76,7 +76,7 @@ export interface Durability {
   /** The last write of each range of entries above `durableIndex`, ascending in both fields. */
   readonly unsynced: WrittenSpan[]
   /** Writes in flight, oldest first. */
-  readonly underWay: { readonly writeNumber: WriteNumber; readonly since: number }[]
+  readonly inFlight: { readonly writeNumber: WriteNumber; readonly since: number }[]
 }
 
 /** The entries from `firstIndex` up to the next span, or to the end of the log, were last written by `writeNumber`. */
@@ -156,7 +156,7 @@ interface ReadRequest {
 export interface Transfer {
   readonly to: NodeId
   /** False if the leader started the transfer itself, because its disk is slow or it was removed. */
-  readonly isAsked: boolean
+  readonly isRequested: boolean
   /** When the leader gives up. */
   deadline: number
   isTimeoutNowSent: boolean

@@ -52,7 +52,7 @@ export function step(state: RaftState, input: Input): readonly Effect[] {
     checkQuorum(state, state.role, effects)
     if (state.role.kind === 'leader') stepClock(state.role.clock, state.now)
   }
-  take(state, input, effects)
+  dispatch(state, input, effects)
   storeVoterSince(state, effects)
   const after = summarize(state)
   if (after.role !== before.role || after.term !== before.term || after.leader !== before.leader) {
@@ -68,7 +68,7 @@ export function wakeAt({ role }: RaftState): number {
   return Math.min(role.heartbeatDueAt, role.transfer?.deadline ?? Infinity)
 }
 
-function take(state: RaftState, input: Input, effects: Effect[]): void {
+function dispatch(state: RaftState, input: Input, effects: Effect[]): void {
   switch (input.kind) {
     case 'tick':
       return onTick(state, effects)
@@ -130,7 +130,7 @@ function onEntriesLoaded(state: RaftState, input: EntriesLoaded, effects: Effect
 
 function onMessage(state: RaftState, { from, voter, message }: Received, effects: Effect[]): void {
   // Accept unknown senders: one may have joined through an entry that we lack and only it can send (thesis §4.1).
-  if (from === state.self || !isSound(message)) return
+  if (from === state.self || !isWellFormed(message)) return
   const sender = { from, voter }
   if (message.term > state.currentTerm && entersTerm(state, sender, message)) enterTerm(state, message.term, effects)
   if (message.term < state.currentTerm) return onOldTerm(state, sender, message, effects)
@@ -213,7 +213,7 @@ function receive(state: RaftState, sender: Sender, message: Message, effects: Ef
 }
 
 /** Whether a message is well formed: its entries are consecutive, and their terms and times do not decrease. */
-function isSound(message: Message): boolean {
+function isWellFormed(message: Message): boolean {
   if (message.kind !== 'appendEntries') return true
   let index = message.prevLogIndex
   let term = message.prevLogTerm

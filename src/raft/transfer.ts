@@ -4,7 +4,7 @@
 // needs a leader (B62, H35). A leader that removes itself transfers once the removal is committed (thesis §4.2.2).
 import type { Index, NodeId } from '../base/ids.ts'
 import { isEligible } from './configuration.ts'
-import { send, writeUnderWayMs } from './durability.ts'
+import { send, oldestWriteAgeMs } from './durability.ts'
 import { campaign, mayCampaign, slowWriteMs } from './election.ts'
 import type { Effect } from './effect.ts'
 import type { TimeoutNow } from './message.ts'
@@ -24,26 +24,26 @@ export function transferLeadership(state: RaftState, to: NodeId | null, effects:
   const target = to ?? mostUpToDate(state, role)
   if (target === null || !state.voters.includes(target)) {
     effects.push({ kind: 'refuseTransfer', reason: 'unknownMember' })
-  } else if (role.transfer !== null && role.transfer.isAsked && role.transfer.to !== target) {
+  } else if (role.transfer !== null && role.transfer.isRequested && role.transfer.to !== target) {
     effects.push({ kind: 'refuseTransfer', reason: 'alreadyTransferring' })
   } else if (target === state.self) {
     // The target is already the leader, so report success.
     effects.push({ kind: 'roleChanged', role: 'leader', term: state.currentTerm, leader: state.self })
-  } else if (role.transfer === null || !role.transfer.isAsked) {
+  } else if (role.transfer === null || !role.transfer.isRequested) {
     const deadline = state.now + state.options.electionTimeoutMaxMs
-    role.transfer = { to: target, isAsked: true, deadline, isTimeoutNowSent: false }
-    tellWhenUpToDate(state, role, effects)
+    role.transfer = { to: target, isRequested: true, deadline, isTimeoutNowSent: false }
+    sendTimeoutNowIfCaughtUp(state, role, effects)
   }
 }
 
 /** Sends TimeoutNow once the transfer's target has the whole log. Call it on every acknowledgment. */
-export function tellWhenUpToDate(state: RaftState, leader: Leader, effects: Effect[]): void {
+export function sendTimeoutNowIfCaughtUp(state: RaftState, leader: Leader, effects: Effect[]): void {
   const { transfer } = leader
   const { lastIndex } = state.log
   if (transfer === null || transfer.isTimeoutNowSent || leader.progress.get(transfer.to)?.voterMatchIndex !== lastIndex)
     return
   transfer.isTimeoutNowSent = true
-  if (!transfer.isAsked) transfer.deadline = state.now + state.options.electionTimeoutMaxMs
+  if (!transfer.isRequested) transfer.deadline = state.now + state.options.electionTimeoutMaxMs
   send(state, effects, transfer.to, { kind: 'timeoutNow', term: state.currentTerm, lastLogIndex: lastIndex })
 }
 
@@ -51,11 +51,11 @@ export function tellWhenUpToDate(state: RaftState, leader: Leader, effects: Effe
 export function tickTransfer(state: RaftState, leader: Leader, effects: Effect[]): void {
   if (!isEligible(state)) return resign(state, leader, effects)
   const { transfer } = leader
-  const isSlow = writeUnderWayMs(state) >= offerAfterMs
+  const isSlow = oldestWriteAgeMs(state) >= offerAfterMs
   if (transfer !== null && state.now >= transfer.deadline) {
-    if (transfer.isAsked) effects.push({ kind: 'refuseTransfer', reason: 'timedOut' })
+    if (transfer.isRequested) effects.push({ kind: 'refuseTransfer', reason: 'timedOut' })
     leader.transfer = null
-  } else if (transfer !== null && !transfer.isAsked && !transfer.isTimeoutNowSent && !isSlow) {
+  } else if (transfer !== null && !transfer.isRequested && !transfer.isTimeoutNowSent && !isSlow) {
     leader.transfer = null
   }
   if (leader.transfer === null && isSlow && state.now >= leader.nextOfferAt) offer(state, leader, effects)
@@ -66,8 +66,8 @@ function resign(state: RaftState, leader: Leader, effects: Effect[]): void {
   const to = mostUpToDate(state, leader)
   if (leader.transfer === null && to !== null) {
     const deadline = state.now + state.options.electionTimeoutMinMs
-    leader.transfer = { to, isAsked: false, deadline, isTimeoutNowSent: false }
-    tellWhenUpToDate(state, leader, effects)
+    leader.transfer = { to, isRequested: false, deadline, isTimeoutNowSent: false }
+    sendTimeoutNowIfCaughtUp(state, leader, effects)
   }
   const { transfer } = leader
   if (transfer === null || transfer.isTimeoutNowSent || state.now >= transfer.deadline) stepDown(state, leader, effects)
@@ -82,8 +82,8 @@ function offer(state: RaftState, leader: Leader, effects: Effect[]): void {
   const to = mostUpToDate(state, leader)
   if (to === null || state.commitIndex <= state.durability.durableIndex) return
   leader.nextOfferAt = state.now + offerAfterMs
-  leader.transfer = { to, isAsked: false, deadline: state.now + 2 * state.options.heartbeatMs, isTimeoutNowSent: false }
-  tellWhenUpToDate(state, leader, effects)
+  leader.transfer = { to, isRequested: false, deadline: state.now + 2 * state.options.heartbeatMs, isTimeoutNowSent: false }
+  sendTimeoutNowIfCaughtUp(state, leader, effects)
 }
 
 /**
@@ -94,7 +94,7 @@ export function onTimeoutNow(state: RaftState, from: NodeId, message: TimeoutNow
   const { role } = state
   if (role.kind !== 'follower' || role.leader !== from) return
   if (!mayCampaign(state)) return
-  if (state.log.lastIndex < message.lastLogIndex || writeUnderWayMs(state) >= slowWriteMs) return
+  if (state.log.lastIndex < message.lastLogIndex || oldestWriteAgeMs(state) >= slowWriteMs) return
   campaign(state, true, effects)
 }
 

@@ -3,7 +3,7 @@
 import { parseArgs } from 'node:util'
 import { readAccessFlags } from '../access/flags.ts'
 import type { AccessFlags } from '../access/flags.ts'
-import { addressText, isWildcard, readAddress } from '../base/address.ts'
+import { formatAddress, isWildcard, readAddress } from '../base/address.ts'
 import type { Address } from '../base/address.ts'
 import { asNodeId } from '../base/ids.ts'
 import type { NodeId } from '../base/ids.ts'
@@ -34,7 +34,7 @@ export interface Config {
   readonly access: AccessFlags | null
   /** The path of the audit log, or null for stdout. */
   readonly auditFile: string | null
-  readonly dataFolder: string
+  readonly dataDirectory: string
   readonly heartbeatMs: number
   readonly electionTimeoutMinMs: number
   readonly electionTimeoutMaxMs: number
@@ -75,14 +75,14 @@ export function readConfig(args: readonly string[], environment: Readonly<Record
   // Treat an empty variable as unset, because Docker Compose passes unset variables as empty. Trimming removes the
   // carriage return that env files from Windows leave.
   const variable = (name: string): string | undefined => environment[name]?.trim() || undefined
-  const text = (flag: string, byDefault?: string): string => {
+  const text = (flag: string, defaultValue?: string): string => {
     const option = options.find((known) => known.flag === flag)
-    const value = flags[flag] ?? variable(option?.variable ?? '') ?? byDefault
+    const value = flags[flag] ?? variable(option?.variable ?? '') ?? defaultValue
     if (value === undefined || value === '') throw new ConfigError(`--${flag} (or ${option?.variable}) is missing`)
     return value
   }
-  const count = (flag: string, byDefault: number): number =>
-    parseCount(flag, text(flag, String(byDefault)), 1, 1024 ** 5)
+  const count = (flag: string, defaultValue: number): number =>
+    parseCount(flag, text(flag, String(defaultValue)), 1, 1024 ** 5)
   const given = (flag: string): string | null =>
     flags[flag] ?? variable(options.find((known) => known.flag === flag)?.variable ?? '') ?? null
   const { id, own, members, join } = readMembers(text, given)
@@ -91,10 +91,10 @@ export function readConfig(args: readonly string[], environment: Readonly<Record
   const heartbeatMs = parseCount('heartbeat-ms', text('heartbeat-ms', '75'), 10, 10_000)
   if (heartbeatMs * 3 > electionTimeoutMinMs)
     throw new ConfigError('--heartbeat-ms must be at most a third of --election-timeout-min-ms')
-  const wrong = (message: string): Error => new ConfigError(message)
-  const httpTls = readPortTls('http', given, wrong)
-  const peerTls = readPortTls('peer', given, wrong)
-  const peerListen = parseAddress('peer-listen', text('peer-listen', addressText(own)))
+  const configError = (message: string): Error => new ConfigError(message)
+  const httpTls = readPortTls('http', given, configError)
+  const peerTls = readPortTls('peer', given, configError)
+  const peerListen = parseAddress('peer-listen', text('peer-listen', formatAddress(own)))
   const isAlone = members.size === 1 && join.length === 0 && isLoopback(peerListen)
   const scheme = httpTls?.isRequired === true ? 'https' : 'http'
   return {
@@ -104,15 +104,15 @@ export function readConfig(args: readonly string[], environment: Readonly<Record
     httpTls,
     peerTls,
     peerListen,
-    access: readAccessFlags(given, wrong, { arePeersProven: peerTls?.isRequired === true || isAlone }),
+    access: readAccessFlags(given, configError, { arePeersProven: peerTls?.isRequired === true || isAlone }),
     auditFile: given('audit-file'),
     http,
-    httpUrl: parseUrl('http-url', text('http-url', `${scheme}://${addressText(advertisedAddress(http, own))}`)),
+    httpUrl: parseUrl('http-url', text('http-url', `${scheme}://${formatAddress(advertisedAddress(http, own))}`)),
     allowedOrigins: (flags['allow-origins'] ?? variable('HOLDFAST_ALLOW_ORIGINS') ?? '')
       .split(',')
       .filter((part) => part.trim() !== '')
       .map((part) => parseUrl('allow-origins', part.trim())),
-    dataFolder: text('data', `.holdfast/${id}`),
+    dataDirectory: text('data', `.holdfast/${id}`),
     heartbeatMs,
     electionTimeoutMinMs,
     electionTimeoutMaxMs: parseCount(
@@ -136,8 +136,8 @@ export function readConfig(args: readonly string[], environment: Readonly<Record
       heldBytesMax: count('log-held-bytes', 1024 ** 3),
     },
     neverFound: parseSwitch('never-found', text('never-found', 'false')),
-    logLevel: parseWord('log-level', text('log-level', 'info'), logLevels),
-    logFormat: parseWord('log-format', text('log-format', 'json'), logFormats),
+    logLevel: parseEnum('log-level', text('log-level', 'info'), logLevels),
+    logFormat: parseEnum('log-format', text('log-format', 'json'), logFormats),
   }
 }
 
@@ -146,7 +146,7 @@ function readMembers(
   text: (flag: string) => string,
   given: (flag: string) => string | null,
 ): Pick<Config, 'id' | 'members' | 'join'> & { readonly own: Address } {
-  const join = given('join')?.split(',').map(parseContact) ?? []
+  const join = given('join')?.split(',').map(parseJoinAddress) ?? []
   const members = new Map(join.length > 0 && given('members') === null ? [] : parseMembers(text('members')))
   const id = asNodeId(text('id'))
   if (join.length === 0 && !members.has(id)) throw new ConfigError(`--id: ${id} is not one of --members`)
@@ -162,7 +162,7 @@ function readMembers(
 }
 
 /** Parses one address of `--join`. It may have an `id=` prefix, as in `--members`. */
-function parseContact(part: string): Address {
+function parseJoinAddress(part: string): Address {
   if (/^\s*https?:\/\//.test(part))
     throw new ConfigError(
       `--join: ${quoted(part)} is an address for clients. \`holdfast members\` shows those for peers`,
@@ -174,9 +174,9 @@ function parseFlags(args: readonly string[]): Readonly<Record<string, string | u
   try {
     const known = Object.fromEntries(options.map(({ flag }) => [flag, { type: 'string' as const }]))
     const switches = options.filter(({ isSwitch }) => isSwitch).map(({ flag }) => `--${flag}`)
-    const isAlone = (arg: string, place: number): boolean =>
-      switches.includes(arg) && (args[place + 1] ?? '-').startsWith('-')
-    const valued = args.map((arg, place) => (isAlone(arg, place) ? `${arg}=true` : arg))
+    const isAlone = (arg: string, position: number): boolean =>
+      switches.includes(arg) && (args[position + 1] ?? '-').startsWith('-')
+    const valued = args.map((arg, position) => (isAlone(arg, position) ? `${arg}=true` : arg))
     return parseArgs({ args: valued, options: known, strict: true, allowPositionals: false }).values
   } catch (error) {
     throw new ConfigError(error instanceof Error ? error.message : String(error))
@@ -231,15 +231,15 @@ function quoted(text: string): string {
   return JSON.stringify(text)
 }
 
-function parseWord<Word extends string>(flag: string, text: string, words: readonly Word[]): Word {
-  const word = words.find((known) => known === text.toLowerCase())
-  if (word === undefined) throw new ConfigError(`--${flag}: ${quoted(text)} is not one of ${words.join(', ')}`)
-  return word
+function parseEnum<Value extends string>(flag: string, text: string, values: readonly Value[]): Value {
+  const value = values.find((known) => known === text.toLowerCase())
+  if (value === undefined) throw new ConfigError(`--${flag}: ${quoted(text)} is not one of ${values.join(', ')}`)
+  return value
 }
 
 function parseSwitch(flag: string, text: string): boolean {
   const on = ['true', 'yes', '1']
-  return on.includes(parseWord(flag, text, [...on, 'false', 'no', '0']))
+  return on.includes(parseEnum(flag, text, [...on, 'false', 'no', '0']))
 }
 
 export function isLoopback({ host }: Address): boolean {

@@ -2,7 +2,7 @@
 import type { Failure } from '../node/host/host.ts'
 
 /** Why the process exited. A graceful shutdown, with exit code 0, is not listed. */
-export type Ending =
+export type ExitReason =
   | Failure['code']
   | 'bug'
   | 'config'
@@ -14,7 +14,7 @@ export type Ending =
   | 'cannot_start'
   | 'stop_cut_short'
 
-export const exitCodes: Readonly<Record<Ending, { readonly code: number; readonly meaning: string }>> = {
+export const exitCodes: Readonly<Record<ExitReason, { readonly code: number; readonly meaning: string }>> = {
   bug: { code: 1, meaning: 'a bug in this program: please report it' },
   config: { code: 2, meaning: 'a flag or variable is missing or invalid' },
   locked: { code: 3, meaning: 'another process uses the data folder' },

@@ -1,10 +1,10 @@
 import { isLoopback } from './config.ts'
 import type { Config } from './config.ts'
 
-type Exposed = Pick<Config, 'id' | 'http' | 'peerListen' | 'httpTls' | 'peerTls' | 'access'>
+type SecurityConfig = Pick<Config, 'id' | 'http' | 'peerListen' | 'httpTls' | 'peerTls' | 'access'>
 
 /** The startup warning for a node that listens beyond loopback without TLS or access control, or null. */
-export function exposureOf({ id, http, peerListen, httpTls, peerTls, access }: Exposed): string | null {
+export function exposureWarning({ id, http, peerListen, httpTls, peerTls, access }: SecurityConfig): string | null {
   const open: (readonly [what: string, remedy: string])[] = []
   if (!isLoopback(peerListen) && peerTls?.isRequired !== true) {
     const make = `\`holdfast tls ca\`, \`holdfast tls cert ${id}\`, then --peer-cert, --peer-key and --peer-ca`

@@ -1,5 +1,5 @@
 /** File descriptors reserved for the standard streams, peer links, and the files that LevelDB always has open. */
-const reserved = 64
+const reservedFiles = 64
 /** The share of file descriptors for clients. LevelDB uses a fifth of the rest for its tables. */
 const clientsShare = 3 / 4
 
@@ -13,5 +13,5 @@ export function connectionsMax(): number | null {
   const report: { readonly userLimits?: { readonly open_files?: { readonly soft?: unknown } } } =
     process.report.getReport()
   const filesMax = report.userLimits?.open_files?.soft
-  return typeof filesMax === 'number' ? Math.max(1, Math.floor(filesMax * clientsShare) - reserved) : null
+  return typeof filesMax === 'number' ? Math.max(1, Math.floor(filesMax * clientsShare) - reservedFiles) : null
 }

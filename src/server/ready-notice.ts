@@ -1,13 +1,13 @@
 import { execFile } from 'node:child_process'
 
-const lookAgainMs = 100
+const readyPollMs = 100
 
 /**
  * Notifies systemd when the node is ready, so that a rolling restart with `Type=notify` waits for each node. Does
  * nothing outside such a unit, and calls `failed` if the notification cannot be sent. Node.js has no Unix datagram
  * sockets, so this runs `systemd-notify`, which requires `NotifyAccess=all` (systemd.service(5)).
  */
-export function tellWhenReady(isReady: () => boolean, failed: (error: Error) => void): void {
+export function notifySystemdWhenReady(isReady: () => boolean, failed: (error: Error) => void): void {
   if (process.env['NOTIFY_SOCKET'] === undefined) return
   const timer = setInterval(() => {
     if (!isReady()) return
@@ -15,6 +15,6 @@ export function tellWhenReady(isReady: () => boolean, failed: (error: Error) => 
     execFile('systemd-notify', ['--ready'], (error) => {
       if (error !== null) failed(error)
     })
-  }, lookAgainMs)
+  }, readyPollMs)
   timer.unref()
 }

@@ -28,7 +28,7 @@ export class CommandCall implements CallRequest {
 
   begin(): void {
     const { replica } = this.#call.backend.node
-    if (replica === null) return void this.answer({ kind: 'notDone', code: 'no_leader' })
+    if (replica === null) return void this.respond({ kind: 'notDone', code: 'no_leader' })
     if (!this.#responder.isOpen) return
     const abandon = replica.call(this)
     // An overloaded node responds before `call` returns.
@@ -41,7 +41,7 @@ export class CommandCall implements CallRequest {
   }
 
   /** Returns whether a response was sent. If none was, the node withdraws the grant. */
-  answer(result: CommandResult): boolean {
+  respond(result: CommandResult): boolean {
     const { auth, backend } = this.#call
     this.#isAnswered = true
     if (this.waitMs > 0) backend.reauthorizer?.forget(auth)

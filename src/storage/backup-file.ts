@@ -11,31 +11,31 @@ import type { Entry } from '../raft/entry.ts'
 import { backupHashBytes, verifiedChecksum } from './backup-checksum.ts'
 import {
   BackupError,
-  backupTitle,
-  backupTitleBytes,
+  backupMagic,
+  backupPreambleBytes,
   blockBytesMax,
   blockLengthBytes,
   decodeBlock,
 } from './backup-format.ts'
 import type { BackupBlock, BackupEnd, BackupHeader, BackupPart } from './backup-format.ts'
 import { FormatVersionError } from './damage.ts'
-import { chainStart, formatVersion, raisedFormatVersion } from './log-record.ts'
+import { chainStart, formatVersion, upgradedFormatVersion } from './log-record.ts'
 import { DamagedError } from './log-store.ts'
-import { followEntry } from './read-log.ts'
+import { verifyNextEntry } from './read-log.ts'
 import type { Tip } from './read-log.ts'
 
 /** Verifies the file against its hash, which it returns: 64 hexadecimal digits that identify the file. Throws BackupError. */
 export async function hashBackup(path: string): Promise<string> {
   await using file = await openFile(path)
   const { size } = await file.stat()
-  const title = await readExactly(file, 0, Math.min(size, backupTitleBytes))
-  if (!title.subarray(0, backupTitle.length).equals(backupTitle)) throw new BackupError(path, 'it is not a backup')
-  const version = title[backupTitle.length]
-  if (version === undefined || size < backupTitleBytes + backupHashBytes) throw new BackupError(path, 'it was cut off')
-  if (version !== formatVersion && version !== raisedFormatVersion)
+  const title = await readExactly(file, 0, Math.min(size, backupPreambleBytes))
+  if (!title.subarray(0, backupMagic.length).equals(backupMagic)) throw new BackupError(path, 'it is not a backup')
+  const version = title[backupMagic.length]
+  if (version === undefined || size < backupPreambleBytes + backupHashBytes) throw new BackupError(path, 'it was cut off')
+  if (version !== formatVersion && version !== upgradedFormatVersion)
     throw new BackupError(
       path,
-      `it has version ${version} of the format, and this program reads ${formatVersion} and ${raisedFormatVersion}`,
+      `it has version ${version} of the format, and this program reads ${formatVersion} and ${upgradedFormatVersion}`,
     )
   const found = await verifiedChecksum(file)
   if (found === null) throw new BackupError(path, 'its checksum is wrong: it was cut off or changed')
@@ -45,7 +45,7 @@ export async function hashBackup(path: string): Promise<string> {
 /** Streams the content of a file that hashBackup has verified. Throws BackupError if it is inconsistent. */
 export async function* readBackup(path: string): AsyncGenerator<BackupPart> {
   await using file = await openFile(path)
-  const check = new Check(path)
+  const check = new BlockValidator(path)
   for await (const block of blocksOf(path, file)) {
     const part = check.next(block)
     if (part !== null) yield part
@@ -55,7 +55,7 @@ export async function* readBackup(path: string): AsyncGenerator<BackupPart> {
 
 async function* blocksOf(path: string, file: FileHandle): AsyncGenerator<BackupBlock> {
   const end = (await file.stat()).size - backupHashBytes
-  for (let at = backupTitleBytes; at < end;) {
+  for (let at = backupPreambleBytes; at < end;) {
     if (end - at < blockLengthBytes) throw new BackupError(path, 'it ends within a block')
     const length = (await readExactly(file, at, blockLengthBytes)).readUInt32BE(0)
     at += blockLengthBytes
@@ -71,7 +71,7 @@ async function* blocksOf(path: string, file: FileHandle): AsyncGenerator<BackupB
 }
 
 /** Validates the order, counts, digest and hash chain of a backup's blocks. */
-class Check {
+class BlockValidator {
   readonly #path: string
   #header: BackupHeader | null = null
   #end: BackupEnd | null = null
@@ -121,7 +121,7 @@ class Check {
   #follow(value: Uint8Array): Entry {
     try {
       const before = this.#tip
-      const followed = followEntry(this.#path, before, asIndex(before.index + 1), Buffer.from(value))
+      const followed = verifyNextEntry(this.#path, before, asIndex(before.index + 1), Buffer.from(value))
       this.#tip = followed.tip
       this.#entries++
       return followed.entry

@@ -24,20 +24,20 @@ import {
 } from '../base/ids.ts'
 import type { ClusterVersion, Index } from '../base/ids.ts'
 import type { Entry } from '../raft/entry.ts'
-import type { FoundingRecord, Restored } from './founding-store.ts'
-import { chainOf, chainStart, encodeEntry, formatVersion, raisedFormatVersion } from './log-record.ts'
+import type { BootstrapRecord, RestoreOrigin } from './founding-store.ts'
+import { chainOf, chainStart, encodeEntry, formatVersion, upgradedFormatVersion } from './log-record.ts'
 import type { ChainHash } from './log-store.ts'
 import type { Checkpoint, RecordBytes } from './state-store.ts'
 
-export const backupTitle = Buffer.from('Holdfast backup\n')
+export const backupMagic = Buffer.from('Holdfast backup\n')
 /** Length of the magic string plus the version byte. */
-export const backupTitleBytes = backupTitle.length + 1
+export const backupPreambleBytes = backupMagic.length + 1
 export const blockLengthBytes = 4
 /** Larger than any block that we write. */
 export const blockBytesMax = 16 * 1024 * 1024
 
 /** Includes the bootstrap record, because replaying a log from its first entry needs the initial counter values. */
-export interface BackupHeader extends FoundingRecord {
+export interface BackupHeader extends BootstrapRecord {
   readonly kind: 'header'
   /** Null if no checkpoint was taken yet; the backup then has the complete log. */
   readonly checkpoint: Checkpoint | null
@@ -107,8 +107,8 @@ export class BackupEncoder {
   open(header: Omit<BackupHeader, 'kind'>): Buffer {
     this.#index = header.checkpoint?.index ?? this.#index
     this.#chain = header.checkpoint?.chain ?? this.#chain
-    const format = header.version === firstClusterVersion ? formatVersion : raisedFormatVersion
-    const title = Buffer.concat([backupTitle, Buffer.of(format)])
+    const format = header.version === firstClusterVersion ? formatVersion : upgradedFormatVersion
+    const title = Buffer.concat([backupMagic, Buffer.of(format)])
     this.#hash.update(title)
     return Buffer.concat([title, this.#block({ kind: 'header', ...header })])
   }
@@ -198,13 +198,13 @@ function takeBlock(tag: number, reader: Reader): BackupBlock {
   }
 }
 
-function restoredRow(restored: Restored | null): readonly unknown[] {
+function restoredRow(restored: RestoreOrigin | null): readonly unknown[] {
   if (restored === null) return []
   const { from, sha256, firstToken, firstSequence } = restored
   return [from, sha256, firstToken, firstSequence]
 }
 
-function takeRestored(reader: Reader): Restored | null {
+function takeRestored(reader: Reader): RestoreOrigin | null {
   if (reader.remaining === 0) return null
   const [from, sha256] = [asClusterId(reader.text(64)), reader.text(64)]
   const [firstToken, firstSequence] = [asToken(reader.count()), asSequence(reader.count())]

@@ -4,7 +4,7 @@ import { assert } from '../base/assert.ts'
 import { asClusterVersion } from '../base/ids.ts'
 import type { ClusterTime, ClusterVersion, Index, Term } from '../base/ids.ts'
 import type { Entry, HardState } from '../raft/entry.ts'
-import type { Installed, Installing, LogBatch } from './log-store.ts'
+import type { CompletedInstall, InstallMarker, LogBatch } from './log-store.ts'
 
 /** The last entry of a log, or the log's start if it is empty. */
 export interface LastEntry {
@@ -37,7 +37,7 @@ export function assertTrims(trimTo: Index, { after, upTo }: { readonly after: In
 }
 
 /** A snapshot install must first be marked in the log, and must not move the log's start backward. */
-export function assertInstalls(mark: Installing | null, { start }: Installed, startedAt: Index): void {
+export function assertInstalls(mark: InstallMarker | null, { start }: CompletedInstall, startedAt: Index): void {
   assert(
     mark?.index === start.index && mark.term === start.term && mark.generation === start.generation,
     () => `an install at ${start.index} without its mark`,
@@ -46,7 +46,7 @@ export function assertInstalls(mark: Installing | null, { start }: Installed, st
 }
 
 /** Entries after a snapshot may be kept only if the log has the snapshot's last entry (§5.3). */
-export function assertKeepsTail(start: Installing, held: LastEntry & { readonly chain: string }): void {
+export function assertKeepsTail(start: InstallMarker, held: LastEntry & { readonly chain: string }): void {
   const isSame = held.index === start.index && held.term === start.term && held.chain === start.chain
   assert(
     isSame,

@@ -7,13 +7,13 @@ import { asClusterId, asDiskId, asNodeId } from '../base/ids.ts'
 export type JsonObject = Readonly<Record<string, unknown>>
 
 /** One line of JSON and one line with its CRC-32. */
-export function formatChecked(record: object): string {
+export function formatChecksummed(record: object): string {
   const line = JSON.stringify(record)
   return `${line}\ncrc32 ${checksum(line)}\n`
 }
 
 /** Null unless `text` is exactly what formatChecked returns. */
-export function parseChecked(text: string): JsonObject | null {
+export function parseChecksummed(text: string): JsonObject | null {
   const [line, sum, end, ...more] = text.split('\n')
   if (line === undefined || sum !== `crc32 ${checksum(line)}` || end !== '' || more.length > 0) return null
   return parseObject(line)

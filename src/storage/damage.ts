@@ -54,18 +54,18 @@ function toStateDamage(error: DamagedError): DamagedStateError {
  * past the end of a file are damage. A full disk or an exhausted resource limit is returned unchanged, because wiping
  * the directory would not help.
  */
-export function classifyDatabaseError(folder: string, error: unknown): unknown {
+export function classifyDatabaseError(directory: string, error: unknown): unknown {
   if (error instanceof DamagedError) return error
   const cause = error instanceof Error && error.cause instanceof Error ? error.cause : error
   if (!(cause instanceof Error)) return error
   const code = 'code' in cause ? cause.code : undefined
   if (code === 'LEVEL_LOCKED') {
     return new LockedError(
-      `${folder} is in use: another Holdfast process has it open. Stop that process, or check --data`,
+      `${directory} is in use: another Holdfast process has it open. Stop that process, or check --data`,
     )
   }
   const isUnreadable = /Input\/output error|No such file|does not exist|Invalid argument/.test(cause.message)
-  if (code === 'LEVEL_CORRUPTION' || isUnreadable) return damaged(folder, cause.message, error)
+  if (code === 'LEVEL_CORRUPTION' || isUnreadable) return damaged(directory, cause.message, error)
   return error
 }
 

@@ -14,21 +14,21 @@ export async function writeDurably(path: string, text: string): Promise<void> {
     await file.close()
   }
   await rename(unfinished, path)
-  await syncFolder(dirname(path))
+  await syncDirectory(dirname(path))
 }
 
 /** Creates a directory and any missing parents. All new directory entries are durable when it returns. */
-export async function makeFolder(folder: string): Promise<void> {
-  const path = resolve(folder)
+export async function makeDirectory(directory: string): Promise<void> {
+  const path = resolve(directory)
   const topmostMade = (await mkdir(path, { recursive: true })) ?? path
   for (let made = path; ; made = dirname(made)) {
-    await syncFolder(dirname(made))
+    await syncDirectory(dirname(made))
     if (made === topmostMade) return
   }
 }
 
-export async function syncFolder(folder: string): Promise<void> {
-  await syncFile(folder)
+export async function syncDirectory(directory: string): Promise<void> {
+  await syncFile(directory)
 }
 
 export async function syncFile(path: string): Promise<void> {

@@ -6,27 +6,27 @@ import { dirname, resolve } from 'node:path'
 import { asError, assert } from '../base/assert.ts'
 import { asSequence, asToken } from '../base/ids.ts'
 import type { ClusterId, DiskId, NodeId, Sequence, Token } from '../base/ids.ts'
-import { formatChecked, isCount, isObject, parseChecked, toClusterId, toDiskId, toNodeId } from './checked-json.ts'
+import { formatChecksummed, isCount, isObject, parseChecksummed, toClusterId, toDiskId, toNodeId } from './checked-json.ts'
 import { damaged, FormatVersionError, classifyFileError } from './damage.ts'
-import { makeFolder, writeDurably } from './durable-file.ts'
+import { makeDirectory, writeDurably } from './durable-file.ts'
 
-export interface FoundingMember {
+export interface InitialMember {
   readonly id: NodeId
   /** The disk with which the member took part in the bootstrap. */
   readonly diskId: DiskId
 }
 
-export interface FoundingRecord {
+export interface BootstrapRecord {
   readonly clusterId: ClusterId
-  readonly members: readonly FoundingMember[]
+  readonly members: readonly InitialMember[]
   /** The cluster's initial replicated limits: positive integers by name. */
   readonly limits: Readonly<Record<string, number>>
   /** Null unless the cluster was restored from a backup. */
-  readonly restored: Restored | null
+  readonly restored: RestoreOrigin | null
 }
 
 /** The origin of a cluster restored from a backup, and the values at which its counters resume. */
-export interface Restored {
+export interface RestoreOrigin {
   readonly from: ClusterId
   /** Identifies the backup. */
   readonly sha256: string
@@ -34,16 +34,16 @@ export interface Restored {
   readonly firstSequence: Sequence
 }
 
-export interface FoundingStore {
+export interface BootstrapStore {
   /** The durable record; null if there is none. Throws DamagedError. */
-  read(): FoundingRecord | null
+  read(): BootstrapRecord | null
   /** Calls `done` once, asynchronously, with null when the record is durable. A disk allows only one such write. */
-  write(record: FoundingRecord, done: (error: Error | null) => void): void
+  write(record: BootstrapRecord, done: (error: Error | null) => void): void
 }
 
 const version = 2
 
-export class FoundingFile implements FoundingStore {
+export class BootstrapFile implements BootstrapStore {
   readonly #path: string
   #isWriting = false
 
@@ -52,7 +52,7 @@ export class FoundingFile implements FoundingStore {
     this.#path = resolve(path)
   }
 
-  read(): FoundingRecord | null {
+  read(): BootstrapRecord | null {
     let text: string
     try {
       text = readFileSync(this.#path, 'utf8')
@@ -60,7 +60,7 @@ export class FoundingFile implements FoundingStore {
       if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return null
       throw classifyFileError(this.#path, error)
     }
-    const fields = parseChecked(text)
+    const fields = parseChecksummed(text)
     if (fields === null) throw damaged(this.#path, 'its checksum is wrong')
     const found = fields['version']
     if (found !== version) throw new FormatVersionError(this.#path, 'this file', { found, known: version })
@@ -74,12 +74,12 @@ export class FoundingFile implements FoundingStore {
     return { clusterId, members, limits, restored }
   }
 
-  write(record: FoundingRecord, done: (error: Error | null) => void): void {
+  write(record: BootstrapRecord, done: (error: Error | null) => void): void {
     assert(!this.#isWriting && this.read() === null, 'a cluster is founded once')
     this.#isWriting = true
     const members = record.members.map(({ id, diskId }) => ({ id, incarnation: diskId }))
-    const text = formatChecked({ version, ...record, members })
-    const written = makeFolder(dirname(this.#path)).then(() => writeDurably(this.#path, text))
+    const text = formatChecksummed({ version, ...record, members })
+    const written = makeDirectory(dirname(this.#path)).then(() => writeDurably(this.#path, text))
     // nextTick runs `done` outside the promise chain, so that an error it throws is an ordinary uncaught exception.
     written.then(
       () => process.nextTick(done, null),
@@ -88,9 +88,9 @@ export class FoundingFile implements FoundingStore {
   }
 }
 
-function toMembers(value: unknown): readonly FoundingMember[] | null {
+function toMembers(value: unknown): readonly InitialMember[] | null {
   if (!Array.isArray(value) || value.length === 0) return null
-  const members: FoundingMember[] = []
+  const members: InitialMember[] = []
   for (const item of value) {
     if (!isObject(item)) return null
     const id = toNodeId(item['id'])
@@ -112,7 +112,7 @@ function toLimits(value: unknown): Readonly<Record<string, number>> | null {
 }
 
 /** Returns undefined if the value is neither null nor valid. */
-function toRestored(value: unknown): Restored | null | undefined {
+function toRestored(value: unknown): RestoreOrigin | null | undefined {
   if (value === null) return null
   if (!isObject(value)) return undefined
   const { from, sha256, firstToken, firstSequence } = value

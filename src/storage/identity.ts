@@ -10,7 +10,7 @@
 import type { Index, Term } from '../base/ids.ts'
 import type { TermSpan } from '../raft/log.ts'
 import { damaged, damagedState } from './damage.ts'
-import type { FoundingRecord } from './founding-store.ts'
+import type { BootstrapRecord } from './founding-store.ts'
 import type { ChainHash, LogMeta, StoredLog } from './log-store.ts'
 import type { Checkpoint, StoredState } from './state-store.ts'
 
@@ -18,33 +18,33 @@ export type DiskStart =
   /** Nothing was ever written, so the node generates new IDs. */
   | { readonly kind: 'empty' }
   /** Bootstrap was interrupted and resumes with the same IDs. `record` is null until this disk has stored it. */
-  | { readonly kind: 'founding'; readonly meta: LogMeta; readonly record: FoundingRecord | null }
-  | { readonly kind: 'founded'; readonly meta: LogMeta; readonly record: FoundingRecord }
+  | { readonly kind: 'founding'; readonly meta: LogMeta; readonly record: BootstrapRecord | null }
+  | { readonly kind: 'founded'; readonly meta: LogMeta; readonly record: BootstrapRecord }
 
 /** Classifies the disk, or throws DamagedError. `directory` is used only in error messages. */
-export function checkDisk(folder: string, log: StoredLog, record: FoundingRecord | null): DiskStart {
+export function checkDisk(directory: string, log: StoredLog, record: BootstrapRecord | null): DiskStart {
   const { meta, hardState } = log
   const hasVotedOrStored = hardState.currentTerm > 0 || log.lastIndex >= log.firstIndex
   if (meta === null) {
-    if (record !== null) throw damaged(folder, 'the founding file is there, but the log beside it is empty')
+    if (record !== null) throw damaged(directory, 'the founding file is there, but the log beside it is empty')
     // The log store has already rejected a hard state or entries without a meta record.
     return { kind: 'empty' }
   }
   if (record === null) {
-    if (hasVotedOrStored) throw damaged(folder, 'the log has a term or entries, but the founding file is missing')
-    if (meta.founded)
-      throw damaged(folder, 'the log says that the cluster is founded, but the founding file is missing')
+    if (hasVotedOrStored) throw damaged(directory, 'the log has a term or entries, but the founding file is missing')
+    if (meta.bootstrapped)
+      throw damaged(directory, 'the log says that the cluster is founded, but the founding file is missing')
     return { kind: 'founding', meta, record }
   }
   const own = record.members.find((member) => member.id === meta.node)
   // A disk that joins after bootstrap records that it is not a voter before it copies the bootstrap record.
-  const isFounder = own?.diskId === meta.diskId
-  if ((own === undefined && meta.voterSince === 0) || (!isFounder && meta.voterSince !== null && !meta.founded)) {
-    throw damaged(folder, `the founding file belongs to another disk: this one is ${meta.diskId} of ${meta.node}`)
+  const isInitialMember = own?.diskId === meta.diskId
+  if ((own === undefined && meta.voterSince === 0) || (!isInitialMember && meta.voterSince !== null && !meta.bootstrapped)) {
+    throw damaged(directory, `the founding file belongs to another disk: this one is ${meta.diskId} of ${meta.node}`)
   }
-  if (meta.founded) return { kind: 'founded', meta, record }
+  if (meta.bootstrapped) return { kind: 'founded', meta, record }
   // A member votes and stores entries only after it has persisted that bootstrap is complete.
-  if (hasVotedOrStored) throw damaged(folder, 'the log has a term or entries, but says that the cluster is not founded')
+  if (hasVotedOrStored) throw damaged(directory, 'the log has a term or entries, but says that the cluster is not founded')
   return { kind: 'founding', meta, record }
 }
 
@@ -67,59 +67,59 @@ export type StateStart =
  * Throws DamagedError, or DamagedStateError if the log is intact. Comparing the entry at the checkpoint needs a disk
  * read and is left to `checkChain`.
  */
-export function checkStateAgainstLog(folder: string, log: StoredLog, state: StoredState): StateStart {
+export function checkStateAgainstLog(directory: string, log: StoredLog, state: StoredState): StateStart {
   const { installing } = log
   const { generation, checkpoint } = state
-  if (installing === null) return { kind: goesWithLog(folder, log, checkpoint) ? 'ok' : 'noState' }
+  if (installing === null) return { kind: checkCheckpoint(directory, log, checkpoint) ? 'ok' : 'noState' }
   if (generation === installing.generation) {
     const isInstalled = checkpoint?.index === installing.index && checkpoint.chain === installing.chain
-    if (isInstalled) return finishing(folder, log, installing.term)
+    if (isInstalled) return checkFinishedInstall(directory, log, installing.term)
     throw damagedState(
-      folder,
+      directory,
       `generation ${generation} is not the snapshot at entry ${installing.index} that was being installed`,
     )
   }
   if (generation > installing.generation) {
     throw damaged(
-      folder,
+      directory,
       `the state has generation ${generation}, but the log only ${installing.generation}: the log has lost writes`,
     )
   }
-  return { kind: 'discardInstall', hasState: goesWithLog(folder, log, checkpoint) }
+  return { kind: 'discardInstall', hasState: checkCheckpoint(directory, log, checkpoint) }
 }
 
 /** A snapshot's term is persisted before the snapshot becomes current, though possibly after the install marker. */
-function finishing(folder: string, { hardState: { currentTerm } }: StoredLog, term: Term): StateStart {
+function checkFinishedInstall(directory: string, { hardState: { currentTerm } }: StoredLog, term: Term): StateStart {
   if (term <= currentTerm) return { kind: 'finishInstall' }
   throw damaged(
-    folder,
+    directory,
     `the state is a snapshot of term ${term}, but the log knows only of term ${currentTerm}: the log has lost writes`,
   )
 }
 
 /** Throws DamagedError if the log's `chain` hash differs from the checkpoint's, since either one could be wrong. */
-export function checkChain(folder: string, checkpoint: Checkpoint, chain: ChainHash): void {
+export function checkChain(directory: string, checkpoint: Checkpoint, chain: ChainHash): void {
   if (checkpoint.chain === chain) return
-  throw damaged(folder, `entry ${checkpoint.index} in the log is not the one that the checkpoint contains`)
+  throw damaged(directory, `entry ${checkpoint.index} in the log is not the one that the checkpoint contains`)
 }
 
 /** Checks the checkpoint against the log. Returns false if the log is trimmed and there is no checkpoint. */
-function goesWithLog(folder: string, log: StoredLog, checkpoint: Checkpoint | null): boolean {
+function checkCheckpoint(directory: string, log: StoredLog, checkpoint: Checkpoint | null): boolean {
   const { start, lastIndex } = log
   if (checkpoint === null) return start.index === 0
   const { index, term } = checkpoint
   if (index > lastIndex) {
     throw damaged(
-      folder,
+      directory,
       `the checkpoint is at entry ${index}, but the log ends at entry ${lastIndex}: the log has lost entries`,
     )
   }
   if (index < start.index) {
-    throw damagedState(folder, `the checkpoint is at entry ${index}, but the log begins after entry ${start.index}`)
+    throw damagedState(directory, `the checkpoint is at entry ${index}, but the log begins after entry ${start.index}`)
   }
   const found = index === start.index ? start.term : termAt(log.spans, index)
   if (found === term) return true
-  throw damaged(folder, `entry ${index} has term ${found} in the log, but ${term} in the checkpoint`)
+  throw damaged(directory, `entry ${index} has term ${found} in the log, but ${term} in the checkpoint`)
 }
 
 function termAt(spans: readonly TermSpan[], index: Index): Term | null {

@@ -8,9 +8,9 @@ import { type FileHandle, open, rename, rm, stat } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { Level } from 'level'
 import { classifyDatabaseError, LockedError } from './damage.ts'
-import { makeFolder, syncFolder } from './durable-file.ts'
+import { makeDirectory, syncDirectory } from './durable-file.ts'
 import { DamagedError } from './log-store.ts'
-import { cutUnfinishedManifest } from './unfinished-write.ts'
+import { truncateTornManifest } from './unfinished-write.ts'
 import { checkAfterOpening, checkBeforeOpening } from './recovery-report.ts'
 
 export type Database = Level<Buffer, Buffer>
@@ -25,41 +25,41 @@ export interface DatabaseOptions {
  * The directories open in this process. LevelDB's file lock belongs to the process: a second open from the same process
  * fails, but also releases the lock.
  */
-const claimedFolders = new Set<string>()
+const openDirectories = new Set<string>()
 
-export function claimFolder(folder: string): void {
-  if (claimedFolders.has(folder)) throw new LockedError(`${folder} is in use: this process has it open already`)
-  claimedFolders.add(folder)
+export function claimDirectory(directory: string): void {
+  if (openDirectories.has(directory)) throw new LockedError(`${directory} is in use: this process has it open already`)
+  openDirectories.add(directory)
 }
 
-export function releaseFolder(folder: string): void {
-  claimedFolders.delete(folder)
+export function releaseDirectory(directory: string): void {
+  openDirectories.delete(directory)
 }
 
 /** Creates the database if its directory does not exist. `prepare` writes the files that must exist from the start. */
-export async function createDatabase(folder: string, prepare: (newFolder: string) => Promise<void>): Promise<void> {
-  if (await exists(folder)) return
-  await makeFolder(dirname(folder))
-  const unfinished = `${folder}.new`
+export async function createDatabase(directory: string, prepare: (newDirectory: string) => Promise<void>): Promise<void> {
+  if (await exists(directory)) return
+  await makeDirectory(dirname(directory))
+  const unfinished = `${directory}.new`
   try {
     await rm(unfinished, { recursive: true, force: true })
     const database = new Level<Buffer, Buffer>(unfinished, { createIfMissing: true, errorIfExists: true })
     await database.open()
     await database.close()
     await prepare(unfinished)
-    await syncFolder(unfinished)
-    await rename(unfinished, folder)
-    await syncFolder(dirname(folder))
+    await syncDirectory(unfinished)
+    await rename(unfinished, directory)
+    await syncDirectory(dirname(directory))
   } catch (error) {
     // A concurrent process may have created the database first. The file lock decides which process opens it.
-    if (!(await exists(folder))) throw classifyDatabaseError(unfinished, error)
+    if (!(await exists(directory))) throw classifyDatabaseError(unfinished, error)
   }
 }
 
 /** Throws DamagedError if LevelDB's recovery failed or dropped anything. */
-export async function openDatabase(folder: string, options: DatabaseOptions): Promise<Database> {
-  const before = await checkBeforeOpening(folder)
-  const database: Database = new Level<Buffer, Buffer>(folder, {
+export async function openDatabase(directory: string, options: DatabaseOptions): Promise<Database> {
+  const before = await checkBeforeOpening(directory)
+  const database: Database = new Level<Buffer, Buffer>(directory, {
     keyEncoding: 'buffer',
     valueEncoding: 'buffer',
     createIfMissing: false,
@@ -72,14 +72,14 @@ export async function openDatabase(folder: string, options: DatabaseOptions): Pr
   try {
     await database.open()
   } catch (error) {
-    const classified = classifyDatabaseError(folder, error)
-    if (!(classified instanceof DamagedError) || !(await cutUnfinishedManifest(folder))) throw classified
-    return openDatabase(folder, options)
+    const classified = classifyDatabaseError(directory, error)
+    if (!(classified instanceof DamagedError) || !(await truncateTornManifest(directory))) throw classified
+    return openDatabase(directory, options)
   }
   try {
-    await checkAfterOpening(folder, before)
+    await checkAfterOpening(directory, before)
     // LevelDB syncs neither the directory entry of its new log file nor the rename of CURRENT.
-    await syncFolder(folder)
+    await syncDirectory(directory)
     return database
   } catch (error) {
     await database.close()
@@ -88,13 +88,13 @@ export async function openDatabase(folder: string, options: DatabaseOptions): Pr
 }
 
 /** In Node.js `level` is classic-level, which has more methods than the types of `level` show. */
-interface Compacting {
+interface CompactableDatabase {
   /** How many bytes the tables use for these keys. */
   approximateSize(from: Buffer, to: Buffer): Promise<number>
   compactRange(from: Buffer, to: Buffer): Promise<void>
 }
 
-function canCompact(database: Database): database is Database & Compacting {
+function canCompact(database: Database): database is Database & CompactableDatabase {
   return 'compactRange' in database
 }
 
@@ -114,24 +114,24 @@ export async function clearRange(database: Database, { gte, lt }: { gte: Buffer;
  * Syncs the database directory when LevelDB has created a file. LevelDB starts a new log file every `writeBufferBytes`
  * and syncs its content, but not its directory entry. We detect this from the directory's mtime, which costs 2 us.
  */
-export class NewFiles {
-  readonly #folder: string
+export class DirectorySyncer {
+  readonly #directory: string
   readonly #handle: FileHandle
   #changedMs: number
 
-  private constructor(folder: string, handle: FileHandle) {
-    this.#folder = folder
+  private constructor(directory: string, handle: FileHandle) {
+    this.#directory = directory
     this.#handle = handle
-    this.#changedMs = statSync(folder).mtimeMs
+    this.#changedMs = statSync(directory).mtimeMs
   }
 
-  static async watch(folder: string): Promise<NewFiles> {
-    return new NewFiles(folder, await open(folder, 'r'))
+  static async watch(directory: string): Promise<DirectorySyncer> {
+    return new DirectorySyncer(directory, await open(directory, 'r'))
   }
 
   /** Call this after a synced write, before reporting the write as durable. */
   async sync(): Promise<void> {
-    const changedMs = statSync(this.#folder).mtimeMs
+    const changedMs = statSync(this.#directory).mtimeMs
     if (changedMs === this.#changedMs) return
     await this.#handle.sync()
     this.#changedMs = changedMs

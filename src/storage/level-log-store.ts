@@ -12,19 +12,19 @@ import { assertEntryFollows, assertInstalls, assertKeepsTail, assertTrims } from
 import { entryKey } from './log-keys.ts'
 import {
   type Batch,
-  claimFolder,
+  claimDirectory,
   clearRange,
   createDatabase,
   type Database,
-  NewFiles,
+  DirectorySyncer,
   openDatabase,
-  releaseFolder,
+  releaseDirectory,
 } from './level-folder.ts'
 import { LogBytes } from './log-bytes.ts'
 import { chainOf, encodeEntry } from './log-record.ts'
 import type { ChainHash, LogBatch, LogStore, StoredLog } from './log-store.ts'
 import { type EntryRange, readEntries, type Tip } from './read-log.ts'
-import { nextRecords, putRecords, type SingleRecords } from './single-records.ts'
+import { nextRecords, putRecords, type SingletonRecords } from './single-records.ts'
 import { toStoredLog, type VerifiedLog, verifyLog } from './verify-log.ts'
 import { checkWriteCounter, noWrites, readWriteCounter, storeWriteCounter } from './write-counter.ts'
 
@@ -40,12 +40,12 @@ const defaults: LevelLogOptions = { writeBufferBytes: 32 * 1024 * 1024, firstInd
  * Opens the log, creating its directory and any missing parents if necessary. Throws DamagedError, LockedError if
  * another process has it open, or FormatVersionError.
  */
-export async function openLevelLogStore(folder: string, options: Partial<LevelLogOptions> = {}): Promise<LogStore> {
-  const path = resolve(folder)
+export async function openLevelLogStore(directory: string, options: Partial<LevelLogOptions> = {}): Promise<LogStore> {
+  const path = resolve(directory)
   const { writeBufferBytes, firstIndex } = { ...defaults, ...options }
-  claimFolder(path)
+  claimDirectory(path)
   try {
-    await createDatabase(path, (newFolder) => storeWriteCounter(newFolder, noWrites))
+    await createDatabase(path, (newDirectory) => storeWriteCounter(newDirectory, noWrites))
     const seen = await readWriteCounter(path)
     const database = await openDatabase(path, { writeBufferBytes })
     try {
@@ -54,25 +54,25 @@ export async function openLevelLogStore(folder: string, options: Partial<LevelLo
       const found = { batches, record: encoded.hardState }
       checkWriteCounter(path, found, seen)
       if (batches > seen.batches) await storeWriteCounter(path, found)
-      return new LevelLogStore(path, await NewFiles.watch(path), database, verified)
+      return new LevelLogStore(path, await DirectorySyncer.watch(path), database, verified)
     } catch (error) {
       await database.close()
       throw error
     }
   } catch (error) {
-    releaseFolder(path)
+    releaseDirectory(path)
     throw error
   }
 }
 
 class LevelLogStore implements LogStore {
   readonly stored: StoredLog
-  readonly #folder: string
-  readonly #newFiles: NewFiles
+  readonly #directory: string
+  readonly #directorySyncer: DirectorySyncer
   readonly #database: Database
   /** These three fields mirror the disk while no write is in flight. */
   #tip: Tip
-  #records: SingleRecords
+  #records: SingletonRecords
   #bytes: LogBytes
   /** The batch count in the write counter file (write-counter.ts). */
   readonly #countedBatches: number
@@ -86,10 +86,10 @@ class LevelLogStore implements LogStore {
   #failure: Error | null = null
   #closing: Promise<void> | null = null
 
-  constructor(folder: string, newFiles: NewFiles, database: Database, verified: VerifiedLog) {
+  constructor(directory: string, directorySyncer: DirectorySyncer, database: Database, verified: VerifiedLog) {
     this.stored = toStoredLog(verified)
-    this.#folder = folder
-    this.#newFiles = newFiles
+    this.#directory = directory
+    this.#directorySyncer = directorySyncer
     this.#database = database
     this.#tip = verified.tip
     this.#records = verified.records
@@ -153,7 +153,7 @@ class LevelLogStore implements LogStore {
     )
     assert(to <= this.#readableIndex, () => `a read up to entry ${to} while only ${this.#readableIndex} is durable`)
     this.#track(
-      readEntries(this.#folder, this.#database, range).then(
+      readEntries(this.#directory, this.#database, range).then(
         (found) =>
           process.nextTick(
             done,
@@ -215,7 +215,7 @@ class LevelLogStore implements LogStore {
     putRecords(chained, this.#records.encoded, records.encoded)
     this.#tip = tip
     await chained.write({ sync: true })
-    await this.#newFiles.sync()
+    await this.#directorySyncer.sync()
     this.#records = records
   }
 
@@ -251,7 +251,7 @@ class LevelLogStore implements LogStore {
   /** Reads the index, term, time and chain hash of the entry at `index` from disk. */
   async #tipAt(index: Index): Promise<Tip> {
     if (index === this.#records.start.index) return this.#records.start
-    const [last] = await readEntries(this.#folder, this.#database, { from: index, to: index, bytesMax: 0 })
+    const [last] = await readEntries(this.#directory, this.#database, { from: index, to: index, bytesMax: 0 })
     assert(last !== undefined, 'a read gives at least one entry')
     return last.tip
   }
@@ -298,11 +298,11 @@ class LevelLogStore implements LogStore {
       // unknown.
       const { batches, encoded } = this.#records
       const isAhead = this.#failure === null && batches > this.#countedBatches
-      if (isAhead) await storeWriteCounter(this.#folder, { batches, record: encoded.hardState })
+      if (isAhead) await storeWriteCounter(this.#directory, { batches, record: encoded.hardState })
     } finally {
-      await this.#newFiles.close()
+      await this.#directorySyncer.close()
       await this.#database.close()
-      releaseFolder(this.#folder)
+      releaseDirectory(this.#directory)
     }
   }
 }

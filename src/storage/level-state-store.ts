@@ -9,29 +9,29 @@ import { rename, rm } from 'node:fs/promises'
 import { dirname, resolve } from 'node:path'
 import { asError, assert } from '../base/assert.ts'
 import { damaged, classifyDatabaseError, classifyStateError } from './damage.ts'
-import { syncFolder } from './durable-file.ts'
+import { syncDirectory } from './durable-file.ts'
 import {
   type Batch,
-  claimFolder,
+  claimDirectory,
   clearRange,
   createDatabase,
   type Database,
   exists,
-  NewFiles,
+  DirectorySyncer,
   openDatabase,
-  releaseFolder,
+  releaseDirectory,
 } from './level-folder.ts'
 import { loadRecords } from './load-records.ts'
 import {
-  currentKey,
-  decodeCurrent,
-  encodeCurrent,
+  pointerKey,
+  decodePointer,
+  encodePointer,
   encodeRecordValue,
   generationOf,
   keysOf,
   recordKey,
   recordKeys,
-  type StoredCurrent,
+  type PointerRecord,
 } from './state-record.ts'
 import type {
   Checkpoint,
@@ -61,48 +61,48 @@ const digestModulus = 2 ** 48
  * Opens the state database, creating its directory and any missing parents if necessary. Throws DamagedStateError,
  * LockedError if it is already open, or FormatVersionError.
  */
-export async function openLevelStateStore(folder: string, options: LevelStateOptions): Promise<StateStore> {
-  const path = resolve(folder)
+export async function openLevelStateStore(directory: string, options: LevelStateOptions): Promise<StateStore> {
+  const path = resolve(directory)
   const { rules, writeBufferBytes = writeBufferBytesDefault } = options
-  claimFolder(path)
+  claimDirectory(path)
   try {
-    await createDatabase(path, (newFolder) => storeWriteCounter(newFolder, noWrites))
+    await createDatabase(path, (newDirectory) => storeWriteCounter(newDirectory, noWrites))
     const seen = await readWriteCounter(path)
     const database = await openDatabase(path, { writeBufferBytes })
     try {
-      const opened = await readOpened(path, database)
+      const opened = await readInitialState(path, database)
       const found = { batches: opened.current.batches, record: opened.encoded }
       checkWriteCounter(path, found, seen)
       if (found.batches > seen.batches) await storeWriteCounter(path, found)
-      return new LevelStateStore({ folder: path, database, rules }, await NewFiles.watch(path), opened)
+      return new LevelStateStore({ directory: path, database, rules }, await DirectorySyncer.watch(path), opened)
     } catch (error) {
       await database.close()
       throw error
     }
   } catch (error) {
-    releaseFolder(path)
+    releaseDirectory(path)
     throw classifyStateError(error)
   }
 }
 
 /** Deletes a damaged or obsolete state database. A crash leaves either all of it or nothing. */
-export async function wipeState(folder: string): Promise<void> {
-  const path = resolve(folder)
-  claimFolder(path)
+export async function wipeState(directory: string): Promise<void> {
+  const path = resolve(directory)
+  claimDirectory(path)
   try {
     const unwanted = `${path}.wiped`
     await rm(unwanted, { recursive: true, force: true })
     if (!(await exists(path))) return
     await rename(path, unwanted)
-    await syncFolder(dirname(path))
+    await syncDirectory(dirname(path))
     await rm(unwanted, { recursive: true, force: true })
   } finally {
-    releaseFolder(path)
+    releaseDirectory(path)
   }
 }
 
-interface Opened {
-  readonly current: StoredCurrent
+interface InitialState {
+  readonly current: PointerRecord
   /** The encoded pointer record; null if there was none. */
   readonly encoded: Buffer | null
   /** The highest generation that has a record. */
@@ -110,52 +110,52 @@ interface Opened {
 }
 
 /** Uses iterators rather than `get`, which trusts the Bloom filters: a damaged filter silently hides records. */
-async function readOpened(folder: string, database: Database): Promise<Opened> {
+async function readInitialState(directory: string, database: Database): Promise<InitialState> {
   try {
     let encoded: Buffer | null = null
     for (const range of [{ lt: recordKeys.gte }, { gte: recordKeys.lt }]) {
       for await (const [key, value] of database.iterator({ ...range, fillCache: false })) {
-        if (!key.equals(currentKey)) throw damaged(folder, `it holds an unknown record: ${key.toString('hex')}`)
+        if (!key.equals(pointerKey)) throw damaged(directory, `it holds an unknown record: ${key.toString('hex')}`)
         encoded = value
       }
     }
-    const current = encoded === null ? { batches: 0, generation: 0, checkpoint: null } : decodeCurrent(folder, encoded)
+    const current = encoded === null ? { batches: 0, generation: 0, checkpoint: null } : decodePointer(directory, encoded)
     const [lastKey] = await database.keys({ ...recordKeys, reverse: true, limit: 1, fillCache: false }).all()
     const lastGeneration = lastKey === undefined ? 0 : generationOf(lastKey)
-    if (lastGeneration === null) throw damaged(folder, 'it holds a record without a generation')
+    if (lastGeneration === null) throw damaged(directory, 'it holds a record without a generation')
     return { current, encoded, lastGeneration: Math.max(current.generation, lastGeneration) }
   } catch (error) {
-    throw classifyDatabaseError(folder, error)
+    throw classifyDatabaseError(directory, error)
   }
 }
 
 class LevelStateStore implements StateStore {
-  readonly #source: { readonly folder: string; readonly database: Database; readonly rules: RecordRules }
-  readonly #newFiles: NewFiles
-  #current: StoredCurrent
+  readonly #source: { readonly directory: string; readonly database: Database; readonly rules: RecordRules }
+  readonly #directorySyncer: DirectorySyncer
+  #current: PointerRecord
   #encoded: Buffer | null
   readonly #countedBatches: number
   #lastGeneration: number
   /** Whether a checkpoint is being collected or written. */
-  #isGathering = false
+  #isCheckpointing = false
   #isInstalling = false
   /** While the pointer record is being written, new views read this LevelDB snapshot, taken before the write. */
-  #before: SharedSnapshot | null = null
+  #preWriteSnapshot: SharedSnapshot | null = null
   /** All writes, verifications and deletions in flight. */
   readonly #working = new Set<Promise<void>>()
   #failure: Error | null = null
   #closing: Promise<void> | null = null
 
-  constructor(source: { folder: string; database: Database; rules: RecordRules }, newFiles: NewFiles, opened: Opened) {
+  constructor(source: { directory: string; database: Database; rules: RecordRules }, directorySyncer: DirectorySyncer, opened: InitialState) {
     this.#source = source
-    this.#newFiles = newFiles
+    this.#directorySyncer = directorySyncer
     this.#current = opened.current
     this.#encoded = opened.encoded
     this.#countedBatches = opened.current.batches
     this.#lastGeneration = opened.lastGeneration
     this.#clear({ gte: recordKeys.gte, lt: keysOf(opened.current.generation).gte })
     this.#clear({ gte: keysOf(opened.current.generation).lt, lt: recordKeys.lt })
-    this.#clearVoid(opened.current)
+    this.#clearExpired(opened.current)
   }
 
   get stored(): StoredState {
@@ -170,12 +170,12 @@ class LevelStateStore implements StateStore {
   load(take: (records: readonly RecordBytes[]) => void, done: (error: Error | null) => void): void {
     const view = this.openView()
     if (view === null) process.nextTick(done, this.#failure)
-    else loadRecords(this.#source.folder, view, take, done)
+    else loadRecords(this.#source.directory, view, take, done)
   }
 
   begin(): CheckpointWriter {
-    assert(this.#closing === null && !this.#isGathering, 'one checkpoint is gathered at a time')
-    this.#isGathering = true
+    assert(this.#closing === null && !this.#isCheckpointing, 'one checkpoint is gathered at a time')
+    this.#isCheckpointing = true
     const { generation } = this.#current
     const chained = this.#source.database.batch()
     return {
@@ -186,13 +186,13 @@ class LevelStateStore implements StateStore {
         const oldestBefore = this.#current.checkpoint?.oldestBucket ?? 0
         const write = (): Promise<void> => this.#makeCurrent(chained, { generation, checkpoint })
         this.#work(write, done, () => {
-          this.#isGathering = false
-          const hasVoid = checkpoint.oldestBucket > oldestBefore
-          if (hasVoid && this.#failure === null) this.#clearVoid(this.#current)
+          this.#isCheckpointing = false
+          const hasExpired = checkpoint.oldestBucket > oldestBefore
+          if (hasExpired && this.#failure === null) this.#clearExpired(this.#current)
         })
       },
       abandon: () => {
-        this.#isGathering = false
+        this.#isCheckpointing = false
         void chained.close()
       },
     }
@@ -201,7 +201,7 @@ class LevelStateStore implements StateStore {
   openView(): StateView | null {
     assert(this.#closing === null, 'a view of a state store that was closed')
     const { generation, checkpoint } = this.#current
-    return checkpoint === null ? null : this.#openView(generation, checkpoint, this.#before?.share() ?? null)
+    return checkpoint === null ? null : this.#openView(generation, checkpoint, this.#preWriteSnapshot?.share() ?? null)
   }
 
   install(generation: number): StateInstall {
@@ -226,7 +226,7 @@ class LevelStateStore implements StateStore {
         this.#work(verify, (error) => done(error, verdict))
       },
       flip: (done) => {
-        assert(sound !== null && !this.#isGathering, 'a flip to what was not found sound')
+        assert(sound !== null && !this.#isCheckpointing, 'a flip to what was not found sound')
         const replaced = this.#current.generation
         const flipped = { generation, checkpoint: sound }
         this.#work(
@@ -281,22 +281,22 @@ class LevelStateStore implements StateStore {
 
   /** Writes the batch together with the pointer record that makes `stored` current. */
   async #makeCurrent(chained: Batch, stored: StoredState): Promise<void> {
-    assert(this.#before === null, 'a checkpoint is written while a snapshot becomes current')
+    assert(this.#preWriteSnapshot === null, 'a checkpoint is written while a snapshot becomes current')
     const current = { ...stored, batches: this.#current.batches + 1 }
-    const encoded = encodeCurrent(current)
-    chained.put(currentKey, encoded)
+    const encoded = encodePointer(current)
+    chained.put(pointerKey, encoded)
     const before = new SharedSnapshot(this.#source.database)
-    this.#before = before
+    this.#preWriteSnapshot = before
     await this.#writeSynced(chained)
     this.#current = current
     this.#encoded = encoded
-    this.#before = null
+    this.#preWriteSnapshot = null
     before.release()
   }
 
   async #writeSynced(chained: Batch): Promise<void> {
     await chained.write({ sync: true })
-    await this.#newFiles.sync()
+    await this.#directorySyncer.sync()
   }
 
   /** Reads a generation back and compares its record count and digest with the checkpoint. */
@@ -330,9 +330,9 @@ class LevelStateStore implements StateStore {
     this.#working.add(clearing)
   }
 
-  #clearVoid({ generation, checkpoint }: StoredState): void {
+  #clearExpired({ generation, checkpoint }: StoredState): void {
     if (checkpoint === null) return
-    for (const range of this.#source.rules.voidKeys(checkpoint.oldestBucket)) this.#clear(keysOf(generation, range))
+    for (const range of this.#source.rules.expiredKeyRanges(checkpoint.oldestBucket)) this.#clear(keysOf(generation, range))
   }
 
   async #finish(): Promise<void> {
@@ -342,11 +342,11 @@ class LevelStateStore implements StateStore {
       // unknown.
       const { batches } = this.#current
       const isAhead = this.#failure === null && batches > this.#countedBatches
-      if (isAhead) await storeWriteCounter(this.#source.folder, { batches, record: this.#encoded })
+      if (isAhead) await storeWriteCounter(this.#source.directory, { batches, record: this.#encoded })
     } finally {
-      await this.#newFiles.close()
+      await this.#directorySyncer.close()
       await this.#source.database.close()
-      releaseFolder(this.#source.folder)
+      releaseDirectory(this.#source.directory)
     }
   }
 }

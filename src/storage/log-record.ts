@@ -23,7 +23,7 @@ export const formatVersion = 4
  * Format version of records that mention a cluster version above 1, and of backups that contain them. 0.1.0 rejects it
  * as too new. In format 4 these records would look damaged to 0.1.0, which would advise discarding the disk.
  */
-export const raisedFormatVersion = 5
+export const upgradedFormatVersion = 5
 const crcBytes = 4
 /** Checksum and version, which come before the body of every record. */
 export const recordHeaderBytes = crcBytes + 1
@@ -69,7 +69,7 @@ export function encodeEntry({ entry, chainBefore }: StoredEntry): Buffer {
   writeUint64(value, entry.time, thirdAt)
   note.copy(value, headerBytes)
   value.set(entry.payload, headerBytes + note.length)
-  return seal(value, entry.note?.kind === 'versionRaised' ? raisedFormatVersion : formatVersion)
+  return seal(value, entry.note?.kind === 'versionRaised' ? upgradedFormatVersion : formatVersion)
 }
 
 /** The hash of an entry, from its encoded value. */
@@ -143,8 +143,8 @@ export function unseal(where: string, what: string, value: Buffer, bytesMin: num
   if (value.length < recordHeaderBytes) throw damaged(where, `${what} is cut to ${value.length} bytes`)
   if (value.readUInt32BE(0) !== crc32(value.subarray(crcBytes))) throw damaged(where, `${what} has a wrong checksum`)
   const found = value[crcBytes]
-  if (found !== formatVersion && found !== raisedFormatVersion)
-    throw new FormatVersionError(where, what, { found, known: raisedFormatVersion })
+  if (found !== formatVersion && found !== upgradedFormatVersion)
+    throw new FormatVersionError(where, what, { found, known: upgradedFormatVersion })
   if (value.length < bytesMin) throw damaged(where, `${what} is cut to ${value.length} bytes`)
 }
 

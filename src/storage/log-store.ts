@@ -14,7 +14,7 @@ export interface LogMeta {
   /** The latest process epoch on this disk, stored before that process sends its first message. */
   readonly epoch: ProcessEpoch
   /** Whether every member is known to have stored the bootstrap record. */
-  readonly founded: boolean
+  readonly bootstrapped: boolean
   /**
    * The entry that made this disk a voter. 0 for an initial member's disk; null for a replacement disk until it learns
    * that the replacement is committed.
@@ -38,7 +38,7 @@ export interface PeerHistory {
 }
 
 /** Marks a snapshot install in progress. The log stores it before the snapshot's records are written. */
-export interface Installing {
+export interface InstallMarker {
   readonly index: Index
   readonly term: Term
   readonly time: ClusterTime
@@ -66,14 +66,14 @@ export interface StoredLog {
   readonly spans: readonly TermSpan[]
   /** The notes of all entries that have one, ascending. */
   readonly notes: readonly NotedEntry[]
-  readonly installing: Installing | null
+  readonly installing: InstallMarker | null
   readonly peers: readonly PeerHistory[]
 }
 
 /** Describes how a completed snapshot install changes the log. */
-export interface Installed {
+export interface CompletedInstall {
   /** The new start of the log, which must equal the `installing` marker. */
-  readonly start: Installing
+  readonly start: InstallMarker
   /** True: the log has the snapshot's last entry and keeps later ones. False: the whole log is discarded. */
   readonly keepsTail: boolean
   /** The cluster version of the state in the snapshot. */
@@ -94,9 +94,9 @@ export interface LogBatch {
    */
   readonly trimTo: Index | null
   /** Absent: unchanged; null: cleared. */
-  readonly installing?: Installing | null
+  readonly installing?: InstallMarker | null
   /** The second of the two writes of an install; clears `installing`. */
-  readonly installed: Installed | null
+  readonly installed: CompletedInstall | null
   /** The complete list of peers if any has changed; otherwise null. */
   readonly peers: readonly PeerHistory[] | null
 }

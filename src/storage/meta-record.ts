@@ -4,24 +4,24 @@ import { asClusterTime, asClusterVersion, asIndex, asProcessEpoch, asTerm } from
 import type { ClusterVersion } from '../base/ids.ts'
 import { isCount, isObject, type JsonObject, toDiskId, toNodeId } from './checked-json.ts'
 import { damaged } from './damage.ts'
-import { raisedFormatVersion, sealJson, unsealJson } from './log-record.ts'
-import type { ChainHash, Installing, LogMeta, PeerHistory } from './log-store.ts'
+import { upgradedFormatVersion, sealJson, unsealJson } from './log-record.ts'
+import type { ChainHash, InstallMarker, LogMeta, PeerHistory } from './log-store.ts'
 import type { Tip } from './read-log.ts'
 
 export interface StoredMeta {
   readonly meta: LogMeta
   /** The position before the first entry, which anchors the hash chain of a trimmed log. */
   readonly start: Tip
-  readonly installing: Installing | null
+  readonly installing: InstallMarker | null
   /** The highest cluster version that was ever in this log. */
   readonly version: ClusterVersion
 }
 
 export function encodeMeta({ meta, start, installing, version }: StoredMeta): Buffer {
-  const { node, diskId: incarnation, epoch: run, founded, voterSince: counted } = meta
-  const marked = installing === null ? null : { ...placeOf(installing), generation: installing.generation }
-  const fields = { node, incarnation, run, founded, counted, start: placeOf(start), installing: marked }
-  return version === 1 ? sealJson(fields) : sealJson({ ...fields, version }, raisedFormatVersion)
+  const { node, diskId: incarnation, epoch: run, bootstrapped: founded, voterSince: counted } = meta
+  const marked = installing === null ? null : { ...tipFields(installing), generation: installing.generation }
+  const fields = { node, incarnation, run, founded, counted, start: tipFields(start), installing: marked }
+  return version === 1 ? sealJson(fields) : sealJson({ ...fields, version }, upgradedFormatVersion)
 }
 
 /** Throws DamagedError unless `value` is a meta record. */
@@ -33,12 +33,12 @@ export function decodeMeta(where: string, value: Buffer): StoredMeta {
   const start = toTip(fields['start'])
   const installing = fields['installing'] === null ? null : toInstalling(fields['installing'])
   const { run: epoch, founded, counted, version = 1 } = fields
-  const areSound =
+  const areValid =
     typeof founded === 'boolean' && (counted === null || isCount(counted)) && isCount(epoch) && isCount(version)
-  if (node === null || diskId === null || start === null || installing === undefined || !areSound)
+  if (node === null || diskId === null || start === null || installing === undefined || !areValid)
     throw damaged(where, `${what} lacks a field or has one of a wrong type`)
   const voterSince = counted === null ? null : asIndex(counted)
-  const stored: LogMeta = { node, diskId, epoch: asProcessEpoch(epoch), founded, voterSince }
+  const stored: LogMeta = { node, diskId, epoch: asProcessEpoch(epoch), bootstrapped: founded, voterSince }
   return { meta: stored, start, installing, version: asClusterVersion(version) }
 }
 
@@ -65,7 +65,7 @@ export function decodePeers(where: string, value: Buffer): readonly PeerHistory[
   })
 }
 
-export function placeOf({ index, term, time, chain }: Tip): Tip {
+export function tipFields({ index, term, time, chain }: Tip): Tip {
   return { index, term, time, chain }
 }
 
@@ -95,7 +95,7 @@ export function toTip(value: unknown): Tip | null {
 }
 
 /** Returns undefined if the value is invalid. */
-function toInstalling(value: unknown): Installing | undefined {
+function toInstalling(value: unknown): InstallMarker | undefined {
   const tip = toTip(value)
   const generation = isObject(value) ? value['generation'] : null
   return tip === null || !isCount(generation) ? undefined : { ...tip, generation }

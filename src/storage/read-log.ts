@@ -16,7 +16,7 @@ export interface Tip {
   readonly chain: ChainHash
 }
 
-export interface FollowedEntry {
+export interface VerifiedEntry {
   readonly entry: Entry
   /** The log's tip after this entry. */
   readonly tip: Tip
@@ -27,13 +27,13 @@ export const chunkBytes = 256 * 1024
 export const chunkEntries = 400
 
 /** Decodes the entry at `index`. Throws DamagedError unless it follows `before`; null skips that check. */
-export function followEntry(folder: string, before: Tip | null, index: Index, value: Buffer): FollowedEntry {
-  const { entry, chainBefore } = decodeEntry(folder, index, value)
+export function verifyNextEntry(directory: string, before: Tip | null, index: Index, value: Buffer): VerifiedEntry {
+  const { entry, chainBefore } = decodeEntry(directory, index, value)
   if (before !== null) {
-    if (index !== before.index + 1) throw damaged(folder, `entry ${before.index} is followed by entry ${index}`)
-    if (chainBefore !== before.chain) throw damaged(folder, `entry ${index} does not follow on the entry before it`)
-    if (entry.term < before.term) throw damaged(folder, `entry ${index} has term ${entry.term} after ${before.term}`)
-    if (entry.time < before.time) throw damaged(folder, `entry ${index} has time ${entry.time} after ${before.time}`)
+    if (index !== before.index + 1) throw damaged(directory, `entry ${before.index} is followed by entry ${index}`)
+    if (chainBefore !== before.chain) throw damaged(directory, `entry ${index} does not follow on the entry before it`)
+    if (entry.term < before.term) throw damaged(directory, `entry ${index} has term ${entry.term} after ${before.term}`)
+    if (entry.time < before.time) throw damaged(directory, `entry ${index} has time ${entry.time} after ${before.time}`)
   }
   return { entry, tip: { index, term: entry.term, time: entry.time, chain: chainOf(value) } }
 }
@@ -48,9 +48,9 @@ export interface EntryRange {
  * Reads the entries `from..to`: always the first, then as long as the payloads stay within `bytesMax`. The result does
  * not depend on writes that begin after the call. Throws DamagedError if an entry is missing.
  */
-export async function readEntries(folder: string, database: Database, range: EntryRange): Promise<FollowedEntry[]> {
+export async function readEntries(directory: string, database: Database, range: EntryRange): Promise<VerifiedEntry[]> {
   const { from, to, bytesMax } = range
-  const found: FollowedEntry[] = []
+  const found: VerifiedEntry[] = []
   let payloadBytes = 0
   const iterator = database.iterator({
     gte: entryKey(from),
@@ -61,11 +61,11 @@ export async function readEntries(folder: string, database: Database, range: Ent
   try {
     for (;;) {
       const chunk = await iterator.nextv(chunkEntries)
-      if (chunk.length === 0) throw damaged(folder, `entry ${from + found.length} is missing`)
+      if (chunk.length === 0) throw damaged(directory, `entry ${from + found.length} is missing`)
       for (const [key, value] of chunk) {
         const expected = asIndex(from + found.length)
-        if (entryIndex(key) !== expected) throw damaged(folder, `entry ${expected} is missing`)
-        const next = followEntry(folder, found.at(-1)?.tip ?? null, expected, value)
+        if (entryIndex(key) !== expected) throw damaged(directory, `entry ${expected} is missing`)
+        const next = verifyNextEntry(directory, found.at(-1)?.tip ?? null, expected, value)
         payloadBytes += next.entry.payload.length
         if (found.length > 0 && payloadBytes > bytesMax) return found
         found.push(next)
@@ -73,7 +73,7 @@ export async function readEntries(folder: string, database: Database, range: Ent
       }
     }
   } catch (error) {
-    throw classifyDatabaseError(folder, error)
+    throw classifyDatabaseError(directory, error)
   } finally {
     await iterator.close()
   }

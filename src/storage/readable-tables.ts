@@ -1,7 +1,7 @@
 import { open, readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { classifyFileError } from './damage.ts'
-import { isGone } from './unfinished-write.ts'
+import { isMissingFile } from './unfinished-write.ts'
 
 const pieceBytes = 1024 * 1024
 
@@ -10,15 +10,15 @@ const pieceBytes = 1024 * 1024
  * Through a mapping, a bad sector raises SIGBUS and would kill the process without a message at every start. With this
  * check, the next start reports the cause.
  */
-export async function readTables(folder: string): Promise<void> {
+export async function checkTablesReadable(directory: string): Promise<void> {
   const piece = Buffer.allocUnsafe(pieceBytes)
-  for (const name of await readdir(folder)) {
+  for (const name of await readdir(directory)) {
     if (!/\.(ldb|sst)$/.test(name)) continue
-    const path = join(folder, name)
+    const path = join(directory, name)
     try {
       await readWhole(path, piece)
     } catch (error) {
-      if (!isGone(error)) throw classifyFileError(path, error)
+      if (!isMissingFile(error)) throw classifyFileError(path, error)
     }
   }
 }

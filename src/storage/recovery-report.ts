@@ -7,8 +7,8 @@
 import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { damaged, LockedError } from './damage.ts'
-import { readTables } from './readable-tables.ts'
-import { findUnfinishedWrites } from './unfinished-write.ts'
+import { checkTablesReadable } from './readable-tables.ts'
+import { findTornWrites } from './unfinished-write.ts'
 
 const droppedSomething = /Corruption|dropping|ignoring error/i
 /** Matches `LOG` lines that quote keys. Keys contain request IDs, which a client could name `dropping`. */
@@ -18,7 +18,7 @@ const droppedOfLog = /(\d+\.log): dropping \d+ bytes;/
 const recoveredSomething = /Recovering log #/
 
 /** The findings of `checkBeforeOpening`. */
-export interface Before {
+export interface PreOpenFindings {
   /** The content of `LOG` from the previous open. */
   readonly report: string
   /** Write-ahead logs that end in a torn write, which recovery may drop (torn-write.ts). */
@@ -26,7 +26,7 @@ export interface Before {
 }
 
 /** Call this before every open. Throws if database files are missing, or an earlier open found damage. */
-export async function checkBeforeOpening(directory: string): Promise<Before> {
+export async function checkBeforeOpening(directory: string): Promise<PreOpenFindings> {
   const names = await readdir(directory)
   // An intact database has at least one file of each type, because recovery creates a new file before deleting the old.
   for (const [name, isThere] of [
@@ -36,8 +36,8 @@ export async function checkBeforeOpening(directory: string): Promise<Before> {
   ] as const) {
     if (!isThere) throw damaged(directory, `the database's ${name} file is missing`)
   }
-  await readTables(directory)
-  const unfinished = await findUnfinishedWrites(directory)
+  await checkTablesReadable(directory)
+  const unfinished = await findTornWrites(directory)
   const report = await readReport(directory, 'LOG')
   checkLines(directory, report, unfinished)
   checkLines(directory, await readReport(directory, 'LOG.old'), unfinished)
@@ -45,7 +45,7 @@ export async function checkBeforeOpening(directory: string): Promise<Before> {
 }
 
 /** Call this after opening. Throws if LevelDB's recovery reported dropped data. */
-export async function checkAfterOpening(directory: string, { report: last, unfinished }: Before): Promise<void> {
+export async function checkAfterOpening(directory: string, { report: last, unfinished }: PreOpenFindings): Promise<void> {
   const newest = await readReport(directory, 'LOG')
   const older = await readReport(directory, 'LOG.old')
   checkLines(directory, newest, unfinished)

@@ -8,16 +8,16 @@ import { assertHardStateFollows, versionAfter } from './batch-rules.ts'
 import { hardStateKey, metaKey, peersKey } from './log-keys.ts'
 import type { Batch } from './level-folder.ts'
 import { crcOf, encodeHardState } from './log-record.ts'
-import type { Installing, LogBatch, LogMeta, PeerHistory } from './log-store.ts'
+import type { InstallMarker, LogBatch, LogMeta, PeerHistory } from './log-store.ts'
 import { encodeMeta, encodePeers } from './meta-record.ts'
 import type { Tip } from './read-log.ts'
 
-export interface SingleRecords {
+export interface SingletonRecords {
   /** Null before the first batch. */
   readonly meta: LogMeta | null
   /** The position before the first entry. */
   readonly start: Tip
-  readonly installing: Installing | null
+  readonly installing: InstallMarker | null
   /** The highest cluster version that was ever in the log. */
   readonly version: ClusterVersion
   readonly peers: readonly PeerHistory[]
@@ -32,10 +32,10 @@ export type EncodedRecords = Readonly<Record<'meta' | 'peers' | 'hardState', Buf
 
 /** The records after `batch`, which leaves a log that begins after `start` and ends with `tip`. */
 export function nextRecords(
-  before: SingleRecords,
+  before: SingletonRecords,
   batch: LogBatch,
   { start, tip }: { readonly start: Tip; readonly tip: Tip },
-): SingleRecords {
+): SingletonRecords {
   const hardState = batch.hardState ?? before.hardState
   assertHardStateFollows(before.hardState, hardState, tip.term)
   const meta = batch.meta ?? before.meta

@@ -8,10 +8,10 @@ import { isCount, isObject, toDiskId, toNodeId } from './checked-json.ts'
 import type { JsonObject } from './checked-json.ts'
 import { damaged, FormatVersionError } from './damage.ts'
 import { formatVersion, recordHeaderBytes, sealJson, unsealJson } from './log-record.ts'
-import { placeOf, toTip } from './meta-record.ts'
+import { tipFields, toTip } from './meta-record.ts'
 import type { Checkpoint, KeyRange, StoredState } from './state-store.ts'
 
-export const currentKey = Buffer.from('c')
+export const pointerKey = Buffer.from('c')
 
 const recordKind = 0x67 // g
 const keyHeaderBytes = 5
@@ -67,19 +67,19 @@ function checksum(storedKey: Buffer, stored: Buffer): number {
 }
 
 /** The pointer record: the current generation and checkpoint, and how often the record has been written. */
-export interface StoredCurrent extends StoredState {
+export interface PointerRecord extends StoredState {
   readonly batches: number
 }
 
-export function encodeCurrent({ batches, generation, checkpoint }: StoredCurrent): Buffer {
+export function encodePointer({ batches, generation, checkpoint }: PointerRecord): Buffer {
   if (checkpoint === null) return sealJson({ batches, generation, checkpoint })
   const { digest, records, oldestBucket, configuration } = checkpoint
-  const fields = { ...placeOf(checkpoint), digest, records, oldestBucket, ...configurationFields(configuration) }
+  const fields = { ...tipFields(checkpoint), digest, records, oldestBucket, ...configurationFields(configuration) }
   return sealJson({ batches, generation, checkpoint: fields })
 }
 
 /** Throws unless `value` is an intact pointer record of a supported version. */
-export function decodeCurrent(where: string, value: Buffer): StoredCurrent {
+export function decodePointer(where: string, value: Buffer): PointerRecord {
   const what = 'the record of the checkpoint'
   const { batches, generation, checkpoint } = unsealJson(where, what, value)
   const decoded = checkpoint === null ? null : toCheckpoint(checkpoint)
@@ -91,12 +91,12 @@ export function decodeCurrent(where: string, value: Buffer): StoredCurrent {
 
 /** Returns undefined if the value is invalid. */
 function toCheckpoint(value: unknown): Checkpoint | undefined {
-  const place = toTip(value)
-  if (!isObject(value) || place === null) return undefined
+  const tip = toTip(value)
+  if (!isObject(value) || tip === null) return undefined
   const { digest, records, oldestBucket } = value
   if (!isCount(digest) || digest >= 2 ** 48 || !isCount(records) || !isCount(oldestBucket)) return undefined
   const configuration = toConfiguration(value)
-  return configuration && { ...place, digest: asDigest(digest), records, oldestBucket, configuration }
+  return configuration && { ...tip, digest: asDigest(digest), records, oldestBucket, configuration }
 }
 
 /** Omits addresses and learners if there are none, which matches the format of Holdfast 0.1.0. */

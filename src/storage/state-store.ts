@@ -41,7 +41,7 @@ export interface RecordRules {
   /** A record's contribution to the digest, which is the sum of all record hashes modulo 2^48. */
   readonly hashRecord: (record: RecordBytes) => number
   /** The key ranges of the tombstones that have expired, given the oldest live bucket. */
-  readonly voidKeys: (oldestBucket: number) => readonly KeyRange[]
+  readonly expiredKeyRanges: (oldestBucket: number) => readonly KeyRange[]
 }
 
 export interface KeyRange {

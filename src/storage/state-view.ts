@@ -31,7 +31,7 @@ export class SharedSnapshot {
 }
 
 export interface ViewSource {
-  readonly folder: string
+  readonly directory: string
   readonly database: Database
   readonly rules: RecordRules
   /** Released when the view closes. If null, the view reads the database as it is when the view is created. */
@@ -40,20 +40,20 @@ export interface ViewSource {
 
 export class LevelStateView implements StateView {
   readonly checkpoint: Checkpoint
-  readonly #folder: string
+  readonly #directory: string
   readonly #iterator: ReturnType<typeof iterate>
   readonly #snapshot: SharedSnapshot | null
-  readonly #voidKeys: readonly KeyRange[]
-  #ahead: Promise<[Buffer, Buffer][]> | null = null
+  readonly #expiredRanges: readonly KeyRange[]
+  #prefetch: Promise<[Buffer, Buffer][]> | null = null
   #pending: readonly RecordBytes[] = []
   #isAtEnd = false
   #reading: Promise<void> | null = null
   #isClosed = false
 
-  constructor(generation: number, checkpoint: Checkpoint, { folder, database, rules, snapshot }: ViewSource) {
+  constructor(generation: number, checkpoint: Checkpoint, { directory, database, rules, snapshot }: ViewSource) {
     this.checkpoint = checkpoint
-    this.#folder = folder
-    this.#voidKeys = rules.voidKeys(checkpoint.oldestBucket)
+    this.#directory = directory
+    this.#expiredRanges = rules.expiredKeyRanges(checkpoint.oldestBucket)
     this.#snapshot = snapshot
     this.#iterator = iterate(database, generation, snapshot)
   }
@@ -89,15 +89,15 @@ export class LevelStateView implements StateView {
   async next(bytesMax: number): Promise<readonly RecordBytes[]> {
     try {
       while (this.#pending.length === 0 && !this.#isAtEnd) {
-        const chunk = await (this.#ahead ?? this.#iterator.nextv(chunkRecords))
+        const chunk = await (this.#prefetch ?? this.#iterator.nextv(chunkRecords))
         // Prefetch the next chunk while this one is processed.
-        this.#ahead = chunk.length === 0 ? null : this.#iterator.nextv(chunkRecords)
-        this.#ahead?.catch(() => {})
+        this.#prefetch = chunk.length === 0 ? null : this.#iterator.nextv(chunkRecords)
+        this.#prefetch?.catch(() => {})
         this.#isAtEnd = chunk.length === 0
         this.#pending = this.#verified(chunk)
       }
     } catch (error) {
-      throw classifyStateError(classifyDatabaseError(this.#folder, error))
+      throw classifyStateError(classifyDatabaseError(this.#directory, error))
     }
     const count = countWithin(this.#pending, bytesMax)
     const records = this.#pending.slice(0, count)
@@ -110,8 +110,8 @@ export class LevelStateView implements StateView {
     for (const [storedKey, stored] of chunk) {
       const key = innerKey(storedKey)
       // Skip expired tombstones before verifying, since damage to them is harmless.
-      if (this.#voidKeys.some(({ gte, lt }) => key.compare(gte) >= 0 && key.compare(lt) < 0)) continue
-      records.push({ key, value: decodeRecordValue(this.#folder, storedKey, stored) })
+      if (this.#expiredRanges.some(({ gte, lt }) => key.compare(gte) >= 0 && key.compare(lt) < 0)) continue
+      records.push({ key, value: decodeRecordValue(this.#directory, storedKey, stored) })
     }
     return records
   }

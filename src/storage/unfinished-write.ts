@@ -11,7 +11,7 @@
 // `LOG`.
 import { open, readdir, readFile, truncate } from 'node:fs/promises'
 import { join } from 'node:path'
-import { formatChecked, parseChecked } from './checked-json.ts'
+import { formatChecksummed, parseChecksummed } from './checked-json.ts'
 import { crc32c } from './crc32c.ts'
 import { classifyFileError } from './damage.ts'
 import { syncFile, writeDurably } from './durable-file.ts'
@@ -26,14 +26,14 @@ const sectorBytes = 512
 const fileName = 'unfinished'
 
 /** Returns the log files that were found to end in a torn write, at this start or an earlier one. */
-export async function findUnfinishedWrites(folder: string): Promise<readonly string[]> {
-  const names = await readdir(folder)
-  const known = names.includes(fileName) ? await readKnown(folder) : []
+export async function findTornWrites(directory: string): Promise<readonly string[]> {
+  const names = await readdir(directory)
+  const known = names.includes(fileName) ? await readKnown(directory) : []
   const found = [...known]
   for (const name of names.filter((name) => name.endsWith('.log') && !known.includes(name)).sort()) {
-    if ((await unfinishedAt(join(folder, name))) !== null) found.push(name)
+    if ((await tornWriteInFile(join(directory, name))) !== null) found.push(name)
   }
-  if (found.length > known.length) await writeDurably(join(folder, fileName), formatChecked({ logs: found }))
+  if (found.length > known.length) await writeDurably(join(directory, fileName), formatChecksummed({ logs: found }))
   return found
 }
 
@@ -41,11 +41,11 @@ export async function findUnfinishedWrites(folder: string): Promise<readonly str
  * Truncates a torn write at the end of the MANIFEST, as LevelDB does for its log, and returns whether there was one.
  * Call it only after LevelDB has rejected the MANIFEST, which shows that no other process has it open.
  */
-export async function cutUnfinishedManifest(folder: string): Promise<boolean> {
-  const name = (await readFile(join(folder, 'CURRENT'), 'latin1')).trim()
+export async function truncateTornManifest(directory: string): Promise<boolean> {
+  const name = (await readFile(join(directory, 'CURRENT'), 'latin1')).trim()
   if (!/^MANIFEST-\d+$/.test(name)) return false
-  const path = join(folder, name)
-  const at = await unfinishedAt(path)
+  const path = join(directory, name)
+  const at = await tornWriteInFile(path)
   if (at === null) return false
   await truncate(path, at)
   await syncFile(path)
@@ -53,11 +53,11 @@ export async function cutUnfinishedManifest(folder: string): Promise<boolean> {
 }
 
 /** Offset of the torn write at the end of the file; null if there is none. Throws DamagedError if unreadable. */
-async function unfinishedAt(path: string): Promise<number | null> {
+async function tornWriteInFile(path: string): Promise<number | null> {
   try {
-    return (await endsInZero(path)) ? unfinishedFrom(await readFile(path)) : null
+    return (await endsInZero(path)) ? tornWriteOffset(await readFile(path)) : null
   } catch (error) {
-    if (isGone(error)) return null
+    if (isMissingFile(error)) return null
     throw classifyFileError(path, error)
   }
 }
@@ -66,7 +66,7 @@ async function unfinishedAt(path: string): Promise<number | null> {
  * Whether a file has vanished. Another process with the database open may delete files, so LevelDB decides if it
  * matters.
  */
-export function isGone(error: unknown): boolean {
+export function isMissingFile(error: unknown): boolean {
   return error instanceof Error && 'code' in error && error.code === 'ENOENT'
 }
 
@@ -74,7 +74,7 @@ export function isGone(error: unknown): boolean {
  * Returns the offset of the first broken fragment if it turns into zeros at a sector boundary and only zeros follow.
  * Otherwise returns null.
  */
-export function unfinishedFrom(log: Buffer): number | null {
+export function tornWriteOffset(log: Buffer): number | null {
   let end = log.length
   while (end > 0 && log[end - 1] === 0) end--
   const zerosFrom = Math.ceil(end / sectorBytes) * sectorBytes
@@ -96,8 +96,8 @@ function isIntact(fragment: Buffer): boolean {
   return fragment.readUInt32LE(0) === masked
 }
 
-async function readKnown(folder: string): Promise<readonly string[]> {
-  const logs = parseChecked(await readFile(join(folder, fileName), 'utf8'))?.['logs']
+async function readKnown(directory: string): Promise<readonly string[]> {
+  const logs = parseChecksummed(await readFile(join(directory, fileName), 'utf8'))?.['logs']
   return Array.isArray(logs) ? logs.filter((name) => typeof name === 'string') : []
 }
 

@@ -10,11 +10,11 @@ import { LogBytes } from './log-bytes.ts'
 import { chainStart, crcOf, decodeHardState, type StoredHardState } from './log-record.ts'
 import type { NotedEntry, StoredLog } from './log-store.ts'
 import { decodeMeta, decodePeers } from './meta-record.ts'
-import { chunkBytes, chunkEntries, followEntry, type Tip } from './read-log.ts'
-import type { EncodedRecords, SingleRecords } from './single-records.ts'
+import { chunkBytes, chunkEntries, verifyNextEntry, type Tip } from './read-log.ts'
+import type { EncodedRecords, SingletonRecords } from './single-records.ts'
 
 export interface VerifiedLog {
-  readonly records: SingleRecords
+  readonly records: SingletonRecords
   readonly tip: Tip
   readonly spans: readonly TermSpan[]
   readonly notes: readonly NotedEntry[]
@@ -22,17 +22,17 @@ export interface VerifiedLog {
 }
 
 /** Throws DamagedError. `firstOfNew` is the log's first index if there is no meta record yet. */
-export async function verifyLog(folder: string, database: Database, firstOfNew: Index): Promise<VerifiedLog> {
-  const encoded = await readSingleRecords(folder, database)
-  const stored = encoded.meta === null ? null : decodeMeta(folder, encoded.meta)
-  const peers = encoded.peers === null ? [] : decodePeers(folder, encoded.peers)
+export async function verifyLog(directory: string, database: Database, firstOfNew: Index): Promise<VerifiedLog> {
+  const encoded = await readSingletonRecords(directory, database)
+  const stored = encoded.meta === null ? null : decodeMeta(directory, encoded.meta)
+  const peers = encoded.peers === null ? [] : decodePeers(directory, encoded.peers)
   const start = stored === null ? startOfNew(firstOfNew) : stored.start
-  const hardState = encoded.hardState === null ? emptyHardState(start) : decodeHardState(folder, encoded.hardState)
-  const contents = await readEntries(folder, database, start)
+  const hardState = encoded.hardState === null ? emptyHardState(start) : decodeHardState(directory, encoded.hardState)
+  const contents = await readEntries(directory, database, start)
   if (stored === null && (encoded.hardState !== null || contents.tip.index > start.index)) {
-    throw damaged(folder, 'there are entries or a hard state, but no meta record')
+    throw damaged(directory, 'there are entries or a hard state, but no meta record')
   }
-  checkAgreement(folder, encoded, hardState, contents.tip)
+  checkAgreement(directory, encoded, hardState, contents.tip)
   const { currentTerm, votedFor, batches } = hardState
   const { meta, installing, version } = stored ?? { meta: null, installing: null, version: firstClusterVersion }
   const records = { meta, start, installing, version, peers, hardState: { currentTerm, votedFor }, batches, encoded }
@@ -40,23 +40,23 @@ export async function verifyLog(folder: string, database: Database, firstOfNew: 
 }
 
 /** Checks the hard state, which every batch rewrites, against the last entry and the other records' checksums. */
-function checkAgreement(folder: string, values: EncodedRecords, hardState: StoredHardState, tip: Tip): void {
+function checkAgreement(directory: string, values: EncodedRecords, hardState: StoredHardState, tip: Tip): void {
   if (values.meta !== null && values.hardState === null)
-    throw damaged(folder, 'there is a meta record, but no hard state')
+    throw damaged(directory, 'there is a meta record, but no hard state')
   if (hardState.metaCrc !== crcOf(values.meta)) {
-    throw damaged(folder, 'the meta record is not the one that was written last')
+    throw damaged(directory, 'the meta record is not the one that was written last')
   }
   if (hardState.peersCrc !== crcOf(values.peers)) {
-    throw damaged(folder, 'the record of the peers is not the one that was written last')
+    throw damaged(directory, 'the record of the peers is not the one that was written last')
   }
   if (hardState.lastIndex !== tip.index || hardState.chain !== tip.chain) {
     throw damaged(
-      folder,
+      directory,
       `the log ends at entry ${tip.index}, which is not the end that the hard state names (entry ${hardState.lastIndex})`,
     )
   }
   if (hardState.currentTerm < tip.term) {
-    throw damaged(folder, `the current term ${hardState.currentTerm} is below that of the last entry, ${tip.term}`)
+    throw damaged(directory, `the current term ${hardState.currentTerm} is below that of the last entry, ${tip.term}`)
   }
 }
 
@@ -85,7 +85,7 @@ function startOfNew(firstIndex: Index): Tip {
 }
 
 /** Uses iterators rather than `get`, which trusts the Bloom filters: a damaged filter silently hides records. */
-async function readSingleRecords(folder: string, database: Database): Promise<EncodedRecords> {
+async function readSingletonRecords(directory: string, database: Database): Promise<EncodedRecords> {
   const found: Record<keyof EncodedRecords, Buffer | null> = { hardState: null, meta: null, peers: null }
   const iterator = database.iterator({ gt: entryKey(asIndex(Number.MAX_SAFE_INTEGER)), fillCache: false })
   try {
@@ -93,19 +93,19 @@ async function readSingleRecords(folder: string, database: Database): Promise<En
       if (key.equals(hardStateKey)) found.hardState = value
       else if (key.equals(metaKey)) found.meta = value
       else if (key.equals(peersKey)) found.peers = value
-      else throw unknownKey(folder, key)
+      else throw unknownKey(directory, key)
     }
     const [stray] = await database.keys({ lt: entryKey(asIndex(0)), limit: 1, fillCache: false }).all()
-    if (stray !== undefined) throw unknownKey(folder, stray)
+    if (stray !== undefined) throw unknownKey(directory, stray)
     return found
   } catch (error) {
-    throw classifyDatabaseError(folder, error)
+    throw classifyDatabaseError(directory, error)
   }
 }
 
 type LogContents = Pick<VerifiedLog, 'tip' | 'spans' | 'notes' | 'bytes'>
 
-async function readEntries(folder: string, database: Database, start: Tip): Promise<LogContents> {
+async function readEntries(directory: string, database: Database, start: Tip): Promise<LogContents> {
   const spans: TermSpan[] = []
   const notes: NotedEntry[] = []
   const bytes = new LogBytes()
@@ -122,8 +122,8 @@ async function readEntries(folder: string, database: Database, start: Tip): Prom
       if (chunk.length === 0) return { tip, spans, notes, bytes }
       for (const [key, value] of chunk) {
         const index = entryIndex(key)
-        if (index === null) throw unknownKey(folder, key)
-        const next = followEntry(folder, tip, index, value)
+        if (index === null) throw unknownKey(directory, key)
+        const next = verifyNextEntry(directory, tip, index, value)
         if (spans.length === 0 || next.tip.term !== tip.term) spans.push({ term: next.tip.term, firstIndex: index })
         if (next.entry.note !== undefined) notes.push({ index, note: next.entry.note })
         bytes.add(index, next.entry.payload.length)
@@ -131,12 +131,12 @@ async function readEntries(folder: string, database: Database, start: Tip): Prom
       }
     }
   } catch (error) {
-    throw classifyDatabaseError(folder, error)
+    throw classifyDatabaseError(directory, error)
   } finally {
     await iterator.close()
   }
 }
 
-function unknownKey(folder: string, key: Buffer): Error {
-  return damaged(folder, `it holds an unknown record, under the key ${key.toString('hex')}`)
+function unknownKey(directory: string, key: Buffer): Error {
+  return damaged(directory, `it holds an unknown record, under the key ${key.toString('hex')}`)
 }

@@ -6,7 +6,7 @@
 // If a crash loses writes made since the last open, only the other members can detect it (DESIGN 6).
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { formatChecked, isCount, parseChecked } from './checked-json.ts'
+import { formatChecksummed, isCount, parseChecksummed } from './checked-json.ts'
 import { damaged, FormatVersionError, classifyFileError } from './damage.ts'
 import { writeDurably } from './durable-file.ts'
 
@@ -25,36 +25,36 @@ export const noWrites: WriteCounter = { batches: 0, record: null }
 const version = 2
 const fileName = 'witness'
 
-export async function storeWriteCounter(folder: string, { batches, record }: WriteCounter): Promise<void> {
-  await writeDurably(join(folder, fileName), formatChecked({ version, batches, record: toHex(record) }))
+export async function storeWriteCounter(directory: string, { batches, record }: WriteCounter): Promise<void> {
+  await writeDurably(join(directory, fileName), formatChecksummed({ version, batches, record: toHex(record) }))
 }
 
 /** The file is created with the database, so this throws DamagedError if it is missing. */
-export async function readWriteCounter(folder: string): Promise<WriteCounter> {
+export async function readWriteCounter(directory: string): Promise<WriteCounter> {
   let text: string
   try {
-    text = await readFile(join(folder, fileName), 'utf8')
+    text = await readFile(join(directory, fileName), 'utf8')
   } catch (error) {
-    throw classifyFileError(join(folder, fileName), error)
+    throw classifyFileError(join(directory, fileName), error)
   }
-  const fields = parseChecked(text)
-  if (fields === null) throw damaged(folder, `its file ${fileName} has a wrong checksum`)
+  const fields = parseChecksummed(text)
+  if (fields === null) throw damaged(directory, `its file ${fileName} has a wrong checksum`)
   const found = fields['version']
-  if (found !== version) throw new FormatVersionError(folder, `its file ${fileName}`, { found, known: version })
+  if (found !== version) throw new FormatVersionError(directory, `its file ${fileName}`, { found, known: version })
   const { batches, record } = fields
   if (!isCount(batches) || typeof record !== 'string') {
-    throw damaged(folder, `its file ${fileName} lacks a field or has one of a wrong type`)
+    throw damaged(directory, `its file ${fileName} lacks a field or has one of a wrong type`)
   }
   return { batches, record: record === '' ? null : Buffer.from(record, 'hex') }
 }
 
 /** Throws DamagedError if the database (`found`) is behind the counter file (`seen`) or conflicts with it. */
-export function checkWriteCounter(folder: string, found: WriteCounter, seen: WriteCounter): void {
+export function checkWriteCounter(directory: string, found: WriteCounter, seen: WriteCounter): void {
   if (found.batches < seen.batches) {
-    throw damaged(folder, `it holds ${found.batches} batches of writes, but ${seen.batches} had been synced`)
+    throw damaged(directory, `it holds ${found.batches} batches of writes, but ${seen.batches} had been synced`)
   }
   if (found.batches === seen.batches && toHex(found.record) !== toHex(seen.record)) {
-    throw damaged(folder, 'its newest record is not the one that was synced last')
+    throw damaged(directory, 'its newest record is not the one that was synced last')
   }
 }
 

@@ -3,7 +3,7 @@
 import { collectDefaultMetrics, Counter, Gauge, Histogram, Registry } from 'prom-client'
 import type { ErrorCode } from '../api/errors.ts'
 import type { NodeId } from '../base/ids.ts'
-import { Latency, latencyBounds } from '../node/host/latency.ts'
+import { LatencyBuckets, latencyBounds } from '../node/host/latency.ts'
 import type { ServedNode, ServedReplica } from '../node/served-node.ts'
 import type { TlsPort } from '../tls/tls-port.ts'
 import { replicaMetrics } from './replica-metrics.ts'
@@ -13,10 +13,10 @@ export type ResultCode = ErrorCode | 'ok' | 'waiting'
 
 /** The counters and latencies of one operation. */
 export class Meter {
-  readonly latency = new Latency()
+  readonly latency = new LatencyBuckets()
   /** The latency, split into the time in a lock's queue and the remainder. */
-  readonly inQueue = new Latency()
-  readonly inStore = new Latency()
+  readonly inQueue = new LatencyBuckets()
+  readonly inStore = new LatencyBuckets()
   readonly #results = new Map<ResultCode, number>()
 
   /**
@@ -134,7 +134,7 @@ export class Metrics {
   #addReplica(node: ServedNode): void {
     for (const { name, help, read, isCounter } of replicaMetrics)
       this[isCounter ? 'counter' : 'gauge'](name, help, () => (node.replica === null ? 0 : read(node.replica)))
-    const histogram = (name: string, help: string, read: (replica: ServedReplica) => Latency): void =>
+    const histogram = (name: string, help: string, read: (replica: ServedReplica) => LatencyBuckets): void =>
       void new LatencyHistogram(this.#options(name, help, []), () =>
         node.replica === null ? [] : [[{}, read(node.replica)]],
       )
@@ -208,9 +208,9 @@ interface MetricOptions {
  */
 class LatencyHistogram extends Histogram {
   readonly #options: MetricOptions
-  readonly #read: () => Samples<Latency>
+  readonly #read: () => Samples<LatencyBuckets>
 
-  constructor(options: MetricOptions, read: () => Samples<Latency>) {
+  constructor(options: MetricOptions, read: () => Samples<LatencyBuckets>) {
     super({ ...options, buckets: [...latencyBounds] })
     this.#options = options
     this.#read = read
@@ -224,7 +224,7 @@ class LatencyHistogram extends Histogram {
   }
 }
 
-function samplesOf(name: string, labels: Labels, { counts, sumS }: Latency) {
+function samplesOf(name: string, labels: Labels, { counts, sumS }: LatencyBuckets) {
   const samples = []
   let total = 0
   for (const [bucket, count] of counts.entries()) {

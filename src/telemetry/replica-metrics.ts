@@ -1,5 +1,5 @@
 // The metrics that are a single number in the state of the replica.
-import { ownerless } from '../lockfsm/state/accounts.ts'
+import { countOwnerless } from '../lockfsm/state/accounts.ts'
 import { counts } from '../lockfsm/views.ts'
 import type { ServedReplica } from '../node/served-node.ts'
 
@@ -37,7 +37,7 @@ export const replicaMetrics: readonly ReplicaMetric[] = [
   {
     name: 'without_identity',
     help: 'Sessions, locks and waiting requests that belong to no identity.',
-    read: ({ lock }) => ownerless(lock),
+    read: ({ lock }) => countOwnerless(lock),
   },
   { name: 'calls_open', help: 'Calls without an answer, waiting ones included.', read: ({ calls }) => calls.open },
   { name: 'calls_waiting', help: 'Calls whose requests wait in a queue.', read: ({ calls }) => calls.queued },
@@ -125,7 +125,7 @@ export const replicaMetrics: readonly ReplicaMetric[] = [
   { name: 'sessions', help: 'Sessions.', read: ({ lock }) => counts(lock).sessions },
   { name: 'held', help: 'Requests that hold a lock.', read: ({ lock }) => counts(lock).held },
   { name: 'waiting', help: 'Requests that wait for a lock.', read: ({ lock }) => counts(lock).waiting },
-  { name: 'remembered', help: 'Ended requests that are remembered.', read: ({ lock }) => counts(lock).remembered },
+  { name: 'remembered', help: 'Ended requests that are remembered.', read: ({ lock }) => counts(lock).tombstones },
   {
     name: 'ended_tokens',
     help: 'Tokens of which it is known why they are stale.',

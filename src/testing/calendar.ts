@@ -4,7 +4,7 @@ import type { Time } from './time.ts'
  * The wall clock of a test cluster, used for schedules and run timestamps. It advances with the cluster's time. Tests
  * can also set it, because simulating a whole night of heartbeats would be slow.
  */
-export class Calendar {
+export class WallClock {
   readonly #time: Pick<Time, 'now'>
   #aheadMs = 0
 

@@ -7,7 +7,7 @@ export async function readHolder(
   { lock, token }: { readonly lock: string; readonly token: number | null },
 ): Promise<Holder> {
   const url = `/v1/locks/${encodeURIComponent(lock)}`
-  const { status, body } = await members.ask(
+  const { status, body } = await members.request(
     token === null ? { method: 'GET', url } : { method: 'POST', url: `${url}/check`, payload: { token } },
   )
   if (status !== 200) throw unexpected(status, body)
@@ -20,24 +20,24 @@ export async function readHolder(
 export async function endHold(members: Members, { lock, token, session }: Holder): Promise<void> {
   const { status, body } =
     session === null
-      ? await members.ask({
+      ? await members.request({
           method: 'POST',
           url: `/v1/locks/${encodeURIComponent(lock)}/release`,
           // With `once`, the run must not count as done when its holder loses the lock.
           payload: { token, outcome: 'failed' },
         })
-      : await members.ask({ method: 'DELETE', url: `/v1/sessions/${encodeURIComponent(session)}` })
+      : await members.request({ method: 'DELETE', url: `/v1/sessions/${encodeURIComponent(session)}` })
   if (![200, 204, 412].includes(status)) throw unexpected(status, body)
 }
 
 /** Revokes or breaks only this grant, as an operator would. It is idempotent. */
-export async function takeAway(
+export async function revokeOrBreak(
   members: Members,
   { lock, token }: Holder,
   { how, reason }: { readonly how: 'revoke' | 'break'; readonly reason: string | undefined },
 ): Promise<void> {
   const url = `/v1/locks/${encodeURIComponent(lock)}/${how}`
-  const { status, body } = await members.ask({ method: 'POST', url, payload: { token, reason } })
+  const { status, body } = await members.request({ method: 'POST', url, payload: { token, reason } })
   if (status !== 200 && status !== 412) throw unexpected(status, body)
 }
 

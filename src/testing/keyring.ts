@@ -6,7 +6,7 @@ import { createKey } from '../access/keys.ts'
 import type { TestIdentity } from './test-identity.ts'
 
 /** The administrator identity that `TestCluster` uses for its own requests. */
-const kit = 'holdfast:testing'
+const adminIdentity = 'holdfast:testing'
 
 export class Keyring {
   readonly access: Access
@@ -14,15 +14,15 @@ export class Keyring {
 
   /** Throws if an identity's permissions are invalid. */
   constructor(identities: Readonly<Record<string, TestIdentity>>, now: () => number) {
-    for (const [name, rights] of Object.entries({ ...identities, [kit]: { administer: true } })) {
+    for (const [name, permissions] of Object.entries({ ...identities, [adminIdentity]: { administer: true } })) {
       const { key, ...hashed } = createKey()
-      this.#identities.set(name, { key, entry: { ...rights, keys: [hashed] } })
+      this.#identities.set(name, { key, entry: { ...permissions, keys: [hashed] } })
     }
-    this.access = new Access('require', this.#file(), { folder: '.', now, report: () => {} })
+    this.access = new Access('require', this.#file(), { directory: '.', now, report: () => {} })
   }
 
   get ownKey(): string {
-    return this.keyOf(kit)
+    return this.keyOf(adminIdentity)
   }
 
   keyOf(identity: string): string {
@@ -32,7 +32,7 @@ export class Keyring {
   revoke(identity: string): void {
     const known = this.#known(identity)
     known.entry = { ...known.entry, keys: (known.entry.keys ?? []).map((key) => ({ ...key, revoked: true })) }
-    this.access.use(this.#file())
+    this.access.update(this.#file())
   }
 
   #known(identity: string) {

@@ -2,20 +2,20 @@
 // timers or callbacks run.
 import type { NodeId } from '../base/ids.ts'
 import type { Failure, Host, Timer } from '../node/host/host.ts'
-import type { Chance } from './chance.ts'
+import type { RandomSource } from './chance.ts'
 import type { Time } from './time.ts'
 
 export class MemberProcess implements Host {
   readonly id: NodeId
   isAlive = true
   readonly #time: Time
-  readonly #chance: Chance
+  readonly #random: RandomSource
   readonly #timers = new Set<Timer>()
 
-  constructor(parts: { readonly id: NodeId; readonly time: Time; readonly chance: Chance }) {
-    this.id = parts.id
-    this.#time = parts.time
-    this.#chance = parts.chance
+  constructor(deps: { readonly id: NodeId; readonly time: Time; readonly chance: RandomSource }) {
+    this.id = deps.id
+    this.#time = deps.time
+    this.#random = deps.chance
   }
 
   now(): number {
@@ -38,22 +38,22 @@ export class MemberProcess implements Host {
   }
 
   defer(run: () => void): void {
-    this.arrive(run)
+    this.enqueue(run)
   }
 
   /** Schedules the handler for an incoming event, such as a network frame or a completed disk operation. */
-  arrive(run: () => void): void {
+  enqueue(run: () => void): void {
     this.#time.soon(() => {
       if (this.isAlive) run()
     })
   }
 
   random(): number {
-    return this.#chance.random()
+    return this.#random.random()
   }
 
   newDiskId(): string {
-    return this.#chance.randomId()
+    return this.#random.randomId()
   }
 
   report(): void {

@@ -4,7 +4,7 @@ import type { InjectOptions } from 'fastify'
 import { asNodeId } from '../base/ids.ts'
 import type { NodeId } from '../base/ids.ts'
 import type { RaftOptions } from '../raft/options.ts'
-import type { Chance } from './chance.ts'
+import type { RandomSource } from './chance.ts'
 import { Member } from './member.ts'
 import { MemoryNetwork } from './memory-network.ts'
 import type { Time } from './time.ts'
@@ -12,11 +12,11 @@ import { newestClusterVersion } from '../lockfsm/state/version.ts'
 import type { TestCertificate } from './test-identity.ts'
 import type { Keyring } from './keyring.ts'
 
-export interface MembersSetup {
+export interface MembersOptions {
   readonly nodes: number
   readonly raft: RaftOptions
   readonly time: Time
-  readonly chance: Chance
+  readonly chance: RandomSource
   readonly wallClock: () => number
   readonly keyring?: Keyring | undefined
   readonly tls?: TestCertificate | undefined
@@ -24,13 +24,13 @@ export interface MembersSetup {
   isCut(a: NodeId, b: NodeId): boolean
 }
 
-export interface Asked {
+export interface ApiRequest {
   readonly method: 'GET' | 'POST' | 'DELETE'
   readonly url: string
   readonly payload?: object
 }
 
-export interface Answered {
+export interface ApiResponse {
   readonly status: number
   readonly body: unknown
 }
@@ -54,9 +54,9 @@ export class Members {
   }
 
   /** Bootstraps a cluster. Resolves when every member is ready. */
-  static async found(setup: MembersSetup): Promise<Members> {
-    const { nodes, raft, time, chance, wallClock, keyring, tls } = setup
-    const network = new MemoryNetwork({ isCut: (a, b) => setup.isCut(a, b) })
+  static async bootstrap(options: MembersOptions): Promise<Members> {
+    const { nodes, raft, time, chance, wallClock, keyring, tls } = options
+    const network = new MemoryNetwork({ isCut: (a, b) => options.isCut(a, b) })
     const ids = Array.from({ length: nodes }, (_, position) => asNodeId(`n${position + 1}`))
     const created = ids.map((id) =>
       Member.create({ id, members: ids, keyring, tls, raft, time, chance, wallClock, network }),
@@ -65,10 +65,10 @@ export class Members {
     for (const member of members.all) member.start()
     // Build the HTTP servers now: that blocks the event loop, and during the first request it would consume the lock's
     // TTL.
-    if (setup.isRealTime === true) await Promise.all(members.all.map((member) => member.open()))
+    if (options.isRealTime === true) await Promise.all(members.all.map((member) => member.open()))
     await members.ready()
-    const isRaised = ({ node }: Member): boolean => node?.replica?.lock.version === newestClusterVersion
-    await time.until(() => members.all.every(isRaised), 'the cluster has the newest version')
+    const isUpgraded = ({ node }: Member): boolean => node?.replica?.lock.version === newestClusterVersion
+    await time.until(() => members.all.every(isUpgraded), 'the cluster has the newest version')
     return members
   }
 
@@ -80,7 +80,7 @@ export class Members {
   /** The leader with the highest term, or null if no member is a leader. */
   get leader(): Member | null {
     let leader: Member | null = null
-    for (const member of this.all) if ((member.leads ?? -1) > (leader?.leads ?? -1)) leader = member
+    for (const member of this.all) if ((member.leaderTerm ?? -1) > (leader?.leaderTerm ?? -1)) leader = member
     return leader
   }
 
@@ -90,7 +90,7 @@ export class Members {
 
   /** Kills the leader, waits for a new one, and restarts the killed node from its disk. */
   async replaceLeader(): Promise<void> {
-    const killed = await this.#presentLeader()
+    const killed = await this.#awaitLeader()
     await killed.kill()
     const survives = (): boolean => this.leader?.isReady === true
     // A single-node cluster has no other node to take over.
@@ -100,33 +100,33 @@ export class Members {
   }
 
   /** Transfers leadership to another node without stopping the leader. */
-  async handOver(): Promise<void> {
+  async transferLeadership(): Promise<void> {
     if (this.all.length === 1) throw new Error('a cluster of one node has nobody to hand over to')
-    const former = await this.#presentLeader()
+    const former = await this.#awaitLeader()
     // Retry, because a transfer can fail if the leader is busy or the followers lag.
     while (this.leader === former) {
-      const { status, body } = await this.ask({ method: 'POST', url: '/v1/cluster/transfer' })
+      const { status, body } = await this.request({ method: 'POST', url: '/v1/cluster/transfer' })
       if (status !== 200 && status !== 503) throw new Error(`no hand-over: ${status} ${JSON.stringify(body)}`)
-      const isOver = (): boolean => this.leader?.isReady === true
-      await this.#time.until(isOver, 'a node leads')
+      const hasLeader = (): boolean => this.leader?.isReady === true
+      await this.#time.until(hasLeader, 'a node leads')
     }
   }
 
   /** Sends a request to the leader and retries until a leader responds. Virtual time advances meanwhile. */
-  async ask({ method, url, payload }: Asked): Promise<Answered> {
+  async request({ method, url, payload }: ApiRequest): Promise<ApiResponse> {
     const options: InjectOptions = payload === undefined ? { method, url } : { method, url, payload }
     if (this.keyring !== undefined) options.headers = { authorization: `Bearer ${this.keyring.ownKey}` }
     for (;;) {
-      const leader = await this.#presentLeader()
+      const leader = await this.#awaitLeader()
       const app = await leader.open()
       if (app === null) continue
-      let answered: Answered | null = null
-      const answer = app.inject(options).then(({ statusCode, body }) => {
-        answered = { status: statusCode, body: body === '' ? null : JSON.parse(body) }
+      let response: ApiResponse | null = null
+      const pending = app.inject(options).then(({ statusCode, body }) => {
+        response = { status: statusCode, body: body === '' ? null : JSON.parse(body) }
       })
-      await this.#time.until(() => answered !== null, `an answer to ${method} ${url}`)
-      await answer
-      if (answered !== null && !mayRepeat(answered)) return answered
+      await this.#time.until(() => response !== null, `an answer to ${method} ${url}`)
+      await pending
+      if (response !== null && !isRetryable(response)) return response
     }
   }
 
@@ -134,13 +134,13 @@ export class Members {
     await Promise.all(this.all.map((member) => member.remove()))
   }
 
-  async #presentLeader(): Promise<Member> {
+  async #awaitLeader(): Promise<Member> {
     await this.#time.until(() => this.leader !== null, 'a node leads')
-    return this.leader ?? this.#presentLeader()
+    return this.leader ?? this.#awaitLeader()
   }
 }
 
 /** Every request sent by this file is idempotent, so a 503 can always be retried. */
-function mayRepeat({ status }: Answered): boolean {
+function isRetryable({ status }: ApiResponse): boolean {
   return status === 503
 }

@@ -8,7 +8,7 @@ import { assert, unreachable } from '../base/assert.ts'
 import { asIndex, type Index } from '../base/ids.ts'
 import type { Entry, HardState, LogStart } from '../raft/entry.ts'
 import { damaged } from '../storage/damage.ts'
-import type { FoundingRecord, FoundingStore } from '../storage/founding-store.ts'
+import type { BootstrapRecord, BootstrapStore } from '../storage/founding-store.ts'
 import type { LogMeta, LogStore } from '../storage/log-store.ts'
 import type { RecordRules, StateStore, StoredState } from '../storage/state-store.ts'
 import { type Device, type DeviceTiming, MemoryDevice } from './memory-device.ts'
@@ -39,7 +39,7 @@ export interface DurableDisk {
   readonly firstIndex: Index
   /** `firstIndex - 1` if there is no entry. */
   readonly lastIndex: Index
-  readonly founding: FoundingRecord | null
+  readonly bootstrap: BootstrapRecord | null
   readonly state: StoredState
   /** Whether the log records that a snapshot installation is in progress. */
   readonly isInstalling: boolean
@@ -57,29 +57,29 @@ export type FlippedBit =
  * The operations that a stall blocks. The log and the state store are separate databases, so one can stall in
  * compaction while the other continues. Reads can also stall on their own.
  */
-export type Stalled = 'all' | 'log' | 'state' | 'read'
+export type StallScope = 'all' | 'log' | 'state' | 'read'
 
 const defaults = {
   writeMs: [0, 0],
   readMs: [0, 0],
   firstIndex: asIndex(1),
-  rules: { hashRecord: () => 1, voidKeys: () => [] },
+  rules: { hashRecord: () => 1, expiredKeyRanges: () => [] },
 } as const
 
 export class MemoryDisk {
   readonly #options: Required<MemoryDiskOptions>
   readonly #log: LogImage
-  readonly #founding: FoundingImage = { record: null, isDamaged: false }
+  readonly #bootstrap: BootstrapImage = { record: null, isDamaged: false }
   #state = new StateImage()
   readonly #logDevice: MemoryDevice
   readonly #stateDevice: MemoryDevice
   /** The number of crashes so far. Callbacks scheduled before the latest crash are dropped. */
-  #life = 0
-  #stalled: Stalled | null = null
+  #crashCount = 0
+  #stalled: StallScope | null = null
   #held: (() => void)[] = []
   #nextFailure: Error | null = null
   #isFull = false
-  #slowness = 1
+  #latencyFactor = 1
   readonly #durable: DurableDisk
   #openLog: MemoryLogStore | null = null
   #openState: MemoryStateStore | null = null
@@ -114,8 +114,8 @@ export class MemoryDisk {
     return this.#openState
   }
 
-  openFounding(): FoundingStore {
-    return new MemoryFoundingStore(this.#founding, this.#logDevice)
+  openBootstrap(): BootstrapStore {
+    return new MemoryBootstrapStore(this.#bootstrap, this.#logDevice)
   }
 
   durable(): DurableDisk {
@@ -124,7 +124,7 @@ export class MemoryDisk {
 
   #viewDurable(): DurableDisk {
     const log = this.#log
-    const founding = this.#founding
+    const founding = this.#bootstrap
     const state = (): StoredState => this.#state.stored
     return {
       get meta() {
@@ -142,7 +142,7 @@ export class MemoryDisk {
       get lastIndex() {
         return log.lastIndex
       },
-      get founding() {
+      get bootstrap() {
         return founding.record
       },
       get state() {
@@ -156,7 +156,7 @@ export class MemoryDisk {
   }
 
   /** Blocks the selected operations until `resume` is called. The stall persists across a crash. */
-  stall(what: Stalled = 'all'): void {
+  stall(what: StallScope = 'all'): void {
     this.#stalled = what
   }
 
@@ -167,7 +167,7 @@ export class MemoryDisk {
 
   /** Multiplies the latency of all later operations by `factor`. 1 restores the normal speed. */
   slow(factor: number): void {
-    this.#slowness = factor
+    this.#latencyFactor = factor
   }
 
   /** Fails the next write with `error`. Its data may still turn out to be durable after a crash. */
@@ -193,8 +193,8 @@ export class MemoryDisk {
       case 'entry':
         return this.#log.damage(bit.index)
       case 'founding':
-        this.#founding.isDamaged = this.#founding.record !== null
-        return this.#founding.isDamaged
+        this.#bootstrap.isDamaged = this.#bootstrap.record !== null
+        return this.#bootstrap.isDamaged
       case 'checkpoint':
         this.#state.isCheckpointDamaged = this.#state.stored.checkpoint !== null
         return this.#state.isCheckpointDamaged
@@ -223,7 +223,7 @@ export class MemoryDisk {
    * unsynced writes becomes durable. Pending callbacks are dropped, and the stores can be opened again.
    */
   crash(): void {
-    this.#life++
+    this.#crashCount++
     this.#openLog = null
     this.#openState = null
     this.#held = []
@@ -240,37 +240,37 @@ export class MemoryDisk {
 
   /** Runs `run` after a random delay in the range, or holds it back while one of `parts` is stalled. */
   #afterDelay([least, most]: readonly [number, number], run: () => void, parts: readonly string[]): void {
-    const life = this.#life
-    const delayMs = (least === most ? least : least + this.#options.random() * (most - least)) * this.#slowness
+    const crashCount = this.#crashCount
+    const delayMs = (least === most ? least : least + this.#options.random() * (most - least)) * this.#latencyFactor
     this.#options.schedule(delayMs, () => {
-      if (life !== this.#life) return
+      if (crashCount !== this.#crashCount) return
       if (this.#stalled !== null && (this.#stalled === 'all' || parts.includes(this.#stalled))) this.#held.push(run)
       else run()
     })
   }
 }
 
-interface FoundingImage {
-  record: FoundingRecord | null
+interface BootstrapImage {
+  record: BootstrapRecord | null
   isDamaged: boolean
 }
 
-class MemoryFoundingStore implements FoundingStore {
-  readonly #image: FoundingImage
+class MemoryBootstrapStore implements BootstrapStore {
+  readonly #image: BootstrapImage
   readonly #device: Device
   #isWriting = false
 
-  constructor(image: FoundingImage, device: Device) {
+  constructor(image: BootstrapImage, device: Device) {
     this.#image = image
     this.#device = device
   }
 
-  read(): FoundingRecord | null {
+  read(): BootstrapRecord | null {
     if (this.#image.isDamaged) throw damaged('the founding file of the memory disk', 'its checksum is wrong')
     return this.#image.record
   }
 
-  write(record: FoundingRecord, done: (error: Error | null) => void): void {
+  write(record: BootstrapRecord, done: (error: Error | null) => void): void {
     assert(!this.#isWriting && this.read() === null, 'a cluster is founded once')
     this.#isWriting = true
     this.#device.write(() => {

@@ -8,7 +8,7 @@ import type { TermSpan } from '../raft/log.ts'
 import { versionAfter } from '../storage/batch-rules.ts'
 import { damaged } from '../storage/damage.ts'
 import { chainOf, chainStart, encodeEntry } from '../storage/log-record.ts'
-import type { Installing, LogBatch, LogMeta, NotedEntry, PeerHistory, StoredLog } from '../storage/log-store.ts'
+import type { InstallMarker, LogBatch, LogMeta, NotedEntry, PeerHistory, StoredLog } from '../storage/log-store.ts'
 import type { Tip } from '../storage/read-log.ts'
 
 /** The name of the log in error messages. */
@@ -24,12 +24,12 @@ interface LogRecords {
   readonly meta: LogMeta | null
   readonly hardState: HardState
   readonly start: Tip
-  readonly installing: Installing | null
+  readonly installing: InstallMarker | null
   readonly version: ClusterVersion
   readonly peers: readonly PeerHistory[]
 }
 
-const batchesRemembered = 64
+const undoBatchesMax = 64
 
 export class LogImage {
   #records: LogRecords
@@ -106,13 +106,13 @@ export class LogImage {
       for (const step of undo) step()
       this.#records = records
     })
-    if (this.#undo.length > batchesRemembered) this.#undo.shift()
+    if (this.#undo.length > undoBatchesMax) this.#undo.shift()
   }
 
   /** Undoes the newest batches, as far as the undo history reaches. Returns how many were undone. */
   loseTail(batches: number): number {
     const lost = this.#undo.splice(Math.max(0, this.#undo.length - batches)).reverse()
-    for (const takeBack of lost) takeBack()
+    for (const undo of lost) undo()
     return lost.length
   }
 

@@ -20,7 +20,7 @@ import type {
 import type { Device } from './memory-device.ts'
 
 const stateName = 'the state of the memory disk'
-const batchesRemembered = 64
+const undoBatchesMax = 64
 
 interface Row {
   readonly record: RecordBytes
@@ -69,19 +69,19 @@ export class StateImage {
       }
       this.stored = storedBefore
     })
-    if (this.#undo.length > batchesRemembered) this.#undo.shift()
+    if (this.#undo.length > undoBatchesMax) this.#undo.shift()
   }
 
   /** Undoes the newest batches, as far as the undo history reaches. Returns how many were undone. */
   loseTail(batches: number): number {
     const lost = this.#undo.splice(Math.max(0, this.#undo.length - batches)).reverse()
-    for (const takeBack of lost) takeBack()
+    for (const undo of lost) undo()
     return lost.length
   }
 
   /** Marks the record at this position in the current generation as corrupt. Returns false if it does not exist. */
-  damageRecord(place: number): boolean {
-    const row = [...this.rowsOf(this.stored.generation).values()][place]
+  damageRecord(position: number): boolean {
+    const row = [...this.rowsOf(this.stored.generation).values()][position]
     if (row !== undefined) row.isDamaged = true
     return row !== undefined
   }
@@ -105,7 +105,7 @@ export class MemoryStateStore implements StateStore {
   #stored: StoredState
   #lastGeneration: number
   #isClosed = false
-  #isGathering = false
+  #isCheckpointing = false
   #isInstalling = false
   #writes = 0
   #afterWrites: (() => void)[] = []
@@ -140,8 +140,8 @@ export class MemoryStateStore implements StateStore {
   }
 
   begin(): CheckpointWriter {
-    assert(!this.#isClosed && !this.#isGathering, 'one checkpoint is gathered at a time')
-    this.#isGathering = true
+    assert(!this.#isClosed && !this.#isCheckpointing, 'one checkpoint is gathered at a time')
+    this.#isCheckpointing = true
     const { generation } = this.#stored
     const changes = new Map<string, RecordBytes | null>()
     return {
@@ -153,14 +153,14 @@ export class MemoryStateStore implements StateStore {
         this.#write(
           () => this.#image.apply(generation, changes, stored),
           (error) => {
-            this.#isGathering = false
+            this.#isCheckpointing = false
             if (error === null) this.#stored = stored
             done(error)
           },
         )
       },
       abandon: () => {
-        this.#isGathering = false
+        this.#isCheckpointing = false
       },
     }
   }
@@ -195,7 +195,7 @@ export class MemoryStateStore implements StateStore {
     assert(!this.#isClosed && !this.#isInstalling, 'one install at a time')
     this.#isInstalling = true
     this.#lastGeneration = generation
-    let sound: Checkpoint | null = null
+    let verified: Checkpoint | null = null
     return {
       generation,
       put: (records, done) => {
@@ -206,12 +206,12 @@ export class MemoryStateStore implements StateStore {
         const rows = this.#rowsOf(generation, checkpoint)
         const error = this.#failure ?? damageIn(rows)
         const check = this.#check(rows, checkpoint)
-        if (check === 'sound') sound = checkpoint
+        if (check === 'sound') verified = checkpoint
         this.#device.read(() => done(error, check))
       },
       flip: (done) => {
-        assert(sound !== null && !this.#isGathering, 'a flip to what was not found sound')
-        const stored = { generation, checkpoint: sound }
+        assert(verified !== null && !this.#isCheckpointing, 'a flip to what was not found sound')
+        const stored = { generation, checkpoint: verified }
         this.#write(
           () => this.#image.apply(generation, new Map(), stored),
           (error) => {
@@ -222,7 +222,7 @@ export class MemoryStateStore implements StateStore {
         )
       },
       discard: (done) => {
-        sound = null
+        verified = null
         this.#isInstalling = false
         this.#device.read(() => done(this.#failure))
       },
@@ -277,7 +277,7 @@ function damageIn(rows: readonly Row[]): Error | null {
 
 function isVoid(key: string, checkpoint: Checkpoint | null, rules: RecordRules): boolean {
   if (checkpoint === null) return true
-  return rules.voidKeys(checkpoint.oldestBucket).some((range) => isWithin(key, range))
+  return rules.expiredKeyRanges(checkpoint.oldestBucket).some((range) => isWithin(key, range))
 }
 
 function isWithin(key: string, { gte, lt }: KeyRange): boolean {

@@ -2,7 +2,7 @@
 export class Partitions<Party> {
   readonly #sides = new Set<ReadonlySet<Party>>()
 
-  get isWhole(): boolean {
+  get isEmpty(): boolean {
     return this.#sides.size === 0
   }
 

@@ -5,16 +5,16 @@ import { Duplex } from 'node:stream'
  * time. Each one calls `noteActivity`, because it may resolve promises.
  */
 export class PipeEnd extends Duplex {
-  readonly #stir: () => void
+  readonly #noteActivity: () => void
   #other: PipeEnd | null = null
 
-  private constructor(stir: () => void) {
+  private constructor(noteActivity: () => void) {
     super()
-    this.#stir = stir
+    this.#noteActivity = noteActivity
   }
 
-  static pair(stir: () => void): readonly [PipeEnd, PipeEnd] {
-    const ends = [new PipeEnd(stir), new PipeEnd(stir)] as const
+  static pair(noteActivity: () => void): readonly [PipeEnd, PipeEnd] {
+    const ends = [new PipeEnd(noteActivity), new PipeEnd(noteActivity)] as const
     ends[0].#other = ends[1]
     ends[1].#other = ends[0]
     return ends
@@ -25,20 +25,20 @@ export class PipeEnd extends Duplex {
   }
 
   override _write(chunk: Buffer, _encoding: BufferEncoding, done: (error?: Error | null) => void): void {
-    this.#stir()
+    this.#noteActivity()
     this.#other?.push(chunk)
     process.nextTick(done)
   }
 
   override _final(done: (error?: Error | null) => void): void {
-    this.#stir()
+    this.#noteActivity()
     this.#other?.push(null)
     process.nextTick(done)
   }
 
   /** The other end sees ECONNRESET, unless this end had already finished writing. */
   override _destroy(error: Error | null, done: (error?: Error | null) => void): void {
-    this.#stir()
+    this.#noteActivity()
     const other = this.#other
     if (other !== null && !this.writableFinished) {
       const reset = Object.assign(new Error('socket hang up'), { code: 'ECONNRESET' })

@@ -19,7 +19,7 @@ export interface Credentials {
   /** The earliest expiry in the certificate chain, in milliseconds since 1970. */
   readonly expiresAt: number
   /** Why the chain is expired or not valid yet; null if it is currently valid. */
-  readonly whyNotNow: string | null
+  readonly validityError: string | null
 }
 
 /** A TLS file cannot be used. The message names the file. */
@@ -36,16 +36,16 @@ export function readCredentials(
   texts: CredentialTexts,
   { member, nowMs }: { readonly member: string | null; readonly nowMs: number },
 ): Credentials {
-  const [own, ...between] = certificatesIn(texts.certificate, files.certificate)
+  const [own, ...intermediates] = certificatesIn(texts.certificate, files.certificate)
   const authorities = texts.authorities === null ? [] : certificatesIn(texts.authorities, files.authorities ?? '')
   if (own === undefined) throw new CredentialsError(`there is no certificate in ${files.certificate}`)
   if (!own.checkPrivateKey(keyIn(texts.key, files.key)))
     throw new CredentialsError(`the key in ${files.key} does not belong to the certificate in ${files.certificate}`)
   checkUse(own, files.certificate, { isMember: member !== null })
-  const chain = [own, ...issuersOf(own, [...between, ...authorities])]
+  const chain = [own, ...issuersOf(own, [...intermediates, ...authorities])]
   if (member !== null) {
-    const objection = objectionTo(own, member)
-    if (objection !== null) throw new CredentialsError(`${files.certificate}: ${objection}`)
+    const mismatch = checkMemberName(own, member)
+    if (mismatch !== null) throw new CredentialsError(`${files.certificate}: ${mismatch}`)
     if (!authorities.some(({ fingerprint256 }) => chain.some((one) => one.fingerprint256 === fingerprint256)))
       throw new CredentialsError(`the certificate in ${files.certificate} is of no authority in ${files.authorities}`)
   }
@@ -62,11 +62,11 @@ export function readCredentials(
   }
   const begins = Math.max(...chain.map(({ validFrom }) => Date.parse(validFrom)))
   const expiresAt = Math.min(...chain.map(({ validTo }) => Date.parse(validTo)))
-  return { options, expiresAt, whyNotNow: checkValidityPeriod(files.certificate, { begins, expiresAt, nowMs }) }
+  return { options, expiresAt, validityError: checkValidityPeriod(files.certificate, { begins, expiresAt, nowMs }) }
 }
 
 /** Returns the reason why the certificate does not identify `member`; null if it does. */
-export function objectionTo(certificate: X509Certificate, member: string): string | null {
+export function checkMemberName(certificate: X509Certificate, member: string): string | null {
   // Accept only exact subject alternative names: a wildcard would match every member.
   const isNamed = certificate.checkHost(member, { subject: 'never', wildcards: false }) === member
   if (isNamed) return null

@@ -49,18 +49,18 @@ export type TlsFlag = (typeof tlsOptions)[number]['flag']
 /** Returns null if the port has no TLS flags. `flagValue` looks up a flag; `usageError` creates the error to throw. */
 export function readPortTls(
   port: TlsPortName,
-  given: (flag: TlsFlag) => string | null,
-  wrong: (message: string) => Error,
+  flagValue: (flag: TlsFlag) => string | null,
+  usageError: (message: string) => Error,
 ): PortTls | null {
-  const certificate = given(`${port}-cert`)
-  const key = given(`${port}-key`)
-  const authorities = port === 'peer' ? given('peer-ca') : null
-  const mode = given(`${port}-tls`)
+  const certificate = flagValue(`${port}-cert`)
+  const key = flagValue(`${port}-key`)
+  const authorities = port === 'peer' ? flagValue('peer-ca') : null
+  const mode = flagValue(`${port}-tls`)
   if (mode !== null && mode !== 'accept' && mode !== 'require')
-    throw wrong(`--${port}-tls: ${JSON.stringify(mode)} is not accept or require`)
+    throw usageError(`--${port}-tls: ${JSON.stringify(mode)} is not accept or require`)
   if ([certificate, key, authorities, mode].every((value) => value === null)) return null
   const need = (flag: string, value: string | null): string => {
-    if (value === null) throw wrong(`--${flag} is missing: TLS needs it`)
+    if (value === null) throw usageError(`--${flag} is missing: TLS needs it`)
     return value
   }
   return {

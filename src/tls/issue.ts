@@ -17,7 +17,7 @@ import {
 } from '@peculiar/x509'
 
 /** Certificate and private key in PEM. */
-export interface Issued {
+export interface CertificateWithKey {
   readonly certificate: string
   readonly key: string
 }
@@ -27,7 +27,7 @@ export interface Validity {
   readonly until: Date
 }
 
-export interface Wanted extends Validity {
+export interface CertificateRequest extends Validity {
   /** Host names, IP addresses or a member ID. The first is also the subject. */
   readonly names: readonly string[]
   /** Peer certificates need both uses. */
@@ -36,7 +36,7 @@ export interface Wanted extends Validity {
 
 const algorithm = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' }
 
-export async function createAuthority(name: string, { from, until }: Validity): Promise<Issued> {
+export async function createAuthority(name: string, { from, until }: Validity): Promise<CertificateWithKey> {
   const keys = await webcrypto.subtle.generateKey(algorithm, true, ['sign', 'verify'])
   const certificate = await X509CertificateGenerator.createSelfSigned({
     name: [{ CN: [name] }],
@@ -55,8 +55,8 @@ export async function createAuthority(name: string, { from, until }: Validity): 
 }
 
 /** Issues a certificate signed by the CA. Throws if the CA's key type is unsupported. */
-export async function createCertificate(authority: Issued, wanted: Wanted): Promise<Issued> {
-  const { names, uses, from, until } = wanted
+export async function createCertificate(authority: CertificateWithKey, request: CertificateRequest): Promise<CertificateWithKey> {
+  const { names, uses, from, until } = request
   const issuer = new X509Certificate(authority.certificate)
   const signing = signingAlgorithm(createPrivateKey(authority.key))
   const keys = await webcrypto.subtle.generateKey(algorithm, true, ['sign', 'verify'])
@@ -84,7 +84,7 @@ export async function createCertificate(authority: Issued, wanted: Wanted): Prom
   return issued(certificate, keys.privateKey)
 }
 
-function issued(certificate: X509Certificate, key: webcrypto.CryptoKey): Issued {
+function issued(certificate: X509Certificate, key: webcrypto.CryptoKey): CertificateWithKey {
   return {
     certificate: `${certificate.toString('pem')}\n`,
     key: KeyObject.from(key).export({ type: 'pkcs8', format: 'pem' }).toString(),

@@ -7,12 +7,12 @@ import { CredentialsError, readCredentials } from './certificates.ts'
 import type { Credentials, CredentialTexts } from './certificates.ts'
 import type { CredentialFiles } from './flags.ts'
 
-const lookEveryMs = 1000
+const pollIntervalMs = 1000
 const dayMs = 86_400_000
 /** How long before a certificate expires the daily warnings begin. */
-const noticeMs = 30 * dayMs
+const expiryWarningMs = 30 * dayMs
 
-export interface KeptCredentialsSetup {
+export interface ReloadingCredentialsOptions {
   readonly files: CredentialFiles
   /** The node ID that a peer certificate must name; null for the HTTP port. */
   readonly member: string | null
@@ -21,29 +21,29 @@ export interface KeptCredentialsSetup {
   readonly report: (level: 'info' | 'warn' | 'error', message: string) => void
 }
 
-export class KeptCredentials {
-  readonly #setup: KeptCredentialsSetup
-  readonly #users: ((credentials: Credentials) => void)[] = []
+export class ReloadingCredentials {
+  readonly #options: ReloadingCredentialsOptions
+  readonly #subscribers: ((credentials: Credentials) => void)[] = []
   /** The file contents currently in use. */
   #texts: CredentialTexts
   #credentials: Credentials
-  #complaint = ''
-  #remindedAt = -Infinity
+  #lastWarning = ''
+  #expiryWarnedAt = -Infinity
   #timer: NodeJS.Timeout | null = null
 
-  private constructor(setup: KeptCredentialsSetup, texts: CredentialTexts) {
-    this.#setup = setup
+  private constructor(options: ReloadingCredentialsOptions, texts: CredentialTexts) {
+    this.#options = options
     this.#texts = texts
     this.#credentials = this.#read(texts)
-    const { whyNotNow } = this.#credentials
+    const { validityError: whyNotNow } = this.#credentials
     // Log an invalid validity period but start anyway, because the remote side checks it against its own clock.
-    if (whyNotNow !== null) setup.report('error', `${whyNotNow}: others refuse it`)
-    this.#remind()
+    if (whyNotNow !== null) options.report('error', `${whyNotNow}: others refuse it`)
+    this.#warnOfExpiry()
   }
 
   /** Reads the files. Rejects with a CredentialsError if they cannot be used. */
-  static async open(setup: KeptCredentialsSetup): Promise<KeptCredentials> {
-    return new KeptCredentials(setup, await readAll(setup.files))
+  static async open(options: ReloadingCredentialsOptions): Promise<ReloadingCredentials> {
+    return new ReloadingCredentials(options, await readAll(options.files))
   }
 
   get current(): Credentials {
@@ -51,13 +51,13 @@ export class KeptCredentials {
   }
 
   /** Calls `use` now, and with every new certificate. */
-  provide(use: (credentials: Credentials) => void): void {
-    this.#users.push(use)
+  subscribe(use: (credentials: Credentials) => void): void {
+    this.#subscribers.push(use)
     use(this.#credentials)
   }
 
   start(): void {
-    this.#timer ??= setInterval(() => void this.look(), lookEveryMs).unref()
+    this.#timer ??= setInterval(() => void this.reload(), pollIntervalMs).unref()
   }
 
   stop(): void {
@@ -66,50 +66,50 @@ export class KeptCredentials {
   }
 
   /** Reads the files and applies them if they have changed and are valid. */
-  async look(): Promise<void> {
+  async reload(): Promise<void> {
     try {
-      const texts = await readAll(this.#setup.files)
-      if (isSame(texts, this.#texts)) this.#complaint = ''
-      else this.#take(texts)
+      const texts = await readAll(this.#options.files)
+      if (isSame(texts, this.#texts)) this.#lastWarning = ''
+      else this.#apply(texts)
     } catch (error) {
       if (!(error instanceof CredentialsError)) throw error
-      this.#complain(error.message)
+      this.#warnOnce(error.message)
     }
-    this.#remind()
+    this.#warnOfExpiry()
   }
 
-  #take(texts: CredentialTexts): void {
+  #apply(texts: CredentialTexts): void {
     const credentials = this.#read(texts)
-    if (credentials.whyNotNow !== null) return this.#complain(credentials.whyNotNow)
+    if (credentials.validityError !== null) return this.#warnOnce(credentials.validityError)
     this.#texts = texts
     this.#credentials = credentials
-    this.#complaint = ''
-    this.#remindedAt = -Infinity
+    this.#lastWarning = ''
+    this.#expiryWarnedAt = -Infinity
     const until = new Date(credentials.expiresAt).toISOString()
-    this.#setup.report(
+    this.#options.report(
       'info',
-      `the new certificate in ${this.#setup.files.certificate} is in use; it expires at ${until}`,
+      `the new certificate in ${this.#options.files.certificate} is in use; it expires at ${until}`,
     )
-    for (const use of this.#users) use(credentials)
+    for (const use of this.#subscribers) use(credentials)
   }
 
   #read(texts: CredentialTexts): Credentials {
-    const { files, member, now } = this.#setup
+    const { files, member, now } = this.#options
     return readCredentials(files, texts, { member, nowMs: now() })
   }
 
-  #complain(why: string): void {
-    if (why === this.#complaint) return
-    this.#complaint = why
-    this.#setup.report('warn', `the files for TLS have changed, and the old certificate stays in use: ${why}`)
+  #warnOnce(why: string): void {
+    if (why === this.#lastWarning) return
+    this.#lastWarning = why
+    this.#options.report('warn', `the files for TLS have changed, and the old certificate stays in use: ${why}`)
   }
 
-  #remind(): void {
-    const { files, now, report } = this.#setup
+  #warnOfExpiry(): void {
+    const { files, now, report } = this.#options
     const nowMs = now()
     const leftMs = this.#credentials.expiresAt - nowMs
-    if (leftMs > noticeMs || nowMs - this.#remindedAt < dayMs) return
-    this.#remindedAt = nowMs
+    if (leftMs > expiryWarningMs || nowMs - this.#expiryWarnedAt < dayMs) return
+    this.#expiryWarnedAt = nowMs
     const days = Math.floor(leftMs / dayMs)
     if (leftMs > 0) report('warn', `the certificate in ${files.certificate} expires in ${days} days: replace the file`)
     else report('error', `the certificate in ${files.certificate} has expired: replace the file`)

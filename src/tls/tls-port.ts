@@ -4,22 +4,22 @@
 import { createServer } from 'node:tls'
 import type { Server, TLSSocket } from 'node:tls'
 import type { Socket } from 'node:net'
-import type { KeptCredentials } from './kept-credentials.ts'
+import type { ReloadingCredentials } from './kept-credentials.ts'
 import type { TlsPortName } from './flags.ts'
 
 const handshakeByte = 22
 /** How long a handshake may take. */
 const handshakeMs = 5000
 
-export interface TlsPortSetup {
+export interface TlsPortOptions {
   readonly name: TlsPortName
-  readonly credentials: KeptCredentials
+  readonly credentials: ReloadingCredentials
   /** If false, plaintext connections are served too. */
   readonly isRequired: boolean
   /** How long a new connection may take to send its first byte. */
-  readonly silentMs: number
+  readonly firstByteTimeoutMs: number
   /** Limit on connections that are unclassified or in the TLS handshake. Beyond it, the oldest is closed. */
-  readonly strangersMax: number
+  readonly pendingMax: number
 }
 
 export interface TlsPortEvents {
@@ -31,12 +31,12 @@ export interface TlsPortEvents {
 }
 
 export class TlsPort {
-  readonly setup: TlsPortSetup
+  readonly setup: TlsPortOptions
   /** Connections that are unclassified or in the TLS handshake, by remote address. */
-  readonly #strangers = new Map<string, Socket>()
+  readonly #pending = new Map<string, Socket>()
   #plain = 0
 
-  constructor(setup: TlsPortSetup) {
+  constructor(setup: TlsPortOptions) {
     this.setup = setup
   }
 
@@ -46,10 +46,10 @@ export class TlsPort {
   }
 
   /** Returns the handler for new TCP connections. */
-  sort(events: TlsPortEvents): (socket: Socket) => void {
+  connectionHandler(events: TlsPortEvents): (socket: Socket) => void {
     const server = this.#terminate(events)
     return (socket) => {
-      this.#meet(socket)
+      this.#track(socket)
       socket.once('readable', () => {
         const first: Buffer | null = socket.read()
         // The connection closed without sending any data.
@@ -61,7 +61,7 @@ export class TlsPort {
           return
         }
         socket.off('error', ignore)
-        this.#strangers.delete(remoteOf(socket))
+        this.#pending.delete(remoteOf(socket))
         this.#plain++
         socket.once('close', () => this.#plain--)
         events.plain(socket)
@@ -71,19 +71,19 @@ export class TlsPort {
 
   /** Closes the connections that have not been passed to an event handler yet. */
   close(): void {
-    for (const socket of this.#strangers.values()) socket.destroy()
+    for (const socket of this.#pending.values()) socket.destroy()
   }
 
   /** Creates a TLS server that never listens. It only terminates TLS on the sockets passed to it. */
   #terminate(events: TlsPortEvents): Server {
     const { credentials } = this.setup
-    const asks = credentials.current.options.ca !== undefined
-    const server = createServer({ requestCert: asks, rejectUnauthorized: false, handshakeTimeout: handshakeMs })
-    credentials.provide(({ options }) => server.setSecureContext(options))
+    const requestsCertificate = credentials.current.options.ca !== undefined
+    const server = createServer({ requestCert: requestsCertificate, rejectUnauthorized: false, handshakeTimeout: handshakeMs })
+    credentials.subscribe(({ options }) => server.setSecureContext(options))
     server.on('secureConnection', (socket) => {
-      const raw = this.#strangers.get(remoteOf(socket))
+      const raw = this.#pending.get(remoteOf(socket))
       if (raw === undefined) return void socket.destroy()
-      this.#strangers.delete(remoteOf(socket))
+      this.#pending.delete(remoteOf(socket))
       events.secure(socket, raw)
     })
     server.on('tlsClientError', (error, socket) => {
@@ -93,17 +93,17 @@ export class TlsPort {
     return server
   }
 
-  #meet(socket: Socket): void {
-    const { silentMs, strangersMax } = this.setup
+  #track(socket: Socket): void {
+    const { firstByteTimeoutMs: silentMs, pendingMax: strangersMax } = this.setup
     const remote = remoteOf(socket)
-    this.#strangers.set(remote, socket)
+    this.#pending.set(remote, socket)
     socket.once('close', () => {
-      if (this.#strangers.get(remote) === socket) this.#strangers.delete(remote)
+      if (this.#pending.get(remote) === socket) this.#pending.delete(remote)
     })
     socket.on('error', ignore)
     socket.setTimeout(silentMs, hangUp)
-    const [oldest] = this.#strangers.values()
-    if (this.#strangers.size > strangersMax) oldest?.destroy()
+    const [oldest] = this.#pending.values()
+    if (this.#pending.size > strangersMax) oldest?.destroy()
   }
 }
 

@@ -14,6 +14,6 @@ const reasons: Readonly<Record<string, string>> = {
 }
 
 /** Null if the code is not about a certificate. */
-export function whyUntrusted(code: string): string | null {
+export function describeCertificateError(code: string): string | null {
   return Object.hasOwn(reasons, code) ? `${reasons[code]} (${code})` : null
 }

@@ -3,12 +3,12 @@ import { rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fc } from '../support/fast-check.ts'
 import { AccessFileError, parseAccessFile } from '../../src/access/access-file.ts'
-import { KeptAccess } from '../../src/access/kept-access.ts'
+import { ReloadingAccess } from '../../src/access/kept-access.ts'
 import { createKey } from '../../src/access/keys.ts'
 import { Policy } from '../../src/access/policy.ts'
-import { Rights } from '../../src/access/rights.ts'
+import { Permissions } from '../../src/access/rights.ts'
 import { readConfig } from '../../src/server/config.ts'
-import { exposureOf } from '../../src/server/exposure.ts'
+import { exposureWarning } from '../../src/server/exposure.ts'
 
 const { key, ...hashed } = createKey()
 const withAnn = (ann: unknown, more = {}): string => JSON.stringify({ identities: { ann }, ...more })
@@ -49,7 +49,7 @@ t.test(
   async (t) => {
     const name = fc.string({ unit: fc.constantFrom('a', 'b', '/'), minLength: 1, maxLength: 4 })
     const agree = (read: string[], hold: string[], lock: string): boolean => {
-      const rights = new Rights({ read, hold })
+      const rights = new Permissions({ read, hold })
       const covers = (scope: string) => (scope.endsWith('/') ? lock.startsWith(scope) : lock === scope)
       const ranges = rights.within('read', '').filter((range) => covers('lock' in range ? range.lock : range.prefix))
       return rights.on('hold', lock) === hold.some(covers) && ranges.length === Number([...read, ...hold].some(covers))
@@ -69,16 +69,16 @@ t.test('a missing or half-written access file keeps the old policy and is logged
     now: Date.now,
     report: (_: string, text: string) => void reports.push(text),
   } as const
-  const kept = await KeptAccess.open(setup)
-  const credential = await kept.access.examine(`bearer ${key}`)
+  const kept = await ReloadingAccess.open(setup)
+  const credential = await kept.access.parseCredential(`bearer ${key}`)
   const standing = async () => {
-    await kept.look()
-    await kept.look()
-    return kept.access.standingOf(credential).kind
+    await kept.reload()
+    await kept.reload()
+    return kept.access.authenticate(credential).kind
   }
   rmSync(file)
   t.equal(await standing(), 'proven')
-  await t.rejects(KeptAccess.open(setup), /cannot be read \(ENOENT\)/, 'but no node starts with it')
+  await t.rejects(ReloadingAccess.open(setup), /cannot be read \(ENOENT\)/, 'but no node starts with it')
   writeFileSync(file, '{"identi')
   t.equal(await standing(), 'proven')
   writeFileSync(file, withAnn({ keys: [{ ...hashed, revoked: true }] }))
@@ -100,12 +100,12 @@ t.test('access control can be enforced only if peers require TLS', async (t) => 
 
 t.test('a node that listens beyond loopback warns in one line about each exposure and its fix', async (t) => {
   const beyond = '--http 0.0.0.0:3 --peer-listen 0.0.0.0:1'
-  t.equal(exposureOf(configOf('')), null)
-  t.match(exposureOf(configOf(beyond)), /^.*holdfast tls ca.*--http-cert.*holdfast key add.*$/)
+  t.equal(exposureWarning(configOf('')), null)
+  t.match(exposureWarning(configOf(beyond)), /^.*holdfast tls ca.*--http-cert.*holdfast key add.*$/)
   const secured = `${beyond} ${peerTls} --http-cert c --http-key k --access-file f`
   t.match(
-    exposureOf(configOf(`${secured} --access report`)),
+    exposureWarning(configOf(`${secured} --access report`)),
     /can release every lock \(against that: --access require\)/,
   )
-  t.equal(exposureOf(configOf(secured)), null)
+  t.equal(exposureWarning(configOf(secured)), null)
 })

@@ -76,7 +76,7 @@ t.test('on an open connection a JWT stops working when it expires or its issuer 
   clock.s += 100
   t.match([await said(short), await said(long)], [/has expired/, 'granted'])
   writeFileSync(keys, (await signer('two')).keySet)
-  await access.tokens.look()
+  await access.jwts.refreshKeys()
   t.match(await said(long), /no longer trusted/)
 })
 
@@ -105,7 +105,7 @@ t.test(
     t.same([await statusWith(two), await statusWith(one)], [200, 401])
     keySet = null
     clock.s += 1000
-    await access.tokens.look()
+    await access.jwts.refreshKeys()
     t.equal(await statusWith(two), 200)
   },
 )
@@ -121,7 +121,7 @@ for (const kid of ['same', undefined]) {
       t.equal((await caller.get('/v1/locks/x')).status, 200)
       writeFileSync(keys, (await signer(kid)).keySet)
       clock.s += 1
-      await access.tokens.look()
+      await access.jwts.refreshKeys()
       t.equal((await caller.get('/v1/locks/x')).status, 401)
     },
   )
@@ -129,14 +129,14 @@ for (const kid of ['same', undefined]) {
 
 t.test('on an open connection a JWT survives any change of its issuer entry that leaves it valid', async (t) => {
   const { keySet, sign } = await signer('one')
-  const folder = t.testdir({ keySet, moved: keySet })
-  const { app, access } = await trusting(t, { issuer: claims.iss, keys: join(folder, 'keySet') })
+  const directory = t.testdir({ keySet, moved: keySet })
+  const { app, access } = await trusting(t, { issuer: claims.iss, keys: join(directory, 'keySet') })
   const lines = await LineClient.to(t, app, await sign({ aud: ['holdfast', 'locks'] }))
   const statuses = []
   for (const [id, audience] of ['holdfast', 'locks', 'vault'].entries()) {
-    access.use({
+    access.update({
       identities: { billing: { hold: ['*'], subjects: { renamed: [claims.sub] } } },
-      issuers: { renamed: { issuer: claims.iss, audience, keys: join(folder, 'moved') } },
+      issuers: { renamed: { issuer: claims.iss, audience, keys: join(directory, 'moved') } },
     })
     lines.send(acquire(id, audience))
     statuses.push((await lines.answer(id)).status)

@@ -3,7 +3,7 @@ import type { LookupAddress } from 'node:dns'
 import { once } from 'node:events'
 import { connect, createServer } from 'node:net'
 import type { AddressInfo, Socket } from 'node:net'
-import { addressToListenAt, createLookup } from '../../src/base/lookup.ts'
+import { resolveListenAddress, createLookup } from '../../src/base/lookup.ts'
 
 const here: LookupAddress[] = [{ address: '127.0.0.1', family: 4 }]
 
@@ -59,9 +59,9 @@ t.test('a node configured with localhost prefers to listen on the IPv4 address',
     { address: '127.0.0.1', family: 4 },
   ]
   const listens = async (host: string, addresses = both) =>
-    (await addressToListenAt({ host, port: 1 }, async () => addresses)).host
+    (await resolveListenAddress({ host, port: 1 }, async () => addresses)).host
   t.equal(await listens('localhost'), '127.0.0.1')
   t.equal(await listens('localhost', both.slice(0, 1)), '::1')
   t.equal(await listens('node-1'), '::1', 'the order of the system')
-  t.match(await addressToListenAt({ host: '127.0.0.1', port: 7100 }), { host: '127.0.0.1', port: 7100 })
+  t.match(await resolveListenAddress({ host: '127.0.0.1', port: 7100 }), { host: '127.0.0.1', port: 7100 })
 })

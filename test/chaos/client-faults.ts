@@ -6,15 +6,15 @@ import type { Fault } from './fault.ts'
 export const clientFaults: readonly Fault[] = [
   {
     name: 'the far side is cut off',
-    async strike({ farSide, random }) {
-      farSide.manner = { kind: 'cut' }
+    async inject({ farSide, random }) {
+      farSide.mode = { kind: 'cut' }
       await pause(random.between(12_000, 14_000))
       farSide.heal()
     },
   },
   {
     name: 'a client is stopped and continues',
-    async strike({ clientProcesses, random, describe }) {
+    async inject({ clientProcesses, random, describe }) {
       const client = random.pick(clientProcesses.clients)
       describe(`${client.name} is stopped`)
       client.signal('SIGSTOP')
@@ -24,7 +24,7 @@ export const clientFaults: readonly Fault[] = [
   },
   {
     name: 'a client is killed',
-    async strike({ clientProcesses, random, describe }) {
+    async inject({ clientProcesses, random, describe }) {
       const client = random.pick(clientProcesses.clients)
       describe(`${client.name} is killed`)
       client.signal('SIGKILL')

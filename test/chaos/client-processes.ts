@@ -9,7 +9,7 @@ import { compiled } from '../support/compiled.ts'
 import { exitCodes } from '../../src/cli/exit-codes.ts'
 import type { Random } from '../sim/engine/random.ts'
 import { until } from '../support/processes/process-cluster.ts'
-import type { Told } from './clients/records.ts'
+import type { TimedRecord } from './clients/records.ts'
 import { instant } from './clients/instant.ts'
 import type { ClientPlan } from './clients/main.ts'
 
@@ -29,14 +29,14 @@ export interface ClientsPlan {
   readonly directory: string
   readonly random: Random
   /** The clients' records in order of arrival; `at` is the time of the event. */
-  readonly records: Told[]
+  readonly records: TimedRecord[]
 }
 
 export class ClientProcesses implements AsyncDisposable {
   readonly clients: readonly Client[]
 
   constructor({ endpoints, directory, random, records }: ClientsPlan) {
-    const begin = (habits: Habits): Client => new Client(habits, records, join(directory, 'clients.log'))
+    const begin = (workload: Workload): Client => new Client(workload, records, join(directory, 'clients.log'))
     this.clients = (['near', 'far'] as const).flatMap((side) => {
       const plan = { endpoints: endpoints[side], random: random.fork(side) }
       return [
@@ -60,21 +60,21 @@ export class ClientProcesses implements AsyncDisposable {
 }
 
 /** Describes the processes that a client runs, one after the other. */
-interface Habits {
+interface Workload {
   readonly name: string
   /** Returns the Node.js arguments for the next process. */
-  next(tell: (record: Told) => void): readonly string[]
+  next(tell: (record: TimedRecord) => void): readonly string[]
   /** Exit codes that are allowed before the client is told to finish. */
   readonly mayEndWith: readonly number[]
 }
 
-interface ClientParts {
+interface WorkloadOptions {
   readonly name: string
   readonly endpoints: readonly string[]
   readonly random: Random
 }
 
-function workerOf(kind: 'bare' | 'library', { name, endpoints, random }: ClientParts): Habits {
+function workerOf(kind: 'bare' | 'library', { name, endpoints, random }: WorkloadOptions): Workload {
   const next = (): readonly string[] => {
     const plan: ClientPlan = { kind, name, endpoints, locks, seed: String(random.next()) }
     return [clientProgram, JSON.stringify(plan)]
@@ -82,7 +82,7 @@ function workerOf(kind: 'bare' | 'library', { name, endpoints, random }: ClientP
   return { name, next, mayEndWith: [] }
 }
 
-function jobsOf({ name, endpoints, random }: ClientParts): Habits {
+function jobsOf({ name, endpoints, random }: WorkloadOptions): Workload {
   let count = 0
   const run = ['run', '--ttl', '10s', '--wait', '5s', '--endpoints', endpoints.join(','), jobLock, '--']
   const { not_acquired, lost, unreachable, outcome_unknown } = exitCodes
@@ -101,17 +101,17 @@ function jobsOf({ name, endpoints, random }: ClientParts): Habits {
 
 export class Client {
   readonly name: string
-  readonly #habits: Habits
-  readonly #told: Told[]
+  readonly #workload: Workload
+  readonly #records: TimedRecord[]
   readonly #logPath: string
   readonly #life: Promise<void>
   #process: ChildProcess | null = null
-  #isAsked = false
+  #isFinishing = false
 
-  constructor(habits: Habits, records: Told[], logPath: string) {
-    this.name = habits.name
-    this.#habits = habits
-    this.#told = records
+  constructor(workload: Workload, records: TimedRecord[], logPath: string) {
+    this.name = workload.name
+    this.#workload = workload
+    this.#records = records
     this.#logPath = logPath
     this.#life = this.#live()
   }
@@ -121,22 +121,22 @@ export class Client {
   }
 
   async finish(): Promise<void> {
-    this.#isAsked = true
+    this.#isFinishing = true
     this.#process?.stdin?.end()
     await this.#life
   }
 
   async #live(): Promise<void> {
     try {
-      while (!this.#isAsked) {
-        const words = this.#habits.next((record) => this.#told.push(record))
-        const code = await this.#run(words)
+      while (!this.#isFinishing) {
+        const args = this.#workload.next((record) => this.#records.push(record))
+        const code = await this.#run(args)
         // A null exit code means that a signal ended the process, which only an injected fault does.
-        const isExcused = code === null || this.#habits.mayEndWith.includes(code) || (this.#isAsked && code === 0)
-        if (!isExcused) throw new Error(`${this.name} ended with ${code}`)
+        const isExpected = code === null || this.#workload.mayEndWith.includes(code) || (this.#isFinishing && code === 0)
+        if (!isExpected) throw new Error(`${this.name} ended with ${code}`)
       }
     } catch (error) {
-      this.#told.push({ kind: 'strange', what: String(error), client: this.name, at: instant() })
+      this.#records.push({ kind: 'strange', what: String(error), client: this.name, at: instant() })
     }
   }
 
@@ -147,7 +147,7 @@ export class Client {
     this.#process = child
     child.stdin?.on('error', () => {})
     if (child.stdout === null) throw new Error('its output is a pipe')
-    createInterface(child.stdout).on('line', (line) => this.#told.push(JSON.parse(line)))
+    createInterface(child.stdout).on('line', (line) => this.#records.push(JSON.parse(line)))
     let isAllOver = false
     child.once('close', () => (isAllOver = true))
     const code = await new Promise<number | null>((resolve) => child.once('exit', resolve))

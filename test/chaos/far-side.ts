@@ -3,37 +3,37 @@
 // leader still goes through a proxy. While the far side is cut off, the near side acquires the locks that it loses.
 import type { ClusterNode } from '../support/processes/process-cluster.ts'
 import { FaultProxy, pass } from '../support/proxies/fault-proxy.ts'
-import type { Manner } from '../support/proxies/fault-proxy.ts'
+import type { ProxyMode } from '../support/proxies/fault-proxy.ts'
 
 export class FarSide implements AsyncDisposable {
-  readonly #doors: readonly FaultProxy[]
+  readonly #proxies: readonly FaultProxy[]
 
-  private constructor(doors: readonly FaultProxy[]) {
-    this.#doors = doors
+  private constructor(proxies: readonly FaultProxy[]) {
+    this.#proxies = proxies
   }
 
   static async of(nodes: readonly ClusterNode[]): Promise<FarSide> {
-    const doors = nodes.map(({ place }) => FaultProxy.to({ host: place.host ?? '127.0.0.1', port: place.httpPort }))
-    return new FarSide(await Promise.all(doors))
+    const proxies = nodes.map(({ place }) => FaultProxy.to({ host: place.host ?? '127.0.0.1', port: place.httpPort }))
+    return new FarSide(await Promise.all(proxies))
   }
 
   /** The proxy URLs, in node order. */
   get urls(): readonly string[] {
-    return this.#doors.map(({ url }) => url)
+    return this.#proxies.map(({ url }) => url)
   }
 
-  set manner(manner: Manner) {
-    for (const door of this.#doors) {
-      door.forth = manner
-      door.back = manner
+  set mode(mode: ProxyMode) {
+    for (const proxy of this.#proxies) {
+      proxy.forth = mode
+      proxy.back = mode
     }
   }
 
   heal(): void {
-    this.manner = pass
+    this.mode = pass
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await Promise.all(this.#doors.map((door) => door.close()))
+    await Promise.all(this.#proxies.map((proxy) => proxy.close()))
   }
 }

@@ -5,7 +5,7 @@ import type { FarSide } from './far-side.ts'
 import type { Member } from './member.ts'
 import type { PeerNetwork } from './peer-network.ts'
 
-export interface Scene {
+export interface Testbed {
   readonly members: readonly Member[]
   readonly network: PeerNetwork
   readonly farSide: FarSide
@@ -18,16 +18,16 @@ export interface Fault {
   /** A short description. The report counts faults by name. */
   readonly name: string
   /** Injects the fault, and resolves once it has been healed. */
-  strike(strike: Strike): Promise<void>
+  inject(context: FaultContext): Promise<void>
 }
 
-export interface Strike extends Scene {
+export interface FaultContext extends Testbed {
   readonly random: Random
   /** Adds details to the timeline: which member was affected, and how. */
   describe(text: string): void
 }
 
 /** Picks the member to fault: the leader half of the time, because that is most disruptive, otherwise a random one. */
-export function target({ random, leader, members }: Strike): Member {
+export function target({ random, leader, members }: FaultContext): Member {
   return random.chance(0.5) ? leader() : random.pick(members)
 }

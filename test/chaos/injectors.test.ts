@@ -1,24 +1,24 @@
 import t from 'tap'
 import { createRandom } from '../sim/engine/random.ts'
-import type { Fault, Scene } from './fault.ts'
+import type { Fault, Testbed } from './fault.ts'
 import { injectFaults } from './injectors.ts'
 import { Timeline } from './timeline.ts'
 
 // The faults in this test are no-ops, so they need no cluster.
-const scene = {} as Scene
+const scene = {} as Testbed
 
-interface Asked {
+interface InjectionOptions {
   readonly seed?: string
   readonly forMs?: number
   readonly isEnough?: () => boolean
 }
 
 /** Runs an injector and returns the injected faults in order, each with its first random number. */
-async function injected({ seed = 'a seed', forMs = 0, isEnough = () => true }: Asked): Promise<readonly string[]> {
+async function injected({ seed = 'a seed', forMs = 0, isEnough = () => true }: InjectionOptions): Promise<readonly string[]> {
   const said: string[] = []
   const faults: readonly Fault[] = ['a', 'b', 'c', 'd', 'e'].map((name) => ({
     name,
-    strike: async ({ random }) => void said.push(`${name} ${random.whole(1, 1e6)}`),
+    inject: async ({ random }) => void said.push(`${name} ${random.whole(1, 1e6)}`),
   }))
   const random = createRandom(seed)
   await injectFaults(

@@ -3,7 +3,7 @@
 // short.
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Random } from '../sim/engine/random.ts'
-import type { Fault, Scene } from './fault.ts'
+import type { Fault, Testbed } from './fault.ts'
 import type { Timeline } from './timeline.ts'
 
 export interface Injector {
@@ -13,7 +13,7 @@ export interface Injector {
 }
 
 export interface Injection {
-  readonly scene: Scene
+  readonly scene: Testbed
   readonly timeline: Timeline
   readonly random: Random
   /** Mean time between two faults of an injector. */
@@ -40,7 +40,7 @@ export async function injectFaults({ name, faults }: Injector, injection: Inject
       await pause(draws.exponential(pauseMs))
       const span = timeline.begin(name, fault.name)
       // Each fault gets its own random stream, so that it does not influence the next fault.
-      await fault.strike({ ...scene, random: draws.fork(String(turn)), describe: (text) => (span.detail = text) })
+      await fault.inject({ ...scene, random: draws.fork(String(turn)), describe: (text) => (span.detail = text) })
       timeline.end(span)
     }
   }

@@ -1,11 +1,11 @@
 // Tests the history checker with scripted histories: correct ones pass, and every kind of violation is detected.
 import t from 'tap'
-import type { ClientRecord, Told } from './clients/records.ts'
-import { breachesIn } from './judge.ts'
+import type { ClientRecord, TimedRecord } from './clients/records.ts'
+import { checkHistory } from './judge.ts'
 
 type Step = readonly [at: number, record: ClientRecord]
 
-const records = (...steps: readonly Step[]): readonly Told[] =>
+const records = (...steps: readonly Step[]): readonly TimedRecord[] =>
   steps.map(([at, record]) => ({ ...record, at, client: 'somebody' }))
 const asks = (call: string): ClientRecord => ({ kind: 'asks', call, lock: 'x' })
 const granted = (call: string, token: number, until: number): ClientRecord => ({ kind: 'granted', call, token, until })
@@ -25,10 +25,10 @@ const first: readonly Step[] = [
 
 t.test('a lock that is passed on by a release or by expiry is no violation', (t) => {
   t.same(
-    breachesIn(records(...first, [10, releases(1)], [12, released(1)], [11, asks('b')], [13, granted('b', 2, 4000)])),
+    checkHistory(records(...first, [10, releases(1)], [12, released(1)], [11, asks('b')], [13, granted('b', 2, 4000)])),
     [],
   )
-  t.same(breachesIn(records(...first, [10, asks('b')], [4100, granted('b', 2, 8000)], [4200, over(1, 'expired')])), [])
+  t.same(checkHistory(records(...first, [10, asks('b')], [4100, granted('b', 2, 8000)], [4200, over(1, 'expired')])), [])
   t.end()
 })
 
@@ -37,9 +37,9 @@ t.test('it is a violation if a lock is granted while another client relies on it
     [10, asks('b')],
     [2000, granted('b', 2, 6000)],
   ]
-  t.match(breachesIn(records(...first, ...second)), [/^S1: x was granted to b/, /^S6/])
+  t.match(checkHistory(records(...first, ...second)), [/^S1: x was granted to b/, /^S6/])
   // No violation: the first holder had already sent its release, which may have taken effect at any time since.
-  t.same(breachesIn(records(...first, ...second, [1900, releases(1)])), [])
+  t.same(checkHistory(records(...first, ...second, [1900, releases(1)])), [])
   t.end()
 })
 
@@ -48,20 +48,20 @@ t.test('it is a violation if a lock is granted before the signal of its last hol
     [10, asks('b')],
     [4100, granted('b', 2, 9000)],
   ]
-  t.same(breachesIn(records(...first, ...next, [5000, { kind: 'counts', token: 1, until: 4000 }])), [])
-  t.match(breachesIn(records(...first, ...next, [5000, { kind: 'counts', token: 1, until: 4500 }])), [/^S1/, /^S6/])
+  t.same(checkHistory(records(...first, ...next, [5000, { kind: 'counts', token: 1, until: 4000 }])), [])
+  t.match(checkHistory(records(...first, ...next, [5000, { kind: 'counts', token: 1, until: 4500 }])), [/^S1/, /^S6/])
   t.end()
 })
 
 t.test('it is a violation if a grant ends too early, unless its client has released it', (t) => {
-  t.match(breachesIn(records(...first, [100, over(1, 'expired')])), [/^S3, S5: .* expired/])
-  t.same(breachesIn(records(...first, [5000, over(1, 'expired')])), [])
+  t.match(checkHistory(records(...first, [100, over(1, 'expired')])), [/^S3, S5: .* expired/])
+  t.same(checkHistory(records(...first, [5000, over(1, 'expired')])), [])
   const repeated: readonly Step[] = [
     [10, releases(1)],
     [900, releases(1)],
     [901, over(1, 'released')],
   ]
-  t.same(breachesIn(records(...first, ...repeated)), [])
+  t.same(checkHistory(records(...first, ...repeated)), [])
   t.end()
 })
 
@@ -70,15 +70,15 @@ t.test('reads must be linearizable with all other calls', (t) => {
     [20, { kind: 'reads', call: 'r', lock: 'x' }],
     [30, { kind: 'read', call: 'r', holder }],
   ]
-  t.same(breachesIn(records(...first, ...reads(1))), [])
-  t.match(breachesIn(records(...first, ...reads(null))), [/^S6: no order explains the history of x/])
+  t.same(checkHistory(records(...first, ...reads(1))), [])
+  t.match(checkHistory(records(...first, ...reads(null))), [/^S6: no order explains the history of x/])
   const checks = (token: number, valid: boolean): readonly Step[] => [
     [20, { kind: 'reads', call: 'r', lock: 'x' }],
     [30, { kind: 'checked', call: 'r', token, valid }],
   ]
-  t.same(breachesIn(records(...first, ...checks(1, true))), [])
-  t.match(breachesIn(records(...first, ...checks(1, false))), [/^S6/])
-  t.match(breachesIn(records(...first, [10, releases(1)], [12, released(1)], ...checks(1, true))), [/^S6/])
+  t.same(checkHistory(records(...first, ...checks(1, true))), [])
+  t.match(checkHistory(records(...first, ...checks(1, false))), [/^S6/])
+  t.match(checkHistory(records(...first, [10, releases(1)], [12, released(1)], ...checks(1, true))), [/^S6/])
   t.end()
 })
 
@@ -87,14 +87,14 @@ t.test('a rejection requires a holder, which may be a request that never got a r
     [10, asks('b')],
     [20, { kind: 'refused', call: 'b' }],
   ]
-  t.match(breachesIn(records(...refused)), [/^S6/])
-  t.same(breachesIn(records(...first, ...refused)), [])
-  t.same(breachesIn(records([0, asks('a')], ...refused)), [])
+  t.match(checkHistory(records(...refused)), [/^S6/])
+  t.same(checkHistory(records(...first, ...refused)), [])
+  t.same(checkHistory(records([0, asks('a')], ...refused)), [])
   t.end()
 })
 
 t.test('an unexpected response is always a violation', (t) => {
-  t.same(breachesIn(records([5, { kind: 'strange', what: 'an answer with status 500' }])), [
+  t.same(checkHistory(records([5, { kind: 'strange', what: 'an answer with status 500' }])), [
     'an answer with status 500',
   ])
   t.end()

@@ -1,8 +1,8 @@
 // Checks the history that the clients recorded, against the rules for grants (grants.ts) and for linearizability of
 // each lock (test/linearizability). The servers' own reports are not used.
 import { HistoryRecorder } from '../linearizability/recorder.ts'
-import type { Called } from '../linearizability/recorder.ts'
-import type { Told } from './clients/records.ts'
+import type { RecordedCall } from '../linearizability/recorder.ts'
+import type { TimedRecord } from './clients/records.ts'
 import { violationsIn } from './grants.ts'
 import type { Grant } from './grants.ts'
 
@@ -10,9 +10,9 @@ import type { Grant } from './grants.ts'
 const statesMax = 1_000_000
 
 /** Returns a description of each violation; empty for a correct history. */
-export function breachesIn(records: readonly Told[]): readonly string[] {
+export function checkHistory(records: readonly TimedRecord[]): readonly string[] {
   const inOrder = records.toSorted((a, b) => a.at - b.at)
-  const { broken, undecided } = historyOf(inOrder).judge(statesMax)
+  const { broken, undecided } = historyOf(inOrder).check(statesMax)
   return [
     ...inOrder.flatMap((record) => (record.kind === 'strange' ? [record.what] : [])),
     ...violationsIn(grantsOf(inOrder)),
@@ -21,9 +21,9 @@ export function breachesIn(records: readonly Told[]): readonly string[] {
   ]
 }
 
-export function grantsOf(inOrder: readonly Told[]): readonly Grant[] {
+export function grantsOf(inOrder: readonly TimedRecord[]): readonly Grant[] {
   const asked = new Map<string, { readonly lock: string; readonly at: number }>()
-  const assured = assurances(inOrder)
+  const assured = leaseEnds(inOrder)
   const releasedAt = new Map<number, number>()
   const lostAs = new Map<number, string>()
   for (const record of inOrder) {
@@ -44,7 +44,7 @@ export function grantsOf(inOrder: readonly Told[]): readonly Grant[] {
 }
 
 /** Returns the end of each grant's lease as known to its client, by token. */
-function assurances(records: readonly Told[]): ReadonlyMap<number, number> {
+function leaseEnds(records: readonly TimedRecord[]): ReadonlyMap<number, number> {
   const assured = new Map<number, number>()
   for (const record of records) {
     if (record.kind !== 'granted' && record.kind !== 'counts') continue
@@ -54,10 +54,10 @@ function assurances(records: readonly Told[]): ReadonlyMap<number, number> {
 }
 
 /** Converts the records to the invocations and responses that the linearizability checker takes. */
-function historyOf(inOrder: readonly Told[]): HistoryRecorder {
-  const assured = assurances(inOrder)
-  const requests = new Map<string, { readonly lock: string; readonly called: Called }>()
-  const releases = new Map<number, Called>()
+function historyOf(inOrder: readonly TimedRecord[]): HistoryRecorder {
+  const assured = leaseEnds(inOrder)
+  const requests = new Map<string, { readonly lock: string; readonly called: RecordedCall }>()
+  const releases = new Map<number, RecordedCall>()
   let now = 0
   const history = new HistoryRecorder(() => now)
   for (const record of inOrder) {
@@ -67,7 +67,7 @@ function historyOf(inOrder: readonly Told[]): HistoryRecorder {
         requests.set(record.call, { lock: record.lock, called: history.acquire(record.lock) })
         break
       case 'reads':
-        requests.set(record.call, { lock: record.lock, called: history.look(record.lock) })
+        requests.set(record.call, { lock: record.lock, called: history.beginRead(record.lock) })
         break
       case 'granted': {
         const { call, token } = record
@@ -80,16 +80,16 @@ function historyOf(inOrder: readonly Told[]): HistoryRecorder {
         requests.get(record.call)?.called.answered({ kind: 'acquire', token: 'refused' })
         break
       case 'read':
-        requests.get(record.call)?.called.answered({ kind: 'read', said: record.holder })
+        requests.get(record.call)?.called.answered({ kind: 'read', result: record.holder })
         break
       case 'checked':
-        requests.get(record.call)?.called.answered({ kind: 'check', token: record.token, said: record.valid })
+        requests.get(record.call)?.called.answered({ kind: 'check', token: record.token, result: record.valid })
         break
       case 'releases':
         releases.set(record.token, history.release(record.lock, record.token))
         break
       case 'released':
-        releases.get(record.token)?.answered({ kind: 'release', token: record.token, said: 'released' })
+        releases.get(record.token)?.answered({ kind: 'release', token: record.token, result: 'released' })
         break
       case 'over':
         // If the client only concluded this from its own clock, the node may still have the grant.
@@ -97,7 +97,7 @@ function historyOf(inOrder: readonly Told[]): HistoryRecorder {
         releases.get(record.token)?.answered({
           kind: 'release',
           token: record.token,
-          said: record.endedBy === 'released' ? 'released' : 'stale',
+          result: record.endedBy === 'released' ? 'released' : 'stale',
         })
         break
       case 'counts':

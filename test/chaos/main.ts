@@ -9,7 +9,7 @@ import { compiled, root } from '../support/compiled.ts'
 import { runInSandbox, whyNoNamespaces } from './sandbox.ts'
 import type { RunPlan } from './run.ts'
 import { mutants } from '../mutants/catalogue.ts'
-import { Workshop } from '../mutants/workshop.ts'
+import { BuildCopy } from '../mutants/workshop.ts'
 import { whenInterrupted } from '../support/commands/interrupted.ts'
 import { checkFlag, readFlags } from '../support/commands/flags.ts'
 
@@ -46,7 +46,7 @@ try {
 function serverWith(name: string): Disposable & { readonly program: string } {
   const mutant = mutants.find((each) => each.name === name)
   checkFlag(mutant !== undefined, `there is no mutant "${name}"; their names are in test/mutants/*.ts`)
-  const workshop = new Workshop(root)
+  const workshop = new BuildCopy(root)
   workshop.apply(mutant.edits)
   return { program: join(workshop.root, 'build/src/main.js'), [Symbol.dispose]: () => workshop.dispose() }
 }

@@ -4,7 +4,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { until } from '../support/processes/process-cluster.ts'
 import type { ClusterNode } from '../support/processes/process-cluster.ts'
 import { exitCodes } from '../../src/server/exit-codes.ts'
-import type { Ending } from '../../src/server/exit-codes.ts'
+import type { ExitReason } from '../../src/server/exit-codes.ts'
 import type { Timeline } from './timeline.ts'
 
 /** Checkpoint often and retain almost no log, so that a member that was down needs a snapshot. */
@@ -39,7 +39,7 @@ export class Member implements AsyncDisposable {
     void this.node.exited().then((code) => {
       this.#isRunning = false
       this.#timeline.end(up)
-      if (!this.#mayEnd) this.#timeline.breach(`${this.id} ended by itself, with ${code}: ${this.lastWords}`)
+      if (!this.#mayEnd) this.#timeline.breach(`${this.id} ended by itself, with ${code}: ${this.lastLogLine}`)
     })
   }
 
@@ -59,7 +59,7 @@ export class Member implements AsyncDisposable {
     const code = await this.node.stop()
     // On a busy machine, a stop may exceed its time limit.
     if (code === 0 || code === exitCodes.stop_cut_short.code) return
-    this.#timeline.breach(`${this.id} was told to stop, but ended with ${code}: ${this.lastWords}`)
+    this.#timeline.breach(`${this.id} was told to stop, but ended with ${code}: ${this.lastLogLine}`)
   }
 
   /** Kills the member permanently. Starting it again throws. */
@@ -78,16 +78,16 @@ export class Member implements AsyncDisposable {
   }
 
   /** Waits for the process to exit, and records a violation unless it exits for the given reason. */
-  async endsAs(ending: Ending): Promise<void> {
+  async expectExit(ending: ExitReason): Promise<void> {
     this.#mayEnd = true
     await until(`${this.id} ends: ${ending}`, async () => !this.#isRunning)
     const code = await this.node.exited()
     if (code === exitCodes[ending].code) return
-    this.#timeline.breach(`${this.id} ended with ${code} instead of ${ending}: ${this.lastWords}`)
+    this.#timeline.breach(`${this.id} ended with ${code} instead of ${ending}: ${this.lastLogLine}`)
   }
 
   /** The last line of the member's log. */
-  get lastWords(): string {
+  get lastLogLine(): string {
     return this.node.log.trimEnd().split('\n').at(-1) ?? ''
   }
 }

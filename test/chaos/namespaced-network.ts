@@ -4,9 +4,9 @@
 import { execFile, execFileSync } from 'node:child_process'
 import { ClusterNode } from '../support/processes/process-cluster.ts'
 import type { Fault } from './fault.ts'
-import { everyWay, troubled } from './network-faults.ts'
-import { Troubles } from './peer-network.ts'
-import type { ClusterPlan, PeerNetwork, Trouble } from './peer-network.ts'
+import { onAllLinks, applyLinkFaults } from './network-faults.ts'
+import { ActiveLinkFaults } from './peer-network.ts'
+import type { ClusterPlan, PeerNetwork, LinkFault } from './peer-network.ts'
 
 const bridge = 'holdfast'
 const subnet = '10.77.0'
@@ -16,14 +16,14 @@ const peerPort = 7200
 export class NamespacedNetwork implements PeerNetwork {
   readonly name = 'in network namespaces'
   readonly nodes: readonly ClusterNode[]
-  readonly #troubles = new Troubles(() => this.#apply())
+  readonly #troubles = new ActiveLinkFaults(() => this.#apply())
   readonly faults: readonly Fault[] = [
     {
       name: 'packets are lost',
-      strike: (strike) => {
-        const percent = strike.random.whole(5, 40)
-        strike.describe(`${percent} % of the packets between members are lost`)
-        return troubled(strike, everyWay(strike, { kind: 'loss', percent }))
+      inject: (context) => {
+        const percent = context.random.whole(5, 40)
+        context.describe(`${percent} % of the packets between members are lost`)
+        return applyLinkFaults(context, onAllLinks(context, { kind: 'loss', percent }))
       },
     },
   ]
@@ -32,7 +32,7 @@ export class NamespacedNetwork implements PeerNetwork {
     this.nodes = nodes
   }
 
-  static async lay({ size, directory, program }: ClusterPlan): Promise<NamespacedNetwork> {
+  static async create({ size, directory, program }: ClusterPlan): Promise<NamespacedNetwork> {
     const ids = Array.from({ length: size }, (_, position) => `n${position + 1}`)
     // Give the bridge a fixed MAC address. Otherwise it borrows one from a port, and changes it when that port is
     // removed.
@@ -61,7 +61,7 @@ export class NamespacedNetwork implements PeerNetwork {
     return () => ip(`link set ${id} up`)
   }
 
-  trouble(troubles: readonly Trouble[]): Promise<() => Promise<void>> {
+  addLinkFaults(troubles: readonly LinkFault[]): Promise<() => Promise<void>> {
     return this.#troubles.add(troubles)
   }
 

@@ -2,14 +2,14 @@
 // Arguments: `proxies` or `namespaces`, and a directory. Exits with 0 on success.
 import { call } from '../support/processes/http-client.ts'
 import { until } from '../support/processes/process-cluster.ts'
-import { endWithStarter } from './sandbox.ts'
-import { everyWay } from './network-faults.ts'
-import { layNetwork } from './round.ts'
+import { exitWithParent } from './sandbox.ts'
+import { onAllLinks } from './network-faults.ts'
+import { createNetwork } from './round.ts'
 
-endWithStarter()
+exitWithParent()
 const [kind, directory = ''] = process.argv.slice(2)
 const lay = () =>
-  layNetwork({ size: 3, directory, program: null, network: kind === 'namespaces' ? 'namespaces' : 'proxies' })
+  createNetwork({ size: 3, directory, program: null, network: kind === 'namespaces' ? 'namespaces' : 'proxies' })
 
 // Rounds follow each other, so a removed network must not block the next one.
 await (await lay())[Symbol.asyncDispose]()
@@ -20,8 +20,8 @@ if (lonely === undefined) throw new Error('there are three nodes')
 for (const node of nodes) node.start()
 await Promise.all(nodes.map((node) => node.ready()))
 
-const ways = everyWay({ members: nodes }, { kind: 'cut' }).filter(({ from, to }) => [from, to].includes(lonely.id))
-const heal = await network.trouble(ways)
+const ways = onAllLinks({ members: nodes }, { kind: 'cut' }).filter(({ from, to }) => [from, to].includes(lonely.id))
+const heal = await network.addLinkFaults(ways)
 await until('it finds no leader', async () => (await call(`${lonely.url}/readyz`, { method: 'GET' })).status === 503)
 await Promise.all(others.map((node) => node.ready()))
 await heal()

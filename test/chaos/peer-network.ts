@@ -1,16 +1,16 @@
 // The fault injection interface of the network between members. A fault applies to a directed link. Several faults may
 // affect the same link at once, and each is healed independently.
-import type { Manner } from '../support/proxies/fault-proxy.ts'
+import type { ProxyMode } from '../support/proxies/fault-proxy.ts'
 import type { ClusterNode } from '../support/processes/process-cluster.ts'
 import type { Fault } from './fault.ts'
 
-export type TroubleKind = Exclude<Manner, { kind: 'pass' }> | { readonly kind: 'loss'; readonly percent: number }
+export type LinkFaultKind = Exclude<ProxyMode, { kind: 'pass' }> | { readonly kind: 'loss'; readonly percent: number }
 
 /** A fault on all traffic from member `from` to member `to`. */
-export interface Trouble {
+export interface LinkFault {
   readonly from: string
   readonly to: string
-  readonly how: TroubleKind
+  readonly how: LinkFaultKind
 }
 
 export interface ClusterPlan {
@@ -28,19 +28,19 @@ export interface PeerNetwork extends AsyncDisposable {
   /** Faults that only this kind of network can produce. */
   readonly faults: readonly Fault[]
   /** Applies the link faults, and resolves to a function that heals them. */
-  trouble(troubles: readonly Trouble[]): Promise<() => Promise<void>>
+  addLinkFaults(troubles: readonly LinkFault[]): Promise<() => Promise<void>>
 }
 
 /** Tracks the active link faults, and invokes a callback when they change. */
-export class Troubles {
-  readonly #imposed = new Set<readonly Trouble[]>()
+export class ActiveLinkFaults {
+  readonly #imposed = new Set<readonly LinkFault[]>()
   readonly #apply: () => Promise<void>
 
   constructor(apply: () => Promise<void>) {
     this.#apply = apply
   }
 
-  async add(troubles: readonly Trouble[]): Promise<() => Promise<void>> {
+  async add(troubles: readonly LinkFault[]): Promise<() => Promise<void>> {
     this.#imposed.add(troubles)
     await this.#apply()
     return () => {
@@ -50,7 +50,7 @@ export class Troubles {
   }
 
   /** Returns the effective fault on a link: a partition if there is one, otherwise the newest fault. */
-  between(from: string, to: string): TroubleKind | null {
+  between(from: string, to: string): LinkFaultKind | null {
     const all = [...this.#imposed].flat().filter((trouble) => trouble.from === from && trouble.to === to)
     return (all.find(({ how }) => how.kind === 'cut') ?? all.at(-1))?.how ?? null
   }

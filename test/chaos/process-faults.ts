@@ -5,44 +5,44 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { call } from '../support/processes/http-client.ts'
 import { until } from '../support/processes/process-cluster.ts'
 import { target } from './fault.ts'
-import type { Fault, Strike } from './fault.ts'
+import type { Fault, FaultContext } from './fault.ts'
 import type { Member } from './member.ts'
-import { everyWay } from './network-faults.ts'
+import { onAllLinks } from './network-faults.ts'
 
 export const processFaults: readonly Fault[] = [
   {
     name: 'a member is killed',
-    async strike(strike) {
-      const member = target(strike)
-      strike.describe(`${member.id} is killed`)
+    async inject(context) {
+      const member = target(context)
+      context.describe(`${member.id} is killed`)
       await member.kill()
-      await pause(strike.random.pick([0, strike.random.between(0, 3000)]))
+      await pause(context.random.pick([0, context.random.between(0, 3000)]))
       await member.restart()
     },
   },
   {
     name: 'all members are killed at once',
-    async strike({ members }) {
+    async inject({ members }) {
       await Promise.all(members.map((member) => member.kill()))
       await Promise.all(members.map((member) => member.restart()))
     },
   },
   {
     name: 'a member is stopped and continues',
-    async strike(strike) {
-      const member = target(strike)
-      strike.describe(`${member.id} is stopped`)
-      await member.freeze(strike.random.between(500, 6000))
+    async inject(context) {
+      const member = target(context)
+      context.describe(`${member.id} is stopped`)
+      await member.freeze(context.random.between(500, 6000))
       await member.node.ready()
     },
   },
   {
     name: 'a machine loses power',
-    async strike(strike) {
-      const member = target(strike)
-      strike.describe(`${member.id} disappears without closing its connections`)
-      const ways = everyWay(strike, { kind: 'cut' }).filter(({ from, to }) => from === member.id || to === member.id)
-      const heal = await strike.network.trouble(ways)
+    async inject(context) {
+      const member = target(context)
+      context.describe(`${member.id} disappears without closing its connections`)
+      const ways = onAllLinks(context, { kind: 'cut' }).filter(({ from, to }) => from === member.id || to === member.id)
+      const heal = await context.network.addLinkFaults(ways)
       await member.kill()
       member.start()
       await heal()
@@ -51,16 +51,16 @@ export const processFaults: readonly Fault[] = [
   },
   {
     name: 'a member is restarted properly',
-    async strike(strike) {
-      const member = target(strike)
-      strike.describe(`${member.id} is restarted`)
+    async inject(context) {
+      const member = target(context)
+      context.describe(`${member.id} is restarted`)
       await member.stop()
       await member.restart()
     },
   },
   {
     name: 'all members are restarted in turn',
-    async strike({ members }) {
+    async inject({ members }) {
       for (const member of members) {
         await member.stop()
         await member.restart()
@@ -69,25 +69,25 @@ export const processFaults: readonly Fault[] = [
   },
   {
     name: 'leadership is handed over',
-    async strike(strike) {
-      const [from, to] = [strike.leader(), strike.random.pick(strike.members)]
-      strike.describe(`leadership is to move from ${from.id} to ${to.id}`)
+    async inject(context) {
+      const [from, to] = [context.leader(), context.random.pick(context.members)]
+      context.describe(`leadership is to move from ${from.id} to ${to.id}`)
       // The leadership transfer is allowed to fail, because other faults may be active.
       await call(`${from.node.url}/v1/cluster/transfer`, { body: { to: to.id }, timeoutMs: 10_000 }).catch(() => {})
     },
   },
   {
     name: 'a wiped disk is replaced',
-    async strike(strike) {
-      const member = target(strike)
-      strike.describe(`the disk of ${member.id} is wiped and replaced`)
+    async inject(context) {
+      const member = target(context)
+      context.describe(`the disk of ${member.id} is wiped and replaced`)
       await member.kill()
       // The data directory may be a mount point, so only its contents are deleted.
-      const directory = member.node.folder
+      const directory = member.node.directory
       for (const name of readdirSync(directory)) rmSync(join(directory, name), { recursive: true })
       member.start()
-      await member.endsAs('stranger')
-      await admit(member, strike)
+      await member.expectExit('stranger')
+      await admit(member, context)
       await member.restart()
     },
   },
@@ -97,11 +97,11 @@ export const processFaults: readonly Fault[] = [
 export function fullDisk(member: Member): Fault {
   return {
     name: 'a disk is full',
-    async strike({ describe }) {
+    async inject({ describe }) {
       describe(`the disk of ${member.id} is full`)
-      const filler = join(member.node.folder, 'filler')
+      const filler = join(member.node.directory, 'filler')
       fill(filler)
-      await member.endsAs('write_failed')
+      await member.expectExit('write_failed')
       rmSync(filler)
       await member.restart()
     },
@@ -112,19 +112,19 @@ export function fullDisk(member: Member): Fault {
  * Transient statuses of a replace request: the member still seems to be up, another replacement is pending, or there is
  * no leader.
  */
-const passing: readonly number[] = [404, 409, 503]
+const transientStatuses: readonly number[] = [404, 409, 503]
 
 /** Registers the member's new disk with the cluster. The rejected process printed the disk ID in its last log line. */
-async function admit(member: Member, { members, random }: Strike): Promise<void> {
-  const diskId = /"incarnation":"([0-9a-f]{32})"/.exec(member.lastWords)?.[1]
-  if (diskId === undefined) throw new Error(`${member.id} named no disk: ${member.lastWords}`)
+async function admit(member: Member, { members, random }: FaultContext): Promise<void> {
+  const diskId = /"incarnation":"([0-9a-f]{32})"/.exec(member.lastLogLine)?.[1]
+  if (diskId === undefined) throw new Error(`${member.id} named no disk: ${member.lastLogLine}`)
   const { status, text } = await until(`the new disk of ${member.id} counts`, async () => {
     const { url } = random.pick(members.filter((other) => other !== member)).node
-    const answer = await call(`${url}/v1/cluster/members/${member.id}/replace`, {
+    const response = await call(`${url}/v1/cluster/members/${member.id}/replace`, {
       body: { incarnation: diskId },
       timeoutMs: 8000,
     })
-    return passing.includes(answer.status) ? null : answer
+    return transientStatuses.includes(response.status) ? null : response
   })
   if (status !== 200) throw new Error(`${member.id} is not admitted: ${status} ${text}`)
   // Wait for all members. One that has not seen the commit still rejects the disk, and may be the only reachable one.

@@ -2,15 +2,15 @@
 // addresses for its peers. Traffic from n1 to n2 uses connections opened by either side, so a fault applies to both
 // proxies.
 import { ClusterNode, freePort } from '../support/processes/process-cluster.ts'
-import type { Place } from '../support/processes/process-cluster.ts'
+import type { NodeAddress } from '../support/processes/process-cluster.ts'
 import { FaultProxy, pass } from '../support/proxies/fault-proxy.ts'
-import type { Manner } from '../support/proxies/fault-proxy.ts'
-import type { Fault, Strike } from './fault.ts'
-import { everyWay, troubled } from './network-faults.ts'
-import { Troubles } from './peer-network.ts'
-import type { ClusterPlan, PeerNetwork, Trouble } from './peer-network.ts'
+import type { ProxyMode } from '../support/proxies/fault-proxy.ts'
+import type { Fault, FaultContext } from './fault.ts'
+import { onAllLinks, applyLinkFaults } from './network-faults.ts'
+import { ActiveLinkFaults } from './peer-network.ts'
+import type { ClusterPlan, PeerNetwork, LinkFault } from './peer-network.ts'
 
-interface Way {
+interface ProxiedLink {
   readonly from: string
   readonly to: string
   readonly proxy: FaultProxy
@@ -20,40 +20,40 @@ export class ProxiedNetwork implements PeerNetwork {
   readonly name = 'through proxies'
   readonly nodes: readonly ClusterNode[]
   /** One proxy for each ordered pair; `from` is the member that dials. */
-  readonly #ways: readonly Way[]
-  readonly #troubles = new Troubles(async () => this.#apply())
+  readonly #links: readonly ProxiedLink[]
+  readonly #troubles = new ActiveLinkFaults(async () => this.#apply())
   readonly faults: readonly Fault[] = [
     {
       name: 'all messages between members are delayed',
-      strike: (strike) => troubled(strike, everyWay(strike, { kind: 'delay', ms: strike.random.whole(20, 300) })),
+      inject: (context) => applyLinkFaults(context, onAllLinks(context, { kind: 'delay', ms: context.random.whole(20, 300) })),
     },
     {
       name: 'the messages of a member are throttled',
-      strike: (strike) => {
-        const slow = strike.random.pick(strike.members)
-        const how = { kind: 'drip', bytesPerSecond: strike.random.whole(500, 5000) } as const
-        return troubled(
-          strike,
-          everyWay(strike, how).filter(({ from }) => from === slow.id),
+      inject: (context) => {
+        const slow = context.random.pick(context.members)
+        const how = { kind: 'drip', bytesPerSecond: context.random.whole(500, 5000) } as const
+        return applyLinkFaults(
+          context,
+          onAllLinks(context, how).filter(({ from }) => from === slow.id),
         )
       },
     },
-    { name: 'links break', strike: async (strike) => this.#someWay(strike, 'breaks').proxy.reset() },
+    { name: 'links break', inject: async (context) => this.#randomLink(context, 'breaks').proxy.reset() },
     {
       name: 'links are left half open',
-      strike: async (strike) => this.#someWay(strike, 'is left half open').proxy.leaveHalfOpen(),
+      inject: async (context) => this.#randomLink(context, 'is left half open').proxy.leaveHalfOpen(),
     },
   ]
 
-  private constructor(nodes: readonly ClusterNode[], ways: readonly Way[]) {
+  private constructor(nodes: readonly ClusterNode[], ways: readonly ProxiedLink[]) {
     this.nodes = nodes
-    this.#ways = ways
+    this.#links = ways
   }
 
-  static async lay({ size, directory, program }: ClusterPlan): Promise<ProxiedNetwork> {
-    const places: Place[] = []
+  static async create({ size, directory, program }: ClusterPlan): Promise<ProxiedNetwork> {
+    const places: NodeAddress[] = []
     for (let n = 1; n <= size; n++) places.push({ id: `n${n}`, httpPort: await freePort(), peerPort: await freePort() })
-    const ways: Way[] = []
+    const ways: ProxiedLink[] = []
     for (const { id: from } of places) {
       for (const { id: to, peerPort } of places) {
         if (from !== to) ways.push({ from, to, proxy: await FaultProxy.to({ host: '127.0.0.1', port: peerPort }) })
@@ -69,29 +69,29 @@ export class ProxiedNetwork implements PeerNetwork {
     return new ProxiedNetwork(nodes, ways)
   }
 
-  trouble(troubles: readonly Trouble[]): Promise<() => Promise<void>> {
+  addLinkFaults(troubles: readonly LinkFault[]): Promise<() => Promise<void>> {
     return this.#troubles.add(troubles)
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await Promise.all(this.#ways.map(({ proxy }) => proxy.close()))
+    await Promise.all(this.#links.map(({ proxy }) => proxy.close()))
   }
 
   #apply(): void {
-    for (const { from, to, proxy } of this.#ways) {
-      proxy.forth = this.#mannerBetween(from, to)
-      proxy.back = this.#mannerBetween(to, from)
+    for (const { from, to, proxy } of this.#links) {
+      proxy.forth = this.#modeBetween(from, to)
+      proxy.back = this.#modeBetween(to, from)
     }
   }
 
-  #mannerBetween(from: string, to: string): Manner {
+  #modeBetween(from: string, to: string): ProxyMode {
     const how = this.#troubles.between(from, to)
     if (how?.kind === 'loss') throw new Error('a TCP proxy cannot drop single packets')
     return how ?? pass
   }
 
-  #someWay({ random, describe }: Strike, what: string): Way {
-    const way = random.pick(this.#ways)
+  #randomLink({ random, describe }: FaultContext, what: string): ProxiedLink {
+    const way = random.pick(this.#links)
     describe(`the connection from ${way.from} to ${way.to} ${what}`)
     return way
   }

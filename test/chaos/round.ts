@@ -4,13 +4,13 @@ import { join } from 'node:path'
 import { createRandom } from '../sim/engine/random.ts'
 import { clientFaults } from './client-faults.ts'
 import { since } from './clients/records.ts'
-import type { Told } from './clients/records.ts'
+import type { TimedRecord } from './clients/records.ts'
 import { ClientProcesses } from './client-processes.ts'
 import { FarSide } from './far-side.ts'
-import type { Scene } from './fault.ts'
+import type { Testbed } from './fault.ts'
 import { injectFaults } from './injectors.ts'
 import type { Injector } from './injectors.ts'
-import { breachesIn } from './judge.ts'
+import { checkHistory } from './judge.ts'
 import { LeaderWatch } from './leader-watch.ts'
 import { Member } from './member.ts'
 import { NamespacedNetwork } from './namespaced-network.ts'
@@ -18,9 +18,9 @@ import { cuts } from './network-faults.ts'
 import type { ClusterPlan, PeerNetwork } from './peer-network.ts'
 import { fullDisk, processFaults } from './process-faults.ts'
 import { ProxiedNetwork } from './proxied-network.ts'
-import { figuresOf, shortfallsIn } from './report/figures.ts'
-import type { Figures } from './report/figures.ts'
-import { judgeRest, takeLasting } from './recovery.ts'
+import { statsOf, shortfallsIn } from './report/figures.ts'
+import type { RoundStats } from './report/figures.ts'
+import { checkRecovery, acquireLongLived } from './recovery.ts'
 import { SmallDisk } from './small-disk.ts'
 import { Timeline } from './timeline.ts'
 import type { Span } from './timeline.ts'
@@ -34,40 +34,40 @@ export interface RoundPlan extends ClusterPlan {
   readonly canMount: boolean
 }
 
-export interface Played {
+export interface RoundResult {
   readonly plan: RoundPlan
   readonly lastedMs: number
   /** The lanes in `spans` that show faults. */
   readonly injectors: readonly string[]
   /** All times are milliseconds since the start. */
   readonly spans: readonly Span[]
-  readonly records: readonly Told[]
-  readonly stats: Figures
+  readonly records: readonly TimedRecord[]
+  readonly stats: RoundStats
   /** Safety violations, or else shortfalls in activity; empty if the round passed. */
   readonly violations: readonly string[]
 }
 
 /** The data collected during a round. */
-interface Notes {
+interface RoundLog {
   readonly timeline: Timeline
-  readonly records: Told[]
+  readonly records: TimedRecord[]
   injectors: readonly Injector[]
 }
 
-export async function play(plan: RoundPlan): Promise<Played> {
+export async function runRound(plan: RoundPlan): Promise<RoundResult> {
   mkdirSync(plan.directory)
-  const notes: Notes = { timeline: new Timeline(), records: [], injectors: [] }
+  const notes: RoundLog = { timeline: new Timeline(), records: [], injectors: [] }
   const { timeline } = notes
   try {
-    await playOut(plan, notes)
+    await executeRound(plan, notes)
   } catch (error) {
     // An error that follows a violation is probably its consequence, so it is not reported.
     if (timeline.violations.length === 0) timeline.breach(String(error))
   }
   const lastedMs = timeline.now
   const records = notes.records.map((each) => since(timeline.beganAt, each))
-  const violations = [...timeline.violations, ...breachesIn(records)]
-  const stats = figuresIn(notes)
+  const violations = [...timeline.violations, ...checkHistory(records)]
+  const stats = statsIn(notes)
   // A violation ends the round early, so minimum activity is required only if there was none.
   return {
     ...{ plan, lastedMs, records, stats, spans: timeline.spans },
@@ -77,17 +77,17 @@ export async function play(plan: RoundPlan): Promise<Played> {
 }
 
 /** Runs the round. Rejects on a liveness failure, and records safety violations in the timeline. */
-async function playOut(plan: RoundPlan, notes: Notes): Promise<void> {
+async function executeRound(plan: RoundPlan, notes: RoundLog): Promise<void> {
   const { timeline, records } = notes
   const random = createRandom(plan.seed)
-  await using network = await layNetwork(plan)
+  await using network = await createNetwork(plan)
   const { nodes } = network
   await using farSide = await FarSide.of(nodes)
   const members = nodes.map((node, at) => new Member(node, { httpUrl: farSide.urls[at] ?? node.url, timeline }))
   using smallDisk = plan.canMount ? new SmallDisk(members) : null
   await using _ends = endOf(members)
   await Promise.race([Promise.all(members.map((member) => member.restart())), timeline.broken])
-  const lasting = await takeLasting(nodes)
+  const lasting = await acquireLongLived(nodes)
   await using watch = new LeaderWatch(nodes, timeline)
   const endpoints = { near: nodes.map(({ url }) => url), far: farSide.urls }
   await using clientProcesses = new ClientProcesses({
@@ -99,19 +99,19 @@ async function playOut(plan: RoundPlan, notes: Notes): Promise<void> {
 
   const anybody = random.fork('anybody')
   const leader = (): Member => members.find(({ id }) => id === watch.leader) ?? anybody.pick(members)
-  const scene: Scene = { members, network, farSide, clientProcesses, leader }
+  const scene: Testbed = { members, network, farSide, clientProcesses, leader }
   notes.injectors = [
     { name: 'network', faults: [...cuts, ...network.faults] },
     { name: 'processes', faults: [...processFaults, ...(smallDisk === null ? [] : [fullDisk(smallDisk.member)])] },
     { name: 'clients', faults: clientFaults },
   ]
-  const isEnough = (): boolean => shortfallsIn(figuresIn(notes)).length === 0
+  const isEnough = (): boolean => shortfallsIn(statsIn(notes)).length === 0
   // Pauses scale with the round's length: short rounds still get every fault, and long ones have quiet periods.
   const { forMs } = plan
   const injection = { scene, timeline, random, pauseMs: forMs / 60, forMs, isEnough }
   const playing = Promise.all(notes.injectors.map((injector) => injectFaults(injector, injection)))
   try {
-    await Promise.race([playing.then(() => judgeRest(scene, { timeline, lasting })), timeline.broken])
+    await Promise.race([playing.then(() => checkRecovery(scene, { timeline, lasting })), timeline.broken])
   } catch (error) {
     // Save each member's view of the cluster for debugging, while the members are still running.
     const views = await Promise.all(nodes.map((node) => node.view()))
@@ -120,13 +120,13 @@ async function playOut(plan: RoundPlan, notes: Notes): Promise<void> {
   }
 }
 
-function figuresIn({ timeline, records, injectors }: Notes): Figures {
+function statsIn({ timeline, records, injectors }: RoundLog): RoundStats {
   const names = injectors.flatMap(({ faults }) => faults.map(({ name }) => name))
-  return figuresOf(records, timeline.spans, names)
+  return statsOf(records, timeline.spans, names)
 }
 
-export function layNetwork({ network, ...cluster }: ClusterPlan & Pick<RoundPlan, 'network'>): Promise<PeerNetwork> {
-  return network === 'namespaces' ? NamespacedNetwork.lay(cluster) : ProxiedNetwork.lay(cluster)
+export function createNetwork({ network, ...cluster }: ClusterPlan & Pick<RoundPlan, 'network'>): Promise<PeerNetwork> {
+  return network === 'namespaces' ? NamespacedNetwork.create(cluster) : ProxiedNetwork.create(cluster)
 }
 
 function endOf(members: readonly Member[]): AsyncDisposable {

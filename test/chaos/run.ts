@@ -2,11 +2,11 @@
 import { cpSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs'
 import { cpus } from 'node:os'
 import { join, resolve } from 'node:path'
-import { endWithStarter } from './sandbox.ts'
+import { exitWithParent } from './sandbox.ts'
 import { pageOf, sectionOf } from './report/html.ts'
 import { textOf } from './report/text.ts'
-import { play } from './round.ts'
-import type { Played, RoundPlan } from './round.ts'
+import { runRound } from './round.ts'
+import type { RoundResult, RoundPlan } from './round.ts'
 
 export interface RunPlan {
   readonly minutes: number
@@ -23,7 +23,7 @@ export interface RunPlan {
 const roundMinutesMax = 5
 
 const plan: RunPlan = JSON.parse(process.argv[2] ?? '')
-endWithStarter()
+exitWithParent()
 
 mkdirSync(plan.report, { recursive: true })
 const rounds = roundsOf(plan)
@@ -33,7 +33,7 @@ const violations: string[] = []
 for (const [number, round] of rounds.entries()) {
   // Stop at the first violation: an aborted round leaves unhealed faults behind.
   if (violations.length > 0) break
-  const played = await play(round)
+  const played = await runRound(round)
   console.log(`\n${number + 1} of ${rounds.length}: ${textOf(played)}`)
   sections.push(sectionOf(played))
   violations.push(...played.violations)
@@ -62,7 +62,7 @@ function roundsOf({ minutes, seed, hasNamespaces, directory, program }: RunPlan)
 }
 
 /** Keeps the members' logs and the clients' records. */
-function keepEvidence({ plan: { directory, seed }, records }: Played): void {
+function keepEvidence({ plan: { directory, seed }, records }: RoundResult): void {
   const kept = join(plan.report, `evidence-${seed.replace('/', '-')}`)
   mkdirSync(kept, { recursive: true })
   for (const name of readdirSync(directory)) if (name.endsWith('.log')) cpSync(join(directory, name), join(kept, name))

@@ -18,8 +18,8 @@ const env = { ...process.env, PATH: `${process.env['PATH'] ?? ''}:/usr/sbin:/sbi
 /** The system's error if namespaces cannot be used, otherwise null. */
 export function whyNoNamespaces(): string | null {
   const trial = 'ip netns add trial && nsenter --net=/run/netns/trial nft list ruleset'
-  const [program, ...words] = [...unshare, 'sh', '-c', trial]
-  const { status, error, stderr } = spawnSync(program, words, { encoding: 'utf8', env })
+  const [program, ...args] = [...unshare, 'sh', '-c', trial]
+  const { status, error, stderr } = spawnSync(program, args, { encoding: 'utf8', env })
   if (error !== undefined) return error.message
   return status === 0 ? null : stderr.trim().split('\n').at(-1) || `it ended with ${status}`
 }
@@ -32,9 +32,9 @@ export function runInSandbox(
   program: readonly string[],
   { hasNamespaces, signal }: { readonly hasNamespaces: boolean; readonly signal: AbortSignal },
 ): Promise<number> {
-  const [command = '', ...words] = [...(hasNamespaces ? unshare : []), process.execPath, ...program]
+  const [command = '', ...args] = [...(hasNamespaces ? unshare : []), process.execPath, ...program]
   // Use a separate process group, so that only this process receives the terminal's signals.
-  const child = spawn(command, words, { stdio: ['ignore', 'inherit', 'inherit', 'ipc'], env, detached: true })
+  const child = spawn(command, args, { stdio: ['ignore', 'inherit', 'inherit', 'ipc'], env, detached: true })
   const end = (): void => endGroup(child)
   signal.addEventListener('abort', end)
   process.once('exit', end)
@@ -49,7 +49,7 @@ export function runInSandbox(
 }
 
 /** Called by the sandboxed program: kills everything in the sandbox if the parent process goes away. */
-export function endWithStarter(): void {
+export function exitWithParent(): void {
   process.once('disconnect', () => process.kill(0, 'SIGKILL'))
 }
 

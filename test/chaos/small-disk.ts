@@ -15,7 +15,7 @@ export class SmallDisk implements Disposable {
     const last = members.at(-1)
     if (last === undefined) throw new Error('a cluster has members')
     this.member = last
-    const directory = last.node.folder
+    const directory = last.node.directory
     this.#directory = directory
     mkdirSync(directory)
     execFileSync('mount', ['-t', 'tmpfs', '-o', `size=${megabytes}m`, 'tmpfs', directory])

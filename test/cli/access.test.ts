@@ -4,14 +4,14 @@ import { X509Certificate } from 'node:crypto'
 import { chmodSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { accessRemarks } from '../../src/cli/access/remarks.ts'
-import type { NodeNow } from '../../src/cli/node-status.ts'
-import { keep } from '../support/tls/test-certificates.ts'
-import { holdfast, temporaryFolder } from './command-line.ts'
+import type { NodeStatus } from '../../src/cli/node-status.ts'
+import { openCredentials } from '../support/tls/test-certificates.ts'
+import { holdfast, temporaryDirectory } from './command-line.ts'
 
 t.test(
   'a key is printed only once, permissions accumulate, and an error leaves the access file unchanged',
   async (t) => {
-    const file = join(temporaryFolder(t), 'access.json')
+    const file = join(temporaryDirectory(t), 'access.json')
     const key = (words: string) => holdfast(t, ['key', ...words.split(' ')], { HOLDFAST_ACCESS_FILE: file })
     const first = await key('add --hold a/ ann')
     t.match(first.out, /^hf_[0-9a-f]{12}_[0-9a-f]{64}\n$/)
@@ -33,14 +33,14 @@ t.test(
 t.test(
   'a node certificate is valid for its member and keeps its hosts on renewal; an existing CA is never overwritten',
   async (t) => {
-    const dir = temporaryFolder(t)
+    const dir = temporaryDirectory(t)
     const tls = (words: string) => holdfast(t, ['tls', ...words.split(' '), '--dir', dir])
     await tls('ca')
     t.match(await tls('ca'), { code: 112, err: /already/ })
     await tls('cert n1 --host locks.example,[::1]')
     t.match(await tls('cert n1'), { code: 0 })
     const files = { certificate: join(dir, 'n1.pem'), key: join(dir, 'n1.key'), authorities: join(dir, 'ca.pem') }
-    await t.resolves(keep(files, 'n1'))
+    await t.resolves(openCredentials(files, 'n1'))
     t.equal(
       new X509Certificate(readFileSync(files.certificate)).subjectAltName,
       'DNS:n1, DNS:locks.example, IP Address:0:0:0:0:0:0:0:1',
@@ -51,7 +51,7 @@ t.test(
 
 t.test('status names the nodes whose access files differ', async (t) => {
   const node = (self: string, digest: string | null, mode = 'require') =>
-    ({ kind: 'answered', url: self, view: { self, version: 4, access: { mode, digest } } }) as NodeNow
+    ({ kind: 'answered', url: self, view: { self, version: 4, access: { mode, digest } } }) as NodeStatus
   t.same(accessRemarks([node('n1', 'aa'), node('n2', 'aa')]), [])
   t.same(accessRemarks([node('n1', 'aa'), node('n2', null, 'open'), node('n3', 'aa')]), [
     'the access files differ (n1, n3: aa; n2: none)',

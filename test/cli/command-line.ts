@@ -11,17 +11,17 @@ import { until } from '../support/processes/process-cluster.ts'
 
 export const program = compiled('src/cli/main.js')
 
-export interface Ended {
+export interface ExitResult {
   readonly code: number | null
   readonly signal: NodeJS.Signals | null
   readonly out: string
   readonly err: string
 }
 
-export class Running {
+export class RunningProcess {
   readonly pid: number
   readonly #child: ChildProcess
-  readonly ended: Promise<Ended>
+  readonly ended: Promise<ExitResult>
   out = ''
   err = ''
 
@@ -46,26 +46,26 @@ export class Running {
   }
 
   /** Waits for this text on stdout. */
-  async says(text: string | RegExp): Promise<void> {
+  async waitForOutput(text: string | RegExp): Promise<void> {
     await until(`it says ${String(text)}; it said ${this.out} ${this.err}`, async () => new RegExp(text).test(this.out))
   }
 }
 
 /** Starts `holdfast` with these arguments, and kills it when the test is over. */
-export function start(t: Test, args: readonly string[], env: Readonly<Record<string, string>> = {}): Running {
+export function start(t: Test, args: readonly string[], env: Readonly<Record<string, string>> = {}): RunningProcess {
   const child = spawnForTest(process.execPath, [program, ...args], {
     env: { ...process.env, ...env },
     stdio: ['ignore', 'pipe', 'pipe'],
   })
   t.teardown(() => child.kill('SIGKILL'))
-  return new Running(child)
+  return new RunningProcess(child)
 }
 
-export function holdfast(t: Test, args: readonly string[], env: Readonly<Record<string, string>> = {}): Promise<Ended> {
+export function holdfast(t: Test, args: readonly string[], env: Readonly<Record<string, string>> = {}): Promise<ExitResult> {
   return start(t, args, env).ended
 }
 
-export function temporaryFolder(t: Test): string {
+export function temporaryDirectory(t: Test): string {
   const folder = mkdtempSync(join(tmpdir(), 'holdfast-test-'))
   t.teardown(() => rmSync(folder, { recursive: true, force: true }))
   return folder
@@ -133,13 +133,13 @@ export interface Grant {
 
 /** Waits for the lock for as long as the API allows, and checks which processes are alive when it is granted. */
 export async function nextGrant(url: string, lock: string, pids: () => readonly number[]): Promise<Grant> {
-  const answer = await call(lockUrl(url, lock, 'acquire'), {
+  const response = await call(lockUrl(url, lock, 'acquire'), {
     body: { waitMs: 200_000, ttlMs: 60_000 },
     timeoutMs: 220_000,
   })
   const living = pids().filter(isAlive)
-  const { token } = answer.body
-  if (typeof token !== 'number') throw new Error(`not granted: ${answer.text}`)
+  const { token } = response.body
+  if (typeof token !== 'number') throw new Error(`not granted: ${response.text}`)
   return { token, at: performance.now(), living }
 }
 

@@ -7,12 +7,12 @@ import type { Test } from 'tap'
 import { spawnForTest } from '../support/processes/end-with-test.ts'
 import { call, lockUrl, tokenIn } from '../support/processes/http-client.ts'
 import { freePort, until } from '../support/processes/process-cluster.ts'
-import { holdfast, isAlive, program, start, temporaryFolder } from './command-line.ts'
+import { holdfast, isAlive, program, start, temporaryDirectory } from './command-line.ts'
 
 t.test('dev runs one node and prints a command that takes the first lock', async (t) => {
   const port = await freePort()
-  const node = start(t, ['dev', '--port', String(port), '--data', temporaryFolder(t)])
-  await node.says('Control-C')
+  const node = start(t, ['dev', '--port', String(port), '--data', temporaryDirectory(t)])
+  await node.waitForOutput('Control-C')
   const [, command = ''] = /^ +(HOLDFAST_ENDPOINTS=.*)$/m.exec(node.out) ?? []
   const line = command.replace('npx holdfast', `"${process.execPath}" "${program}"`)
   t.equal(execFileSync('sh', ['-c', line], { encoding: 'utf8' }), 'the lock is mine\n')
@@ -27,7 +27,7 @@ t.test('dev runs one node and prints a command that takes the first lock', async
 
 t.test('tokens keep increasing after a restart of dev, and git ignores its data directory', async (t) => {
   const port = await freePort()
-  const folder = temporaryFolder(t)
+  const folder = temporaryDirectory(t)
   const tokens: number[] = []
   for (const lock of ['a', 'b']) {
     const words = [program, 'dev', '--port', String(port)]
@@ -54,7 +54,7 @@ t.test('dev exits when npm is killed, even if the shell between them survives', 
 /** Checks that `dev` exits with its parent. `script` starts the program in its arguments and prints its pid. */
 async function endsWithParent(t: Test, script: string, more: Readonly<Record<string, string>>): Promise<void> {
   const { npm_command: _npm, ...env } = process.env
-  const words = [process.execPath, program, 'dev', '--port', String(await freePort()), '--data', temporaryFolder(t)]
+  const words = [process.execPath, program, 'dev', '--port', String(await freePort()), '--data', temporaryDirectory(t)]
   const parent = spawnForTest('sh', ['-c', script, ...words], {
     env: { ...env, ...more },
     stdio: ['ignore', 'pipe', 'inherit'],

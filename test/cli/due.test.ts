@@ -1,35 +1,35 @@
 // Tests when a supervised command gets SIGTERM and SIGKILL, and the encoding of watchdog messages.
 import { fc } from '../support/fast-check.ts'
 import t from 'tap'
-import { defaultGraceMs, dueNow, graceMaxMs } from '../../src/cli/due.ts'
+import { defaultGraceMs, dueAction, graceMaxMs } from '../../src/cli/due.ts'
 import { readMessage, writeMessage } from '../../src/cli/watchdog-messages.ts'
-import type { Message } from '../../src/cli/watchdog-messages.ts'
+import type { WatchdogMessage } from '../../src/cli/watchdog-messages.ts'
 
 t.test('SIGTERM is due when only the grace period remains of the lock, SIGKILL when nothing remains', async (t) => {
-  const asked = { graceMs: 1000, isTerminated: false }
-  t.equal(dueNow({ ...asked, remainingMs: 1001 }).kind, 'check_again')
-  t.equal(dueNow({ ...asked, remainingMs: 1000 }).kind, 'terminate')
-  t.equal(dueNow({ ...asked, remainingMs: 0.1 }).kind, 'terminate')
-  t.equal(dueNow({ ...asked, remainingMs: 0 }).kind, 'kill')
-  t.equal(dueNow({ ...asked, remainingMs: -5 }).kind, 'kill')
+  const state = { graceMs: 1000, isTerminated: false }
+  t.equal(dueAction({ ...state, remainingMs: 1001 }).kind, 'check_again')
+  t.equal(dueAction({ ...state, remainingMs: 1000 }).kind, 'terminate')
+  t.equal(dueAction({ ...state, remainingMs: 0.1 }).kind, 'terminate')
+  t.equal(dueAction({ ...state, remainingMs: 0 }).kind, 'kill')
+  t.equal(dueAction({ ...state, remainingMs: -5 }).kind, 'kill')
 })
 
 t.test('SIGTERM is sent once, and never without a grace period', async (t) => {
-  t.equal(dueNow({ graceMs: 1000, isTerminated: true, remainingMs: 500 }).kind, 'check_again')
-  t.equal(dueNow({ graceMs: 0, isTerminated: false, remainingMs: 0.1 }).kind, 'check_again')
+  t.equal(dueAction({ graceMs: 1000, isTerminated: true, remainingMs: 500 }).kind, 'check_again')
+  t.equal(dueAction({ graceMs: 0, isTerminated: false, remainingMs: 0.1 }).kind, 'check_again')
 })
 
 t.test('the next check is never later than a signal is due, and always within 200 ms', async () => {
-  const outlook = fc.record({
+  const states = fc.record({
     remainingMs: fc.double({ min: -10, max: 100_000, noNaN: true }),
     graceMs: fc.integer({ min: 0, max: 50_000 }),
     isTerminated: fc.boolean(),
   })
   fc.assert(
-    fc.property(outlook, (asked) => {
-      const due = dueNow(asked)
+    fc.property(states, (state) => {
+      const due = dueAction(state)
       if (due.kind !== 'check_again') return true
-      const leftMs = asked.isTerminated ? asked.remainingMs : asked.remainingMs - asked.graceMs
+      const leftMs = state.isTerminated ? state.remainingMs : state.remainingMs - state.graceMs
       return due.afterMs > 0 && due.afterMs <= leftMs && due.afterMs <= 200
     }),
   )
@@ -45,7 +45,7 @@ t.test('every watchdog message survives a round trip', async (t) => {
     monotonicMs: fc.double({ min: 0, max: 1e12, noNaN: true }),
     sinceBootMs: fc.option(fc.integer({ min: 0 })),
   })
-  const word: fc.Arbitrary<Message> = fc.oneof(
+  const word: fc.Arbitrary<WatchdogMessage> = fc.oneof(
     fc.record({ kind: fc.constant('mark' as const), mark: fc.stringMatching(/^[0-9a-f]{32}$/) }),
     fc.record({ kind: fc.constant('leader' as const), leader: fc.integer({ min: 2 }) }),
     fc.record({

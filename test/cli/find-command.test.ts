@@ -2,9 +2,9 @@ import { chmodSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { findCommand } from '../../src/cli/find-command.ts'
-import { temporaryFolder } from './command-line.ts'
+import { temporaryDirectory } from './command-line.ts'
 
-const folder = temporaryFolder(t)
+const folder = temporaryDirectory(t)
 const [first, second] = [join(folder, 'first'), join(folder, 'second')]
 const path = `${first}:${second}:/does/not/exist`
 for (const place of [first, second]) mkdirSync(place)

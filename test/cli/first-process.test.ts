@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import t from 'tap'
 import { root } from '../support/compiled.ts'
 import { freePort, ProcessCluster } from '../support/processes/process-cluster.ts'
-import { program, temporaryFolder } from './command-line.ts'
+import { program, temporaryDirectory } from './command-line.ts'
 
 const namespace = ['--map-root-user', '--pid', '--fork', '--kill-child', '--mount-proc']
 const skip = spawnSync('unshare', [...namespace, 'true']).status === 0 ? false : 'this system has no user namespaces'
@@ -46,7 +46,7 @@ t.test('as PID 1, run says once that it cannot reap orphans, and only if there a
 })
 
 t.test('as PID 1, a SIGTERM that arrives while modules are loading is not lost', { skip }, async (t) => {
-  const folder = temporaryFolder(t)
+  const folder = temporaryDirectory(t)
   const preload = join(folder, 'signal.cjs')
   writeFileSync(
     preload,
@@ -64,7 +64,7 @@ t.test('as PID 1, a SIGTERM that arrives while modules are loading is not lost',
 })
 
 t.test('as PID 1, a command without a handler of its own ends at SIGTERM', { skip }, async (t) => {
-  const preload = join(temporaryFolder(t), 'signal.cjs')
+  const preload = join(temporaryDirectory(t), 'signal.cjs')
   writeFileSync(
     preload,
     `require('node:diagnostics_channel').subscribe('net.client.socket', () => process.kill(1, 'SIGTERM'))`,

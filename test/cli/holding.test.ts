@@ -20,7 +20,7 @@ t.test('run --also waits for all its locks, and its command is terminated when o
   t.match((await holdfast(t, ['show', 'b'], here)).out, /script .* alive, renewed [^]*- +both +with others .* b\n/)
   t.match(await holdfast(t, ['release', 'b', b, 'c'], here), { code: 112, err: /c must be followed by its token/ })
   t.match(await holdfast(t, ['release', 'b', b, 'c', c], here), { code: 0 })
-  await run.says(`got ${Number(c) + 1} ${Number(c) + 2}`)
+  await run.waitForOutput(`got ${Number(c) + 1} ${Number(c) + 2}`)
   t.match(await holdfast(t, ['break', 'b', '--token', b], here), { code: 117, err: /Nothing was done/ })
   t.match(await holdfast(t, ['break', 'b', '--reason', 'it hangs'], here), { code: 0, out: /^took b from both/ })
   t.match(await run.ended, { code: 114, err: 'b was lost (somebody broke it: "it hangs")' })

@@ -21,7 +21,7 @@ const once = (script: string, ...more: readonly string[]) => [
 
 t.test('when the command fails the next waiter retries it, and the last waiter exits silently with 0', async (t) => {
   const first = start(t, once('echo begun; exec sleep 600', 'backup'), here)
-  await first.says('begun')
+  await first.waitForOutput('begun')
   const others = [1, 2].map(() => holdfast(t, once('echo "$HOLDFAST_ONCE $HOLDFAST_ATTEMPT"', 'backup'), here))
   await until('both stand by', async () => (await waitersOf(url, 'backup')) === 2)
   first.signal('SIGTERM')

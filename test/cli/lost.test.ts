@@ -19,11 +19,11 @@ import {
   program,
   start,
   stateOf,
-  temporaryFolder,
+  temporaryDirectory,
   waitersOf,
   watchdogOf,
 } from './command-line.ts'
-import type { Grant, Running } from './command-line.ts'
+import type { Grant, RunningProcess } from './command-line.ts'
 
 const cluster = await ProcessCluster.start(t, 1)
 const node = cluster.node('n1')
@@ -32,8 +32,8 @@ const { url } = node
 t.jobs = 4
 const waiting = { buffered: true }
 
-interface Scene {
-  readonly run: Running
+interface Scenario {
+  readonly run: RunningProcess
   /** The pids of the command, its child in another process group, and its child in another session. */
   readonly pids: readonly number[]
   readonly next: Promise<Grant>
@@ -42,8 +42,8 @@ interface Scene {
 }
 
 /** Runs a hard-to-kill command under the lock, with another client waiting for that lock. */
-async function scene(t: Test, lock: string, flags: readonly string[] = []): Promise<Scene> {
-  const folder = temporaryFolder(t)
+async function startScenario(t: Test, lock: string, flags: readonly string[] = []): Promise<Scenario> {
+  const folder = temporaryDirectory(t)
   const files = ['command', 'job', 'daemon'].map((name) => join(folder, name))
   const [command, job, daemon] = files
   const stay = `trap "" INT HUP QUIT TERM; while :; do sleep 0.05; done`
@@ -52,11 +52,11 @@ async function scene(t: Test, lock: string, flags: readonly string[] = []): Prom
     setsid bash -c '(echo $BASHPID > ${daemon}; ${stay}) >/dev/null 2>&1 &'
     trap 'echo terminated >> ${join(folder, 'terminated')}' TERM; trap '' INT HUP QUIT
     echo $$ > ${command}; while :; do sleep 0.05; done`
-  const wire = await wireTo(t, node)
+  const wire = await proxyTo(t, node)
   // The deadline precedes the next grant by a twentieth of the TTL. The TTL is long, so that margin survives a busy
   // machine.
-  const asked = ['run', '--ttl', '10s', ...flags, lock, '--', 'bash', '-c', script]
-  const run = start(t, asked, { HOLDFAST_ENDPOINTS: wire.url })
+  const args = ['run', '--ttl', '10s', ...flags, lock, '--', 'bash', '-c', script]
+  const run = start(t, args, { HOLDFAST_ENDPOINTS: wire.url })
   const pids = await Promise.all(files.map(pidIn))
   t.teardown(() => {
     for (const pid of pids) if (isAlive(pid)) process.kill(pid, 'SIGKILL')
@@ -70,7 +70,7 @@ t.test(
   'if run is killed, its command and all descendants die at once, long before the lock is free',
   waiting,
   async (t) => {
-    const { run, pids, next } = await scene(t, 'killed', ['--ttl', '60s'])
+    const { run, pids, next } = await startScenario(t, 'killed', ['--ttl', '60s'])
     t.same(pids.map(isAlive), [true, true, true])
     run.signal('SIGKILL')
     // The lock stays held for almost another minute, so a watchdog that waited for its expiry would fail here.
@@ -85,7 +85,7 @@ t.test(
   'if run is stopped, the watchdog kills the command at the deadline, and run reports that later',
   waiting,
   async (t) => {
-    const { run, pids, next } = await scene(t, 'stopped')
+    const { run, pids, next } = await startScenario(t, 'stopped')
     run.signal('SIGSTOP')
     const [diedAt, grant] = await Promise.all([deathOf(pids), next])
     t.same(grant.living, [])
@@ -98,7 +98,7 @@ t.test(
 )
 
 t.test('if run is stopped and then killed, its command dies at once', waiting, async (t) => {
-  const { run, pids, next } = await scene(t, 'stopped-killed', ['--ttl', '60s'])
+  const { run, pids, next } = await startScenario(t, 'stopped-killed', ['--ttl', '60s'])
   run.signal('SIGSTOP')
   run.signal('SIGKILL')
   await deathOf(pids)
@@ -110,7 +110,7 @@ t.test(
   'if run is cut off, the command gets SIGTERM a grace period before the deadline, then SIGKILL',
   waiting,
   async (t) => {
-    const { run, pids, next, wire, folder } = await scene(t, 'cut-off', ['--grace', '1s'])
+    const { run, pids, next, wire, folder } = await startScenario(t, 'cut-off', ['--grace', '1s'])
     await wire.close()
     const [{ code, err }, grant] = await Promise.all([run.ended, next])
     t.equal(code, 114, err)
@@ -122,7 +122,7 @@ t.test(
 )
 
 t.test('if run is cut off, it kills the command itself when its watchdog hangs', waiting, async (t) => {
-  const { run, next, wire } = await scene(t, 'alone')
+  const { run, next, wire } = await startScenario(t, 'alone')
   const watchdog = watchdogOf(run.pid) ?? 0
   // Suspend the watchdog instead of killing it, because a dead watchdog is replaced.
   process.kill(watchdog, 'SIGSTOP')
@@ -138,10 +138,10 @@ t.test(
   'a command may exit cleanly within the grace period, and run still reports the lock loss',
   waiting,
   async (t) => {
-    const wire = await wireTo(t, node)
+    const wire = await proxyTo(t, node)
     const script = `trap 'echo last words; exit 0' TERM; echo started; while :; do sleep 0.05; done`
     const run = start(t, ['run', '--ttl', '3s', 'heeds', '--', 'sh', '-c', script], { HOLDFAST_ENDPOINTS: wire.url })
-    await run.says('started')
+    await run.waitForOutput('started')
     await wire.close()
     const { code, out } = await run.ended
     t.same([code, out], [114, 'started\nlast words\n'])
@@ -153,14 +153,14 @@ t.test('if the nodes hang, run kills the command by the local clock', waiting, a
   const script = `trap '' TERM; echo started $$; while :; do sleep 0.05; done`
   const env = { HOLDFAST_ENDPOINTS: other.node('n1').url }
   const run = start(t, ['run', '--ttl', '3s', 'frozen', '--', 'sh', '-c', script], env)
-  await run.says(/started \d+/)
+  await run.waitForOutput(/started \d+/)
   other.node('n1').signal('SIGSTOP')
   t.equal((await run.ended).code, 114)
   t.notOk(isAlive(Number(/started (\d+)/.exec(run.out)?.[1])))
 })
 
 t.test('if another client releases the lock, run terminates the command at its next renewal', waiting, async (t) => {
-  const { run, pids, next } = await scene(t, 'overruled')
+  const { run, pids, next } = await startScenario(t, 'overruled')
   await call(lockUrl(url, 'overruled', 'release'), { body: { token: await tokenOf('overruled') } })
   await next
   // The next renewal comes after a third of the TTL.
@@ -172,10 +172,10 @@ t.test('elect ends its command when leadership is lost, and campaigns again', wa
   const script = `trap '' TERM; echo in office $HOLDFAST_TOKEN $$; while :; do sleep 0.05; done`
   const env = { HOLDFAST_ENDPOINTS: url }
   const elect = start(t, ['elect', '--ttl', '6s', 'office', '--', 'sh', '-c', script], env)
-  await elect.says(/in office \d+ \d+\n/)
+  await elect.waitForOutput(/in office \d+ \d+\n/)
   const [, token, pid] = /in office (\d+) (\d+)/.exec(elect.out) ?? []
   await call(lockUrl(url, 'office', 'release'), { body: { token: Number(token) } })
-  await elect.says(/in office \d+ \d+\n[^]*in office \d+ \d+\n/)
+  await elect.waitForOutput(/in office \d+ \d+\n[^]*in office \d+ \d+\n/)
   t.notOk(isAlive(Number(pid)))
   t.match(
     elect.err,
@@ -187,7 +187,7 @@ t.test('elect ends its command when leadership is lost, and campaigns again', wa
 })
 
 t.test('a watchdog that dies is replaced, and the new one kills the command if run is killed', waiting, async (t) => {
-  const { run, pids, next } = await scene(t, 'replaced', ['--ttl', '60s'])
+  const { run, pids, next } = await startScenario(t, 'replaced', ['--ttl', '60s'])
   const first = watchdogOf(run.pid) ?? 0
   process.kill(first, 'SIGKILL')
   const second = await until('there is another', async () => {
@@ -202,13 +202,13 @@ t.test('a watchdog that dies is replaced, and the new one kills the command if r
 })
 
 t.test('Ctrl-Z stops run and its command, and both resume together', waiting, async (t) => {
-  const folder = temporaryFolder(t)
+  const folder = temporaryDirectory(t)
   const stop = join(folder, 'stop')
   execFileSync('mkfifo', [stop])
   // The script starts no child: if a child is stopped before its exec, the shell waits for it without being stopped.
   const script = `echo started $$; read line < ${stop}`
   const run = start(t, ['run', '--ttl', '60s', 'suspended', '--', 'sh', '-c', script], { HOLDFAST_ENDPOINTS: url })
-  await run.says(/started \d+/)
+  await run.waitForOutput(/started \d+/)
   const command = Number(/started (\d+)/.exec(run.out)?.[1])
   run.signal('SIGTSTP')
   await until('both are stopped', async () => stateOf(run.pid) === 'T' && stateOf(command) === 'T')
@@ -219,7 +219,7 @@ t.test('Ctrl-Z stops run and its command, and both resume together', waiting, as
 })
 
 t.test('if run is nested and the outer one is killed, the inner one and its command die, too', waiting, async (t) => {
-  const folder = temporaryFolder(t)
+  const folder = temporaryDirectory(t)
   const [file, parent] = [join(folder, 'command'), join(folder, 'parent')]
   const inner = [process.execPath, program, 'run', '--ttl', '60s', 'inner', '--']
   const command = [
@@ -240,7 +240,7 @@ t.test('if run is nested and the outer one is killed, the inner one and its comm
 })
 
 /** Returns a proxy to the node, which the test can close to simulate a partition. */
-async function wireTo(t: Test, { place: { httpPort } }: ClusterNode): Promise<FaultProxy> {
+async function proxyTo(t: Test, { place: { httpPort } }: ClusterNode): Promise<FaultProxy> {
   const wire = await FaultProxy.to({ host: '127.0.0.1', port: httpPort })
   t.teardown(() => wire.close())
   return wire

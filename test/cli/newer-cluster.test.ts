@@ -6,25 +6,25 @@ import t from 'tap'
 import type { Test } from 'tap'
 import { holdfast } from './command-line.ts'
 
-interface Answer {
+interface MockResponse {
   readonly status: number
   readonly body: object
 }
 
-function problem(status: number, code: string, more: object = {}): Answer {
+function problem(status: number, code: string, more: object = {}): MockResponse {
   return { status, body: { type: `urn:holdfast:error:${code}`, title: code, status, code, detail: 'it says', ...more } }
 }
 
 /**
  * Starts the mock and returns the environment that points the CLI at it. Responses are keyed by the last path segment.
  */
-async function cluster(t: Test, answers: Readonly<Record<string, Answer | ((request: object) => Answer)>>) {
+async function cluster(t: Test, responses: Readonly<Record<string, MockResponse | ((request: object) => MockResponse)>>) {
   const server = createServer((request, response) => {
     let text = ''
     request.on('data', (piece: Buffer) => (text += piece.toString()))
     request.on('end', () => {
       const [, verb = ''] = /\/([^/]+)$/.exec(request.url ?? '') ?? []
-      const found = answers[verb] ?? problem(404, 'not_found')
+      const found = responses[verb] ?? problem(404, 'not_found')
       const { status, body } = typeof found === 'function' ? found(JSON.parse(text === '' ? '{}' : text)) : found
       response.writeHead(status, { 'content-type': status < 400 ? 'application/json' : 'application/problem+json' })
       response.end(JSON.stringify(body))

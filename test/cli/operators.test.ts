@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import t from 'tap'
 import { call, lockUrl, tokenIn } from '../support/processes/http-client.ts'
 import { freePort, ProcessCluster, until } from '../support/processes/process-cluster.ts'
-import { holdfast, isFree, start, temporaryFolder } from './command-line.ts'
+import { holdfast, isFree, start, temporaryDirectory } from './command-line.ts'
 
 const cluster = await ProcessCluster.start(t, 3)
 const { url } = cluster.node('n1')
@@ -39,7 +39,7 @@ t.test('close-sessions closes the sessions that match all filters, and requires 
 
 t.test('backup saves a file that verify-backup accepts, until a bit of it changes', async (t) => {
   const token = tokenIn(await call(lockUrl(url, 'saved', 'acquire'), { body: {} }))
-  const { file, sha256 } = JSON.parse((await holdfast(t, ['backup', temporaryFolder(t), '--json'], here)).out)
+  const { file, sha256 } = JSON.parse((await holdfast(t, ['backup', temporaryDirectory(t), '--json'], here)).out)
   t.equal(statSync(file).mode & 0o777, 0o600)
   t.match(JSON.parse((await holdfast(t, ['verify-backup', file, '--json'])).out), { sha256, nextToken: token + 1 })
   writeFileSync(
@@ -58,7 +58,7 @@ t.test('a backup that stalls or is interrupted keeps the previous backup and lea
   )
   await once(stalling.listen(port, '127.0.0.1'), 'listening')
   t.teardown(() => stalling.close())
-  const folder = temporaryFolder(t)
+  const folder = temporaryDirectory(t)
   const file = join(folder, 'backup')
   writeFileSync(file, 'the one before')
   const ended = await holdfast(t, ['backup', file, '--timeout', '3s', '--endpoints', `http://127.0.0.1:${port}`])
@@ -129,7 +129,7 @@ t.test(
   async (t) => {
     const node = cluster.node('n3')
     await node.stop()
-    rmSync(node.folder, { recursive: true })
+    rmSync(node.directory, { recursive: true })
     node.start({ 'never-found': 'true' })
     await node.exited()
     const args = /holdfast (replace n3 \w+)/.exec(node.log)?.[1]?.split(' ') ?? []
@@ -160,7 +160,7 @@ t.test('without a quorum, commands report that and say that nothing was done', a
   const run = (...args: string[]) => holdfast(t, args, here)
   const [status, backup, ...changes] = await Promise.all([
     run('status'),
-    run('backup', temporaryFolder(t)),
+    run('backup', temporaryDirectory(t)),
     run('members', 'remove', 'n2'),
     run('members', 'remove', 'n2', '--force'),
     run('replace', 'n2', 'a'.repeat(32)),

@@ -2,13 +2,13 @@
 import t from 'tap'
 import { spawnForTest } from '../support/processes/end-with-test.ts'
 import { ProcessCluster, until } from '../support/processes/process-cluster.ts'
-import { isAlive, isFree, pidIn, program, temporaryFolder } from './command-line.ts'
+import { isAlive, isFree, pidIn, program, temporaryDirectory } from './command-line.ts'
 
 const cluster = await ProcessCluster.start(t, 1)
 const { url } = cluster.node('n1')
 
 t.test('run ends together with the npx that started it', async (t) => {
-  const file = `${temporaryFolder(t)}/command`
+  const file = `${temporaryDirectory(t)}/command`
   const shell = `'${process.execPath}' '${program}' run npx -- sh -c 'echo $$ > ${file}; exec sleep 1000'; exit $?`
   const npx = `
     process.title = 'npm exec holdfast run npx'

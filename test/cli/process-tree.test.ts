@@ -4,14 +4,14 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
 import type { Test } from 'tap'
-import { Processes } from '../../src/cli/processes.ts'
+import { ProcFs } from '../../src/cli/processes.ts'
 import { ProcessTree } from '../../src/cli/process-tree.ts'
 
 const mark = 'a'.repeat(32)
 const leader = 100
 const exiting = 0x4
 
-interface Facts {
+interface FakeProcess {
   readonly pid: number
   readonly session: number
   readonly startedAt?: number
@@ -28,8 +28,8 @@ function system(t: Test) {
   const folder = mkdtempSync(join(tmpdir(), 'holdfast-test-'))
   t.teardown(() => rmSync(folder, { recursive: true, force: true }))
   return {
-    processes: new Processes(folder),
-    start({ pid, session, startedAt = 5, state = 'S', threads = 1, flags = 0, environment = 'A=b\0' }: Facts): void {
+    processes: new ProcFs(folder),
+    start({ pid, session, startedAt = 5, state = 'S', threads = 1, flags = 0, environment = 'A=b\0' }: FakeProcess): void {
       const home = join(folder, String(pid))
       mkdirSync(join(home, 'task', String(pid + 1)), { recursive: true })
       const fields = [1, session, session, 0, -1, flags, 0, 0, 0, 0, 0, 0, 0, 0, 20, 0, threads, 0, startedAt, 0, 0, 0]

@@ -8,7 +8,7 @@ import { bashScript, zshScript } from '../../src/cli/completion.ts'
 import { createProgram } from '../../src/cli/program.ts'
 import { call } from '../support/processes/http-client.ts'
 import { freePort, until } from '../support/processes/process-cluster.ts'
-import { holdfast, start, temporaryFolder } from './command-line.ts'
+import { holdfast, start, temporaryDirectory } from './command-line.ts'
 
 const verbs = createProgram().commands.map((command) => command.name())
 const toCluster = verbs.filter((verb) => !['serve', 'dev', 'key', 'tls', 'verify-backup', 'completion'].includes(verb))
@@ -148,7 +148,7 @@ t.test('without arguments, holdfast prints its help and fails', async (t) => {
 })
 
 t.test('bash completes commands and flags, and nothing after a flag that needs a value', async (t) => {
-  const file = join(temporaryFolder(t), 'completion')
+  const file = join(temporaryDirectory(t), 'completion')
   writeFileSync(file, bashScript(createProgram()))
   const complete = (...words: string[]): readonly string[] => {
     const list = words.map((word) => `'${word}'`).join(' ')
@@ -180,7 +180,7 @@ t.test('the zsh completion covers every command', async (t) => {
 t.test('serve runs a node, with the flags, signals and exit codes of a node', async (t) => {
   const [http, peer] = [await freePort(), await freePort()]
   const node = ['--id', 'n1', '--members', `n1=127.0.0.1:${peer}`, '--http', `127.0.0.1:${http}`]
-  const served = start(t, ['serve', ...node, '--data', temporaryFolder(t), '--log-level', 'silent'])
+  const served = start(t, ['serve', ...node, '--data', temporaryDirectory(t), '--log-level', 'silent'])
   await until(
     'it serves',
     async () => (await call(`http://127.0.0.1:${http}/readyz`, { method: 'GET' })).status === 200,

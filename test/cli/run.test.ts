@@ -15,9 +15,9 @@ import {
   isFree,
   pidIn,
   program,
-  Running,
+  RunningProcess,
   start,
-  temporaryFolder,
+  temporaryDirectory,
   waitersOf,
   watchdogOf,
 } from './command-line.ts'
@@ -25,7 +25,7 @@ import {
 const cluster = await ProcessCluster.start(t, 1)
 const { url } = cluster.node('n1')
 const here = { HOLDFAST_ENDPOINTS: url }
-const folder = temporaryFolder(t)
+const folder = temporaryDirectory(t)
 
 t.test('run tells the command its token and deadline, and exits with the code of the command', async (t) => {
   const script = 'echo "$HOLDFAST_LOCK $HOLDFAST_TOKEN $HOLDFAST_DEADLINE_MS"; cat /proc/uptime; exit 7'
@@ -148,10 +148,10 @@ t.test('run forwards signals to the command, which decides how to react', async 
   // A trap interrupts `wait`, so the script calls it in a loop.
   const script = `${traps}; trap 'exit 3' ALRM; sleep 1000 & echo ready $$; while :; do wait; done`
   const run = start(t, ['run', '--ttl', '60s', 'signals', '--', 'bash', '-c', script], here)
-  await run.says('ready')
+  await run.waitForOutput('ready')
   for (const name of names) {
     run.signal(`SIG${name}` as NodeJS.Signals)
-    await run.says(`got-${name}`)
+    await run.waitForOutput(`got-${name}`)
   }
   process.kill(Number(/ready (\d+)/.exec(run.out)?.[1]), 'SIGALRM')
   t.equal((await run.ended).code, 3)
@@ -165,15 +165,15 @@ function onTerminal(t: Test, args: readonly string[], environment = here) {
     env: { ...process.env, ...environment },
   })
   t.teardown(() => terminal.kill('SIGKILL'))
-  return { terminal, typist: new Running(terminal) }
+  return { terminal, typist: new RunningProcess(terminal) }
 }
 
 t.test('on a terminal, the command reads the keyboard and gets Ctrl-C', async (t) => {
   const script = `trap 'echo got it; exit 9' INT; echo ready; read line; echo "read: $line"; while :; do sleep 0.05; done`
   const { terminal, typist } = onTerminal(t, ['run', '--ttl', '60s', 'terminal', '--', 'sh', '-c', script])
-  await typist.says('ready')
+  await typist.waitForOutput('ready')
   terminal.stdin.write('hello\n')
-  await typist.says('read: hello')
+  await typist.waitForOutput('read: hello')
   terminal.stdin.write('\u0003')
   t.match(await typist.ended, { code: 9, out: /got it/ })
 })
@@ -181,13 +181,13 @@ t.test('on a terminal, the command reads the keyboard and gets Ctrl-C', async (t
 t.test('on a terminal, run reports who holds the lock that it waits for, or that no node responds', async (t) => {
   const token = tokenIn(await call(lockUrl(url, 'news', 'acquire'), { body: { ttlMs: 60_000, owner: 'the other' } }))
   const { typist } = onTerminal(t, ['run', '--wait', 'forever', 'news', '--', 'echo', 'my turn'])
-  await typist.says(`waiting: news is held by the other \\(token ${token}\\)`)
+  await typist.waitForOutput(`waiting: news is held by the other \\(token ${token}\\)`)
   await call(lockUrl(url, 'news', 'release'), { body: { token } })
   t.match(await typist.ended, { code: 0, out: /my turn/ })
 
   const nobody = { HOLDFAST_ENDPOINTS: 'http://127.0.0.1:1' }
   const lost = onTerminal(t, ['run', '--timeout', '1h', 'news', '--', 'echo', 'no'], nobody)
-  await lost.typist.says('still trying: .*no endpoint answered')
+  await lost.typist.waitForOutput('still trying: .*no endpoint answered')
   lost.terminal.stdin.write('\u0003')
   t.match(await lost.typist.ended, { code: 130 })
 })
@@ -207,7 +207,7 @@ t.test('run renews the lock of a command that takes longer than the TTL', async 
   const stop = join(folder, 'stop')
   const script = `echo $HOLDFAST_TOKEN; while [ ! -e ${stop} ]; do sleep 0.05; done`
   const run = start(t, ['run', '--ttl', '5s', 'long', '--', 'sh', '-c', script], here)
-  await run.says(/^\d+\n/)
+  await run.waitForOutput(/^\d+\n/)
   t.match((await call(lockUrl(url, 'long', 'acquire'), { body: { waitMs: 10_000 } })).body, { code: 'wait_timeout' })
   writeFileSync(stop, '')
   t.match(await run.ended, { code: 0, err: '' })
@@ -255,7 +255,7 @@ t.test('a daemon that is still starting when its command ends is ended before th
 
 t.test('the watchdog ends together with run', async (t) => {
   const run = start(t, ['run', 'clean', '--', 'sh', '-c', 'echo started; sleep 1'], here)
-  await run.says('started')
+  await run.waitForOutput('started')
   const watchdog = watchdogOf(run.pid)
   t.ok(watchdog)
   await run.ended

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { cut, printable, tableLines, widthOf } from '../../src/cli/table.ts'
+import { truncate, printable, tableLines, widthOf } from '../../src/cli/table.ts'
 
 t.test('columns are as wide as their widest cell, and lines have no trailing blanks', async (t) => {
   t.same(
@@ -43,9 +43,9 @@ t.test('wide characters take two columns, accents none', async (t) => {
 })
 
 t.test('a text that is too wide is cut and ends with an ellipsis', async (t) => {
-  t.equal(cut('abcdef', 6), 'abcdef')
-  t.equal(cut('abcdef', 5), 'abcd…')
-  t.equal(cut('名前名前', 5), '名前…')
-  t.equal(cut('名前名前', 4), '名…')
-  t.equal(cut('abc', 0), '')
+  t.equal(truncate('abcdef', 6), 'abcdef')
+  t.equal(truncate('abcdef', 5), 'abcd…')
+  t.equal(truncate('名前名前', 5), '名前…')
+  t.equal(truncate('名前名前', 4), '名…')
+  t.equal(truncate('abc', 0), '')
 })

@@ -1,16 +1,16 @@
 // Tests how `holdfast top` renders snapshots.
 import t from 'tap'
-import type { ClusterNow } from '../../src/client/calls/answers.ts'
+import type { ClusterStatus } from '../../src/client/calls/answers.ts'
 import type { LockSummary } from '../../src/cli/waiting.ts'
-import type { NodeNow } from '../../src/cli/node-status.ts'
+import type { NodeStatus } from '../../src/cli/node-status.ts'
 import { widthOf } from '../../src/cli/table.ts'
 import { screenOf } from '../../src/cli/top-screen.ts'
 import type { Size, Snapshot } from '../../src/cli/top-screen.ts'
 
 const ids = ['n1', 'n2', 'n3']
-const paper = { columns: 100, rows: 30 }
+const defaultSize = { columns: 100, rows: 30 }
 
-function view(self: string, leader: string | null, commitIndex: number): ClusterNow {
+function view(self: string, leader: string | null, commitIndex: number): ClusterStatus {
   return {
     clusterId: 'c',
     self,
@@ -41,7 +41,7 @@ function lock(name: string, facts: { heldMs?: number; queueLength?: number; owne
 }
 
 function snapshot(facts: Partial<Snapshot> & { commitIndex?: number }): Snapshot {
-  const nodes: readonly NodeNow[] = [
+  const nodes: readonly NodeStatus[] = [
     { kind: 'answered', url: 'http://n1', view: view('n1', 'n1', facts.commitIndex ?? 100) },
     { kind: 'answered', url: 'http://n2', view: view('n2', 'n1', 100) },
     { kind: 'silent', url: 'http://n3', why: 'down' },
@@ -49,7 +49,7 @@ function snapshot(facts: Partial<Snapshot> & { commitIndex?: number }): Snapshot
   return { at: new Date('2026-01-02T03:04:05Z'), monotonicMs: 0, nodes, locks: [], isCut: false, ...facts }
 }
 
-function text(now: Snapshot, before: Snapshot | null = null, size: Size = paper): string {
+function text(now: Snapshot, before: Snapshot | null = null, size: Size = defaultSize): string {
   return screenOf(now, before, size)
     .map((line) => line.text)
     .join('\n')
@@ -84,7 +84,7 @@ orphan  1        -       -      -     -`,
 })
 
 t.test('a leader without a quorum is not shown as leader', async (t) => {
-  const alone: readonly NodeNow[] = [
+  const alone: readonly NodeStatus[] = [
     {
       kind: 'answered',
       url: 'http://n1',
@@ -102,7 +102,7 @@ t.test('the output fits a screen of any size', async (t) => {
   const many = Array.from({ length: 500 }, (_, n) =>
     lock(`lock-${'x'.repeat(60)}-${n}`, { heldMs: n * 1000, queueLength: n % 7, owner: '名前'.repeat(30) }),
   )
-  for (const size of [paper, { columns: 40, rows: 12 }, { columns: 10, rows: 3 }, { columns: 1, rows: 1 }]) {
+  for (const size of [defaultSize, { columns: 40, rows: 12 }, { columns: 10, rows: 3 }, { columns: 1, rows: 1 }]) {
     const lines = screenOf(snapshot({ locks: many, isCut: true }), null, size)
     t.ok(lines.length <= size.rows, `${lines.length} lines`)
     for (const line of lines) t.ok(widthOf(line.text) <= size.columns, line.text)
@@ -121,7 +121,7 @@ t.test('if one list is short, the other gets its rows', async (t) => {
 })
 
 t.test('title lines are marked, so that they can be printed in bold', async (t) => {
-  const lines = screenOf(snapshot({ locks: [lock('a', { heldMs: 1 })] }), null, paper)
+  const lines = screenOf(snapshot({ locks: [lock('a', { heldMs: 1 })] }), null, defaultSize)
   t.same(
     lines.filter(({ isTitle }) => isTitle).map(({ text }) => text.split(' ')[0]),
     ['holdfast', 'NODE', 'HELD', 'LOCK', 'QUEUES'],

@@ -7,11 +7,11 @@ import type { Test } from 'tap'
 import { systemClock } from '../../src/client/shared/clock.ts'
 import { markVariable } from '../../src/cli/process-tree.ts'
 import { writeMessage } from '../../src/cli/watchdog-messages.ts'
-import type { Message } from '../../src/cli/watchdog-messages.ts'
+import type { WatchdogMessage } from '../../src/cli/watchdog-messages.ts'
 import { compiled } from '../support/compiled.ts'
 import { spawnForTest } from '../support/processes/end-with-test.ts'
 
-async function startWatchdog(t: Test, words: readonly Message[]): Promise<ChildProcess> {
+async function startWatchdog(t: Test, words: readonly WatchdogMessage[]): Promise<ChildProcess> {
   const watchdog = spawnForTest(process.execPath, [compiled('src/cli/watchdog.js')])
   t.teardown(() => watchdog.kill('SIGKILL'))
   await once(watchdog.stdout, 'data')

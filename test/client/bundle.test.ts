@@ -23,19 +23,19 @@ client.acquire('bundled').then(async (lock) => {
 `
 
 t.test('a bundled application renews its locks while its event loop is blocked', async (t) => {
-  const folder = t.testdir()
-  copyClient(join(folder, 'src'))
-  writeFileSync(join(folder, 'package.json'), '{"type":"module"}')
-  writeFileSync(join(folder, 'program.js'), program)
+  const directory = t.testdir()
+  copyClient(join(directory, 'src'))
+  writeFileSync(join(directory, 'package.json'), '{"type":"module"}')
+  writeFileSync(join(directory, 'program.js'), program)
   const packing = await import(pathToFileURL(join(root, 'scripts/pack/worker-text.mjs')).href)
-  await packing.writeWorkerText(join(folder, 'src/client'))
+  await packing.writeWorkerText(join(directory, 'src/client'))
   await using cluster = await TestCluster.start({ nodes: 1 })
   for (const [format, file] of [
     ['cjs', 'out/program.cjs'],
     ['esm', 'out/program.mjs'],
   ] as const) {
-    const outfile = join(folder, file)
-    const entryPoints = [join(folder, 'program.js')]
+    const outfile = join(directory, file)
+    const entryPoints = [join(directory, 'program.js')]
     buildSync({ entryPoints, outfile, bundle: true, format, platform: 'node', logLevel: 'error' })
     const { stdout, stderr } = await promisify(execFile)(process.execPath, [outfile, cluster.endpoints[0] ?? ''])
     t.same([stdout.trim(), stderr], ['held', ''], format)

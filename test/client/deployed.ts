@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { compiled } from '../support/compiled.ts'
 
 /** The files outside src/client that the client imports. */
-export const besideClient = [
+export const clientDependencies = [
   'base/lookup.js',
   'base/unique-id.js',
   'base/lines.js',
@@ -12,7 +12,7 @@ export const besideClient = [
   'tls/why-untrusted.js',
 ]
 
-export function copyClient(folder: string) {
-  for (const part of ['client', ...besideClient])
-    cpSync(compiled(`src/${part}`), join(folder, part), { recursive: true })
+export function copyClient(directory: string) {
+  for (const part of ['client', ...clientDependencies])
+    cpSync(compiled(`src/${part}`), join(directory, part), { recursive: true })
 }

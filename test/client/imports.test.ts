@@ -5,7 +5,7 @@ import { readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { isBuiltin } from 'node:module'
 import { join } from 'node:path'
 import { compiled, root } from '../support/compiled.ts'
-import { besideClient, copyClient } from './deployed.ts'
+import { clientDependencies, copyClient } from './deployed.ts'
 
 t.test('the client imports no package but croner, and no code of the server', async (t) => {
   const { metafile } = buildSync({
@@ -15,7 +15,7 @@ t.test('the client imports no package but croner, and no code of the server', as
     ...{ write: false, allowOverwrite: true, metafile: true },
   })
   const modules = Object.keys(metafile.inputs)
-  t.same(modules.filter((file) => !file.startsWith('client/')).sort(), besideClient.toSorted())
+  t.same(modules.filter((file) => !file.startsWith('client/')).sort(), clientDependencies.toSorted())
   const external = Object.values(metafile.inputs).flatMap(({ imports }) => imports.filter((one) => one.external))
   t.same(
     external.map(({ path }) => path).filter((path) => !isBuiltin(path)),

@@ -5,7 +5,7 @@ import t from 'tap'
 import { firstClusterVersion } from '../../src/base/ids.ts'
 import { exitCodes } from '../../src/server/exit-codes.ts'
 import { BackupEncoder } from '../../src/storage/backup-format.ts'
-import { someFounding } from '../storage/builders.ts'
+import { someBootstrapRecord } from '../storage/builders.ts'
 import { call, lockUrl, tokenIn } from '../support/processes/http-client.ts'
 import { ProcessCluster, until } from '../support/processes/process-cluster.ts'
 
@@ -14,7 +14,7 @@ t.teardown(() => rmSync(folder, { recursive: true, force: true }))
 const encoder = new BackupEncoder()
 /** The backup of a cluster in which nothing has happened yet. */
 const bytes = Buffer.concat([
-  encoder.open({ ...someFounding, checkpoint: null, version: firstClusterVersion }),
+  encoder.open({ ...someBootstrapRecord, checkpoint: null, version: firstClusterVersion }),
   encoder.close(),
 ])
 const file = join(folder, 'good.backup')
@@ -42,7 +42,7 @@ t.test('a file that is not an intact backup is rejected before anything is writt
     t.equal(await node.exited(), exitCodes.backup_damaged.code, name)
     t.match(node.log.split('\n').at(-2), said)
   }
-  t.notOk(existsSync(node.folder), 'no data folder was created')
+  t.notOk(existsSync(node.directory), 'no data folder was created')
 })
 
 t.test('members do not bootstrap a cluster unless all are given the same backup', async (t) => {

@@ -9,7 +9,7 @@ import type { ClusterNode } from '../support/processes/process-cluster.ts'
 const jump = 10 ** 12
 
 const old = await ProcessCluster.start(t, 3)
-const file = join(old.folder, 'of-the-old.backup')
+const file = join(old.directory, 'of-the-old.backup')
 const [o1] = old.nodes
 if (o1 === undefined) throw new Error('three nodes expected')
 let session = ''
@@ -23,12 +23,12 @@ t.test('a running node writes a backup while it serves other clients', async (t)
   session = String((await call(`${o1.url}/v1/sessions`, { body: { ttlMs: 600_000 } })).body['session'])
   await acquire(o1, 'held', { session })
   for (let n = 0; n < 50; n++) lastToken = await acquire(o1, `lock-${n}`, { ttlMs: 600_000 })
-  const [answer, meanwhile] = await Promise.all([fetch(`${o1.url}/v1/backup`), acquire(o1, 'meanwhile', { session })])
-  t.equal(answer.status, 200)
-  t.equal(answer.headers.get('content-type'), 'application/octet-stream')
-  t.match(answer.headers.get('content-disposition'), /^attachment; filename="holdfast-[0-9a-f]{8}-\d+\.backup"$/)
-  t.match(answer.headers.get('holdfast-index'), /^\d+$/)
-  writeFileSync(file, Buffer.from(await answer.arrayBuffer()))
+  const [response, meanwhile] = await Promise.all([fetch(`${o1.url}/v1/backup`), acquire(o1, 'meanwhile', { session })])
+  t.equal(response.status, 200)
+  t.equal(response.headers.get('content-type'), 'application/octet-stream')
+  t.match(response.headers.get('content-disposition'), /^attachment; filename="holdfast-[0-9a-f]{8}-\d+\.backup"$/)
+  t.match(response.headers.get('holdfast-index'), /^\d+$/)
+  writeFileSync(file, Buffer.from(await response.arrayBuffer()))
   lastToken = Math.max(lastToken, meanwhile)
 })
 
@@ -36,7 +36,7 @@ t.test('a cluster restored from a backup gives higher tokens, and old sessions a
   // The old cluster keeps issuing tokens. The restored one must start above those too.
   for (let n = 0; n < 20; n++) lastToken = await acquire(o1, `later-${n}`)
   const young = await ProcessCluster.prepare(t, 3)
-  const foundedAt = Date.now()
+  const restoredAt = Date.now()
   for (const node of young.nodes) node.start({ restore: file })
   await Promise.all(young.nodes.map((node) => node.ready()))
   const [y1, y2] = young.nodes
@@ -58,7 +58,7 @@ t.test('a cluster restored from a backup gives higher tokens, and old sessions a
   })
   const token = await acquire(y1, 'held')
   t.ok(token > jump && token > lastToken, `${token}`)
-  t.ok(token > 1000 * foundedAt, 'also above the tokens of a cluster that was restored earlier from this file')
+  t.ok(token > 1000 * restoredAt, 'also above the tokens of a cluster that was restored earlier from this file')
 
   // It can be restarted with the same flags, and also without the file.
   for (const node of young.nodes) await node.stop()

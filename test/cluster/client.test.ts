@@ -14,8 +14,8 @@ function create(options: Partial<ClientOptions> = {}): LockClient {
 }
 
 const queueLength = async (lock: string): Promise<number> => {
-  const answer = await fetch(`${endpoints[0]}/v1/locks/${lock}`)
-  const view: unknown = await answer.json()
+  const response = await fetch(`${endpoints[0]}/v1/locks/${lock}`)
+  const view: unknown = await response.json()
   return typeof view === 'object' && view !== null && 'queueLength' in view ? Number(view.queueLength) : -1
 }
 const queued = (lock: string, count: number): Promise<true> =>

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
 import { LockClient } from '../../src/client/lock-client.ts'
-import { holdfast, Running } from '../cli/command-line.ts'
+import { holdfast, RunningProcess } from '../cli/command-line.ts'
 import { spawnForTest, whenTestIsGone } from '../support/processes/end-with-test.ts'
 import { root } from '../support/compiled.ts'
 import { call, lockUrl, tokenIn } from '../support/processes/http-client.ts'
@@ -191,7 +191,7 @@ t.test('add does not report a node as a member if it was removed by other means'
 })
 
 t.test('add records its node before waiting for it, so an interruption leaves no untracked member', async (t) => {
-  const adding = new Running(spawnForTest('bash', [script, 'add', '3'], { cwd: elsewhere, env: environment }))
+  const adding = new RunningProcess(spawnForTest('bash', [script, 'add', '3'], { cwd: elsewhere, env: environment }))
   await until('n3 is a learner', async () => adding.err.includes('is a learner'))
   t.equal(readFileSync(join(folder, 'members'), 'utf8'), '1\n2\n3\n')
   t.match(await adding.ended, { code: 0, out: 'n3 votes' })

@@ -4,7 +4,7 @@ import { ProcessCluster, until } from '../support/processes/process-cluster.ts'
 
 /** More than any disk has, so that a node with this limit is always low on disk space. */
 const moreThanThereIs = { 'disk-low-bytes': String(1024 ** 5) }
-const figure = 'holdfast_disk_low 1'
+const metric = 'holdfast_disk_low 1'
 
 t.test('a node that is low on disk space rejects acquires, reports why, and gives up leadership', async (t) => {
   const cluster = await ProcessCluster.start(t, 3)
@@ -12,7 +12,7 @@ t.test('a node that is low on disk space rejects acquires, reports why, and give
   if (low === undefined || other === undefined) throw new Error('two followers expected')
   await low.stop()
   low.start(moreThanThereIs)
-  await until('it notices', async () => (await call(`${low.url}/metrics`, { method: 'GET' })).text.includes(figure))
+  await until('it notices', async () => (await call(`${low.url}/metrics`, { method: 'GET' })).text.includes(metric))
   const problem = { code: 'disk_low', detail: `node ${low.id} is short of disk space` }
   await until('it is not ready for that reason', async () =>
     (await call(`${low.url}/readyz`, { method: 'GET' })).text.includes(problem.detail),

@@ -27,9 +27,9 @@ t.test('five nodes serve with two of them killed, not with three, and again once
 
   // Without a quorum nothing is granted, and clients get an error within a few seconds. Stale reads still work.
   await third.kill()
-  const refused = await call(lockUrl(asked.url, 'five', 'acquire'), { body: {} })
-  t.equal(refused.status, 503)
-  t.match(String(refused.body['code']), /^(no_leader|outcome_unknown)$/)
+  const rejected = await call(lockUrl(asked.url, 'five', 'acquire'), { body: {} })
+  t.equal(rejected.status, 503)
+  t.match(String(rejected.body['code']), /^(no_leader|outcome_unknown)$/)
   t.equal((await call(`${asked.url}/v1/locks/five`, { method: 'GET' })).body['code'], 'no_leader')
   t.match((await call(`${asked.url}/v1/locks/five?consistency=stale`, { method: 'GET' })).body, {
     holders: [{ token }],
@@ -40,8 +40,8 @@ t.test('five nodes serve with two of them killed, not with three, and again once
   leader.start()
   await leader.ready()
   const released = await until('it serves again', async () => {
-    const answer = await call(lockUrl(leader.url, 'five', 'release'), { body: { token } })
-    return answer.status === 200 ? answer : null
+    const response = await call(lockUrl(leader.url, 'five', 'release'), { body: { token } })
+    return response.status === 200 ? response : null
   })
   t.equal(released.body['released'], true)
 })

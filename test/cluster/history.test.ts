@@ -2,9 +2,9 @@
 // checker in test/chaos.
 import t from 'tap'
 import { BareClient } from '../chaos/clients/bare-client.ts'
-import type { Told } from '../chaos/clients/records.ts'
+import type { TimedRecord } from '../chaos/clients/records.ts'
 import { instant } from '../chaos/clients/instant.ts'
-import { breachesIn } from '../chaos/judge.ts'
+import { checkHistory } from '../chaos/judge.ts'
 import { createRandom } from '../sim/engine/random.ts'
 import type { Random } from '../sim/engine/random.ts'
 import { ProcessCluster } from '../support/processes/process-cluster.ts'
@@ -15,7 +15,7 @@ const atLeast = { ms: 8000, grants: 100, faults: 2 }
 t.test('S1 S2 S3 S6 a random run with kills and pauses violates no guarantee', async (t) => {
   const cluster = await ProcessCluster.start(t, 3)
   const random = createRandom(Math.random())
-  const told: Told[] = []
+  const told: TimedRecord[] = []
   const endAt = instant() + atLeast.ms
   let [grants, faults] = [0, 0]
   const isOver = (): boolean => grants >= atLeast.grants && faults >= atLeast.faults && instant() >= endAt
@@ -33,7 +33,7 @@ t.test('S1 S2 S3 S6 a random run with kills and pauses violates no guarantee', a
   const working = clients.map((client) => client.work(isOver))
   for (; !isOver(); faults++) await disturb(cluster, { random, isLeader: faults % 2 === 0 })
   await Promise.all(working)
-  t.same(breachesIn(told), [])
+  t.same(checkHistory(told), [])
   t.comment(`${grants} grants, ${faults} faults`)
 })
 

@@ -6,7 +6,7 @@ t.test('a node keeps running when the process that reads its log exits', async (
   const [{ place }] = cluster.nodes as [ClusterNode]
   // The reader ends after the first line, and more lines follow before the node is ready.
   const through = ['bash', '-c', 'exec "$@" > >(head -n 1)', 'bash']
-  const node = new ClusterNode(place, cluster.members, cluster.folder, { through })
+  const node = new ClusterNode(place, cluster.members, cluster.directory, { through })
   t.teardown(() => node.kill())
   node.start()
   t.equal(await Promise.race([node.ready().then(() => 'ready'), node.exited()]), 'ready')

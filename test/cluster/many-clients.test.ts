@@ -15,39 +15,39 @@ async function startNode(t: Test): Promise<ClusterNode> {
   const cluster = await ProcessCluster.prepare(t, 1)
   const [{ place }] = cluster.nodes as [ClusterNode]
   const through = ['sh', '-c', `ulimit -n ${filesMax} && exec "$@"`, 'sh']
-  const node = new ClusterNode(place, cluster.members, cluster.folder, { through })
+  const node = new ClusterNode(place, cluster.members, cluster.directory, { through })
   t.teardown(() => node.kill())
   node.start()
   await node.ready()
   return node
 }
 
-interface Crowd {
+interface Connections {
   readonly sockets: readonly Socket[]
   closed: number
 }
 
 /** Opens more connections than the node may have open files. */
-async function crowd(t: Test, port: number): Promise<Crowd> {
+async function flood(t: Test, port: number): Promise<Connections> {
   const sockets = Array.from({ length: 2 * filesMax }, () => connect({ port, host: '127.0.0.1' }))
-  const those: Crowd = { sockets, closed: 0 }
+  const connections: Connections = { sockets, closed: 0 }
   t.teardown(() => {
     for (const socket of sockets) socket.destroy()
   })
   const begun = sockets.map((socket) => {
-    socket.on('error', () => {}).on('close', () => those.closed++)
+    socket.on('error', () => {}).on('close', () => connections.closed++)
     return new Promise((resolve) => socket.once('connect', resolve).once('close', resolve))
   })
   await Promise.all(begun)
-  return those
+  return connections
 }
 
 t.test('connections of clients do not use up the open files that a node needs for its disk', async (t) => {
   const node = await startNode(t)
-  const those = await crowd(t, node.place.httpPort)
-  const { sockets } = those
-  await until('surplus connections are closed', async () => those.closed >= sockets.length - clientsMax)
-  t.equal(those.closed, sockets.length - clientsMax)
+  const connections = await flood(t, node.place.httpPort)
+  const { sockets } = connections
+  await until('surplus connections are closed', async () => connections.closed >= sockets.length - clientsMax)
+  t.equal(connections.closed, sockets.length - clientsMax)
   t.match(node.log, /"clientsMax":128/)
   for (const socket of sockets) socket.destroy()
   await until(
@@ -58,6 +58,6 @@ t.test('connections of clients do not use up the open files that a node needs fo
 
 t.test('silent connections to the peer port do not use up the open files of a node', async (t) => {
   const node = await startNode(t)
-  await crowd(t, node.place.peerPort)
+  await flood(t, node.place.peerPort)
   t.equal((await call(lockUrl(node.url, 'a', 'acquire'), { body: {} })).status, 200, 'a client can connect')
 })

@@ -52,13 +52,13 @@ t.test('operator commands do nothing if the endpoints belong to two clusters', a
 })
 
 t.test('B90 nodes that were bootstrapped as two clusters are detected, and not merged', async (t) => {
-  const [listed, founder, joiner] = await Promise.all([
+  const [listed, initialMember, joiner] = await Promise.all([
     members('--endpoints', `${n1.url},${n2.url}`),
     add('n2', addressOf(n2)),
     add('n3', addressOf(n3)),
   ])
   t.match(listed.err, /belong to 2 clusters, each of which grants every lock: n1 to \w+; n2 to \w+/)
-  t.match(founder, { status: 409, body: { detail: /belongs to another cluster.*cannot be merged/ } })
+  t.match(initialMember, { status: 409, body: { detail: /belongs to another cluster.*cannot be merged/ } })
   t.match(joiner, { status: 409, body: { detail: /waits for another cluster/ } })
   await Promise.all([n2.kill(), n3.kill()])
   n2.start(joining(n2, n1))
@@ -78,7 +78,7 @@ t.test('an invalid address, or one where no node responds, is rejected with the 
 
 t.test('one member becomes three; a wrong --join has left no trace', async (t) => {
   await n2.kill()
-  rmSync(n2.folder, { recursive: true })
+  rmSync(n2.directory, { recursive: true })
   n2.start(joining(n2, n1))
   n3.start({ ...joining(n3, n1), 'memory-bytes': String(64 * 2 ** 20) })
   await Promise.all([n2, n3].map((node) => until(`${node.id} runs`, () => node.view())))

@@ -13,7 +13,7 @@ t.test(
     const before = await take('a')
     await node.stop()
 
-    node.start({ 'never-found': 'true', data: `${node.folder}-not-mounted` })
+    node.start({ 'never-found': 'true', data: `${node.directory}-not-mounted` })
     await until('it says why', async () => node.log.includes('is its disk mounted?'))
     t.match(await call(`${node.url}/readyz`, { method: 'GET' }), { status: 503, body: { detail: /--never-found/ } })
     const { err } = await holdfast(t, ['status', '--endpoints', node.url])

@@ -2,7 +2,7 @@
 import { once } from 'node:events'
 import t from 'tap'
 import { LockClient } from '../../src/client/index.ts'
-import { holdfast, isAlive, Running, start } from '../cli/command-line.ts'
+import { holdfast, isAlive, RunningProcess, start } from '../cli/command-line.ts'
 import { compiled } from '../support/compiled.ts'
 import { spawnForTest } from '../support/processes/end-with-test.ts'
 import { call } from '../support/processes/http-client.ts'
@@ -18,9 +18,9 @@ t.test('a holder with a blocked event loop learns of a revocation or a break, an
   const check = async (how: string, onLost: string, verb: 'revoke' | 'break'): Promise<void> => {
     const name = `${how} ${onLost} ${verb}`
     const parts = [compiled('test/support/processes/busy-holder.js'), url, name, how, onLost]
-    const holder = new Running(spawnForTest(process.execPath, parts, { stdio: ['ignore', 'pipe', 'pipe'] }))
+    const holder = new RunningProcess(spawnForTest(process.execPath, parts, { stdio: ['ignore', 'pipe', 'pipe'] }))
     t.teardown(() => holder.signal('SIGKILL'))
-    await holder.says('working')
+    await holder.waitForOutput('working')
     await client[verb](name)
     if (verb === 'revoke') await client.withLock(name, () => t.notOk(isAlive(holder.pid), `${name}: no overlap`))
     const told = { code: 0, out: `told ${verb === 'revoke' ? 'revoked' : 'broken'}` }
@@ -51,7 +51,7 @@ t.test(
 t.test('`holdfast run` gives a revoked command its grace period, and then releases the lock', async (t) => {
   const script = 'trap "sleep 0.2; echo cleaned up; exit 0" TERM; echo started; while :; do sleep 0.1; done'
   const run = start(t, ['run', 'deploy', '--ttl', '1h', '--owner', 'build-7', '--', 'sh', '-c', script], here)
-  await run.says('started')
+  await run.waitForOutput('started')
   t.match(await holdfast(t, ['revoke', 'deploy', '--reason', 'it hangs'], here), {
     code: 0,
     out: /^revoked deploy from build-7 \(token \d+, .*\nthe lock passes on when it is released, or in .* at the latest\n$/,
@@ -63,9 +63,9 @@ t.test('`holdfast run` gives a revoked command its grace period, and then releas
 t.test('`holdfast elect` kills a revoked command after its grace period, and campaigns again', async (t) => {
   const command = ['sh', '-c', 'trap "" TERM; echo leads; while :; do sleep 0.1; done']
   const elect = start(t, ['elect', 'leader', '--ttl', '1h', '--grace', '200ms', '--', ...command], here)
-  await elect.says('leads')
+  await elect.waitForOutput('leads')
   await client.revoke('leader')
-  await t.resolves(elect.says('leads\nleads'))
+  await t.resolves(elect.waitForOutput('leads\nleads'))
 })
 
 t.test('the operator is told when a whole session is revoked', async (t) => {

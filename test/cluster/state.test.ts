@@ -23,17 +23,17 @@ const opened = await call(`${n1.url}/v1/sessions`, { body: { ttlMs: 3_600_000 } 
 const session = opened.body['session']
 const tokens = new Map<string, number>()
 for (let number = 0; number < lockCount; number++) {
-  const lock = `kept-${number}`
+  const lock = `clusterStatus-${number}`
   tokens.set(lock, tokenIn(await call(lockUrl(n1.url, lock, 'acquire'), { body: { session } })))
 }
 
-interface Kept {
+interface ClusterStatus {
   readonly log: { readonly firstIndex: number }
   readonly digest: { readonly index: number; readonly agreeing: readonly string[] } | null
 }
 
-async function kept(node: ClusterNode): Promise<Kept> {
-  return (await call(`${node.url}/v1/cluster`, { method: 'GET' })).body as unknown as Kept
+async function clusterStatus(node: ClusterNode): Promise<ClusterStatus> {
+  return (await call(`${node.url}/v1/cluster`, { method: 'GET' })).body as unknown as ClusterStatus
 }
 
 async function holders(node: ClusterNode): Promise<ReadonlyMap<string, number>> {
@@ -48,8 +48,8 @@ async function holders(node: ClusterNode): Promise<ReadonlyMap<string, number>> 
 
 t.test('S7 all members make equal checkpoints, and trim the log behind them', async (t) => {
   for (const node of cluster.nodes) {
-    await until('all agree on a checkpoint', async () => (await kept(node)).digest?.agreeing.length === 3)
-    await until('the log was trimmed', async () => (await kept(node)).log.firstIndex > 1)
+    await until('all agree on a checkpoint', async () => (await clusterStatus(node)).digest?.agreeing.length === 3)
+    await until('the log was trimmed', async () => (await clusterStatus(node)).log.firstIndex > 1)
   }
   t.pass()
 })
@@ -63,7 +63,7 @@ t.test('S3 every lock and token survives when all nodes are killed at once', asy
 
 t.test('H28 a lost disk is replaced as the error advises, and the new one catches up under load', async (t) => {
   await n2.kill()
-  rmSync(n2.folder, { recursive: true })
+  rmSync(n2.directory, { recursive: true })
   n2.start(often)
   t.equal(await n2.exited(), exitCodes.stranger.code)
   const advice = n2.log.trimEnd().split('\n').at(-1) ?? ''
@@ -97,7 +97,7 @@ t.test('H28 the new disk is a voter: together with the leader it forms a quorum'
 
 t.test('H24 a node with a damaged state store recovers, also if its disk had been replaced', async (t) => {
   await n2.kill()
-  const state = join(n2.folder, 'state')
+  const state = join(n2.directory, 'state')
   for (const file of readdirSync(state)) if (/\.(ldb|log)$/.test(file)) writeFileSync(join(state, file), 'rotten')
   n2.start(often)
   await n2.ready()

@@ -83,8 +83,8 @@ t.test('S3 an acknowledged grant survives when all nodes are killed at once', as
   if (a === undefined || b === undefined || c === undefined) throw new Error('three nodes expected')
   const body = { ttlMs: 600_000, requestId: 'power-0123456789abc' }
   const granted = await until('it is granted', async () => {
-    const answer = await call(lockUrl((await cluster.leader()).url, 'power', 'acquire'), { body })
-    return answer.status === 200 ? answer : null
+    const response = await call(lockUrl((await cluster.leader()).url, 'power', 'acquire'), { body })
+    return response.status === 200 ? response : null
   })
   for (const node of cluster.nodes) node.signal('SIGKILL')
   await Promise.all(cluster.nodes.map((node) => node.exited()))

@@ -4,16 +4,16 @@ import t from 'tap'
 import { spawnForTest } from '../support/processes/end-with-test.ts'
 import { compiled } from '../support/compiled.ts'
 import { call, lockUrl, tokenIn } from '../support/processes/http-client.ts'
-import type { HttpAnswer } from '../support/processes/http-client.ts'
+import type { HttpResponse } from '../support/processes/http-client.ts'
 import { ProcessCluster, until } from '../support/processes/process-cluster.ts'
 import type { ClusterNode } from '../support/processes/process-cluster.ts'
 
 const cluster = await ProcessCluster.start(t, 3)
 const holderProgram = compiled('test/support/processes/session-holder.js')
 
-const acquire = (node: ClusterNode, lock: string, body: object = {}): Promise<HttpAnswer> =>
+const acquire = (node: ClusterNode, lock: string, body: object = {}): Promise<HttpResponse> =>
   call(lockUrl(node.url, lock, 'acquire'), { body })
-const release = (node: ClusterNode, lock: string, token: number): Promise<HttpAnswer> =>
+const release = (node: ClusterNode, lock: string, token: number): Promise<HttpResponse> =>
   call(lockUrl(node.url, lock, 'release'), { body: { token } })
 
 /** Waits until `count` requests wait for the lock. */
@@ -58,8 +58,8 @@ t.test('waiters at other nodes survive when the leader is killed, and are grante
 
   await killed.kill()
   const released = await until('the lock is released', async () => {
-    const answer = await release(asked, 'survivor', tokenIn(holder))
-    return answer.status === 200 ? answer : null
+    const response = await release(asked, 'survivor', tokenIn(holder))
+    return response.status === 200 ? response : null
   })
   t.equal(released.body['released'], true)
   const granted = tokenIn(await first)
@@ -104,11 +104,11 @@ t.test('a paused leader is replaced, and follows when it resumes', async (t) => 
 t.test('any node accepts a request to transfer leadership', async (t) => {
   const [asked, to] = await cluster.followers()
   if (asked === undefined || to === undefined) throw new Error('a follower expected')
-  const answer = await until('it is handed over', async () => {
-    const answer = await call(`${asked.url}/v1/cluster/transfer`, { body: { to: to.id } })
-    return answer.status === 200 ? answer : null
+  const response = await until('it is handed over', async () => {
+    const response = await call(`${asked.url}/v1/cluster/transfer`, { body: { to: to.id } })
+    return response.status === 200 ? response : null
   })
-  t.same(answer.body, { leader: to.id })
+  t.same(response.body, { leader: to.id })
   t.equal((await cluster.leader()).id, to.id)
 })
 

@@ -9,7 +9,7 @@ import { asNodeId, asProcessEpoch } from '../../src/base/ids.ts'
 import { frame, numberedCommand } from './arbitraries.ts'
 
 /** Whether `decode` throws a FormatError. Any other error is a bug, and is thrown again. */
-function isRefused(decode: () => unknown): boolean {
+function isRejected(decode: () => unknown): boolean {
   try {
     decode()
     return false
@@ -35,7 +35,7 @@ for (const [name, { arbitrary, decode }] of Object.entries(samples)) {
     fc.assert(
       fc.property(arbitrary, (bytes) => {
         for (let length = 0; length < bytes.length; length++) {
-          const refused = isRefused(() => decode(bytes.subarray(0, length)))
+          const refused = isRejected(() => decode(bytes.subarray(0, length)))
           if (!refused && name !== 'payload') throw new Error(`accepted with ${length} of ${bytes.length} bytes`)
         }
       }),
@@ -51,11 +51,11 @@ for (const [name, { arbitrary, decode }] of Object.entries(samples)) {
         for (let bit = 0; bit < 8 * bytes.length; bit++) {
           damaged[bit >> 3] = (damaged[bit >> 3] ?? 0) ^ (1 << (bit & 7))
           // If the bytes are accepted, every field must have a valid type and be in range.
-          isRefused(() => checkFields(decode(damaged)))
+          isRejected(() => checkFields(decode(damaged)))
           damaged[bit >> 3] = (damaged[bit >> 3] ?? 0) ^ (1 << (bit & 7))
         }
         // Corrupt bytes may contain msgpackr extensions or record definitions, which must not affect later decoding.
-        if (isRefused(() => decode(bytes))) throw new Error('damaged bytes changed how the codec decodes intact ones')
+        if (isRejected(() => decode(bytes))) throw new Error('damaged bytes changed how the codec decodes intact ones')
       }),
       { numRuns: 10 },
     )
@@ -65,7 +65,7 @@ for (const [name, { arbitrary, decode }] of Object.entries(samples)) {
   t.test(`random bytes never make the decoder of a ${name} throw anything but a FormatError`, async (t) => {
     fc.assert(
       // `isRejected` rethrows every other error.
-      fc.property(fc.uint8Array({ maxLength: 200, size: 'max' }), (bytes) => void isRefused(() => decode(bytes))),
+      fc.property(fc.uint8Array({ maxLength: 200, size: 'max' }), (bytes) => void isRejected(() => decode(bytes))),
       { numRuns: 2000 },
     )
     t.pass()
@@ -76,7 +76,7 @@ for (const [name, { arbitrary, decode }] of Object.entries(samples)) {
       fc.property(arbitrary, fc.uint8Array({ minLength: 1, maxLength: 5 }), (bytes, more) => {
         const both = Buffer.concat([bytes, more])
         // A payload is a sequence of commands, but these bytes are too few for another one.
-        if (!isRefused(() => decode(both))) throw new Error('accepted')
+        if (!isRejected(() => decode(both))) throw new Error('accepted')
       }),
     )
     t.pass()
@@ -101,7 +101,7 @@ t.test(
   async (t) => {
     const release = (...fields: unknown[]) => packr.pack([...commandId, 7, ...fields])
     t.equal(
-      isRefused(() => decodeCommand(release('x', 1, null))),
+      isRejected(() => decodeCommand(release('x', 1, null))),
       false,
     )
     for (const fields of [
@@ -125,7 +125,7 @@ t.test(
       [{ x: 1 }, 1, null],
     ]) {
       t.equal(
-        isRefused(() => decodeCommand(release(...fields))),
+        isRejected(() => decodeCommand(release(...fields))),
         true,
         JSON.stringify(fields, (_, field) => String(field)),
       )
@@ -144,7 +144,7 @@ t.test('unknown commands, frames, messages, modes and reasons are rejected', asy
     {},
   ]) {
     t.equal(
-      isRefused(() => decodeCommand(packr.pack(value))),
+      isRejected(() => decodeCommand(packr.pack(value))),
       true,
     )
   }
@@ -164,7 +164,7 @@ t.test('unknown commands, frames, messages, modes and reasons are rejected', asy
     [[1]],
   ]) {
     t.equal(
-      isRefused(() => decodeFrame(packr.pack(value))),
+      isRejected(() => decodeFrame(packr.pack(value))),
       true,
       JSON.stringify(value),
     )
@@ -175,12 +175,12 @@ t.test('a checkpoint with a malformed chain hash is rejected', async (t) => {
   const offer = (chain: string) => packr.pack([13, 1, 'c'.repeat(32), 1, [1, 1, 1, chain, 1, 1, 1, []]])
   const hash = '0123456789abcdef'.repeat(2)
   t.equal(
-    isRefused(() => decodeFrame(offer(hash))),
+    isRejected(() => decodeFrame(offer(hash))),
     false,
   )
   for (const chain of ['', hash.slice(1), `${hash}0`, hash.toUpperCase(), `${hash.slice(1)}g`, `${hash.slice(1)}\n`]) {
     t.equal(
-      isRefused(() => decodeFrame(offer(chain))),
+      isRejected(() => decodeFrame(offer(chain))),
       true,
       chain,
     )
@@ -191,7 +191,7 @@ t.test('malformed node IDs, disk IDs and bootstrap records are rejected', async 
   const hex = '0123456789abcdef'.repeat(2)
   const request = (member: string, disk: string) => packr.pack([10, member, disk])
   t.equal(
-    isRefused(() => decodeFrame(request('n2', hex))),
+    isRejected(() => decodeFrame(request('n2', hex))),
     false,
   )
   for (const [member, disk] of [
@@ -202,7 +202,7 @@ t.test('malformed node IDs, disk IDs and bootstrap records are rejected', async 
     ['n2', hex.toUpperCase()],
   ] as const) {
     t.equal(
-      isRefused(() => decodeFrame(request(member, disk))),
+      isRejected(() => decodeFrame(request(member, disk))),
       true,
       `${member} ${disk}`,
     )
@@ -211,7 +211,7 @@ t.test('malformed node IDs, disk IDs and bootstrap records are rejected', async 
   const welcome = (...record: unknown[]) => packr.pack([2, [protocolVersion, 'n1', hex, 1, '', 0, 0, view(...record)]])
   const members = [['n1', hex]]
   t.equal(
-    isRefused(() => decodeFrame(welcome([hex, members, [['a', 1]], []]))),
+    isRejected(() => decodeFrame(welcome([hex, members, [['a', 1]], []]))),
     false,
   )
   for (const record of [
@@ -222,7 +222,7 @@ t.test('malformed node IDs, disk IDs and bootstrap records are rejected', async 
     ['c', members, [], []],
   ]) {
     t.equal(
-      isRefused(() => decodeFrame(welcome(record))),
+      isRejected(() => decodeFrame(welcome(record))),
       true,
       JSON.stringify(record),
     )
@@ -247,15 +247,15 @@ t.test('hostile lengths and nesting exhaust neither memory nor the stack', async
   ]
   for (const bytes of hostile) {
     t.equal(
-      isRefused(() => decodeFrame(bytes)),
+      isRejected(() => decodeFrame(bytes)),
       true,
     )
     t.equal(
-      isRefused(() => decodeCommand(bytes)),
+      isRejected(() => decodeCommand(bytes)),
       true,
     )
     t.equal(
-      isRefused(() => decodePayload(bytes)),
+      isRejected(() => decodePayload(bytes)),
       true,
     )
   }

@@ -8,7 +8,7 @@ import { decodeRecord, encodeRecord } from '../../src/codec/record.ts'
 import { asNodeId, asProcessEpoch } from '../../src/base/ids.ts'
 import type { Command } from '../../src/lockfsm/state/command.ts'
 import type { LinkFrame } from '../../src/codec/frame.ts'
-import { cancellations, grantEndings } from '../../src/base/enums.ts'
+import { cancellations, grantEndReasons } from '../../src/base/enums.ts'
 import { root } from '../docs/pages.ts'
 import { commands, frames, records } from './variants.ts'
 
@@ -48,6 +48,6 @@ t.test('records encode as in their first release, for every end reason of a requ
     t.equal(hex(value), golden.get(`record ${name}`), name)
     t.same(decodeRecord({ key, value: bytesOf(`record ${name}`) }), record, name)
   }
-  const missing = Object.keys({ ...grantEndings, ...cancellations }).filter((word) => !(word in records))
+  const missing = Object.keys({ ...grantEndReasons, ...cancellations }).filter((word) => !(word in records))
   t.same(missing, [], 'every way to end has a record')
 })

@@ -1,7 +1,7 @@
 // Sample values that differ from samples.ts and records.ts in every optional field, and that cover every enum value
 // encoded as a number. A missing kind is a compile error.
 import type { LinkFrame } from '../../src/codec/frame.ts'
-import { firstProgram, protocolVersion } from '../../src/codec/introduction.ts'
+import { firstRelease, protocolVersion } from '../../src/codec/introduction.ts'
 import {
   asClusterId,
   asClusterTime,
@@ -20,7 +20,7 @@ import {
 } from '../../src/base/ids.ts'
 import type { Command } from '../../src/lockfsm/state/command.ts'
 import type { StateRecord } from '../../src/lockfsm/state/record-types.ts'
-import { defaultTerms, alone } from '../../src/lockfsm/state/terms.ts'
+import { defaultLockOptions, defaultStoredOptions } from '../../src/lockfsm/state/terms.ts'
 import type { Message } from '../../src/raft/message.ts'
 
 type Variants<Of extends { readonly kind: string }> = {
@@ -53,17 +53,17 @@ export const commands: Variants<Command> = {
     {
       ...{ lock, session, requestId, ttlMs: null, waitMs: 0, pollMs: 50000 },
       ...{ owner: null, metadata: '{}', submittedAt: time },
-      ...defaultTerms,
+      ...defaultLockOptions,
     },
     {
       ...{ lock, session, requestId, ttlMs: null, waitMs: 0, pollMs: 50000 },
       ...{ owner: null, metadata: null, submittedAt: time },
-      ...{ ...defaultTerms, mode: 'permits', permits: 2, limit: 5 },
+      ...{ ...defaultLockOptions, mode: 'permits', permits: 2, limit: 5 },
     },
     {
       ...{ lock, session, requestId, ttlMs: null, waitMs: 0, pollMs: 50000 },
       ...{ owner: null, metadata: null, submittedAt: time },
-      ...{ ...defaultTerms, others: [asLockName('c'), asLockName('a')] },
+      ...{ ...defaultLockOptions, others: [asLockName('c'), asLockName('a')] },
     },
   ],
   nodeCapacity: [
@@ -109,21 +109,21 @@ export const messages: Variants<Message> = {
   readIndexResponse: [{ term, id: 1, index }],
 }
 
-const introduced = {
+const handshake = {
   ...{ version: protocolVersion, node: member, diskId, epoch: asProcessEpoch(1), httpUrl: 'http://b:1', disk },
   founding: {
     ...{ members: 'n2', limits: { a: 1, b: 2 }, backup: null, clusterId, founded: false },
     record: { clusterId, members: [{ id: member, diskId }], limits: {}, restored: null },
   },
-  program: firstProgram,
+  program: firstRelease,
   now: null,
   address: null,
   memberSince: asIndex(0),
 }
 
 export const frames: Variants<LinkFrame> = {
-  hello: [{ to: member, from: introduced }],
-  welcome: [{ from: introduced }, { from: { ...introduced, address: 'b:2', memberSince: index } }],
+  hello: [{ to: member, from: handshake }],
+  welcome: [{ from: handshake }, { from: { ...handshake, address: 'b:2', memberSince: index } }],
   rejected: (
     [
       ...(['wrong_address', 'not_a_member', 'other_members', 'other_backup', 'foreign_cluster'] as const),
@@ -163,7 +163,7 @@ export const frames: Variants<LinkFrame> = {
     {
       node: member,
       diskId,
-      knows: asClusterVersion(4),
+      maxVersion: asClusterVersion(4),
       record: null,
       isJoining: true,
       joins: clusterId,
@@ -197,7 +197,7 @@ export const records: Readonly<Record<string, StateRecord>> = {
   wait: {
     ...{
       kind: 'request',
-      ...alone,
+      ...defaultStoredOptions,
       ...living,
       lock,
       session: null,
@@ -211,12 +211,12 @@ export const records: Readonly<Record<string, StateRecord>> = {
   waitForSeveral: {
     ...{ kind: 'request', ...living, lock, session, owner: null, askedTtlMs: null, ttlMs: null, attempts: [] },
     ...{ grantedAttempts: [], token: null, since: time, deadline: time, claimed: false },
-    ...{ ...alone, others: [asLockName('c')] },
+    ...{ ...defaultStoredOptions, others: [asLockName('c')] },
   },
   sharedGrant: {
     ...{ kind: 'request', ...living, lock, session, owner: null, askedTtlMs: null, ttlMs: null, attempts: [] },
     ...{ grantedAttempts: [], token, since: time, deadline: null, claimed: true },
-    ...{ ...alone, mode: 'shared', fence: asToken(2 ** 33) },
+    ...{ ...defaultStoredOptions, mode: 'shared', fence: asToken(2 ** 33) },
   },
   run: {
     ...{ kind: 'run', sequence: living.sequence, lock, name: 'monday', isDone: true, attempt: 2, maxAttempts: 3 },
@@ -224,7 +224,7 @@ export const records: Readonly<Record<string, StateRecord>> = {
   },
   proclaimedGrant: {
     ...{ kind: 'request', ...living, lock, session, owner: null, askedTtlMs: null, ttlMs: null, attempts: [] },
-    ...{ grantedAttempts: [], token, since: time, deadline: null, claimed: true, ...alone, revision: 7 },
+    ...{ grantedAttempts: [], token, since: time, deadline: null, claimed: true, ...defaultStoredOptions, revision: 7 },
   },
   released: { kind: 'rememberedRequest', bucket: 1, session: null, requestId, how: 'released', token },
   expired: { kind: 'rememberedRequest', bucket: 1, session: null, requestId, how: 'expired', token },
@@ -286,7 +286,7 @@ export const records: Readonly<Record<string, StateRecord>> = {
       since: time,
       deadline: time,
       claimed: true,
-      ...alone,
+      ...defaultStoredOptions,
       revocation: { reason: 'stuck' },
     },
   },

@@ -24,9 +24,9 @@ export async function openSession(url: string, name: string, metadata?: object):
 
 /** Calls a lock operation and returns the token in the response. Throws if the request is rejected. */
 export async function post(url: string, lock: string, verb: string, body: object): Promise<unknown> {
-  const answer = await call(lockUrl(url, lock, verb), { body })
-  if (answer.status >= 300) throw new Error(`${verb} ${lock}: ${answer.text}`)
-  return answer.body['token']
+  const response = await call(lockUrl(url, lock, verb), { body })
+  if (response.status >= 300) throw new Error(`${verb} ${lock}: ${response.text}`)
+  return response.body['token']
 }
 
 /** Acquires a lock or, with a session, queues for it. The TTL and wait outlast the test. */

@@ -4,18 +4,18 @@ import { join } from 'node:path'
 import { createKey } from '../../src/access/keys.ts'
 import { ClusterNode, freePort } from '../support/processes/process-cluster.ts'
 
-const rights = {
+const permissions = {
   reader: { read: ['billing/'] },
   billing: { read: ['*'], operate: ['billing/'] },
   admin: { administer: true },
 }
-export type User = keyof typeof rights
+export type User = keyof typeof permissions
 export const keys = { reader: createKey(), billing: createKey(), admin: createKey() }
 
 export function writeAccessFile(directory: string, revoked?: User): string {
   const identities = Object.entries(keys).map(([name, { id, sha256 }]) => [
     name,
-    { ...rights[name as User], keys: [{ id, sha256, revoked: name === revoked }] },
+    { ...permissions[name as User], keys: [{ id, sha256, revoked: name === revoked }] },
   ])
   const file = join(directory, 'access.json')
   writeFileSync(file, JSON.stringify({ identities: Object.fromEntries(identities) }))

@@ -108,14 +108,14 @@ t.test("the console works under a proxy's path prefix", async (t) => {
   const cluster = await TestCluster.start({ nodes: 1 })
   t.teardown(() => cluster.stop())
   const [url = ''] = cluster.endpoints
-  const proxy = createServer(({ url: path = '', method, headers }, answer) => {
-    if (!path.startsWith('/tools/locks/')) return void answer.writeHead(404).end()
+  const proxy = createServer(({ url: path = '', method, headers }, response) => {
+    if (!path.startsWith('/tools/locks/')) return void response.writeHead(404).end()
     const passed = request(url + path.slice('/tools/locks'.length), { method, headers }, (got) => {
-      answer.writeHead(got.statusCode ?? 502, got.headers)
-      got.pipe(answer)
+      response.writeHead(got.statusCode ?? 502, got.headers)
+      got.pipe(response)
     })
-    passed.on('error', () => answer.destroy())
-    answer.on('close', () => passed.destroy())
+    passed.on('error', () => response.destroy())
+    response.on('close', () => passed.destroy())
     passed.end()
   })
   await new Promise<void>((resolve) => proxy.listen(0, '127.0.0.1', resolve))

@@ -46,19 +46,19 @@ const url = `http://127.0.0.1:${httpBase + 1}`
 const reportFailures = `trap 'echo "command failed: $BASH_COMMAND" >&2' ERR`
 const failure = /command failed:|curl: \(|urn:holdfast:error:/
 
-interface Ended {
+interface CommandResult {
   readonly code: number | null
   readonly output: string
 }
 
-type Running = Promise<Ended> & { readonly child: ChildProcess }
+type Running = Promise<CommandResult> & { readonly child: ChildProcess }
 
 function run(program: string, args: readonly string[]): Running {
   const child = spawnForTest(program, args, { cwd: root, env: environment, stdio: ['ignore', 'pipe', 'pipe'] })
   let output = ''
   for (const stream of [child.stdout, child.stderr]) stream.on('data', (text: Buffer) => (output += text.toString()))
   // Wait for `exit`, not `close`: nodes started by the block may keep its output open.
-  const ended = new Promise<Ended>((resolve) =>
+  const ended = new Promise<CommandResult>((resolve) =>
     child.once('exit', (code) => setImmediate(() => resolve({ code, output }))),
   )
   return Object.assign(ended, { child })

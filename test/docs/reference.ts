@@ -75,9 +75,9 @@ export function writeReference(document: OpenApiDocument): string {
   )
   const chapters = sections.flatMap(([tag, title]) => {
     const ofTag = routes.filter(({ route }) => route.tags?.includes(tag) === true)
-    return [`## ${title}`, ...ofTag.map(tellRoute)]
+    return [`## ${title}`, ...ofTag.map(formatRoute)]
   })
-  return `${[opening, ...chapters, tellErrors(), tellClientErrors(), tellCommandLine(), tellNode()].join('\n\n')}\n`
+  return `${[opening, ...chapters, formatErrors(), formatClientErrors(), formatCommandLine(), formatNode()].join('\n\n')}\n`
 }
 
 const opening = `# Reference
@@ -93,34 +93,34 @@ if all its fields are optional. Every answer has these headers:
 - \`Holdfast-Leader\`: the address of the leader, while one is known. In your network another server may have this address, so
   check \`Holdfast-Cluster\` in its answers.`
 
-function tellRoute({ path, method, route }: { path: string; method: string; route: Route }): string {
+function formatRoute({ path, method, route }: { path: string; method: string; route: Route }): string {
   const right = route['x-right'] === undefined ? 'Open to all.' : `Right: \`${route['x-right']}\`.`
   const parts = [`### ${method} ${path}`, `${sentence(route.summary ?? '')} ${right}`]
   const query = (route.parameters ?? []).filter(
     (parameter) => parameter.in !== 'path' && parameter.name !== 'Holdfast-Api',
   )
-  if (query.length > 0) parts.push(list(query.map(tellParameter)))
+  if (query.length > 0) parts.push(list(query.map(formatParameter)))
   const body = route.requestBody?.content['application/json']?.schema
-  if (body?.properties !== undefined) parts.push(`Body:\n\n${list(tellFields(body))}`)
+  if (body?.properties !== undefined) parts.push(`Body:\n\n${list(formatFields(body))}`)
   parts.push(
-    `Answers:\n\n${list(Object.entries(route.responses).map(([status, answer]) => tellAnswer(status, answer)))}`,
+    `Answers:\n\n${list(Object.entries(route.responses).map(([status, answer]) => formatResponse(status, answer)))}`,
   )
   return parts.filter((part) => part !== '').join('\n\n')
 }
 
-function tellParameter({ name, in: where, required, description, schema }: Parameter): string {
+function formatParameter({ name, in: where, required, description, schema }: Parameter): string {
   const kind = where === 'header' ? 'header' : 'query'
   return `${kind} \`${name}\`${required === true ? '' : ', optional'}${tail(description, schema)}`
 }
 
-function tellFields({ properties = {}, required = [] }: Schema): string[] {
+function formatFields({ properties = {}, required = [] }: Schema): string[] {
   return Object.entries(properties).map(([name, schema]) => {
     const optional = required.includes(name) ? '' : ', optional'
     return `\`${name}\`: ${typeOf(schema)}${optional}${tail(schema.description, schema)}`
   })
 }
 
-function tellAnswer(status: string, { description, content }: Response): string {
+function formatResponse(status: string, { description, content }: Response): string {
   const schema = Object.values(content ?? {})[0]?.schema
   if (Number(status) >= 400) return `**${status}**: ${codesIn(description ?? '')}`
   return `**${status}**${schema === undefined || status === '204' ? ': no body' : `: ${shapeOf(schema)}`}`
@@ -171,7 +171,7 @@ function tail(description: string | undefined, schema: Schema | undefined): stri
   return `${inBrackets}${description === undefined ? '' : `: ${description}`}`
 }
 
-function tellErrors(): string {
+function formatErrors(): string {
   const rows = Object.entries(errorRows)
     .toSorted(([, a], [, b]) => a.status - b.status)
     .map(
@@ -189,7 +189,7 @@ ${rows.join('\n')}`
 }
 
 /** Builds the table of client errors from the doc comment on each member of `ClientErrorCode`. */
-function tellClientErrors(): string {
+function formatClientErrors(): string {
   const source = readFileSync(`${root}src/client/shared/errors.ts`, 'utf8')
   const [union = ''] = /^export type ClientErrorCode =$.*?^$/ms.exec(source) ?? []
   const rows = [...union.matchAll(/\/\*\* (.*?) \*\/\s+\| '(\w+)'/g)]
@@ -203,7 +203,7 @@ The client rejects with a \`HoldfastError\`. Its \`code\` is one of the codes ab
 ${rows.map(([, meaning, code]) => `| \`${code}\` | ${meaning} |`).join('\n')}`
 }
 
-function tellCommandLine(): string {
+function formatCommandLine(): string {
   const program = createProgram()
   const help = program.createHelp()
   const commands = help.visibleCommands(program).map((command) => {
@@ -227,7 +227,7 @@ below. In all other cases 0 means success, 128 + n means that signal n ended the
 ${codes.join('\n')}`
 }
 
-function tellNode(): string {
+function formatNode(): string {
   const settings = options.map(
     ({ flag, variable, meaning, byDefault }) => `| \`--${flag}\` | \`${variable}\` | ${meaning} | ${byDefault} |`,
   )

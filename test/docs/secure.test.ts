@@ -3,7 +3,7 @@ import t from 'tap'
 import { spawnSync } from 'node:child_process'
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { program, temporaryFolder } from '../cli/command-line.ts'
+import { program, temporaryDirectory } from '../cli/command-line.ts'
 import { whenTestIsGone } from '../support/processes/end-with-test.ts'
 import { freePortRange } from '../support/processes/process-cluster.ts'
 import { root } from './pages.ts'
@@ -11,7 +11,7 @@ import { root } from './pages.ts'
 t.setTimeout(600_000)
 
 t.test('./cluster.sh up --secure serves three commands of the README, and denies the fourth', async (t) => {
-  const directory = join(temporaryFolder(t), 'a cluster')
+  const directory = join(temporaryDirectory(t), 'a cluster')
   const ports = {
     HOLDFAST_HTTP_BASE: String(await freePortRange(3)),
     HOLDFAST_PEER_BASE: String(await freePortRange(3)),

@@ -1,6 +1,6 @@
 // Runs the examples, each of which asserts its own result. The PostgreSQL example runs in test/guards-real.
 import t from 'tap'
-import { play } from './play.ts'
+import { runExample } from './play.ts'
 
 // Each example starts a cluster and several processes, and the machine may be busy.
 t.setTimeout(600_000)
@@ -12,14 +12,14 @@ for (const [name, claim] of [
   ['queue-workers', 'partition-5: '],
 ] as const) {
   t.test(`the example ${name} does what it claims`, async (t) => {
-    const { code, said } = await play(name)
+    const { code, said } = await runExample(name)
     t.equal(code, 0, said)
     t.match(said, claim)
   })
 }
 
 t.test('an unknown example is rejected with the names of the existing ones', async (t) => {
-  const { code, said } = await play('no-such-example')
+  const { code, said } = await runExample('no-such-example')
   t.equal(code, 2)
   t.match(said, 'leader-election')
 })

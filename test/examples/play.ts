@@ -2,13 +2,13 @@
 import { spawnForTest } from '../support/processes/end-with-test.ts'
 import { root } from '../support/compiled.ts'
 
-export interface Played {
+export interface ExampleResult {
   readonly code: number | null
   readonly said: string
 }
 
 /** Runs the example without HOLDFAST_ENDPOINTS, so that it starts its own cluster. */
-export function play(name: string, environment: Readonly<Record<string, string>> = {}): Promise<Played> {
+export function runExample(name: string, environment: Readonly<Record<string, string>> = {}): Promise<ExampleResult> {
   const { HOLDFAST_ENDPOINTS: _, ...inherited } = process.env
   const env = { ...inherited, ...environment }
   return new Promise((resolve) => {

@@ -44,7 +44,7 @@ export const truncatesOnOverlap: Core = (state, input) => {
 }
 
 /** Mutations 1 and 13: messages are sent before the state they depend on is durable. */
-export const answersBeforeSync: Core = (state, input) =>
+export const sendsBeforeSync: Core = (state, input) =>
   step(state, input).map((effect) => (effect.kind === 'send' ? { ...effect, after: null } : effect))
 
 /** Mutation 13, for entries: a follower acknowledges entries that it has received but not persisted. */
@@ -75,7 +75,7 @@ export const trustsSnapshots: Core = (state, input) => {
 }
 
 /** H28: an empty disk counts toward quorums as soon as it is named as a replacement. */
-export const countsWhoIsNamed: Core = (state, input) => {
+export const countsReplacementEarly: Core = (state, input) => {
   if (input.kind !== 'message' || input.voter !== null) return step(state, input)
   const disk = currentDiskSince(state, input.from) > 0 ? currentDisk(state, input.from) : null
   return step(state, { ...input, voter: disk === null ? null : { disk, since: state.log.lastIndex } })
@@ -93,7 +93,7 @@ export const countsNonVoters: Core = (state, input) => {
 }
 
 /** Mutation 12: tokens start again from 1 when no lock is held. */
-export const countsTokensAnew: Table = (state, entry) => {
+export const resetsTokens: Table = (state, entry) => {
   if (state.held === 0) state.nextToken = asToken(1)
   return apply(state, entry)
 }
@@ -111,7 +111,7 @@ export const endsEarly: Table = (state, entry) => {
 }
 
 /** A release skips the first waiter in the queue. */
-export const passesOver: Table = (state, entry) => {
+export const skipsFirstWaiter: Table = (state, entry) => {
   const isRelease = entry.commands.some(({ command }) => command.kind === 'release')
   const lines = [...state.locks.values()].map(({ queue }) => queue).filter(({ length }) => isRelease && length > 1)
   const firsts = lines.map((queue) => queue.first(1))

@@ -1,28 +1,28 @@
 // Formats one transition for a counterexample trace, using the members' absolute IDs n1, n2 and n3.
 import { unreachable } from '../../src/base/assert.ts'
 import { printEntries, printMessage } from '../support/raft/print.ts'
-import type { Circle } from './circle.ts'
+import type { Ring } from './circle.ts'
 import type { Member, Write } from './member.ts'
 import type { Move } from './moves.ts'
-import { renamed, self, turnedBy } from './names.ts'
-import type { Hears, MemberEvent } from './turn.ts'
+import { renamed, self, rotatedBy } from './names.ts'
+import type { Delivery, MemberEvent } from './turn.ts'
 
 /** Describes a move of the given member: a local event, or the delivery or loss of a message to it. */
-export function describeMove(circle: Circle, { event, said }: Move, at: { place: number; member: Member }): string {
-  const naming = turnedBy(at.place)
+export function describeMove(ring: Ring, { event, said }: Move, at: { place: number; member: Member }): string {
+  const naming = rotatedBy(at.place)
   const id = renamed(self, naming)
-  const happens = event === null ? null : renamed(circle.events.at(event), naming)
-  if (happens !== null && happens.kind !== 'hears') return `${id} ${tellEvent(happens, renamed(at.member, naming))}`
-  const hears = happens ?? renamed(circle.hears(said ?? 0), naming)
+  const happens = event === null ? null : renamed(ring.events.at(event), naming)
+  if (happens !== null && happens.kind !== 'hears') return `${id} ${describeEvent(happens, renamed(at.member, naming))}`
+  const hears = happens ?? renamed(ring.hears(said ?? 0), naming)
   const how = happens === null ? 'is lost' : said === null ? 'arrives, and a copy stays under way' : 'arrives'
   const when = [
     hears.isLate ? ` after ${id} has heard no leader for a while` : '',
     hears.endsTurn ? '' : ', and its turn goes on',
   ]
-  return `${hears.from} > ${id} ${how}${when.join('')}: ${tellWord(hears)}`
+  return `${hears.from} > ${id} ${how}${when.join('')}: ${describeMessage(hears)}`
 }
 
-function tellWord({ happening }: Hears): string {
+function describeMessage({ happening }: Delivery): string {
   switch (happening.kind) {
     case 'message':
       return `${printMessage(happening.message)}${happening.voter === null ? ' (does not count)' : ''}`
@@ -35,11 +35,11 @@ function tellWord({ happening }: Hears): string {
   }
 }
 
-function tellEvent(event: Exclude<MemberEvent, Hears>, { state, queue, disk }: Member): string {
+function describeEvent(event: Exclude<MemberEvent, Delivery>, { state, queue, disk }: Member): string {
   switch (event.kind) {
     case 'stores': {
       const more = event.endsTurn ? '' : ', and its turn goes on'
-      return `has stored ${queue.slice(0, event.count).map(tellWrite).join(', ')}${more}`
+      return `has stored ${queue.slice(0, event.count).map(describeWrite).join(', ')}${more}`
     }
     case 'storesThatItCounts':
       return `has stored that it counts from entry ${state.storingVoterSince}`
@@ -76,7 +76,7 @@ function tellEvent(event: Exclude<MemberEvent, Hears>, { state, queue, disk }: M
   }
 }
 
-function tellWrite(write: Write): string {
+function describeWrite(write: Write): string {
   if (write.kind === 'install') return `a snapshot of ${write.entries.length}`
   const { hardState, truncateFrom, entries, trimTo } = write
   const parts = [

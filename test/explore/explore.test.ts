@@ -12,7 +12,7 @@ import type { RaftBounds } from './moves.ts'
 import { RaftSpace } from './raft-space.ts'
 import { explore } from './search.ts'
 import type { Core } from './turn.ts'
-import { smallest, spaceOf, worlds } from './worlds.ts'
+import { smallest, spaceOf, models } from './worlds.ts'
 
 t.test('every interleaving of the first election, with one lost message, satisfies all invariants', async (t) => {
   const { violation, isComplete, states } = explore(
@@ -23,7 +23,7 @@ t.test('every interleaving of the first election, with one lost message, satisfi
   t.ok(isComplete, `the walk covers all ${states} states`)
 })
 
-for (const [name, world] of Object.entries(worlds)) {
+for (const [name, world] of Object.entries(models)) {
   t.test(`the first states of the model ${name} satisfy all invariants`, async (t) => {
     const { violation, states } = explore(spaceOf(world), 1500)
     t.equal(violation, null)
@@ -53,7 +53,7 @@ const cores: readonly {
 }[] = [
   {
     name: 'sends messages before their state is on disk',
-    core: broken.answersBeforeSync,
+    core: broken.sendsBeforeSync,
     bounds: { from: 'nothing' },
     message: /its disk knows/,
     steps: 1,
@@ -109,7 +109,7 @@ const cores: readonly {
   },
   {
     name: 'counts a disk as soon as it is named as a replacement',
-    core: broken.countsWhoIsNamed,
+    core: broken.countsReplacementEarly,
     bounds: { disks: 1 },
     message: /durable on 1 disks only/,
     steps: 9,
@@ -132,7 +132,7 @@ const tables: readonly {
 }[] = [
   {
     name: 'reuses tokens',
-    table: broken.countsTokensAnew,
+    table: broken.resetsTokens,
     message: /token|counter/,
     bounds: { commands: 3, passes: 0, modes: 'exclusive' },
   },
@@ -144,7 +144,7 @@ const tables: readonly {
   },
   {
     name: 'passes over the first waiter',
-    table: broken.passesOver,
+    table: broken.skipsFirstWaiter,
     message: /is served before waiter/,
     bounds: { commands: 4, passes: 0, modes: 'exclusive' },
   },

@@ -28,16 +28,16 @@ export interface Budget {
 
 export type Expense = keyof Budget
 
-export interface Past {
+export interface CommitHistory {
   /** The terms of all entries ever committed, and the terms of the leaders that committed them. */
   readonly committed: readonly { readonly term: Term; readonly by: Term }[]
   /** How many entries were committed when the newest read was requested. */
   readonly readFrom: number
 }
 
-export interface Page {
+export interface LedgerState {
   readonly left: Budget
-  readonly past: Past
+  readonly past: CommitHistory
 }
 
 const expenses = [
@@ -56,10 +56,10 @@ const expenses = [
 
 /** Interns ledger states and caches the transitions between them. */
 export class Ledger {
-  readonly pages = new Interned<Page>()
+  readonly pages = new Interned<LedgerState>()
   readonly #members: Interned<Member>
-  readonly #spent = new PairCache((page, expense) => this.#reckonSpent(this.pages.at(page), expenses[expense]))
-  readonly #committed = new PairCache((page, member) => this.#reckonCommitted(this.pages.at(page), member))
+  readonly #spent = new PairCache((page, expense) => this.#computeSpent(this.pages.at(page), expenses[expense]))
+  readonly #committed = new PairCache((page, member) => this.#computeCommitted(this.pages.at(page), member))
 
   constructor(members: Interned<Member>) {
     this.#members = members
@@ -95,7 +95,7 @@ export class Ledger {
     return commitIndex <= this.pages.at(page).past.committed.length ? page : this.#committed.of(page, member)
   }
 
-  #reckonSpent({ left, past }: Page, expense: Expense | undefined): number {
+  #computeSpent({ left, past }: LedgerState, expense: Expense | undefined): number {
     assert(expense !== undefined && left[expense] > 0, `the budget for ${expense} is not used up`)
     return this.pages.numberOf({
       left: { ...left, [expense]: left[expense] - 1 },
@@ -103,7 +103,7 @@ export class Ledger {
     })
   }
 
-  #reckonCommitted({ left, past }: Page, number: number): number {
+  #computeCommitted({ left, past }: LedgerState, number: number): number {
     const member = this.#members.at(number)
     const { commitIndex, currentTerm: by } = member.state
     const log = logOf(member)

@@ -2,9 +2,9 @@
 // grant outlives its maximum hold time, and a lock that was not released is in cooldown for its lock delay.
 import { assert } from '../../src/base/assert.ts'
 import { tokenOf } from '../../src/lockfsm/rules/answers.ts'
-import { holdersIn, isRest } from '../../src/lockfsm/rules/sharing.ts'
+import { holdersIn, isCooldown } from '../../src/lockfsm/rules/sharing.ts'
 import { hasBacklog } from '../../src/lockfsm/rules/work.ts'
-import { isRequestOver } from '../../src/lockfsm/state/due.ts'
+import { hasRequestEnded } from '../../src/lockfsm/state/due.ts'
 import type { LockState, Request } from '../../src/lockfsm/state/state.ts'
 
 const endsWithDelay: ReadonlySet<string | undefined> = new Set(['expired', 'revoked', 'broken', 'max_hold'])
@@ -17,19 +17,19 @@ export function grantsOf(state: LockState): readonly Request[] {
 export function checkHolds(state: LockState, before: readonly Request[]): void {
   const { time, locks, endedTokens } = state
   for (const grant of grantsOf(state)) {
-    const { id, since, terms } = grant
-    if (isRequestOver(grant, time) && hasBacklog(state)) continue
-    assert(terms.maxHoldMs === 0 || time < since + terms.maxHoldMs, `${id} holds beyond its longest hold`)
+    const { id, since, options } = grant
+    if (hasRequestEnded(grant, time) && hasBacklog(state)) continue
+    assert(options.maxHoldMs === 0 || time < since + options.maxHoldMs, `${id} holds beyond its longest hold`)
     if (before.some(({ token }) => token === grant.token)) continue
-    for (const other of terms.others ?? [])
+    for (const other of options.others ?? [])
       assert(locks.get(other)?.holder?.id.startsWith(id) === true, `${id} is granted without ${other}`)
   }
   for (const grant of before) {
-    const { lockDelayMs } = grant.terms
+    const { lockDelayMs } = grant.options
     if (lockDelayMs === 0 || !endsWithDelay.has(endedTokens.byToken.get(tokenOf(grant))?.endedBy)) continue
     const next = locks.get(grant.lock.name)?.holder ?? null
     assert(
-      next !== null && isRest(next) && next.deadline === time + lockDelayMs,
+      next !== null && isCooldown(next) && next.deadline === time + lockDelayMs,
       `the lock does not rest after ${grant.id}`,
     )
   }

@@ -3,9 +3,9 @@
 import { assert } from '../../src/base/assert.ts'
 import type { Command } from '../../src/lockfsm/state/command.ts'
 import type { Outcome } from '../../src/lockfsm/state/outcome.ts'
-import type { Once } from '../../src/lockfsm/state/terms.ts'
+import type { RunOptions } from '../../src/lockfsm/state/terms.ts'
 
-export const theRun: Once = { run: 'monday', maxAttempts: 2, attempt: 0, at: 1 }
+export const theRun: RunOptions = { run: 'monday', maxAttempts: 2, attempt: 0, at: 1 }
 
 export interface KnownRun {
   /** The token of the attempt that completed the run. */

@@ -4,7 +4,7 @@ import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { spawnForTest } from '../support/processes/end-with-test.ts'
 import { compiled } from '../support/compiled.ts'
-import { startWalk } from './walk.ts'
+import { startExploration } from './walk.ts'
 import { smallest } from './worlds.ts'
 
 const main = compiled('test/explore/main.js')
@@ -42,7 +42,7 @@ t.test('an interrupted command prints its progress and exits with 1', async (t) 
 
 t.test('an exploration whose process is killed is reported as killed', async (t) => {
   const world = { kind: 'raft', bounds: { ...smallest, from: 'nothing', commands: 2 } } as const
-  const { walker, report } = startWalk({ world, statesMax: 1e9, secondsMax: 600 }, ({ states }) => {
+  const { walker, report } = startExploration({ world, statesMax: 1e9, secondsMax: 600 }, ({ states }) => {
     if (states > 0) walker.kill('SIGKILL')
   })
   await t.rejects(report, { message: /^ended by SIGKILL after \d+ states$/ })

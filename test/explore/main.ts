@@ -5,9 +5,9 @@
 import { availableParallelism } from 'node:os'
 import { whenInterrupted } from '../support/commands/interrupted.ts'
 import type { Report } from './search.ts'
-import { startWalk } from './walk.ts'
-import { boundNames, bounded, worlds } from './worlds.ts'
-import type { World } from './worlds.ts'
+import { startExploration } from './walk.ts'
+import { boundNames, bounded, models } from './worlds.ts'
+import type { Model } from './worlds.ts'
 import { checkFlag, readFlags } from '../support/commands/flags.ts'
 
 const { values } = readFlags(import.meta.url, {
@@ -21,8 +21,8 @@ const { values } = readFlags(import.meta.url, {
 })
 const limits = { statesMax: numberIn('states'), secondsMax: numberIn('seconds') }
 const given = Object.entries(values).filter(([name]) => boundNames.includes(name))
-const chosen = Object.entries(worlds).filter(([name]) => values.only === undefined || values.only === name)
-checkFlag(chosen.length > 0, `--only needs one of ${Object.keys(worlds).join(', ')}`)
+const chosen = Object.entries(models).filter(([name]) => values.only === undefined || values.only === name)
+checkFlag(chosen.length > 0, `--only needs one of ${Object.keys(models).join(', ')}`)
 checkFlag(given.length === 0 || chosen.length === 1, 'bounds need --only, because they are for a single world')
 
 /** The latest progress report of each model. */
@@ -32,7 +32,7 @@ whenInterrupted((signal) => {
   console.log(`ended by ${signal}`)
   process.exit(1)
 })
-const queue = chosen.map(([name, world]): [string, World] => [name, bounded(world, given)])
+const queue = chosen.map(([name, world]): [string, Model] => [name, bounded(world, given)])
 await Promise.all(Array.from({ length: Math.min(numberIn('jobs'), queue.length) }, work))
 console.log(sum([...reports.values()]))
 
@@ -41,7 +41,7 @@ async function work(): Promise<void> {
     const [name, world] = next
     console.log(`${name.padEnd(10)} ${boundsOf(world)}`)
     try {
-      const report = await startWalk({ world, ...limits }, (soFar) => tellNowAndThen(name, soFar)).report
+      const report = await startExploration({ world, ...limits }, (soFar) => printProgress(name, soFar)).report
       console.log(line(name, report))
       if (report.violation === null) continue
       console.log(`${report.violation.message}\n${report.violation.script.map((step) => `  ${step}`).join('\n')}`)
@@ -52,12 +52,12 @@ async function work(): Promise<void> {
   }
 }
 
-function boundsOf({ bounds }: World): string {
+function boundsOf({ bounds }: Model): string {
   const parts = Object.entries(bounds).filter(([, value]) => value !== 0)
   return parts.map(([name, value]) => `${name} ${value}`).join(', ')
 }
 
-function tellNowAndThen(name: string, soFar: Report): void {
+function printProgress(name: string, soFar: Report): void {
   const before = reports.get(name)?.seconds ?? 0
   reports.set(name, soFar)
   if (Math.floor(soFar.seconds / 30) > Math.floor(before / 30)) console.log(`${line(name, soFar)} ..`)

@@ -6,7 +6,7 @@ import type { Apply } from '../../src/raft/effect.ts'
 import type { Entry } from '../../src/raft/entry.ts'
 import { termAt } from '../../src/raft/log.ts'
 import type { RaftState } from '../../src/raft/state.ts'
-import type { Disk, Word } from './member.ts'
+import type { Disk, Envelope } from './member.ts'
 import { self } from './names.ts'
 
 /**
@@ -42,7 +42,7 @@ export function checkApplied(log: readonly Entry[], { entries }: Apply): void {
 }
 
 /** Checks, when a message is sent, that the term, vote and entries that it claims are on disk. */
-export function checkSaid({ hardState, entries, diskId, voterSince }: Disk, { to, happening }: Word): void {
+export function checkSent({ hardState, entries, diskId, voterSince }: Disk, { to, happening }: Envelope): void {
   if (happening.kind !== 'message') return
   const { voter, message } = happening
   const { currentTerm, votedFor } = hardState

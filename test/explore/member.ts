@@ -11,11 +11,11 @@ import { createRaft } from '../../src/raft/start.ts'
 import { defaultRaftOptions } from '../../src/raft/options.ts'
 import type { RaftState, Role } from '../../src/raft/state.ts'
 import type { RaftOptions } from '../../src/raft/options.ts'
-import { foundedWith } from '../support/raft/founding.ts'
+import { bootstrappedWith } from '../support/raft/founding.ts'
 import { snapshotAt, storedLogOf } from '../support/raft/log-image.ts'
 import type { LogImage } from '../support/raft/log-image.ts'
-import type { Happening } from '../support/raft/world.ts'
-import { everybody, self } from './names.ts'
+import type { UntimedInput } from '../support/raft/world.ts'
+import { allMembers, self } from './names.ts'
 
 export interface Member {
   readonly state: RaftState
@@ -25,7 +25,7 @@ export interface Member {
   /** Writes that are not durable yet, oldest first. */
   readonly queue: readonly Write[]
   /** Messages that wait for a write, in order for each receiver. */
-  readonly outbox: readonly Waiting[]
+  readonly outbox: readonly HeldEnvelope[]
   /** All terms in which this member was leader, across restarts. */
   readonly led: readonly Term[]
   /** The read index of its confirmed read; null if it has no read or the read is unconfirmed. */
@@ -57,14 +57,14 @@ export interface Install {
 }
 
 /** A message to another member, in the form of the input that the receiver will get. */
-export interface Word {
+export interface Envelope {
   readonly to: NodeId
-  readonly happening: Happening
+  readonly happening: UntimedInput
   /** The entries that a snapshot covers. */
   readonly entries?: readonly Entry[]
 }
 
-export interface Waiting extends Word {
+export interface HeldEnvelope extends Envelope {
   readonly after: WriteNumber
 }
 
@@ -88,13 +88,13 @@ export function started({ disk, lost, led }: Pick<Member, 'disk' | 'lost' | 'led
     now: 0,
     stored: { ...storedLogOf(image), hardState: disk.hardState },
     applied: disk.checkpoint,
-    configuration: snapshotAt(image, disk.checkpoint, foundedWith(everybody)).configuration,
+    configuration: snapshotAt(image, disk.checkpoint, bootstrappedWith(allMembers)).configuration,
     diskId: disk.diskId,
     voterSince: disk.voterSince,
     hasState: true,
   })
   checkState(state)
-  return settled({ state, disk, lost, queue: [], outbox: [], led, readAt: null })
+  return normalized({ state, disk, lost, queue: [], outbox: [], led, readAt: null })
 }
 
 export function imageOf({ entries, start }: Disk): LogImage {
@@ -130,7 +130,7 @@ export function written(disk: Disk, write: Write): Disk {
  * reset to 0 with every deadline in the future. Writes are renumbered from the last completed one, and unordered
  * collections are sorted.
  */
-export function settled({ state, queue, outbox, ...rest }: Member): Member {
+export function normalized({ state, queue, outbox, ...rest }: Member): Member {
   const { durability } = state
   const { doneWrite } = durability
   const since = (writeNumber: WriteNumber): WriteNumber => asWriteNumber(Math.max(0, writeNumber - doneWrite))
@@ -152,14 +152,14 @@ export function settled({ state, queue, outbox, ...rest }: Member): Member {
           firstIndex,
           writeNumber: since(writeNumber),
         })),
-        underWay: durability.underWay.map(({ writeNumber }) => ({ writeNumber: since(writeNumber), since: 0 })),
+        inFlight: durability.inFlight.map(({ writeNumber }) => ({ writeNumber: since(writeNumber), since: 0 })),
       },
       role: timeless(state.role, since),
     },
     queue: queue.map((write) => ({ ...write, writeNumber: since(write.writeNumber) })),
     outbox: outbox
       .map((word) => ({ ...word, after: since(word.after) }))
-      .sort((a, b) => everybody.indexOf(a.to) - everybody.indexOf(b.to)),
+      .sort((a, b) => allMembers.indexOf(a.to) - allMembers.indexOf(b.to)),
   }
 }
 

@@ -4,10 +4,10 @@ import type { NodeId } from '../../src/base/ids.ts'
 import type { MemberChange } from '../../src/raft/input.ts'
 import { whyNotChange } from '../../src/raft/member-changes.ts'
 import { firstDiskOf } from '../support/raft/founding.ts'
-import type { Circle } from './circle.ts'
+import type { Ring } from './circle.ts'
 import type { Budget, Expense } from './ledger.ts'
 import type { Member } from './member.ts'
-import { everybody, last, next, self } from './names.ts'
+import { allMembers, last, next, self } from './names.ts'
 import type { MemberEvent } from './turn.ts'
 
 export interface RaftBounds extends Budget {
@@ -54,21 +54,21 @@ const expenses: Partial<Record<MemberEvent['kind'], Expense>> = {
   getsADiskBack: 'disks',
 }
 
-export function moveBy(circle: Circle, event: MemberEvent): Move {
-  return { event: circle.events.numberOf(event), said: null, isLate: false, expense: expenses[event.kind] ?? null }
+export function moveBy(ring: Ring, event: MemberEvent): Move {
+  return { event: ring.events.numberOf(event), said: null, isLate: false, expense: expenses[event.kind] ?? null }
 }
 
 /** Returns the possible fates of an in-flight message: delivery, loss or duplication. */
-export function movesOf(circle: Circle, said: number, { turns }: RaftBounds): readonly Move[] {
-  const hears = circle.hears(said)
+export function movesOf(ring: Ring, said: number, { turns }: RaftBounds): readonly Move[] {
+  const hears = ring.hears(said)
   const arrives: Move = { event: said, said, isLate: false, expense: null }
   const moves = [arrives]
-  if (turns === 'any') moves.push({ ...arrives, event: circle.events.numberOf({ ...hears, endsTurn: false }) })
+  if (turns === 'any') moves.push({ ...arrives, event: ring.events.numberOf({ ...hears, endsTurn: false }) })
   // Snapshots use their own transfer, which reports its outcome, so they are not dropped or duplicated.
   if (hears.happening.kind !== 'message') return moves
   moves.push({ ...arrives, event: null, expense: 'drops' }, { ...arrives, said: null, expense: 'duplicates' })
   if (hears.happening.message.kind === 'requestVote') {
-    moves.push({ ...arrives, event: circle.events.numberOf({ ...hears, isLate: true }), isLate: true })
+    moves.push({ ...arrives, event: ring.events.numberOf({ ...hears, isLate: true }), isLate: true })
   }
   return moves
 }
@@ -79,7 +79,7 @@ export function changeOf(kind: 'add' | 'promote' | 'remove', member: NodeId): Me
   return kind === 'add' ? { kind, member, diskId, address: 'anywhere' } : { kind, member, diskId }
 }
 
-const possibleChanges = everybody.flatMap((member) =>
+const possibleChanges = allMembers.flatMap((member) =>
   (['add', 'promote', 'remove'] as const).map((kind) => changeOf(kind, member)),
 )
 

@@ -6,8 +6,8 @@ import type { Effect } from '../../src/raft/effect.ts'
 import type { RaftState } from '../../src/raft/state.ts'
 import { step } from '../../src/raft/step.ts'
 import { textOf } from './interned.ts'
-import { mirrored, renamed, turnedBy, unchanged } from './names.ts'
-import type { Naming } from './names.ts'
+import { mirrored, renamed, rotatedBy, unchanged } from './names.ts'
+import type { Permutation } from './names.ts'
 import { RaftSpace } from './raft-space.ts'
 import { explore } from './search.ts'
 import type { Core } from './turn.ts'
@@ -18,7 +18,7 @@ t.test('the core behaves the same under any permutation of member IDs', async (t
   const compared: Core = (state, input) => {
     // The one exception: a removed leader breaks ties between successors by ID.
     if (state.role.kind === 'leader' && !isEligible(state)) return step(state, input)
-    const others = [mirrored, turnedBy(1), turnedBy(2)].map((naming) => {
+    const others = [mirrored, rotatedBy(1), rotatedBy(2)].map((naming) => {
       const other = renamedState(state, naming)
       return { naming, other, effects: step(other, renamed(input, naming)) }
     })
@@ -37,7 +37,7 @@ t.test('the core behaves the same under any permutation of member IDs', async (t
   t.ok(steps > 1000, `compared ${steps} steps`)
 })
 
-function renamedState(state: RaftState, naming: Naming): RaftState {
+function renamedState(state: RaftState, naming: Permutation): RaftState {
   const other = renamed(state, naming)
   return { ...other, members: other.members.toSorted(), voters: other.voters.toSorted() }
 }
@@ -50,11 +50,11 @@ function inOrder(effects: readonly Effect[]): readonly Effect[] {
 
 t.test('rotating the IDs three times, or mirroring them twice, changes nothing', async (t) => {
   const disks = ['n1.1', 'n2.12', 'n3']
-  const by = (naming: Naming, times: number): readonly string[] =>
+  const by = (naming: Permutation, times: number): readonly string[] =>
     Array.from({ length: times }).reduce<readonly string[]>((names) => renamed(names, naming), disks)
-  t.same(by(turnedBy(1), 1), ['n2.1', 'n3.12', 'n1'])
-  t.same(by(turnedBy(1), 2), by(turnedBy(2), 1))
-  t.same(by(turnedBy(1), 3), disks)
+  t.same(by(rotatedBy(1), 1), ['n2.1', 'n3.12', 'n1'])
+  t.same(by(rotatedBy(1), 2), by(rotatedBy(2), 1))
+  t.same(by(rotatedBy(1), 3), disks)
   t.same(by(mirrored, 1), ['n1.1', 'n3.12', 'n2'])
   t.same(by(mirrored, 2), disks)
 })

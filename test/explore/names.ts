@@ -2,29 +2,29 @@
 // one n3. Members in the same situation then have equal states and share cached transitions.
 import { asNodeId } from '../../src/base/ids.ts'
 import type { NodeId } from '../../src/base/ids.ts'
-import { ascending } from '../../src/raft/configuration.ts'
+import { sortedById } from '../../src/raft/configuration.ts'
 import type { Configuration } from '../../src/raft/entry.ts'
 
 export const self = asNodeId('n1')
 export const next = asNodeId('n2')
 export const last = asNodeId('n3')
-export const everybody: readonly NodeId[] = [self, next, last]
+export const allMembers: readonly NodeId[] = [self, next, last]
 
 /** A permutation of member IDs: the new IDs of n1, n2 and n3. */
-export type Naming = readonly string[]
+export type Permutation = readonly string[]
 
-export const unchanged: Naming = ['n1', 'n2', 'n3']
+export const unchanged: Permutation = ['n1', 'n2', 'n3']
 /** The permutation that reverses the direction of the ring. */
-export const mirrored: Naming = ['n1', 'n3', 'n2']
+export const mirrored: Permutation = ['n1', 'n3', 'n2']
 
 /** Returns the permutation that gives the IDs as seen by the member that many positions earlier in the ring. */
-export function turnedBy(places: number): Naming {
+export function rotatedBy(places: number): Permutation {
   return unchanged.map((name, place) => unchanged[(place + places) % 3] ?? name)
 }
 
 /** A copy of plain data with renamed members and disks. */
-export function renamed<Data>(data: Data, naming: Naming): Data
-export function renamed(data: unknown, naming: Naming): unknown {
+export function renamed<Data>(data: Data, naming: Permutation): Data
+export function renamed(data: unknown, naming: Permutation): unknown {
   if (typeof data === 'string') return renamedText(data, naming)
   if (typeof data !== 'object' || data === null || data instanceof Uint8Array) return data
   if (Array.isArray(data)) return inOrder(data.map((each: unknown) => renamed(each, naming)))
@@ -43,10 +43,10 @@ export function renamed(data: unknown, naming: Naming): unknown {
 function inOrder(list: readonly unknown[]): readonly unknown[] {
   const isMember = (each: unknown): each is Configuration[number] =>
     typeof each === 'object' && each !== null && 'isLearner' in each
-  return list.every(isMember) ? ascending(list) : list
+  return list.every(isMember) ? sortedById(list) : list
 }
 
-function renamedText(text: string, naming: Naming): string {
+function renamedText(text: string, naming: Permutation): string {
   const place = ['n1', 'n2', 'n3'].indexOf(text.slice(0, 2))
   return place < 0 ? text : `${naming[place]}${text.slice(2)}`
 }

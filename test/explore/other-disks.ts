@@ -4,7 +4,7 @@ import { assert } from '../../src/base/assert.ts'
 import { asDiskId } from '../../src/base/ids.ts'
 import { currentDisk, isVoter } from '../../src/raft/members.ts'
 import type { Member } from './member.ts'
-import { everybody } from './names.ts'
+import { allMembers } from './names.ts'
 import type { MemberEvent } from './turn.ts'
 
 export interface DiskView {
@@ -23,7 +23,7 @@ export function viewOf({ state, disk, lost }: Member): DiskView {
     hasLost: lost.length > 0,
     counts: isVoter(state),
     leads: state.role.kind === 'leader',
-    currentDisk: everybody.map((id) => numberOf(currentDisk(state, id))),
+    currentDisk: allMembers.map((id) => numberOf(currentDisk(state, id))),
   }
 }
 
@@ -47,7 +47,7 @@ export function diskEvents(views: readonly DiskView[], place: number): readonly 
   for (const distance of [1, 2]) {
     const { has, hasLost } = at(views, (place + distance) % 3)
     if (!hasLost || view.currentDisk[distance] === has) continue
-    const member = at(everybody, distance)
+    const member = at(allMembers, distance)
     events.push({ kind: 'replaces', member, diskId: asDiskId(`${member}.${has}`) })
   }
   return events

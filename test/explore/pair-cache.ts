@@ -2,12 +2,12 @@
 // time.
 
 export class PairCache {
-  readonly #reckon: (a: number, b: number) => number
+  readonly #compute: (a: number, b: number) => number
   #count = 0
   #table = new Int32Array(3 * 1024).fill(free)
 
-  constructor(reckon: (a: number, b: number) => number) {
-    this.#reckon = reckon
+  constructor(compute: (a: number, b: number) => number) {
+    this.#compute = compute
   }
 
   of(a: number, b: number): number {
@@ -15,7 +15,7 @@ export class PairCache {
     const known = this.#table[at + 2] ?? free
     if (known !== free) return known
     // Computing the result may have grown the table.
-    const result = this.#reckon(a, b)
+    const result = this.#compute(a, b)
     if (6 * ++this.#count > this.#table.length) this.#grow()
     put(this.#table, a, b, result)
     return result

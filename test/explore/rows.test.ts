@@ -14,7 +14,7 @@ t.test('a row is found again among many, with its associated value', async (t) =
   const read = new Int32Array(2)
   for (let number = 0; number < count; number++) {
     rows.read(number, read)
-    const isSame = read.join() === row(number).join() && rows.besideAt(number) === 2 * number
+    const isSame = read.join() === row(number).join() && rows.valueAt(number) === 2 * number
     if (isSame && rows.get(row(number)) === 2 * number && !rows.add(row(number), 0)) known++
   }
   t.equal(known, count)

@@ -20,7 +20,7 @@ export class Rows {
   }
 
   /** Adds a row unless it is present, and returns whether it was new. */
-  add(row: Row, beside: number): boolean {
+  add(row: Row, value: number): boolean {
     if (this.#slots.length < 2 * this.count + 2) this.#grow()
     const slot = this.#slotOf(row)
     if (this.#slots[slot] !== 0) return false
@@ -30,7 +30,7 @@ export class Rows {
     assert(block !== undefined, 'there is a block to write to')
     const start = at * (this.width + 1)
     for (let column = 0; column < this.width; column++) block[start + column] = row[column] ?? 0
-    block[start + this.width] = beside
+    block[start + this.width] = value
     this.#slots[slot] = ++this.count
     return true
   }
@@ -38,7 +38,7 @@ export class Rows {
   /** Returns the row's associated value, or null if the row is absent. */
   get(row: Row): number | null {
     const number = this.#slots[this.#slotOf(row)] ?? 0
-    return number === 0 ? null : this.besideAt(number - 1)
+    return number === 0 ? null : this.valueAt(number - 1)
   }
 
   read(place: number, into: Row): void {
@@ -48,7 +48,7 @@ export class Rows {
     for (let column = 0; column < this.width; column++) into[column] = block[start + column] ?? 0
   }
 
-  besideAt(place: number): number {
+  valueAt(place: number): number {
     const block = this.#blocks[Math.floor(place / blockRows)]
     return block?.[(place % blockRows) * (this.width + 1) + this.width] ?? 0
   }

@@ -18,7 +18,7 @@ function counting(max: number, { forbidden = Infinity, wall = Infinity } = {}): 
     check: ([number]) => {
       if (number === forbidden) throw new AssertionFailure(`the state ${forbidden}`)
     },
-    tell: ([number], by) => `${number} + ${by}`,
+    describe: ([number], by) => `${number} + ${by}`,
   }
 }
 

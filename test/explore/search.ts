@@ -16,7 +16,7 @@ export interface Space {
   canonicalize(state: Row): void
   /** Throws AssertionFailure if this state violates an invariant. */
   check(state: Row): void
-  tell(state: Row, choice: number): string
+  describe(state: Row, choice: number): string
 }
 
 export interface Report {
@@ -27,10 +27,10 @@ export interface Report {
   readonly seconds: number
   /** Whether all reachable states were visited. */
   readonly isComplete: boolean
-  readonly violation: Breach | null
+  readonly violation: Violation | null
 }
 
-export interface Breach {
+export interface Violation {
   readonly message: string
   /** The steps that lead to the violation. */
   readonly script: readonly string[]
@@ -41,7 +41,7 @@ const reportEvery = 1024
 
 /** Searches until all states are visited, an invariant is violated, or the state limit is reached. */
 export function explore(space: Space, statesMax: number): Report {
-  const walk = walkThrough(space, statesMax)
+  const walk = exploreInSteps(space, statesMax)
   for (;;) {
     const { done, value } = walk.next()
     if (done === true) return value
@@ -49,66 +49,66 @@ export function explore(space: Space, statesMax: number): Report {
 }
 
 /** Runs the search as a generator that periodically yields its progress, so that the caller can do other work. */
-export function* walkThrough(space: Space, statesMax: number): Generator<Report, Report> {
+export function* exploreInSteps(space: Space, statesMax: number): Generator<Report, Report> {
   const began = performance.now()
-  const met = new Rows(space.width)
+  const visited = new Rows(space.width)
   const state = space.start()
   const next = new Int32Array(space.width)
   space.canonicalize(state)
-  met.add(state, 0)
+  visited.add(state, 0)
   let [transitions, depth, levelEnd] = [0, 0, 1]
-  const report = (isComplete: boolean, violation: Breach | null = null): Report => {
+  const report = (isComplete: boolean, violation: Violation | null = null): Report => {
     const seconds = (performance.now() - began) / 1000
-    return { states: met.count, transitions, depth, seconds, isComplete, violation }
+    return { states: visited.count, transitions, depth, seconds, isComplete, violation }
   }
-  for (let number = 0; number < met.count; number++) {
+  for (let number = 0; number < visited.count; number++) {
     if (number === levelEnd) {
       depth++
-      levelEnd = met.count
+      levelEnd = visited.count
     }
     if (number % reportEvery === 0) yield report(false)
-    met.read(number, state)
+    visited.read(number, state)
     try {
       for (const choice of space.choices(state)) {
         transitions++
         space.perform(state, choice, next)
         space.canonicalize(next)
-        if (!met.add(next, number)) continue
+        if (!visited.add(next, number)) continue
         space.check(next)
-        if (met.count === statesMax) return report(false)
+        if (visited.count === statesMax) return report(false)
       }
     } catch (error) {
       if (!(error instanceof AssertionFailure)) throw error
-      return report(false, tellBreach(space, pathTo(met, number)))
+      return report(false, buildCounterexample(space, pathTo(visited, number)))
     }
   }
   return report(true)
 }
 
 /** The states on the way to `number`, starting with the first state. */
-function pathTo(met: Rows, number: number): readonly Row[] {
+function pathTo(visited: Rows, number: number): readonly Row[] {
   const path: Row[] = []
-  for (let at = number; ; at = met.besideAt(at)) {
-    const state = new Int32Array(met.width)
-    met.read(at, state)
+  for (let at = number; ; at = visited.valueAt(at)) {
+    const state = new Int32Array(visited.width)
+    visited.read(at, state)
     path.push(state)
     if (at === 0) return path.reverse()
   }
 }
 
 /** Builds the counterexample by replaying the path without symmetry reduction, followed by the violating step. */
-function tellBreach(space: Space, path: readonly Row[]): Breach {
+function buildCounterexample(space: Space, path: readonly Row[]): Violation {
   const script: string[] = []
   let state = space.start()
   for (const wanted of path.slice(1)) {
     const step = stepsFrom(space, state).find(({ settled }) => settled !== null && isSame(settled, wanted))
     assert(step !== undefined, 'a path can be repeated')
-    script.push(space.tell(state, step.choice))
+    script.push(space.describe(state, step.choice))
     state = step.next
   }
   const last = stepsFrom(space, state).find(({ violation }) => violation !== null)
   assert(last !== undefined && last.violation !== null, 'a violation can be repeated')
-  return { message: last.violation, script: [...script, space.tell(state, last.choice)] }
+  return { message: last.violation, script: [...script, space.describe(state, last.choice)] }
 }
 
 interface Step {

@@ -8,19 +8,19 @@ import type { Entry } from '../../src/raft/entry.ts'
 import type { Input, MemberChange } from '../../src/raft/input.ts'
 import { checkState, checkTransition, summarize } from '../../src/raft/invariants.ts'
 import type { RaftState } from '../../src/raft/state.ts'
-import { foundedWith } from '../support/raft/founding.ts'
+import { bootstrappedWith } from '../support/raft/founding.ts'
 import { snapshotAt } from '../support/raft/log-image.ts'
-import type { Happening } from '../support/raft/world.ts'
-import { checkApplied, checkMemory, checkSaid, checkStored } from './member-checks.ts'
-import { drawnTimeoutMs, emptyDisk, imageOf, logOf, options, settled, started, written } from './member.ts'
-import type { Disk, Member, Waiting, Word, Write } from './member.ts'
-import { everybody, renamed, self, unchanged } from './names.ts'
+import type { UntimedInput } from '../support/raft/world.ts'
+import { checkApplied, checkMemory, checkSent, checkStored } from './member-checks.ts'
+import { drawnTimeoutMs, emptyDisk, imageOf, logOf, options, normalized, started, written } from './member.ts'
+import type { Disk, Member, HeldEnvelope, Envelope, Write } from './member.ts'
+import { allMembers, renamed, self, unchanged } from './names.ts'
 
 /** `step`, or a broken version of it in tests. */
 export type Core = (state: RaftState, input: Input) => readonly Effect[]
 
 export type MemberEvent =
-  | Hears
+  | Delivery
   /** The oldest writes become durable together. */
   | { readonly kind: 'stores'; readonly count: number; readonly endsTurn: boolean }
   /** A follower or candidate campaigns; a leader finds that it has lost contact with its followers. */
@@ -37,7 +37,7 @@ export type MemberEvent =
   | { readonly kind: 'meets'; readonly peer: NodeId; readonly restarted: boolean }
 
 /** A message arrives from another member. `isLate`: it arrives after the receiver's leader stickiness has lapsed. */
-export interface Hears extends Omit<Word, 'to'> {
+export interface Delivery extends Omit<Envelope, 'to'> {
   readonly kind: 'hears'
   readonly from: NodeId
   readonly isLate: boolean
@@ -52,46 +52,46 @@ const timeoutMs = drawnTimeoutMs + 50
 const quorumLostMs = options.electionTimeoutMaxMs + 100
 const notStickyMs = options.electionTimeoutMinMs + 100
 
-export interface Life {
+export interface TurnResult {
   readonly member: Member
-  readonly said: readonly Word[]
+  readonly sent: readonly Envelope[]
 }
 
 /** Returns the member after the event, and what it sends. With `instant`, writes complete within the turn. */
-export function live(member: Member, event: MemberEvent, shell: { core: Core; writes: 'slow' | 'instant' }): Life {
+export function runEvent(member: Member, event: MemberEvent, shell: { core: Core; writes: 'slow' | 'instant' }): TurnResult {
   const { disk, lost, queue } = member
   switch (event.kind) {
     case 'restarts':
-      return { member: started({ ...member, disk: queue.slice(0, event.durable).reduce(written, disk) }), said: [] }
+      return { member: started({ ...member, disk: queue.slice(0, event.durable).reduce(written, disk) }), sent: [] }
     case 'losesItsDisk': {
       const empty = emptyDisk(asDiskId(`${self}.${lost.length + 2}`), null)
-      return { member: started({ ...member, disk: empty, lost: [...lost, disk] }), said: [] }
+      return { member: started({ ...member, disk: empty, lost: [...lost, disk] }), sent: [] }
     }
     case 'getsADiskBack': {
       const [former, ...others] = lost
       assert(former !== undefined, 'it had another disk before')
-      return { member: started({ ...member, disk: former, lost: [...others, disk] }), said: [] }
+      return { member: started({ ...member, disk: former, lost: [...others, disk] }), sent: [] }
     }
     default: {
       const turn = new Turn(member, shell.core)
       turn.take(event)
       if (shell.writes === 'instant') turn.storeAll()
-      return { member: turn.finish(), said: turn.said }
+      return { member: turn.finish(), sent: turn.sent }
     }
   }
 }
 
-type Lived = Exclude<MemberEvent, { kind: 'restarts' | 'losesItsDisk' | 'getsADiskBack' }>
+type TurnEvent = Exclude<MemberEvent, { kind: 'restarts' | 'losesItsDisk' | 'getsADiskBack' }>
 
 class Turn {
-  readonly said: Word[] = []
+  readonly sent: Envelope[] = []
   /** Whether a tick follows this input. If false, another input comes first. */
   #endsTurn = true
   readonly #core: Core
   readonly #state: RaftState
   #disk: Disk
   #queue: readonly Write[]
-  #outbox: readonly Waiting[]
+  #outbox: readonly HeldEnvelope[]
   #readAt: Index | null
   /** The entries of the snapshot that arrived in this turn, and its sender. */
   #snapshot: { readonly from: NodeId; readonly entries: readonly Entry[] } | null = null
@@ -110,7 +110,7 @@ class Turn {
   finish(): Member {
     const { role, currentTerm } = this.#state
     const { lost, led } = this.#before
-    return settled({
+    return normalized({
       state: this.#state,
       disk: this.#disk,
       lost,
@@ -121,44 +121,44 @@ class Turn {
     })
   }
 
-  take(event: Lived): void {
+  take(event: TurnEvent): void {
     if ('endsTurn' in event) this.#endsTurn = event.endsTurn
     switch (event.kind) {
       case 'hears':
         if (event.entries !== undefined) this.#snapshot = { from: event.from, entries: event.entries }
-        return this.#give(event.happening, event.isLate ? notStickyMs : 0)
+        return this.#feed(event.happening, event.isLate ? notStickyMs : 0)
       case 'stores':
         return this.#store(event.count)
       case 'storesThatItCounts':
         this.#disk = { ...this.#disk, voterSince: this.#state.storingVoterSince }
-        return this.#give({ kind: 'voterSinceStored' })
+        return this.#feed({ kind: 'voterSinceStored' })
       case 'timesOut':
         return this.#passTimeout()
       case 'ticks':
-        return this.#give({ kind: 'tick' }, 0)
+        return this.#feed({ kind: 'tick' }, 0)
       case 'beats':
         if (this.#state.role.kind === 'leader') this.#state.role.heartbeatDueAt = 0
-        return this.#give({ kind: 'tick' })
+        return this.#feed({ kind: 'tick' })
       case 'givesTransferUp':
-        return this.#give({ kind: 'tick' }, options.electionTimeoutMaxMs)
+        return this.#feed({ kind: 'tick' }, options.electionTimeoutMaxMs)
       case 'proposes':
-        return this.#give({ kind: 'propose', payload: Uint8Array.of(120), note: null, exempt: false })
+        return this.#feed({ kind: 'propose', payload: Uint8Array.of(120), note: null, exempt: false })
       case 'reads':
-        return this.#give({ kind: 'read', id: 1 })
+        return this.#feed({ kind: 'read', id: 1 })
       case 'trims': {
         const upTo = this.#state.appliedIndex
         this.#disk = { ...this.#disk, checkpoint: upTo }
-        return this.#give({ kind: 'trimLog', upTo })
+        return this.#feed({ kind: 'trimLog', upTo })
       }
       case 'handsOver':
-        return this.#give({ kind: 'transferLeadership', to: event.to })
+        return this.#feed({ kind: 'transferLeadership', to: event.to })
       case 'replaces':
-        return this.#give({ kind: 'replaceMember', member: event.member, diskId: event.diskId })
+        return this.#feed({ kind: 'replaceMember', member: event.member, diskId: event.diskId })
       case 'changes':
-        return this.#give({ kind: 'changeMembers', change: event.change, addresses: new Map() })
+        return this.#feed({ kind: 'changeMembers', change: event.change, addresses: new Map() })
       case 'meets':
         if (event.restarted) this.#step({ kind: 'peerGone', peer: event.peer }, 0)
-        return this.#give({ kind: 'peerConnected', peer: event.peer, restarted: event.restarted })
+        return this.#feed({ kind: 'peerConnected', peer: event.peer, restarted: event.restarted })
       default:
         return unreachable(event)
     }
@@ -169,7 +169,7 @@ class Turn {
   }
 
   /** Feeds an input to the core, followed by the tick that ends the turn. */
-  #give(happening: Happening, now = 0): void {
+  #feed(happening: UntimedInput, now = 0): void {
     if (happening.kind !== 'tick') this.#step(happening, now)
     if (this.#endsTurn) this.#step({ kind: 'tick' }, now)
   }
@@ -180,7 +180,7 @@ class Turn {
    */
   #passTimeout(): void {
     const state = this.#state
-    this.#give({ kind: 'tick' }, state.role.kind === 'leader' ? quorumLostMs : timeoutMs)
+    this.#feed({ kind: 'tick' }, state.role.kind === 'leader' ? quorumLostMs : timeoutMs)
     if (state.role.kind !== 'preCandidate') return
     const { preVoteRound } = state.role
     const message = {
@@ -190,7 +190,7 @@ class Turn {
       granted: true,
     } as const
     for (const { id: from, diskId: disk } of state.configuration)
-      this.#give({ kind: 'message', from, voter: { disk, since: state.log.lastIndex }, message }, timeoutMs)
+      this.#feed({ kind: 'message', from, voter: { disk, since: state.log.lastIndex }, message }, timeoutMs)
   }
 
   #store(count: number): void {
@@ -205,11 +205,11 @@ class Turn {
     }
     const free = this.#outbox.filter(({ after }) => after <= writeNumber)
     this.#outbox = this.#outbox.filter(({ after }) => after > writeNumber)
-    for (const { after: _, ...word } of free) this.#say(word)
-    this.#give({ kind: 'persisted', writeNumber })
+    for (const { after: _, ...word } of free) this.#emit(word)
+    this.#feed({ kind: 'persisted', writeNumber })
   }
 
-  #step(happening: Happening, now: number): void {
+  #step(happening: UntimedInput, now: number): void {
     const state = this.#state
     const before = summarize(state)
     const effects = this.#core(state, { ...happening, now } as Input)
@@ -270,20 +270,20 @@ class Turn {
   #send({ to, voter, message, after }: Send): void {
     if (message.kind === 'preVote' || message.kind === 'preVoteResponse') return
     const word = { to, happening: { kind: 'message', from: self, voter, message } } as const
-    if (after === null) this.#say(word)
+    if (after === null) this.#emit(word)
     else this.#outbox = [...this.#outbox, { ...word, after }]
   }
 
-  #say(word: Word): void {
-    checkSaid(this.#disk, word)
-    this.said.push(word)
+  #emit(word: Envelope): void {
+    checkSent(this.#disk, word)
+    this.sent.push(word)
   }
 
   #sendSnapshot(to: NodeId): void {
     const { checkpoint, entries } = this.#disk
-    const snapshot = snapshotAt(imageOf(this.#disk), checkpoint, foundedWith(everybody))
+    const snapshot = snapshotAt(imageOf(this.#disk), checkpoint, bootstrappedWith(allMembers))
     const senderTerm: Term = this.#state.currentTerm
-    this.#say({
+    this.#emit({
       to,
       happening: { kind: 'snapshotReceived', snapshot, senderTerm },
       entries: entries.slice(0, checkpoint),
@@ -296,6 +296,6 @@ class Turn {
   }
 
   #endSnapshot(to: NodeId, index: Index): void {
-    this.said.push({ to, happening: { kind: 'snapshotEnded', to: self, index } })
+    this.sent.push({ to, happening: { kind: 'snapshotEnded', to: self, index } })
   }
 }

@@ -3,21 +3,21 @@ import { fork } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
 import { compiled } from '../support/compiled.ts'
 import type { Report } from './search.ts'
-import type { WalkRequest, Word } from './walker.ts'
+import type { ExplorationRequest, ProgressMessage } from './walker.ts'
 
-export interface Walk {
+export interface Exploration {
   readonly walker: ChildProcess
   /** Rejects if the process exits before the exploration finishes. */
   readonly report: Promise<Report>
 }
 
-export function startWalk(request: WalkRequest, told: (soFar: Report) => void): Walk {
+export function startExploration(request: ExplorationRequest, onProgress: (soFar: Report) => void): Exploration {
   const walker = fork(compiled('test/explore/walker.js'))
   const report = new Promise<Report>((resolve, reject) => {
-    let last: Word | null = null
-    walker.on('message', (word: Word) => {
+    let last: ProgressMessage | null = null
+    walker.on('message', (word: ProgressMessage) => {
       last = word
-      told(word.report)
+      onProgress(word.report)
     })
     walker.on('error', reject)
     walker.on('exit', (code, signal) => {

@@ -7,7 +7,7 @@ import type { RaftBounds } from './moves.ts'
 import { RaftSpace } from './raft-space.ts'
 import type { Space } from './search.ts'
 
-export type World =
+export type Model =
   | { readonly kind: 'raft'; readonly bounds: RaftBounds }
   | { readonly kind: 'locks'; readonly bounds: LockBounds }
 
@@ -31,7 +31,7 @@ export const smallest: RaftBounds = {
   from: 'elected',
 }
 
-export const worlds: Readonly<Record<string, World>> = {
+export const models: Readonly<Record<string, Model>> = {
   elections: raft({ from: 'nothing', commands: 1 }),
   commands: raft({ commands: 1, drops: 1 }),
   cuts: raft({ commands: 1, cuts: 1 }),
@@ -59,15 +59,15 @@ export const worlds: Readonly<Record<string, World>> = {
   timedBacklogs: { kind: 'locks', bounds: { commands: 3, passes: 3, modes: 'timed', phaseWorkMax: 1 } },
 }
 
-function raft(bounds: Partial<RaftBounds>): World {
+function raft(bounds: Partial<RaftBounds>): Model {
   return { kind: 'raft', bounds: { ...smallest, ...bounds } }
 }
 
-export function spaceOf(world: World): Space {
-  return world.kind === 'raft' ? new RaftSpace(world.bounds) : new LockSpace(world.bounds)
+export function spaceOf(model: Model): Space {
+  return model.kind === 'raft' ? new RaftSpace(model.bounds) : new LockSpace(model.bounds)
 }
 
-const words: Readonly<Record<string, readonly string[]>> = {
+const enumValues: Readonly<Record<string, readonly string[]>> = {
   network: ['fifo', 'any'],
   writes: ['slow', 'instant'],
   turns: ['short', 'any'],
@@ -78,17 +78,17 @@ const words: Readonly<Record<string, readonly string[]>> = {
 export const boundNames: readonly string[] = [...Object.keys(smallest), 'passes', 'modes']
 
 /** Returns the model with its bounds overridden by command-line flags. */
-export function bounded(world: World, given: readonly (readonly [string, string | undefined])[]): World {
+export function bounded(model: Model, given: readonly (readonly [string, string | undefined])[]): Model {
   const changes = given.map(([name, text = '']) => {
-    assert(name in world.bounds, `${world.kind} worlds have no bound ${name}`)
-    const isFit = words[name]?.includes(text) ?? /^\d+$/.test(text)
-    assert(isFit, `--${name} ${words[name]?.join(' or ') ?? 'is a number'}, not ${text}`)
-    return [name, name in words ? text : Number(text)] as const
+    assert(name in model.bounds, `${model.kind} worlds have no bound ${name}`)
+    const isFit = enumValues[name]?.includes(text) ?? /^\d+$/.test(text)
+    assert(isFit, `--${name} ${enumValues[name]?.join(' or ') ?? 'is a number'}, not ${text}`)
+    return [name, name in enumValues ? text : Number(text)] as const
   })
-  return withBounds(world, Object.fromEntries(changes))
+  return withBounds(model, Object.fromEntries(changes))
 }
 
-function withBounds(world: World, changes: object): World {
-  if (world.kind === 'raft') return { kind: 'raft', bounds: { ...world.bounds, ...changes } }
-  return { kind: 'locks', bounds: { ...world.bounds, ...changes } }
+function withBounds(model: Model, changes: object): Model {
+  if (model.kind === 'raft') return { kind: 'raft', bounds: { ...model.bounds, ...changes } }
+  return { kind: 'locks', bounds: { ...model.bounds, ...changes } }
 }

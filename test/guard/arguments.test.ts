@@ -20,7 +20,7 @@ import {
   postgresTokens,
   redisTokens,
 } from '../../src/guard/index.ts'
-import { temporaryFolder } from '../storage/temporary-folder.ts'
+import { temporaryDirectory } from '../storage/temporary-folder.ts'
 
 type Call = (given: never) => unknown
 
@@ -33,7 +33,7 @@ const postgres = { query: reached }
 const fence = { resource: 'cart', token: 34 }
 
 /** Asserts that `call` rejects each invalid argument with the matching error message. */
-async function refuses(t: Test, call: Call, wrong: readonly [given: unknown, says: RegExp][]): Promise<void> {
+async function assertRejects(t: Test, call: Call, wrong: readonly [given: unknown, says: RegExp][]): Promise<void> {
   for (const [given, message] of wrong) {
     await t.rejects(async () => call(given as never), { name: 'GuardError', code: 'invalid_option', message })
   }
@@ -41,7 +41,7 @@ async function refuses(t: Test, call: Call, wrong: readonly [given: unknown, say
 
 t.test('guardedSet accepts only strings, numbers and Buffers, and validates its options', async (t) => {
   const set = { ...fence, key: 'cart', value: 'x' }
-  await refuses(t, (given: object) => guardedSet(redis, { ...set, ...given }), [
+  await assertRejects(t, (given: object) => guardedSet(redis, { ...set, ...given }), [
     [{ value: { items: 3 } }, /^value: must be a string, a number or a Buffer .*, not an object$/],
     [{ value: { key: 'cart' } }, /^value: /],
     [{ value: new Date() }, /^value: .* not an object of class Date$/],
@@ -61,7 +61,7 @@ t.test('guardedSet accepts only strings, numbers and Buffers, and validates its 
 })
 
 t.test('guardedCommands takes lists of words, with every key as { key }', async (t) => {
-  await refuses(t, (commands: never) => guardedCommands(redis, { ...fence, commands }), [
+  await assertRejects(t, (commands: never) => guardedCommands(redis, { ...fence, commands }), [
     [undefined, /^commands: must be a list of commands, not undefined$/],
     ['SET cart x', /^commands: /],
     [['SET', 'cart', 'x'], /^commands\[0\]: must be a list of words, not the string "SET"$/],
@@ -76,7 +76,7 @@ t.test('guardedCommands takes lists of words, with every key as { key }', async 
     // eslint-disable-next-line no-sparse-arrays
     [[['SET', { key: 'a' }, ,]], /^commands\[0\]\[2\]: .* not undefined$/],
   ])
-  await refuses(t, (given: object) => guardedCommands(redis, { ...fence, commands: [], ...given }), [
+  await assertRejects(t, (given: object) => guardedCommands(redis, { ...fence, commands: [], ...given }), [
     [{ value: 'x' }, /^"value": there is no such option$/],
   ])
 })
@@ -89,12 +89,12 @@ t.test(
     const notConnections: readonly unknown[] = [undefined, null, 'redis://127.0.0.1', {}, { query: 1, eval: reached }]
     const redisWrong = notConnections.map((given): [unknown, RegExp] => [given, lacksScripts])
     const postgresWrong = notConnections.map((given): [unknown, RegExp] => [given, lacksQuery])
-    await refuses(t, (given) => guardedSet(given, { ...fence, key: 'cart', value: 'x' }), redisWrong)
-    await refuses(t, (given) => redisTokens(given), redisWrong)
-    await refuses(t, (given) => guardedTransaction(given, fence, async () => {}), postgresWrong)
-    await refuses(t, (given) => guardOpenTransaction(given, fence), postgresWrong)
-    await refuses(t, (given) => installPostgresGuard(given), postgresWrong)
-    await refuses(t, (given) => postgresTokens(given), postgresWrong)
+    await assertRejects(t, (given) => guardedSet(given, { ...fence, key: 'cart', value: 'x' }), redisWrong)
+    await assertRejects(t, (given) => redisTokens(given), redisWrong)
+    await assertRejects(t, (given) => guardedTransaction(given, fence, async () => {}), postgresWrong)
+    await assertRejects(t, (given) => guardOpenTransaction(given, fence), postgresWrong)
+    await assertRejects(t, (given) => installPostgresGuard(given), postgresWrong)
+    await assertRejects(t, (given) => postgresTokens(given), postgresWrong)
   },
 )
 
@@ -105,16 +105,16 @@ t.test('the PostgreSQL guard validates its options', async (t) => {
     [{ idleMs: '5s' }, /^idleMs: .* not the string "5s"$/],
     [{ idleMs: Infinity }, /^idleMs: /],
   ]
-  await refuses(t, (given: object) => guardedTransaction(postgres, { ...fence, ...given }, reached), wrong)
-  await refuses(t, (given: object) => guardOpenTransaction(postgres, { ...fence, ...given }), wrong)
-  await refuses(t, (work) => guardedTransaction(postgres, fence, work), [[undefined, /^work: must be a function/]])
-  await refuses(t, (options) => guardedTransaction(postgres, options, reached), [[undefined, /^options: must be/]])
+  await assertRejects(t, (given: object) => guardedTransaction(postgres, { ...fence, ...given }, reached), wrong)
+  await assertRejects(t, (given: object) => guardOpenTransaction(postgres, { ...fence, ...given }), wrong)
+  await assertRejects(t, (work) => guardedTransaction(postgres, fence, work), [[undefined, /^work: must be a function/]])
+  await assertRejects(t, (options) => guardedTransaction(postgres, options, reached), [[undefined, /^options: must be/]])
 })
 
 t.test('the file guard takes a path and text or bytes, and writes nothing otherwise', async (t) => {
-  const folder = temporaryFolder(t)
+  const folder = temporaryDirectory(t)
   const path = join(folder, 'file')
-  await refuses(t, (content) => guardedReplace({ path, token: 34 }, content), [
+  await assertRejects(t, (content) => guardedReplace({ path, token: 34 }, content), [
     [undefined, /^content: must be a string or bytes, not undefined$/],
     [{ items: 3 }, /^content: /],
     [['a', 'b'], /^content: /],
@@ -124,9 +124,9 @@ t.test('the file guard takes a path and text or bytes, and writes nothing otherw
     [{ path: '' }, /^path: /],
     [{ permissions: 0o600 }, /^"permissions": there is no such option$/],
   ]
-  await refuses(t, (given: object) => guardedReplace({ path, token: 34, ...given }, 'x'), wrong)
-  await refuses(t, (given: object) => guardedRead({ path, token: 34, ...given }), wrong)
-  await refuses(t, (given) => fileTokens(given), [
+  await assertRejects(t, (given: object) => guardedReplace({ path, token: 34, ...given }, 'x'), wrong)
+  await assertRejects(t, (given: object) => guardedRead({ path, token: 34, ...given }), wrong)
+  await assertRejects(t, (given) => fileTokens(given), [
     [undefined, /^options: /],
     [{ path }, /^"path": /],
     [{ folder: '' }, /^folder: /],
@@ -136,7 +136,7 @@ t.test('the file guard takes a path and text or bytes, and writes nothing otherw
 
 t.test('a fence may be the lock itself, or what fencingOf returns, with all their fields', async (t) => {
   const lock = { what: 'lock', name: 'orders', token: 34, sequence: 3, ttlMs: 30_000 }
-  const path = join(temporaryFolder(t), 'file')
+  const path = join(temporaryDirectory(t), 'file')
   await guardedReplace({ path, ...lock }, 'x')
   const fencing = { ...fence, confirm: async () => {} }
   t.equal(String(await guardedRead({ path, ...fencing })), 'x')
@@ -150,14 +150,14 @@ t.test('a token passed as a string is rejected, and the error says how to conver
 })
 
 t.test('memoryTokens and the HTTP guards validate their options', async (t) => {
-  await refuses(t, (given) => memoryTokens(given), [
+  await assertRejects(t, (given) => memoryTokens(given), [
     [{ max: 5 }, /^"max": there is no such option$/],
     [{ resourcesMax: '5' }, /^resourcesMax: /],
     [{ resourcesMax: Number.NaN }, /^resourcesMax: /],
   ])
   const [tokens, resource] = [memoryTokens(), () => 'orders']
   for (const fencing of [expressFencing, fastifyFencing]) {
-    await refuses(t, (given) => fencing(given), [
+    await assertRejects(t, (given) => fencing(given), [
       [undefined, /^options: /],
       [{ resource }, /^tokens: must have the method admit, not undefined$/],
       [{ tokens }, /^resource: must be a function, not undefined$/],

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { fc } from '../support/fast-check.ts'
-import { highestMark, replace, see } from '../../src/guard/fence-folder.ts'
+import { highestMark, replace, recordToken } from '../../src/guard/fence-folder.ts'
 import type { WriteOutcome } from '../../src/guard/fence-folder.ts'
 import { ModelDisk, fencePath, guardedPath } from './model-folder.ts'
 import type { Draws } from './model-folder.ts'
@@ -16,7 +16,7 @@ const tasks = fc.array(
 )
 const draws = fc.array(fc.nat(239), { minLength: 30, maxLength: 160 })
 
-interface Ended {
+interface TaskResult {
   readonly task: Task
   readonly outcome: WriteOutcome
   /** The number of writes that had taken effect when the task ended. */
@@ -24,11 +24,11 @@ interface Ended {
 }
 
 /** Starts all tasks concurrently, each in its own simulated process. */
-function start(disk: ModelDisk, all: readonly Task[]): Ended[] {
-  const ended: Ended[] = []
+function start(disk: ModelDisk, all: readonly Task[]): TaskResult[] {
+  const ended: TaskResult[] = []
   all.forEach((task, n) => {
     const whole = { fileSystem: disk.folder(`p${n}`), fence: fencePath, token: task.token, content: `${task.token}` }
-    const work = task.kind === 'see' ? see(whole) : replace({ ...whole, access: null }, guardedPath)
+    const work = task.kind === 'see' ? recordToken(whole) : replace({ ...whole, access: null }, guardedPath)
     void work.then((outcome) => ended.push({ task, outcome, landed: disk.landed.length }))
   })
   return ended

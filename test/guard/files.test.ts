@@ -15,15 +15,15 @@ import { createInterface } from 'node:readline'
 import { spawnForTest } from '../support/processes/end-with-test.ts'
 import { compiled } from '../support/compiled.ts'
 import { fileTokens, guardedRead, guardedReplace } from '../../src/guard/index.ts'
-import { temporaryFolder } from '../storage/temporary-folder.ts'
+import { temporaryDirectory } from '../storage/temporary-folder.ts'
 import { keepsHighestTokens } from './tokens-conformance.ts'
 
 t.test('fileTokens remembers the highest token of each resource', (t) =>
-  keepsHighestTokens(t, fileTokens({ folder: temporaryFolder(t) }), 15),
+  keepsHighestTokens(t, fileTokens({ folder: temporaryDirectory(t) }), 15),
 )
 
 t.test('the same or a later holder may replace a file, and a former one is rejected', async (t) => {
-  const path = join(temporaryFolder(t), 'file')
+  const path = join(temporaryDirectory(t), 'file')
   await guardedReplace({ path, token: 33 }, 'first')
   t.equal(readFileSync(path, 'utf8'), 'first')
   await guardedReplace({ path, token: 34 }, new Uint8Array([104, 105]))
@@ -37,7 +37,7 @@ t.test('the same or a later holder may replace a file, and a former one is rejec
 })
 
 t.test('once a holder has read a file, a former one can no longer write it', async (t) => {
-  const path = join(temporaryFolder(t), 'file')
+  const path = join(temporaryDirectory(t), 'file')
   t.equal(await guardedRead({ path, token: 33 }), null)
   await guardedReplace({ path, token: 33 }, 'balance 1')
   t.equal(String(await guardedRead({ path, token: 34 })), 'balance 1')
@@ -46,7 +46,7 @@ t.test('once a holder has read a file, a former one can no longer write it', asy
 })
 
 t.test('a file keeps its permissions, and all its names share one guard', async (t) => {
-  const folder = temporaryFolder(t)
+  const folder = temporaryDirectory(t)
   const path = join(folder, 'file')
   writeFileSync(path, 'before')
   chmodSync(path, 0o640)
@@ -61,7 +61,7 @@ const isRoot = process.getuid?.() === 0
 
 t.test('a file that root replaces keeps its owner, who can still write it', { skip: !isRoot }, async (t) => {
   const [uid, gid] = [1234, 5678]
-  const folder = temporaryFolder(t)
+  const folder = temporaryDirectory(t)
   chownSync(folder, uid, gid)
   chmodSync(folder, 0o750)
   const path = join(folder, 'file')
@@ -92,7 +92,7 @@ t.test(
   'if the group of a file cannot be preserved, the new group gets no extra permissions',
   { skip: !isRoot },
   async (t) => {
-    const folder = temporaryFolder(t)
+    const folder = temporaryDirectory(t)
     chownSync(folder, 1234, 1234)
     const path = join(folder, 'file')
     writeFileSync(path, 'before')
@@ -115,14 +115,14 @@ t.test(
 )
 
 t.test('in a sticky directory like /tmp, the fence directory is not world-writable', async (t) => {
-  const folder = temporaryFolder(t)
+  const folder = temporaryDirectory(t)
   chmodSync(folder, 0o1777)
   await guardedReplace({ path: join(folder, 'file'), token: 34 }, 'x')
   t.equal(statSync(join(folder, 'file.fence')).mode & 0o002, 0, 'nobody else may write there')
 })
 
 t.test('a write through a link to a missing file creates that file', async (t) => {
-  const folder = temporaryFolder(t)
+  const folder = temporaryDirectory(t)
   mkdirSync(join(folder, 'data'))
   symlinkSync(join('data', 'file'), join(folder, 'link'))
   symlinkSync('link', join(folder, 'link to it'))
@@ -132,7 +132,7 @@ t.test('a write through a link to a missing file creates that file', async (t) =
 })
 
 t.test('a write that fails leaves no attempt behind, and throws the error of the file system', async (t) => {
-  const folder = temporaryFolder(t)
+  const folder = temporaryDirectory(t)
   const path = join(folder, 'folder')
   mkdirSync(path)
   await t.rejects(guardedReplace({ path, token: 33 }, 'text'), { code: 'EISDIR' })
@@ -143,7 +143,7 @@ t.test('a write that fails leaves no attempt behind, and throws the error of the
 })
 
 t.test('if many processes write at once, with pauses and kills, none writes after a higher token', async (t) => {
-  const path = join(temporaryFolder(t), 'file')
+  const path = join(temporaryDirectory(t), 'file')
   const writer = compiled('test/guard/file-writer.js')
   const writers = Array.from({ length: 4 }, () => {
     const child = spawnForTest(process.execPath, [writer, path], { stdio: ['pipe', 'pipe', 'inherit'] })

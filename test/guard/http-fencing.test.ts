@@ -10,16 +10,16 @@ import type { FastifyRequest } from 'fastify'
 import { expressFencing, fastifyFencing, fencingOf, memoryTokens } from '../../src/guard/index.ts'
 import type { HighestTokens, RequestWithHeaders } from '../../src/guard/index.ts'
 
-interface Answer {
+interface TestResponse {
   readonly status: number
   readonly type: string | undefined
   readonly body: unknown
 }
 
-type Ask = (call: { method?: string; path: string; token?: string | string[] }) => Promise<Answer>
+type Send = (call: { method?: string; path: string; token?: string | string[] }) => Promise<TestResponse>
 
-interface Served {
-  readonly ask: Ask
+interface TestServer {
+  readonly ask: Send
   readonly close: () => Promise<void>
 }
 
@@ -29,7 +29,7 @@ function resourceOf({ url }: RequestWithHeaders & { readonly url?: string }): st
   return url === '/free' ? null : `row ${url ?? ''}`
 }
 
-async function serveFastify(tokens: HighestTokens): Promise<Served> {
+async function serveFastify(tokens: HighestTokens): Promise<TestServer> {
   const app = fastify()
   await app.register(fastifyFencing({ tokens, resource: resourceOf }))
   app.post('/free', () => ({ unguarded: true }))
@@ -39,10 +39,10 @@ async function serveFastify(tokens: HighestTokens): Promise<Served> {
   })
   await app.listen({ port: 0, host: '127.0.0.1' })
   const address = app.server.address()
-  return { ask: askAt(address), close: () => app.close() }
+  return { ask: senderFor(address), close: () => app.close() }
 }
 
-async function serveExpress(tokens: HighestTokens): Promise<Served> {
+async function serveExpress(tokens: HighestTokens): Promise<TestServer> {
   const app = express()
   // In any other environment Express prints errors to stderr.
   app.set('env', 'test')
@@ -55,11 +55,11 @@ async function serveExpress(tokens: HighestTokens): Promise<Served> {
   return listen(app)
 }
 
-async function listen(listener: RequestListener): Promise<Served> {
+async function listen(listener: RequestListener): Promise<TestServer> {
   const server = createServer(listener).listen(0, '127.0.0.1')
   await once(server, 'listening')
   return {
-    ask: askAt(server.address()),
+    ask: senderFor(server.address()),
     close: async () => {
       server.close()
       server.closeAllConnections()
@@ -68,7 +68,7 @@ async function listen(listener: RequestListener): Promise<Served> {
   }
 }
 
-function askAt(address: unknown): Ask {
+function senderFor(address: unknown): Send {
   const port = typeof address === 'object' && address !== null && 'port' in address ? Number(address.port) : 0
   return async ({ method = 'POST', path, token }) => {
     const headers = token === undefined ? {} : { 'Fencing-Token': token }
@@ -85,8 +85,8 @@ function askAt(address: unknown): Ask {
   }
 }
 
-const doors = { fastify: serveFastify, express: serveExpress }
-for (const [name, serve] of Object.entries(doors)) {
+const frameworks = { fastify: serveFastify, express: serveExpress }
+for (const [name, serve] of Object.entries(frameworks)) {
   t.test(`${name}: a stale token is rejected with 412 and the highest token of the resource`, async (t) => {
     const { ask, close } = await serve(memoryTokens())
     t.teardown(close)

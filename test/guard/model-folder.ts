@@ -2,7 +2,7 @@
 // not include a concurrent change. A process may die before any step. A power failure keeps or loses each unsynced
 // change.
 import { basename, dirname, join } from 'node:path'
-import type { Folder } from '../../src/guard/folder.ts'
+import type { FileSystem } from '../../src/guard/folder.ts'
 
 /** Returns the test's next random non-negative integer, or 0 once they are used up. */
 export type Draws = () => number
@@ -12,7 +12,7 @@ interface Change {
   readonly apply: (files: Map<string, string>) => void
 }
 
-interface Reading {
+interface Listing {
   readonly folder: string
   readonly uncertain: Set<string>
 }
@@ -26,7 +26,7 @@ export class ModelDisk {
   #files = new Map<string, string>()
   #durable = new Map<string, string>()
   #unsynced: Change[] = []
-  readonly #readings = new Set<Reading>()
+  readonly #listings = new Set<Listing>()
   #waiting: Step[] = []
   readonly #draws: Draws
   /** The contents that were renamed into place, in order. */
@@ -45,14 +45,14 @@ export class ModelDisk {
   }
 
   /** Returns the file system as one process sees it. Each operation waits until `run` schedules it. */
-  folder(process: string): Folder {
+  folder(process: string): FileSystem {
     const step = <Result>(take: () => Result): Promise<Result> =>
       new Promise((resolve) => this.#waiting.push({ process, take: () => resolve(take()) }))
     return {
       list: async (folder) => {
         const reading = { folder, uncertain: new Set<string>() }
-        await step(() => this.#readings.add(reading))
-        return step(() => this.#shown(reading))
+        await step(() => this.#listings.add(reading))
+        return step(() => this.#finishListing(reading))
       },
       touch: (path) => step(() => this.#files.has(path) || this.#set(path, '')).then(() => undefined),
       create: (path, content) => step(() => this.#set(path, String(content))),
@@ -100,7 +100,7 @@ export class ModelDisk {
     for (const change of this.#unsynced) if (this.#draws() % 2 === 0) change.apply(this.#durable)
     this.#unsynced = []
     this.#waiting = []
-    this.#readings.clear()
+    this.#listings.clear()
     this.#files = new Map(this.#durable)
   }
 
@@ -129,7 +129,7 @@ export class ModelDisk {
   #change(paths: readonly string[], apply: (files: Map<string, string>) => unknown): void {
     apply(this.#files)
     this.#unsynced.push({ folders: paths.map((path) => dirname(path)), apply })
-    for (const reading of this.#readings) {
+    for (const reading of this.#listings) {
       for (const path of paths) if (dirname(path) === reading.folder) reading.uncertain.add(basename(path))
     }
   }
@@ -139,8 +139,8 @@ export class ModelDisk {
     this.#unsynced = this.#unsynced.filter((change) => !change.folders.includes(folder))
   }
 
-  #shown(reading: Reading): string[] {
-    this.#readings.delete(reading)
+  #finishListing(reading: Listing): string[] {
+    this.#listings.delete(reading)
     const there = new Set(this.names(reading.folder))
     for (const name of reading.uncertain) {
       if (this.#draws() % 2 === 0) there.add(name)

@@ -13,7 +13,7 @@ import {
   postgresTokens,
   redisTokens,
 } from '../../src/guard/index.ts'
-import { temporaryFolder } from '../storage/temporary-folder.ts'
+import { temporaryDirectory } from '../storage/temporary-folder.ts'
 import { startPostgres } from './postgres-server.ts'
 import { startRedis } from './redis-server.ts'
 
@@ -37,7 +37,7 @@ async function compare(what: string, count: number, works: Readonly<Record<strin
 t.setTimeout(0)
 const fence = { resource: 'cost', token: 34 }
 const memory = memoryTokens()
-const folder = temporaryFolder(t)
+const folder = temporaryDirectory(t)
 await compare('door', 20_000, {
   'memory, admit': () => memory.admit(fence),
 })

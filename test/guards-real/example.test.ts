@@ -1,16 +1,16 @@
 import t from 'tap'
-import { play } from '../examples/play.ts'
+import { runExample } from '../examples/play.ts'
 import { startPostgres } from './postgres-server.ts'
 
 t.test('the example guarded-row does what it claims', async (t) => {
   const { url } = await startPostgres(t)
-  const { code, said } = await play('guarded-row', { DATABASE_URL: url })
+  const { code, said } = await runExample('guarded-row', { DATABASE_URL: url })
   t.equal(code, 0, said)
   t.match(said, 'the paused former holder has overwritten the work of its successor')
   t.match(said, 'the paused former holder was refused')
 })
 
 t.test('without DATABASE_URL, the example starts a database of its own', async (t) => {
-  const { code, said } = await play('guarded-row')
+  const { code, said } = await runExample('guarded-row')
   t.equal(code, 0, said)
 })

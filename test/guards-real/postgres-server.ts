@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import pg from 'pg'
 import type { Test } from 'tap'
 import { postgresProgram, postgresUser } from './programs.ts'
-import { ServerProcess, freePort, serverFolder } from './server-process.ts'
+import { ServerProcess, freePort, serverDirectory } from './server-process.ts'
 
 export interface PostgresServer {
   readonly process: ServerProcess
@@ -16,15 +16,15 @@ export interface PostgresServer {
 }
 
 export async function startPostgres(t: Test): Promise<PostgresServer> {
-  const folder = serverFolder(t)
+  const folder = serverDirectory(t)
   const user = postgresUser()
   if (user !== undefined) chownSync(folder, user.uid, user.gid)
   const data = join(folder, 'data')
-  const founded = ['-D', data, '-U', 'holdfast', '-A', 'trust', '-E', 'UTF8', '--no-locale', '--no-sync']
-  execFileSync(postgresProgram('initdb'), founded, { stdio: ['ignore', 'ignore', 'inherit'], cwd: folder, ...user })
+  const initdbArgs = ['-D', data, '-U', 'holdfast', '-A', 'trust', '-E', 'UTF8', '--no-locale', '--no-sync']
+  execFileSync(postgresProgram('initdb'), initdbArgs, { stdio: ['ignore', 'ignore', 'inherit'], cwd: folder, ...user })
   const port = await freePort()
   const settings = [`port=${port}`, 'listen_addresses=127.0.0.1', `unix_socket_directories=${folder}`, 'fsync=off']
-  const place = { host: '127.0.0.1', port, user: 'holdfast', database: 'postgres' }
+  const address = { host: '127.0.0.1', port, user: 'holdfast', database: 'postgres' }
   const server = new ServerProcess(t, {
     name: 'postgres',
     program: postgresProgram('postgres'),
@@ -33,17 +33,17 @@ export async function startPostgres(t: Test): Promise<PostgresServer> {
     // SIGINT requests a fast shutdown, which terminates open connections.
     stopSignal: 'SIGINT',
     ...(user === undefined ? {} : { user }),
-    isReady: () => answers(place),
+    isReady: () => acceptsConnections(address),
   })
   await server.start()
   // Wait for connections to close before stopping the server. A pool's `end` resolves earlier, and a terminated
   // connection would then throw an unhandled error.
-  t.teardown(() => untilUnused(place))
+  t.teardown(() => untilUnused(address))
   return {
     process: server,
     url: `postgres://holdfast@127.0.0.1:${port}/postgres`,
     connect: async () => {
-      const client = new pg.Client(place)
+      const client = new pg.Client(address)
       // The client emits `error` if the server stops or ends the session. The test sees that failure in its queries.
       client.on('error', () => {})
       await client.connect()
@@ -51,7 +51,7 @@ export async function startPostgres(t: Test): Promise<PostgresServer> {
       return client
     },
     pool: () => {
-      const pool = new pg.Pool({ ...place, max: 8 })
+      const pool = new pg.Pool({ ...address, max: 8 })
       pool.on('error', () => {})
       t.teardown(() => pool.end())
       return pool
@@ -67,16 +67,16 @@ export async function untilOneWaits(observer: pg.Client): Promise<void> {
   while ((await observer.query(waiting)).rowCount === 0) await new Promise((resolve) => setTimeout(resolve, 10))
 }
 
-async function untilUnused(place: pg.ClientConfig): Promise<void> {
-  const observer = new pg.Client(place)
+async function untilUnused(address: pg.ClientConfig): Promise<void> {
+  const observer = new pg.Client(address)
   await observer.connect()
   const others = "SELECT FROM pg_stat_activity WHERE backend_type = 'client backend' AND pid <> pg_backend_pid()"
   while ((await observer.query(others)).rowCount !== 0) await new Promise((resolve) => setTimeout(resolve, 10))
   await observer.end()
 }
 
-async function answers(place: pg.ClientConfig): Promise<boolean> {
-  const client = new pg.Client(place)
+async function acceptsConnections(address: pg.ClientConfig): Promise<boolean> {
+  const client = new pg.Client(address)
   client.on('error', () => {})
   try {
     await client.connect()

@@ -2,7 +2,7 @@
 import { Cluster, Redis } from 'ioredis'
 import type { Test } from 'tap'
 import { redisProgram } from './programs.ts'
-import { ServerProcess, freePort, serverFolder } from './server-process.ts'
+import { ServerProcess, freePort, serverDirectory } from './server-process.ts'
 
 export interface RedisServer {
   readonly process: ServerProcess
@@ -13,11 +13,11 @@ export interface RedisServer {
 }
 
 export async function startRedis(t: Test, { isCluster = false } = {}): Promise<RedisServer> {
-  const folder = serverFolder(t)
+  const folder = serverDirectory(t)
   const port = await freePort()
-  const place = { host: '127.0.0.1', port }
-  const settings = { bind: place.host, port, dir: folder, save: '', appendonly: 'yes', appendfsync: 'always' }
-  const clustered = { 'cluster-enabled': 'yes', 'cluster-announce-ip': place.host, 'cluster-port': await freePort() }
+  const address = { host: '127.0.0.1', port }
+  const settings = { bind: address.host, port, dir: folder, save: '', appendonly: 'yes', appendfsync: 'always' }
+  const clustered = { 'cluster-enabled': 'yes', 'cluster-announce-ip': address.host, 'cluster-port': await freePort() }
   const server = new ServerProcess(t, {
     name: 'redis',
     program: redisProgram,
@@ -26,11 +26,11 @@ export async function startRedis(t: Test, { isCluster = false } = {}): Promise<R
     ),
     folder,
     stopSignal: 'SIGTERM',
-    isReady: () => answers(place),
+    isReady: () => acceptsConnections(address),
   })
   await server.start()
   const connect = (options = {}): Redis => {
-    const redis = new Redis({ ...place, ...options })
+    const redis = new Redis({ ...address, ...options })
     redis.on('error', () => {})
     t.teardown(() => redis.disconnect())
     return redis
@@ -41,7 +41,7 @@ export async function startRedis(t: Test, { isCluster = false } = {}): Promise<R
     port,
     connect,
     connectCluster: () => {
-      const cluster = new Cluster([place])
+      const cluster = new Cluster([address])
       t.teardown(() => cluster.disconnect())
       return cluster
     },
@@ -55,8 +55,8 @@ async function takeAllSlots(redis: Redis): Promise<void> {
   }
 }
 
-async function answers(place: { host: string; port: number }): Promise<boolean> {
-  const redis = new Redis({ ...place, lazyConnect: true, retryStrategy: () => null })
+async function acceptsConnections(address: { host: string; port: number }): Promise<boolean> {
+  const redis = new Redis({ ...address, lazyConnect: true, retryStrategy: () => null })
   redis.on('error', () => {})
   try {
     await redis.connect()

@@ -10,9 +10,9 @@ import type { Test } from 'tap'
 import { endWithTest } from '../support/processes/end-with-test.ts'
 
 /** The timeout for starting and stopping a server. It is generous, since the machine may be busy. */
-const patienceMs = 60_000
+const timeoutMs = 60_000
 
-export interface ServerPlan {
+export interface ServerOptions {
   readonly name: string
   readonly program: string
   readonly args: readonly string[]
@@ -26,11 +26,11 @@ export interface ServerPlan {
 }
 
 export class ServerProcess {
-  readonly #plan: ServerPlan
+  readonly #plan: ServerOptions
   #process: ChildProcess | null = null
   #exit: Promise<void> = Promise.resolve()
 
-  constructor(t: Test, plan: ServerPlan) {
+  constructor(t: Test, plan: ServerOptions) {
     this.#plan = plan
     t.teardown(() => this.stop())
   }
@@ -43,16 +43,16 @@ export class ServerProcess {
     const started = spawn(program, args, { stdio: ['ignore', log, log], ...user })
     closeSync(log)
     this.#process = started
-    let isOver = false
+    let hasExited = false
     this.#exit = new Promise((resolve) => {
       started.once('error', () => resolve())
       started.once('exit', () => resolve())
     })
-    void this.#exit.then(() => (isOver = true))
+    void this.#exit.then(() => (hasExited = true))
     endWithTest(started, stopSignal)
-    const deadline = Date.now() + patienceMs
+    const deadline = Date.now() + timeoutMs
     while (!(await isReady())) {
-      if (isOver || Date.now() > deadline) throw new Error(`${name} did not start: ${readFileSync(logPath, 'utf8')}`)
+      if (hasExited || Date.now() > deadline) throw new Error(`${name} did not start: ${readFileSync(logPath, 'utf8')}`)
       await new Promise((resolve) => setTimeout(resolve, 20))
     }
   }
@@ -65,7 +65,7 @@ export class ServerProcess {
 
   async stop(): Promise<void> {
     this.#process?.kill(this.#plan.stopSignal)
-    const patience = setTimeout(() => this.#process?.kill('SIGKILL'), patienceMs)
+    const patience = setTimeout(() => this.#process?.kill('SIGKILL'), timeoutMs)
     await this.#exit
     clearTimeout(patience)
   }
@@ -75,7 +75,7 @@ export class ServerProcess {
  * Creates a directory that is deleted when the test ends. Call it before creating the server, so the server stops
  * first.
  */
-export function serverFolder(t: Test): string {
+export function serverDirectory(t: Test): string {
   const folder = mkdtempSync(join(tmpdir(), 'holdfast-guards-'))
   t.teardown(() => rmSync(folder, { recursive: true, force: true }))
   return folder

@@ -223,25 +223,25 @@ t.test('answers match their documented schemas', async (t) => {
   const granted = await acquire(app, 'a', { session })
   const waiting = await acquire(app, 'a', { session, requestId: 'w', waitMs: 1000, pollMs: 0 })
   const answers = [
-    [api.Granted, granted],
-    [api.StillWaiting, waiting],
+    [api.Grant, granted],
+    [api.QueuePosition, waiting],
     [api.Problem, await acquire(app, 'a')],
     [api.LockView, await get(app, '/v1/locks/a')],
     [api.LocksView, await get(app, '/v1/locks?consistency=stale')],
     [api.SessionView, await get(app, `/v1/sessions/${session}`)],
     [api.SessionsView, await get(app, '/v1/sessions?limit=1')],
     [api.RequestView, await get(app, `/v1/locks/a/requests/w?session=${session}`)],
-    [api.Checked, await post(app, '/v1/locks/a/check', { token: granted.body.token })],
-    [api.Released, await post(app, '/v1/locks/a/release', { token: granted.body.token })],
-    [api.SessionOpened, await post(app, `/v1/sessions/${session}/renew`)],
-    [api.SessionsRenewed, await post(app, '/v1/sessions/renew', { sessions: [session, 's-99'] })],
+    [api.CheckResponse, await post(app, '/v1/locks/a/check', { token: granted.body.token })],
+    [api.ReleaseResponse, await post(app, '/v1/locks/a/release', { token: granted.body.token })],
+    [api.OpenSessionResponse, await post(app, `/v1/sessions/${session}/renew`)],
+    [api.RenewSessionsResponse, await post(app, '/v1/sessions/renew', { sessions: [session, 's-99'] })],
     [api.ClusterView, await get(app, '/v1/cluster')],
-    [api.Finalized, await post(app, '/v1/cluster/finalize-upgrade', {})],
-    [api.Transferred, await post(app, '/v1/cluster/transfer', { to: 'n1' })],
-    [api.Replaced, await post(app, '/v1/cluster/members/n1/replace', { incarnation: diskId() })],
-    [api.RequestCancelled, await ask(app, { method: 'DELETE', url: `/v1/locks/a/requests/w?session=${session}` })],
-    [api.Ready, await get(app, '/readyz')],
-    [api.Healthy, await get(app, '/healthz')],
+    [api.FinalizeResponse, await post(app, '/v1/cluster/finalize-upgrade', {})],
+    [api.TransferResponse, await post(app, '/v1/cluster/transfer', { to: 'n1' })],
+    [api.ReplaceResponse, await post(app, '/v1/cluster/members/n1/replace', { incarnation: diskId() })],
+    [api.CancelResponse, await ask(app, { method: 'DELETE', url: `/v1/locks/a/requests/w?session=${session}` })],
+    [api.Readiness, await get(app, '/readyz')],
+    [api.Health, await get(app, '/healthz')],
   ] as const
   for (const [schema, { text, body }] of answers) t.ok(Value.Check(schema, body), text)
 })

@@ -20,7 +20,7 @@ async function serveLagging(t: Test, { isGuarded = false } = {}) {
   const lock = createState(defaultLimits)
   const commands: UnstampedCommand[] = []
   const cluster = { catchUp: {} as Partial<LockState> | null, barriers: 0 }
-  const access = new Access('require', { identities, issuers: {} }, { folder: '.', now: Date.now, report: () => {} })
+  const access = new Access('require', { identities, issuers: {} }, { directory: '.', now: Date.now, report: () => {} })
   const app = await serveReplica(
     {
       lock,
@@ -31,7 +31,7 @@ async function serveLagging(t: Test, { isGuarded = false } = {}) {
       },
       call: (request) => {
         commands.push(request.command)
-        request.answer({ kind: 'outcome', index: 1 as never, result: { kind: 'done' } })
+        request.respond({ kind: 'outcome', index: 1 as never, result: { kind: 'done' } })
         return () => {}
       },
     },

@@ -6,12 +6,12 @@ import { connect } from 'node:tls'
 import { buildServer } from '../../src/http/server.ts'
 import { Service } from '../../src/service/service.ts'
 import { createLog } from '../../src/telemetry/log.ts'
-import type { Issued } from '../../src/tls/issue.ts'
+import type { CertificateWithKey } from '../../src/tls/issue.ts'
 import { authority, certificate, tlsPort, writeCredentials } from '../support/tls/test-certificates.ts'
 import { createNode } from './one-member.ts'
 import t, { type Test } from 'tap'
 
-async function listen(t: Test, own: Issued, isRequired: boolean, clientsMax: number | null = null) {
+async function listen(t: Test, own: CertificateWithKey, isRequired: boolean, clientsMax: number | null = null) {
   const files = writeCredentials(t, 'web', own)
   const tls = await tlsPort(files, null, isRequired)
   const service = new Service(createNode(), { log: createLog('n1', 'silent') })
@@ -70,7 +70,7 @@ t.test('a connection outlives the change of its certificate, and the next one se
   agent.on('free', (socket) => ports.add(socket.localPort))
   t.match(await answerTo(requestTls, { port, agent }), { status: 200 })
   writeCredentials(t, 'web', await certificate(ours, ['127.0.0.1', 'second']))
-  await tls.setup.credentials.look()
+  await tls.setup.credentials.reload()
   t.match(await answerTo(requestTls, { port, agent }), { status: 200 })
   t.equal(ports.size, 1)
   const socket = connect({ port, host: '127.0.0.1', ca: ours.certificate })

@@ -117,13 +117,13 @@ testBoth('an upgrade behind a waiting acquire closes the connection and dequeues
 })
 
 testBoth('a client that hangs up while its token is verified leaves no connection behind', async (t, isSecure) => {
-  const examine = access.examine.bind(access)
-  t.teardown(() => void (access.examine = examine))
+  const examine = access.parseCredential.bind(access)
+  t.teardown(() => void (access.parseCredential = examine))
   for (const authorization of [`Bearer ${keys.user}`, 'Bearer wrong']) {
     for (const hangUp of ['end', 'resetAndDestroy'] as const) {
       let finishVerifying = (): void => {}
       const verified = new Promise<void>((resolve) => (finishVerifying = resolve))
-      access.examine = (header) => (header === undefined ? examine(header) : verified.then(() => examine(header)))
+      access.parseCredential = (header) => (header === undefined ? examine(header) : verified.then(() => examine(header)))
       using client = await dial(isSecure)
       await client.send(head('GET /v1/calls', `${calls}Authorization: ${authorization}\r\n`))
       client.tcp[hangUp]()

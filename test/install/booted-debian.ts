@@ -5,13 +5,13 @@ import { basename } from 'node:path'
 import type { Test } from 'tap'
 import { endWithTest } from '../support/processes/end-with-test.ts'
 import { until } from '../support/processes/process-cluster.ts'
-import { childOf, cleanEnvironment, here, installed, shellThrough, temporaryFolder } from './shell.ts'
+import { childOf, cleanEnvironment, hostShell, installed, shellThrough, temporaryDirectory } from './shell.ts'
 import type { Shell } from './shell.ts'
 
 /** Returns a root shell in the container. Its working directory is /mnt, where `shared` is mounted. */
 export async function bootDebian(t: Test, shared: string): Promise<Shell> {
-  const directory = temporaryFolder(t)
-  await here(`cp -a '${installed.debian}/.' '${directory}'`)
+  const directory = temporaryDirectory(t)
+  await hostShell(`cp -a '${installed.debian}/.' '${directory}'`)
   const flags = [
     ...['--boot', '--quiet', '--console=passive', `--directory=${directory}`, `--machine=${basename(directory)}`],
     ...['--private-network', `--bind-ro=${shared}:/mnt`],

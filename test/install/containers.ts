@@ -9,7 +9,7 @@ import type { Test } from 'tap'
 import { root } from '../support/compiled.ts'
 import { spawnForTest } from '../support/processes/end-with-test.ts'
 import { until } from '../support/processes/process-cluster.ts'
-import { childOf, cleanEnvironment, here, installed, shellThrough, temporaryFolder } from './shell.ts'
+import { childOf, cleanEnvironment, hostShell, installed, shellThrough, temporaryDirectory } from './shell.ts'
 import type { Shell } from './shell.ts'
 
 const dockerfile = readFileSync(join(root, 'Dockerfile'), 'utf8')
@@ -17,7 +17,7 @@ const instructions = (name: string): string[] => dockerfile.match(new RegExp(`(?
 const [user, group] = instructions('USER').join().split(':')
 const entrypoint = [...instructions('ENTRYPOINT'), ...instructions('CMD')].flatMap((list) => JSON.parse(list))
 
-export interface ContainerSetup {
+export interface ContainerOptions {
   /** The container's host name. */
   readonly host: string
   readonly variables: Readonly<Record<string, string>>
@@ -49,9 +49,9 @@ export class ContainerNetwork {
   }
 
   static async create(t: Test): Promise<ContainerNetwork> {
-    const directory = temporaryFolder(t)
+    const directory = temporaryDirectory(t)
     writeFileSync(join(directory, 'hosts'), '127.0.0.1 localhost\n')
-    await here(`node scripts/pack/copy-program.mjs '${directory}/program'; cp -r deploy compose.yaml '${directory}'
+    await hostShell(`node scripts/pack/copy-program.mjs '${directory}/program'; cp -r deploy compose.yaml '${directory}'
       mkdir '${directory}/bin'; ln -s ../program/build/src/cli/main.js '${directory}/bin/holdfast'`)
     const setup = `mount -t tmpfs tmpfs /run; mount --bind '${directory}/hosts' /etc/hosts; ip link set lo up
       ip link add switch up type bridge; ip address add 192.0.2.254/24 dev switch; exec sleep infinity`
@@ -72,7 +72,7 @@ export class ContainerNetwork {
     return child
   }
 
-  async start(setup: ContainerSetup): Promise<Container> {
+  async start(setup: ContainerOptions): Promise<Container> {
     if (!this.#hosts.includes(setup.host)) await this.#connect(setup.host)
     for (const { source } of setup.mounts) await this.shell(`install -d -o ${user} -g ${group} '${source}'`)
     const inside = commandToEnter(setup)
@@ -98,7 +98,7 @@ export class ContainerNetwork {
   }
 }
 
-function commandToEnter({ host, variables, mounts }: ContainerSetup): readonly string[] {
+function commandToEnter({ host, variables, mounts }: ContainerOptions): readonly string[] {
   const system = ['/usr', '/lib', '/lib64', '/etc/hosts'].flatMap((path) => ['--ro-bind-try', path, path])
   // Create the parent directories explicitly, because those that bubblewrap creates implicitly are inaccessible to the
   // user.

@@ -7,12 +7,12 @@ import { commandsBelow } from '../docs/pages.ts'
 import { releases } from '../released/builds.ts'
 import { until } from '../support/processes/process-cluster.ts'
 import { bootDebian } from './booted-debian.ts'
-import { here, installed, temporaryFolder } from './shell.ts'
+import { hostShell, installed, temporaryDirectory } from './shell.ts'
 
 t.setTimeout(600_000)
 
-const packages = temporaryFolder(t)
-await here(`node scripts/pack/debian.mjs --node '${installed.node}/bin/node' --compression none --into '${packages}'`)
+const packages = temporaryDirectory(t)
+await hostShell(`node scripts/pack/debian.mjs --node '${installed.node}/bin/node' --compression none --into '${packages}'`)
 const debian = await bootDebian(t, packages)
 const follow = (heading: string): Promise<string> => debian(commandsBelow('docs/install/debian.md', heading))
 const property = (unit: string, name: string): Promise<string> => debian(`systemctl show -P ${name} ${unit}`)
@@ -92,7 +92,7 @@ t.test('removal leaves only the data, which a new installation reuses', async (t
 
 t.test('an upgrade from 0.1.0 keeps settings and locks', async (t) => {
   // 0.1.0 had no Debian package, so build one. It also did not notify systemd when it was ready.
-  await here(`cd '${packages}'; dpkg-deb --raw-extract holdfast_*.deb former
+  await hostShell(`cd '${packages}'; dpkg-deb --raw-extract holdfast_*.deb former
     rm -r former/usr/lib/holdfast/{build,node_modules,src} former/DEBIAN/md5sums
     cp -r '${releases[0]?.directory}'/{build,package.json,package-lock.json} former/usr/lib/holdfast
     (cd former/usr/lib/holdfast; npm ci --omit=dev --no-audit --no-fund --loglevel=error)
@@ -120,7 +120,7 @@ t.test('a sandboxed node reads certificates and keys and writes the audit log, a
 })
 
 t.test('packaging fails with an unsupported Node.js', async (t) => {
-  await here(`cd '${packages}'; printf '#!/bin/sh\\necho v18.20.4' >old; chmod +x old`)
-  await t.rejects(here(`node scripts/pack/debian.mjs --node '${packages}/old'`), /v18.20.4 gets no security updates/)
-  await t.rejects(here(`node scripts/pack/debian.mjs --node '${packages}'`), /is not a Node.js that runs here/)
+  await hostShell(`cd '${packages}'; printf '#!/bin/sh\\necho v18.20.4' >old; chmod +x old`)
+  await t.rejects(hostShell(`node scripts/pack/debian.mjs --node '${packages}/old'`), /v18.20.4 gets no security updates/)
+  await t.rejects(hostShell(`node scripts/pack/debian.mjs --node '${packages}'`), /is not a Node.js that runs here/)
 })

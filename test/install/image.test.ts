@@ -2,16 +2,16 @@
 import t from 'tap'
 import { ownRelease } from '../../src/base/version.ts'
 import { commandsBelow } from '../docs/pages.ts'
-import { here, installed, shellThrough, temporaryFolder } from './shell.ts'
+import { hostShell, installed, shellThrough, temporaryDirectory } from './shell.ts'
 
 t.setTimeout(600_000)
 
 const page = 'docs/install/container.md'
-const directory = temporaryFolder(t)
+const directory = temporaryDirectory(t)
 const buildah = `BUILDAH_ISOLATION=chroot buildah --root '${directory}/images' --runroot '${directory}/run' --storage-driver vfs`
 
 t.test('the image is built from a clone', async (t) => {
-  await here(`${buildah} from --name base scratch
+  await hostShell(`${buildah} from --name base scratch
     tree=$(${buildah} mount base)
     cp -a '${installed.debian}/.' "$tree"
     cp -a '${installed.node}'/{bin,lib} "$tree/usr/local"
@@ -22,11 +22,11 @@ t.test('the image is built from a clone', async (t) => {
     ${buildah} config --env PATH=/usr/local/bin:/usr/bin base
     ${buildah} commit --rm base localhost/base`)
   const build = `${buildah} build --pull-never --build-arg NODE_IMAGE=localhost/base`
-  await here(commandsBelow(page, 'Build the image').replace('docker build', build))
-  const { OCIv1 } = JSON.parse(await here(`${buildah} inspect --type image holdfast`))
+  await hostShell(commandsBelow(page, 'Build the image').replace('docker build', build))
+  const { OCIv1 } = JSON.parse(await hostShell(`${buildah} inspect --type image holdfast`))
   t.match(OCIv1.config, { User: '1000:1000', Entrypoint: ['tini', '--', 'holdfast'], Cmd: ['serve'] })
-  await here(`${buildah} from --pull-never --name node localhost/holdfast`)
-  t.equal(await here(`${buildah} run node tini -s -- holdfast --version`), ownRelease)
+  await hostShell(`${buildah} from --pull-never --name node localhost/holdfast`)
+  t.equal(await hostShell(`${buildah} run node tini -s -- holdfast --version`), ownRelease)
 })
 
 t.test('with the documented variables, the image serves a lock and the console', async (t) => {

@@ -29,9 +29,9 @@ export function shellThrough(...through: readonly string[]): Shell {
     })
 }
 
-export const here = shellThrough()
+export const hostShell = shellThrough()
 
-export function temporaryFolder(t: Test): string {
+export function temporaryDirectory(t: Test): string {
   const directory = mkdtempSync(join(tmpdir(), 'holdfast-install-'))
   t.teardown(() => rmSync(directory, { recursive: true, force: true }))
   return directory

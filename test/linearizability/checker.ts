@@ -51,7 +51,7 @@ interface Event {
 }
 
 /** A frame of the search stack: a model state and its successors, which are computed lazily because few are needed. */
-interface Place<State> {
+interface SearchFrame<State> {
   readonly state: State
   /**
    * Candidates for the next operation: first the completed operations and, once all those were tried, the pending ones.
@@ -62,16 +62,16 @@ interface Place<State> {
   /** The time of the first return: an operation that was called later cannot be next. */
   readonly limit: number
   /** Successor states of the calls tried so far that are still to be explored. */
-  readonly options: Option<State>[]
+  readonly successors: Successor<State>[]
 }
 
 /** An explored state and the set of operations that had been linearized when it was reached. */
-interface Reached {
+interface VisitedState {
   readonly key: string
   readonly done: Int32Array
 }
 
-interface Option<State> {
+interface Successor<State> {
   readonly call: Event
   /** The model state after the call has taken effect. */
   readonly state: State
@@ -92,57 +92,57 @@ class Search<State, Action> {
   /**
    * Calls and returns of completed operations. Pending calls have a separate list, which keeps this one fast to scan.
    */
-  readonly #answered: Event
-  readonly #open: Event
+  readonly #completed: Event
+  readonly #pending: Event
   /** The explored states, keyed by a hash of the completed operations that had been linearized. */
-  readonly #seen = new Map<number, Reached[]>()
+  readonly #seen = new Map<number, VisitedState[]>()
   #states = 0
   /** A bit set of the linearized operations (31 bits per word), and a hash of the completed ones among them. */
   readonly #done: Int32Array
   #doneHash = 0
   /** A bit set of all completed operations. */
-  readonly #answeredBits: Int32Array
+  readonly #completedBits: Int32Array
   /** An ID for each operation's action. Operations with equal actions have equal IDs. */
-  readonly #alike: readonly number[]
+  readonly #actionIds: readonly number[]
   /** The calls that have taken effect, in that order. */
   readonly #order: Event[] = []
   #longest: readonly number[] = []
   /** How many completed operations are not linearized yet. */
-  #owed: number
+  #remaining: number
 
   constructor(operations: readonly Operation<Action>[], model: Model<State, Action>) {
     this.#operations = operations
     this.#model = model
     const events = eventsOf(operations)
-    this.#answered = listOf(events.filter(({ isCall, returned }) => !isCall || returned !== null))
-    this.#open = listOf(events.filter(({ isCall, returned }) => isCall && returned === null))
+    this.#completed = listOf(events.filter(({ isCall, returned }) => !isCall || returned !== null))
+    this.#pending = listOf(events.filter(({ isCall, returned }) => isCall && returned === null))
     this.#done = new Int32Array(Math.ceil(operations.length / 31))
-    this.#answeredBits = this.#done.slice()
+    this.#completedBits = this.#done.slice()
     for (const [number, { returnedAt }] of operations.entries())
-      if (returnedAt < Infinity) flip(this.#answeredBits, number)
-    this.#alike = numberAlike(operations)
-    this.#owed = operations.filter(({ returnedAt }) => returnedAt < Infinity).length
+      if (returnedAt < Infinity) flip(this.#completedBits, number)
+    this.#actionIds = actionIdsOf(operations)
+    this.#remaining = operations.filter(({ returnedAt }) => returnedAt < Infinity).length
   }
 
   run(statesMax: number): Verdict<Action> {
-    const places: Place<State>[] = [this.#placeOf(this.#model.initial)]
-    while (this.#owed > 0) {
+    const stack: SearchFrame<State>[] = [this.#frameFor(this.#model.initial)]
+    while (this.#remaining > 0) {
       if (this.#states > statesMax) return { kind: 'undecided', states: this.#states }
-      const place = places.at(-1)
+      const place = stack.at(-1)
       if (place === undefined) return this.#broken()
-      const option = this.#nextOption(place)
-      if (option === null) {
-        places.pop()
+      const successor = this.#nextSuccessor(place)
+      if (successor === null) {
+        stack.pop()
         const last = this.#order.pop()
         if (last !== undefined) this.#unlift(last)
         continue
       }
-      this.#lift(option.call)
-      if (this.#isNew(option.state)) {
-        this.#order.push(option.call)
+      this.#lift(successor.call)
+      if (this.#isNew(successor.state)) {
+        this.#order.push(successor.call)
         if (this.#order.length > this.#longest.length) this.#longest = this.#order.map(({ number }) => number)
-        places.push(this.#placeOf(option.state))
-      } else this.#unlift(option.call)
+        stack.push(this.#frameFor(successor.state))
+      } else this.#unlift(successor.call)
     }
     return { kind: 'linearizable', order: this.#order.map(({ number }) => this.#operation(number)) }
   }
@@ -152,52 +152,52 @@ class Search<State, Action> {
    * effect before its return. Completed operations are tried first, in order of return time. Among pending operations
    * with the same action only the earliest is tried, because it can substitute for the others.
    */
-  #placeOf(state: State): Place<State> {
-    const owed: Event[] = []
-    let event = this.#answered.after
-    for (; event !== null && event.isCall; event = event.after) owed.push(event)
+  #frameFor(state: State): SearchFrame<State> {
+    const candidates: Event[] = []
+    let event = this.#completed.after
+    for (; event !== null && event.isCall; event = event.after) candidates.push(event)
     const limit = event?.at ?? Infinity
-    const read = owed.find((call) => this.#isFittingRead(call, state))
-    if (read !== undefined) return { state, calls: [read], tried: 0, areLastCalls: true, limit, options: [] }
-    owed.sort((a, b) => (a.returned?.at ?? 0) - (b.returned?.at ?? 0))
-    return { state, calls: owed, tried: 0, areLastCalls: false, limit, options: [] }
+    const read = candidates.find((call) => this.#isMatchingRead(call, state))
+    if (read !== undefined) return { state, calls: [read], tried: 0, areLastCalls: true, limit, successors: [] }
+    candidates.sort((a, b) => (a.returned?.at ?? 0) - (b.returned?.at ?? 0))
+    return { state, calls: candidates, tried: 0, areLastCalls: false, limit, successors: [] }
   }
 
-  #isFittingRead({ number }: Event, state: State): boolean {
+  #isMatchingRead({ number }: Event, state: State): boolean {
     const { action } = this.#operation(number)
     return this.#model.isRead?.(action) === true && this.#model.step(state, action).includes(state)
   }
 
-  #openUntil(limit: number): readonly Event[] {
+  #pendingUntil(limit: number): readonly Event[] {
     const open = new Map<number, Event>()
     // A call sorts before a return with the same timestamp, so the limit is inclusive.
-    for (let event = this.#open.after; event !== null && event.at <= limit; event = event.after) {
-      const alike = this.#alike[event.number] ?? -1
-      if (!open.has(alike)) open.set(alike, event)
+    for (let event = this.#pending.after; event !== null && event.at <= limit; event = event.after) {
+      const actionId = this.#actionIds[event.number] ?? -1
+      if (!open.has(actionId)) open.set(actionId, event)
     }
     return [...open.values()]
   }
 
-  #nextOption(place: Place<State>): Option<State> | null {
-    while (place.options.length === 0) {
+  #nextSuccessor(place: SearchFrame<State>): Successor<State> | null {
+    while (place.successors.length === 0) {
       const call = place.calls[place.tried++]
       if (call === undefined) {
         if (place.areLastCalls) return null
-        place.calls = this.#openUntil(place.limit)
+        place.calls = this.#pendingUntil(place.limit)
         place.tried = 0
         place.areLastCalls = true
         continue
       }
       for (const state of this.#model.step(place.state, this.#operation(call.number).action))
-        place.options.push({ call, state })
+        place.successors.push({ call, state })
     }
-    return place.options.shift() ?? null
+    return place.successors.shift() ?? null
   }
 
   #isNew(state: State): boolean {
     const key = this.#model.keyOf(state)
     const reached = this.#seen.get(this.#doneHash)
-    if (reached?.some((each) => each.key === key && this.#addsOnlyOpenTo(each.done)) === true) return false
+    if (reached?.some((each) => each.key === key && this.#addsOnlyPendingTo(each.done)) === true) return false
     const fresh = { key, done: this.#done.slice() }
     if (reached === undefined) this.#seen.set(this.#doneHash, [fresh])
     else reached.push(fresh)
@@ -206,9 +206,9 @@ class Search<State, Action> {
   }
 
   /** Whether the currently linearized operations equal the set `earlier`, apart from additional pending operations. */
-  #addsOnlyOpenTo(earlier: Int32Array): boolean {
+  #addsOnlyPendingTo(earlier: Int32Array): boolean {
     return earlier.every(
-      (bits, place) => ((this.#done[place] ?? 0) & (bits | (this.#answeredBits[place] ?? 0))) === bits,
+      (bits, place) => ((this.#done[place] ?? 0) & (bits | (this.#completedBits[place] ?? 0))) === bits,
     )
   }
 
@@ -229,16 +229,16 @@ class Search<State, Action> {
     unlink(call)
     if (call.returned === null) return
     unlink(call.returned)
-    this.#owed--
-    this.#doneHash ^= scattered(call.number)
+    this.#remaining--
+    this.#doneHash ^= hash32(call.number)
   }
 
   /** Undoes `lift`, in reverse order. */
   #unlift(call: Event): void {
     if (call.returned !== null) {
       relink(call.returned)
-      this.#owed++
-      this.#doneHash ^= scattered(call.number)
+      this.#remaining++
+      this.#doneHash ^= hash32(call.number)
     }
     relink(call)
     flip(this.#done, call.number)
@@ -246,7 +246,7 @@ class Search<State, Action> {
 }
 
 /** A 32-bit hash of a number (the finalizer of MurmurHash3). */
-function scattered(number: number): number {
+function hash32(number: number): number {
   let bits = Math.imul(number + 1, 0x9e3779b9)
   bits = Math.imul(bits ^ (bits >>> 16), 0x85ebca6b)
   bits = Math.imul(bits ^ (bits >>> 13), 0xc2b2ae35)
@@ -258,7 +258,7 @@ function flip(bits: Int32Array, number: number): void {
   bits[place] = (bits[place] ?? 0) ^ (1 << (number % 31))
 }
 
-function numberAlike(operations: readonly Operation<unknown>[]): readonly number[] {
+function actionIdsOf(operations: readonly Operation<unknown>[]): readonly number[] {
   const numbers = new Map<string, number>()
   return operations.map(({ action }) => {
     const text = JSON.stringify(action)

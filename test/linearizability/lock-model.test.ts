@@ -1,5 +1,5 @@
 import t from 'tap'
-import { linearizeLock, tellBroken } from './lock-model.ts'
+import { linearizeLock, describeViolation } from './lock-model.ts'
 import type { LockAction, LockOperation } from './lock-model.ts'
 
 const at = (calledAt: number, returnedAt: number, action: LockAction): LockOperation => ({
@@ -13,17 +13,17 @@ const verdict = (...operations: LockOperation[]) => linearizeLock(operations).ki
 t.test("a holder's value is the last one it proclaimed, even after a proclaim without a response", async (t) => {
   const before = [
     at(0, 1, { kind: 'acquire', token: 1 }),
-    at(2, never, { kind: 'proclaim', token: 1, revision: 1, said: null }),
-    at(4, 5, { kind: 'proclaim', token: 1, revision: 2, said: 'done' }),
+    at(2, never, { kind: 'proclaim', token: 1, revision: 1, result: null }),
+    at(4, 5, { kind: 'proclaim', token: 1, revision: 2, result: 'done' }),
   ]
   const then = (action: LockAction) => verdict(...before, at(6, 7, action))
   t.equal(then({ kind: 'readValue', token: 1, revision: 2 }), 'linearizable')
-  t.equal(then({ kind: 'proclaim', token: 1, revision: 1, said: 'outdated' }), 'linearizable')
+  t.equal(then({ kind: 'proclaim', token: 1, revision: 1, result: 'outdated' }), 'linearizable')
   t.equal(then({ kind: 'readValue', token: 1, revision: 1 }), 'broken')
-  t.equal(then({ kind: 'proclaim', token: 1, revision: 1, said: 'done' }), 'broken')
-  t.equal(then({ kind: 'proclaim', token: 1, revision: 3, said: 'outdated' }), 'broken')
-  t.equal(then({ kind: 'proclaim', token: 1, revision: 3, said: 'stale' }), 'broken')
-  t.equal(then({ kind: 'proclaim', token: 2, revision: 3, said: 'done' }), 'broken')
+  t.equal(then({ kind: 'proclaim', token: 1, revision: 1, result: 'done' }), 'broken')
+  t.equal(then({ kind: 'proclaim', token: 1, revision: 3, result: 'outdated' }), 'broken')
+  t.equal(then({ kind: 'proclaim', token: 1, revision: 3, result: 'stale' }), 'broken')
+  t.equal(then({ kind: 'proclaim', token: 2, revision: 3, result: 'done' }), 'broken')
 })
 
 t.test('valid histories are linearizable', (t) => {
@@ -32,10 +32,10 @@ t.test('valid histories are linearizable', (t) => {
       at(0, 1, { kind: 'acquire', token: 1 }),
       at(0, 9, { kind: 'acquire', token: 2 }),
       at(2, 3, { kind: 'acquire', token: 'refused' }),
-      at(3, 4, { kind: 'check', token: 1, said: true }),
-      at(5, 6, { kind: 'release', token: 1, said: 'released' }),
-      at(9, 10, { kind: 'read', said: 2 }),
-      at(9, 10, { kind: 'release', token: 1, said: 'stale' }),
+      at(3, 4, { kind: 'check', token: 1, result: true }),
+      at(5, 6, { kind: 'release', token: 1, result: 'released' }),
+      at(9, 10, { kind: 'read', result: 2 }),
+      at(9, 10, { kind: 'release', token: 1, result: 'stale' }),
     ),
     'linearizable',
     'one holder after the other',
@@ -43,7 +43,7 @@ t.test('valid histories are linearizable', (t) => {
   t.equal(
     verdict(
       at(0, 1, { kind: 'acquire', token: 1 }),
-      at(2, never, { kind: 'release', token: 1, said: null }),
+      at(2, never, { kind: 'release', token: 1, result: null }),
       at(5, 6, { kind: 'acquire', token: 2 }),
     ),
     'linearizable',
@@ -52,7 +52,7 @@ t.test('valid histories are linearizable', (t) => {
   t.equal(
     verdict(
       at(0, never, { kind: 'acquire', token: null }),
-      at(2, 3, { kind: 'read', said: 1 }),
+      at(2, 3, { kind: 'read', result: 1 }),
       at(4, 5, { kind: 'acquire', token: 'refused' }),
       at(4, never, { kind: 'endUntold' }),
       at(6, 7, { kind: 'acquire', token: 2 }),
@@ -65,7 +65,7 @@ t.test('valid histories are linearizable', (t) => {
       at(0, 1, { kind: 'acquire', token: 1 }),
       at(30, never, { kind: 'end', token: 1 }),
       at(20, 40, { kind: 'acquire', token: 2 }),
-      at(41, 42, { kind: 'release', token: 1, said: 'stale' }),
+      at(41, 42, { kind: 'release', token: 1, result: 'stale' }),
     ),
     'linearizable',
     'the first grant ended at its deadline',
@@ -88,7 +88,7 @@ t.test('S1 a history with two concurrent holders is not linearizable', (t) => {
 })
 
 t.test('S2 a history with a token that does not increase is not linearizable', (t) => {
-  const first = [at(0, 1, { kind: 'acquire', token: 5 }), at(2, 3, { kind: 'release', token: 5, said: 'released' })]
+  const first = [at(0, 1, { kind: 'acquire', token: 5 }), at(2, 3, { kind: 'release', token: 5, result: 'released' })]
   for (const token of [4, 5]) {
     t.equal(verdict(...first, at(4, 5, { kind: 'acquire', token })), 'broken')
   }
@@ -97,26 +97,26 @@ t.test('S2 a history with a token that does not increase is not linearizable', (
 
 t.test('S3 a history that loses a grant or a release is not linearizable', (t) => {
   const granted = at(0, 1, { kind: 'acquire', token: 1 })
-  const released = at(2, 3, { kind: 'release', token: 1, said: 'released' })
-  t.equal(verdict(granted, at(2, 3, { kind: 'release', token: 1, said: 'stale' })), 'broken')
+  const released = at(2, 3, { kind: 'release', token: 1, result: 'released' })
+  t.equal(verdict(granted, at(2, 3, { kind: 'release', token: 1, result: 'stale' })), 'broken')
   t.equal(verdict(granted, released, at(4, 5, { kind: 'acquire', token: 'refused' })), 'broken')
-  t.equal(verdict(granted, released, at(4, 5, { kind: 'check', token: 1, said: true })), 'broken')
+  t.equal(verdict(granted, released, at(4, 5, { kind: 'check', token: 1, result: true })), 'broken')
   t.end()
 })
 
 t.test('S6 a history with a stale read is not linearizable', (t) => {
   const history = [
     at(0, 1, { kind: 'acquire', token: 1 }),
-    at(2, 3, { kind: 'release', token: 1, said: 'released' }),
+    at(2, 3, { kind: 'release', token: 1, result: 'released' }),
   ] as const
-  t.equal(verdict(...history, at(4, 5, { kind: 'read', said: 1 })), 'broken')
-  t.equal(verdict(history[0], at(2, 3, { kind: 'read', said: null })), 'broken')
+  t.equal(verdict(...history, at(4, 5, { kind: 'read', result: 1 })), 'broken')
+  t.equal(verdict(history[0], at(2, 3, { kind: 'read', result: null })), 'broken')
   t.end()
 })
 
 t.test('the report of a non-linearizable history shows the operations that led to the contradiction', (t) => {
   const found = linearizeLock([at(0, 1, { kind: 'acquire', token: 1 }), at(2, 3, { kind: 'acquire', token: 2 })])
   if (found.kind !== 'broken') throw new Error(found.kind)
-  t.equal(tellBroken(found), '  0.0..1.0 acquire token 1\n  and then nothing explains 2.0..3.0 acquire token 2')
+  t.equal(describeViolation(found), '  0.0..1.0 acquire token 1\n  and then nothing explains 2.0..3.0 acquire token 2')
   t.end()
 })

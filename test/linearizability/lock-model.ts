@@ -1,30 +1,30 @@
 // The sequential model of one lock with fencing tokens (S1, S2, S6). The lock can have several holders if all use
 // shared mode, or if it is a semaphore with enough permits. The outcome of a call may be unknown: a grant whose
 // response was lost has an unknown token until a read reveals it.
-import type { Terms } from '../../src/lockfsm/state/terms.ts'
+import type { LockOptions } from '../../src/lockfsm/state/terms.ts'
 import type { Model, Operation, Verdict } from './checker.ts'
 import { linearize } from './checker.ts'
 
 /** The mode in which a client holds or requests a lock: exclusive, shared, or with semaphore permits. */
-export type Share = Pick<Terms, 'mode' | 'permits' | 'limit'>
+export type HoldMode = Pick<LockOptions, 'mode' | 'permits' | 'limit'>
 
-export const exclusive: Share = { mode: 'exclusive', permits: 0, limit: 0 }
-export const shared: Share = { mode: 'shared', permits: 0, limit: 0 }
+export const exclusive: HoldMode = { mode: 'exclusive', permits: 0, limit: 0 }
+export const shared: HoldMode = { mode: 'shared', permits: 0, limit: 0 }
 
 export type LockAction =
   /**
    * `token` is the granted token, `refused` if the lock was still held when the wait ended, or null without a response.
    */
-  | { readonly kind: 'acquire'; readonly token: number | 'refused' | null; readonly share?: Share }
-  | { readonly kind: 'release'; readonly token: number; readonly said: 'released' | 'stale' | null }
+  | { readonly kind: 'acquire'; readonly token: number | 'refused' | null; readonly share?: HoldMode }
+  | { readonly kind: 'release'; readonly token: number; readonly result: 'released' | 'stale' | null }
   /** An exclusive holder switches to shared mode. */
-  | { readonly kind: 'downgrade'; readonly token: number; readonly said: 'shared' | 'stale' | null }
+  | { readonly kind: 'downgrade'; readonly token: number; readonly result: 'shared' | 'stale' | null }
   /** A holder sets its value to the given revision. `outdated` means that it already has a later revision. */
   | {
       readonly kind: 'proclaim'
       readonly token: number
       readonly revision: number
-      readonly said: 'done' | 'outdated' | 'stale' | null
+      readonly result: 'done' | 'outdated' | 'stale' | null
     }
   /** A read returned this revision as the value of the holder with this token. */
   | { readonly kind: 'readValue'; readonly token: number; readonly revision: number }
@@ -34,9 +34,9 @@ export type LockAction =
   | { readonly kind: 'endUntold' }
   /** An acquire was rejected because of the state of its job run (run-model.ts), regardless of the lock's holders. */
   | { readonly kind: 'noRun' }
-  | { readonly kind: 'check'; readonly token: number; readonly said: boolean }
+  | { readonly kind: 'check'; readonly token: number; readonly result: boolean }
   /** The token of one of the holders; null if there is none. */
-  | { readonly kind: 'read'; readonly said: number | null }
+  | { readonly kind: 'read'; readonly result: number | null }
 
 export type LockOperation = Operation<LockAction>
 
@@ -47,9 +47,9 @@ interface Holder {
    * An exclusive lower bound of the holder's token. It is 0 for shared and semaphore holders, where no bound is known.
    */
   readonly above: number
-  readonly share: Share
+  readonly share: HoldMode
   /** The holder's acquire got no response, so its grant may end at any time. */
-  readonly isLoose: boolean
+  readonly mayEndAnytime: boolean
   /** The revision of the holder's value; absent until it proclaims one. */
   readonly revision?: number
 }
@@ -68,11 +68,11 @@ export const lockModel: Model<LockModelState, LockAction> = {
       case 'acquire':
         return acquire(state, action.token, action.share ?? exclusive)
       case 'release':
-        return action.said === 'stale' ? unlessHeld(state, action.token) : without(state, action.token)
+        return action.result === 'stale' ? unlessHeld(state, action.token) : without(state, action.token)
       case 'downgrade':
-        return action.said === 'stale' ? unlessHeld(state, action.token) : downgrade(state, action.token)
+        return action.result === 'stale' ? unlessHeld(state, action.token) : downgrade(state, action.token)
       case 'proclaim':
-        return action.said === 'stale' ? unlessHeld(state, action.token) : proclaim(state, action)
+        return action.result === 'stale' ? unlessHeld(state, action.token) : proclaim(state, action)
       case 'readValue':
         return holders.some(({ token, revision = 0 }) => token === action.token && revision === action.revision)
           ? [state]
@@ -81,15 +81,15 @@ export const lockModel: Model<LockModelState, LockAction> = {
         return without(state, action.token)
       case 'endUntold':
         return holders.flatMap((holder, place) =>
-          holder.isLoose ? [{ holders: holders.toSpliced(place, 1), greatest }] : [],
+          holder.mayEndAnytime ? [{ holders: holders.toSpliced(place, 1), greatest }] : [],
         )
       case 'noRun':
         return [state]
       case 'check':
-        return action.said ? seen(state, action.token) : unlessHeld(state, action.token)
+        return action.result ? observeHolder(state, action.token) : unlessHeld(state, action.token)
       case 'read':
-        if (action.said === null) return holders.length === 0 ? [state] : []
-        return seen(state, action.said)
+        if (action.result === null) return holders.length === 0 ? [state] : []
+        return observeHolder(state, action.result)
     }
   },
   // Every mutation returns a new state object, while rejections and reads return the same object.
@@ -99,7 +99,7 @@ export const lockModel: Model<LockModelState, LockAction> = {
       greatest,
       ...holders
         .map(
-          ({ token, above, share, isLoose, revision }) =>
+          ({ token, above, share, mayEndAnytime: isLoose, revision }) =>
             `${token ?? `>${above}`} ${share.mode} ${share.permits} ${isLoose} ${revision}`,
         )
         .sort(),
@@ -110,12 +110,12 @@ export const lockModel: Model<LockModelState, LockAction> = {
  * A holder with an unknown token matters only when a read sees it or an acquire is rejected because of it. The model
  * allows one such holder at a time, or the search would try every subset of them.
  */
-function acquire(state: LockModelState, token: number | 'refused' | null, share: Share): readonly LockModelState[] {
+function acquire(state: LockModelState, token: number | 'refused' | null, share: HoldMode): readonly LockModelState[] {
   const { holders, greatest } = state
   // Any holder justifies a rejection: even a compatible request is rejected if a waiter is queued before it.
   if (token === 'refused') return holders.length === 0 ? [] : [state]
   if (
-    !fits(
+    !isCompatible(
       share,
       holders.map((holder) => holder.share),
     )
@@ -124,11 +124,11 @@ function acquire(state: LockModelState, token: number | 'refused' | null, share:
   const isLoose = token === null
   if (isLoose ? holders.some((holder) => holder.token === null) : token <= greatest) return []
   const above = share.mode === 'exclusive' ? greatest : 0
-  return [{ holders: [...holders, { token, above, share, isLoose }], greatest: token ?? greatest }]
+  return [{ holders: [...holders, { token, above, share, mayEndAnytime: isLoose }], greatest: token ?? greatest }]
 }
 
 /** Whether a request in the given mode can hold the lock together with the other holders. */
-export function fits({ mode, permits, limit }: Share, others: readonly Share[]): boolean {
+export function isCompatible({ mode, permits, limit }: HoldMode, others: readonly HoldMode[]): boolean {
   if (others.length === 0) return true
   if (mode === 'exclusive' || others.some((other) => other.mode !== mode)) return false
   return mode === 'shared' || others.reduce((sum, other) => sum + other.permits, permits) <= limit
@@ -153,7 +153,7 @@ function downgrade({ holders, greatest }: LockModelState, token: number): readon
 
 function proclaim(
   state: LockModelState,
-  { token, revision, said: result }: Extract<LockAction, { kind: 'proclaim' }>,
+  { token, revision, result }: Extract<LockAction, { kind: 'proclaim' }>,
 ): readonly LockModelState[] {
   const holder = state.holders.find((each) => each.token === token)
   if (holder === undefined) return []
@@ -163,7 +163,7 @@ function proclaim(
 }
 
 /** A client observed that `token` holds the lock. This may reveal the token of a holder whose token was unknown. */
-function seen(state: LockModelState, token: number): readonly LockModelState[] {
+function observeHolder(state: LockModelState, token: number): readonly LockModelState[] {
   const { holders, greatest } = state
   if (holders.some((holder) => holder.token === token)) return [state]
   return holders.flatMap((holder, place) =>
@@ -195,23 +195,23 @@ function grantedBy(action: LockAction): number | null {
 /**
  * Describes a non-linearizable history: the end of the longest valid order, and the first operation that cannot follow.
  */
-export function tellBroken({ longest, stuck }: Extract<Verdict<LockAction>, { kind: 'broken' }>): string {
+export function describeViolation({ longest, stuck }: Extract<Verdict<LockAction>, { kind: 'broken' }>): string {
   const [first] = stuck
     .filter(({ returnedAt }) => returnedAt < Infinity)
     .toSorted((a, b) => a.returnedAt - b.returnedAt)
   return [
-    ...longest.slice(-8).map((operation) => `  ${textOf(operation)}`),
-    `  and then nothing explains ${first === undefined ? 'the rest' : textOf(first)}`,
+    ...longest.slice(-8).map((operation) => `  ${formatOperation(operation)}`),
+    `  and then nothing explains ${first === undefined ? 'the rest' : formatOperation(first)}`,
   ].join('\n')
 }
 
-function textOf({ action, calledAt, returnedAt }: LockOperation): string {
+function formatOperation({ action, calledAt, returnedAt }: LockOperation): string {
   const { kind, ...rest } = action
-  const what = Object.entries(rest).map(([key, value]) => `${key} ${value === null ? 'nothing' : wordOf(value)}`)
+  const what = Object.entries(rest).map(([key, value]) => `${key} ${value === null ? 'nothing' : formatValue(value)}`)
   return `${calledAt.toFixed(1)}..${returnedAt.toFixed(1)} ${[kind, ...what].join(' ')}`
 }
 
-function wordOf(value: number | boolean | string | Share): string {
+function formatValue(value: number | boolean | string | HoldMode): string {
   if (typeof value !== 'object') return String(value)
   return value.mode === 'permits' ? `${value.permits} of ${value.limit} permits` : value.mode
 }

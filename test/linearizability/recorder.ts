@@ -1,29 +1,29 @@
 // Records the history of every lock as its clients see it: the time of each call, and its response. The recorder uses
 // no logs or node state, so it works for simulated and real clients.
-import { exclusive, linearizeLock, tellBroken } from './lock-model.ts'
+import { exclusive, linearizeLock, describeViolation } from './lock-model.ts'
 import type { LockAction, LockOperation } from './lock-model.ts'
 import { RunRecorder } from './run-recorder.ts'
 
 /** A recorded call. If retries of one request get several responses, only the first is recorded. */
-export interface Called {
+export interface RecordedCall {
   answered(action: LockAction): void
 }
 
 /** A recorded multi-lock acquire. */
-export interface CalledForAll {
+export interface RecordedMultiAcquire {
   /** `tokens` are in the order of the request's locks. */
   granted(tokens: readonly number[]): void
   /** Records a rejection because `lock` was not free. It implies nothing about the request's other locks. */
   refused(lock: string): void
 }
 
-interface Recorded {
+interface RecordedOperation {
   action: LockAction
   readonly calledAt: () => number
   returnedAt: number
 }
 
-export interface Judgement {
+export interface CheckResult {
   /** Descriptions of the lock histories that are not linearizable. */
   readonly broken: readonly string[]
   readonly operations: number
@@ -36,8 +36,8 @@ export interface Judgement {
 export class HistoryRecorder {
   readonly runs: RunRecorder
   readonly #now: () => number
-  readonly #locks = new Map<string, Recorded[]>()
-  readonly #releases = new Map<number, Called>()
+  readonly #locks = new Map<string, RecordedOperation[]>()
+  readonly #releases = new Map<number, RecordedCall>()
   readonly #firstSeenAt = new Map<number, number>()
 
   constructor(now: () => number) {
@@ -49,7 +49,7 @@ export class HistoryRecorder {
    * Records an acquire, including its retries. Until it has a response, it may be granted and end without the client
    * knowing.
    */
-  acquire(lock: string, share = exclusive): Called {
+  acquire(lock: string, share = exclusive): RecordedCall {
     return this.#call(lock, { kind: 'acquire', token: null, share })
   }
 
@@ -58,10 +58,10 @@ export class HistoryRecorder {
    * return times: once any client has seen one of the tokens, the request counts as complete on every lock, even if its
    * own response arrives much later.
    */
-  acquireAll(locks: readonly string[]): CalledForAll {
+  acquireAll(locks: readonly string[]): RecordedMultiAcquire {
     const calledAt = this.#now()
     const parts = locks.map((lock) => {
-      const recorded: Recorded = {
+      const recorded: RecordedOperation = {
         action: { kind: 'acquire', token: null },
         calledAt: () => calledAt,
         returnedAt: Infinity,
@@ -86,12 +86,12 @@ export class HistoryRecorder {
   }
 
   /** Records that an exclusive holder switches to shared mode. */
-  downgrade(lock: string, token: number): Called {
-    return this.#call(lock, { kind: 'downgrade', token, said: null })
+  downgrade(lock: string, token: number): RecordedCall {
+    return this.#call(lock, { kind: 'downgrade', token, result: null })
   }
 
-  proclaim(lock: string, token: number, revision: number): Called {
-    return this.#call(lock, { kind: 'proclaim', token, revision, said: null })
+  proclaim(lock: string, token: number, revision: number): RecordedCall {
+    return this.#call(lock, { kind: 'proclaim', token, revision, result: null })
   }
 
   /** Records that the grant may expire, but not before `until()`, which is evaluated when the history is checked. */
@@ -100,26 +100,26 @@ export class HistoryRecorder {
   }
 
   /** All releases of one token are one operation, because a retry has no further effect. */
-  release(lock: string, token: number): Called {
-    const called = this.#releases.get(token) ?? this.#call(lock, { kind: 'release', token, said: null })
+  release(lock: string, token: number): RecordedCall {
+    const called = this.#releases.get(token) ?? this.#call(lock, { kind: 'release', token, result: null })
     this.#releases.set(token, called)
     return called
   }
 
   /** Must be called before the read is sent. A read without a response is not recorded. */
-  look(lock: string): Called {
+  beginRead(lock: string): RecordedCall {
     const calledAt = this.#now()
     return {
       answered: (action) => {
         this.#add(lock, { action, calledAt: () => calledAt, returnedAt: this.#now() })
-        if (action.kind === 'read' && action.said !== null && !this.#firstSeenAt.has(action.said))
-          this.#firstSeenAt.set(action.said, this.#now())
+        if (action.kind === 'read' && action.result !== null && !this.#firstSeenAt.has(action.result))
+          this.#firstSeenAt.set(action.result, this.#now())
       },
     }
   }
 
   /** Explores about `statesMax` states per lock at most. */
-  judge(statesMax: number): Judgement {
+  check(statesMax: number): CheckResult {
     const broken = [...this.runs.broken()]
     let [operations, undecided] = [0, 0]
     for (const lock of this.#locks.keys()) {
@@ -127,7 +127,7 @@ export class HistoryRecorder {
       const verdict = linearizeLock(history, statesMax)
       operations += history.length
       if (verdict.kind === 'undecided') undecided++
-      if (verdict.kind === 'broken') broken.push(`no order explains the history of ${lock}:\n${tellBroken(verdict)}`)
+      if (verdict.kind === 'broken') broken.push(`no order explains the history of ${lock}:\n${describeViolation(verdict)}`)
     }
     return { broken, operations, checked: this.#locks.size, undecided }
   }
@@ -136,14 +136,14 @@ export class HistoryRecorder {
     const recorded = this.#locks.get(lock) ?? []
     return recorded.flatMap(({ action, calledAt, returnedAt }) => {
       const operation = { action, calledAt: calledAt(), returnedAt }
-      const isUntold = action.kind === 'acquire' && returnedAt === Infinity
-      return isUntold ? [operation, { ...operation, action: { kind: 'endUntold' } }] : [operation]
+      const isPendingAcquire = action.kind === 'acquire' && returnedAt === Infinity
+      return isPendingAcquire ? [operation, { ...operation, action: { kind: 'endUntold' } }] : [operation]
     })
   }
 
-  #call(lock: string, action: LockAction): Called {
+  #call(lock: string, action: LockAction): RecordedCall {
     const calledAt = this.#now()
-    const recorded: Recorded = { action, calledAt: () => calledAt, returnedAt: Infinity }
+    const recorded: RecordedOperation = { action, calledAt: () => calledAt, returnedAt: Infinity }
     this.#add(lock, recorded)
     return {
       answered: (answer) => {
@@ -155,7 +155,7 @@ export class HistoryRecorder {
     }
   }
 
-  #add(lock: string, recorded: Recorded): void {
+  #add(lock: string, recorded: RecordedOperation): void {
     const history = this.#locks.get(lock)
     if (history === undefined) this.#locks.set(lock, [recorded])
     else history.push(recorded)

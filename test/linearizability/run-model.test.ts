@@ -11,7 +11,7 @@ const exhausted = (token: number): RunAction => ({ kind: 'refused', code: 'attem
 const forget: RunAction = { kind: 'forget' }
 
 /** Whether the actions are a valid sequential history of a run that allows two attempts. */
-function isExplained(...actions: readonly RunAction[]): boolean {
+function isLinearizable(...actions: readonly RunAction[]): boolean {
   let now = 0
   const recorder = new RunRecorder(() => now++)
   for (const action of actions) {
@@ -22,18 +22,18 @@ function isExplained(...actions: readonly RunAction[]): boolean {
 }
 
 t.test('histories that follow the rules of job runs are linearizable', async (t) => {
-  t.ok(isExplained(attempt(1), failed(1), attempt(2), done(2), alreadyDone(2)))
-  t.ok(isExplained(unanswered, attempt(2), exhausted(2), done(2), alreadyDone(2)), 'lost, and done late')
-  t.ok(isExplained(attempt(1), forget, done(1), forget, attempt(1, 5)))
+  t.ok(isLinearizable(attempt(1), failed(1), attempt(2), done(2), alreadyDone(2)))
+  t.ok(isLinearizable(unanswered, attempt(2), exhausted(2), done(2), alreadyDone(2)), 'lost, and done late')
+  t.ok(isLinearizable(attempt(1), forget, done(1), forget, attempt(1, 5)))
 })
 
 t.test('histories that break a rule of job runs are not linearizable', async (t) => {
-  t.notOk(isExplained(attempt(1), done(1), attempt(2)), 'run again when it is done')
-  t.notOk(isExplained(attempt(1), failed(1), alreadyDone(1)), 'done by nobody')
-  t.notOk(isExplained(attempt(1), attempt(2), done(1)), 'done by a former attempt')
-  t.notOk(isExplained(attempt(1), attempt(2), done(2), alreadyDone(1)), 'ascribed to another')
-  t.notOk(isExplained(attempt(2)), 'an attempt left out')
-  t.notOk(isExplained(attempt(1), attempt(2), attempt(3)), 'one too many')
-  t.notOk(isExplained(attempt(1), exhausted(1)), 'given up early')
-  t.notOk(isExplained(attempt(1), done(1), forget, alreadyDone(1)), 'not forgotten')
+  t.notOk(isLinearizable(attempt(1), done(1), attempt(2)), 'run again when it is done')
+  t.notOk(isLinearizable(attempt(1), failed(1), alreadyDone(1)), 'done by nobody')
+  t.notOk(isLinearizable(attempt(1), attempt(2), done(1)), 'done by a former attempt')
+  t.notOk(isLinearizable(attempt(1), attempt(2), done(2), alreadyDone(1)), 'ascribed to another')
+  t.notOk(isLinearizable(attempt(2)), 'an attempt left out')
+  t.notOk(isLinearizable(attempt(1), attempt(2), attempt(3)), 'one too many')
+  t.notOk(isLinearizable(attempt(1), exhausted(1)), 'given up early')
+  t.notOk(isLinearizable(attempt(1), done(1), forget, alreadyDone(1)), 'not forgotten')
 })

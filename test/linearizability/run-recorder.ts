@@ -5,14 +5,14 @@ import { runModel } from './run-model.ts'
 import type { RunAction } from './run-model.ts'
 
 /** Identifies a job run. All clients that request the run must use the same `maxAttempts`. */
-export interface NamedRun {
+export interface RunId {
   readonly lock: string
   readonly run: string
   readonly maxAttempts: number
 }
 
 /** An operation that may take effect at any time until one of these methods is called. Only the first call counts. */
-export interface OpenCall {
+export interface PendingCall {
   answered(action?: RunAction): void
   hadNoEffect(): void
 }
@@ -25,7 +25,7 @@ export class RunRecorder {
     this.#now = now
   }
 
-  call({ lock, run, maxAttempts }: NamedRun, action: RunAction, calledAt = this.#now()): OpenCall {
+  call({ lock, run, maxAttempts }: RunId, action: RunAction, calledAt = this.#now()): PendingCall {
     const name = `run ${run} of ${lock}`
     const operations = this.#runs.get(name)?.operations ?? new Set()
     this.#runs.set(name, { maxAttempts, operations })

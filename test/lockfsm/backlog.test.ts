@@ -18,7 +18,7 @@ import { newestClusterVersion as version } from '../../src/lockfsm/state/version
 import { checkToken, viewLock } from '../../src/lockfsm/views.ts'
 import { backlogKinds, backlogsOf } from './backlogs.ts'
 import { Mirror } from './mirror.ts'
-import { Promises } from './promises.ts'
+import { GuaranteeChecker } from './promises.ts'
 import { sortedRecords, Table } from './table.ts'
 import type { AcquireOptions } from './table.ts'
 import { anyWorld, shuffled, World } from './world.ts'
@@ -72,7 +72,7 @@ function checkAgainstDrained(state: LockState): void {
 }
 
 function live(entries: readonly WorldEntry[], phaseWorkMax: number): void {
-  const [world, promises, mirror] = [new World(), new Promises(), new Mirror()]
+  const [world, promises, mirror] = [new World(), new GuaranteeChecker(), new Mirror()]
   const lived = Object.assign(createState({ ...defaultLimits, phaseWorkMax }), { version })
   let copy = copyOf(lived)
   for (const [place, { movedMs, actions }] of entries.entries()) {

@@ -6,7 +6,7 @@ import type { LockState } from '../../src/lockfsm/state/state.ts'
 const tests = {
   'unfinished session cleanups': ({ cleanups }) => cleanups.size > 0,
   'unserved queues': ({ unserved }) => unserved.size > 0,
-  'unserved multi-locks': ({ severalWaits }) => severalWaits.ready > 0,
+  'unserved multi-locks': ({ multiLockWaits }) => multiLockWaits.ready > 0,
   'unfinished sweeps': ({ sweep }) => sweep !== null,
   'unfinished breaks': ({ breaks }) => breaks.length > 0,
   'overdue requests': ({ deadlines, time }) => firstDue(deadlines, time)?.kind === 'request',

@@ -14,7 +14,7 @@ t.test('H10 a late withdrawal does not remove the queue position that a retry ha
   table.withdraw(broken, 'one', { session })
   table.at(60_000)
   table.release(token)
-  t.match(table.answer(retry), { kind: 'granted', token: token + 1 })
+  t.match(table.lastResult(retry), { kind: 'granted', token: token + 1 })
 })
 
 t.test('H10 a late withdrawal does not release the lock that a retry has obtained', async (t) => {
@@ -25,7 +25,7 @@ t.test('H10 a late withdrawal does not release the lock that a retry has obtaine
     const broken = table.acquire({ ...session, ttlMs: day, requestId: 'one', waitMs: 200_000, node: 'B' })
     const retry = table.acquire({ ...session, ttlMs: day, requestId: 'one', waitMs: 200_000, node: 'C' })
     table.release(token)
-    t.match(table.answer(retry), { kind: 'granted' })
+    t.match(table.lastResult(retry), { kind: 'granted' })
     table.withdraw(broken, 'one', session)
     table.at(1_000_000)
     t.equal(table.holder(), token + 1, kind)
@@ -55,11 +55,11 @@ t.test('H12 an attempt that is lost with its node leaves its request, and never 
   table.nodeLost('B', 1, { by: 'A' })
   table.release(token)
   t.same(
-    table.answers(cut).map(({ kind }) => kind),
+    table.results(cut).map(({ kind }) => kind),
     ['queued', 'stillWaiting'],
   )
   t.same(
-    table.answers(cutToo).map(({ kind }) => kind),
+    table.results(cutToo).map(({ kind }) => kind),
     ['queued', 'detached'],
   )
   t.equal(table.holder(), token + 1, 'the session keeps the place, and the grant waits 30 s for a repeat')
@@ -76,7 +76,7 @@ t.test(
     const { token } = table.hold({ ttlMs: day })
     const unknown = table.acquire({ session, requestId: 'one', waitMs: day, pollMs: 200_000, node: 'B' })
     table.release(token)
-    t.match(table.answer(unknown), { kind: 'granted' }, 'B has answered outcome_unknown by now')
+    t.match(table.lastResult(unknown), { kind: 'granted' }, 'B has answered outcome_unknown by now')
     table.withdraw(unknown, 'one', { session })
     table.at(29_999)
     t.equal(table.holder(), token + 1)
@@ -139,7 +139,7 @@ t.test('H23 a client whose connection is reset by a load balancer can use its re
   const retry = table.acquire({ requestId: 'one', waitMs: 200_000, node: 'C' })
   t.equal(retry.result.kind, 'queued')
   table.release(token)
-  t.match(table.answer(retry), { kind: 'granted' })
+  t.match(table.lastResult(retry), { kind: 'granted' })
 })
 
 t.test('S4 a request retried at two nodes at once takes effect once', async (t) => {

@@ -36,10 +36,10 @@ export class Mirror {
     for (const lock of state.locks.values()) {
       if (!lock.name.startsWith(prefix)) continue
       for (const { sequence } of lock.queue) mirror.#requests.set(`${lock.name} ${sequence}`, 'waits')
-      for (const { sequence, token, terms, metadata } of holdersIn(lock))
+      for (const { sequence, token, options, metadata } of holdersIn(lock))
         mirror.#requests.set(
           `${lock.name} ${sequence}`,
-          holding({ token, fence: terms.fence, metadata, revoked: terms.revocation !== null }),
+          holding({ token, fence: options.fence, metadata, revoked: options.revocation !== null }),
         )
     }
     return mirror

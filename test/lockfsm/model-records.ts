@@ -3,10 +3,10 @@
 
 import type { Mode } from '../../src/base/enums.ts'
 import type { CommandId } from '../../src/lockfsm/state/command.ts'
-import type { Terms } from '../../src/lockfsm/state/terms.ts'
+import type { LockOptions } from '../../src/lockfsm/state/terms.ts'
 
 /** The part of an outcome that the model predicts. Fields that do not apply are left out. */
-export type Said = Readonly<Record<string, unknown>>
+export type ExpectedResult = Readonly<Record<string, unknown>>
 
 export interface ModelSession {
   readonly id: string
@@ -19,7 +19,7 @@ export interface ModelSession {
   isUsed: boolean
   lost: number
   readonly supportsRevoke: boolean
-  taken: { said: { token: number | null; endedBy: string; reason?: string }; until: number }[]
+  taken: { prediction: { token: number | null; endedBy: string; reason?: string }; until: number }[]
   revoked?: { readonly revoked: true; readonly reason?: string }
 }
 
@@ -48,7 +48,7 @@ export interface ModelRequest {
   revokedUntil?: number
   /** When the grant began. */
   heldSince: number
-  readonly terms: Terms
+  readonly options: LockOptions
   /** Changes on a downgrade to shared mode. */
   mode: Mode
   fence: number | null
@@ -60,7 +60,7 @@ export interface ModelRequest {
   keptMs: number
 }
 
-export interface ModelMemory {
+export interface ModelTombstone {
   /** `session` and request id, or `opening` and request id. */
   readonly key: string
   readonly at: number
@@ -103,7 +103,7 @@ export function nameOf({ node, epoch, number }: CommandId): string {
   return `${node} ${epoch} ${number}`
 }
 
-export function isElsewhere(memory: ModelMemory | undefined, lock: string): boolean {
+export function isForOtherLock(memory: ModelTombstone | undefined, lock: string): boolean {
   return memory !== undefined && memory.lock !== null && memory.lock !== lock
 }
 
@@ -111,8 +111,8 @@ export function keyOf(session: ModelSession | null, requestId: string): string {
   return `${session?.id ?? ''} ${requestId}`
 }
 
-export function grantedTo(request: ModelRequest, at: number): Said {
-  const { id, lock, session, sequence, token, ttlMs, until, lastUntil, mode, fence, terms } = request
+export function grantedTo(request: ModelRequest, at: number): ExpectedResult {
+  const { id, lock, session, sequence, token, ttlMs, until, lastUntil, mode, fence, options } = request
   const validForMs = valid(Math.min(session?.deadline ?? until, lastOf(request)) - at)
   const last = lastUntil === Infinity ? {} : { maxValidForMs: valid(lastUntil - at) }
   return {
@@ -125,30 +125,30 @@ export function grantedTo(request: ModelRequest, at: number): Said {
     sequence,
     ttlMs: session?.ttlMs ?? ttlMs,
     validForMs,
-    run: terms.once?.run,
+    run: options.once?.run,
     attempt: request.attempt,
     mode,
     fence: fence ?? undefined,
-    permits: mode === 'permits' ? terms.permits : undefined,
+    permits: mode === 'permits' ? options.permits : undefined,
   }
 }
 
 /** Whether the request is compatible with the current holders. */
-export function fits({ mode, terms: { permits, limit } }: ModelRequest, holders: readonly ModelRequest[]): boolean {
+export function fits({ mode, options: { permits, limit } }: ModelRequest, holders: readonly ModelRequest[]): boolean {
   if (holders.length === 0) return true
   if (mode === 'exclusive' || holders.some((holder) => holder.mode !== mode)) return false
-  return mode === 'shared' || holders.reduce((sum, { terms }) => sum + terms.permits, permits) <= limit
+  return mode === 'shared' || holders.reduce((sum, { options }) => sum + options.permits, permits) <= limit
 }
 
 export function valid(milliseconds: number): number {
   return Math.max(0, Math.floor(milliseconds * (1 - 1 / 400)) - 1)
 }
 
-export function restsUntil({ heldSince, terms: { minHoldMs, lockDelayMs } }: ModelRequest, how: string, time: number) {
+export function cooldownEnd({ heldSince, options: { minHoldMs, lockDelayMs } }: ModelRequest, how: string, time: number) {
   const wasGivenBack = how === 'released' || how === 'session_closed'
   return Math.max(heldSince + minHoldMs, wasGivenBack ? 0 : time + lockDelayMs)
 }
 
-export function locksOf({ lock, terms }: ModelRequest): readonly string[] {
-  return [lock, ...(terms.others ?? [])]
+export function locksOf({ lock, options }: ModelRequest): readonly string[] {
+  return [lock, ...(options.others ?? [])]
 }

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { fc } from '../support/fast-check.ts'
-import { presentState } from '../../src/lockfsm/present.ts'
+import { currentStateEvents } from '../../src/lockfsm/present.ts'
 import { eventOf } from '../../src/lockfsm/rules/events.ts'
 import { eventsOf, Mirror } from './mirror.ts'
 import { Table } from './table.ts'
@@ -11,7 +11,7 @@ t.test('state events read one per entry, combined with the live events, give the
     const [world, table, mirror] = [new World(), new Table(), new Mirror()]
     const begin = () => {
       mirror.take({ type: 'reset' })
-      return presentState(table.state, { prefix: '' })
+      return currentStateEvents(table.state, { prefix: '' })
     }
     let items = begin()
     for (const { movedMs, actions } of entries) {

@@ -1,6 +1,6 @@
 // The part of the reference model (model.ts) that serves queues and expires records as time passes.
-import { compareEnds, fits, grantedTo, isRevoked, keyOf, lastOf, locksOf, restsUntil } from './model-records.ts'
-import type { ModelAttempt, ModelRequest, ModelSession, Said } from './model-records.ts'
+import { compareEnds, fits, grantedTo, isRevoked, keyOf, lastOf, locksOf, cooldownEnd } from './model-records.ts'
+import type { ModelAttempt, ModelRequest, ModelSession, ExpectedResult } from './model-records.ts'
 import { RunModel } from './run-model.ts'
 import { SessionModel } from './session-model.ts'
 
@@ -12,10 +12,10 @@ export class QueueModel extends SessionModel {
   protected requests: ModelRequest[] = []
   protected released: { lock: string; token: number; at: number }[] = []
   protected readonly ended: { lock: string; token: number; how: string }[] = []
-  protected said: { to: string; said: Said }[] = []
+  protected prediction: { to: string; prediction: ExpectedResult }[] = []
 
   protected lapse(): void {
-    this.memories = this.memories.filter(({ at }) => this.isRemembered(at))
+    this.tombstoneList = this.tombstoneList.filter(({ at }) => this.isRemembered(at))
     this.released = this.released.filter(({ at }) => this.isRemembered(at))
     for (const wait of this.requests.filter(({ token }) => token === null)) {
       if (wait.session !== null && this.isOver(wait.session)) this.refuseAll(wait, { code: 'session_ended' })
@@ -63,7 +63,7 @@ export class QueueModel extends SessionModel {
   protected serve(): void {
     for (const lock of new Set([...this.touched.sort(), ...this.requests.flatMap(locksOf).sort()])) {
       for (const wait of this.requests.filter((each) => each.token === null && each.lock === lock)) {
-        const refusal = this.runs.refusal(lock, wait.terms)
+        const refusal = this.runs.refusal(lock, wait.options)
         if (refusal !== null) this.refuseAll(wait, refusal)
       }
       for (;;) {
@@ -85,7 +85,7 @@ export class QueueModel extends SessionModel {
   /** Whether each of the request's locks is available and has no earlier single-lock waiter. */
   protected canHold(request: ModelRequest): boolean {
     const earlier = this.requests.filter(
-      ({ token, terms, sequence }) => token === null && terms.others === null && sequence < request.sequence,
+      ({ token, options, sequence }) => token === null && options.others === null && sequence < request.sequence,
     )
     return locksOf(request).every(
       (lock) => fits(request, this.holdersOf(lock)) && !earlier.some((each) => each.lock === lock),
@@ -94,27 +94,27 @@ export class QueueModel extends SessionModel {
 
   protected holdAll(request: ModelRequest): void {
     this.hold(request)
-    for (const [place, lock] of (request.terms.others ?? []).entries()) {
+    for (const [place, lock] of (request.options.others ?? []).entries()) {
       const own = { id: `${request.id}+${place + 1}`, lock, sequence: this.nextSequence++, token: this.nextToken++ }
       this.requests.push({
         ...request,
         ...own,
         attempts: [...request.attempts],
-        terms: { ...request.terms, others: null },
+        options: { ...request.options, others: null },
       })
     }
   }
 
-  protected granted(request: ModelRequest, at: number): Said {
+  protected granted(request: ModelRequest, at: number): ExpectedResult {
     const [, ...parts] = this.partsOf(request.session?.id ?? null, request.id).map((part) => grantedTo(part, at))
     const others = parts.map(({ lock, token, validForMs }) => ({ lock, token, validForMs }))
-    return { ...grantedTo(request, at), others: request.terms.others === null ? undefined : others }
+    return { ...grantedTo(request, at), others: request.options.others === null ? undefined : others }
   }
 
   /** Returns the request and its extra parts. An id whose tombstone has expired may be reused for a single lock. */
   protected partsOf(session: string | null, requestId: string): readonly ModelRequest[] {
     const [first] = this.find(session, requestId)
-    if (first?.terms.others === null) return [first]
+    if (first?.options.others === null) return [first]
     return this.requests.filter((each) => each.id.split('+')[0] === requestId && (each.session?.id ?? null) === session)
   }
 
@@ -128,38 +128,38 @@ export class QueueModel extends SessionModel {
     }
     request.heldSince = this.time
     this.runs.begin(request)
-    if (request.terms.maxHoldMs > 0) request.lastUntil = this.time + request.terms.maxHoldMs
+    if (request.options.maxHoldMs > 0) request.lastUntil = this.time + request.options.maxHoldMs
     request.until = Math.min(this.time + request.ttlMs, request.lastUntil)
     if (request.session !== null && request.attempts.length === 0) request.emptySince = this.time
   }
 
-  protected end(grant: ModelRequest, how: string, { mayRest = how !== 'unclaimed', isTaken = false } = {}): void {
+  protected end(grant: ModelRequest, how: string, { mayCoolDown = how !== 'unclaimed', isTaken = false } = {}): void {
     this.drop(grant)
     if (how !== 'released') this.runs.end(grant, 'lost')
     const token = grant.token ?? NaN
-    this.memories.push({ key: keyOf(grant.session, grant.id), at: this.time, how, token, lock: grant.lock })
+    this.tombstoneList.push({ key: keyOf(grant.session, grant.id), at: this.time, how, token, lock: grant.lock })
     if (how === 'released') this.released.push({ lock: grant.lock, token, at: this.time })
     else this.ended.push({ lock: grant.lock, token, how })
-    const until = restsUntil(grant, isTaken ? 'taken' : how, this.time)
+    const until = cooldownEnd(grant, isTaken ? 'taken' : how, this.time)
     if (['broken', 'max_hold'].includes(how)) this.take(grant, how)
     if (how === 'released' && grant.session !== null)
-      grant.session.taken = grant.session.taken.filter(({ said }) => said.token !== token || said.endedBy !== 'revoked')
-    if (mayRest && until > this.time) this.rest(grant, until)
+      grant.session.taken = grant.session.taken.filter(({ prediction }) => prediction.token !== token || prediction.endedBy !== 'revoked')
+    if (mayCoolDown && until > this.time) this.rest(grant, until)
   }
 
   /** Starts a cooldown, as a placeholder request with an id that clients cannot use. */
-  protected rest({ lock, mode, fence, terms }: ModelRequest, until: number): void {
+  protected rest({ lock, mode, fence, options }: ModelRequest, until: number): void {
     const held = { token: this.nextToken++, ttlMs: until - this.time, until, heldSince: this.time, lastUntil: Infinity }
     const request = { id: `#${held.token}`, lock, session: null, askedTtlMs: held.ttlMs, sequence: this.nextSequence++ }
     const how = {
       mode,
       fence,
-      terms: { ...terms, minHoldMs: 0, maxHoldMs: 0, lockDelayMs: 0, once: null, others: null },
+      options: { ...options, minHoldMs: 0, maxHoldMs: 0, lockDelayMs: 0, once: null, others: null },
     }
     this.requests.push({ ...request, ...held, ...how, attempts: [], emptySince: this.time, isUsed: true, keptMs: 0 })
   }
 
-  protected refuseAll(wait: ModelRequest, refusal: Said): void {
+  protected refuseAll(wait: ModelRequest, refusal: ExpectedResult): void {
     this.drop(wait)
     for (const { name } of wait.attempts) this.tell(name, { kind: 'refused', ...refusal })
   }
@@ -171,15 +171,15 @@ export class QueueModel extends SessionModel {
 
   protected forget(session: ModelSession): void {
     this.sessions = this.sessions.filter((each) => each !== session)
-    this.memories = this.memories.filter(({ key }) => !key.startsWith(`${session.id} `))
-    this.memories.push({ key: `opening ${session.requestId}`, how: session.id, ...this.noToken })
+    this.tombstoneList = this.tombstoneList.filter(({ key }) => !key.startsWith(`${session.id} `))
+    this.tombstoneList.push({ key: `opening ${session.requestId}`, how: session.id, ...this.noToken })
   }
 
-  protected tell(to: string, said: Said): void {
-    this.said.push({ to, said })
+  protected tell(to: string, prediction: ExpectedResult): void {
+    this.prediction.push({ to, prediction })
   }
 
-  protected leftOf({ id, session, sequence }: ModelRequest, mayComeAgain: boolean): Said {
+  protected leftOf({ id, session, sequence }: ModelRequest, mayComeAgain: boolean): ExpectedResult {
     if (session === null && !mayComeAgain) return { kind: 'detached', requestId: id }
     return { kind: 'stillWaiting', session: session?.id ?? null, sequence }
   }

@@ -1,37 +1,37 @@
 // The part of the reference model (model.ts) for job runs: one list of all attempts ever made. No test history is long
 // enough for a run to be evicted.
 import type { ForgetRuns } from '../../src/lockfsm/state/command.ts'
-import type { Terms } from '../../src/lockfsm/state/terms.ts'
-import type { ModelRequest, Said } from './model-records.ts'
+import type { LockOptions } from '../../src/lockfsm/state/terms.ts'
+import type { ModelRequest, ExpectedResult } from './model-records.ts'
 
-interface Made {
+interface RunAttempt {
   readonly grant: ModelRequest
   how: 'done' | 'failed' | 'lost' | 'late'
 }
 
 export class RunModel {
-  private made: Made[] = []
+  private made: RunAttempt[] = []
   private readonly takeSequence: () => void
 
   constructor(takeSequence: () => void) {
     this.takeSequence = takeSequence
   }
 
-  refusal(lock: string, terms: Terms): Said | null {
-    const last = this.last({ lock, terms })
+  refusal(lock: string, options: LockOptions): ExpectedResult | null {
+    const last = this.last({ lock, options })
     if (last === undefined) return null
     if (last.how === 'done' || last.how === 'late') return { kind: 'refused', code: 'already_done' }
-    const { attempt = 0, terms: asked } = last.grant
+    const { attempt = 0, options: asked } = last.grant
     return attempt < (asked.once?.maxAttempts ?? 0) ? null : { kind: 'refused', code: 'attempts_exhausted' }
   }
 
   begin(grant: ModelRequest): void {
-    if (grant.terms.once !== null) grant.attempt = (this.last(grant)?.grant.attempt ?? 0) + 1
+    if (grant.options.once !== null) grant.attempt = (this.last(grant)?.grant.attempt ?? 0) + 1
   }
 
-  end(grant: ModelRequest, how: Made['how']): void {
+  end(grant: ModelRequest, how: RunAttempt['how']): void {
     const isKnown = grant.isUsed || grant.attempts.length > 0
-    if (grant.terms.once === null || (how === 'lost' && !isKnown)) return
+    if (grant.options.once === null || (how === 'lost' && !isKnown)) return
     this.made.push({ grant, how })
     this.takeSequence()
   }
@@ -46,15 +46,15 @@ export class RunModel {
     return made.how === 'late'
   }
 
-  forget({ lock, run }: ForgetRuns): Said {
+  forget({ lock, run }: ForgetRuns): ExpectedResult {
     const gone = this.made.filter(({ grant }) => grant.lock === lock && (run === null || nameOf(grant) === run))
     this.made = this.made.filter((made) => !gone.includes(made))
     return { kind: 'runsForgotten', forgotten: new Set(gone.map(({ grant }) => nameOf(grant))).size }
   }
 
-  private last(asked: { lock: string; terms: Terms }): Made | undefined {
+  private last(asked: { lock: string; options: LockOptions }): RunAttempt | undefined {
     return this.made.findLast(({ grant }) => grant.lock === asked.lock && nameOf(grant) === nameOf(asked))
   }
 }
 
-const nameOf = ({ terms }: { terms: Terms }) => terms.once?.run
+const nameOf = ({ options }: { options: LockOptions }) => options.once?.run

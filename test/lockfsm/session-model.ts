@@ -1,13 +1,13 @@
 // The part of the reference model (model.ts) for sessions.
 import type { Capacity, CommandId, OpenSession } from '../../src/lockfsm/state/command.ts'
 import { nameOf, valid } from './model-records.ts'
-import type { ModelMemory, ModelRequest, ModelSession, Said } from './model-records.ts'
+import type { ModelTombstone, ModelRequest, ModelSession, ExpectedResult } from './model-records.ts'
 
 export class SessionModel {
   protected time = 0
   protected nextSequence = 1
   protected sessions: ModelSession[] = []
-  protected memories: ModelMemory[] = []
+  protected tombstoneList: ModelTombstone[] = []
   /** Nodes that have announced too little memory for any record. All other nodes have more than any history needs. */
   private readonly tiny = new Set<string>()
   protected readonly version: number
@@ -17,19 +17,19 @@ export class SessionModel {
     this.version = version
   }
 
-  protected announce({ node }: CommandId, { memoryBytes }: Capacity): Said {
+  protected announce({ node }: CommandId, { memoryBytes }: Capacity): ExpectedResult {
     if (memoryBytes === 1) this.tiny.add(node)
     else this.tiny.delete(node)
     return { kind: 'done' }
   }
 
-  protected get full(): Said | null {
+  protected get full(): ExpectedResult | null {
     return this.tiny.size === 0 ? null : { kind: 'refused', code: 'quota_exceeded', limit: 'memory', max: 1 }
   }
 
-  protected open(commandId: CommandId, { requestId, ttlMs, submittedAt, supportsRevoke }: OpenSession): Said {
+  protected open(commandId: CommandId, { requestId, ttlMs, submittedAt, supportsRevoke }: OpenSession): ExpectedResult {
     if (this.time - submittedAt > 20_000) return { kind: 'refused', code: 'too_old' }
-    const memory = this.memories.find(({ key }) => key === `opening ${requestId}`)
+    const memory = this.tombstoneList.find(({ key }) => key === `opening ${requestId}`)
     if (memory !== undefined) return { kind: 'refused', code: 'session_ended', session: memory.how }
     let session = this.sessions.find((each) => each.requestId === requestId)
     const repeated = session !== undefined
@@ -56,12 +56,12 @@ export class SessionModel {
     if (session.attempts.length === 0) session.emptySince = this.time
   }
 
-  protected renew(id: string, ttlMs: number | null, all: readonly ModelRequest[]): Said {
+  protected renew(id: string, ttlMs: number | null, all: readonly ModelRequest[]): ExpectedResult {
     const session = this.session(id)
     if (typeof session === 'string') return { session: id, refusal: session }
     if (session.revoked !== undefined) return { session: id, refusal: 'session_ended', ...session.revoked }
     session.taken = session.taken.filter(({ until }) => until > this.time)
-    const taken = session.taken.length === 0 ? {} : { taken: session.taken.map(({ said }) => said) }
+    const taken = session.taken.length === 0 ? {} : { taken: session.taken.map(({ prediction }) => prediction) }
     session.ttlMs = ttlMs ?? session.ttlMs
     session.deadline = Math.max(session.deadline, this.time + session.ttlMs)
     session.isUsed = true
@@ -80,14 +80,14 @@ export class SessionModel {
   protected take(
     { session, token, revokedUntil }: ModelRequest,
     endedBy: string,
-    said: { reason?: string } = {},
+    prediction: { reason?: string } = {},
   ): void {
     if (session === null) return
     if (revokedUntil === undefined) session.lost++
     if (this.version < 5 || endedBy === 'max_hold') return
     session.taken = [
-      ...session.taken.filter((each) => each.said.token !== token),
-      { said: { token, endedBy, ...said }, until: session.deadline },
+      ...session.taken.filter((each) => each.prediction.token !== token),
+      { prediction: { token, endedBy, ...prediction }, until: session.deadline },
     ]
   }
 

@@ -18,7 +18,7 @@ import { toRecords } from '../../src/lockfsm/state/records.ts'
 import { createState, defaultLimits } from '../../src/lockfsm/state/state.ts'
 import { newestClusterVersion as version } from '../../src/lockfsm/state/version.ts'
 import { Mirror } from './mirror.ts'
-import { Promises } from './promises.ts'
+import { GuaranteeChecker } from './promises.ts'
 import { Table } from './table.ts'
 import { World, anyWorld, shuffled } from './world.ts'
 import type { WorldEntry } from './world.ts'
@@ -33,7 +33,7 @@ function withIdentity({ commandId, command }: NumberedCommand): NumberedCommand 
 
 /** Returns the number of entries that left a backlog. */
 function live(entries: readonly WorldEntry[]): number {
-  const [world, promises, bystanders, lived] = [new World(), new Promises(), new Table(), createState(defaultLimits)]
+  const [world, promises, bystanders, lived] = [new World(), new GuaranteeChecker(), new Table(), createState(defaultLimits)]
   let copy = createState(defaultLimits)
   let leftOver = 0
   const mirror = new Mirror()

@@ -187,7 +187,7 @@ t.test('counts tell how many there are of each', async (t) => {
     held: 2,
     waiting: 1,
     requests: 3,
-    remembered: 0,
+    tombstones: 0,
     endedTokens: 0,
     bytes: 10_752,
   })
@@ -198,7 +198,7 @@ t.test('counts tell how many there are of each', async (t) => {
     held: 1,
     waiting: 0,
     requests: 1,
-    remembered: 2,
+    tombstones: 2,
     endedTokens: 1,
     bytes: 2120,
   })

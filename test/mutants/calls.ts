@@ -3,7 +3,7 @@ import type { Mutant } from './mutant.ts'
 
 const atClient = 'src/client/calls/calls-connection.ts'
 
-export const callsMutants: readonly Mutant[] = [
+export const muxMutants: readonly Mutant[] = [
   {
     name: 'a response goes to the oldest pending call',
     breaks: 'S1, S4',

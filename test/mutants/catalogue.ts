@@ -1,14 +1,14 @@
 // Lists all mutants, from one file per topic. README.md says which known bugs of other systems do not apply to
 // Holdfast.
 import { backlogMutants } from './backlogs.ts'
-import { callsMutants } from './calls.ts'
+import { muxMutants } from './calls.ts'
 import { capacityMutants } from './capacity.ts'
 import { commandMutants } from './commands.ts'
 import { diskMutants } from './disks.ts'
 import { electionMutants } from './elections.ts'
 import { eventMutants } from './events.ts'
 import { ownerMutants } from './owners.ts'
-import { holdingMutants } from './holding.ts'
+import { holdTimeMutants } from './holding.ts'
 import { lockMutants } from './lockfsm.ts'
 import { memberMutants } from './members.ts'
 import type { Mutant } from './mutant.ts'
@@ -16,8 +16,8 @@ import { nodeMutants } from './node.ts'
 import { replicationMutants } from './replication.ts'
 import { revokingMutants } from './revoking.ts'
 import { runMutants } from './runs.ts'
-import { severalMutants } from './several.ts'
-import { sharingMutants } from './sharing.ts'
+import { multiLockMutants } from './several.ts'
+import { sharedModeMutants } from './sharing.ts'
 import { storageMutants } from './storage.ts'
 import { timeMutants } from './time.ts'
 
@@ -28,17 +28,17 @@ export const mutants: readonly Mutant[] = [
   ...memberMutants,
   ...timeMutants,
   ...lockMutants,
-  ...sharingMutants,
-  ...holdingMutants,
+  ...sharedModeMutants,
+  ...holdTimeMutants,
   ...revokingMutants,
   ...ownerMutants,
   ...runMutants,
-  ...severalMutants,
+  ...multiLockMutants,
   ...backlogMutants,
   ...commandMutants,
   ...nodeMutants,
   ...eventMutants,
-  ...callsMutants,
+  ...muxMutants,
   ...capacityMutants,
   ...storageMutants,
 ]

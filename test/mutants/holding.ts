@@ -1,7 +1,7 @@
 // Mutants of maximum hold times, cooldowns and breaking locks.
 import type { Mutant } from './mutant.ts'
 
-export const holdingMutants: readonly Mutant[] = [
+export const holdTimeMutants: readonly Mutant[] = [
   {
     name: 'a renewal extends a grant past its maximum hold time',
     breaks: 'a time guarantee',

@@ -1,7 +1,7 @@
 // Mutants of the lock table: queue order, attempts, deduplication and loading checkpoints.
 import type { Mutant } from './mutant.ts'
 
-const servesWhoIsOver = {
+const servesExpiredWaiter = {
   file: 'src/lockfsm/rules/queue.ts',
   find: 'if (isRequestOver(next, state.time)) {',
   put: 'if (false) {',
@@ -45,7 +45,7 @@ export const lockMutants: readonly Mutant[] = [
     number: 11,
     name: 'a lock is granted to an expired waiter',
     breaks: 'S1, B102',
-    edits: [servesWhoIsOver],
+    edits: [servesExpiredWaiter],
   },
   {
     number: 12,
@@ -57,7 +57,7 @@ export const lockMutants: readonly Mutant[] = [
     name: 'queues are served before everything due has ended',
     breaks: 'H6',
     edits: [
-      servesWhoIsOver,
+      servesExpiredWaiter,
       {
         file: 'src/lockfsm/rules/expiry.ts',
         find: 'for (const grant of ended)\n                grants.add(grant);',

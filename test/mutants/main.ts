@@ -12,9 +12,9 @@ import { mutants, sample } from './catalogue.ts'
 import type { Mutant } from './mutant.ts'
 import { head, row, summary, survived } from './table.ts'
 import { tryMutant } from './trial.ts'
-import type { Finding, TrialOptions } from './trial.ts'
-import { Verdicts } from './verdicts.ts'
-import { Workshop } from './workshop.ts'
+import type { TrialResult, TrialOptions } from './trial.ts'
+import { ResultStore } from './verdicts.ts'
+import { BuildCopy } from './workshop.ts'
 import { checkFlag, readFlags } from '../support/commands/flags.ts'
 
 const { values } = readFlags(import.meta.url, {
@@ -36,7 +36,7 @@ const options: TrialOptions = {
   repository: root,
   seeds,
   withTests: !values['seeds-only'],
-  verdicts: new Verdicts(root),
+  verdicts: new ResultStore(root),
   resume: values.resume,
 }
 
@@ -49,7 +49,7 @@ whenInterrupted(() => process.exit(1))
 const page = join(root, '.holdfast/mutants.md')
 rmSync(page, { force: true })
 print(head)
-const findings: Finding[] = []
+const findings: TrialResult[] = []
 const useless = new Set<string>()
 const waiting = [...chosen]
 await Promise.all(Array.from({ length: Math.min(jobs, chosen.length) }, work))
@@ -65,18 +65,18 @@ function print(line: string): void {
 
 /** Runs queued mutants one after the other in a private copy of the build. */
 async function work(): Promise<void> {
-  const workshop = new Workshop(root)
-  const dispose = (): void => workshop.dispose()
+  const copy = new BuildCopy(root)
+  const dispose = (): void => copy.dispose()
   process.once('exit', dispose)
   try {
     for (let mutant: Mutant | undefined = waiting.shift(); mutant !== undefined; mutant = waiting.shift()) {
-      const finding = await tryMutant(mutant, workshop, options)
+      const finding = await tryMutant(mutant, copy, options)
       findings.push(finding)
       print(row(finding))
     }
   } finally {
     process.off('exit', dispose)
-    for (const [test, passes] of workshop.passes) if (!passes) useless.add(test)
+    for (const [test, passes] of copy.passes) if (!passes) useless.add(test)
     dispose()
   }
 }

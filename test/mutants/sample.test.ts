@@ -4,13 +4,13 @@ import t from 'tap'
 import { appendFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { build, root } from '../support/compiled.ts'
-import { temporaryFolder } from '../storage/temporary-folder.ts'
+import { temporaryDirectory } from '../storage/temporary-folder.ts'
 import { mutants, sample } from './catalogue.ts'
 import type { Mutant } from './mutant.ts'
 import { row, summary, survived } from './table.ts'
 import { tryMutant } from './trial.ts'
-import { Verdicts } from './verdicts.ts'
-import { Workshop } from './workshop.ts'
+import { ResultStore } from './verdicts.ts'
+import { BuildCopy } from './workshop.ts'
 
 const [first] = sample
 if (first === undefined) throw new Error('there is a sample')
@@ -18,9 +18,9 @@ const caught = { title: 'a test', file: 'raft/election.test.js' }
 
 t.test('the tests of the mutated code catch every mutant of the sample', async (t) => {
   build()
-  const workshop = new Workshop(root)
+  const workshop = new BuildCopy(root)
   t.teardown(() => workshop.dispose())
-  const verdicts = new Verdicts(temporaryFolder(t))
+  const verdicts = new ResultStore(temporaryDirectory(t))
   const options = { repository: root, seeds: 0, withTests: true, verdicts, resume: false }
   const found = []
   for (const mutant of sample) found.push(await tryMutant(mutant, workshop, options))
@@ -29,30 +29,30 @@ t.test('the tests of the mutated code catch every mutant of the sample', async (
 })
 
 t.test('saved results survive a restart, even if the last line is incomplete', async (t) => {
-  const directory = temporaryFolder(t)
-  const before = new Verdicts(directory)
-  const said = before.keepTests(first, caught)
-  const hunted = before.keepSimulator(first, { budget: 60, seeds: 7, why: 'S1' })
+  const directory = temporaryDirectory(t)
+  const before = new ResultStore(directory)
+  const said = before.saveTests(first, caught)
+  const hunted = before.saveSimulator(first, { budget: 60, seeds: 7, why: 'S1' })
   appendFileSync(join(directory, '.holdfast/mutants.jsonl'), '{"mutant":')
-  const after = new Verdicts(directory)
+  const after = new ResultStore(directory)
   t.same(after.tests(first), said)
   t.same(after.simulator(first, 60), hunted)
 })
 
 t.test('a result only counts for the same edits, and for the simulator only for the same seeds', async (t) => {
-  const verdicts = new Verdicts(temporaryFolder(t))
+  const verdicts = new ResultStore(temporaryDirectory(t))
   const other: Mutant = { ...first, edits: [{ file: 'src/x.ts', find: 'a', put: 'b' }] }
-  verdicts.keepTests(first, caught)
+  verdicts.saveTests(first, caught)
   t.equal(verdicts.tests(first)?.caught?.title, 'a test')
   t.equal(verdicts.tests(other), null)
-  verdicts.keepTests(first, null)
+  verdicts.saveTests(first, null)
   t.equal(verdicts.tests(first), null, 'a mutant that survived is tried again')
-  verdicts.keepSimulator(first, { budget: 60, seeds: 7, why: 'S1' })
+  verdicts.saveSimulator(first, { budget: 60, seeds: 7, why: 'S1' })
   t.equal(verdicts.simulator(other, 60), null)
   t.equal(verdicts.simulator(first, 7)?.seeds, 7)
   t.equal(verdicts.simulator(first, 6), null, 'fewer seeds would not have found it')
   t.equal(verdicts.simulator({ ...first, faults: 'disk' }, 60), null)
-  verdicts.keepSimulator(first, { budget: 60, seeds: null, why: '' })
+  verdicts.saveSimulator(first, { budget: 60, seeds: null, why: '' })
   t.equal(verdicts.simulator(first, 60)?.seeds, null)
   t.equal(verdicts.simulator(first, 61), null, 'the next seed might find it')
   t.equal(verdicts.cleared(first), 60, 'seeds that passed are not repeated')
@@ -62,14 +62,14 @@ t.test('a result only counts for the same edits, and for the simulator only for 
 t.test(
   'the summary counts mutants that the simulator missed as more seeds than it ran, and names survivors',
   async (t) => {
-    const verdicts = new Verdicts(temporaryFolder(t))
+    const verdicts = new ResultStore(temporaryDirectory(t))
     const [a, b, c] = mutants
       .filter(({ unseen }) => unseen === undefined)
       .slice(0, 3)
       .map((mutant, position) => ({
         mutant,
-        tests: verdicts.keepTests(mutant, position === 0 ? caught : null),
-        simulator: verdicts.keepSimulator(mutant, { budget: 60, seeds: [null, 9, null][position] ?? null, why: '' }),
+        tests: verdicts.saveTests(mutant, position === 0 ? caught : null),
+        simulator: verdicts.saveSimulator(mutant, { budget: 60, seeds: [null, 9, null][position] ?? null, why: '' }),
       }))
     if (a === undefined || b === undefined || c === undefined) throw new Error('there are three')
     t.same([a, b, c].map(survived), [false, false, true])

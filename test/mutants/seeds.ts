@@ -3,10 +3,10 @@
 import { join } from 'node:path'
 import { argv } from 'node:process'
 import { fileURLToPath } from 'node:url'
-import { playCalls } from '../sim/calls/play.ts'
+import { runCallsSeed } from '../sim/calls/play.ts'
 import { SharedServers } from '../sim/calls/servers.ts'
 import { runSeed } from '../sim/runner/run.ts'
-import { onlyNamed } from '../sim/scenario/scenario.ts'
+import { profileNamed } from '../sim/scenario/scenario.ts'
 import { runChild } from './child.ts'
 
 export interface SeedRange {
@@ -15,7 +15,7 @@ export interface SeedRange {
   readonly faults: 'all' | 'disk' | 'members' | 'calls'
 }
 
-export type Hunt =
+export type SeedSearchResult =
   | { readonly kind: 'clean' }
   | { readonly kind: 'failed'; readonly seed: number; readonly why: string }
   /** This seed did not end within the time limit. */
@@ -24,7 +24,7 @@ export type Hunt =
 const script = 'build/test/mutants/seeds.js'
 
 /** Runs seeds with the code below `root` until one fails. */
-export async function hunt(root: string, { from, to, faults }: SeedRange, silenceMs: number): Promise<Hunt> {
+export async function searchSeeds(root: string, { from, to, faults }: SeedRange, silenceMs: number): Promise<SeedSearchResult> {
   let seed = from
   let why: string | null = null
   const take = (line: string): boolean => {
@@ -41,12 +41,12 @@ export async function hunt(root: string, { from, to, faults }: SeedRange, silenc
 }
 
 async function runAll([from, to, faults]: readonly (string | undefined)[]): Promise<void> {
-  const only = onlyNamed(faults)
+  const only = profileNamed(faults)
   const servers = new SharedServers()
   for (let seed = Number(from); seed <= Number(to); seed++) {
     console.log(`seed ${seed}`)
     try {
-      if (faults === 'calls') await playCalls(seed, servers)
+      if (faults === 'calls') await runCallsSeed(seed, servers)
       else runSeed(seed, { only })
     } catch (error) {
       const [why = ''] = String(error instanceof Error ? error.message : error).split('\n')

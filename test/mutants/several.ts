@@ -1,7 +1,7 @@
 // Mutants of multi-lock requests.
 import type { Mutant } from './mutant.ts'
 
-export const severalMutants: readonly Mutant[] = [
+export const multiLockMutants: readonly Mutant[] = [
   {
     name: 'a multi-lock is granted when only its first lock is free',
     breaks: 'S1',

@@ -1,7 +1,7 @@
 // Mutants of read-write locks and semaphores: mode compatibility, fences, and serving the queue of a held lock.
 import type { Mutant } from './mutant.ts'
 
-export const sharingMutants: readonly Mutant[] = [
+export const sharedModeMutants: readonly Mutant[] = [
   {
     name: 'readers overtake a waiting writer',
     breaks: 'L2',

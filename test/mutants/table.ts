@@ -1,11 +1,11 @@
 // Formats the results as a Markdown table with one row per mutant, and a summary.
-import type { Finding } from './trial.ts'
+import type { TrialResult } from './trial.ts'
 
 export const head = '| mutant | breaks | caught by | seeds | the simulator said |\n| --- | --- | --- | --- | --- |'
 
 const saidMax = 90
 
-export function row({ mutant, tests, simulator }: Finding): string {
+export function row({ mutant, tests, simulator }: TrialResult): string {
   const number = mutant.number === undefined ? '' : `${mutant.number}. `
   const why = simulator?.why ?? ''
   const said = why.length > saidMax ? `${why.slice(0, saidMax)}…` : why
@@ -14,21 +14,21 @@ export function row({ mutant, tests, simulator }: Finding): string {
   return `| ${cells.map((cell) => cell.replaceAll('|', '\\|')).join(' | ')} |`
 }
 
-export function survived({ tests, simulator }: Finding): boolean {
+export function survived({ tests, simulator }: TrialResult): boolean {
   return (tests?.caught ?? null) === null && (simulator?.seeds ?? null) === null
 }
 
 /**
  * Returns the median number of seeds needed to detect a mutant. An undetected mutant counts as more than the budget.
  */
-function medianSeeds(findings: readonly Finding[], budget: number): string {
+function medianSeeds(findings: readonly TrialResult[], budget: number): string {
   const needed = findings.map(({ simulator }) => simulator?.seeds ?? Infinity)
   const ascending = needed.toSorted((a, b) => a - b)
   const median = ascending[Math.floor((ascending.length - 1) / 2)] ?? Infinity
   return median === Infinity ? `above ${budget}` : `${median}`
 }
 
-export function summary(findings: readonly Finding[], budget: number): string {
+export function summary(findings: readonly TrialResult[], budget: number): string {
   const byTest = findings.filter(({ tests }) => (tests?.caught ?? null) !== null).length
   const bySeed = findings.filter(({ simulator }) => (simulator?.seeds ?? null) !== null).length
   const visible = findings.filter(({ mutant }) => mutant.unseen === undefined)

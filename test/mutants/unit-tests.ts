@@ -6,10 +6,10 @@ import { runChild } from './child.ts'
 import type { Mutant } from './mutant.ts'
 
 /** Directories of simulated cluster tests, which run last for every mutant. */
-const stories = ['sim/histories', 'sim/properties']
+const clusterTests = ['sim/histories', 'sim/properties']
 
 /** The result of one test file. */
-export type Verdict =
+export type TestResult =
   | { readonly kind: 'passed' }
   /** The title of the first failed test. */
   | { readonly kind: 'failed'; readonly title: string }
@@ -25,11 +25,11 @@ export function testsFor(root: string, { edits, tests = [] }: Mutant): readonly 
   }
   found.push(...tests.map((test) => `${test}.test.js`))
   const folders = edits.map(({ file }) => mirrorOf(root, file))
-  for (const directory of [...folders, ...stories]) found.push(...testsIn(root, directory))
+  for (const directory of [...folders, ...clusterTests]) found.push(...testsIn(root, directory))
   return [...new Set(found)]
 }
 
-export async function runTest(root: string, test: string, silenceMs: number): Promise<Verdict> {
+export async function runTest(root: string, test: string, silenceMs: number): Promise<TestResult> {
   let title = test
   let hasFailed = false
   const take = (line: string): boolean => {

@@ -34,9 +34,9 @@ const SavedSimulatorResult = Type.Object({
 export type SavedTestResult = Static<typeof SavedTestResult>
 export type SavedSimulatorResult = Static<typeof SavedSimulatorResult>
 export type Caught = SavedTestResult['caught']
-export type Hunted = Pick<SavedSimulatorResult, 'budget' | 'seeds' | 'why'>
+export type SimulatorResult = Pick<SavedSimulatorResult, 'budget' | 'seeds' | 'why'>
 
-export class Verdicts {
+export class ResultStore {
   readonly #path: string
   readonly #revision: string
   readonly #tests = new Map<string, SavedTestResult>()
@@ -54,47 +54,47 @@ export class Verdicts {
    * Returns the saved test result only if it caught the mutant. Survivors are rerun, because a new test may catch them.
    */
   tests({ name, edits }: Mutant): SavedTestResult | null {
-    const said = this.#tests.get(name)
-    return said?.edits === digestOf(edits) && said.caught !== null ? said : null
+    const saved = this.#tests.get(name)
+    return saved?.edits === digestOf(edits) && saved.caught !== null ? saved : null
   }
 
   /** Returns the saved simulator result if a run with this seed budget would give the same result. */
   simulator(mutant: Mutant, budget: number): SavedSimulatorResult | null {
-    const said = this.#simulator.get(mutant.name)
-    if (said?.edits !== digestOf([mutant.edits, mutant.faults])) return null
-    const holds = said.seeds === null ? budget <= said.budget : said.seeds <= budget
-    return holds ? said : null
+    const saved = this.#simulator.get(mutant.name)
+    if (saved?.edits !== digestOf([mutant.edits, mutant.faults])) return null
+    const holds = saved.seeds === null ? budget <= saved.budget : saved.seeds <= budget
+    return holds ? saved : null
   }
 
   /** Returns how many seeds, starting from the first, are known not to detect the mutant. */
   cleared({ name, edits, faults }: Mutant): number {
-    const said = this.#simulator.get(name)
-    return said?.edits === digestOf([edits, faults]) && said.seeds === null ? said.budget : 0
+    const saved = this.#simulator.get(name)
+    return saved?.edits === digestOf([edits, faults]) && saved.seeds === null ? saved.budget : 0
   }
 
-  keepTests({ name, edits }: Mutant, caught: Caught): SavedTestResult {
-    const said: SavedTestResult = { ...this.#head(name, edits), kind: 'tests', caught }
-    return this.#keep(said)
+  saveTests({ name, edits }: Mutant, caught: Caught): SavedTestResult {
+    const saved: SavedTestResult = { ...this.#head(name, edits), kind: 'tests', caught }
+    return this.#save(saved)
   }
 
-  keepSimulator({ name, edits, faults }: Mutant, hunted: Hunted): SavedSimulatorResult {
-    const said: SavedSimulatorResult = { ...this.#head(name, [edits, faults]), kind: 'simulator', ...hunted }
-    return this.#keep(said)
+  saveSimulator({ name, edits, faults }: Mutant, hunted: SimulatorResult): SavedSimulatorResult {
+    const saved: SavedSimulatorResult = { ...this.#head(name, [edits, faults]), kind: 'simulator', ...hunted }
+    return this.#save(saved)
   }
 
   #head(mutant: string, edits: unknown): Pick<SavedTestResult, 'mutant' | 'edits' | 'revision'> {
     return { mutant, edits: digestOf(edits), revision: this.#revision }
   }
 
-  #keep<T extends SavedTestResult | SavedSimulatorResult>(said: T): T {
-    this.#take(said)
-    appendFileSync(this.#path, `${JSON.stringify(said)}\n`)
-    return said
+  #save<T extends SavedTestResult | SavedSimulatorResult>(saved: T): T {
+    this.#take(saved)
+    appendFileSync(this.#path, `${JSON.stringify(saved)}\n`)
+    return saved
   }
 
-  #take(said: unknown): void {
-    if (Value.Check(SavedTestResult, said)) this.#tests.set(said.mutant, said)
-    if (Value.Check(SavedSimulatorResult, said)) this.#simulator.set(said.mutant, said)
+  #take(saved: unknown): void {
+    if (Value.Check(SavedTestResult, saved)) this.#tests.set(saved.mutant, saved)
+    if (Value.Check(SavedSimulatorResult, saved)) this.#simulator.set(saved.mutant, saved)
   }
 }
 

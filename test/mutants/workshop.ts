@@ -7,7 +7,7 @@ import type { Edit } from './mutant.ts'
 
 const parent = '.holdfast'
 
-export class Workshop {
+export class BuildCopy {
   readonly root: string
   /** For tests that failed with a mutant: whether they pass without one. */
   readonly passes = new Map<string, boolean>()

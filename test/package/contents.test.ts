@@ -4,10 +4,10 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { root } from '../support/compiled.ts'
-import { whole } from './projects.ts'
+import { fullTarball } from './projects.ts'
 
 t.test('the tarball includes all exports, commands and types', async (t) => {
-  const listing = execFileSync('tar', ['-tzf', whole], { encoding: 'utf8', maxBuffer: 2 ** 26 })
+  const listing = execFileSync('tar', ['-tzf', fullTarball], { encoding: 'utf8', maxBuffer: 2 ** 26 })
   const packed = new Set(listing.split('\n').map((path) => path.replace(/^package\//, '')))
   const { exports, main, types, bin, preferUnplugged, typesVersions } = JSON.parse(
     readFileSync(join(root, 'package.json'), 'utf8'),

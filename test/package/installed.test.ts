@@ -1,16 +1,16 @@
 // Installs the package in fresh projects with different package managers, module systems, test runners and compilers.
 import t from 'tap'
 import type { Test } from 'tap'
-import { start, temporaryFolder } from '../cli/command-line.ts'
+import { start, temporaryDirectory } from '../cli/command-line.ts'
 import { freePort } from '../support/processes/process-cluster.ts'
-import { clientAlone, createProject, toolFolder, version, whole } from './projects.ts'
+import { clientTarball, createProject, installTools, version, fullTarball } from './projects.ts'
 import type { Project } from './projects.ts'
 
 const strict = ['--strict', '--target', 'es2022', '--types', 'node']
 
 t.test('npm installs it where engines are strict; ES modules and CommonJS get the same client', async (t) => {
   const project = createProject(t)
-  project.run('npm', 'install', '--engine-strict', '--no-audit', whole)
+  project.run('npm', 'install', '--engine-strict', '--no-audit', fullTarball)
   runsCluster(t, project)
   t.match(project.run('npm', 'ls', 'fastify', 'jose'), /fastify@\d[^]*jose@\d/)
   const { components } = JSON.parse(project.run('npm', 'sbom', '--sbom-format', 'cyclonedx'))
@@ -33,21 +33,21 @@ t.test('npm installs it where engines are strict; ES modules and CommonJS get th
 
 for (const manager of ['yarn', 'pnpm'])
   t.test(`${manager} installs it`, async (t) => {
-    const project = createProject(t, { programs: toolFolder(t, `${manager}@${manager === 'yarn' ? 1 : 10}`) })
-    project.run(manager, 'add', whole)
+    const project = createProject(t, { programs: installTools(t, `${manager}@${manager === 'yarn' ? 1 : 10}`) })
+    project.run(manager, 'add', fullTarball)
     runsCluster(t, project)
   })
 
 t.test('Jest loads the client and the testing kit without any configuration', async (t) => {
   const project = createProject(t)
-  project.run('npm', 'install', '--no-audit', whole, 'jest@30')
+  project.run('npm', 'install', '--no-audit', fullTarball, 'jest@30')
   project.add('import.test.js')
   project.run('jest')
 })
 
 t.test('TypeScript 5.0 compiles programs with each module format and resolution', async (t) => {
   const project = createProject(t)
-  project.run('npm', 'install', '--no-audit', whole, 'typescript@5.0', '@types/node@20')
+  project.run('npm', 'install', '--no-audit', fullTarball, 'typescript@5.0', '@types/node@20')
   project.add('app.ts')
   for (const [type, module] of [
     ['commonjs', 'node16'],
@@ -62,7 +62,7 @@ t.test('TypeScript 5.0 compiles programs with each module format and resolution'
 
 t.test('the client-only package is small, needs no compiler, and has the guards and holdfast run', async (t) => {
   const project = createProject(t)
-  project.run('npm', 'install', '--no-audit', '--engine-strict', clientAlone)
+  project.run('npm', 'install', '--no-audit', '--engine-strict', clientTarball)
   const kilobytes = Number.parseInt(project.run('du', '-sk', '--apparent-size', 'node_modules'), 10)
   t.ok(kilobytes < 1000, `${kilobytes} KB`)
   t.equal(project.run('find', 'node_modules', '-name', '*.node'), '')
@@ -72,7 +72,7 @@ t.test('the client-only package is small, needs no compiler, and has the guards 
   const asJestDoes = `typeof require('./node_modules/holdfast-client/build/cjs/client/index.js').LockClient`
   t.equal(project.run('node', '-p', asJestDoes), 'function\n')
   const port = await freePort()
-  await start(t, ['dev', '--port', String(port), '--data', temporaryFolder(t)]).says('Control-C')
+  await start(t, ['dev', '--port', String(port), '--data', temporaryDirectory(t)]).waitForOutput('Control-C')
   const cluster = `HOLDFAST_ENDPOINTS=http://127.0.0.1:${port}`
   t.equal(project.run('env', cluster, 'holdfast', 'run', 'report', '--', 'echo', 'mine'), 'mine\n')
   t.throws(() => project.run('holdfast', 'serve'), { message: /install the package holdfast/ })

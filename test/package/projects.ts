@@ -8,8 +8,8 @@ import { root } from '../support/compiled.ts'
 
 export const { version } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
 /** The tarballs that the `package` suite packs. */
-export const whole = join(root, `build/packages/holdfast-${version}.tgz`)
-export const clientAlone = join(root, `build/packages/holdfast-client-${version}.tgz`)
+export const fullTarball = join(root, `build/packages/holdfast-${version}.tgz`)
+export const clientTarball = join(root, `build/packages/holdfast-client-${version}.tgz`)
 
 /**
  * The timeout of each command. Installing from git includes dev dependencies, which takes minutes on a busy machine.
@@ -24,14 +24,14 @@ export interface Project {
   add(program: string): void
 }
 
-interface Setup {
+interface ProjectOptions {
   /** Fields of its package.json. */
   readonly manifest?: object
   /** Where to look for programs before PATH, such as another version of Node.js. */
   readonly programs?: string
 }
 
-export function createProject(t: Test, { manifest = {}, programs = '' }: Setup = {}): Project {
+export function createProject(t: Test, { manifest = {}, programs = '' }: ProjectOptions = {}): Project {
   const directory = mkdtempSync(join(tmpdir(), 'holdfast-package-'))
   t.teardown(() => rmSync(directory, { recursive: true, force: true }))
   writeFileSync(
@@ -58,7 +58,7 @@ function run(cwd: string, PATH: string, [program = '', ...words]: readonly strin
 }
 
 /** Installs tools such as other package managers from the registry, and returns their bin directory. */
-export function toolFolder(t: Test, ...packages: readonly string[]): string {
+export function installTools(t: Test, ...packages: readonly string[]): string {
   const tools = createProject(t)
   tools.run('npm', 'install', '--no-audit', '--no-fund', ...packages)
   return join(tools.directory, 'node_modules/.bin')

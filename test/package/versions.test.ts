@@ -2,7 +2,7 @@
 import { join } from 'node:path'
 import t from 'tap'
 import { root } from '../support/compiled.ts'
-import { createProject, whole } from './projects.ts'
+import { createProject, fullTarball } from './projects.ts'
 
 for (const major of [22, 24, 26])
   t.test(`Node.js ${major} installs it, serves three nodes, and loads one client`, async (t) => {
@@ -11,7 +11,7 @@ for (const major of [22, 24, 26])
     })
     t.match(project.run('node', '--version'), `v${major}.`)
     // Fastify is optional in the manifest, but must be there anyway (see CONTRIBUTING.md).
-    project.run('npm', 'install', '--no-audit', '--engine-strict', '--omit=optional', whole)
+    project.run('npm', 'install', '--no-audit', '--engine-strict', '--omit=optional', fullTarball)
     for (const program of ['cluster.mjs', 'commonjs.cjs']) project.add(program)
     t.equal(project.run('node', 'cluster.mjs'), 'three nodes, two locks\n')
     t.equal(project.run('node', 'commonjs.cjs'), 'one client\n')

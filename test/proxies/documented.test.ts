@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import t from 'tap'
 import type { Test } from 'tap'
 import { holdfast, start } from '../cli/command-line.ts'
-import { ServerProcess, freePort, serverFolder } from '../guards-real/server-process.ts'
+import { ServerProcess, freePort, serverDirectory } from '../guards-real/server-process.ts'
 import { root } from '../support/compiled.ts'
 import { call, lockUrl } from '../support/processes/http-client.ts'
 import { ProcessCluster, until } from '../support/processes/process-cluster.ts'
@@ -54,7 +54,7 @@ function documented(language: string, { port, pem, key }: { port: number; pem: s
 }
 
 async function startProxy(t: Test, name: keyof typeof proxies): Promise<Proxy> {
-  const directory = serverFolder(t)
+  const directory = serverDirectory(t)
   const [pem, key] = [join(directory, 'locks.pem'), join(directory, 'locks.key')]
   const names = ['-subj', '/CN=localhost', '-addext', 'subjectAltName=IP:127.0.0.1']
   execFileSync('openssl', ['req', '-x509', '-newkey', 'rsa:2048', '-nodes', '-keyout', key, '-out', pem, ...names], {
@@ -68,7 +68,7 @@ async function startProxy(t: Test, name: keyof typeof proxies): Promise<Proxy> {
   mkdirSync(directory, { recursive: true })
   const proxy = { port, certificate }
   const isReady = async (): Promise<boolean> =>
-    (await ask(proxy, { path: '/readyz' }).catch(() => ({ status: 0 }))).status === 200
+    (await sendRequest(proxy, { path: '/readyz' }).catch(() => ({ status: 0 }))).status === 200
   await new ServerProcess(t, {
     name,
     ...proxies[name](place),
@@ -79,16 +79,16 @@ async function startProxy(t: Test, name: keyof typeof proxies): Promise<Proxy> {
   return proxy
 }
 
-interface Asked {
+interface RequestOptions {
   readonly path: string
   readonly headers?: Readonly<Record<string, string>>
   readonly body?: unknown
 }
 
 /** A request through the proxy, as `curl` sends it. */
-function ask(
+function sendRequest(
   { port, certificate: ca }: Proxy,
-  { path, headers = {}, body }: Asked,
+  { path, headers = {}, body }: RequestOptions,
 ): Promise<{ status: number; text: string }> {
   return new Promise((resolve, reject) => {
     const method = body === undefined ? 'GET' : 'POST'
@@ -99,10 +99,10 @@ function ask(
       socket.destroy()
       resolve({ status, text: '' })
     })
-    sent.on('response', (answer) => {
+    sent.on('response', (response) => {
       let text = ''
-      answer.on('data', (chunk: Buffer) => (text += chunk.toString()))
-      answer.on('end', () => resolve({ status: answer.statusCode ?? 0, text }))
+      response.on('data', (chunk: Buffer) => (text += chunk.toString()))
+      response.on('end', () => resolve({ status: response.statusCode ?? 0, text }))
     })
     sent.end(body === undefined ? undefined : JSON.stringify(body))
   })
@@ -115,22 +115,22 @@ for (const name of ['nginx', 'haproxy'] as const) {
     { buffered: true },
     async (t) => {
       const proxy = await startProxy(t, name)
-      const ca = join(serverFolder(t), 'ca.pem')
+      const ca = join(serverDirectory(t), 'ca.pem')
       writeFileSync(ca, proxy.certificate)
       const lock = `${name}/a b/%2F`
       const environment = { HOLDFAST_ENDPOINTS: `https://127.0.0.1:${proxy.port}`, NODE_EXTRA_CA_CERTS: ca }
 
       const upgrade = { connection: 'Upgrade', upgrade: 'holdfast-calls' }
-      t.equal((await ask(proxy, { path: '/v1/calls', headers: upgrade })).status, 101)
+      t.equal((await sendRequest(proxy, { path: '/v1/calls', headers: upgrade })).status, 101)
 
       const watch = start(t, ['watch', '--events', lock], environment)
-      await watch.says('synced')
+      await watch.waitForOutput('synced')
 
       const first = start(t, ['run', lock, '--', 'sh', '-c', 'echo first; sleep 70'], environment)
-      await first.says('first')
-      await watch.says('granted')
+      await first.waitForOutput('first')
+      await watch.waitForOutput('granted')
       const path = `/v1/locks/${encodeURIComponent(lock)}`
-      t.match(JSON.parse((await ask(proxy, { path })).text), { lock, holders: [{}] })
+      t.match(JSON.parse((await sendRequest(proxy, { path })).text), { lock, holders: [{}] })
       const next = holdfast(t, ['run', '--wait', '5m', lock, '--', 'echo', 'second'], environment)
       await until('it waits', async () => {
         const { body } = await call(`${node.url}${path}`, { method: 'GET' })
@@ -138,10 +138,10 @@ for (const name of ['nginx', 'haproxy'] as const) {
       })
       // Wait for longer than the proxies' default timeout.
       const body = { waitMs: 62_000 }
-      t.equal((await ask(proxy, { path: `${path}/acquire`, body })).status, 423)
+      t.equal((await sendRequest(proxy, { path: `${path}/acquire`, body })).status, 423)
       t.match(await first.ended, { code: 0, err: '' })
       t.match(await next, { code: 0, out: 'second\n', err: '' })
-      await watch.says(/released[^]*released/)
+      await watch.waitForOutput(/released[^]*released/)
       watch.signal('SIGINT')
       t.same((await watch.ended).out.match(/reset|synced/g), ['reset', 'synced'], 'one stream has brought all events')
       t.equal((await call(lockUrl(node.url, lock, 'acquire'), { body: {} })).status, 200)

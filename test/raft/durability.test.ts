@@ -2,7 +2,7 @@
 import { fc } from '../support/fast-check.ts'
 import t from 'tap'
 import { asClusterTime, asDiskId, asIndex, asNodeId, asTerm, asWriteNumber } from '../../src/base/ids.ts'
-import { writeUnderWayMs } from '../../src/raft/durability.ts'
+import { oldestWriteAgeMs } from '../../src/raft/durability.ts'
 import type { Persist } from '../../src/raft/effect.ts'
 import type { Entry } from '../../src/raft/entry.ts'
 import {
@@ -145,16 +145,16 @@ t.test(
 t.test('DESIGN 3 the core tracks the age of its oldest write in flight', async (t) => {
   const core = startCore()
   becomeFollowerOf(core, 'n2', 1)
-  t.equal(writeUnderWayMs(core.state), 0)
+  t.equal(oldestWriteAgeMs(core.state), 0)
   receive(core, 'n2', append({ term: 1, entries: entriesFrom(1, [1]) }))
   tickAfter(core, 30)
   receive(core, 'n2', append({ term: 1, after: [1, 1], entries: entriesFrom(2, [1]) }))
   tickAfter(core, 30)
-  t.equal(writeUnderWayMs(core.state), 60)
+  t.equal(oldestWriteAgeMs(core.state), 60)
   give(core, persisted(2))
-  t.equal(writeUnderWayMs(core.state), 30)
+  t.equal(oldestWriteAgeMs(core.state), 30)
   persistAll(core)
-  t.equal(writeUnderWayMs(core.state), 0)
+  t.equal(oldestWriteAgeMs(core.state), 0)
 })
 
 t.test(
@@ -169,7 +169,7 @@ t.test(
 )
 
 /** A follower whose disk was replaced by entry 1 and reinstated by entry 2. It has stored both and is not a voter. */
-function namedAgain({ commit }: { commit: number }): Core {
+function reinstatedFollower({ commit }: { commit: number }): Core {
   const core = startCore()
   becomeFollowerOf(core, 'n2', 2)
   const entries = ['n1.2', 'n1.1'].map((disk, place): Entry => {
@@ -184,7 +184,7 @@ function namedAgain({ commit }: { commit: number }): Core {
 t.test(
   'H28 a disk that becomes a voter through a snapshot sends its voter proof only once the snapshot is durable',
   async (t) => {
-    const core = namedAgain({ commit: 1 })
+    const core = reinstatedFollower({ commit: 1 })
     receiveSnapshot(core, [2, 2])
     t.match(receive(core, 'n2', append({ term: 2, round: 3, after: [2, 2] })), [
       { voter: { since: 2 }, after: core.state.durability.lastWrite },
@@ -195,7 +195,7 @@ t.test(
 t.test(
   'H28 a disk that becomes a voter through a trim sends its voter proof only once the trim is durable',
   async (t) => {
-    const core = namedAgain({ commit: 2 })
+    const core = reinstatedFollower({ commit: 2 })
     give(core, { kind: 'trimLog', upTo: asIndex(2) })
     t.match(receive(core, 'n2', append({ term: 2, round: 3, after: [2, 2] })), [
       { voter: { since: 2 }, after: core.state.durability.lastWrite },

@@ -12,7 +12,7 @@ import {
   replaceFrom,
   shrinkWindow,
   startAt,
-  startOver,
+  resetTo,
   termAt,
   windowFirst,
   windowSlice,
@@ -152,7 +152,7 @@ t.test('§7 a log that was reset to a snapshot continues after it', async (t) =>
   append(log, [entry(2, 1, 15), entry(3, 2, 5)])
   t.equal(log.changes.length, 1, 'entry 2 replaces a member')
   const after = { index: asIndex(9), term: asTerm(4), time: asClusterTime(90) }
-  startOver(log, after)
+  resetTo(log, after)
   t.match(log, { lastIndex: 9, lastTime: 90, spans: [], window: [], windowBytes: 0, changes: [] })
   t.equal(lastTerm(log), 4)
   t.equal(termAt(log, asIndex(9)), 4)

@@ -20,7 +20,7 @@ import {
   tickAfter,
 } from '../support/raft/core.ts'
 import type { Core } from '../support/raft/core.ts'
-import { foundedWith } from '../support/raft/founding.ts'
+import { bootstrappedWith } from '../support/raft/founding.ts'
 
 function change(core: Core, kind: MemberChange['kind'], member: string, disk = `${member}.1`): string[] {
   const asked = { kind, member: asNodeId(member), diskId: asDiskId(disk), address: 'new:1' }
@@ -54,7 +54,7 @@ function withLearner(): Core {
 }
 
 function membersOf(voters: readonly string[], learners: readonly string[] = []): Configuration {
-  return foundedWith([...voters, ...learners].map(asNodeId)).map((member) => ({
+  return bootstrappedWith([...voters, ...learners].map(asNodeId)).map((member) => ({
     ...member,
     isLearner: learners.includes(member.id),
   }))

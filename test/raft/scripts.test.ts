@@ -5,16 +5,16 @@ import t from 'tap'
 import { root } from '../support/compiled.ts'
 import { runScript } from '../support/raft-scripts/script.ts'
 
-const folder = join(root, 'test/raft/scripts')
+const directory = join(root, 'test/raft/scripts')
 
-for (const name of readdirSync(folder).sort()) {
-  const text = readFileSync(join(folder, name), 'utf8')
+for (const name of readdirSync(directory).sort()) {
+  const text = readFileSync(join(directory, name), 'utf8')
   // A script that reproduces a history from docs/HISTORIES.md names its H number in the opening comment.
   const histories = text.slice(0, text.indexOf('\n\n')).match(/\bH\d+\b/g) ?? []
   t.test([...new Set(histories), name.replace('.txt', '').replaceAll('-', ' ')].join(' '), async (t) => {
     const shown = runScript(text)
     t.equal(runScript(text), shown, 'a second run of the script shows the same')
-    if (process.env['UPDATE'] === '1') writeFileSync(join(folder, name), shown)
+    if (process.env['UPDATE'] === '1') writeFileSync(join(directory, name), shown)
     else t.equal(shown, text)
     t.match(text, /^# /, 'a script opens with its reason')
     t.ok(text.split('\n').length <= 101, 'a script has at most 100 lines')

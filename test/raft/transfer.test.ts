@@ -182,8 +182,8 @@ t.test(
     persistAll(core)
     t.equal(lines(receive(core, 'n2', timeoutNow(1, 1))).at(-1), 'campaigns in term 2')
     t.same(receive(core, 'n2', timeoutNow(1, 1)), [], 'told twice, it campaigns once')
-    const stranger = startCore({ term: 1 })
-    t.same(lines(receive(stranger, 'n2', timeoutNow(2, 0))), [
+    const leaderless = startCore({ term: 1 })
+    t.same(lines(receive(leaderless, 'n2', timeoutNow(2, 0))), [
       'asks for write 1: term 2 vote none',
       'has no leader in term 2',
     ])

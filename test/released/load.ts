@@ -4,8 +4,8 @@ import type { Test } from 'tap'
 import type { Lock, LockClient } from '../../src/client/index.ts'
 import { BareClient } from '../chaos/clients/bare-client.ts'
 import { instant } from '../chaos/clients/instant.ts'
-import type { Tell, Told } from '../chaos/clients/records.ts'
-import { breachesIn } from '../chaos/judge.ts'
+import type { Recorder, TimedRecord } from '../chaos/clients/records.ts'
+import { checkHistory } from '../chaos/judge.ts'
 import { createRandom } from '../sim/engine/random.ts'
 import { until } from '../support/processes/process-cluster.ts'
 import { importClient, isAtLeast } from './builds.ts'
@@ -37,8 +37,8 @@ export async function underLoad(
   { cluster, release }: { readonly cluster: MixedCluster; readonly release: Build },
   change: (progress: () => Promise<void>) => Promise<void>,
 ): Promise<void> {
-  const history: Told[] = []
-  const recorder = (client: string): Tell => {
+  const history: TimedRecord[] = []
+  const recorder = (client: string): Recorder => {
     return (record) => void history.push({ ...record, client, at: instant() })
   }
   const grants = (): number => history.filter(({ kind }) => kind === 'granted').length
@@ -81,6 +81,6 @@ export async function underLoad(
     const { body } = await cluster.member(0).post(`/v1/locks/${lock.name}/check`, { token: lock.token })
     t.equal(body['valid'], true, 'the cluster agrees')
   }
-  t.same(breachesIn(history), [], `the history of ${grants()} grants is linearizable`)
+  t.same(checkHistory(history), [], `the history of ${grants()} grants is linearizable`)
   t.same((await client.close()).unconfirmed, [], 'the client has released its locks')
 }

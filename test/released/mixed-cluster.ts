@@ -6,9 +6,9 @@ import { join } from 'node:path'
 import type { Test } from 'tap'
 import { exitCodes } from '../../src/server/exit-codes.ts'
 import { call } from '../support/processes/http-client.ts'
-import type { HttpAnswer, HttpCall } from '../support/processes/http-client.ts'
+import type { HttpResponse, HttpCall } from '../support/processes/http-client.ts'
 import { ClusterNode, freePort, ProcessCluster, until } from '../support/processes/process-cluster.ts'
-import type { Place } from '../support/processes/process-cluster.ts'
+import type { NodeAddress } from '../support/processes/process-cluster.ts'
 import { fileOf, isAtLeast, startScript } from './builds.ts'
 import type { Build } from './builds.ts'
 
@@ -46,7 +46,7 @@ export class MixedCluster {
   }
 
   get directory(): string {
-    return this.#layout.folder
+    return this.#layout.directory
   }
 
   get endpoints(): readonly string[] {
@@ -130,7 +130,7 @@ export class MixedCluster {
     await Promise.all(this.members.map((member) => member.ready()))
   }
 
-  #createMember(place: Place, flags: Flags = {}): Member {
+  #createMember(place: NodeAddress, flags: Flags = {}): Member {
     const member = new Member(place, this.#layout, { ...this.#flags, ...flags }, this.callOptions)
     this.#t.teardown(() => member.node.kill())
     return member
@@ -147,18 +147,18 @@ export class Member {
   readonly #flags: Flags
   readonly #callOptions: HttpCall
 
-  constructor(place: Place, layout: ProcessCluster, flags: Flags, callOptions: HttpCall) {
+  constructor(place: NodeAddress, layout: ProcessCluster, flags: Flags, callOptions: HttpCall) {
     this.id = place.id
     this.url = `${callOptions.ca === undefined ? 'http' : 'https'}://127.0.0.1:${place.httpPort}`
     this.peerAddress = `127.0.0.1:${place.peerPort}`
-    this.node = new ClusterNode(place, layout.members, layout.folder)
+    this.node = new ClusterNode(place, layout.members, layout.directory)
     this.#layout = layout
     this.#flags = flags
     this.#callOptions = callOptions
   }
 
   start(build: Build, flags: Flags = {}): void {
-    const { members, folder } = this.#layout
+    const { members, directory: folder } = this.#layout
     this.node = new ClusterNode(this.node.place, members, folder, { program: fileOf(build, 'main.js') })
     this.node.start({ ...this.#flags, ...flags })
   }
@@ -188,16 +188,16 @@ export class Member {
     return (await this.get('/v1/cluster')).body['version'] ?? 1
   }
 
-  call(path: string, request: HttpCall): Promise<HttpAnswer> {
+  call(path: string, request: HttpCall): Promise<HttpResponse> {
     const headers = { ...this.#callOptions.headers, ...request.headers }
     return call(`${this.url}${path}`, { ...this.#callOptions, ...request, headers })
   }
 
-  get(path: string): Promise<HttpAnswer> {
+  get(path: string): Promise<HttpResponse> {
     return this.call(path, { method: 'GET' })
   }
 
-  post(path: string, body: object = {}): Promise<HttpAnswer> {
+  post(path: string, body: object = {}): Promise<HttpResponse> {
     return this.call(path, { body })
   }
 }

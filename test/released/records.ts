@@ -1,7 +1,7 @@
 // Stores one record of every kind that a build has, and checks later that queries about them get the same responses.
 import type { Test } from 'tap'
 import { tokenIn } from '../support/processes/http-client.ts'
-import type { HttpAnswer, HttpCall } from '../support/processes/http-client.ts'
+import type { HttpResponse, HttpCall } from '../support/processes/http-client.ts'
 import { isAtLeast } from './builds.ts'
 import type { Build } from './builds.ts'
 import type { Member, MixedCluster } from './mixed-cluster.ts'
@@ -97,14 +97,14 @@ export class Records {
     return `/v1/locks/${this.#prefix}-${lock}`
   }
 
-  async send(path: string, status: number, request: HttpCall): Promise<HttpAnswer> {
+  async send(path: string, status: number, request: HttpCall): Promise<HttpResponse> {
     const response = await this.cluster.member(0).call(path, request)
     if (response.status !== status) throw new Error(`${path}: expected status ${status}, got ${response.text}`)
     return response
   }
 
   /** Sends a request now, and again in every check. */
-  query(path: string, status: number, given: HttpCall = { method: 'GET' }): Promise<HttpAnswer> {
+  query(path: string, status: number, given: HttpCall = { method: 'GET' }): Promise<HttpResponse> {
     const request = { ...given, headers: { ...this.#apiHeader, ...given.headers } }
     this.#queries.set(JSON.stringify([path, request]), [path, request])
     return this.send(path, status, request)
@@ -117,7 +117,7 @@ export class Records {
     return session
   }
 
-  async acquire(locks: string | readonly string[], status: number, options: object): Promise<HttpAnswer> {
+  async acquire(locks: string | readonly string[], status: number, options: object): Promise<HttpResponse> {
     for (const lock of [locks].flat()) await this.query(this.path(lock), 200)
     const body = { requestId: crypto.randomUUID(), ...options }
     if (typeof locks === 'string') return this.query(this.path(`${locks}/acquire`), status, { body })

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { addressText } from '../../src/base/address.ts'
+import { formatAddress } from '../../src/base/address.ts'
 import { ConfigError, readConfig } from '../../src/server/config.ts'
 import { logLevels, options, usage } from '../../src/server/flags.ts'
 
@@ -12,7 +12,7 @@ t.test('an id and the members are enough, and everything else has a default', (t
     peerListen: { host: '127.0.0.1', port: 7201 },
     http: { host: '127.0.0.1', port: 7100 },
     httpUrl: 'http://127.0.0.1:7100',
-    dataFolder: '.holdfast/n1',
+    dataDirectory: '.holdfast/n1',
     heartbeatMs: 75,
     electionTimeoutMinMs: 500,
     electionTimeoutMaxMs: 1000,
@@ -148,7 +148,7 @@ t.test('the usage text explains every option, with its flag and variable', (t) =
 
 t.test('an address is printed as it was read', (t) => {
   for (const text of ['127.0.0.1:1', '[::1]:65535', 'localhost:80']) {
-    t.equal(addressText(readConfig([...least, '--http', text], {}).http), text)
+    t.equal(formatAddress(readConfig([...least, '--http', text], {}).http), text)
   }
   t.end()
 })
@@ -189,7 +189,7 @@ t.test('--never-found works alone, with a value and as a variable, and a typo do
 t.test('a joining node needs its own address, and accepts member addresses in several formats', async (t) => {
   const read = (...args: string[]) => readConfig(['--id', 'n4', ...args], {})
   const { join, peerListen } = read('--peer-address', 'd:4', '--join', 'a:1, n2=b:2,tcp://[::1]:3')
-  t.same([...join, peerListen].map(addressText), ['a:1', 'b:2', '[::1]:3', 'd:4'])
+  t.same([...join, peerListen].map(formatAddress), ['a:1', 'b:2', '[::1]:3', 'd:4'])
   t.throws(() => read('--join', 'a:1'), /--peer-address .* is missing/)
   t.throws(() => read('--join', 'a'), /--join: "a" is not host:port/)
   t.throws(() => read('--join', 'http://a:7100'), /is an address for clients/)

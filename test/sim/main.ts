@@ -11,9 +11,9 @@
 // - `--calls` simulates real HTTP servers and clients with multiplexed connections. It can be combined with `--seeds`,
 //   `--seed`, `--twice` and `--quiet`.
 import { availableParallelism } from 'node:os'
-import { playSeeds } from './runner/workers.ts'
-import type { PlayOptions } from './runner/workers.ts'
-import { playCallsLoud, playManyCalls } from './calls/command.ts'
+import { runSeeds } from './runner/workers.ts'
+import type { SeedOptions } from './runner/workers.ts'
+import { runCallsVerbose, runCallsSeeds } from './calls/command.ts'
 import { logCalls } from './runner/call-log.ts'
 import type { Plan } from './scenario/plan.ts'
 import { runSeed, runTwice, SeedFailed, summary } from './runner/run.ts'
@@ -21,7 +21,7 @@ import type { RunOptions } from './runner/run.ts'
 import { shrink } from './runner/shrink.ts'
 import { Totals } from './runner/totals.ts'
 import { checkFlag, readFlags } from '../support/commands/flags.ts'
-import { onlyNamed } from './scenario/scenario.ts'
+import { profileNamed } from './scenario/scenario.ts'
 
 const { values } = readFlags(import.meta.url, {
   options: {
@@ -39,27 +39,27 @@ const { values } = readFlags(import.meta.url, {
   },
 })
 checkFlag(['all', 'disk', 'members'].includes(values.faults), '--faults must be all, disk or members')
-const manner: PlayOptions = {
-  only: values.calm ? 'calm' : onlyNamed(values.faults),
+const manner: SeedOptions = {
+  only: values.calm ? 'calm' : profileNamed(values.faults),
   twice: values.twice,
 }
 
 /** The time limits for `--shrink` and for each automatic shrink, and the maximum number of automatic shrinks. */
-const [askedMs, unaskedMs, unaskedMax] = [600_000, 60_000, 3]
+const [shrinkMs, autoShrinkMs, autoShrinksMax] = [600_000, 60_000, 3]
 
 if (values.calls) await runCalls()
 else if (values.seed !== undefined) runOne(values.seed)
-else await runMany({ count: wholeOf('seeds'), from: wholeOf('from'), jobs: wholeOf('jobs') })
+else await runMany({ count: integerFlag('seeds'), from: integerFlag('from'), jobs: integerFlag('jobs') })
 
 async function runCalls(): Promise<void> {
-  const isRight =
+  const hasPassed =
     values.seed === undefined
-      ? await playManyCalls({ count: wholeOf('seeds'), from: wholeOf('from'), jobs: wholeOf('jobs'), manner }, values)
-      : await playCallsLoud(wholeOf('seed'), values.quiet ? () => {} : (line) => console.log(line))
-  if (!isRight) process.exitCode = 1
+      ? await runCallsSeeds({ count: integerFlag('seeds'), from: integerFlag('from'), jobs: integerFlag('jobs'), manner }, values)
+      : await runCallsVerbose(integerFlag('seed'), values.quiet ? () => {} : (line) => console.log(line))
+  if (!hasPassed) process.exitCode = 1
 }
 
-function wholeOf(name: 'seeds' | 'from' | 'jobs' | 'seed'): number {
+function integerFlag(name: 'seeds' | 'from' | 'jobs' | 'seed'): number {
   const number = Number(values[name])
   checkFlag(
     Number.isSafeInteger(number) && number >= (name === 'from' || name === 'seed' ? 0 : 1),
@@ -70,15 +70,15 @@ function wholeOf(name: 'seeds' | 'from' | 'jobs' | 'seed'): number {
 
 function runOne(seed: string): void {
   const plan: Plan = { only: manner.only, ...JSON.parse(values.plan) }
-  const failed = playLoud(seed, plan)
+  const failed = runVerbose(seed, plan)
   if (failed === null) return
   process.exitCode = 1
   console.log(failed.message)
-  if (values.shrink) makeSmall(failed, askedMs)
+  if (values.shrink) shrinkAndPrint(failed, shrinkMs)
 }
 
 /** Runs a seed and prints its log. A plan with events has few client calls, so those are printed, too. */
-function playLoud(seed: number | string, plan: Plan): SeedFailed | null {
+function runVerbose(seed: number | string, plan: Plan): SeedFailed | null {
   const log = values.quiet ? () => {} : (line: string) => console.log(line)
   const options: RunOptions = plan.events === undefined ? { ...plan, log } : { ...plan, log, prepare: logCalls }
   return failureOf(() => {
@@ -98,18 +98,18 @@ function failureOf(play: () => void): SeedFailed | null {
   }
 }
 
-function makeSmall(failed: SeedFailed, budgetMs: number): void {
-  const { failed: smallest, plays } = shrink(failed, budgetMs)
+function shrinkAndPrint(failed: SeedFailed, budgetMs: number): void {
+  const { failed: smallest, runs: plays } = shrink(failed, budgetMs)
   const [before, left] = [failed, smallest].map(({ events }) => Object.keys(events).length)
   console.log(`\nshrunk from ${before} faults and jobs to ${left} in ${plays} plays:`)
-  playLoud(smallest.seed, smallest.plan)
+  runVerbose(smallest.seed, smallest.plan)
   console.log(smallest.message)
 }
 
 async function runMany({ count, from, jobs }: { count: number; from: number; jobs: number }): Promise<void> {
   const began = performance.now()
   const totals = new Totals(manner.twice ? 2 : 1)
-  await playSeeds({
+  await runSeeds({
     ...{ count, from, jobs, manner },
     onVerdict: (verdict) => {
       if (verdict.kind === 'passed') {
@@ -126,8 +126,8 @@ async function runMany({ count, from, jobs }: { count: number; from: number; job
   const effort = { elapsedMs: performance.now() - began, cpuMs: (user + system) / 1000, jobs }
   for (const line of totals.lines(effort)) console.log(line)
   if (totals.failed.length > 0) console.log(`failed: ${totals.failed.join(' ')}`)
-  for (const seed of totals.failed.slice(0, unaskedMax)) {
+  for (const seed of totals.failed.slice(0, autoShrinksMax)) {
     const failed = failureOf(() => runSeed(seed, { only: manner.only }))
-    if (failed !== null) makeSmall(failed, unaskedMs)
+    if (failed !== null) shrinkAndPrint(failed, autoShrinkMs)
   }
 }

@@ -5,11 +5,11 @@ import t from 'tap'
 import { spawnSync } from 'node:child_process'
 import { compiled } from '../support/compiled.ts'
 import { rareEventKinds } from './coverage/rare-events.ts'
-import { eager } from './histories/scene.ts'
+import { eagerCompaction } from './histories/scene.ts'
 import { missingCommands, whyNotSimulated } from './coverage/commands.ts'
 import { describeMessageCases } from './coverage/message-cases.ts'
 import { runTwice } from './runner/run.ts'
-import type { Histories, RunResult } from './runner/run.ts'
+import type { HistoryCounts, RunResult } from './runner/run.ts'
 import type { Scenario } from './scenario/scenario.ts'
 import type { World } from './world/world.ts'
 
@@ -20,12 +20,12 @@ const seeds = [4, 5, 6, 7, 8]
 
 const far = { delayMinMs: 1, delayMeanMs: 30, loss: 0, duplicate: 0, reorder: 0, backoff: true }
 
-const busy = { compaction: eager, clients: 6, faultsMs: 30_000, faultPauseMs: 800, faultMs: 1000, foundingWipes: 0 }
+const busy = { compaction: eagerCompaction, clients: 6, faultsMs: 30_000, faultPauseMs: 800, faultMs: 1000, bootstrapWipes: 0 }
 
 /** Scenarios that always run, regardless of what the seeds above draw. Each name is also its seed. */
-const arranged: readonly (readonly [seed: string, change: Partial<Scenario>])[] = [
-  ['empty disks at the founding', { members: 3, foundingWipes: 2, foundingCrashes: 1, faultsMs: 8000 }],
-  ['an empty disk later', { members: 5, foundingWipes: 0, faults: ['wipe', 'crash'], faultPauseMs: 1500 }],
+const tailored: readonly (readonly [seed: string, change: Partial<Scenario>])[] = [
+  ['empty disks at the founding', { members: 3, bootstrapWipes: 2, bootstrapCrashes: 1, faultsMs: 8000 }],
+  ['an empty disk later', { members: 5, bootstrapWipes: 0, faults: ['wipe', 'crash'], faultPauseMs: 1500 }],
   ['disks that lie', { members: 5, ...busy, faults: ['loseDisk', 'rotLog', 'loseTail', 'crash'] }],
   ['logs that rot', { members: 5, ...busy, faultsMs: 15_000, faults: ['rotLog'] }],
   [
@@ -47,7 +47,7 @@ const arranged: readonly (readonly [seed: string, change: Partial<Scenario>])[] 
   ],
   [
     'clusters from backups',
-    { restores: 4, members: 3, clients: 3, foundingWipes: 0, faults: ['crash'], faultsMs: 8000 },
+    { restores: 4, members: 3, clients: 3, bootstrapWipes: 0, faults: ['crash'], faultsMs: 8000 },
   ],
   [
     'machines that go back in time',
@@ -67,7 +67,7 @@ const arranged: readonly (readonly [seed: string, change: Partial<Scenario>])[] 
     },
   ],
   ['backlogs', { members: 3, ...busy, clients: 9, locks: 2, phaseWorkMax: 1, faults: ['crash', 'away'] }],
-  ['crashes at the founding', { foundingCrashes: 3, foundingTrouble: true, foundingWipes: 0, faultsMs: 8000 }],
+  ['crashes at the founding', { bootstrapCrashes: 3, bootstrapNetworkFaults: true, bootstrapWipes: 0, faultsMs: 8000 }],
 ]
 
 /** Log lines of which each must appear in at least one run. */
@@ -82,14 +82,14 @@ const wanted = {
 }
 
 const runs: RunResult[] = []
-const heard = new Set<string>()
+const logged = new Set<string>()
 
 function run(seed: number | string, change: Partial<Scenario> = {}): void {
   runs.push(runTwice(seed, { log: listen, change }))
 }
 
 function listen(line: string): void {
-  for (const [what, pattern] of Object.entries(wanted)) if (pattern.test(line)) heard.add(what)
+  for (const [what, pattern] of Object.entries(wanted)) if (pattern.test(line)) logged.add(what)
 }
 
 t.test('further seeds violate no guarantee, and give the same run twice', async (t) => {
@@ -97,7 +97,7 @@ t.test('further seeds violate no guarantee, and give the same run twice', async 
 })
 
 t.test('H27 scenarios tailored to rare events, such as replaced disks, violate no guarantee', async (t) => {
-  for (const [seed, change] of arranged) t.doesNotThrow(() => run(seed, change), seed)
+  for (const [seed, change] of tailored) t.doesNotThrow(() => run(seed, change), seed)
 })
 
 t.test('C18 a seed gives the same run in another process', async (t) => {
@@ -139,7 +139,7 @@ t.test('coverage: there are enough operations, messages, faults and leader chang
   t.ok(rates.faults >= 8, 'on average at least 8 faults per world')
   t.ok(rates.leaderChanges >= 2, 'on average at least 2 leader changes per world')
   t.same(
-    Object.keys(wanted).filter((what) => !heard.has(what)),
+    Object.keys(wanted).filter((what) => !logged.has(what)),
     [],
     'everything that should happen in some run did',
   )
@@ -155,7 +155,7 @@ t.test('coverage: every rare event occurs, such as an interrupted snapshot or a 
 })
 
 t.test('S6 the linearizability search reaches a verdict for at least 9 of 10 locks', async (t) => {
-  const sum = (of: keyof Histories) => runs.reduce((total, { histories }) => total + histories[of], 0)
+  const sum = (of: keyof HistoryCounts) => runs.reduce((total, { histories }) => total + histories[of], 0)
   t.comment(`${sum('undecided')} of ${sum('checked')} are undecided`)
   t.ok(sum('checked') >= runs.length, 'every world has locks')
   t.ok(sum('undecided') <= sum('checked') / 10)
@@ -167,7 +167,7 @@ t.test('every kind of command is applied in some simulation, unless it is exempt
 })
 
 t.test('coverage: nodes receive Raft messages in at least 50 different situations', async (t) => {
-  const told = describeMessageCases(runs.map(({ messageCounts }) => messageCounts))
-  t.comment(told)
-  t.ok(Number.parseInt(told, 10) >= 50)
+  const summary = describeMessageCases(runs.map(({ messageCounts }) => messageCounts))
+  t.comment(summary)
+  t.ok(Number.parseInt(summary, 10) >= 50)
 })

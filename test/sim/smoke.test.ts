@@ -21,9 +21,9 @@ t.test('seeds draw every kind of fault and scenario often enough', async (t) => 
   const share = (is: (scenario: Scenario) => boolean) => scenarios.filter(is).length / scenarios.length
   for (const kind of faultKinds) t.ok(share(({ faults }) => faults.includes(kind)) > 0.02, kind)
   t.ok(share(({ faults }) => faults.length <= 2) > 0.2, 'one or two kinds of faults')
-  t.ok(share(({ foundingWipes }) => foundingWipes > 0) > 0.01, 'empty disks while the cluster is founded')
+  t.ok(share(({ bootstrapWipes }) => bootstrapWipes > 0) > 0.01, 'empty disks while the cluster is founded')
   t.ok(share(({ restores }) => restores > 0) > 0.1, 'clusters that are founded from backups')
-  t.ok(share(({ foundingCrashes }) => foundingCrashes > 0) > 0.05, 'crashes while the cluster is founded')
+  t.ok(share(({ bootstrapCrashes }) => bootstrapCrashes > 0) > 0.05, 'crashes while the cluster is founded')
   t.ok(share(({ members }) => members === 5) > 0.2, 'five members')
   t.ok(
     share(({ compaction }) => compaction.entries <= 8 && compaction.tailBytes === 0) > 0.1,

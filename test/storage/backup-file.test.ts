@@ -14,17 +14,17 @@ import {
   asToken,
   firstClusterVersion,
 } from '../../src/base/ids.ts'
-import { firstConfiguration } from '../../src/raft/configuration.ts'
-import { BackupError, BackupEncoder, backupTitle } from '../../src/storage/backup-format.ts'
+import { initialConfiguration } from '../../src/raft/configuration.ts'
+import { BackupError, BackupEncoder, backupMagic } from '../../src/storage/backup-format.ts'
 import { hashBackup, readBackup } from '../../src/storage/backup-file.ts'
 import type { BackupPart } from '../../src/storage/backup-format.ts'
 import { formatVersion } from '../../src/storage/log-record.ts'
 import type { Checkpoint, RecordBytes } from '../../src/storage/state-store.ts'
-import { comparable, someEntries, someFounding, someReplacement, someTip } from './builders.ts'
-import { temporaryFolder } from './temporary-folder.ts'
+import { comparable, someEntries, someBootstrapRecord, someReplacement, someTip } from './builders.ts'
+import { temporaryDirectory } from './temporary-folder.ts'
 import { backupHashBytes } from '../../src/storage/backup-checksum.ts'
 
-const path = join(temporaryFolder(t), 'some.backup')
+const path = join(temporaryDirectory(t), 'some.backup')
 const records: readonly RecordBytes[] = [1, 2, 3].map((n) => ({ key: Buffer.of(n), value: Buffer.alloc(n * 10, n) }))
 const version = firstClusterVersion
 const digest = asDigest(records.reduce((sum, record) => (sum + hashRecord(record)) % 2 ** 48, 0))
@@ -33,7 +33,7 @@ const checkpoint: Checkpoint = {
   digest,
   records: 3,
   oldestBucket: 7,
-  configuration: firstConfiguration([{ id: asNodeId('n2'), diskId: asDiskId('5'.repeat(32)) }]),
+  configuration: initialConfiguration([{ id: asNodeId('n2'), diskId: asDiskId('5'.repeat(32)) }]),
 }
 const entries = someEntries({ from: 11, to: 14, term: 3 }).map((entry) =>
   entry.index === 12 ? { ...entry, note: someReplacement } : entry,
@@ -49,7 +49,7 @@ function make(made: Made = {}): Buffer {
   const parts = { checkpoint, records, entries, ...made }
   const encoder = new BackupEncoder()
   return Buffer.concat([
-    encoder.open({ ...someFounding, version, checkpoint: parts.checkpoint }),
+    encoder.open({ ...someBootstrapRecord, version, checkpoint: parts.checkpoint }),
     encoder.records(parts.records.slice(0, 1)),
     encoder.records(parts.records.slice(1)),
     encoder.entries(parts.entries.slice(0, 3)),
@@ -79,10 +79,10 @@ t.test('a backup round-trips its header, records, and entries with their notes',
     firstSequence: asSequence(6),
   }
   const encoder = new BackupEncoder()
-  const opened = encoder.open({ ...someFounding, version, restored, checkpoint })
+  const opened = encoder.open({ ...someBootstrapRecord, version, restored, checkpoint })
   const bytes = Buffer.concat([opened, encoder.records(records), encoder.entries(entries), encoder.close()])
   const [header, first, second] = await readWhole(bytes)
-  t.same(header, { kind: 'header', ...someFounding, restored, checkpoint, version })
+  t.same(header, { kind: 'header', ...someBootstrapRecord, restored, checkpoint, version })
   t.same(
     first?.kind === 'records' && first.records.map(({ key, value }) => [[...key], [...value]]),
     records.map(({ key, value }) => [[...key], [...value]]),
@@ -98,8 +98,8 @@ t.test('a backup without a checkpoint begins with entry 1, or is empty', async (
 
 t.test('a backup in another version of the format is refused as such, not as damaged', async (t) => {
   const bytes = make()
-  t.equal(bytes[backupTitle.length], formatVersion)
-  bytes[backupTitle.length] = formatVersion - 1
+  t.equal(bytes[backupMagic.length], formatVersion)
+  bytes[backupMagic.length] = formatVersion - 1
   await t.rejects(readWhole(sealed(bytes.subarray(0, -backupHashBytes))), /has version \d+ of the format/)
 })
 
@@ -156,7 +156,7 @@ t.test('even with a correct checksum, damaged contents never cause an error othe
 
 t.test('contents that contradict each other are refused, and the error says what is wrong', async (t) => {
   const encoder = () => new BackupEncoder()
-  const opened = { ...someFounding, version, checkpoint }
+  const opened = { ...someBootstrapRecord, version, checkpoint }
   const cases: readonly (readonly [RegExp, Buffer])[] = [
     [/2 records instead of 3/, make({ records: records.slice(1) })],
     [/another digest/, make({ records: [...records.slice(1), { key: Buffer.of(1), value: Buffer.of(9) }] })],
@@ -177,10 +177,10 @@ t.test('contents that contradict each other are refused, and the error says what
 
 t.test('a backup is refused if its log does not end where its last part says', async (t) => {
   const short = new BackupEncoder()
-  const parts = [short.open({ ...someFounding, version, checkpoint }), short.records(records)]
+  const parts = [short.open({ ...someBootstrapRecord, version, checkpoint }), short.records(records)]
   const endOf = (other: Partial<Checkpoint>): Buffer => {
     const end = new BackupEncoder()
-    end.open({ ...someFounding, version, checkpoint: { ...checkpoint, ...other } })
+    end.open({ ...someBootstrapRecord, version, checkpoint: { ...checkpoint, ...other } })
     end.records(records)
     return end.close().subarray(0, -backupHashBytes)
   }
@@ -192,5 +192,5 @@ t.test('a backup is refused if its log does not end where its last part says', a
 
 t.test('a missing file and a directory are rejected with the reason', async (t) => {
   await t.rejects(hashBackup(`${path}.missing`), { code: 'backup_damaged', message: /ENOENT/ })
-  await t.rejects(hashBackup(temporaryFolder(t)), { code: 'backup_damaged', message: /not a file/ })
+  await t.rejects(hashBackup(temporaryDirectory(t)), { code: 'backup_damaged', message: /not a file/ })
 })

@@ -2,14 +2,14 @@
 import type { Test } from 'tap'
 import { asClusterId, asClusterTime, asDiskId, asIndex, asNodeId, asProcessEpoch, asTerm } from '../../src/base/ids.ts'
 import type { Entry, HardState, MemberReplaced } from '../../src/raft/entry.ts'
-import type { FoundingRecord, FoundingStore } from '../../src/storage/founding-store.ts'
+import type { BootstrapRecord, BootstrapStore } from '../../src/storage/founding-store.ts'
 import type { LogBatch, LogMeta, LogStore, PeerHistory } from '../../src/storage/log-store.ts'
 
 export const someMeta: LogMeta = {
   node: asNodeId('n1'),
   diskId: asDiskId('0123456789abcdef'.repeat(2)),
   epoch: asProcessEpoch(1),
-  founded: false,
+  bootstrapped: false,
   voterSince: asIndex(0),
 }
 
@@ -104,7 +104,7 @@ export function comparable(entry: Entry): object {
   return { ...entry, payload: Buffer.from(entry.payload).toString('latin1') }
 }
 
-export const someFounding: FoundingRecord = {
+export const someBootstrapRecord: BootstrapRecord = {
   clusterId: asClusterId('00112233445566778899aabbccddeeff'),
   members: [
     { id: someMeta.node, diskId: someMeta.diskId },
@@ -115,7 +115,7 @@ export const someFounding: FoundingRecord = {
   restored: null,
 }
 
-export function store(founding: FoundingStore, record: FoundingRecord): Promise<void> {
+export function store(founding: BootstrapStore, record: BootstrapRecord): Promise<void> {
   return new Promise((resolve, reject) => {
     founding.write(record, (error) => (error === null ? resolve() : reject(error)))
   })

@@ -2,7 +2,7 @@ import t from 'tap'
 import { asClusterTime, asDigest, asDiskId, asIndex, asNodeId, asTerm } from '../../src/base/ids.ts'
 import type { Configuration } from '../../src/raft/entry.ts'
 import { decodeNote, encodeNote } from '../../src/storage/note-record.ts'
-import { decodeCurrent, encodeCurrent } from '../../src/storage/state-record.ts'
+import { decodePointer, encodePointer } from '../../src/storage/state-record.ts'
 
 const diskId = asDiskId('a'.repeat(32))
 // Member IDs that a JavaScript object would reorder, or already has as properties.
@@ -32,6 +32,6 @@ t.test(
       generation: 0,
       checkpoint: { ...place, digest: asDigest(0), records: 0, oldestBucket: 0, configuration },
     }
-    t.strictSame(decodeCurrent('state', encodeCurrent(current)), current)
+    t.strictSame(decodePointer('state', encodePointer(current)), current)
   },
 )

@@ -6,9 +6,9 @@ import { openLevelLogStore } from '../../src/storage/level-log-store.ts'
 import { openLevelStateStore } from '../../src/storage/level-state-store.ts'
 import { MemoryDisk } from '../../src/testing/memory-disk.ts'
 import { copyOf, newest } from './damaging.ts'
-import { type CutOff, history, imageOf, type Images, newLife, type OpenDisk, startAgain } from './short-history.ts'
+import { type CrashPoint, history, imageOf, type Images, newProcessState, type OpenDisk, recover } from './short-history.ts'
 import { someRules } from './state-builders.ts'
-import { temporaryFolder } from './temporary-folder.ts'
+import { temporaryDirectory } from './temporary-folder.ts'
 
 /** A memory disk that can hold its writes, so that they never complete. */
 class HeldDisk {
@@ -55,8 +55,8 @@ class HeldDisk {
   }
 }
 
-async function runSteps(disk: OpenDisk, steps: typeof history): Promise<ReturnType<typeof newLife>> {
-  const life = newLife()
+async function runSteps(disk: OpenDisk, steps: typeof history): Promise<ReturnType<typeof newProcessState>> {
+  const life = newProcessState()
   for (const step of steps) await step.run(disk, life)
   return life
 }
@@ -73,7 +73,7 @@ async function undisturbed(): Promise<Images> {
 }
 
 /** Lists the crash points: each step in flight alone, and together with the next step if the two overlap. */
-function cutOffs(): CutOff[] {
+function cutOffs(): CrashPoint[] {
   return history.flatMap((_, begun) => {
     const alone = { begun, to: begun + 1 }
     return history[begun + 1]?.isTogether ? [alone, { begun, to: begun + 2 }] : [alone]
@@ -88,7 +88,7 @@ const outcomes = [
 ]
 
 /** Crashes a disk during the steps of `cut`, and opens it again. */
-async function crashed(cut: CutOff, chances: readonly number[]): Promise<{ held: HeldDisk; disk: OpenDisk }> {
+async function crashed(cut: CrashPoint, chances: readonly number[]): Promise<{ held: HeldDisk; disk: OpenDisk }> {
   const held = new HeldDisk()
   const disk = await held.open()
   const life = await runSteps(disk, history.slice(0, cut.begun))
@@ -103,7 +103,7 @@ t.test('H30 memory disk: after a crash at any step, it continues from what was c
     const names = history.slice(cut.begun, cut.to).map(({ name }) => name)
     for (const chances of outcomes) {
       const { held, disk } = await crashed(cut, chances)
-      const again = await startAgain(disk, held.open, images, cut)
+      const again = await recover(disk, held.open, images, cut)
       await runSteps(again.disk, again.left)
       t.same(await imageOf(await held.crash([])), images.at(-1), `${names.join(' and ')}, ${chances.join(' ')}`)
     }
@@ -118,10 +118,10 @@ t.test('memory disk: if the start after a crash crashes as well, the next start 
       for (const chanceAgain of [0, 0.99]) {
         const { held, disk } = await crashed(cut, [chance, chance])
         let hasEnded = false
-        await held.hold(1, () => startAgain(disk, held.open, images, cut).then(() => (hasEnded = true)))
+        await held.hold(1, () => recover(disk, held.open, images, cut).then(() => (hasEnded = true)))
         if (hasEnded) continue
         recovered++
-        const again = await startAgain(await held.crash([chanceAgain]), held.open, images, cut)
+        const again = await recover(await held.crash([chanceAgain]), held.open, images, cut)
         await runSteps(again.disk, again.left)
         t.same(await imageOf(await held.crash([])), images.at(-1))
       }
@@ -130,10 +130,10 @@ t.test('memory disk: if the start after a crash crashes as well, the next start 
   t.ok(recovered >= 16, `${recovered} starts had to finish or discard an install`)
 })
 
-async function openLevel(folder: string): Promise<OpenDisk> {
+async function openLevel(directory: string): Promise<OpenDisk> {
   return {
-    log: await openLevelLogStore(join(folder, 'log')),
-    state: await openLevelStateStore(join(folder, 'state'), { rules: someRules }),
+    log: await openLevelLogStore(join(directory, 'log')),
+    state: await openLevelStateStore(join(directory, 'state'), { rules: someRules }),
   }
 }
 
@@ -145,19 +145,19 @@ t.test(
   'H30 LevelDB: after a crash at any step, even within a record, it continues from what was confirmed',
   async (t) => {
     const images = await undisturbed()
-    const folder = join(temporaryFolder(t), 'n1')
-    const disk = await openLevel(folder)
-    const life = newLife()
+    const directory = join(temporaryDirectory(t), 'n1')
+    const disk = await openLevel(directory)
+    const life = newProcessState()
     for (const [at, step] of history.entries()) {
-      const file = newest(join(folder, step.lane), '.log')
+      const file = newest(join(directory, step.lane), '.log')
       const before = statSync(file).size
       await step.run(disk, life)
-      t.equal(newest(join(folder, step.lane), '.log'), file, 'the short history fits into one log file')
+      t.equal(newest(join(directory, step.lane), '.log'), file, 'the short history fits into one log file')
       const after = statSync(file).size
       for (const size of [before, (before + after) >> 1, after]) {
-        const copy = copyOf(folder, 'crashed')
+        const copy = copyOf(directory, 'crashed')
         truncateSync(newest(join(copy, step.lane), '.log'), size)
-        const again = await startAgain(await openLevel(copy), () => openLevel(copy), images, { begun: at, to: at + 1 })
+        const again = await recover(await openLevel(copy), () => openLevel(copy), images, { begun: at, to: at + 1 })
         if (size !== before) {
           await closeLevel(again.disk)
           continue

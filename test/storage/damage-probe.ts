@@ -8,7 +8,7 @@ import { read, readWhole, someEntry, someHardState, someMeta, write } from './bu
 import { load, someRules } from './state-builders.ts'
 
 export interface ProbeRequest {
-  readonly folder: string
+  readonly directory: string
   /** Which database the directory holds; a log by default. */
   readonly holds?: 'log' | 'state'
   /**
@@ -19,7 +19,7 @@ export interface ProbeRequest {
   readonly last?: number
 }
 
-export type ProbeAnswer =
+export type ProbeResponse =
   /** `digest` covers everything that the store returns. */
   | { readonly kind: 'opened'; readonly lastIndex: number; readonly digest: string }
   | { readonly kind: 'refused'; readonly name: string; readonly message: string }
@@ -30,10 +30,10 @@ process.on('message', (request: ProbeRequest) => {
   void probe(request).then((answer) => process.send?.(answer))
 })
 
-async function probe({ folder, holds = 'log', kind, last = 0 }: ProbeRequest): Promise<ProbeAnswer> {
+async function probe({ directory, holds = 'log', kind, last = 0 }: ProbeRequest): Promise<ProbeResponse> {
   try {
-    if (holds === 'state') return await openState(folder)
-    const store = await openLevelLogStore(folder)
+    if (holds === 'state') return await openState(directory)
+    const store = await openLevelLogStore(directory)
     if (kind === 'fill') return await fillUntilFailure(store)
     if (kind === 'closeAt') return await closeWhileWriting(store, last)
     try {
@@ -52,8 +52,8 @@ async function probe({ folder, holds = 'log', kind, last = 0 }: ProbeRequest): P
   }
 }
 
-async function openState(folder: string): Promise<ProbeAnswer> {
-  const store = await openLevelStateStore(folder, { rules: someRules })
+async function openState(directory: string): Promise<ProbeResponse> {
+  const store = await openLevelStateStore(directory, { rules: someRules })
   try {
     const whole = JSON.stringify([store.stored, ...(await load(store))])
     return {
@@ -66,7 +66,7 @@ async function openState(folder: string): Promise<ProbeAnswer> {
   }
 }
 
-async function fillUntilFailure(store: LogStore): Promise<ProbeAnswer> {
+async function fillUntilFailure(store: LogStore): Promise<ProbeResponse> {
   const errors: string[] = []
   let confirmed = 0
   for (let index = 1; index < 10_000 && errors.length < 2; index++) {
@@ -81,7 +81,7 @@ async function fillUntilFailure(store: LogStore): Promise<ProbeAnswer> {
   return { kind: 'filled', confirmed, errors }
 }
 
-async function closeWhileWriting(store: LogStore, last: number): Promise<ProbeAnswer> {
+async function closeWhileWriting(store: LogStore, last: number): Promise<ProbeResponse> {
   const errors: string[] = []
   for (let index = 1; index < last; index++) await write(store, batchOf(index))
   const writing = write(store, batchOf(last)).catch((error: unknown) => errors.push(String(error)))

@@ -14,7 +14,7 @@ import { checkpointOf, commit, installAll, someRules } from './state-builders.ts
 export interface KnownDisk {
   readonly what: string
   readonly holds: 'log' | 'state'
-  readonly folder: string
+  readonly directory: string
   /** The digest of its contents. */
   readonly digest: string
   /**
@@ -49,8 +49,8 @@ const refusalOf = { log: 'DamagedError', state: 'DamagedStateError' } as const
 const writeBufferBytes = 64 * 1024
 
 /** A closed log of a hundred entries, partly in tables and partly in LevelDB's own log. */
-export async function largeLog(folder: string, probe: Probe): Promise<KnownDisk> {
-  const path = join(folder, 'log')
+export async function largeLog(directory: string, probe: Probe): Promise<KnownDisk> {
+  const path = join(directory, 'log')
   for (const range of [
     { from: 1, to: 80 },
     { from: 81, to: 100 },
@@ -59,12 +59,12 @@ export async function largeLog(folder: string, probe: Probe): Promise<KnownDisk>
     await fillLog(store, range)
     await store.close()
   }
-  return { what: 'a log', holds: 'log', folder: path, digest: await digestOf(probe, 'log', path), earlier: [] }
+  return { what: 'a log', holds: 'log', directory: path, digest: await digestOf(probe, 'log', path), earlier: [] }
 }
 
 /** A closed state of several generations, partly in tables and partly in LevelDB's own log. */
-export async function largeState(folder: string, probe: Probe): Promise<KnownDisk> {
-  const path = join(folder, 'state')
+export async function largeState(directory: string, probe: Probe): Promise<KnownDisk> {
+  const path = join(directory, 'state')
   const model = new Map(Array.from({ length: 150 }, (_, at) => [`r${at}`, `${at}`.padEnd(1000, 'value ')]))
   const store = await openLevelStateStore(path, { rules: someRules, writeBufferBytes })
   await commit(store, { before: '1' }, checkpointOf(new Map([['before', '1']])))
@@ -73,12 +73,12 @@ export async function largeState(folder: string, probe: Probe): Promise<KnownDis
   const reopened = await openLevelStateStore(path, { rules: someRules, writeBufferBytes })
   await commit(reopened, { r7: null, r8: 'changed' }, checkpointOf(without(model, 'r7').set('r8', 'changed')))
   await reopened.close()
-  return { what: 'a state', holds: 'state', folder: path, digest: await digestOf(probe, 'state', path), earlier: [] }
+  return { what: 'a state', holds: 'state', directory: path, digest: await digestOf(probe, 'state', path), earlier: [] }
 }
 
 /** A log with a few small writes of every kind: once as a crash leaves it, and once closed, with a table. */
-export async function smallLogs(folder: string, probe: Probe): Promise<KnownDisk[]> {
-  const path = join(folder, 'small-log')
+export async function smallLogs(directory: string, probe: Probe): Promise<KnownDisk[]> {
+  const path = join(directory, 'small-log')
   const store = await openLevelLogStore(path)
   const noted = { ...someEntry({ index: 4, term: 2 }), note: someReplacement }
   const digests = [await digestOf(probe, 'log', path)]
@@ -100,8 +100,8 @@ export async function smallLogs(folder: string, probe: Probe): Promise<KnownDisk
 }
 
 /** A state database with three checkpoints and a snapshot: once as a crash leaves it, and once closed. */
-export async function smallStates(folder: string, probe: Probe): Promise<KnownDisk[]> {
-  const path = join(folder, 'small-state')
+export async function smallStates(directory: string, probe: Probe): Promise<KnownDisk[]> {
+  const path = join(directory, 'small-state')
   const store = await openLevelStateStore(path, { rules: someRules })
   const digests = [await digestOf(probe, 'state', path)]
   const first = new Map(Object.entries({ a: '1', c: '2' }))
@@ -130,13 +130,13 @@ function known(
 ): KnownDisk[] {
   const digest = digests.at(-1) ?? ''
   return [
-    { what: `a ${holds} as a crash left it`, holds, folder: folders.crashed, digest, earlier: digests.slice(0, -1) },
-    { what: `a closed ${holds}`, holds, folder: folders.closed, digest, earlier: [] },
+    { what: `a ${holds} as a crash left it`, holds, directory: folders.crashed, digest, earlier: digests.slice(0, -1) },
+    { what: `a closed ${holds}`, holds, directory: folders.closed, digest, earlier: [] },
   ]
 }
 
-async function digestOf(probe: Probe, holds: KnownDisk['holds'], folder: string): Promise<string> {
-  const result = await probe.ask({ folder: copyOf(folder, 'reference'), holds, kind: 'open' })
+async function digestOf(probe: Probe, holds: KnownDisk['holds'], directory: string): Promise<string> {
+  const result = await probe.ask({ directory: copyOf(directory, 'reference'), holds, kind: 'open' })
   if (result.kind !== 'opened') throw new Error(`the undamaged disk does not open: ${JSON.stringify(result)}`)
   return result.digest
 }

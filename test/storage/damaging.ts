@@ -17,11 +17,11 @@ export async function fillLog(store: LogStore, { from, to }: { from: number; to:
 }
 
 /** Copies a directory to a sibling. A copy of an open log equals its state after a crash, as every write was synced. */
-export function copyOf(folder: string, name: string): string {
-  const copy = `${folder}-${name}`
+export function copyOf(directory: string, name: string): string {
+  const copy = `${directory}-${name}`
   rmSync(copy, { recursive: true, force: true })
   // Reading LevelDB's LOCK file would release the lock that this process holds on it.
-  cpSync(folder, copy, { recursive: true, filter: (source) => basename(source) !== 'LOCK' })
+  cpSync(directory, copy, { recursive: true, filter: (source) => basename(source) !== 'LOCK' })
   return copy
 }
 
@@ -36,11 +36,11 @@ export function overwrite(path: string, change: (bytes: Buffer) => void): void {
 }
 
 /** The highest-numbered file with this extension. */
-export function newest(folder: string, ending: string): string {
-  const name = readdirSync(folder)
+export function newest(directory: string, ending: string): string {
+  const name = readdirSync(directory)
     .filter((name) => name.endsWith(ending))
     .sort()
     .at(-1)
-  if (name === undefined) throw new Error(`no file ${ending} in ${folder}`)
-  return join(folder, name)
+  if (name === undefined) throw new Error(`no file ${ending} in ${directory}`)
+  return join(directory, name)
 }

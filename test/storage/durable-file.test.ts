@@ -4,18 +4,18 @@ import { open } from 'node:fs/promises'
 import type { FileHandle } from 'node:fs/promises'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
-import { makeFolder, writeDurably } from '../../src/storage/durable-file.ts'
-import { temporaryFolder } from './temporary-folder.ts'
+import { makeDirectory, writeDurably } from '../../src/storage/durable-file.ts'
+import { temporaryDirectory } from './temporary-folder.ts'
 
 /** Calls `onSync` before every sync of a file or directory. */
-async function watchSyncs(t: Test, folder: string, look: () => void): Promise<void> {
-  const handle = await open(folder)
+async function watchSyncs(t: Test, directory: string, onSync: () => void): Promise<void> {
+  const handle = await open(directory)
   const prototype: FileHandle = Object.getPrototypeOf(handle)
   await handle.close()
   const sync = prototype.sync
   t.intercept(prototype, 'sync', {
     value(this: FileHandle) {
-      look()
+      onSync()
       return sync.call(this)
     },
   })
@@ -24,22 +24,22 @@ async function watchSyncs(t: Test, folder: string, look: () => void): Promise<vo
 t.test(
   'B123 a small file is synced before it replaces the old one, and its directory is synced afterward',
   async (t) => {
-    const folder = temporaryFolder(t)
-    const path = join(folder, 'small')
+    const directory = temporaryDirectory(t)
+    const path = join(directory, 'small')
     await writeDurably(path, 'old')
     const seen: string[] = []
-    await watchSyncs(t, folder, () => seen.push(readFileSync(path, 'utf8')))
+    await watchSyncs(t, directory, () => seen.push(readFileSync(path, 'utf8')))
     await writeDurably(path, 'new')
     t.same(seen, ['old', 'new'])
   },
 )
 
 t.test('B123 the parent of every new directory is synced', async (t) => {
-  const folder = temporaryFolder(t)
-  mkdirSync(join(folder, 'a'))
+  const directory = temporaryDirectory(t)
+  mkdirSync(join(directory, 'a'))
   let syncs = 0
-  await watchSyncs(t, folder, () => syncs++)
-  await makeFolder(join(folder, 'a/b/c'))
-  t.ok(existsSync(join(folder, 'a/b/c')))
+  await watchSyncs(t, directory, () => syncs++)
+  await makeDirectory(join(directory, 'a/b/c'))
+  t.ok(existsSync(join(directory, 'a/b/c')))
   t.equal(syncs, 2, 'c in b, and b in a')
 })

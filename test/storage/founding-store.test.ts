@@ -4,38 +4,38 @@ import t from 'tap'
 import { AssertionFailure } from '../../src/base/assert.ts'
 import { asClusterId, asNodeId, asSequence, asToken } from '../../src/base/ids.ts'
 import { FormatVersionError } from '../../src/storage/damage.ts'
-import { formatChecked } from '../../src/storage/checked-json.ts'
+import { formatChecksummed } from '../../src/storage/checked-json.ts'
 import {
-  FoundingFile,
-  type FoundingRecord,
-  type FoundingStore,
-  type Restored,
+  BootstrapFile,
+  type BootstrapRecord,
+  type BootstrapStore,
+  type RestoreOrigin,
 } from '../../src/storage/founding-store.ts'
 import { DamagedError } from '../../src/storage/log-store.ts'
 import { MemoryDisk } from '../../src/testing/memory-disk.ts'
-import { someFounding, store } from './builders.ts'
-import { temporaryFolder } from './temporary-folder.ts'
+import { someBootstrapRecord, store } from './builders.ts'
+import { temporaryDirectory } from './temporary-folder.ts'
 
-const someRestored: Restored = {
+const someRestored: RestoreOrigin = {
   from: asClusterId('f'.repeat(32)),
   sha256: 'a1'.repeat(32),
   firstToken: asToken(10 ** 12 + 5),
   firstSequence: asSequence(10 ** 12 + 9),
 }
 
-const adapters: readonly (readonly [string, (t: Parameters<typeof temporaryFolder>[0]) => () => FoundingStore])[] = [
+const adapters: readonly (readonly [string, (t: Parameters<typeof temporaryDirectory>[0]) => () => BootstrapStore])[] = [
   [
     'file',
     (t) => {
-      const path = join(temporaryFolder(t), 'n1', 'founding')
-      return () => new FoundingFile(path)
+      const path = join(temporaryDirectory(t), 'n1', 'founding')
+      return () => new BootstrapFile(path)
     },
   ],
   [
     'memory',
     () => {
       const disk = new MemoryDisk({ schedule: (_, run) => setImmediate(run), random: () => 0 })
-      return () => disk.openFounding()
+      return () => disk.openBootstrap()
     },
   ],
 ]
@@ -45,14 +45,14 @@ for (const [name, newDisk] of adapters) {
     const open = newDisk(t)
     const founding = open()
     t.equal(founding.read(), null)
-    await store(founding, someFounding)
-    t.same(founding.read(), someFounding)
-    t.same(open().read(), someFounding)
+    await store(founding, someBootstrapRecord)
+    t.same(founding.read(), someBootstrapRecord)
+    t.same(open().read(), someBootstrapRecord)
   })
 
   t.test(`${name}: the record of a restored cluster names its backup`, async (t) => {
     const open = newDisk(t)
-    const record = { ...someFounding, restored: someRestored }
+    const record = { ...someBootstrapRecord, restored: someRestored }
     await store(open(), record)
     t.same(open().read(), record)
   })
@@ -60,26 +60,26 @@ for (const [name, newDisk] of adapters) {
   t.test(`${name}: a cluster can be bootstrapped only once`, async (t) => {
     const open = newDisk(t)
     const founding = open()
-    const first = store(founding, someFounding)
-    await t.rejects(store(founding, someFounding), AssertionFailure, 'while the first write is in flight')
+    const first = store(founding, someBootstrapRecord)
+    await t.rejects(store(founding, someBootstrapRecord), AssertionFailure, 'while the first write is in flight')
     await first
-    await t.rejects(store(founding, someFounding), AssertionFailure)
-    await t.rejects(store(open(), someFounding), AssertionFailure)
+    await t.rejects(store(founding, someBootstrapRecord), AssertionFailure)
+    await t.rejects(store(open(), someBootstrapRecord), AssertionFailure)
   })
 }
 
 t.test('a write that is cut off leaves no record', async (t) => {
-  const path = join(temporaryFolder(t), 'founding')
+  const path = join(temporaryDirectory(t), 'founding')
   writeFileSync(`${path}.new`, '{"version":1,"clusterId"')
-  t.equal(new FoundingFile(path).read(), null)
-  await store(new FoundingFile(path), someFounding)
-  t.same(new FoundingFile(path).read(), someFounding)
+  t.equal(new BootstrapFile(path).read(), null)
+  await store(new BootstrapFile(path), someBootstrapRecord)
+  t.same(new BootstrapFile(path).read(), someBootstrapRecord)
 })
 
 t.test('a bootstrap file with a flipped bit in any byte, or truncated anywhere, is damaged', async (t) => {
-  const path = join(temporaryFolder(t), 'founding')
-  const founding = new FoundingFile(path)
-  await store(founding, someFounding)
+  const path = join(temporaryDirectory(t), 'founding')
+  const founding = new BootstrapFile(path)
+  await store(founding, someBootstrapRecord)
   const whole = readFileSync(path)
   const expectDamage = (bytes: Buffer): void => {
     writeFileSync(path, bytes)
@@ -100,8 +100,8 @@ t.test('a bootstrap file with a flipped bit in any byte, or truncated anywhere, 
 })
 
 t.test('an intact file with invalid fields is damaged, but one of a later version is not', async (t) => {
-  const path = join(temporaryFolder(t), 'founding')
-  const record: FoundingRecord = someFounding
+  const path = join(temporaryDirectory(t), 'founding')
+  const record: BootstrapRecord = someBootstrapRecord
   const wrong: readonly object[] = [
     {},
     { ...record, clusterId: 'abc' },
@@ -120,9 +120,9 @@ t.test('an intact file with invalid fields is damaged, but one of a later versio
     { ...record, restored: { ...someRestored, firstSequence: null } },
   ]
   for (const fields of wrong) {
-    writeFileSync(path, formatChecked({ version: 2, ...fields }))
-    t.throws(() => new FoundingFile(path).read(), DamagedError, JSON.stringify(fields))
+    writeFileSync(path, formatChecksummed({ version: 2, ...fields }))
+    t.throws(() => new BootstrapFile(path).read(), DamagedError, JSON.stringify(fields))
   }
-  writeFileSync(path, formatChecked({ version: 3, ...record }))
-  t.throws(() => new FoundingFile(path).read(), FormatVersionError)
+  writeFileSync(path, formatChecksummed({ version: 3, ...record }))
+  t.throws(() => new BootstrapFile(path).read(), FormatVersionError)
 })

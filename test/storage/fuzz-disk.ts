@@ -17,12 +17,12 @@ interface Damage {
 }
 
 /** One bit of each byte, not always the same one, in all files except LevelDB's lock, which is empty. */
-function damagesOf(folder: string, every: number): Damage[] {
-  return readdirSync(folder)
+function damagesOf(directory: string, every: number): Damage[] {
+  return readdirSync(directory)
     .filter((name) => name !== 'LOCK')
     .sort()
     .flatMap((name) => {
-      const { length } = readFileSync(join(folder, name))
+      const { length } = readFileSync(join(directory, name))
       const offsets = Array.from({ length }, (_, offset) => offset).filter((offset) => offset % every === 0)
       return offsets.map((offset) => ({ name, offset, bit: (offset * 5) % 8 }))
     })
@@ -34,12 +34,12 @@ const ended = new AbortController()
 async function fuzz(disk: KnownDisk, probe: Probe, every: number): Promise<number> {
   const counts = new Map<string, number>()
   let wrong = 0
-  const damages = damagesOf(disk.folder, every)
+  const damages = damagesOf(disk.directory, every)
   for (const { name, offset, bit } of damages) {
     if (ended.signal.aborted) return wrong
-    const copy = copyOf(disk.folder, 'damaged')
+    const copy = copyOf(disk.directory, 'damaged')
     flip(join(copy, name), offset, bit)
-    const result = await probe.ask({ folder: copy, holds: disk.holds, kind: 'open' })
+    const result = await probe.ask({ directory: copy, holds: disk.holds, kind: 'open' })
     const outcome = outcomeOf(result, disk)
     counts.set(outcome ?? 'wrong', (counts.get(outcome ?? 'wrong') ?? 0) + 1)
     if (outcome !== null) continue
@@ -56,16 +56,16 @@ async function main(): Promise<void> {
   const every = Number(values.every)
   checkFlag(Number.isSafeInteger(every) && every > 0, `--every must be a positive whole number, not ${values.every}`)
   whenInterrupted(() => ended.abort())
-  const folder = mkdtempSync(join(tmpdir(), 'holdfast-fuzz-'))
+  const directory = mkdtempSync(join(tmpdir(), 'holdfast-fuzz-'))
   const cleanups: (() => unknown)[] = []
   const probe = new Probe({ teardown: (cleanup) => void cleanups.push(cleanup) })
   let wrong = 0
   try {
-    const disks = [...(await smallLogs(folder, probe)), ...(await smallStates(folder, probe))]
+    const disks = [...(await smallLogs(directory, probe)), ...(await smallStates(directory, probe))]
     for (const disk of disks) wrong += await fuzz(disk, probe, every)
   } finally {
     for (const cleanup of cleanups) await cleanup()
-    rmSync(folder, { recursive: true, force: true })
+    rmSync(directory, { recursive: true, force: true })
   }
   if (ended.signal.aborted) console.log('stopped before everything was tried')
   process.exit(wrong === 0 && !ended.signal.aborted ? 0 : 1)

@@ -2,44 +2,44 @@
 import { join } from 'node:path'
 import t from 'tap'
 import { asClusterTime, asDiskId, asIndex, asNodeId, asTerm } from '../../src/base/ids.ts'
-import { FoundingFile, type FoundingRecord, type FoundingStore } from '../../src/storage/founding-store.ts'
+import { BootstrapFile, type BootstrapRecord, type BootstrapStore } from '../../src/storage/founding-store.ts'
 import { checkDisk } from '../../src/storage/identity.ts'
 import { openLevelLogStore } from '../../src/storage/level-log-store.ts'
 import type { LogMeta, LogStore, StoredLog } from '../../src/storage/log-store.ts'
 import { MemoryDisk } from '../../src/testing/memory-disk.ts'
-import { someFounding, someHardState, someMeta, store, write } from './builders.ts'
+import { someBootstrapRecord, someHardState, someMeta, store, write } from './builders.ts'
 import { copyOf } from './damaging.ts'
-import { temporaryFolder } from './temporary-folder.ts'
+import { temporaryDirectory } from './temporary-folder.ts'
 
-const foundedMeta: LogMeta = { ...someMeta, founded: true }
+const bootstrappedMeta: LogMeta = { ...someMeta, bootstrapped: true }
 
 /** The expected classification after zero, one, two and all three bootstrap writes. */
 const legalStarts = [
   { kind: 'empty' },
   { kind: 'founding', meta: someMeta, record: null },
-  { kind: 'founding', meta: someMeta, record: someFounding },
-  { kind: 'founded', meta: foundedMeta, record: someFounding },
+  { kind: 'founding', meta: someMeta, record: someBootstrapRecord },
+  { kind: 'founded', meta: bootstrappedMeta, record: someBootstrapRecord },
 ] as const
 
-function foundingWrites(log: LogStore, founding: FoundingStore): (() => Promise<void>)[] {
+function bootstrapWrites(log: LogStore, founding: BootstrapStore): (() => Promise<void>)[] {
   return [
     () => write(log, { meta: someMeta, hardState: someHardState(0) }),
-    () => store(founding, someFounding),
-    () => write(log, { meta: foundedMeta }),
+    () => store(founding, someBootstrapRecord),
+    () => write(log, { meta: bootstrappedMeta }),
   ]
 }
 
 t.test('H32 a process that is killed after any bootstrap write resumes from there on restart', async (t) => {
   for (const [done, expected] of legalStarts.entries()) {
-    const folder = join(temporaryFolder(t), 'n1')
-    const log = await openLevelLogStore(join(folder, 'log'))
-    const founding = new FoundingFile(join(folder, 'founding'))
-    for (const next of foundingWrites(log, founding).slice(0, done)) await next()
-    const killed = copyOf(folder, 'killed')
+    const directory = join(temporaryDirectory(t), 'n1')
+    const log = await openLevelLogStore(join(directory, 'log'))
+    const founding = new BootstrapFile(join(directory, 'founding'))
+    for (const next of bootstrapWrites(log, founding).slice(0, done)) await next()
+    const killed = copyOf(directory, 'killed')
     await log.close()
 
     const found = await openLevelLogStore(join(killed, 'log'))
-    t.same(checkDisk(killed, found.stored, new FoundingFile(join(killed, 'founding')).read()), expected)
+    t.same(checkDisk(killed, found.stored, new BootstrapFile(join(killed, 'founding')).read()), expected)
     await found.close()
   }
 })
@@ -52,7 +52,7 @@ t.test(
       for (const chance of [0, 0.99]) {
         const scheduled: (() => void)[] = []
         const disk = new MemoryDisk({ schedule: (_, run) => scheduled.push(run), random: () => chance })
-        const writes = foundingWrites(disk.openLog(), disk.openFounding())
+        const writes = bootstrapWrites(disk.openLog(), disk.openBootstrap())
         for (const [step, next] of writes.slice(0, inFlight + 1).entries()) {
           const writing = next()
           if (step === inFlight) break
@@ -60,7 +60,7 @@ t.test(
           await writing
         }
         disk.crash()
-        const start = checkDisk('disk', disk.openLog().stored, disk.openFounding().read())
+        const start = checkDisk('disk', disk.openLog().stored, disk.openBootstrap().read())
         t.same(start, legalStarts[chance === 0 ? inFlight : inFlight + 1])
         seen.add(JSON.stringify(start))
       }
@@ -74,17 +74,17 @@ t.test(
   async (t) => {
     const damages: readonly (readonly [
       RegExp,
-      { meta: LogMeta | null; term: number; entries: number; record: FoundingRecord | null },
+      { meta: LogMeta | null; term: number; entries: number; record: BootstrapRecord | null },
     ])[] = [
-      [/the log beside it is empty/, { meta: null, term: 0, entries: 0, record: someFounding }],
+      [/the log beside it is empty/, { meta: null, term: 0, entries: 0, record: someBootstrapRecord }],
       [/founding file is missing/, { meta: someMeta, term: 0, entries: 2, record: null }],
       [/founding file is missing/, { meta: someMeta, term: 1, entries: 0, record: null }],
-      [/founding file is missing/, { meta: foundedMeta, term: 0, entries: 0, record: null }],
-      [/not founded/, { meta: someMeta, term: 1, entries: 0, record: someFounding }],
-      [/not founded/, { meta: someMeta, term: 0, entries: 2, record: someFounding }],
+      [/founding file is missing/, { meta: bootstrappedMeta, term: 0, entries: 0, record: null }],
+      [/not founded/, { meta: someMeta, term: 1, entries: 0, record: someBootstrapRecord }],
+      [/not founded/, { meta: someMeta, term: 0, entries: 2, record: someBootstrapRecord }],
       [
         /belongs to another disk/,
-        { meta: { ...foundedMeta, node: asNodeId('n9') }, term: 1, entries: 1, record: someFounding },
+        { meta: { ...bootstrappedMeta, node: asNodeId('n9') }, term: 1, entries: 1, record: someBootstrapRecord },
       ],
       [
         /belongs to another disk/,
@@ -92,7 +92,7 @@ t.test(
           meta: { ...someMeta, diskId: asDiskId('a'.repeat(32)) },
           term: 0,
           entries: 0,
-          record: someFounding,
+          record: someBootstrapRecord,
         },
       ],
     ]
@@ -108,8 +108,8 @@ t.test(
 )
 
 t.test('a disk with a term, entries and a bootstrap record starts as bootstrapped', async (t) => {
-  const start = checkDisk('n1', storedLog({ meta: foundedMeta, term: 7, entries: 100 }), someFounding)
-  t.same(start, { kind: 'founded', meta: foundedMeta, record: someFounding })
+  const start = checkDisk('n1', storedLog({ meta: bootstrappedMeta, term: 7, entries: 100 }), someBootstrapRecord)
+  t.same(start, { kind: 'founded', meta: bootstrappedMeta, record: someBootstrapRecord })
 })
 
 function storedLog({ meta, term, entries }: { meta: LogMeta | null; term: number; entries: number }): StoredLog {
@@ -131,9 +131,9 @@ t.test('H28 a replacement disk need not be in the bootstrap record, and resumes 
   const diskId = asDiskId('a'.repeat(32))
   const joining = { ...someMeta, diskId, voterSince: null }
   t.equal(checkDisk('n1', storedLog({ meta: joining, term: 0, entries: 0 }), null).kind, 'founding')
-  t.equal(checkDisk('n1', storedLog({ meta: joining, term: 0, entries: 0 }), someFounding).kind, 'founding')
+  t.equal(checkDisk('n1', storedLog({ meta: joining, term: 0, entries: 0 }), someBootstrapRecord).kind, 'founding')
   for (const voterSince of [null, asIndex(0), asIndex(7)]) {
-    const meta = { ...foundedMeta, diskId, voterSince }
-    t.equal(checkDisk('n1', storedLog({ meta, term: 3, entries: 2 }), someFounding).kind, 'founded')
+    const meta = { ...bootstrappedMeta, diskId, voterSince }
+    t.equal(checkDisk('n1', storedLog({ meta, term: 3, entries: 2 }), someBootstrapRecord).kind, 'founded')
   }
 })

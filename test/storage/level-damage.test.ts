@@ -6,14 +6,14 @@ import t from 'tap'
 import { type KnownDisk, largeLog, largeState, outcomeOf, smallLogs, smallStates } from './damaged-disks.ts'
 import { copyOf, flip, overwrite } from './damaging.ts'
 import { Probe } from './probing.ts'
-import { temporaryFolder } from './temporary-folder.ts'
+import { temporaryDirectory } from './temporary-folder.ts'
 
-type Way = readonly [what: string, damage: (copy: string) => void]
+type Corruption = readonly [what: string, damage: (copy: string) => void]
 
 /** Flips bits in some bytes of each file, more of them at both ends, where lengths and lists are. */
-function* flips(folder: string): Generator<Way> {
-  for (const name of readdirSync(folder).sort()) {
-    const { size } = statSync(join(folder, name))
+function* flips(directory: string): Generator<Corruption> {
+  for (const name of readdirSync(directory).sort()) {
+    const { size } = statSync(join(directory, name))
     const samples = Array.from({ length: 8 }, (_, step) => Math.floor((size * step) / 8))
     const ends = [1, 4, 5, 6, 8, 12].flatMap((offset) => [offset, size - offset])
     for (const offset of new Set([...samples, ...ends].filter((offset) => offset >= 0 && offset < size))) {
@@ -22,21 +22,21 @@ function* flips(folder: string): Generator<Way> {
   }
 }
 
-function* cuts(folder: string): Generator<Way> {
-  for (const name of readdirSync(folder).sort()) {
+function* cuts(directory: string): Generator<Corruption> {
+  for (const name of readdirSync(directory).sort()) {
     if (name.startsWith('LO')) continue
-    const { size } = statSync(join(folder, name))
+    const { size } = statSync(join(directory, name))
     for (const left of new Set([size - 1, size - 40, size >> 1, 1, 0].filter((left) => left >= 0 && left < size))) {
       yield [`${name} cut to ${left} of ${size} bytes`, (copy) => truncateSync(join(copy, name), left)]
     }
   }
 }
 
-function* losses(folder: string): Generator<Way> {
-  for (const name of readdirSync(folder).sort()) {
+function* losses(directory: string): Generator<Corruption> {
+  for (const name of readdirSync(directory).sort()) {
     if (name.startsWith('LO')) continue
     yield [`${name} deleted`, (copy) => rmSync(join(copy, name))]
-    const { size } = statSync(join(folder, name))
+    const { size } = statSync(join(directory, name))
     for (let page = 0; page < size; page += 16 * 4096) {
       yield [
         `page ${page / 4096} of ${name} zeroed`,
@@ -48,10 +48,10 @@ function* losses(folder: string): Generator<Way> {
 }
 
 /** Simulates misdirected writes, whose data has valid checksums. LevelDB's log has blocks of 32 KiB. */
-function* strays(folder: string): Generator<Way> {
-  for (const name of readdirSync(folder).sort()) {
+function* misdirectedWrites(directory: string): Generator<Corruption> {
+  for (const name of readdirSync(directory).sort()) {
     if (name.startsWith('LO')) continue
-    const { size } = statSync(join(folder, name))
+    const { size } = statSync(join(directory, name))
     for (const length of [512, 4096, 32_768]) {
       const places = Math.floor(size / length)
       for (let place = 0; place < places; place += Math.ceil(places / 8)) {
@@ -74,18 +74,18 @@ for (const [what, waysOf] of [
   ['B119 a flipped bit in', flips],
   ['a cut at the end of', cuts],
   ['a missing or zeroed part of', losses],
-  ['a write that went to another place in', strays],
+  ['a write that went to another place in', misdirectedWrites],
 ] as const) {
   for (const build of [largeLog, largeState]) {
     const holds = build === largeLog ? 'log' : 'state'
     t.test(`${what} any file of a closed ${holds} is detected, or does not change the contents`, async (t) => {
       const probe = new Probe(t)
-      const disk = await build(temporaryFolder(t), probe)
+      const disk = await build(temporaryDirectory(t), probe)
       let refused = 0
-      for (const [way, damage] of waysOf(disk.folder)) {
-        const copy = copyOf(disk.folder, 'damaged')
+      for (const [way, damage] of waysOf(disk.directory)) {
+        const copy = copyOf(disk.directory, 'damaged')
         damage(copy)
-        const result = await probe.ask({ folder: copy, holds, kind: 'open' })
+        const result = await probe.ask({ directory: copy, holds, kind: 'open' })
         const outcome = outcomeOf(result, disk)
         if (outcome === null) t.fail(`${way}: ${JSON.stringify(result)}`)
         if (outcome === 'refused') refused++
@@ -99,14 +99,14 @@ t.test(
   'a flipped bit never gives a small log or state contents that it never had (a sample of fuzz:disk)',
   async (t) => {
     const probe = new Probe(t)
-    const folder = temporaryFolder(t)
-    const disks: KnownDisk[] = [...(await smallLogs(folder, probe)), ...(await smallStates(folder, probe))]
+    const directory = temporaryDirectory(t)
+    const disks: KnownDisk[] = [...(await smallLogs(directory, probe)), ...(await smallStates(directory, probe))]
     for (const disk of disks) {
       const outcomes: unknown[] = []
-      for (const [way, damage] of [...flips(disk.folder)].filter((_, at) => at % 3 === 0)) {
-        const copy = copyOf(disk.folder, 'damaged')
+      for (const [way, damage] of [...flips(disk.directory)].filter((_, at) => at % 3 === 0)) {
+        const copy = copyOf(disk.directory, 'damaged')
         damage(copy)
-        const result = await probe.ask({ folder: copy, holds: disk.holds, kind: 'open' })
+        const result = await probe.ask({ directory: copy, holds: disk.holds, kind: 'open' })
         const outcome = outcomeOf(result, disk)
         if (outcome === null) t.fail(`${disk.what}, ${way}: ${JSON.stringify(result)}`)
         outcomes.push(outcome)

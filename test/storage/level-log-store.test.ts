@@ -3,9 +3,9 @@ import t from 'tap'
 import { asIndex } from '../../src/base/ids.ts'
 import { openLevelLogStore } from '../../src/storage/level-log-store.ts'
 import { testLogStore } from './log-store-conformance.ts'
-import { temporaryFolder } from './temporary-folder.ts'
+import { temporaryDirectory } from './temporary-folder.ts'
 
 testLogStore(t, (t, { firstIndex } = { firstIndex: 1 }) => {
-  const folder = join(temporaryFolder(t), 'n1', 'log')
-  return () => openLevelLogStore(folder, { firstIndex: asIndex(firstIndex) })
+  const directory = join(temporaryDirectory(t), 'n1', 'log')
+  return () => openLevelLogStore(directory, { firstIndex: asIndex(firstIndex) })
 })

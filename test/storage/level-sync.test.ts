@@ -5,13 +5,13 @@ import { Level } from 'level'
 import t from 'tap'
 import { openLevelLogStore } from '../../src/storage/level-log-store.ts'
 import { openLevelStateStore } from '../../src/storage/level-state-store.ts'
-import { history, newLife } from './short-history.ts'
+import { history, newProcessState } from './short-history.ts'
 import { someRules } from './state-builders.ts'
-import { temporaryFolder } from './temporary-folder.ts'
+import { temporaryDirectory } from './temporary-folder.ts'
 
 /** The prototype of all chained batches. */
-async function chainedBatches(folder: string): Promise<ReturnType<Level['batch']>> {
-  const database = new Level(folder)
+async function chainedBatches(directory: string): Promise<ReturnType<Level['batch']>> {
+  const database = new Level(directory)
   await database.open()
   const batch = database.batch()
   let prototype = batch
@@ -22,12 +22,12 @@ async function chainedBatches(folder: string): Promise<ReturnType<Level['batch']
 }
 
 t.test('B127 every write to log and state is synced', async (t) => {
-  const folder = temporaryFolder(t)
-  const prototype = await chainedBatches(join(folder, 'other'))
+  const directory = temporaryDirectory(t)
+  const prototype = await chainedBatches(join(directory, 'other'))
   const writes = t.capture(prototype, 'write', prototype.write)
-  const log = await openLevelLogStore(join(folder, 'log'))
-  const state = await openLevelStateStore(join(folder, 'state'), { rules: someRules })
-  const life = newLife()
+  const log = await openLevelLogStore(join(directory, 'log'))
+  const state = await openLevelStateStore(join(directory, 'state'), { rules: someRules })
+  const life = newProcessState()
   for (const step of history) {
     await step.run({ log, state }, life)
     const options = writes().map(({ args }) => args[0])

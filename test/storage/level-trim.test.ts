@@ -13,10 +13,10 @@ import { LevelStateView } from '../../src/storage/state-view.ts'
 import { readWhole, someEntries, someHardState, someMeta, write } from './builders.ts'
 import { copyOf, newest, overwrite } from './damaging.ts'
 import { checkpointOf, commit, installAll, load, put, readView, someRecord, someRules } from './state-builders.ts'
-import { temporaryFolder } from './temporary-folder.ts'
+import { temporaryDirectory } from './temporary-folder.ts'
 
-async function inDatabase<Result>(folder: string, use: (database: Database) => Promise<Result>): Promise<Result> {
-  const database = await openDatabase(folder, { writeBufferBytes: 2 ** 20 })
+async function inDatabase<Result>(directory: string, use: (database: Database) => Promise<Result>): Promise<Result> {
+  const database = await openDatabase(directory, { writeBufferBytes: 2 ** 20 })
   try {
     return await use(database)
   } finally {
@@ -24,29 +24,29 @@ async function inDatabase<Result>(folder: string, use: (database: Database) => P
   }
 }
 
-const keysIn = (folder: string): Promise<string[]> =>
-  inDatabase(folder, async (database) => (await database.keys().all()).map((key) => key.toString('hex')))
+const keysIn = (directory: string): Promise<string[]> =>
+  inDatabase(directory, async (database) => (await database.keys().all()).map((key) => key.toString('hex')))
 
-const bytesIn = (folder: string): number =>
-  readdirSync(folder).reduce((sum, name) => sum + statSync(join(folder, name)).size, 0)
+const bytesIn = (directory: string): number =>
+  readdirSync(directory).reduce((sum, name) => sum + statSync(join(directory, name)).size, 0)
 
 const rules = { rules: someRules }
 
 t.test(
   'trimmed entries are deleted; if a crash brings some back, the next start ignores and deletes them',
   async (t) => {
-    const folder = join(temporaryFolder(t), 'log')
-    const store = await openLevelLogStore(folder)
+    const directory = join(temporaryDirectory(t), 'log')
+    const store = await openLevelLogStore(directory)
     await write(store, { meta: someMeta, hardState: someHardState(1), entries: someEntries({ from: 1, to: 50 }) })
-    const untrimmed = copyOf(folder, 'untrimmed')
+    const untrimmed = copyOf(directory, 'untrimmed')
     await write(store, { trimTo: asIndex(20) })
     await write(store, { trimTo: asIndex(40) })
     await store.close()
     const ours = (keys: string[]): number => keys.filter((key) => key.startsWith('65')).length
-    t.equal(ours(await keysIn(folder)), 10)
+    t.equal(ours(await keysIn(directory)), 10)
 
     await inDatabase(untrimmed, async (old) => {
-      await inDatabase(folder, async (database) => {
+      await inDatabase(directory, async (database) => {
         for (const index of [1, 7, 20, 40]) {
           const [entry] = await old.values({ gte: entryKey(asIndex(index)), limit: 1 }).all()
           t.ok(entry)
@@ -54,33 +54,33 @@ t.test(
         }
       })
     })
-    const reopened = await openLevelLogStore(folder)
+    const reopened = await openLevelLogStore(directory)
     t.match(reopened.stored, { start: { index: 40 }, lastIndex: 50 })
     t.equal((await readWhole(reopened)).entries.length, 10)
     await reopened.close()
-    t.equal(ours(await keysIn(folder)), 10)
+    t.equal(ours(await keysIn(directory)), 10)
   },
 )
 
 t.test('trimming a large log frees its disk space, even if little is written afterwards', async (t) => {
-  const folder = join(temporaryFolder(t), 'log')
-  const before = await openLevelLogStore(folder)
+  const directory = join(temporaryDirectory(t), 'log')
+  const before = await openLevelLogStore(directory)
   await write(before, { meta: someMeta, hardState: someHardState(1) })
   const count = 72
   for (const entry of someEntries({ from: 1, to: count }))
     await write(before, { entries: [{ ...entry, payload: randomBytes(2 ** 20) }] })
-  t.ok(bytesIn(folder) > count * 2 ** 20)
+  t.ok(bytesIn(directory) > count * 2 ** 20)
   // Opening it again moves everything to tables, however busy the machine is. LevelDB knows only the size of tables.
   await before.close()
-  const store = await openLevelLogStore(folder)
+  const store = await openLevelLogStore(directory)
   await write(store, { trimTo: asIndex(count - 1) })
   await store.close()
-  t.ok(bytesIn(folder) < 4 * 2 ** 20, `${bytesIn(folder)} bytes are left`)
+  t.ok(bytesIn(directory) < 4 * 2 ** 20, `${bytesIn(directory)} bytes are left`)
 })
 
 t.test('H31 an install deletes the entries that contradict the snapshot in the same write', async (t) => {
-  const folder = join(temporaryFolder(t), 'log')
-  const store = await openLevelLogStore(folder)
+  const directory = join(temporaryDirectory(t), 'log')
+  const store = await openLevelLogStore(directory)
   await write(store, { meta: someMeta, hardState: someHardState(2), entries: someEntries({ from: 1, to: 30 }) })
   const start = {
     index: asIndex(10),
@@ -92,7 +92,7 @@ t.test('H31 an install deletes the entries that contradict the snapshot in the s
   const mark = { ...start, time: start.time, generation: 1 }
   await write(store, { installing: mark })
   await write(store, { installed: { start: mark, keepsTail: false, version: firstClusterVersion } })
-  const crashed = copyOf(folder, 'crashed')
+  const crashed = copyOf(directory, 'crashed')
   await store.close()
   const reopened = await openLevelLogStore(crashed)
   t.match(reopened.stored, { start: { index: 10, term: 2 }, lastIndex: 10, spans: [] })
@@ -101,8 +101,8 @@ t.test('H31 an install deletes the entries that contradict the snapshot in the s
 })
 
 t.test('expired tombstones and old generations are deleted, even if a crash brings them back', async (t) => {
-  const folder = join(temporaryFolder(t), 'state')
-  const store = await openLevelStateStore(folder, rules)
+  const directory = join(temporaryDirectory(t), 'state')
+  const store = await openLevelStateStore(directory, rules)
   const old = { 'b\u0001x': '1', 'b\u0005x': '2', a: '3' }
   await commit(store, old, checkpointOf(new Map(Object.entries(old))))
   await installAll(store, new Map(Object.entries(old)), checkpointOf(new Map(Object.entries(old))))
@@ -117,17 +117,17 @@ t.test('expired tombstones and old generations are deleted, even if a crash brin
     recordKey(2, Buffer.from('z')),
   ]
   t.same(
-    (await keysIn(folder)).filter((key) => key.startsWith('67')),
+    (await keysIn(directory)).filter((key) => key.startsWith('67')),
     expected.map((key) => key.toString('hex')),
   )
   // Records of an old generation and expired tombstones are never verified.
-  await inDatabase(folder, async (database) => {
+  await inDatabase(directory, async (database) => {
     for (const key of [recordKey(0, Buffer.from('old')), recordKey(1, Buffer.from('b\u0002x'))])
       await database.put(key, Buffer.from('no record of ours'))
   })
-  await inDatabase(folder, async (database) => {
+  await inDatabase(directory, async (database) => {
     const checkpoint = checkpointOf(new Map(Object.entries(left)), { oldestBucket: 5 })
-    const view = new LevelStateView(1, checkpoint, { folder, database, ...rules, snapshot: null })
+    const view = new LevelStateView(1, checkpoint, { directory, database, ...rules, snapshot: null })
     t.same(
       await readView(view),
       new Map(Object.entries(left).reverse()),
@@ -135,30 +135,30 @@ t.test('expired tombstones and old generations are deleted, even if a crash brin
     )
     await view.closed()
   })
-  const reopened = await openLevelStateStore(folder, rules)
+  const reopened = await openLevelStateStore(directory, rules)
   t.equal(reopened.nextGeneration, 3)
   t.same(await load(reopened), new Map(Object.entries(left).reverse()))
   await reopened.close()
-  t.equal((await keysIn(folder)).filter((key) => key.startsWith('67')).length, 2)
+  t.equal((await keysIn(directory)).filter((key) => key.startsWith('67')).length, 2)
 })
 
 t.test('a damaged state is refused as such, and can be used again once it is wiped', async (t) => {
-  const folder = join(temporaryFolder(t), 'state')
-  const store = await openLevelStateStore(folder, rules)
+  const directory = join(temporaryDirectory(t), 'state')
+  const store = await openLevelStateStore(directory, rules)
   await commit(store, { a: '1' }, checkpointOf(new Map([['a', '1']])))
-  await t.rejects(wipeState(folder), { name: 'LockedError' }, 'not while it is open')
+  await t.rejects(wipeState(directory), { name: 'LockedError' }, 'not while it is open')
   await store.close()
-  overwrite(newest(folder, '.log'), (bytes) => bytes.fill(0xff, 40, 60))
+  overwrite(newest(directory, '.log'), (bytes) => bytes.fill(0xff, 40, 60))
   for (const attempt of ['first', 'second']) {
     await t.rejects(
-      openLevelStateStore(folder, rules),
+      openLevelStateStore(directory, rules),
       { name: 'DamagedStateError', code: 'damaged', message: /state is damaged.*The log beside it is intact/s },
       attempt,
     )
   }
-  await wipeState(folder)
-  await wipeState(folder)
-  const wiped = await openLevelStateStore(folder, rules)
+  await wipeState(directory)
+  await wipeState(directory)
+  const wiped = await openLevelStateStore(directory, rules)
   t.same(wiped.stored, { generation: 0, checkpoint: null })
   await wiped.close()
 })
@@ -179,13 +179,13 @@ t.test('misplaced, invalid, missing and unknown records are damage of the state'
     ['an invalid checkpoint', (database) => database.put(Buffer.from('c'), Buffer.from('{}'))],
   ]
   for (const [what, damage] of damages) {
-    const folder = join(temporaryFolder(t), 'state')
-    const store = await openLevelStateStore(folder, rules)
+    const directory = join(temporaryDirectory(t), 'state')
+    const store = await openLevelStateStore(directory, rules)
     const model = { a: '1', c: '2' }
     await commit(store, model, checkpointOf(new Map(Object.entries(model))))
     await store.close()
-    await inDatabase(folder, damage)
-    const opening = openLevelStateStore(folder, rules).then(async (store) => {
+    await inDatabase(directory, damage)
+    const opening = openLevelStateStore(directory, rules).then(async (store) => {
       try {
         return await load(store)
       } finally {
@@ -197,7 +197,7 @@ t.test('misplaced, invalid, missing and unknown records are damage of the state'
 })
 
 t.test('the buffers that are passed to an install may be reused as soon as the call returns', async (t) => {
-  const store = await openLevelStateStore(join(temporaryFolder(t), 'state'), rules)
+  const store = await openLevelStateStore(join(temporaryDirectory(t), 'state'), rules)
   const install = store.install(1)
   const record = someRecord('a', '1')
   const writing = new Promise<void>((resolve) => install.put([record], () => resolve()))

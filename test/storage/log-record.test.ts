@@ -13,7 +13,7 @@ import {
   encodeEntry,
   encodeHardState,
   formatVersion,
-  raisedFormatVersion,
+  upgradedFormatVersion,
   seal,
   type StoredEntry,
 } from '../../src/storage/log-record.ts'
@@ -130,7 +130,7 @@ t.test(
     t.equal(new Set(variants.map((variant) => chainOf(encodeEntry(variant)))).size, variants.length)
     const value = encodeEntry({ entry, chainBefore: chainStart })
     const later = Buffer.from(value)
-    later[4] = raisedFormatVersion + 1
+    later[4] = upgradedFormatVersion + 1
     t.equal(chainOf(later), chainOf(value))
   },
 )
@@ -207,7 +207,7 @@ t.test(
       message: /entry 6 holds the entry of another index/,
     })
     for (const [version, code] of [
-      [raisedFormatVersion + 1, 'newer_format'],
+      [upgradedFormatVersion + 1, 'newer_format'],
       [formatVersion - 1, 'older_format'],
     ] as const) {
       const other = Buffer.from(value)

@@ -5,7 +5,7 @@ import type { Test } from 'tap'
 import { AssertionFailure } from '../../src/base/assert.ts'
 import { asDiskId, asIndex, asProcessEpoch, firstClusterVersion } from '../../src/base/ids.ts'
 import type { Entry } from '../../src/raft/entry.ts'
-import type { Installing, LogBatch, LogStore } from '../../src/storage/log-store.ts'
+import type { InstallMarker, LogBatch, LogStore } from '../../src/storage/log-store.ts'
 import {
   chainAt,
   comparable,
@@ -22,7 +22,7 @@ import {
   write,
 } from './builders.ts'
 
-const mark: Installing = { ...someTip, generation: 3 }
+const mark: InstallMarker = { ...someTip, generation: 3 }
 const fiveEntries = { meta: someMeta, hardState: someHardState(2), entries: someEntries({ from: 1, to: 5, term: 2 }) }
 
 export function testTrims(t: Test, newDisk: NewDisk): void {

@@ -2,7 +2,7 @@
 import type { Test } from 'tap'
 import { asClusterVersion, asIndex, firstClusterVersion } from '../../src/base/ids.ts'
 import type { Entry } from '../../src/raft/entry.ts'
-import type { Installing } from '../../src/storage/log-store.ts'
+import type { InstallMarker } from '../../src/storage/log-store.ts'
 import {
   comparable,
   type NewDisk,
@@ -15,7 +15,7 @@ import {
   write,
 } from './builders.ts'
 
-const mark: Installing = { ...someTip, generation: 3 }
+const mark: InstallMarker = { ...someTip, generation: 3 }
 
 export function testVersions(t: Test, newDisk: NewDisk): void {
   t.test(
@@ -45,7 +45,7 @@ export function testVersions(t: Test, newDisk: NewDisk): void {
         entries: [someEntry({ index: 1 }), raise(2, 2)],
       })
       await write(store, change)
-      await write(store, { meta: { ...someMeta, founded: true } })
+      await write(store, { meta: { ...someMeta, bootstrapped: true } })
       await store.close()
       const reopened = await open()
       t.equal(reopened.version, 2)

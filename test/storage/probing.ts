@@ -3,9 +3,9 @@ import { type ChildProcess, type StdioOptions } from 'node:child_process'
 import type { Test } from 'tap'
 import { spawnForTest } from '../support/processes/end-with-test.ts'
 import { compiled } from '../support/compiled.ts'
-import type { ProbeAnswer, ProbeRequest } from './damage-probe.ts'
+import type { ProbeResponse, ProbeRequest } from './damage-probe.ts'
 
-export type ProbeResult = ProbeAnswer | { readonly kind: 'aborted'; readonly signal: string }
+export type ProbeResult = ProbeResponse | { readonly kind: 'aborted'; readonly signal: string }
 
 export class Probe {
   #child: ChildProcess | null = null
@@ -21,7 +21,7 @@ export class Probe {
   ask(request: ProbeRequest): Promise<ProbeResult> {
     const child = this.#child ?? this.#start()
     return new Promise((resolve) => {
-      const onMessage = (answer: ProbeAnswer): void => {
+      const onMessage = (answer: ProbeResponse): void => {
         child.off('exit', onExit)
         resolve(answer)
       }

@@ -3,7 +3,7 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { checkAfterOpening, checkBeforeOpening } from '../../src/storage/recovery-report.ts'
-import { temporaryFolder } from './temporary-folder.ts'
+import { temporaryDirectory } from './temporary-folder.ts'
 
 const recovered = '2026/11/23-17:00:00.000000 7f3711 Recovering log #3\n'
 const earlier = '2026/11/22-09:00:00.000000 7f3711 Recovering log #1\n'
@@ -15,17 +15,17 @@ const skipped = '2026/11/23-17:00:00.000001 7f3711 Ignoring error IO error: /log
 const before = (report: string) => ({ report, unfinished: [] })
 
 function folderWith(t: Test, files: Record<string, string>): string {
-  const folder = join(temporaryFolder(t), 'log')
-  mkdirSync(folder)
+  const directory = join(temporaryDirectory(t), 'log')
+  mkdirSync(directory)
   const database = { CURRENT: '', 'MANIFEST-000002': '', '000003.log': '' }
-  for (const [name, text] of Object.entries({ ...database, ...files })) writeFileSync(join(folder, name), text)
-  return folder
+  for (const [name, text] of Object.entries({ ...database, ...files })) writeFileSync(join(directory, name), text)
+  return directory
 }
 
 t.test('the report of a recovery that dropped nothing is not damage', async (t) => {
-  const folder = folderWith(t, { LOG: recovered, 'LOG.old': earlier })
-  t.same(await checkBeforeOpening(folder), { report: recovered, unfinished: [] })
-  await checkAfterOpening(folder, before(earlier))
+  const directory = folderWith(t, { LOG: recovered, 'LOG.old': earlier })
+  t.same(await checkBeforeOpening(directory), { report: recovered, unfinished: [] })
+  await checkAfterOpening(directory, before(earlier))
 })
 
 t.test('a line about dropped data is damage, in LOG and in LOG.old, before and after opening', async (t) => {
@@ -34,13 +34,13 @@ t.test('a line about dropped data is damage, in LOG and in LOG.old, before and a
       { LOG: recovered + line, 'LOG.old': earlier },
       { LOG: recovered, 'LOG.old': earlier + line },
     ]) {
-      const folder = folderWith(t, files)
+      const directory = folderWith(t, files)
       const expected = {
         name: 'DamagedError',
         message: /recovery reported: 2026.*(dropping 1287 bytes|Permission denied)/,
       }
-      await t.rejects(checkBeforeOpening(folder), expected)
-      await t.rejects(checkAfterOpening(folder, before('')), expected)
+      await t.rejects(checkBeforeOpening(directory), expected)
+      await t.rejects(checkAfterOpening(directory, before('')), expected)
     }
   }
 })
@@ -49,9 +49,9 @@ t.test('a line about a compaction is not damage, whatever request ids it quotes'
   const compacted =
     "2026/11/23-17:00:00.000002 7f3711 Manual compaction at level-1 from 'g\\x00\\x06' @ 72057594037927935 : 1 .. " +
     "'g\\x00\\x07' @ 0 : 0; will stop at 'g\\x00\\x06\\x01\\x00eavesdropping:Corruption-17' @ 938477 : 0\n"
-  const folder = folderWith(t, { LOG: recovered + compacted, 'LOG.old': earlier + compacted })
-  t.same(await checkBeforeOpening(folder), { report: recovered + compacted, unfinished: [] })
-  await checkAfterOpening(folder, before(earlier))
+  const directory = folderWith(t, { LOG: recovered + compacted, 'LOG.old': earlier + compacted })
+  t.same(await checkBeforeOpening(directory), { report: recovered + compacted, unfinished: [] })
+  await checkAfterOpening(directory, before(earlier))
 })
 
 t.test('the report of this opening may be in LOG.old, moved by a process that was locked out', async (t) => {

@@ -4,7 +4,7 @@
 import { assert, unreachable } from '../../src/base/assert.ts'
 import { asIndex, firstClusterVersion } from '../../src/base/ids.ts'
 import { checkChain, checkStateAgainstLog } from '../../src/storage/identity.ts'
-import type { Installing, LogBatch, LogStore } from '../../src/storage/log-store.ts'
+import type { InstallMarker, LogBatch, LogStore } from '../../src/storage/log-store.ts'
 import type { StateInstall, StateStore } from '../../src/storage/state-store.ts'
 import { chainAt, readWhole, someEntries, someHardState, someMeta, someTip, write } from './builders.ts'
 import { checkpointOf, commit, end, finish, load, put } from './state-builders.ts'
@@ -20,16 +20,16 @@ export interface Step {
   readonly lane: 'log' | 'state'
   /** This step starts while the previous one is in flight. */
   readonly isTogether?: true
-  readonly run: (disk: OpenDisk, life: Life) => Promise<void>
+  readonly run: (disk: OpenDisk, life: ProcessState) => Promise<void>
 }
 
 /** In-memory state that one process keeps between steps. */
-export interface Life {
+export interface ProcessState {
   install: StateInstall | null
-  mark: Installing | null
+  mark: InstallMarker | null
 }
 
-export function newLife(): Life {
+export function newProcessState(): ProcessState {
   return { install: null, mark: null }
 }
 
@@ -126,7 +126,7 @@ export const history: readonly Step[] = [
 const firstOfInstall = history.findIndex(({ name }) => name === 'the record of an install')
 const afterInstall = firstOfInstall + installSteps.length
 
-function placeOfSnapshot(): Pick<Installing, 'index' | 'term' | 'time' | 'chain'> {
+function placeOfSnapshot(): Pick<InstallMarker, 'index' | 'term' | 'time' | 'chain'> {
   const { index, term, time, chain } = snapshotCheckpoint
   return { index, term, time, chain }
 }
@@ -146,7 +146,7 @@ export async function imageOf({ log, state }: OpenDisk): Promise<{ log: string; 
 export type Images = readonly { readonly log: string; readonly state: string }[]
 
 /** At the crash, the steps before `begun` were confirmed, and those from `begun` until before `to` were in flight. */
-export interface CutOff {
+export interface CrashPoint {
   readonly begun: number
   readonly to: number
 }
@@ -155,11 +155,11 @@ export interface CutOff {
  * Performs a node's startup recovery and returns the remaining steps. Throws if the disk lacks a completed step's
  * write.
  */
-export async function startAgain(
+export async function recover(
   disk: OpenDisk,
   open: () => Promise<OpenDisk>,
   images: Images,
-  cut: CutOff,
+  cut: CrashPoint,
 ): Promise<{
   disk: OpenDisk
   left: readonly Step[]
@@ -194,7 +194,7 @@ export async function startAgain(
   }
 }
 
-function isWithinInstall({ begun, to }: CutOff): boolean {
+function isWithinInstall({ begun, to }: CrashPoint): boolean {
   return begun >= firstOfInstall && to <= afterInstall
 }
 
@@ -204,7 +204,7 @@ async function reopened({ log, state }: OpenDisk, open: () => Promise<OpenDisk>)
 }
 
 /** Log and state must each be as before the steps in flight, or as after their own step. */
-async function stepsLeft(disk: OpenDisk, images: Images, { begun, to }: CutOff): Promise<readonly Step[]> {
+async function stepsLeft(disk: OpenDisk, images: Images, { begun, to }: CrashPoint): Promise<readonly Step[]> {
   const found = await imageOf(disk)
   const isAt = (step: number): boolean => images[step]?.log === found.log && images[step]?.state === found.state
   // An earlier restart had finished or discarded the install before it crashed too.

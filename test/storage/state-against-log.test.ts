@@ -2,7 +2,7 @@
 import t from 'tap'
 import { asClusterTime, asIndex, asTerm } from '../../src/base/ids.ts'
 import { checkChain, checkStateAgainstLog } from '../../src/storage/identity.ts'
-import { DamagedError, type Installing, type StoredLog } from '../../src/storage/log-store.ts'
+import { DamagedError, type InstallMarker, type StoredLog } from '../../src/storage/log-store.ts'
 import { type Checkpoint, DamagedStateError, type StoredState } from '../../src/storage/state-store.ts'
 import { someHardState, someMeta, someTip } from './builders.ts'
 import { checkpointOf } from './state-builders.ts'
@@ -37,7 +37,7 @@ function someState(generation: number, index: number | null, fields: Partial<Che
   return { generation, checkpoint: checkpointOf(new Map(), { index: asIndex(index), ...fields }) }
 }
 
-const mark: Installing = { ...someTip, index: asIndex(50), generation: 3 }
+const mark: InstallMarker = { ...someTip, index: asIndex(50), generation: 3 }
 
 t.test('a state belongs to a log that holds the entry of its checkpoint or begins right after it', async (t) => {
   t.same(checkStateAgainstLog('n1', wholeLog, someState(0, null)), { kind: 'ok' }, 'nothing was ever trimmed')

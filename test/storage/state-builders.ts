@@ -3,7 +3,7 @@
 import type { Test } from 'tap'
 import { crc32 } from 'node:zlib'
 import { asClusterTime, asDigest, asDiskId, asIndex, asNodeId, asTerm } from '../../src/base/ids.ts'
-import { firstConfiguration } from '../../src/raft/configuration.ts'
+import { initialConfiguration } from '../../src/raft/configuration.ts'
 import type {
   Checkpoint,
   InstallCheck,
@@ -16,7 +16,7 @@ import type {
 
 export const someRules: RecordRules = {
   hashRecord: ({ key, value }) => 1 + crc32(value, crc32(key)) * 2 ** 15,
-  voidKeys: (oldestBucket) => [{ gte: Buffer.of(0x62, 0), lt: Buffer.of(0x62, oldestBucket) }],
+  expiredKeyRanges: (oldestBucket) => [{ gte: Buffer.of(0x62, 0), lt: Buffer.of(0x62, oldestBucket) }],
 }
 
 /** Records by key. */
@@ -37,7 +37,7 @@ export function checkpointOf(model: Model, fields: Partial<Checkpoint> = {}): Ch
     digest: asDigest(records.reduce((sum, record) => (sum + someRules.hashRecord(record)) % 2 ** 48, 0)),
     records: records.length,
     oldestBucket: 0,
-    configuration: firstConfiguration([{ id: asNodeId('n1'), diskId: asDiskId('1'.repeat(32)) }]),
+    configuration: initialConfiguration([{ id: asNodeId('n1'), diskId: asDiskId('1'.repeat(32)) }]),
     ...fields,
   }
 }

@@ -4,8 +4,8 @@ import { join } from 'node:path'
 import type { Test } from 'tap'
 
 /** Creates an empty directory that is deleted when the test ends. */
-export function temporaryFolder(t: Test): string {
-  const folder = mkdtempSync(join(tmpdir(), 'holdfast-test-'))
-  t.teardown(() => rmSync(folder, { recursive: true, force: true }))
-  return folder
+export function temporaryDirectory(t: Test): string {
+  const directory = mkdtempSync(join(tmpdir(), 'holdfast-test-'))
+  t.teardown(() => rmSync(directory, { recursive: true, force: true }))
+  return directory
 }

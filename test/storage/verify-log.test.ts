@@ -17,7 +17,7 @@ import { encodeMeta, encodePeers, type StoredMeta } from '../../src/storage/meta
 import { readEntries } from '../../src/storage/read-log.ts'
 import { toStoredLog, type VerifiedLog, verifyLog } from '../../src/storage/verify-log.ts'
 import { comparable, someEntries, someEntry, someMeta, somePeer, someTip } from './builders.ts'
-import { temporaryFolder } from './temporary-folder.ts'
+import { temporaryDirectory } from './temporary-folder.ts'
 
 interface Contents {
   readonly entries?: readonly Entry[]
@@ -34,11 +34,11 @@ const emptyStart = { index: asIndex(0), term: asTerm(0), time: asClusterTime(0),
 async function withDatabase<Result>(
   t: Test,
   { entries = someEntries({ from: 1, to: 5, term: 2 }), hardState = {}, meta = {}, further = [] }: Contents,
-  use: (folder: string, database: Awaited<ReturnType<typeof openDatabase>>) => Promise<Result>,
+  use: (directory: string, database: Awaited<ReturnType<typeof openDatabase>>) => Promise<Result>,
 ): Promise<Result> {
-  const folder = join(temporaryFolder(t), 'log')
-  await createDatabase(folder, () => Promise.resolve())
-  const database = await openDatabase(folder, { writeBufferBytes: 2 ** 20 })
+  const directory = join(temporaryDirectory(t), 'log')
+  await createDatabase(directory, () => Promise.resolve())
+  const database = await openDatabase(directory, { writeBufferBytes: 2 ** 20 })
   try {
     let chain = meta?.start?.chain ?? chainStart
     for (const entry of entries) {
@@ -56,14 +56,14 @@ async function withDatabase<Result>(
     if (hardState !== null) await database.put(hardStateKey, encodeHardState({ ...state, ...hardState }))
     if (metaRecord !== null) await database.put(metaKey, metaRecord)
     for (const [key, value] of further) await (value === null ? database.del(key) : database.put(key, value))
-    return await use(folder, database)
+    return await use(directory, database)
   } finally {
     await database.close()
   }
 }
 
 const verify = (t: Test, contents: Contents): Promise<VerifiedLog> =>
-  withDatabase(t, contents, (folder, database) => verifyLog(folder, database, asIndex(1)))
+  withDatabase(t, contents, (directory, database) => verifyLog(directory, database, asIndex(1)))
 
 t.test('a log whose records agree can be opened', async (t) => {
   const stored = toStoredLog(await verify(t, {}))
@@ -114,7 +114,7 @@ const contradictions: readonly (readonly [what: string, found: RegExp, contents:
         [
           metaKey,
           encodeMeta({
-            meta: { ...someMeta, founded: true },
+            meta: { ...someMeta, bootstrapped: true },
             start: emptyStart,
             installing: null,
             version: firstClusterVersion,
@@ -197,8 +197,8 @@ for (const [what, message, contents] of contradictions) {
 t.test('a read verifies its entries again', async (t) => {
   const range = { from: asIndex(2), to: asIndex(4), bytesMax: 1000 }
   const readOf = (contents: Contents): Promise<object[]> =>
-    withDatabase(t, contents, async (folder, database) =>
-      (await readEntries(folder, database, range)).map(({ entry }) => comparable(entry)),
+    withDatabase(t, contents, async (directory, database) =>
+      (await readEntries(directory, database, range)).map(({ entry }) => comparable(entry)),
     )
   t.same(await readOf({}), someEntries({ from: 2, to: 4, term: 2 }).map(comparable))
   const damages: readonly (readonly [index: number, value: Buffer | null, message: RegExp])[] = [

@@ -5,18 +5,18 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { firstClusterVersion } from '../../src/base/ids.ts'
-import { formatChecked, isObject, type JsonObject } from '../../src/storage/checked-json.ts'
+import { formatChecksummed, isObject, type JsonObject } from '../../src/storage/checked-json.ts'
 import { classifyDatabaseError, classifyFileError, classifyStateError, LockedError } from '../../src/storage/damage.ts'
 import { sealJson, unsealJson } from '../../src/storage/log-record.ts'
 import { DamagedError } from '../../src/storage/log-store.ts'
 import { decodeMeta, decodePeers, encodeMeta, encodePeers } from '../../src/storage/meta-record.ts'
 import { decodeNote, encodeNote } from '../../src/storage/note-record.ts'
-import { decodeCurrent, encodeCurrent } from '../../src/storage/state-record.ts'
+import { decodePointer, encodePointer } from '../../src/storage/state-record.ts'
 import { DamagedStateError } from '../../src/storage/state-store.ts'
 import { readWriteCounter, storeWriteCounter } from '../../src/storage/write-counter.ts'
 import { someMeta, somePeer, someReplacement, someTip } from './builders.ts'
 import { checkpointOf } from './state-builders.ts'
-import { temporaryFolder } from './temporary-folder.ts'
+import { temporaryDirectory } from './temporary-folder.ts'
 
 /** Values that no field of any record may have. */
 const wrongValues: readonly unknown[] = [undefined, -1, 1.5, 2 ** 53, 'no such', [], { no: 'such' }]
@@ -41,8 +41,8 @@ const records = [
   },
   {
     what: 'the record of the checkpoint',
-    bytes: encodeCurrent({ batches: 4, generation: 1, checkpoint: checkpointOf(new Map([['a', 'b']])) }),
-    decode: (bytes: Buffer) => decodeCurrent('here', bytes),
+    bytes: encodePointer({ batches: 4, generation: 1, checkpoint: checkpointOf(new Map([['a', 'b']])) }),
+    decode: (bytes: Buffer) => decodePointer('here', bytes),
     fields: 12,
   },
 ]
@@ -72,10 +72,10 @@ t.test('a checkpoint that names an invalid member or disk is damaged', (t) => {
     const sound = unsealJson(
       'here',
       '',
-      encodeCurrent({ batches: 1, generation: 1, checkpoint: checkpointOf(new Map()) }),
+      encodePointer({ batches: 1, generation: 1, checkpoint: checkpointOf(new Map()) }),
     )
     const wrong = replaced(sound, ['checkpoint', 'incarnations'], diskIds)
-    t.throws(() => decodeCurrent('here', sealJson(wrong)), DamagedError)
+    t.throws(() => decodePointer('here', sealJson(wrong)), DamagedError)
   }
   t.end()
 })
@@ -92,22 +92,22 @@ t.test('a note that is cut off, has an unknown kind, or names an invalid member 
 })
 
 t.test('a write counter that is missing, changed, or lacks a field is damage', async (t) => {
-  const folder = temporaryFolder(t)
-  await t.rejects(readWriteCounter(folder), DamagedError, 'gone')
+  const directory = temporaryDirectory(t)
+  await t.rejects(readWriteCounter(directory), DamagedError, 'gone')
   const record = Buffer.from('abcd', 'hex')
-  await storeWriteCounter(folder, { batches: 3, record })
-  t.same(await readWriteCounter(folder), { batches: 3, record })
-  const write = (text: string) => writeFileSync(join(folder, 'witness'), text)
+  await storeWriteCounter(directory, { batches: 3, record })
+  t.same(await readWriteCounter(directory), { batches: 3, record })
+  const write = (text: string) => writeFileSync(join(directory, 'witness'), text)
   write('{"version":2,"batches":3,"record":""}\ncrc32 00000000\n')
-  await t.rejects(readWriteCounter(folder), { name: 'DamagedError', message: /wrong checksum/ })
+  await t.rejects(readWriteCounter(directory), { name: 'DamagedError', message: /wrong checksum/ })
   for (const fields of [{ batches: -1, record: '' }, { batches: 1 }, { record: '' }, { batches: 1, record: 7 }]) {
-    write(formatChecked({ version: 2, ...fields }))
-    await t.rejects(readWriteCounter(folder), { name: 'DamagedError', message: /lacks a field/ })
+    write(formatChecksummed({ version: 2, ...fields }))
+    await t.rejects(readWriteCounter(directory), { name: 'DamagedError', message: /lacks a field/ })
   }
-  write(formatChecked({ version: 1, batches: 1, record: '' }))
-  await t.rejects(readWriteCounter(folder), { code: 'older_format' })
-  write(formatChecked({ version: 3, batches: 1, record: '' }))
-  await t.rejects(readWriteCounter(folder), { code: 'newer_format' })
+  write(formatChecksummed({ version: 1, batches: 1, record: '' }))
+  await t.rejects(readWriteCounter(directory), { code: 'older_format' })
+  write(formatChecksummed({ version: 3, batches: 1, record: '' }))
+  await t.rejects(readWriteCounter(directory), { code: 'newer_format' })
 })
 
 t.test('a disk error means damage if bytes are unreadable or missing, and an outage otherwise', (t) => {

@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { connect } from 'node:net'
 import { asNodeId } from '../../src/base/ids.ts'
 import { defaultRaftOptions } from '../../src/raft/options.ts'
-import { systemChance } from '../../src/testing/chance.ts'
+import { systemRandom } from '../../src/testing/chance.ts'
 import { MemoryNetwork } from '../../src/testing/memory-network.ts'
 import { Member } from '../../src/testing/member.ts'
 import { RealTime } from '../../src/testing/real-time.ts'
@@ -11,7 +11,7 @@ import { RealTime } from '../../src/testing/real-time.ts'
 t.test('if a node cannot open its server, the error reaches the test process, not only the client', async (t) => {
   const id = asNodeId('n1')
   const network = new MemoryNetwork({ isCut: () => false })
-  const parts = { id, members: [id], raft: defaultRaftOptions, time: new RealTime(), chance: systemChance, network }
+  const parts = { id, members: [id], raft: defaultRaftOptions, time: new RealTime(), chance: systemRandom, network }
   const member = await Member.create(parts)
   t.teardown(() => member.remove())
   // Simulate a test runner that cannot load the server's dependencies.

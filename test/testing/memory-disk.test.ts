@@ -7,7 +7,7 @@ import {
   read,
   someBatch,
   someEntries,
-  someFounding,
+  someBootstrapRecord,
   someHardState,
   someMeta,
   write,
@@ -109,9 +109,9 @@ t.test(
     const kept = [0, 0.34, 0.67].map((chance) => {
       const { disk } = heldDisk({ random: () => chance })
       disk.openLog().write(firstWrite, () => t.fail('not confirmed'))
-      disk.openFounding().write(someFounding, () => t.fail('not confirmed'))
+      disk.openBootstrap().write(someBootstrapRecord, () => t.fail('not confirmed'))
       disk.crash()
-      return [disk.durable().lastIndex, disk.durable().founding !== null]
+      return [disk.durable().lastIndex, disk.durable().bootstrap !== null]
     })
     t.same(kept, [
       [0, false],

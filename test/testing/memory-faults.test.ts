@@ -3,7 +3,7 @@ import t from 'tap'
 import { asIndex, firstClusterVersion } from '../../src/base/ids.ts'
 import { DamagedError } from '../../src/storage/log-store.ts'
 import { DamagedStateError, type StateStore } from '../../src/storage/state-store.ts'
-import { someBatch, someEntries, someFounding, someHardState, someMeta } from '../storage/builders.ts'
+import { someBatch, someEntries, someBootstrapRecord, someHardState, someMeta } from '../storage/builders.ts'
 import { checkpointOf, someRecord, someRules } from '../storage/state-builders.ts'
 import { type FlippedBit, MemoryDisk, type MemoryDiskOptions } from '../../src/testing/memory-disk.ts'
 
@@ -47,7 +47,7 @@ function commitTo(state: StateStore, index: number, done: (error: Error | null) 
 function writtenDisk(options: Partial<MemoryDiskOptions> = {}): ReturnType<typeof heldDisk> {
   const held = heldDisk(options)
   held.disk.openLog().write(firstWrite, () => {})
-  held.disk.openFounding().write(someFounding, () => {})
+  held.disk.openBootstrap().write(someBootstrapRecord, () => {})
   commitTo(held.disk.openState(), 2)
   held.runAll()
   held.disk.crash()
@@ -102,7 +102,7 @@ t.test('a flipped bit in any record of the log is detected when the log is opene
   }
   const { disk } = writtenDisk()
   t.ok(disk.flipBit({ kind: 'founding' }))
-  t.throws(() => disk.openFounding().read(), DamagedError)
+  t.throws(() => disk.openBootstrap().read(), DamagedError)
 })
 
 t.test('a flipped bit in an entry of an open log is detected when that is read, unless it was replaced', async (t) => {
@@ -156,7 +156,7 @@ t.test('flipBit() returns false if the record does not exist', async (t) => {
   ]
   for (const bit of bits) t.notOk(disk.flipBit(bit), bit.kind)
   disk.openLog()
-  t.equal(disk.openFounding().read(), null)
+  t.equal(disk.openBootstrap().read(), null)
 })
 
 t.test('loseTail() leaves the log exactly as it was before the newest batches', async (t) => {
@@ -165,7 +165,7 @@ t.test('loseTail() leaves the log exactly as it was before the newest batches', 
   const before = log.stored
   const batches = [
     { hardState: someHardState(2, 'n2'), truncateFrom: asIndex(2), entries: someEntries({ from: 2, to: 6, term: 2 }) },
-    { trimTo: asIndex(4), meta: { ...someMeta, founded: true } },
+    { trimTo: asIndex(4), meta: { ...someMeta, bootstrapped: true } },
     { truncateFrom: asIndex(6), installing: { ...checkpointOf(model, { index: asIndex(9) }), generation: 1 } },
     {
       installed: {

@@ -1,4 +1,4 @@
 import t from 'tap'
-import { testVerbs } from './verbs.ts'
+import { testClusterMethods } from './verbs.ts'
 
-testVerbs(t, 'real')
+testClusterMethods(t, 'real')

@@ -3,7 +3,7 @@ import type { Test } from 'tap'
 import type { Lock, LockClient } from '../../src/client/index.ts'
 import { TestCluster } from '../../src/testing/index.ts'
 
-export function testVerbs(t: Test, time: 'real' | 'virtual'): void {
+export function testClusterMethods(t: Test, time: 'real' | 'virtual'): void {
   t.test(`on ${time} time`, async (t) => {
     const cluster = await TestCluster.start({ time })
     t.teardown(() => cluster.stop())
@@ -70,7 +70,7 @@ export function testVerbs(t: Test, time: 'real' | 'virtual'): void {
     t.test('pauseHolder: another client gets the lock, and the holder notices when it resumes', async (t) => {
       const name = newName()
       const holder = await cluster.client().acquire(name, { ttlMs: 1000 })
-      const next = standInLine(cluster.client(), name)
+      const next = startWaiting(cluster.client(), name)
       // Advance past the TTL, to show that the lock is renewed.
       await cluster.advance(1500)
       t.notOk(next.isGranted)
@@ -101,7 +101,7 @@ export function testVerbs(t: Test, time: 'real' | 'virtual'): void {
       for (const how of ['crash', 'handover'] as const) {
         const name = newName()
         const holder = await cluster.client().acquire(name)
-        const next = standInLine(cluster.client(), name)
+        const next = startWaiting(cluster.client(), name)
         const { leader } = cluster
         await cluster.failover({ how })
         t.not(cluster.leader, null)
@@ -119,7 +119,7 @@ export function testVerbs(t: Test, time: 'real' | 'virtual'): void {
       const name = newName()
       const lonely = cluster.client()
       const holder = await lonely.acquire(name, { ttlMs: 1000 })
-      const next = standInLine(cluster.client(), name)
+      const next = startWaiting(cluster.client(), name)
       let wasLostAtGrant: boolean | null = null
       void next.lock.then(() => (wasLostAtGrant = holder.signal.aborted))
       const partition = cluster.partition([lonely])
@@ -160,7 +160,7 @@ export function testVerbs(t: Test, time: 'real' | 'virtual'): void {
 }
 
 /** Starts to wait for a lock. */
-function standInLine(client: LockClient, name: string): { isGranted: boolean; lock: Promise<Lock> } {
+function startWaiting(client: LockClient, name: string): { isGranted: boolean; lock: Promise<Lock> } {
   const waiting = { isGranted: false, lock: client.acquire(name) }
   waiting.lock.then(
     () => (waiting.isGranted = true),

@@ -22,7 +22,7 @@ t.test('everything that a timer causes is done before the next timer fires', asy
   const time = new VirtualTime()
   const seen: string[] = []
   time.setTimer(10, () => {
-    time.stir()
+    time.noteActivity()
     void Promise.resolve()
       .then(() => new Promise((resolve) => setImmediate(resolve)))
       .then(() => seen.push(`promise at ${time.now()}`))

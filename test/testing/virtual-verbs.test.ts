@@ -1,9 +1,9 @@
 import t from 'tap'
 import { isHoldfastError } from '../../src/client/index.ts'
 import { TestCluster } from '../../src/testing/index.ts'
-import { testVerbs } from './verbs.ts'
+import { testClusterMethods } from './verbs.ts'
 
-testVerbs(t, 'virtual')
+testClusterMethods(t, 'virtual')
 
 t.test('a cluster of one node works, and gives the same errors as any other', async (t) => {
   await using cluster = await TestCluster.start({ time: 'virtual', nodes: 1 })

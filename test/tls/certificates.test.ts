@@ -1,12 +1,12 @@
 import t from 'tap'
 import { readCredentials } from '../../src/tls/certificates.ts'
 import type { Credentials } from '../../src/tls/certificates.ts'
-import type { Issued } from '../../src/tls/issue.ts'
+import type { CertificateWithKey } from '../../src/tls/issue.ts'
 import { authority, certificate, days } from '../support/tls/test-certificates.ts'
 
 const files = { certificate: 'own.pem', key: 'own.key', authorities: 'ca.pem' }
 
-function read({ certificate, key }: Issued, ca: string | null, member: string | null = 'n1'): Credentials {
+function read({ certificate, key }: CertificateWithKey, ca: string | null, member: string | null = 'n1'): Credentials {
   const texts = { certificate, key, authorities: ca }
   return readCredentials({ ...files, authorities: ca === null ? null : 'ca.pem' }, texts, { member, nowMs: Date.now() })
 }
@@ -15,8 +15,8 @@ t.test('a certificate that peers or clients would reject is rejected at startup,
   const [ours, other] = [await authority(), await authority('other')]
   const good = await certificate(ours, ['n1', '127.0.0.1'])
   const ca = ours.certificate
-  t.equal(read(good, ca).whyNotNow, null)
-  const cases: [Issued, string, string | null, RegExp][] = [
+  t.equal(read(good, ca).validityError, null)
+  const cases: [CertificateWithKey, string, string | null, RegExp][] = [
     [{ ...good, key: other.key }, ca, 'n1', /^the key in own\.key does not belong to the certificate in own\.pem$/],
     [{ ...good, key: 'none' }, ca, 'n1', /^there is no private key in own\.key$/],
     [{ ...good, certificate: good.key }, ca, 'n1', /^there is no certificate in own\.pem$/],
@@ -34,7 +34,7 @@ t.test('a certificate that peers or clients would reject is rejected at startup,
 
 t.test('a server-only certificate is sufficient for the HTTP port', async (t) => {
   const own = await certificate(await authority(), ['locks.example'], { uses: ['server'] })
-  t.equal(read(own, null, null).whyNotNow, null)
+  t.equal(read(own, null, null).validityError, null)
 })
 
 t.test('a certificate expires no later than its CA', async (t) => {
@@ -43,8 +43,8 @@ t.test('a certificate expires no later than its CA', async (t) => {
   const { expiresAt } = read(late, ours.certificate)
   t.ok(Math.abs(expiresAt - days(0, 1000).until.getTime()) < 60_000)
   t.match(
-    read(await certificate(ours, ['n1'], days(-9, -1)), ours.certificate).whyNotNow,
+    read(await certificate(ours, ['n1'], days(-9, -1)), ours.certificate).validityError,
     /^the certificate in own\.pem expired at 20/,
   )
-  t.match(read(await certificate(ours, ['n1'], days(1, 9)), ours.certificate).whyNotNow, /is valid only from 20.* on$/)
+  t.match(read(await certificate(ours, ['n1'], days(1, 9)), ours.certificate).validityError, /is valid only from 20.* on$/)
 })

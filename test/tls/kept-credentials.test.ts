@@ -1,31 +1,31 @@
 import { writeFileSync, rmSync } from 'node:fs'
 import t from 'tap'
-import { authority, certificate, dayMs, days, keep, writeCredentials } from '../support/tls/test-certificates.ts'
-import type { Reported } from '../support/tls/test-certificates.ts'
+import { authority, certificate, dayMs, days, openCredentials, writeCredentials } from '../support/tls/test-certificates.ts'
+import type { Report } from '../support/tls/test-certificates.ts'
 
 t.test('a new certificate is used once its key file matches, and the old one until then', async (t) => {
   t.testdir()
   const ours = await authority()
   const [first, second] = [await certificate(ours, ['n1']), await certificate(ours, ['n1'])]
   const files = writeCredentials(t, 'n1', first, ours.certificate)
-  const reports: Reported[] = []
-  const kept = await keep(files, 'n1', { reports })
+  const reports: Report[] = []
+  const kept = await openCredentials(files, 'n1', { reports })
   const used: unknown[] = []
-  kept.provide(({ options }) => used.push(options.cert))
-  await kept.look()
+  kept.subscribe(({ options }) => used.push(options.cert))
+  await kept.reload()
   t.same([used, reports], [[first.certificate], []], 'nothing has changed')
 
   writeFileSync(files.certificate, second.certificate)
-  for (const _ of [1, 2, 3]) await kept.look()
+  for (const _ of [1, 2, 3]) await kept.reload()
   t.match(reports, [{ level: 'warn', message: /old certificate stays in use: the key in .* does not belong/ }])
   t.equal(reports.length, 1, 'it is said once')
   rmSync(files.key)
-  await kept.look()
+  await kept.reload()
   t.match(reports[1], { level: 'warn', message: /n1\.key cannot be read \(ENOENT\)/ })
   t.same(used, [first.certificate])
 
   writeFileSync(files.key, second.key)
-  await kept.look()
+  await kept.reload()
   t.same(used, [first.certificate, second.certificate])
   t.match(reports[2], { level: 'info', message: /new certificate .* is in use; it expires at 20/ })
 })
@@ -35,13 +35,13 @@ t.test('a certificate that is not valid yet is used as soon as it becomes valid'
   const ours = await authority()
   const files = writeCredentials(t, 'n1', await certificate(ours, ['n1']), ours.certificate)
   let nowMs = Date.now()
-  const kept = await keep(files, 'n1', { now: () => nowMs })
+  const kept = await openCredentials(files, 'n1', { now: () => nowMs })
   const next = await certificate(ours, ['n1'], days(1, 300))
   writeCredentials(t, 'n1', next, ours.certificate)
-  await kept.look()
+  await kept.reload()
   t.not(kept.current.options.cert, next.certificate)
   nowMs += 2 * dayMs
-  await kept.look()
+  await kept.reload()
   t.equal(kept.current.options.cert, next.certificate)
 })
 
@@ -49,16 +49,16 @@ t.test('a warning is logged daily from a month before a certificate expires', as
   t.testdir()
   const ours = await authority()
   const files = writeCredentials(t, 'web', await certificate(ours, ['a.example'], days(-1, 40)))
-  const reports: Reported[] = []
+  const reports: Report[] = []
   const begin = Date.now()
   let day = 0
-  const kept = await keep(files, null, { reports, now: () => begin + day * dayMs })
-  for (; day < 11.9; day += 0.25) await kept.look()
+  const kept = await openCredentials(files, null, { reports, now: () => begin + day * dayMs })
+  for (; day < 11.9; day += 0.25) await kept.reload()
   t.match(reports, [
     { level: 'warn', message: /web\.pem expires in 29 days: replace the file/ },
     { level: 'warn', message: /expires in 28 days/ },
   ])
   day = 41
-  await kept.look()
+  await kept.reload()
   t.match(reports[2], { level: 'error', message: /web\.pem has expired/ })
 })

@@ -18,21 +18,21 @@ export function readText(file: string): string | null {
  * undo a revocation. `mode` applies to a new file only: an existing file keeps its mode and owner, so that the node can
  * still read it.
  */
-export function replaceFile(named: string, mode: number, make: () => string): void {
+export function replaceFile(path: string, mode: number, make: () => string): void {
   try {
-    fs.mkdirSync(dirname(named), { recursive: true })
-    replace(fs.existsSync(named) ? fs.realpathSync(named) : named, mode, make)
+    fs.mkdirSync(dirname(path), { recursive: true })
+    replace(fs.existsSync(path) ? fs.realpathSync(path) : path, mode, make)
   } catch (error) {
     if (error instanceof Failure) throw error
     const why =
-      codeOf(error) === 'EEXIST' ? `another command is changing it; if not, delete ${named}.new` : codeOf(error)
-    throw new Failure('usage', `${named} cannot be written (${why})`, { cause: error })
+      codeOf(error) === 'EEXIST' ? `another command is changing it; if not, delete ${path}.new` : codeOf(error)
+    throw new Failure('usage', `${path} cannot be written (${why})`, { cause: error })
   }
 }
 
 function replace(file: string, mode: number, make: () => string): void {
-  const draft = `${file}.new`
-  const handle = fs.openSync(draft, 'wx', mode)
+  const temporaryFile = `${file}.new`
+  const handle = fs.openSync(temporaryFile, 'wx', mode)
   try {
     const old = fs.statSync(file, { throwIfNoEntry: false })
     if (old !== undefined) {
@@ -41,9 +41,9 @@ function replace(file: string, mode: number, make: () => string): void {
     }
     fs.writeFileSync(handle, make())
     fs.fsyncSync(handle)
-    fs.renameSync(draft, file)
+    fs.renameSync(temporaryFile, file)
   } catch (error) {
-    fs.rmSync(draft, { force: true })
+    fs.rmSync(temporaryFile, { force: true })
     throw error
   } finally {
     fs.closeSync(handle)

@@ -2,7 +2,7 @@
 // cluster needs no way to hand out a first key, and operators cannot lock themselves out.
 import { Option } from 'commander'
 import type { Command } from 'commander'
-import { AccessFileError, checkAccessFile, limitDefault, parseAccessFile } from '../../access/access-file.ts'
+import { AccessFileError, checkAccessFile, defaultQuota, parseAccessFile } from '../../access/access-file.ts'
 import type { AccessFile, IdentityEntry, KeyEntry } from '../../access/access-file.ts'
 import { createKey, hashKey } from '../../access/keys.ts'
 import { Failure } from '../failures.ts'
@@ -19,7 +19,7 @@ interface FileFlags {
 type AddFlags = FileFlags & Omit<IdentityEntry, 'keys' | 'subjects'>
 type Identities = Map<string, IdentityEntry>
 
-const scoped = ['read', 'hold', 'operate'] as const
+const scopedPermissions = ['read', 'hold', 'operate'] as const
 
 export function addKey(program: Command): void {
   const key = withExamples(
@@ -27,7 +27,7 @@ export function addKey(program: Command): void {
     'holdfast key add billing --hold billing/ > billing.key',
     'holdfast key revoke 3f9c1a7be042',
   ).summary('makes, lists and revokes access keys, in the access file')
-  const verb = (usage: string, about: string, ...examples: string[]): Command =>
+  const subcommand = (usage: string, about: string, ...examples: string[]): Command =>
     withExamples(key.command(usage), ...examples.map((example) => `holdfast key ${example}`))
       .description(about)
       .addOption(
@@ -37,32 +37,32 @@ export function addKey(program: Command): void {
         ),
       )
       .option('--json', 'prints results and errors as JSON', false)
-  const more = (scope: string, before: readonly string[] = []): readonly string[] => [...before, scope]
-  verb(
+  const appendScope = (scope: string, before: readonly string[] = []): readonly string[] => [...before, scope]
+  subcommand(
     'add <identity>',
     'prints a new key, once; rights are added to those that the identity has',
     "add billing --hold billing/ --read '*' > billing.key",
     'add admin --administer > admin.key',
   )
-    .option('--read <scope>', "may see these locks: one name, a prefix that ends in /, or '*'; can be repeated", more)
-    .option('--hold <scope>', 'may also take them', more)
-    .option('--operate <scope>', 'may also end what others hold', more)
+    .option('--read <scope>', "may see these locks: one name, a prefix that ends in /, or '*'; can be repeated", appendScope)
+    .option('--hold <scope>', 'may also take them', appendScope)
+    .option('--operate <scope>', 'may also end what others hold', appendScope)
     .option('--administer', 'may do everything, also with the cluster')
     .option(
       '--limit <count>',
-      `sessions, locks and waiting requests that it may have (default: ${limitDefault})`,
+      `sessions, locks and waiting requests that it may have (default: ${defaultQuota})`,
       count({ min: 0 }),
     )
     .action(add)
-  verb('ls', 'lists the identities with their keys and rights', 'ls').action(list)
-  verb(
+  subcommand('ls', 'lists the identities with their keys and rights', 'ls').action(list)
+  subcommand(
     'revoke <key-id|identity>',
     'the key, or all of the identity, can only release from now on',
     'revoke billing',
   ).action((which: string, flags: FileFlags) =>
     changeKeys(which, flags, 'revoked', (entry) => [{ ...entry, revoked: true }]),
   )
-  verb(
+  subcommand(
     'remove <key-id|identity>',
     'the key, or all of the identity, can do nothing from now on',
     'remove 3f9c1a7be042',
@@ -72,15 +72,15 @@ export function addKey(program: Command): void {
 function add(name: string, { file, json, ...given }: AddFlags): void {
   const { key, id, sha256 } = createKey()
   change(file, { mayBeNew: true }, (identities) => {
-    if (!identities.has(name) && rightsText(given) === '')
+    if (!identities.has(name) && permissionsText(given) === '')
       throw new Failure(
         'usage',
         `${file} does not have this identity yet: give it --read, --hold, --operate or --administer`,
       )
     const { keys = [], ...before } = identities.get(name) ?? {}
     const entry = { ...before, ...given, keys: [...keys, { id, sha256, created: new Date().toISOString() }] }
-    for (const right of scoped)
-      if (given[right]) entry[right] = [...new Set([...(before[right] ?? []), ...given[right]])]
+    for (const permission of scopedPermissions)
+      if (given[permission]) entry[permission] = [...new Set([...(before[permission] ?? []), ...given[permission]])]
     identities.set(name, entry)
   })
   const output = new Output({ json })
@@ -89,20 +89,20 @@ function add(name: string, { file, json, ...given }: AddFlags): void {
 }
 
 function changeKeys(
-  named: string,
+  keyOrIdentity: string,
   flags: FileFlags,
-  done: string,
-  into: (entry: KeyEntry) => readonly KeyEntry[],
+  pastTense: string,
+  replaceKey: (entry: KeyEntry) => readonly KeyEntry[],
 ): void {
   // Accept a full key as well as its id: a user who finds a leaked key will paste all of it.
-  const which = hashKey(named.trim())?.id ?? named
+  const which = hashKey(keyOrIdentity.trim())?.id ?? keyOrIdentity
   const changed: { identity: string; id: string }[] = []
   change(flags.file, { mayBeNew: false }, (identities) => {
     for (const [identity, entry] of identities) {
       const keys = entry.keys?.flatMap((each) => {
         if (each.id !== which && identity !== which) return [each]
         changed.push({ identity, id: each.id })
-        return into(each)
+        return replaceKey(each)
       })
       if (keys !== undefined) identities.set(identity, { ...entry, keys })
     }
@@ -110,7 +110,7 @@ function changeKeys(
       throw new Failure('usage', `${flags.file} has no such key. \`holdfast key ls\` lists them`)
   })
   const output = new Output(flags)
-  output.result({ [done]: changed }, () => changed.map(({ identity, id }) => `${done} the key ${id} of ${identity}`))
+  output.result({ [pastTense]: changed }, () => changed.map(({ identity, id }) => `${pastTense} the key ${id} of ${identity}`))
   output.remark(`bring ${flags.file} to every node`)
 }
 
@@ -124,15 +124,15 @@ function list(flags: FileFlags): void {
     const subjects = Object.entries(entry.subjects ?? {}).flatMap(([issuer, all]) =>
       all.map((one) => [`${issuer}: ${one}`, null]),
     )
-    const proofs = keys.length + subjects.length > 0 ? [...keys, ...subjects] : [[null, null]]
-    return proofs.map((proof) => [name, ...proof, entry.limit ?? limitDefault, rightsText(entry)])
+    const credentials = keys.length + subjects.length > 0 ? [...keys, ...subjects] : [[null, null]]
+    return credentials.map((proof) => [name, ...proof, entry.limit ?? defaultQuota, permissionsText(entry)])
   })
   new Output(flags).result(file, () => tableLines(['IDENTITY', 'KEY', 'CREATED', 'LIMIT', 'RIGHTS'], rows))
 }
 
-function rightsText(entry: IdentityEntry): string {
+function permissionsText(entry: IdentityEntry): string {
   if (entry.administer === true) return 'administer'
-  return scoped.flatMap((right) => (entry[right] ? [`${right} ${entry[right].join(' ')}`] : [])).join('; ')
+  return scopedPermissions.flatMap((permission) => (entry[permission] ? [`${permission} ${entry[permission].join(' ')}`] : [])).join('; ')
 }
 
 function change(file: string, how: { readonly mayBeNew: boolean }, edit: (identities: Identities) => void): void {
@@ -141,7 +141,7 @@ function change(file: string, how: { readonly mayBeNew: boolean }, edit: (identi
     const before = read(file, how)
     const identities = new Map(Object.entries(before.identities))
     edit(identities)
-    const after = checked('nothing was done', () =>
+    const after = validate('nothing was done', () =>
       checkAccessFile({ ...before, identities: Object.fromEntries(identities) }),
     )
     return `${JSON.stringify(after, null, 2)}\n`
@@ -152,14 +152,14 @@ function read(file: string, { mayBeNew }: { readonly mayBeNew: boolean }): Acces
   const text = readText(file)
   if (mayBeNew && (text ?? '').trim() === '') return { identities: {} }
   if (text === null) throw new Failure('usage', `there is no file ${file}. Name the access file with --file`)
-  return checked(`the access file ${file} cannot be used`, () => parseAccessFile(text))
+  return validate(`the access file ${file} cannot be used`, () => parseAccessFile(text))
 }
 
-function checked(lead: string, make: () => AccessFile): AccessFile {
+function validate(messagePrefix: string, make: () => AccessFile): AccessFile {
   try {
     return make()
   } catch (error) {
     if (!(error instanceof AccessFileError)) throw error
-    throw new Failure('usage', `${lead}: ${printable(error.message)}`, { cause: error })
+    throw new Failure('usage', `${messagePrefix}: ${printable(error.message)}`, { cause: error })
   }
 }

@@ -26,53 +26,53 @@ export function addTls(program: Command): void {
   const tls = withExamples(program.command('tls'), ...examples).summary(
     'makes an authority, and certificates for nodes',
   )
-  const verb = (name: string, example: string, days: number): Command =>
+  const subcommand = (name: string, example: string, days: number): Command =>
     withExamples(tls.command(name), example)
       .option('--dir <folder>', 'where the files are', 'tls')
       .option('--days <count>', 'how long it is valid', count({ min: 1, max: 36_500 }), days)
       .option('--json', 'prints results and errors as JSON', false)
-  verb('ca', examples[0], 3650)
+  subcommand('ca', examples[0], 3650)
     .description('writes ca.pem, which members and clients trust, and ca.key, which no node needs')
-    .action(makeAuthority)
-  verb('cert', examples[1], 365)
+    .action(createCa)
+  subcommand('cert', examples[1], 365)
     .description('writes ID.pem and ID.key, or renews them')
     .argument(
       '<id...>',
       'the id of the member; several get one certificate together, in the files of the first',
-      moreIds,
+      appendId,
     )
     .option(
       '--host <name>',
       'a name or address under which clients reach it; can be repeated (default: those that it has, or loopback)',
-      moreHosts,
+      appendHosts,
     )
-    .action(makeCertificate)
+    .action(issueCertificate)
 }
 
-async function makeAuthority(flags: TlsFlags): Promise<void> {
+async function createCa(flags: TlsFlags): Promise<void> {
   if (Object.values(filesOf(flags, 'ca')).some((file) => existsSync(file)))
     throw new Failure('usage', `there is an authority in ${flags.dir} already. For a new one, name another --dir`)
-  const { createAuthority } = await loadIssuing()
+  const { createAuthority } = await loadIssuer()
   // The name includes the time, because the old and the new CA are both trusted during a rotation and must differ in
   // name.
   write(flags, 'ca', await createAuthority(`Holdfast authority ${new Date().toISOString()}`, validity(flags)))
 }
 
-async function makeCertificate(
+async function issueCertificate(
   ids: readonly [string, ...string[]],
   flags: TlsFlags & { readonly host?: readonly string[] },
 ): Promise<void> {
-  const { createCertificate } = await loadIssuing()
-  const authority = readAuthority(flags)
+  const { createCertificate } = await loadIssuer()
+  const authority = readCa(flags)
   const hosts = flags.host ?? namesIn(filesOf(flags, ids[0]).certificate) ?? ['localhost', '127.0.0.1', '::1']
   const wanted = { names: [...new Set([...ids, ...hosts])], uses: ['server', 'client'], ...validity(flags) } as const
-  const made = await createCertificate(authority, wanted).catch((error: Error) => {
+  const issued = await createCertificate(authority, wanted).catch((error: Error) => {
     throw new Failure('usage', `no certificate was made: ${error.message}`, { cause: error })
   })
-  write(flags, ids[0], made)
+  write(flags, ids[0], issued)
 }
 
-function readAuthority(flags: TlsFlags): issue.Issued {
+function readCa(flags: TlsFlags): issue.CertificateWithKey {
   const files = filesOf(flags, 'ca')
   const [certificate, key] = [readText(files.certificate), readText(files.key)]
   if (certificate === null || key === null)
@@ -83,7 +83,7 @@ function readAuthority(flags: TlsFlags): issue.Issued {
   // During a CA rotation the file holds two certificates. Use the one that matches the private key.
   const own = certificate
     .split(/(?=-----BEGIN)/)
-    .map(parsed)
+    .map(parseCertificate)
     .find((each) => each?.ca === true && isKeyOf(each, key))
   if (!own)
     throw new Failure('usage', `${files.key} is not the unencrypted key of an authority in ${files.certificate}`)
@@ -94,11 +94,11 @@ function readAuthority(flags: TlsFlags): issue.Issued {
 
 /** Returns the subject alternative names of the certificate being renewed, or null if there is no certificate. */
 function namesIn(file: string): readonly string[] | null {
-  const names = parsed(readText(file) ?? '')?.subjectAltName?.matchAll(/(?:DNS|IP Address):([^,]+)/g)
+  const names = parseCertificate(readText(file) ?? '')?.subjectAltName?.matchAll(/(?:DNS|IP Address):([^,]+)/g)
   return names === undefined ? null : [...names].map(([, name = '']) => name)
 }
 
-function write(flags: TlsFlags, name: string, { certificate, key }: issue.Issued): void {
+function write(flags: TlsFlags, name: string, { certificate, key }: issue.CertificateWithKey): void {
   const files = filesOf(flags, name)
   replaceFile(files.key, 0o600, () => key)
   replaceFile(files.certificate, 0o644, () => certificate)
@@ -109,7 +109,7 @@ function write(flags: TlsFlags, name: string, { certificate, key }: issue.Issued
   ])
 }
 
-function filesOf({ dir }: TlsFlags, name: string): Readonly<Record<keyof issue.Issued, string>> {
+function filesOf({ dir }: TlsFlags, name: string): Readonly<Record<keyof issue.CertificateWithKey, string>> {
   return { certificate: join(dir, `${name}.pem`), key: join(dir, `${name}.key`) }
 }
 
@@ -117,7 +117,7 @@ function validity({ days }: TlsFlags): issue.Validity {
   return { from: new Date(Date.now() - backdatedMs), until: new Date(Date.now() + days * dayMs) }
 }
 
-function parsed(text: string): X509Certificate | null {
+function parseCertificate(text: string): X509Certificate | null {
   try {
     return new X509Certificate(text)
   } catch {
@@ -133,13 +133,13 @@ function isKeyOf(certificate: X509Certificate, key: string): boolean {
   }
 }
 
-function moreIds(id: string, before: readonly string[] = []): readonly string[] {
+function appendId(id: string, before: readonly string[] = []): readonly string[] {
   if (!/^[\w.-]{1,32}$/.test(id) || id.toLowerCase() === 'ca')
     throw new InvalidArgumentError('An id has 1 to 32 of A-Z a-z 0-9 . _ - and is not "ca".')
   return [...before, id]
 }
 
-function moreHosts(text: string, before: readonly string[] = []): readonly string[] {
+function appendHosts(text: string, before: readonly string[] = []): readonly string[] {
   const hosts = text.split(',').map((host) => host.trim().replace(/^\[(.*)\]$/, '$1'))
   if (hosts.some((host) => isIP(host) === 0 && !/^(\*\.)?[\w-]+(\.[\w-]+)*$/.test(host)))
     throw new InvalidArgumentError('A host name in ASCII or an address, without https:// and without a port.')
@@ -147,7 +147,7 @@ function moreHosts(text: string, before: readonly string[] = []): readonly strin
 }
 
 /** Loads the certificate code lazily, so other commands start without it. The package `holdfast-client` omits it. */
-function loadIssuing(): Promise<typeof issue> {
+function loadIssuer(): Promise<typeof issue> {
   return import('../../tls/issue.ts').catch((error: NodeJS.ErrnoException) => {
     if (error.code !== 'ERR_MODULE_NOT_FOUND') throw error
     throw new Failure('usage', 'only the client is installed here. To make certificates, install the package holdfast')

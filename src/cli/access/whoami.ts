@@ -1,22 +1,22 @@
 // `holdfast whoami`: shows the identity that the caller authenticates as, and its permissions.
 import type { Command } from 'commander'
 import type { Static } from 'typebox'
-import { rightNames } from '../../access/rights.ts'
-import { fitting, isCount, isText, listOf, orNull, shapeOf } from '../../client/calls/shapes.ts'
+import { permissionNames } from '../../access/rights.ts'
+import { acceptingApiType, isCount, isString, listOf, orNull, shapeOf } from '../../client/calls/shapes.ts'
 import type { Checked } from '../../client/calls/shapes.ts'
 import type { CallerView } from '../../api/index.ts'
-import { openStore } from '../connection.ts'
+import { openConnection } from '../connection.ts'
 import { Failure } from '../failures.ts'
 import { withConnection, withExamples } from '../flags.ts'
 import type { ConnectionFlags } from '../flags.ts'
 import { Output } from '../output.ts'
 import { printable } from '../table.ts'
 
-const scopes = listOf(isText)
-const isCallerView = fitting<Static<typeof CallerView>>()(
+const scopes = listOf(isString)
+const isCallerView = acceptingApiType<Static<typeof CallerView>>()(
   shapeOf({
-    mode: isText,
-    identity: orNull(isText),
+    mode: isString,
+    identity: orNull(isString),
     rights: shapeOf({ read: scopes, hold: scopes, operate: scopes, administer: scopes }),
     limit: orNull(isCount),
     used: isCount,
@@ -30,7 +30,7 @@ export function addWhoami(program: Command): void {
       'Shows the identity that the key in HOLDFAST_KEY or HOLDFAST_KEY_FILE proves, its rights and its limit.',
     )
   withConnection(command).action(async (flags: ConnectionFlags) => {
-    await using store = openStore(flags)
+    await using store = openConnection(flags)
     const caller = await store.operations.get('/v1/access')
     if (!isCallerView(caller)) throw new Failure('unreachable', 'the answer did not come from Holdfast')
     new Output(flags).result(caller, () => linesOf(caller).map(printable))
@@ -46,6 +46,6 @@ function linesOf({ mode, identity, rights, limit, used }: Checked<typeof isCalle
   if (mode === 'report') return [who, 'may do everything: the node only reports who would be refused']
   return [
     who,
-    ...rightNames.filter((right) => rights[right].length > 0).map((right) => `may ${right} ${rights[right].join(' ')}`),
+    ...permissionNames.filter((right) => rights[right].length > 0).map((right) => `may ${right} ${rights[right].join(' ')}`),
   ]
 }

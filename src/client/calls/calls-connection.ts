@@ -8,41 +8,41 @@ import { LineError, LineReader } from '../../base/lines.ts'
 import { elapsedMs } from '../shared/clock.ts'
 import type { Instant, Time, Timer } from '../shared/clock.ts'
 import { ExchangeError } from './exchange.ts'
-import type { ExchangeAnswer, ExchangeFailure, ExchangeRequest } from './exchange.ts'
-import { isCount, isRecord, isText, listOf, shapeOf } from './shapes.ts'
+import type { ExchangeResponse, ExchangeFailure, ExchangeRequest } from './exchange.ts'
+import { isCount, isRecord, isString, listOf, shapeOf } from './shapes.ts'
 import type { Checked } from './shapes.ts'
 
 /** The limit for one response line. Responses to write requests are far smaller. */
 const lineBytesMax = 1024 * 1024
 
-const isRenewalHint = shapeOf({ tokens: listOf(isCount), sessions: listOf(isText) })
+const isRenewalHint = shapeOf({ tokens: listOf(isCount), sessions: listOf(isString) })
 /** A node's notice that these grants or sessions just lost a lock. Their holder renews them at once to learn more. */
 export type RenewalHint = Checked<typeof isRenewalHint>
 
-export interface ExchangeEnds {
-  response(response: ExchangeAnswer): void
+export interface ExchangeCallbacks {
+  response(response: ExchangeResponse): void
   fail(error: ExchangeError): void
 }
 
-export interface Asked {
-  readonly asked: ExchangeRequest
-  readonly ends: ExchangeEnds
+export interface QueuedExchange {
+  readonly request: ExchangeRequest
+  readonly callbacks: ExchangeCallbacks
 }
 
-interface OpenCall extends Asked {
+interface PendingCall extends QueuedExchange {
   /** When the call began to wait for the connection to open; null if it was sent at once. */
   readonly since: Instant | null
   timer: Timer
   readonly onAbort: () => void
   /** The number of chunks that the connection had received when the call was sent. */
-  heardBefore: number
+  chunksBefore: number
   /** Whether the connection was idle when the call was made. */
   isFirst: boolean
 }
 
 export interface ConnectionEvents {
   /** The connection did not open in time for this call, which was not sent. */
-  late(call: Asked): void
+  late(call: QueuedExchange): void
   /** The first line has arrived, which proves that any proxy in between forwards the protocol. */
   opened(): void
   hint(hint: RenewalHint): void
@@ -50,23 +50,23 @@ export interface ConnectionEvents {
   closed(): void
 }
 
-export class CallsConnection {
+export class MuxConnection {
   readonly #time: Time
   readonly #events: ConnectionEvents
   readonly #reader = new LineReader(lineBytesMax)
-  readonly #open = new TransientMap<number, OpenCall>()
+  readonly #pending = new TransientMap<number, PendingCall>()
   /** Null until the HTTP upgrade has completed. Calls are queued until the connection is open. */
   #socket: Duplex | null = null
   #lastId = 0
-  #out = ''
+  #writeBuffer = ''
   /** The number of chunks received so far. */
-  #heard = 0
+  #chunksReceived = 0
   #cluster: string | null = null
   #leader: string | null = null
   #whyClosed = 'the connection was closed'
   /** Set once the node has sent its first line, which names its cluster. */
   #isOpen = false
-  #isOver = false
+  #isRetired = false
 
   constructor(time: Time, events: ConnectionEvents) {
     this.#time = time
@@ -74,7 +74,7 @@ export class CallsConnection {
   }
 
   /** Attaches the upgraded socket. `first` holds the bytes that arrived with the upgrade response. */
-  begin(socket: Duplex, first: Uint8Array): void {
+  attach(socket: Duplex, first: Uint8Array): void {
     this.#socket = socket
     socket.on('data', (chunk: Uint8Array) => this.#onData(chunk))
     socket.on('end', () => socket.destroy())
@@ -83,79 +83,79 @@ export class CallsConnection {
     if (first.length > 0) this.#onData(first)
   }
 
-  send(asked: ExchangeRequest, ends: ExchangeEnds): void {
-    const { timeoutMs, signal } = asked
+  send(request: ExchangeRequest, callbacks: ExchangeCallbacks): void {
+    const { timeoutMs, signal } = request
     const id = ++this.#lastId
-    const onAbort = (): void => this.#giveUp(id, 'aborted', 'aborted')
+    const onAbort = (): void => this.#abandon(id, 'aborted', 'aborted')
     // If the connection does not open, the call keeps half of its timeout for the fallback to plain HTTP.
     const timer = this.#isOpen
-      ? this.#limit(id, { leftMs: timeoutMs, timeoutMs })
+      ? this.#startTimeout(id, { leftMs: timeoutMs, timeoutMs })
       : this.#time.setTimer(timeoutMs / 2, () => this.#onHalfTime(id))
-    const isFirst = this.#open.size === 0
-    if (isFirst) this.#keepProcess(true)
+    const isFirst = this.#pending.size === 0
+    if (isFirst) this.#setKeepsProcessAlive(true)
     const since = this.#isOpen ? null : this.#time.clock.now()
-    const call = { asked, ends, since, timer, onAbort, heardBefore: this.#heard, isFirst }
-    this.#open.set(id, call)
+    const call = { request, callbacks, since, timer, onAbort, chunksBefore: this.#chunksReceived, isFirst }
+    this.#pending.set(id, call)
     signal?.addEventListener('abort', onAbort, { once: true })
-    if (this.#isOpen) this.#write(lineOf(id, asked))
+    if (this.#isOpen) this.#write(lineOf(id, request))
   }
 
   /** Removes and returns all calls of a connection that never opened, each with its remaining timeout. */
-  takeBack(): readonly Asked[] {
-    return [...this.#open.keys()].flatMap((id) => this.#takeUnsent(id) ?? [])
+  takeUnsentCalls(): readonly QueuedExchange[] {
+    return [...this.#pending.keys()].flatMap((id) => this.#takeUnsent(id) ?? [])
   }
 
   /** Stops accepting calls, and closes the connection once all pending calls have ended. */
   retire(): void {
-    if (this.#isOver) return
-    this.#isOver = true
+    if (this.#isRetired) return
+    this.#isRetired = true
     this.#events.closed()
-    if (this.#open.size === 0) this.#socket?.destroy()
+    if (this.#pending.size === 0) this.#socket?.destroy()
   }
 
   destroy(): void {
     this.#socket?.destroy()
   }
 
-  #limit(id: number, { leftMs, timeoutMs }: { leftMs: number; timeoutMs: number }): Timer {
-    return this.#time.setTimer(leftMs, () => this.#giveUp(id, 'silent', `no answer within ${timeoutMs} ms`))
+  #startTimeout(id: number, { leftMs, timeoutMs }: { leftMs: number; timeoutMs: number }): Timer {
+    return this.#time.setTimer(leftMs, () => this.#abandon(id, 'silent', `no answer within ${timeoutMs} ms`))
   }
 
   #onHalfTime(id: number): void {
-    const call = this.#open.get(id)
+    const call = this.#pending.get(id)
     if (call === undefined) return
     if (this.#isOpen) {
-      call.timer = this.#limit(id, { leftMs: this.#leftMs(call), timeoutMs: call.asked.timeoutMs })
+      call.timer = this.#startTimeout(id, { leftMs: this.#leftMs(call), timeoutMs: call.request.timeoutMs })
       return
     }
     const unsent = this.#takeUnsent(id)
     if (unsent !== null) this.#events.late(unsent)
   }
 
-  #takeUnsent(id: number): Asked | null {
+  #takeUnsent(id: number): QueuedExchange | null {
     const call = this.#take(id)
-    return call === null ? null : { asked: { ...call.asked, timeoutMs: this.#leftMs(call) }, ends: call.ends }
+    return call === null ? null : { request: { ...call.request, timeoutMs: this.#leftMs(call) }, callbacks: call.callbacks }
   }
 
-  #leftMs({ asked: { timeoutMs }, since }: OpenCall): number {
+  #leftMs({ request: { timeoutMs }, since }: PendingCall): number {
     const passedMs = since === null ? 0 : elapsedMs({ from: since, to: this.#time.clock.now() })
     return Math.max(1, Math.ceil(timeoutMs - passedMs))
   }
 
   /** Buffers the line, so that all lines of one event loop turn are sent in one write. */
   #write(line: string): void {
-    if (this.#out === '') process.nextTick(() => this.#flush())
-    this.#out += line
+    if (this.#writeBuffer === '') process.nextTick(() => this.#flush())
+    this.#writeBuffer += line
   }
 
   #flush(): void {
-    const out = this.#out
-    this.#out = ''
+    const out = this.#writeBuffer
+    this.#writeBuffer = ''
     if (this.#socket?.writable === true) this.#socket.write(out)
   }
 
   #onData(chunk: Uint8Array): void {
-    this.#heard++
+    this.#chunksReceived++
     try {
       for (const line of this.#reader.take(chunk)) if (line !== '') this.#onLine(JSON.parse(line))
     } catch (error) {
@@ -167,10 +167,10 @@ export class CallsConnection {
 
   #onOpen(): void {
     this.#isOpen = true
-    this.#keepProcess(this.#open.size > 0)
-    for (const [id, call] of this.#open) {
-      call.heardBefore = this.#heard
-      this.#write(lineOf(id, call.asked))
+    this.#setKeepsProcessAlive(this.#pending.size > 0)
+    for (const [id, call] of this.#pending) {
+      call.chunksBefore = this.#chunksReceived
+      this.#write(lineOf(id, call.request))
     }
     this.#events.opened()
   }
@@ -178,17 +178,17 @@ export class CallsConnection {
   #onLine(line: unknown): void {
     if (!isRecord(line)) return
     const { id, status, body = null, retryAfterS } = line
-    if (typeof id !== 'number' || typeof status !== 'number') return this.#onNews(line)
+    if (typeof id !== 'number' || typeof status !== 'number') return this.#onNotice(line)
     const call = this.#take(id)
     // The call may have timed out or been aborted.
     if (call === null) return
     // Reconnect: behind a proxy, a new connection may reach a node that has a leader.
     if (isRecord(body) && body['code'] === 'no_leader') this.retire()
     const retryAfterMs = typeof retryAfterS === 'number' ? retryAfterS * 1000 : null
-    call.ends.response({ status, body, cluster: this.#cluster, leader: this.#leader, retryAfterMs })
+    call.callbacks.response({ status, body, cluster: this.#cluster, leader: this.#leader, retryAfterMs })
   }
 
-  #onNews({ cluster, leader, closed, renew }: Readonly<Record<string, unknown>>): void {
+  #onNotice({ cluster, leader, closed, renew }: Readonly<Record<string, unknown>>): void {
     if (typeof closed === 'string') this.#whyClosed = closed
     if (isRenewalHint(renew)) this.#events.hint(renew)
     if (leader === undefined) return
@@ -197,47 +197,47 @@ export class CallsConnection {
     if (!this.#isOpen) this.#onOpen()
   }
 
-  #giveUp(id: number, kind: ExchangeFailure, why: string): void {
+  #abandon(id: number, kind: ExchangeFailure, why: string): void {
     const call = this.#take(id)
     if (call === null) return
     const isSent = this.#isOpen
     if (isSent) this.#write(`{"cancel":${id}}\n`)
     // Nothing has arrived since the call was sent. The machine may be down, or the network may have dropped the
     // connection.
-    if (kind === 'silent' && call.heardBefore === this.#heard) this.retire()
-    call.ends.fail(new ExchangeError(kind, `${call.asked.endpoint}: ${why}`, { mayBeDone: isSent }))
+    if (kind === 'silent' && call.chunksBefore === this.#chunksReceived) this.retire()
+    call.callbacks.fail(new ExchangeError(kind, `${call.request.endpoint}: ${why}`, { mayBeDone: isSent }))
   }
 
-  #take(id: number): OpenCall | null {
-    const call = this.#open.get(id)
+  #take(id: number): PendingCall | null {
+    const call = this.#pending.get(id)
     if (call === undefined) return null
-    this.#open.delete(id)
+    this.#pending.delete(id)
     call.timer.cancel()
-    call.asked.signal?.removeEventListener('abort', call.onAbort)
-    if (this.#open.size > 0) return call
-    this.#keepProcess(false)
-    if (this.#isOver) this.#socket?.destroy()
+    call.request.signal?.removeEventListener('abort', call.onAbort)
+    if (this.#pending.size > 0) return call
+    this.#setKeepsProcessAlive(false)
+    if (this.#isRetired) this.#socket?.destroy()
     return call
   }
 
   #onClose(): void {
     const isSent = this.#isOpen
-    if (!this.#isOver) {
-      this.#isOver = true
+    if (!this.#isRetired) {
+      this.#isRetired = true
       this.#events.closed()
     }
-    for (const id of this.#open.keys()) {
+    for (const id of this.#pending.keys()) {
       const call = this.#take(id)
       if (call === null) continue
-      const { asked, ends, heardBefore, isFirst } = call
+      const { request, callbacks, chunksBefore, isFirst } = call
       // The connection had been idle, so the peer had probably closed it. This does not mean that the endpoint is down.
-      const wasStale = isFirst && heardBefore === this.#heard && heardBefore > 1
-      ends.fail(new ExchangeError('lost', `${asked.endpoint}: ${this.#whyClosed}`, { mayBeDone: isSent, wasStale }))
+      const wasStale = isFirst && chunksBefore === this.#chunksReceived && chunksBefore > 1
+      callbacks.fail(new ExchangeError('lost', `${request.endpoint}: ${this.#whyClosed}`, { mayBeDone: isSent, wasStale }))
     }
   }
 
   /** References the socket only while calls are pending, so that an idle connection does not keep the process alive. */
-  #keepProcess(keeps: boolean): void {
+  #setKeepsProcessAlive(keeps: boolean): void {
     if (!(this.#socket instanceof Socket)) return
     if (keeps) this.#socket.ref()
     else this.#socket.unref()

@@ -4,12 +4,12 @@
 import type { ClientRequest, IncomingMessage } from 'node:http'
 import type { Duplex } from 'node:stream'
 import type { Address } from './addresses.ts'
-import { CallsConnection } from './calls-connection.ts'
-import type { ExchangeEnds, RenewalHint } from './calls-connection.ts'
+import { MuxConnection } from './calls-connection.ts'
+import type { ExchangeCallbacks, RenewalHint } from './calls-connection.ts'
 import { wasEstablished } from './connections.ts'
-import { exchangeAlone, ExchangeError, knownWords, whyFailed } from './exchange.ts'
+import { exchangeOverHttp, ExchangeError, clientApiVersion, describeNetworkError } from './exchange.ts'
 import type { ExchangeRequest } from './exchange.ts'
-import { againWithNewKey, keyWithheld } from './key-failures.ts'
+import { retryOnKeyRotation, keyWithheld } from './key-failures.ts'
 import { elapsedMs } from '../shared/clock.ts'
 import type { Instant, Time } from '../shared/clock.ts'
 
@@ -19,19 +19,19 @@ import type { Instant, Time } from '../shared/clock.ts'
  */
 const openMs = 1500
 /** How long plain HTTP is used before the upgrade is tried again. */
-const declinedMs = 10_000
+const fallbackMs = 10_000
 
 /** Sends exchanges to one endpoint, over the multiplexed connection or plain HTTP. */
-export class Carrier {
+export class Transport {
   readonly #address: Address
   readonly #time: Time
   readonly #onHint: (hint: RenewalHint) => void
   /** The multiplexed connection, which is open or still opening. */
-  #connection: CallsConnection | null = null
+  #connection: MuxConnection | null = null
   /** The access key with which the connection was opened. */
   #key: string | null = null
   /** When an upgrade last failed; null unless the transport has fallen back to plain HTTP. */
-  #declinedAt: Instant | null = null
+  #fellBackAt: Instant | null = null
 
   constructor(address: Address, time: Time, onHint: (hint: RenewalHint) => void) {
     this.#onHint = onHint
@@ -39,54 +39,54 @@ export class Carrier {
     this.#time = time
   }
 
-  exchange(asked: ExchangeRequest, ends: ExchangeEnds): void {
+  exchange(request: ExchangeRequest, callbacks: ExchangeCallbacks): void {
     const { credentials } = this.#address
-    if (!credentials.maySendTo(asked.endpoint)) return ends.fail(keyWithheld(asked))
+    if (!credentials.maySendTo(request.endpoint)) return callbacks.fail(keyWithheld(request))
     const key = credentials.key()
     // A connection is authenticated by the key that opened it, so a new key needs a new one. Pending calls still
     // finish.
     if (key !== this.#key) this.#connection?.retire()
     this.#key = key
-    this.#carry(asked, credentials.hasKeyFile ? againWithNewKey(asked, ends, credentials) : ends)
+    this.#send(request, credentials.hasKeyFile ? retryOnKeyRotation(request, callbacks, credentials) : callbacks)
   }
 
-  #carry(asked: ExchangeRequest, ends: ExchangeEnds): void {
-    if (asked.signal?.aborted === true) {
-      ends.fail(new ExchangeError('aborted', `${asked.endpoint}: aborted`, { mayBeDone: false }))
+  #send(request: ExchangeRequest, callbacks: ExchangeCallbacks): void {
+    if (request.signal?.aborted === true) {
+      callbacks.fail(new ExchangeError('aborted', `${request.endpoint}: aborted`, { mayBeDone: false }))
       return
     }
-    if (!isCarried(asked)) return this.#alone(asked, ends)
-    const from = this.#declinedAt
+    if (!isMultiplexed(request)) return this.#sendPlain(request, callbacks)
+    const from = this.#fellBackAt
     const isDeclined = from !== null
-    const isDue = from === null || elapsedMs({ from, to: this.#time.clock.now() }) >= declinedMs
+    const isDue = from === null || elapsedMs({ from, to: this.#time.clock.now() }) >= fallbackMs
     if (this.#connection === null && isDue) this.#connection = this.#open()
-    if (isDeclined || this.#connection === null) this.#alone(asked, ends)
-    else this.#connection.send(asked, ends)
+    if (isDeclined || this.#connection === null) this.#sendPlain(request, callbacks)
+    else this.#connection.send(request, callbacks)
   }
 
   close(): void {
     this.#connection?.destroy()
   }
 
-  #alone(asked: ExchangeRequest, ends: ExchangeEnds): void {
-    exchangeAlone(asked, this.#address, this.#time).then(
-      (response) => ends.response(response),
-      (error: ExchangeError) => ends.fail(error),
+  #sendPlain(request: ExchangeRequest, callbacks: ExchangeCallbacks): void {
+    exchangeOverHttp(request, this.#address, this.#time).then(
+      (response) => callbacks.response(response),
+      (error: ExchangeError) => callbacks.fail(error),
     )
   }
 
-  #open(): CallsConnection {
+  #open(): MuxConnection {
     let opening: ClientRequest | null = null
-    const connection = new CallsConnection(this.#time, {
-      late: ({ asked, ends }) => this.#alone(asked, ends),
+    const connection = new MuxConnection(this.#time, {
+      late: ({ request, callbacks }) => this.#sendPlain(request, callbacks),
       hint: this.#onHint,
       opened: () => {
-        tooLong.cancel()
+        openTimer.cancel()
         opening = null
-        this.#declinedAt = null
+        this.#fellBackAt = null
       },
       closed: () => {
-        tooLong.cancel()
+        openTimer.cancel()
         if (this.#connection === connection) this.#connection = null
         decline()
       },
@@ -95,14 +95,14 @@ export class Carrier {
       if (opening === null) return
       opening.destroy()
       opening = null
-      this.#declinedAt = this.#time.clock.now()
-      for (const { asked, ends } of connection.takeBack()) this.#alone(asked, ends)
+      this.#fellBackAt = this.#time.clock.now()
+      for (const { request, callbacks } of connection.takeUnsentCalls()) this.#sendPlain(request, callbacks)
       connection.retire()
     }
-    const tooLong = this.#time.setTimer(openMs, decline)
-    opening = this.#ask()
+    const openTimer = this.#time.setTimer(openMs, decline)
+    opening = this.#requestUpgrade()
     opening.on('upgrade', (_response: IncomingMessage, socket: Duplex, first: Buffer) =>
-      connection.begin(socket, first),
+      connection.attach(socket, first),
     )
     opening.on('response', (response: IncomingMessage) => {
       // Drain the response, so that its keep-alive connection can be reused.
@@ -113,22 +113,22 @@ export class Carrier {
       if (opening === null) return
       if (wasEstablished(opening.socket)) return decline()
       opening = null
-      for (const { asked, ends } of connection.takeBack()) {
-        const message = `${asked.endpoint}: ${whyFailed(error)}`
-        ends.fail(new ExchangeError('refused', message, { mayBeDone: false, cause: error }))
+      for (const { request, callbacks } of connection.takeUnsentCalls()) {
+        const message = `${request.endpoint}: ${describeNetworkError(error)}`
+        callbacks.fail(new ExchangeError('refused', message, { mayBeDone: false, cause: error }))
       }
       connection.retire()
     })
     return connection
   }
 
-  #ask(): ClientRequest {
+  #requestUpgrade(): ClientRequest {
     const { send, hostname, port, agent, hostHeader } = this.#address
     const headers = {
       host: hostHeader,
       connection: 'Upgrade',
       upgrade: 'holdfast-calls',
-      'holdfast-api': knownWords,
+      'holdfast-api': clientApiVersion,
       ...(this.#key !== null && { authorization: `Bearer ${this.#key}` }),
     }
     const request = send({ hostname, port, agent, path: '/v1/calls', headers })
@@ -141,6 +141,6 @@ export class Carrier {
  * Only writes to locks and sessions are multiplexed. The response to a read can be large and would delay all later
  * responses, and operator calls are not served on such a connection.
  */
-function isCarried({ method, path }: ExchangeRequest): boolean {
+function isMultiplexed({ method, path }: ExchangeRequest): boolean {
   return method !== 'GET' && /^\/v1\/(?:locks|sessions)(?:\/|$)/.test(path)
 }

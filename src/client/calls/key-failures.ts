@@ -1,5 +1,5 @@
 import { Credentials } from '../shared/credentials.ts'
-import type { ExchangeEnds } from './calls-connection.ts'
+import type { ExchangeCallbacks } from './calls-connection.ts'
 import { ExchangeError } from './exchange.ts'
 import type { ExchangeRequest } from './exchange.ts'
 
@@ -13,18 +13,18 @@ export function keyWithheld({ endpoint }: ExchangeRequest): ExchangeError {
  * If a node rejects the key and the key file now has another one, reports a stale connection to cause an immediate
  * retry.
  */
-export function againWithNewKey(
+export function retryOnKeyRotation(
   { endpoint }: ExchangeRequest,
-  ends: ExchangeEnds,
+  callbacks: ExchangeCallbacks,
   credentials: Credentials,
-): ExchangeEnds {
+): ExchangeCallbacks {
   const sent = credentials.key(Infinity)
   return {
     response: (response) => {
-      if (response.status !== 401 || credentials.key(0) === sent) ends.response(response)
+      if (response.status !== 401 || credentials.key(0) === sent) callbacks.response(response)
       else
-        ends.fail(new ExchangeError('lost', `${endpoint}: the key has changed`, { mayBeDone: false, wasStale: true }))
+        callbacks.fail(new ExchangeError('lost', `${endpoint}: the key has changed`, { mayBeDone: false, wasStale: true }))
     },
-    fail: (error) => ends.fail(error),
+    fail: (error) => callbacks.fail(error),
   }
 }

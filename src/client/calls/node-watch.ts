@@ -10,33 +10,33 @@ import type { StopSignal } from '../shared/stop-signal.ts'
 import type { Endpoints } from './endpoints.ts'
 import type { Platform } from './platform.ts'
 import { Probe } from './probe.ts'
-import type { Finding } from './probe.ts'
+import type { ProbeResult } from './probe.ts'
 
-const pauseMinMs = 200
+const intervalMinMs = 200
 /** Requests of an unreachable node keep their queue positions for 12 s (DESIGN 5), which allows for two probes. */
-const pauseMaxMs = 5000
+const intervalMaxMs = 5000
 const comparedMax = 2
 
 /** The monitoring of one exchange. */
-export interface Watch {
+export interface MonitoredExchange {
   /** Aborts when the caller's signal does, or when the node is considered failed. */
   readonly signal: StopSignal
   /** Must be called when the exchange ends. `isServed` says whether the response showed a working node. */
   end(isServed: boolean): void
 }
 
-interface WatchedCall {
+interface MonitoredCall {
   /** Whether the call is a long poll, whose own timeout would expire too late to save its queue position. */
   readonly waits: boolean
   readonly leave: () => void
 }
 
-interface WatchedNode {
+interface MonitoredNode {
   readonly endpoint: string
-  readonly calls: TransientSet<WatchedCall>
+  readonly calls: TransientSet<MonitoredCall>
   timer: Timer | null
   probe: Probe | null
-  pauseMs: number
+  intervalMs: number
   /** Whether the node has served a call since the last check. */
   hasServed: boolean
   /**
@@ -46,25 +46,25 @@ interface WatchedNode {
   unreadySinceMs: number | null
 }
 
-export class NodeWatch {
+export class NodeMonitor {
   readonly #environment: Platform
   readonly #endpoints: Pick<Endpoints, 'origins'>
-  readonly #nodes = new Map<string, WatchedNode>()
+  readonly #nodes = new Map<string, MonitoredNode>()
 
   constructor(environment: Platform, endpoints: Pick<Endpoints, 'origins'>) {
     this.#environment = environment
     this.#endpoints = endpoints
   }
 
-  watch(endpoint: string, { waits, signal }: { waits: boolean; signal: StopSignal | undefined }): Watch {
-    const node = this.#nodes.get(endpoint) ?? this.#begin(endpoint)
+  watch(endpoint: string, { waits, signal }: { waits: boolean; signal: StopSignal | undefined }): MonitoredExchange {
+    const node = this.#nodes.get(endpoint) ?? this.#addNode(endpoint)
     const stopper = new Stopper()
     const call = { waits, leave: (): void => stopper.stop() }
     node.calls.add(call)
     signal?.addEventListener('abort', call.leave, { once: true })
-    if (node.pauseMs > pauseMinMs) {
-      node.pauseMs = pauseMinMs
-      if (node.probe === null) this.#lookLater(node)
+    if (node.intervalMs > intervalMinMs) {
+      node.intervalMs = intervalMinMs
+      if (node.probe === null) this.#scheduleCheck(node)
     }
     return {
       signal: stopper,
@@ -80,13 +80,13 @@ export class NodeWatch {
     }
   }
 
-  #begin(endpoint: string): WatchedNode {
-    const node: WatchedNode = {
+  #addNode(endpoint: string): MonitoredNode {
+    const node: MonitoredNode = {
       endpoint,
       calls: new TransientSet(),
       timer: null,
       probe: null,
-      pauseMs: Infinity,
+      intervalMs: Infinity,
       hasServed: false,
       unreadySinceMs: null,
     }
@@ -94,30 +94,30 @@ export class NodeWatch {
     return node
   }
 
-  #lookLater(node: WatchedNode): void {
+  #scheduleCheck(node: MonitoredNode): void {
     node.timer?.cancel()
-    node.timer = this.#environment.setTimer(node.pauseMs, () => void this.#look(node))
+    node.timer = this.#environment.setTimer(node.intervalMs, () => void this.#check(node))
   }
 
-  async #look(node: WatchedNode): Promise<void> {
-    const hasJustServed = node.hasServed && node.pauseMs === pauseMinMs
+  async #check(node: MonitoredNode): Promise<void> {
+    const hasJustServed = node.hasServed && node.intervalMs === intervalMinMs
     node.hasServed = false
     const finding = hasJustServed ? 'ready' : await this.#probe(node)
     if (node.calls.size === 0) return
     const nowMs = this.#environment.clock.now().monotonicMs
     node.unreadySinceMs = finding === 'unready' ? (node.unreadySinceMs ?? nowMs) : null
-    const isHopeless = finding === 'silent' || nowMs - (node.unreadySinceMs ?? nowMs) >= pauseMaxMs
-    const isLeft = (finding === 'worse' || isHopeless) && !node.hasServed
+    const isHopeless = finding === 'silent' || nowMs - (node.unreadySinceMs ?? nowMs) >= intervalMaxMs
+    const shouldFailOver = (finding === 'worse' || isHopeless) && !node.hasServed
     node.hasServed = false
-    this.#lookLater(node)
-    if (isLeft) for (const { waits, leave } of node.calls) if (finding === 'worse' || waits) leave()
+    this.#scheduleCheck(node)
+    if (shouldFailOver) for (const { waits, leave } of node.calls) if (finding === 'worse' || waits) leave()
   }
 
-  async #probe(node: WatchedNode): Promise<Finding> {
+  async #probe(node: MonitoredNode): Promise<ProbeResult> {
     const others = this.#endpoints.origins.filter((origin) => origin !== node.endpoint).slice(0, comparedMax)
     const probe = new Probe(this.#environment)
     node.probe = probe
-    node.pauseMs = Math.min(pauseMaxMs, 2 * node.pauseMs)
+    node.intervalMs = Math.min(intervalMaxMs, 2 * node.intervalMs)
     const finding = await probe.examine(node.endpoint, others)
     probe.stop()
     node.probe = null

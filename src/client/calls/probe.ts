@@ -3,7 +3,7 @@ import { Stopper } from '../shared/stop-signal.ts'
 import type { StopSignal } from '../shared/stop-signal.ts'
 import { ExchangeError } from './exchange.ts'
 import type { Platform } from './platform.ts'
-import { problemIn } from './problems.ts'
+import { parseProblem } from './problems.ts'
 
 const probeMs = 1000
 /** How long the probed node has to respond before other nodes are probed for comparison. */
@@ -13,7 +13,7 @@ const graceMs = 50
 
 type Readiness = 'ready' | 'unready' | 'silent'
 /** `worse` means that another node responded while this one did not, or is ready while this one is not. */
-export type Finding = Readiness | 'worse'
+export type ProbeResult = Readiness | 'worse'
 
 /**
  * Checks a node's `/readyz`. Latency also depends on the network and on this process, so a node that is slow or unready
@@ -27,14 +27,14 @@ export class Probe {
     this.#environment = environment
   }
 
-  async examine(endpoint: string, others: readonly string[]): Promise<Finding> {
-    const own = this.#ask(endpoint)
+  async examine(endpoint: string, others: readonly string[]): Promise<ProbeResult> {
+    const own = this.#getReadiness(endpoint)
     const early = await Promise.race([own, this.#pause(headStartMs)])
     if (early === 'ready') return early
     const isBetter = (other: Readiness): boolean => (early === 'unready' ? other === 'ready' : other !== 'silent')
     const comparison = this.#isAny(others, isBetter)
     if (early !== null) return (await comparison) ? 'worse' : early
-    const compared = async (): Promise<Finding> => {
+    const compared = async (): Promise<ProbeResult> => {
       if (!(await comparison)) return own
       await this.#pause(graceMs)
       return 'worse'
@@ -51,14 +51,14 @@ export class Probe {
   /** Resolves to true as soon as one endpoint's readiness matches, or to false once none has. */
   #isAny(endpoints: readonly string[], is: (readiness: Readiness) => boolean): Promise<boolean> {
     return new Promise((resolve, reject) => {
-      const asked = endpoints.map(async (endpoint) => {
-        if (is(await this.#ask(endpoint))) resolve(true)
+      const probes = endpoints.map(async (endpoint) => {
+        if (is(await this.#getReadiness(endpoint))) resolve(true)
       })
-      Promise.all(asked).then(() => resolve(false), reject)
+      Promise.all(probes).then(() => resolve(false), reject)
     })
   }
 
-  async #ask(endpoint: string, { mayRepeat } = { mayRepeat: true }): Promise<Readiness> {
+  async #getReadiness(endpoint: string, { mayRepeat } = { mayRepeat: true }): Promise<Readiness> {
     const signal: StopSignal = this.#stopper
     if (signal.aborted) return 'silent'
     try {
@@ -70,11 +70,11 @@ export class Probe {
         signal,
       })
       // A node that rejects new work (`disk_low`, `overloaded`) still serves its pending calls.
-      const code = problemIn(response)?.code
+      const code = parseProblem(response)?.code
       return response.status === 503 && code !== 'disk_low' && code !== 'overloaded' ? 'unready' : 'ready'
     } catch (error) {
       if (!(error instanceof ExchangeError)) throw error
-      if (error.wasStale && mayRepeat) return this.#ask(endpoint, { mayRepeat: false })
+      if (error.wasStale && mayRepeat) return this.#getReadiness(endpoint, { mayRepeat: false })
       // Even an invalid response shows that the endpoint is alive.
       return error.kind === 'bad_answer' ? 'ready' : 'silent'
     }

@@ -3,8 +3,8 @@ import { HoldfastError } from '../shared/errors.ts'
 import type { EndedBy } from '../../base/enums.ts'
 import type { CommonDetails, Holder } from '../shared/errors.ts'
 import { areHolders, isRun } from './answers.ts'
-import type { ExchangeAnswer } from './exchange.ts'
-import { isCount, isRecord, isText, wordOf } from './shapes.ts'
+import type { ExchangeResponse } from './exchange.ts'
+import { isCount, isRecord, isString, enumOf } from './shapes.ts'
 import type { Check, Checked } from './shapes.ts'
 
 /**
@@ -15,9 +15,9 @@ import type { Check, Checked } from './shapes.ts'
  * - `unknown`: it may have taken effect, and a retry will reveal that;
  * - `broken`: it may have taken effect, and a retry would not reveal that.
  */
-export type Meaning = 'final' | 'notDone' | 'unknown' | 'broken'
+export type RetryClass = 'final' | 'notDone' | 'unknown' | 'broken'
 
-const meanings: Readonly<Record<ApiErrorCode, Meaning>> = {
+const retryClasses: Readonly<Record<ApiErrorCode, RetryClass>> = {
   invalid_request: 'final',
   unauthenticated: 'final',
   forbidden: 'final',
@@ -54,24 +54,24 @@ const meanings: Readonly<Record<ApiErrorCode, Meaning>> = {
   outcome_unknown: 'unknown',
 }
 
-const isCode = wordOf<ApiErrorCode>()
-const isEnding = wordOf<EndedBy>()
+const isCode = enumOf<ApiErrorCode>()
+const isEndedBy = enumOf<EndedBy>()
 
 /** The fields of an error response that are copied to `error.details`. A field that fails its check is omitted. */
 const details = {
-  field: isText,
-  requestId: isText,
-  session: isText,
+  field: isString,
+  requestId: isString,
+  session: isString,
   token: isCount,
-  endedBy: isEnding,
-  reason: isText,
-  lock: isText,
+  endedBy: isEndedBy,
+  reason: isString,
+  lock: isString,
   holders: areHolders,
   run: isRun,
   queueLength: isCount,
-  limit: isText,
+  limit: isString,
   max: isCount,
-  identity: isText,
+  identity: isString,
   revision: isCount,
 } satisfies Readonly<Record<string, Check<unknown>>>
 
@@ -83,40 +83,40 @@ export interface Problem {
   readonly reason?: string
 }
 
-export interface ProblemMeaning {
-  readonly meaning: Meaning
+export interface Rejection {
+  readonly meaning: RetryClass
   readonly error: HoldfastError
 }
 
 /** Extracts the error code and how the grant ended. Returns null if the response has no error code. */
-export function problemIn({ status, body }: Pick<ExchangeAnswer, 'status' | 'body'>): Problem | null {
+export function parseProblem({ status, body }: Pick<ExchangeResponse, 'status' | 'body'>): Problem | null {
   if (status < 400 || !isRecord(body)) return null
   const { code, endedBy } = { code: body['code'], endedBy: body['endedBy'] }
-  const reason = isText(body['reason']) ? { reason: body['reason'] } : {}
-  return isCode(code) ? { code, endedBy: isEnding(endedBy) ? endedBy : null, ...reason } : null
+  const reason = isString(body['reason']) ? { reason: body['reason'] } : {}
+  return isCode(code) ? { code, endedBy: isEndedBy(endedBy) ? endedBy : null, ...reason } : null
 }
 
 /** Converts an error response; null if it is not a Holdfast error. `about` is added to the error's details. */
-export function refusalIn(response: ExchangeAnswer, about: CommonDetails): ProblemMeaning | null {
+export function parseRejection(response: ExchangeResponse, about: CommonDetails): Rejection | null {
   const { status, body } = response
-  const code = problemIn(response)?.code
+  const code = parseProblem(response)?.code
   if (code === undefined || !isRecord(body)) return null
-  const meaning = meaningOf(code, response)
+  const meaning = retryClassOf(code, response)
   const detail = body['detail']
-  if (meaning === null || !isText(detail)) return null
-  const said = detailsIn(body)
-  const which = about.lock === undefined ? '' : ` (lock ${said.lock ?? about.lock}${heldBy(said.holders)})`
+  if (meaning === null || !isString(detail)) return null
+  const reported = detailsIn(body)
+  const which = about.lock === undefined ? '' : ` (lock ${reported.lock ?? about.lock}${heldBy(reported.holders)})`
   // Redact tokens: error messages reach logs and end users, and a token is enough to release a lock.
   const text = detail.replace(/\btoken \d+/g, 'the token')
-  const error = new HoldfastError(code, `${code}: ${text}${which}`, { details: { ...about, status, ...said } })
+  const error = new HoldfastError(code, `${code}: ${text}${which}`, { details: { ...about, status, ...reported } })
   return { meaning, error }
 }
 
 /**
  * Returns null for an error that is not from Holdfast. Proxies send codes too, so an unknown code needs our `type` URN.
  */
-function meaningOf(code: ApiErrorCode, { status, body }: ExchangeAnswer): Meaning | null {
-  if (Object.hasOwn(meanings, code)) return meanings[code]
+function retryClassOf(code: ApiErrorCode, { status, body }: ExchangeResponse): RetryClass | null {
+  if (Object.hasOwn(retryClasses, code)) return retryClasses[code]
   if (!isRecord(body) || body['type'] !== `urn:holdfast:error:${code}`) return null
   return status < 500 ? 'final' : 'unknown'
 }

@@ -13,20 +13,20 @@ export interface Proclamation extends CallOptions {
   readonly revision: number
 }
 
-export interface ProclaimerParts {
+export interface ProclaimerDeps {
   readonly time: Time
   /** The default timeout of an update. */
   readonly timeoutMs: number
 }
 
 export class Proclaimer {
-  readonly #parts: ProclaimerParts
+  readonly #deps: ProclaimerDeps
   readonly #send: (proclamation: Proclamation) => Promise<void>
   #revision = 0
   #last: Promise<unknown> = Promise.resolve()
 
-  constructor(parts: ProclaimerParts, send: (proclamation: Proclamation) => Promise<void>) {
-    this.#parts = parts
+  constructor(deps: ProclaimerDeps, send: (proclamation: Proclamation) => Promise<void>) {
+    this.#deps = deps
     this.#send = send
   }
 
@@ -34,14 +34,14 @@ export class Proclaimer {
     checkMetadata(given)
     // Copy the metadata, because the caller may modify it while this update is queued.
     const metadata: Proclamation['metadata'] = JSON.parse(JSON.stringify(given))
-    const { signal, timeoutMs = this.#parts.timeoutMs } = options
-    const { clock } = this.#parts.time
+    const { signal, timeoutMs = this.#deps.timeoutMs } = options
+    const { clock } = this.#deps.time
     const from = clock.now()
     const sendNext = (): Promise<void> => {
       const leftMs = Math.max(1, Math.ceil(timeoutMs - elapsedMs({ from, to: clock.now() })))
       return this.#send({ metadata, revision: ++this.#revision, signal, timeoutMs: leftMs })
     }
-    const done = this.#turn(timeoutMs, signal)
+    const done = this.#awaitEarlier(timeoutMs, signal)
       .then(sendNext)
       .catch((error: unknown) => {
         if (!isHoldfastError(error) || error.code !== 'revision_stale') throw error
@@ -54,12 +54,12 @@ export class Proclaimer {
   }
 
   /** Resolves when all earlier updates have settled. */
-  async #turn(timeoutMs: number, signal: CallOptions['signal']): Promise<void> {
+  async #awaitEarlier(timeoutMs: number, signal: CallOptions['signal']): Promise<void> {
     if (signal?.aborted === true) throw aborted(signal)
     const tooLate = 'unreachable: nothing was done, an earlier value of the lock is still being sent'
     let end = (): void => {}
     await new Promise((resolve, reject) => {
-      const timer = this.#parts.time.setTimer(timeoutMs, () => reject(new HoldfastError('unreachable', tooLate)))
+      const timer = this.#deps.time.setTimer(timeoutMs, () => reject(new HoldfastError('unreachable', tooLate)))
       const leave = signal === undefined ? null : listenTo(signal, () => reject(aborted(signal)))
       end = () => {
         timer.cancel()

@@ -6,8 +6,8 @@ export type Check<Value> = (value: unknown) => value is Value
 export type Checked<Of> = Of extends Check<infer Value> ? Value : never
 type Fields = Readonly<Record<string, Check<unknown>>>
 
-export const isText = (value: unknown): value is string => typeof value === 'string'
-export const isFlag = (value: unknown): value is boolean => typeof value === 'boolean'
+export const isString = (value: unknown): value is string => typeof value === 'string'
+export const isBoolean = (value: unknown): value is boolean => typeof value === 'boolean'
 /** Matches a non-negative integer, such as a count, duration, token or sequence number. */
 export const isCount = (value: unknown): value is number => Number.isSafeInteger(value) && Number(value) >= 0
 export const isRecord = (value: unknown): value is Readonly<Record<string, unknown>> =>
@@ -17,7 +17,7 @@ export const isRecord = (value: unknown): value is Readonly<Record<string, unkno
  * Matches an enum value, such as a lock mode. `Known` lists the values of this version, but any string passes, so a
  * `switch` over the result needs a default.
  */
-export function wordOf<Known extends string>(): Check<Known> {
+export function enumOf<Known extends string>(): Check<Known> {
   return (value): value is Known => typeof value === 'string'
 }
 
@@ -48,9 +48,9 @@ export function shapeOf<Of extends Fields>(fields: Of): Check<Shape<Of>> {
 }
 
 /** Returns the check unchanged, but compiles only if it accepts every value of the API's response type. */
-export function fitting<Answer>(): <Value>(
+export function acceptingApiType<ApiResponse>(): <Value>(
   check: Check<Value>,
-  ...fits: Answer extends Value ? [] : ['the API has other fields']
+  ...fits: ApiResponse extends Value ? [] : ['the API has other fields']
 ) => Check<Value> {
   return (check, ..._fits) => check
 }

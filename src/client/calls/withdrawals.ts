@@ -1,13 +1,13 @@
-import { isRequestCancelled, isNothing, isSessionOpened } from './answers.ts'
+import { isRequestCanceled, isEmptyBody, isSessionOpened } from './answers.ts'
 import { makeCall } from './calls.ts'
-import type { CallParts, SimpleCall } from './calls.ts'
+import type { CallDeps, SimpleCall } from './calls.ts'
 import { elapsedMs } from '../shared/clock.ts'
 import type { Instant } from '../shared/clock.ts'
 import { isHoldfastError } from '../shared/errors.ts'
 import { Stopper } from '../shared/stop-signal.ts'
 
 /** A request that the client abandoned without learning its outcome, and that may therefore have been granted. */
-export type GivenUp =
+export type AbandonedRequest =
   | {
       readonly kind: 'request'
       readonly lock: string
@@ -17,9 +17,9 @@ export type GivenUp =
       readonly lastsMs: number
     }
   /** A request to open a session. Resending it returns the ID of the session, which can then be closed. */
-  | { readonly kind: 'opening'; readonly body: OpeningBody; readonly lastsMs: number }
+  | { readonly kind: 'opening'; readonly body: OpenSessionBody; readonly lastsMs: number }
 
-export interface OpeningBody {
+export interface OpenSessionBody {
   readonly requestId: string
   readonly ttlMs: number
   readonly name?: string
@@ -38,7 +38,7 @@ export interface Unconfirmed {
 const openMin = 1000
 
 interface Withdrawal {
-  readonly givenUp: GivenUp
+  readonly abandoned: AbandonedRequest
   readonly since: Instant
 }
 
@@ -47,25 +47,25 @@ interface Withdrawal {
  * until then, `close` reports it as unconfirmed.
  */
 export class Withdrawals {
-  readonly #parts: CallParts
+  readonly #deps: CallDeps
   readonly #timeoutMs: number
   readonly #open = new Set<Withdrawal>()
-  readonly #underWay = new Set<Promise<void>>()
+  readonly #inFlight = new Set<Promise<void>>()
   readonly #closing = new Stopper()
-  #looksAt = openMin
+  #pruneAt = openMin
 
   /** `timeoutMs` is how long each withdrawal is retried. */
-  constructor(parts: CallParts, { timeoutMs }: { timeoutMs: number }) {
-    this.#parts = parts
+  constructor(deps: CallDeps, { timeoutMs }: { timeoutMs: number }) {
+    this.#deps = deps
     this.#timeoutMs = timeoutMs
   }
 
-  withdraw(givenUp: GivenUp): void {
-    if (this.#open.size >= this.#looksAt) this.#forgetEnded()
-    const withdrawal = { givenUp, since: this.#parts.environment.clock.now() }
+  withdraw(abandoned: AbandonedRequest): void {
+    if (this.#open.size >= this.#pruneAt) this.#pruneExpired()
+    const withdrawal = { abandoned, since: this.#deps.environment.clock.now() }
     this.#open.add(withdrawal)
-    const done = this.#try(withdrawal).finally(() => this.#underWay.delete(done))
-    this.#underWay.add(done)
+    const done = this.#try(withdrawal).finally(() => this.#inFlight.delete(done))
+    this.#inFlight.add(done)
   }
 
   /**
@@ -73,16 +73,16 @@ export class Withdrawals {
    * retried.
    */
   async settled({ timeoutMs }: { timeoutMs: number }): Promise<readonly Unconfirmed[]> {
-    const timer = this.#parts.environment.setTimer(timeoutMs, () => this.#closing.stop())
-    while (this.#underWay.size > 0) await Promise.all(this.#underWay)
+    const timer = this.#deps.environment.setTimer(timeoutMs, () => this.#closing.stop())
+    while (this.#inFlight.size > 0) await Promise.all(this.#inFlight)
     timer.cancel()
-    this.#forgetEnded()
-    return [...this.#open].map(({ givenUp }) => shown(givenUp))
+    this.#pruneExpired()
+    return [...this.#open].map(({ abandoned }) => toUnconfirmed(abandoned))
   }
 
   async #try(withdrawal: Withdrawal): Promise<void> {
     try {
-      await this.#end(withdrawal.givenUp)
+      await this.#end(withdrawal.abandoned)
       this.#open.delete(withdrawal)
     } catch (error) {
       if (!isHoldfastError(error)) throw error
@@ -91,42 +91,42 @@ export class Withdrawals {
     }
   }
 
-  async #end(givenUp: GivenUp): Promise<void> {
-    switch (givenUp.kind) {
+  async #end(abandoned: AbandonedRequest): Promise<void> {
+    switch (abandoned.kind) {
       case 'request': {
-        const { lock, requestId, session } = givenUp
+        const { lock, requestId, session } = abandoned
         const path = `/v1/locks/${encodeURIComponent(lock)}/requests/${requestId}`
         const query = session === null ? '' : `?session=${encodeURIComponent(session)}`
-        await this.#call({ method: 'DELETE', path: path + query, check: isRequestCancelled })
+        await this.#call({ method: 'DELETE', path: path + query, check: isRequestCanceled })
         return
       }
       case 'opening': {
-        const opening = { method: 'POST', path: '/v1/sessions', body: givenUp.body, check: isSessionOpened } as const
+        const opening = { method: 'POST', path: '/v1/sessions', body: abandoned.body, check: isSessionOpened } as const
         const { session } = await this.#call(opening)
-        await this.#call({ method: 'DELETE', path: `/v1/sessions/${encodeURIComponent(session)}`, check: isNothing })
+        await this.#call({ method: 'DELETE', path: `/v1/sessions/${encodeURIComponent(session)}`, check: isEmptyBody })
       }
     }
   }
 
   async #call<Result>(call: SimpleCall<Result>): Promise<Result> {
-    const terms = { timeoutMs: this.#timeoutMs, signal: this.#closing, effect: 'repeatable' } as const
-    return (await makeCall(this.#parts, call, terms)).result
+    const settings = { timeoutMs: this.#timeoutMs, signal: this.#closing, effect: 'repeatable' } as const
+    return (await makeCall(this.#deps, call, settings)).result
   }
 
-  #forgetEnded(): void {
-    const to = this.#parts.environment.clock.now()
+  #pruneExpired(): void {
+    const to = this.#deps.environment.clock.now()
     for (const withdrawal of this.#open) {
-      if (elapsedMs({ from: withdrawal.since, to }) > withdrawal.givenUp.lastsMs) this.#open.delete(withdrawal)
+      if (elapsedMs({ from: withdrawal.since, to }) > withdrawal.abandoned.lastsMs) this.#open.delete(withdrawal)
     }
-    this.#looksAt = Math.max(openMin, 2 * this.#open.size)
+    this.#pruneAt = Math.max(openMin, 2 * this.#open.size)
   }
 }
 
-function shown(givenUp: GivenUp): Unconfirmed {
-  switch (givenUp.kind) {
+function toUnconfirmed(abandoned: AbandonedRequest): Unconfirmed {
+  switch (abandoned.kind) {
     case 'request':
-      return { what: 'request', name: givenUp.lock }
+      return { what: 'request', name: abandoned.lock }
     case 'opening':
-      return { what: 'session', name: givenUp.body.name ?? givenUp.body.requestId }
+      return { what: 'session', name: abandoned.body.name ?? abandoned.body.requestId }
   }
 }

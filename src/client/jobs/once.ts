@@ -1,12 +1,12 @@
 import type { ClientContext } from '../locks/client-context.ts'
 import type { HeldLock } from '../locks/lock.ts'
-import { takeLock } from '../locks/own-session.ts'
-import { workUnder } from '../locks/with-lock.ts'
+import { acquireLock } from '../locks/own-session.ts'
+import { runUnderLock } from '../locks/with-lock.ts'
 import { lockLost } from '../shared/endings.ts'
 import { isHoldfastError } from '../shared/errors.ts'
 import type { OnceOptions, OnceResult, RunWork } from '../shared/job-types.ts'
 
-export interface AskedRun<Result> {
+export interface RunRequest<Result> {
   readonly name: string
   readonly run: string
   readonly work: RunWork<Result>
@@ -16,20 +16,20 @@ export interface AskedRun<Result> {
 /** Executes one run of a job, or waits as a standby until another client has. `waitSignal` aborts only the wait. */
 export async function runOnce<Result>(
   context: ClientContext,
-  { name, run, work, options }: AskedRun<Result>,
+  { name, run, work, options }: RunRequest<Result>,
   waitSignal = options.signal,
 ): Promise<OnceResult<Result>> {
   const { waitMs = Infinity } = options
   let lock: HeldLock
   // Catch `already_done` only from the wait. If the work throws it, it concerns another job and must propagate.
   try {
-    lock = await takeLock(context, name, { ...options, once: run, waitMs, signal: waitSignal })
+    lock = await acquireLock(context, name, { ...options, once: run, waitMs, signal: waitSignal })
   } catch (error) {
     if (!isHoldfastError(error) || error.code !== 'already_done' || error.details.run === undefined) throw error
     return { ran: false, run: error.details.run }
   }
   const held = lock.run ?? { name: run, attempt: 1 }
-  const result = await workUnder(context, lock, { name, options, work: (given) => work({ run: held, ...given }) })
+  const result = await runUnderLock(context, lock, { name, options, work: (given) => work({ run: held, ...given }) })
   if (lock.outcome === 'failed')
     throw lockLost({ what: `lock ${name}`, why: 'its work released it as failed', lock: name, token: lock.token })
   return { ran: true, result }

@@ -14,7 +14,7 @@ import { lastDue, runNameOf, timetableOf } from './timetable.ts'
 import type { Timetable } from './timetable.ts'
 import type { RunWork, Schedule, ScheduledWork, ScheduleOptions, When } from '../shared/job-types.ts'
 
-export interface Scheduled {
+export interface ScheduleRequest {
   readonly name: string
   readonly when: When
   readonly work: ScheduledWork
@@ -22,31 +22,31 @@ export interface Scheduled {
 }
 
 /** How often the wall clock is checked, because timers notice neither clock changes nor a suspended machine. */
-const lookEveryMs = 1000
+const clockCheckMs = 1000
 const retryDefaultMs = 10_000
 const retryDoublingsMax = 6
 
 export class RunningSchedule implements Schedule {
   readonly name: string
   readonly #context: ClientContext
-  readonly #asked: Scheduled
+  readonly #job: ScheduleRequest
   readonly #timetable: Timetable
   readonly #stopping = new AbortController()
   readonly #ended: Promise<void>
 
   /** Throws `invalid_option` or `closed`. */
-  constructor(context: ClientContext, asked: Scheduled) {
-    context.scope.throwIfOver()
-    this.name = asked.name
+  constructor(context: ClientContext, request: ScheduleRequest) {
+    context.scope.throwIfEnded()
+    this.name = request.name
     this.#context = context
-    this.#asked = asked
-    const from = Math.max(0, this.#now() - Math.ceil(asked.options.catchUpMs ?? 0))
-    this.#timetable = timetableOf(asked.when, from)
-    this.#ended = this.#live(from)
+    this.#job = request
+    const from = Math.max(0, this.#now() - Math.ceil(request.options.catchUpMs ?? 0))
+    this.#timetable = timetableOf(request.when, from)
+    this.#ended = this.#loop(from)
   }
 
   get next(): Date | null {
-    const next = this.#isOver() ? null : this.#timetable(this.#now())
+    const next = this.#isStopped() ? null : this.#timetable(this.#now())
     return next === null ? null : new Date(next)
   }
 
@@ -59,8 +59,8 @@ export class RunningSchedule implements Schedule {
     return this.stop()
   }
 
-  async #live(from: number): Promise<void> {
-    const { signal } = this.#asked.options
+  async #loop(from: number): Promise<void> {
+    const { signal } = this.#job.options
     const leave = signal === undefined ? () => {} : listenTo(signal, () => this.#stopping.abort())
     try {
       for (let due = await this.#due(from); due !== null; due = await this.#due(due)) await this.#run(due)
@@ -79,10 +79,10 @@ export class RunningSchedule implements Schedule {
   async #due(last: number): Promise<number | null> {
     let after = last
     let first = this.#timetable(after)
-    while (first !== null && !this.#isOver()) {
+    while (first !== null && !this.#isStopped()) {
       const now = this.#now()
       if (first <= now) return lastDue(this.#timetable, { first, now })
-      if (now >= after) await this.#pause(Math.min(first - now, lookEveryMs))
+      if (now >= after) await this.#pause(Math.min(first - now, clockCheckMs))
       // The clock was set back, so recompute the next time. Otherwise a clock that was a year ahead would stall the
       // job.
       else [after, first] = [now, this.#timetable(now)]
@@ -91,39 +91,39 @@ export class RunningSchedule implements Schedule {
   }
 
   async #run(planned: number): Promise<void> {
-    const { retryMs = retryDefaultMs } = this.#asked.options
+    const { retryMs = retryDefaultMs } = this.#job.options
     const until = this.#timetable(planned) ?? Infinity
     const leftMs = (): number => Math.max(0, until - this.#now())
-    for (let failures = 0; leftMs() > 0 && !this.#isOver(); failures++) {
+    for (let failures = 0; leftMs() > 0 && !this.#isStopped(); failures++) {
       if ((await this.#attempt(planned, leftMs())) === 'over') return
       await this.#pause(Math.min(leftMs(), retryMs * 2 ** Math.min(failures, retryDoublingsMax)))
     }
   }
 
   async #attempt(planned: number, waitMs: number): Promise<'over' | 'again'> {
-    const { name, work: scheduled, options } = this.#asked
-    let hasBegun = false
+    const { name, work: scheduled, options } = this.#job
+    let hasStarted = false
     const work: RunWork<unknown> = (attempt) => {
-      hasBegun = true
+      hasStarted = true
       return scheduled({ plannedAt: new Date(planned), ...attempt })
     }
     try {
-      const asked = { name, run: runNameOf(planned), work, options: { ...options, waitMs } }
-      await runOnce(this.#context, asked, this.#stopping.signal)
+      const request = { name, run: runNameOf(planned), work, options: { ...options, waitMs } }
+      await runOnce(this.#context, request, this.#stopping.signal)
       return 'over'
     } catch (error) {
       const code = isHoldfastError(error) ? error.code : null
-      const wasStopped = this.#isOver() && (code === 'closed' || code === 'aborted')
+      const wasStopped = this.#isStopped() && (code === 'closed' || code === 'aborted')
       // It is not an error of this client if another process is still working when the next run is due.
-      if (wasStopped || (!hasBegun && (code === 'wait_timeout' || code === 'lock_held'))) return 'over'
+      if (wasStopped || (!hasStarted && (code === 'wait_timeout' || code === 'lock_held'))) return 'over'
       this.#report(error)
-      return !hasBegun && (code === 'attempts_exhausted' || isPermanent(error)) ? 'over' : 'again'
+      return !hasStarted && (code === 'attempts_exhausted' || isPermanent(error)) ? 'over' : 'again'
     }
   }
 
   /** Passes an error to `onError`. An exception from that callback must not end the schedule. */
   #report(error: unknown): void {
-    const { onError = (unheard) => warn(this.name, unheard) } = this.#asked.options
+    const { onError = (unheard) => warn(this.name, unheard) } = this.#job.options
     try {
       onError(error)
     } catch (thrown) {
@@ -137,8 +137,8 @@ export class RunningSchedule implements Schedule {
     await scope.run(this.#stopping.signal, (signal) => pause(environment, { delayMs, signal })).catch(() => {})
   }
 
-  #isOver(): boolean {
-    return this.#stopping.signal.aborted || this.#context.scope.isOver || this.#asked.options.signal?.aborted === true
+  #isStopped(): boolean {
+    return this.#stopping.signal.aborted || this.#context.scope.hasEnded || this.#job.options.signal?.aborted === true
   }
 
   #now(): number {

@@ -44,11 +44,11 @@ export class HeldGroup implements LockGroup {
   }
 
   remainingMs(): number {
-    return Math.min(...this.#counting().map((lock) => lock.remainingMs()))
+    return Math.min(...this.#unreleased().map((lock) => lock.remainingMs()))
   }
 
   assertHeld(): void {
-    for (const lock of this.#counting()) lock.assertHeld()
+    for (const lock of this.#unreleased()) lock.assertHeld()
   }
 
   async release(options: EndOptions = {}): Promise<void> {
@@ -76,7 +76,7 @@ export class HeldGroup implements LockGroup {
   }
 
   /** The locks that have not been released, or all locks once every one has been. */
-  #counting(): readonly HeldLock[] {
+  #unreleased(): readonly HeldLock[] {
     const left = this.locks.filter((lock) => lock.remainingMs() > 0 || lock.loss !== null)
     return left.length > 0 ? left : this.locks
   }

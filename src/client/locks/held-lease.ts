@@ -9,7 +9,7 @@ import { allowManyListeners } from '../shared/stop-signal.ts'
 
 export type LeaseEvents = Required<Pick<Lease, 'lost' | 'revoked'>>
 
-export interface HeldLeaseParts {
+export interface HeldLeaseDeps {
   /** A description for error messages, such as `lock jobs/nightly`. */
   readonly what: string
   readonly facts: { readonly lock?: string; readonly token?: number; readonly session?: string }
@@ -27,13 +27,13 @@ const notYetRenewed: LeaseHandle = {
   remainingMs: () => 0,
   valid: () => ({ from: { monotonicMs: 0, sinceBootMs: null }, ms: 0 }),
   forget: () => {},
-  letRunOut: () => {},
+  letExpire: () => {},
 }
 
 const noLimits: readonly LeaseHandle[] = []
 
 export class HeldLease {
-  readonly #parts: HeldLeaseParts
+  readonly #deps: HeldLeaseDeps
   /** Created on first use of `signal`, because most locks are released without it. */
   #controller: AbortController | null = null
   #state: State
@@ -46,10 +46,10 @@ export class HeldLease {
   /** Additional deadlines that end this lease even if its renewals succeed. */
   #limits: readonly LeaseHandle[] = noLimits
 
-  constructor(parts: HeldLeaseParts) {
-    this.#parts = parts
+  constructor(deps: HeldLeaseDeps) {
+    this.#deps = deps
     this.#state = { kind: 'held', handle: notYetRenewed }
-    this.#renewBy((events) => parts.hold(events))
+    this.#renewBy((events) => deps.hold(events))
   }
 
   get signal(): AbortSignal {
@@ -82,7 +82,7 @@ export class HeldLease {
     for (const limit of this.#limits) remainingMs = Math.min(remainingMs, limit.remainingMs())
     if (this.#state.kind !== 'held') return 0
     if (remainingMs > 0) return remainingMs
-    this.lose(lockLost({ ...this.#parts.facts, what: this.#parts.what, why: 'it was not renewed before its deadline' }))
+    this.lose(lockLost({ ...this.#deps.facts, what: this.#deps.what, why: 'it was not renewed before its deadline' }))
     return 0
   }
 
@@ -98,7 +98,7 @@ export class HeldLease {
     if (state.kind === 'lost') throw state.reason
     if (this.#interruption !== null) throw this.#interruption
     if (state.kind === 'given_up')
-      throw lockLost({ ...this.#parts.facts, what: this.#parts.what, why: 'it was released' })
+      throw lockLost({ ...this.#deps.facts, what: this.#deps.what, why: 'it was released' })
   }
 
   /** Marks the lease as lost. If it was revoked before, the revocation remains the reason, as on its signal. */
@@ -106,7 +106,7 @@ export class HeldLease {
     if (this.#state.kind !== 'held') return
     const reason = this.#revocation ?? cause
     this.#state = { kind: 'lost', reason }
-    this.#parts.onLost(reason)
+    this.#deps.onLost(reason)
     this.#controller?.abort(reason)
   }
 
@@ -123,7 +123,7 @@ export class HeldLease {
    */
   revoke(reason: string | undefined, limit?: (events: LeaseEvents) => LeaseHandle): void {
     if (this.#state.kind !== 'held' || this.#revocation !== null) return
-    this.#revocation = revoked({ what: this.#parts.what, ...this.#parts.facts }, reason)
+    this.#revocation = revoked({ what: this.#deps.what, ...this.#deps.facts }, reason)
     if (limit !== undefined) this.limitBy(limit)
     this.interrupt(this.#revocation)
   }
@@ -131,7 +131,7 @@ export class HeldLease {
   /** Adds a deadline in the form of a lease that is never renewed. When that lease is lost, so is this one. */
   limitBy(hold: (events: LeaseEvents) => LeaseHandle): void {
     const limit = hold(this.#events())
-    limit.letRunOut()
+    limit.letExpire()
     this.#limits = [...this.#limits, limit]
   }
 
@@ -146,7 +146,7 @@ export class HeldLease {
 
   /** Stops renewing the lease. It is reported as lost at its deadline, as during an outage. */
   letRunOut(): void {
-    if (this.#state.kind === 'held') this.#state.handle.letRunOut()
+    if (this.#state.kind === 'held') this.#state.handle.letExpire()
   }
 
   /** Replaces the underlying renewal. `hold` receives the current validity period as `before`. */

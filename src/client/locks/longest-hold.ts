@@ -7,7 +7,7 @@ import type { OnLost } from '../shared/types.ts'
 import type { ClientContext } from './client-context.ts'
 import type { LockLease } from './lock.ts'
 
-interface Bounded extends NamedGrant {
+interface MaxHoldGrant extends NamedGrant {
   readonly granted: Pick<LockGrant, 'sentAt' | 'maxValidForMs'>
   /** Determines the safety margin. It is at most the maximum hold time. */
   readonly ttlMs: number
@@ -15,7 +15,7 @@ interface Bounded extends NamedGrant {
 }
 
 /** Whether the grant arrived so late that no more than the safety margin is left of its maximum hold time. */
-export function isUsedUp({ environment }: ClientContext, { sentAt, maxValidForMs }: LockGrant, ttlMs: number): boolean {
+export function isMaxHoldSpent({ environment }: ClientContext, { sentAt, maxValidForMs }: LockGrant, ttlMs: number): boolean {
   return (
     maxValidForMs !== undefined &&
     leftMs({ from: sentAt, ms: maxValidForMs }, environment.clock.now()) <= marginMs(ttlMs)
@@ -27,13 +27,13 @@ export function isUsedUp({ environment }: ClientContext, { sentAt, maxValidForMs
  * do not report it (H58). It is registered as a lease that is never renewed, so `onLost` works even if the event loop
  * is blocked.
  */
-export function withLongestHold(
+export function withMaxHold(
   { leases, environment: { clock } }: ClientContext,
   lease: LockLease,
-  { lock, token, granted, ttlMs, onLost }: Bounded,
+  { lock, token, granted, ttlMs, onLost }: MaxHoldGrant,
 ): LockLease {
   if (granted.maxValidForMs === undefined) return lease
-  const longest = { from: granted.sentAt, ms: granted.maxValidForMs }
+  const maxHold = { from: granted.sentAt, ms: granted.maxValidForMs }
   const overdue = (): HoldfastError =>
     lockLost({ what: `lock ${lock}`, lock, token, ...howEnded({ endedBy: 'max_hold' }, '') })
   let bound: LeaseHandle | null = null
@@ -42,7 +42,7 @@ export function withLongestHold(
     hold: ({ lost, revoked }, validity) => {
       // The lock's own lease expires at the same moment and may report it first. Attribute that to the maximum hold
       // time.
-      const isOver = (): boolean => leftMs(longest, clock.now()) <= 2 * marginMs(ttlMs)
+      const isOver = (): boolean => leftMs(maxHold, clock.now()) <= 2 * marginMs(ttlMs)
       const renewed = lease.hold(
         { lost: (reason) => lost(isOver() && !('endedBy' in reason.details) ? overdue() : reason), revoked },
         validity,
@@ -54,16 +54,16 @@ export function withLongestHold(
         what,
         ttlMs,
         sentAt,
-        validForMs: leftMs(longest, sentAt),
+        validForMs: leftMs(maxHold, sentAt),
         onLost,
         lost: () => lost(overdue()),
       })
-      last.letRunOut()
+      last.letExpire()
       bound = last
       return {
         remainingMs: () => Math.min(last.remainingMs(), renewed.remainingMs()),
         valid: () => renewed.valid(),
-        letRunOut: () => renewed.letRunOut(),
+        letExpire: () => renewed.letExpire(),
         forget: () => {
           last.forget()
           renewed.forget()

@@ -1,6 +1,6 @@
 import { TransientMap } from '../../base/transient.ts'
 
-interface Named {
+interface NamedToken {
   readonly name: string
   readonly token: number
 }
@@ -14,12 +14,12 @@ export class OwnLocks {
   /** The locks for which a possible self-deadlock has been reported since this client acquired them. */
   readonly #reported = new Set<string>()
 
-  add({ name, token }: Named): void {
+  add({ name, token }: NamedToken): void {
     const others = this.#tokens.get(name)
     this.#tokens.set(name, others === undefined ? [token] : [...others, token])
   }
 
-  remove({ name, token }: Named): void {
+  remove({ name, token }: NamedToken): void {
     const left = this.#tokens.get(name)?.filter((other) => other !== token) ?? []
     if (left.length > 0) this.#tokens.set(name, left)
     else {
@@ -29,7 +29,7 @@ export class OwnLocks {
   }
 
   /** Whether to report a long wait for this lock. True once per held lock, however many calls wait for it. */
-  isToReport(name: string): boolean {
+  shouldReport(name: string): boolean {
     if (this.#reported.has(name) || !this.has(name)) return false
     this.#reported.add(name)
     return true

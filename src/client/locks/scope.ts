@@ -15,11 +15,11 @@ export type Nested<Options> = Omit<Options, 'signal'> & { readonly signal?: Call
 
 export class Scope {
   readonly #calls = new TransientSet<(error: HoldfastError) => void>()
-  #over: (() => HoldfastError) | null = null
+  #endReason: (() => HoldfastError) | null = null
   #idle: (() => void)[] = []
 
-  get isOver(): boolean {
-    return this.#over !== null
+  get hasEnded(): boolean {
+    return this.#endReason !== null
   }
 
   get isIdle(): boolean {
@@ -27,15 +27,15 @@ export class Scope {
   }
 
   /** If the scope has ended, throws its reason as a new error. */
-  throwIfOver(): void {
-    if (this.#over !== null) throw this.#over()
+  throwIfEnded(): void {
+    if (this.#endReason !== null) throw this.#endReason()
   }
 
   /** Ends the scope and cancels its calls. Calling it again has no effect. */
   end(why: () => HoldfastError): void {
-    if (this.#over !== null) return
-    this.#over = why
-    for (const giveUp of this.#calls) giveUp(why())
+    if (this.#endReason !== null) return
+    this.#endReason = why
+    for (const cancel of this.#calls) cancel(why())
   }
 
   /**
@@ -43,7 +43,7 @@ export class Scope {
    * cancellation: if it resolves, its result is returned even if the scope has ended or the caller has aborted.
    */
   async run<Result>(caller: CallerSignal | undefined, call: (signal: StopSignal) => Promise<Result>): Promise<Result> {
-    this.throwIfOver()
+    this.throwIfEnded()
     if (caller?.aborted === true) throw aborted(caller)
     const stopper = new Stopper()
     let reason: HoldfastError | null = null
@@ -62,7 +62,7 @@ export class Scope {
     } finally {
       leave()
       this.#calls.delete(giveUp)
-      this.#tellIdle()
+      this.#notifyIdle()
     }
   }
 
@@ -70,11 +70,11 @@ export class Scope {
   idle(): Promise<void> {
     return new Promise((resolve) => {
       this.#idle.push(resolve)
-      this.#tellIdle()
+      this.#notifyIdle()
     })
   }
 
-  #tellIdle(): void {
+  #notifyIdle(): void {
     if (this.#calls.size > 0 || this.#idle.length === 0) return
     const waiting = this.#idle
     this.#idle = []

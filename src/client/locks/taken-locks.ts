@@ -8,11 +8,11 @@
 import type { NamedGrant } from '../calls/acquisition.ts'
 import type { LeaseHandle } from '../renewal/lease-manager.ts'
 import type { TakenLease } from '../renewal/renewal-state.ts'
-import type { Renewed } from '../renewal/renewer-messages.ts'
+import type { LeaseRenewal } from '../renewal/renewer-messages.ts'
 import { marginMs } from '../shared/clock.ts'
 import type { Period } from '../shared/clock.ts'
 import { howEnded, lockLost } from '../shared/endings.ts'
-import type { StoreEnding } from '../shared/endings.ts'
+import type { EndReason } from '../shared/endings.ts'
 import { isHoldfastError } from '../shared/errors.ts'
 import type { HoldfastError } from '../shared/errors.ts'
 import type { StopSignal } from '../shared/stop-signal.ts'
@@ -28,7 +28,7 @@ const explainedMax = 100
 /** The duration of a lease without a deadline. Unlike `Infinity`, it survives being sent to the renewer as JSON. */
 const foreverMs = Number.MAX_SAFE_INTEGER
 
-interface Watched {
+interface TrackedSession {
   readonly session: string
   readonly locks: ReadonlySet<HeldLock>
   readonly scope: Scope
@@ -38,31 +38,31 @@ export class TakenLocks {
   /** The number of locks that the session has lost, according to its renewals. */
   count = 0
   readonly #context: ClientContext
-  readonly #watched: Watched
+  readonly #tracked: TrackedSession
   /**
    * Taken locks by token. Entries are kept while an acquire is pending, because its grant may arrive after the renewal.
    */
   readonly #listed = new Map<number, TakenLease>()
   #isInDoubt = false
-  #isComparing = false
+  #isReconciling = false
 
-  constructor(context: ClientContext, watched: Watched) {
+  constructor(context: ClientContext, watched: TrackedSession) {
     this.#context = context
-    this.#watched = watched
+    this.#tracked = watched
   }
 
   /** Processes a session renewal. `before` is the session's deadline before this renewal. */
-  renewed(said: Renewed, { before, onLost }: { readonly before: Period; readonly onLost: OnLost }): void {
-    const { locks, scope } = this.#watched
+  renewed(renewal: LeaseRenewal, { before, onLost }: { readonly before: Period; readonly onLost: OnLost }): void {
+    const { locks, scope } = this.#tracked
     const listed = this.#listed
-    for (const grant of said.taken ?? [])
+    for (const grant of renewal.taken ?? [])
       listed.set(grant.token, { grant, valid: listed.get(grant.token)?.valid ?? before })
     if (listed.size > 0) for (const lock of locks) this.#applyListed(lock, onLost)
     if (scope.isIdle) listed.clear()
-    this.#isInDoubt ||= said.lost > this.count || (said.requests ?? Infinity) < locks.size
-    this.count = Math.max(this.count, said.lost)
-    if (this.#isInDoubt && !this.#isComparing && !scope.isOver)
-      void scope.run(undefined, (signal) => this.#compare(onLost, signal))
+    this.#isInDoubt ||= renewal.lost > this.count || (renewal.requests ?? Infinity) < locks.size
+    this.count = Math.max(this.count, renewal.lost)
+    if (this.#isInDoubt && !this.#isReconciling && !scope.hasEnded)
+      void scope.run(undefined, (signal) => this.#reconcile(onLost, signal))
   }
 
   /** Returns the loss error if a renewal has already listed one of these new grants as taken, and otherwise null. */
@@ -102,24 +102,24 @@ export class TakenLocks {
       this.#context.leases.hold({ what, ttlMs, sentAt, validForMs, onLost, lost })
   }
 
-  #lossBy({ lock, token }: NamedGrant, ending: StoreEnding): HoldfastError {
+  #lossBy({ lock, token }: NamedGrant, ending: EndReason): HoldfastError {
     const how = howEnded(ending, ending.endedBy === 'released' ? 'somebody else released it' : 'somebody else ended it')
-    return lockLost({ what: `lock ${lock}`, lock, token, session: this.#watched.session, ...how })
+    return lockLost({ what: `lock ${lock}`, lock, token, session: this.#tracked.session, ...how })
   }
 
-  async #compare(onLost: OnLost, signal: StopSignal): Promise<void> {
-    const { session, locks } = this.#watched
+  async #reconcile(onLost: OnLost, signal: StopSignal): Promise<void> {
+    const { session, locks } = this.#tracked
     // Snapshot the locks first, because one that is granted during the request may be missing from the response.
     const known = [...locks]
     this.#isInDoubt = false
-    this.#isComparing = true
+    this.#isReconciling = true
     try {
       const { holds } = await this.#context.operations.session(session, { signal })
       const tokens = new Set(holds.map(({ token }) => token))
       const gone = known.filter((lock) => !tokens.has(lock.token) && lock.remainingMs() > 0)
       await Promise.all(
-        gone.map(async (lock, place) =>
-          this.#lose(lock, place < explainedMax ? await this.#endOf(lock, signal) : {}, onLost),
+        gone.map(async (lock, index) =>
+          this.#lose(lock, index < explainedMax ? await this.#endReason(lock, signal) : {}, onLost),
         ),
       )
     } catch (error) {
@@ -127,13 +127,13 @@ export class TakenLocks {
       // Try again after the next renewal.
       this.#isInDoubt = true
     } finally {
-      this.#isComparing = false
+      this.#isReconciling = false
     }
   }
 
-  async #endOf({ name: lock, token }: HeldLock, signal: StopSignal): Promise<StoreEnding> {
+  async #endReason({ name: lock, token }: HeldLock, signal: StopSignal): Promise<EndReason> {
     try {
-      const { endedBy = 'released', reason } = await this.#context.operations.endOf(
+      const { endedBy = 'released', reason } = await this.#context.operations.endReason(
         { lock, token },
         { signal, timeoutMs: explainMaxMs },
       )
@@ -145,7 +145,7 @@ export class TakenLocks {
     }
   }
 
-  #lose(held: HeldLock, ending: StoreEnding, onLost: OnLost): void {
+  #lose(held: HeldLock, ending: EndReason, onLost: OnLost): void {
     // Locks that this client is releasing are also missing. Only a lock that still counts as held was taken away.
     if (held.remainingMs() === 0) return
     held.lose(this.#lossBy({ lock: held.name, token: held.token }, ending))

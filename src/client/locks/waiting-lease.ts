@@ -1,7 +1,7 @@
 // The lease of a dedicated session whose request is still queued. No lock is held yet, so a missed deadline is no
 // reason to give up the queue position: cluster time stops while there is no leader, and the session survives the
 // outage. When the local deadline passes, the client asks the cluster whether the session still exists.
-import type { Terms } from '../calls/operations.ts'
+import type { OperationOptions } from '../calls/operations.ts'
 import { laterOf } from '../shared/clock.ts'
 import type { Period, Timers } from '../shared/clock.ts'
 import { sessionEnded } from '../shared/endings.ts'
@@ -13,9 +13,9 @@ import type { Validity } from './lock.ts'
 import { pause } from '../shared/pause.ts'
 import { Stopper } from '../shared/stop-signal.ts'
 import type { StopSignal } from '../shared/stop-signal.ts'
-import { isUseful } from './take-lock.ts'
+import { hasUsableValidity } from './take-lock.ts'
 
-export interface WaitingLeaseParts {
+export interface WaitingLeaseDeps {
   readonly environment: Timers & { random(): number }
   hold(lost: (reason: HoldfastError) => void, validity: Validity): LeaseHandle
   /** Rejects with `session_ended` or `session_unknown` if the session no longer exists. */
@@ -25,15 +25,15 @@ export interface WaitingLeaseParts {
 }
 
 /** The maximum retry delay. It is short because after an outage the session survives only for the rest of its TTL. */
-const askAgainMs = 500
+const retryMaxMs = 500
 
 export class WaitingLease implements LeaseHandle {
-  readonly #parts: WaitingLeaseParts
-  readonly #over = new Stopper()
+  readonly #deps: WaitingLeaseDeps
+  readonly #stopper = new Stopper()
   #handle: LeaseHandle
 
-  constructor(parts: WaitingLeaseParts, validity: Validity) {
-    this.#parts = parts
+  constructor(deps: WaitingLeaseDeps, validity: Validity) {
+    this.#deps = deps
     this.#handle = this.#hold(validity)
   }
 
@@ -47,30 +47,30 @@ export class WaitingLease implements LeaseHandle {
   }
 
   forget(): void {
-    this.#over.stop()
+    this.#stopper.stop()
     this.#handle.forget()
   }
 
-  letRunOut(): void {
+  letExpire(): void {
     this.forget()
   }
 
   #hold(validity: Validity): LeaseHandle {
-    return this.#parts.hold((reason) => void this.#ask(reason), validity)
+    return this.#deps.hold((reason) => void this.#confirmLoss(reason), validity)
   }
 
-  async #ask(reason: HoldfastError): Promise<void> {
-    while (!this.#over.aborted) {
+  async #confirmLoss(reason: HoldfastError): Promise<void> {
+    while (!this.#stopper.aborted) {
       try {
-        const validity = await this.#parts.renew(this.#over)
-        if (!this.#over.aborted) this.#handle = this.#hold(validity)
+        const validity = await this.#deps.renew(this.#stopper)
+        if (!this.#stopper.aborted) this.#handle = this.#hold(validity)
         return
       } catch (error) {
-        if (hasSessionEnded(error)) return this.#parts.lost(reason)
+        if (hasSessionEnded(error)) return this.#deps.lost(reason)
         if (!isHoldfastError(error)) throw error
       }
-      const delayMs = this.#parts.environment.random() * askAgainMs
-      await pause(this.#parts.environment, { delayMs, signal: this.#over }).catch(() => {})
+      const delayMs = this.#deps.environment.random() * retryMaxMs
+      await pause(this.#deps.environment, { delayMs, signal: this.#stopper }).catch(() => {})
     }
   }
 }
@@ -79,16 +79,16 @@ export class WaitingLease implements LeaseHandle {
  * Renews a dedicated session directly, without the renewer. Rejects with `session_ended` if a lock was taken from the
  * session, because the renewal then proves nothing about its lock.
  */
-export async function renewForOne(
+export async function renewDedicated(
   { operations }: ClientContext,
-  asked: { readonly session: string; readonly ttlMs?: number } & Terms,
+  request: { readonly session: string; readonly ttlMs?: number } & OperationOptions,
 ): Promise<Validity> {
-  const { lost, ...validity } = await operations.renewSession(asked)
-  if (lost > 0) throw sessionEnded(asked.session, undefined)
+  const { lost, ...validity } = await operations.renewSession(request)
+  if (lost > 0) throw sessionEnded(request.session, undefined)
   return validity
 }
 
-interface Granted extends Terms {
+interface GrantAfterWait extends OperationOptions {
   readonly session: string
   readonly ttlMs: number
   readonly granted: Validity
@@ -102,12 +102,12 @@ interface Granted extends Terms {
  */
 export async function validAfterWait(
   context: ClientContext,
-  { session, ttlMs, granted, known, signal, timeoutMs }: Granted,
+  { session, ttlMs, granted, known, signal, timeoutMs }: GrantAfterWait,
 ): Promise<Validity | null> {
   const now = context.environment.clock.now()
   const { from: sentAt, ms: validForMs } = laterOf({ from: granted.sentAt, ms: granted.validForMs }, known, now)
-  if (isUseful(context, { sentAt, validForMs, ttlMs })) return granted
-  return renewForOne(context, { session, signal, timeoutMs }).catch((error: unknown) => {
+  if (hasUsableValidity(context, { sentAt, validForMs, ttlMs })) return granted
+  return renewDedicated(context, { session, signal, timeoutMs }).catch((error: unknown) => {
     if (!isHoldfastError(error)) throw error
     return null
   })

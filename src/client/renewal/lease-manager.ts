@@ -3,11 +3,11 @@
 // before it declares a loss, because after a blocked event loop there may be renewals that it has not seen yet.
 import { TransientMap } from '../../base/transient.ts'
 import type { RenewalHint } from '../calls/calls-connection.ts'
-import { laterOf, leftMs, lookEveryMs, marginMs, wasSuspended } from '../shared/clock.ts'
+import { laterOf, leftMs, suspensionCheckMs, marginMs, wasSuspended } from '../shared/clock.ts'
 import type { Clock, Instant, Period } from '../shared/clock.ts'
 import { howEnded, lockLost } from '../shared/endings.ts'
 import type { HoldfastError } from '../shared/errors.ts'
-import type { FromRenewer, LeaseName, LeaseToRenew, Renewed, ToRenewer, WhyLost } from './renewer-messages.ts'
+import type { FromRenewer, LeaseName, LeaseToRenew, LeaseRenewal, ToRenewer, LossReason } from './renewer-messages.ts'
 import type { OnLost, Trouble } from '../shared/types.ts'
 
 /** The exit code of a process that lost a lock acquired with `onLost: 'exit'`. */
@@ -45,7 +45,7 @@ export interface Lease {
    */
   readonly revoked?: (reason: string | undefined) => void
   /** Called when a session was renewed. `before` is its previous deadline. */
-  readonly renewed?: (renewal: Renewed, before: Period) => void
+  readonly renewed?: (renewal: LeaseRenewal, before: Period) => void
   /** Called when renewals are failing and less than a third of the TTL remains. */
   readonly late?: (trouble: Trouble) => void
 }
@@ -64,7 +64,7 @@ export interface LeaseHandle {
    * Stops renewing the lease, which is then lost at its deadline and triggers `onLost`, even if the manager has been
    * closed by then. Such a lease does not keep the process alive.
    */
-  letRunOut(): void
+  letExpire(): void
 }
 
 export interface LeaseManager {
@@ -88,10 +88,10 @@ export interface RenewerLink {
 export interface LinkEvents {
   received(message: FromRenewer): void
   /** The renewer has crashed or exited. */
-  broke(): void
+  crashed(): void
 }
 
-export interface LeaseManagerParts {
+export interface LeaseManagerDeps {
   readonly clock: Clock
   /** A pending timer keeps the process alive, so the process runs for as long as any lease is held. */
   setTimer(delayMs: number, fire: () => void): { cancel(): void }
@@ -113,12 +113,12 @@ interface ManagedLease {
 const reconnectAfterMs = { first: 100, max: 10_000 }
 
 export class RenewingLeaseManager implements LeaseManager {
-  readonly #parts: LeaseManagerParts
+  readonly #deps: LeaseManagerDeps
   /** Null until the first lease is held, and while the renewer is down. */
   #link: RenewerLink | null = null
   readonly #held = new TransientMap<number, ManagedLease>()
   /** Leases that were left to expire. The renewer enforces their deadlines, so they need no timer here. */
-  readonly #runningOut = new Map<number, ManagedLease>()
+  readonly #expiring = new Map<number, ManagedLease>()
   #lastId = 0
   /**
    * One timer for all leases, set while any is held. A timer per lease would add a fifth to the client's CPU cost of a
@@ -129,34 +129,34 @@ export class RenewingLeaseManager implements LeaseManager {
    * When the timer fires, and the earliest time at which a lease can expire. Both use the monotonic clock, so they are
    * only correct if the machine has not been suspended since `#awakeSince`.
    */
-  #looksAtMs = 0
+  #checksAtMs = 0
   #endsAtMs = Infinity
   #awakeSince: Instant
   #reconnectAfterMs = reconnectAfterMs.first
   #stage: 'idle' | 'connected' | 'broken' | 'closed' = 'idle'
   #isClosing = false
   /** Set once a lease is lost whose `onLost` ends the process. */
-  #isDoomed = false
+  #mustEndProcess = false
 
-  constructor(parts: LeaseManagerParts) {
-    this.#parts = parts
-    this.#awakeSince = parts.clock.now()
+  constructor(deps: LeaseManagerDeps) {
+    this.#deps = deps
+    this.#awakeSince = deps.clock.now()
   }
 
   hold(lease: Lease): LeaseHandle {
     const { sentAt, validForMs, before } = lease
     const id = ++this.#lastId
-    const now = this.#parts.clock.now()
+    const now = this.#deps.clock.now()
     const granted = { from: sentAt, ms: validForMs }
     const valid = before === undefined ? granted : laterOf(granted, before, now)
     const held: ManagedLease = { id, lease, valid }
     if (this.#stage === 'idle') this.#connect()
     this.#held.set(id, held)
-    this.#keep(held)
+    this.#sendToRenewer(held)
     const isFirst = this.#held.size === 1
     if (isFirst) this.#awakeSince = now
     this.#endsAtMs = Math.min(this.#endsAtMs, now.monotonicMs + this.#left(held, now))
-    if (isFirst || this.#endsAtMs < this.#looksAtMs) this.#lookInTime(now)
+    if (isFirst || this.#endsAtMs < this.#checksAtMs) this.#scheduleCheck(now)
     return {
       remainingMs: () => this.#remainingMs(id),
       valid: () => {
@@ -164,13 +164,13 @@ export class RenewingLeaseManager implements LeaseManager {
         return held.valid
       },
       forget: () => this.#forget(id),
-      letRunOut: () => this.#letRunOut(held),
+      letExpire: () => this.#letExpire(held),
     }
   }
 
   moveTo(cluster: string): void {
     this.#link?.post({ kind: 'moved', cluster })
-    for (const held of [...this.#held.values(), ...this.#runningOut.values()])
+    for (const held of [...this.#held.values(), ...this.#expiring.values()])
       if (this.#find(held.id) === held) this.#lose(held, { kind: 'moved' })
   }
 
@@ -186,8 +186,8 @@ export class RenewingLeaseManager implements LeaseManager {
 
   /** Stops the renewer, unless it may still have to kill the process. */
   async #closeLink(): Promise<void> {
-    if (this.#isDoomed) return
-    for (const { lease } of this.#runningOut.values()) if (lease.onLost !== 'abort') return
+    if (this.#mustEndProcess) return
+    for (const { lease } of this.#expiring.values()) if (lease.onLost !== 'abort') return
     const link = this.#link
     this.#stage = 'closed'
     this.#link = null
@@ -196,10 +196,10 @@ export class RenewingLeaseManager implements LeaseManager {
 
   #connect(): void {
     this.#stage = 'connected'
-    this.#link = this.#parts.connect({ received: (message) => this.#hear(message), broke: () => this.#reconnect() })
-    for (const held of this.#held.values()) this.#keep(held)
-    for (const held of this.#runningOut.values()) {
-      this.#keep(held)
+    this.#link = this.#deps.connect({ received: (message) => this.#onMessage(message), crashed: () => this.#reconnect() })
+    for (const held of this.#held.values()) this.#sendToRenewer(held)
+    for (const held of this.#expiring.values()) {
+      this.#sendToRenewer(held)
       this.#link.post({ kind: 'runOut', id: held.id })
     }
   }
@@ -216,15 +216,15 @@ export class RenewingLeaseManager implements LeaseManager {
       this.#stage = 'idle'
       if (!this.#isIdle) this.#connect()
     }
-    this.#parts.setTimer(this.#reconnectAfterMs, begin)
+    this.#deps.setTimer(this.#reconnectAfterMs, begin)
     this.#reconnectAfterMs = Math.min(2 * this.#reconnectAfterMs, reconnectAfterMs.max)
   }
 
   get #isIdle(): boolean {
-    return this.#held.size === 0 && this.#runningOut.size === 0
+    return this.#held.size === 0 && this.#expiring.size === 0
   }
 
-  #keep({ id, lease: { what, ttlMs, onLost }, valid }: ManagedLease): void {
+  #sendToRenewer({ id, lease: { what, ttlMs, onLost }, valid }: ManagedLease): void {
     const lease: LeaseToRenew = { id, what, ttlMs, valid, onLost }
     this.#link?.post({ kind: 'hold', lease })
   }
@@ -233,7 +233,7 @@ export class RenewingLeaseManager implements LeaseManager {
     this.#readMessages()
     const held = this.#find(id)
     if (held === undefined) return 0
-    const remainingMs = this.#left(held, this.#parts.clock.now())
+    const remainingMs = this.#left(held, this.#deps.clock.now())
     if (remainingMs > 0) return remainingMs
     this.#link?.post({ kind: 'givenUp', id })
     this.#lose(held, { kind: 'deadline', lastFailure: held.late?.valid === held.valid ? held.late.why : null })
@@ -247,19 +247,19 @@ export class RenewingLeaseManager implements LeaseManager {
     if (this.#isClosing && this.#held.size === 0) void this.#closeLink()
   }
 
-  #letRunOut(held: ManagedLease): void {
+  #letExpire(held: ManagedLease): void {
     if (!this.#held.has(held.id)) return
     this.#drop(held.id)
-    this.#runningOut.set(held.id, held)
+    this.#expiring.set(held.id, held)
     this.#link?.post({ kind: 'runOut', id: held.id })
   }
 
   #find(id: number): ManagedLease | undefined {
-    return this.#held.get(id) ?? this.#runningOut.get(id)
+    return this.#held.get(id) ?? this.#expiring.get(id)
   }
 
   #drop(id: number): void {
-    this.#runningOut.delete(id)
+    this.#expiring.delete(id)
     this.#held.delete(id)
     if (this.#held.size > 0) return
     this.#timer?.cancel()
@@ -270,23 +270,23 @@ export class RenewingLeaseManager implements LeaseManager {
     return leftMs(valid, now) - marginMs(lease.ttlMs)
   }
 
-  #lookInTime(now: Instant): void {
+  #scheduleCheck(now: Instant): void {
     const endsInMs = this.#endsAtMs - now.monotonicMs
-    const delayMs = Math.max(1, now.sinceBootMs === null ? endsInMs : Math.min(endsInMs, lookEveryMs))
-    this.#looksAtMs = now.monotonicMs + delayMs
+    const delayMs = Math.max(1, now.sinceBootMs === null ? endsInMs : Math.min(endsInMs, suspensionCheckMs))
+    this.#checksAtMs = now.monotonicMs + delayMs
     this.#timer?.cancel()
-    this.#timer = this.#parts.setTimer(delayMs, () => this.#look())
+    this.#timer = this.#deps.setTimer(delayMs, () => this.#checkDeadlines())
   }
 
   /**
    * Checks the deadlines. The renewer also detects suspensions, but may not be scheduled first when the machine
    * resumes.
    */
-  #look(): void {
-    const now = this.#parts.clock.now()
+  #checkDeadlines(): void {
+    const now = this.#deps.clock.now()
     const wasAsleep = wasSuspended({ from: this.#awakeSince, to: now })
     if (wasAsleep) this.#awakeSince = now
-    if (!wasAsleep && now.monotonicMs < this.#endsAtMs) return this.#lookInTime(now)
+    if (!wasAsleep && now.monotonicMs < this.#endsAtMs) return this.#scheduleCheck(now)
     let endsAtMs = Infinity
     const lastId = this.#lastId
     try {
@@ -299,20 +299,20 @@ export class RenewingLeaseManager implements LeaseManager {
       else this.#endsAtMs = now.monotonicMs
     } finally {
       // Reschedule even if a `lost` callback threw, so that the other leases are still checked.
-      if (this.#held.size > 0) this.#lookInTime(now)
+      if (this.#held.size > 0) this.#scheduleCheck(now)
     }
   }
 
   #readMessages(): void {
     for (let message = this.#link?.receive(); message !== undefined; message = this.#link?.receive())
-      this.#hear(message)
+      this.#onMessage(message)
   }
 
-  #hear(message: FromRenewer): void {
+  #onMessage(message: FromRenewer): void {
     this.#reconnectAfterMs = reconnectAfterMs.first
     switch (message.kind) {
       case 'renewed': {
-        const now = this.#parts.clock.now()
+        const now = this.#deps.clock.now()
         for (const renewal of message.leases) {
           const held = this.#find(renewal.id)
           if (held === undefined) continue
@@ -326,7 +326,7 @@ export class RenewingLeaseManager implements LeaseManager {
         this.#find(message.id)?.lease.revoked?.(message.reason)
         return
       case 'late':
-        this.#tellLate(message.id, message.why)
+        this.#reportLate(message.id, message.why)
         return
       case 'lost': {
         const held = this.#find(message.id)
@@ -336,12 +336,12 @@ export class RenewingLeaseManager implements LeaseManager {
     }
   }
 
-  #tellLate(id: number, why: string | null): void {
+  #reportLate(id: number, why: string | null): void {
     const held = this.#held.get(id)
     if (held === undefined) return
     held.late = { valid: held.valid, why }
     const { what, late } = held.lease
-    const leftMs = Math.max(0, Math.round(this.#left(held, this.#parts.clock.now())))
+    const leftMs = Math.max(0, Math.round(this.#left(held, this.#deps.clock.now())))
     const [name, which] =
       what.kind === 'lock'
         ? [`lock ${what.lock}`, { lock: what.lock }]
@@ -350,18 +350,18 @@ export class RenewingLeaseManager implements LeaseManager {
     late?.({ kind: 'renewal_late', message, ...which })
   }
 
-  #lose(held: ManagedLease, why: WhyLost): void {
+  #lose(held: ManagedLease, why: LossReason): void {
     this.#drop(held.id)
-    this.#isDoomed ||= held.lease.onLost !== 'abort'
+    this.#mustEndProcess ||= held.lease.onLost !== 'abort'
     try {
       held.lease.lost(reasonOf(held.lease, why))
     } finally {
-      if (held.lease.onLost === 'exit') this.#parts.exit(lostExitCode)
+      if (held.lease.onLost === 'exit') this.#deps.exit(lostExitCode)
     }
   }
 }
 
-function reasonOf({ what }: Lease, why: WhyLost): HoldfastError {
+function reasonOf({ what }: Lease, why: LossReason): HoldfastError {
   const named =
     what.kind === 'lock'
       ? { what: `lock ${what.lock}`, lock: what.lock, token: what.token }

@@ -16,7 +16,7 @@ export interface Mailbox {
   /** Called by the reader before it sleeps, so that the writer must wake it. Returns false if a message has arrived. */
   fallAsleep(): boolean
   /** Whether the reader is asleep and the writer must wake it. Returns true only once per sleep. */
-  isToBeWoken(): boolean
+  needsWakeUp(): boolean
 }
 
 /** Creates a mailbox of this many bytes, or opens the other end of an existing one. */
@@ -72,6 +72,6 @@ export function openMailbox(memoryOrBytes: SharedArrayBuffer | number): Mailbox 
       // A message written before the flag was set triggers no wake-up, so check again.
       return usedBytes() === 0 || Atomics.exchange(header, asleep, 0) === 0
     },
-    isToBeWoken: () => Atomics.exchange(header, asleep, 0) === 1,
+    needsWakeUp: () => Atomics.exchange(header, asleep, 0) === 1,
   }
 }

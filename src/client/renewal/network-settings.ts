@@ -13,7 +13,7 @@ export interface NetworkSettings {
   readonly addressOrder: ReturnType<typeof dns.getDefaultResultOrder>
   readonly triesAllAddresses: boolean
   /** Trusted CA certificates in PEM. Null on Node.js versions that cannot list them, where trust is process-wide. */
-  readonly authorities: readonly string[] | null
+  readonly caCertificates: readonly string[] | null
 }
 
 /** These functions exist since Node.js 22.19 and 24.5. */
@@ -35,7 +35,7 @@ export function networkSettings({ isSecure }: { readonly isSecure: boolean }): N
     ciphers: tls.DEFAULT_CIPHERS,
     addressOrder: dns.getDefaultResultOrder(),
     triesAllAddresses: net.getDefaultAutoSelectFamily(),
-    authorities: isSecure && canSet ? (trust.getCACertificates?.('default') ?? null) : null,
+    caCertificates: isSecure && canSet ? (trust.getCACertificates?.('default') ?? null) : null,
   }
 }
 
@@ -46,5 +46,5 @@ export function useNetworkSettings(settings: NetworkSettings): void {
   tls.DEFAULT_CIPHERS = settings.ciphers
   dns.setDefaultResultOrder(settings.addressOrder)
   net.setDefaultAutoSelectFamily(settings.triesAllAddresses)
-  if (settings.authorities !== null) trust.setDefaultCACertificates?.(settings.authorities)
+  if (settings.caCertificates !== null) trust.setDefaultCACertificates?.(settings.caCertificates)
 }

@@ -5,7 +5,7 @@ import type { RenewalHint } from '../calls/calls-connection.ts'
 import type { LeaseName, ToRenewer } from './renewer-messages.ts'
 import type { OnLost } from '../shared/types.ts'
 
-export type Packed =
+export type PackedMessage =
   /** `forget`: the lease ID. */
   | number
   /** `moved`: the ID of the new cluster. */
@@ -28,9 +28,9 @@ export type Packed =
   | RenewalHint
 
 /** A message without content that wakes the renewal thread to read its mailbox. */
-export const wakeUp: Packed = 0
+export const wakeUp: PackedMessage = 0
 
-export function packed(message: ToRenewer): Packed {
+export function pack(message: ToRenewer): PackedMessage {
   switch (message.kind) {
     case 'forget':
       return message.id
@@ -51,7 +51,7 @@ export function packed(message: ToRenewer): Packed {
   }
 }
 
-export function unpacked(message: Packed): ToRenewer {
+export function unpack(message: PackedMessage): ToRenewer {
   if (typeof message === 'number') return { kind: 'forget', id: message }
   if (typeof message === 'string') return { kind: 'moved', cluster: message }
   if ('tokens' in message) return { kind: 'hint', hint: message }

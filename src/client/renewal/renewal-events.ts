@@ -1,4 +1,4 @@
-import type { ExchangeAnswer } from '../calls/exchange.ts'
+import type { ExchangeResponse } from '../calls/exchange.ts'
 import type { FromRenewer, ToRenewer } from './renewer-messages.ts'
 
 /** An output of the renewal state machine, which the renewer performs. */
@@ -21,11 +21,11 @@ export type Action =
 /** An input of the renewal state machine. */
 export type RenewalEvent =
   | ToRenewer
-  | { readonly kind: 'answered'; readonly renewal: number; readonly response: NodeAnswer }
+  | { readonly kind: 'answered'; readonly renewal: number; readonly response: NodeResponse }
   | { readonly kind: 'failed'; readonly renewal: number; readonly failure: RenewalFailure }
 
 /** A response with the headers that name the cluster and its leader. */
-export type NodeAnswer = Omit<ExchangeAnswer, 'retryAfterMs'>
+export type NodeResponse = Omit<ExchangeResponse, 'retryAfterMs'>
 
 export interface RenewalFailure {
   readonly why: string

@@ -1,9 +1,9 @@
 import { leftMs } from '../shared/clock.ts'
 import type { Instant } from '../shared/clock.ts'
 import { lostInMs, noteSent } from './renewed-lease.ts'
-import type { RenewedLease } from './renewed-lease.ts'
+import type { TrackedLease } from './renewed-lease.ts'
 import type { Action } from './renewal-events.ts'
-import { lookInTime } from './renewal-state.ts'
+import { scheduleScan } from './renewal-state.ts'
 import type { RenewalState } from './renewal-state.ts'
 
 /**
@@ -20,7 +20,7 @@ const sessionsMax = 1000
 const timeoutMaxMs = 10_000
 
 /** Starts a renewal of one lock, or of all sessions that are due now or soon. */
-export function renew(state: RenewalState, first: RenewedLease, now: Instant): Action {
+export function renew(state: RenewalState, first: TrackedLease, now: Instant): Action {
   const leases = first.what.kind === 'lock' ? [first] : sessionsDueSoon(state, first, now)
   const endpoint = endpointFor(state, first, now)
   const number = ++state.lastRenewal
@@ -30,7 +30,7 @@ export function renew(state: RenewalState, first: RenewedLease, now: Instant): A
   let timeoutMs = 0
   for (const lease of leases) {
     noteSent(lease, endpoint, now)
-    lookInTime(state, lease, now)
+    scheduleScan(state, lease, now)
     timeoutMs = Math.max(timeoutMs, lostInMs(lease, now))
   }
   return {
@@ -43,7 +43,7 @@ export function renew(state: RenewalState, first: RenewedLease, now: Instant): A
 }
 
 /** Collects the sessions that are due now or soon, to renew them in as few requests as possible. */
-function sessionsDueSoon(state: RenewalState, first: RenewedLease, now: Instant): readonly RenewedLease[] {
+function sessionsDueSoon(state: RenewalState, first: TrackedLease, now: Instant): readonly TrackedLease[] {
   const found = [first]
   for (const lease of state.leases.values()) {
     if (lease === first || lease.what.kind !== 'session' || lease.stage !== 'held') continue
@@ -58,20 +58,20 @@ function sessionsDueSoon(state: RenewalState, first: RenewedLease, now: Instant)
  * Picks another endpoint if the previous one failed or has not responded. Unanswered renewals stop counting toward the
  * concurrency limit, so that they do not block others.
  */
-function endpointFor(state: RenewalState, lease: RenewedLease, now: Instant): string {
-  const silent = lease.underWay > 0 ? lease.asked : null
+function endpointFor(state: RenewalState, lease: TrackedLease, now: Instant): string {
+  const silent = lease.underWay > 0 ? lease.lastEndpoint : null
   if (silent !== null) {
-    state.endpoints.failed(silent, now.monotonicMs)
+    state.endpoints.recordFailure(silent, now.monotonicMs)
     for (const renewal of state.renewals.values()) {
       if (renewal.isSilent || !renewal.leases.includes(lease.id)) continue
       renewal.isSilent = true
       state.awaited--
     }
   }
-  return state.endpoints.next({ hops: 0, last: null, avoid: lease.asked }, now.monotonicMs)
+  return state.endpoints.next({ hops: 0, last: null, avoid: lease.lastEndpoint }, now.monotonicMs)
 }
 
-function callFor(leases: readonly RenewedLease[], { what }: RenewedLease): { path: string; body: unknown } {
+function callFor(leases: readonly TrackedLease[], { what }: TrackedLease): { path: string; body: unknown } {
   if (what.kind === 'lock') {
     return { path: `/v1/locks/${encodeURIComponent(what.lock)}/renew`, body: { token: what.token } }
   }

@@ -6,14 +6,14 @@
 // a different endpoint, and each response counts from when its own request was sent. Only a response that names the
 // same session or token moves a deadline, and never earlier.
 import type { RenewalHint } from '../calls/calls-connection.ts'
-import { leftMs, lookEveryMs } from '../shared/clock.ts'
+import { leftMs, suspensionCheckMs } from '../shared/clock.ts'
 import type { Instant, Period } from '../shared/clock.ts'
 import { becomesLate, lostInMs, makeDue, startRenewing } from './renewed-lease.ts'
-import type { RenewedLease } from './renewed-lease.ts'
+import type { TrackedLease } from './renewed-lease.ts'
 import type { Action, RenewalEvent } from './renewal-events.ts'
-import { takeResult } from './renewal-results.ts'
+import { applyResult } from './renewal-results.ts'
 import { renew } from './renewal-sending.ts'
-import { examinationPauseMs, endRenewal, leasesOf, lookInTime, lose, loseAll, markLost, tell } from './renewal-state.ts'
+import { scanIntervalMs, endRenewal, leasesOf, scheduleScan, lose, loseAll, markLost, notify } from './renewal-state.ts'
 import type { RenewalState } from './renewal-state.ts'
 import type { LeaseToRenew } from './renewer-messages.ts'
 import { applyTaken } from './taken-leases.ts'
@@ -22,12 +22,12 @@ const awaitedMax = 64
 /**
  * The minimum interval between scans. With thousands of leases some are always due, and each would cause a full scan.
  */
-const lookPauseMs = 10
+const scanIntervalMinMs = 10
 /** The maximum number of actions that one scan queues, because `shift` is slow on a long array. */
 const actionsMax = 1000
 
 /** Applies a message from the user's thread, or the result of a renewal. */
-export function take(state: RenewalState, event: RenewalEvent, now: Instant): void {
+export function handleEvent(state: RenewalState, event: RenewalEvent, now: Instant): void {
   switch (event.kind) {
     case 'hold':
       return hold(state, event.lease, now)
@@ -51,7 +51,7 @@ export function take(state: RenewalState, event: RenewalEvent, now: Instant): vo
       return renewEarly(state, event.hint, now)
     case 'answered':
     case 'failed':
-      return takeResult(state, event, now)
+      return applyResult(state, event, now)
   }
 }
 
@@ -59,7 +59,7 @@ export function take(state: RenewalState, event: RenewalEvent, now: Instant): vo
 function hold(state: RenewalState, lease: LeaseToRenew, now: Instant): void {
   const renewed = startRenewing(lease)
   state.leases.set(lease.id, renewed)
-  lookInTime(state, renewed, now)
+  scheduleScan(state, renewed, now)
   applyTaken(state, renewed, now)
 }
 
@@ -73,7 +73,7 @@ function renewEarly(state: RenewalState, hint: RenewalHint, now: Instant): void 
     const { what } = lease
     if (!named.has(what.kind === 'lock' ? what.token : what.session)) continue
     makeDue(lease, now)
-    lookInTime(state, lease, now)
+    scheduleScan(state, lease, now)
   }
 }
 
@@ -87,42 +87,42 @@ function forget(state: RenewalState, id: number, now: Instant): void {
   for (const [number, renewal] of state.renewals) {
     if (!renewal.leases.includes(id)) continue
     endRenewal(state, number, renewal)
-    state.toDo.push({ kind: 'cancel', renewal: number })
+    state.actions.push({ kind: 'cancel', renewal: number })
     for (const other of leasesOf(state, renewal)) {
       makeDue(other, now)
-      lookInTime(state, other, now)
+      scheduleScan(state, other, now)
     }
   }
 }
 
 /** Returns the next action to perform now, or `sleep` if there is none. */
-export function next(state: RenewalState, now: Instant): Action {
-  if (state.toDo.length === 0 && (state.quiet === null || leftMs(state.quiet, now) <= 0)) state.quiet = look(state, now)
-  const first = state.toDo.shift() ?? renewDue(state, now)
+export function nextAction(state: RenewalState, now: Instant): Action {
+  if (state.actions.length === 0 && (state.quiet === null || leftMs(state.quiet, now) <= 0)) state.quiet = scan(state, now)
+  const first = state.actions.shift() ?? renewDue(state, now)
   if (first !== null) return first
   const quietForMs = state.quiet === null ? 0 : leftMs(state.quiet, now)
   return { kind: 'sleep', forMs: Math.max(1, quietForMs) }
 }
 
 /** Scans all leases, queues the resulting actions, and returns the period until the next scan. */
-function look(state: RenewalState, now: Instant): Period {
-  const due: { readonly lease: RenewedLease; readonly rank: number }[] = []
-  let deadlineMs = state.leases.size === 0 || now.sinceBootMs === null ? Infinity : lookEveryMs
+function scan(state: RenewalState, now: Instant): Period {
+  const due: { readonly lease: TrackedLease; readonly rank: number }[] = []
+  let deadlineMs = state.leases.size === 0 || now.sinceBootMs === null ? Infinity : suspensionCheckMs
   let dueMs = Infinity
   for (const lease of state.leases.values()) {
-    if (state.toDo.length >= actionsMax) return { from: now, ms: 0 }
+    if (state.actions.length >= actionsMax) return { from: now, ms: 0 }
     const endsInMs = lease.endAt === null ? Infinity : leftMs(lease.endAt, now)
-    if (endsInMs <= 0) state.toDo.push(kill(lease))
+    if (endsInMs <= 0) state.actions.push(kill(lease))
     else deadlineMs = Math.min(deadlineMs, endsInMs)
     if (lease.stage === 'lost') continue
     const heldForMs = lostInMs(lease, now)
     if (heldForMs <= 0) {
-      state.toDo.push(lose(state, lease, { kind: 'deadline', lastFailure: lease.lastFailure }))
+      state.actions.push(lose(state, lease, { kind: 'deadline', lastFailure: lease.lastFailure }))
       continue
     }
     deadlineMs = Math.min(deadlineMs, heldForMs)
     if (lease.stage === 'running_out') continue
-    if (becomesLate(lease, heldForMs)) state.toDo.push(tell({ kind: 'late', id: lease.id, why: lease.lastFailure }))
+    if (becomesLate(lease, heldForMs)) state.actions.push(notify({ kind: 'late', id: lease.id, why: lease.lastFailure }))
     const dueInMs = leftMs(lease.due, now)
     if (dueInMs <= 0) due.push({ lease, rank: urgencyRank(lease, heldForMs) })
     else dueMs = Math.min(dueMs, dueInMs)
@@ -131,7 +131,7 @@ function look(state: RenewalState, now: Instant): Period {
     .sort((one, other) => one.rank - other.rank)
     .reverse()
     .map(({ lease }) => lease)
-  return { from: now, ms: Math.min(deadlineMs, Math.max(dueMs, lookPauseMs, examinationPauseMs(state))) }
+  return { from: now, ms: Math.min(deadlineMs, Math.max(dueMs, scanIntervalMinMs, scanIntervalMs(state))) }
 }
 
 /**
@@ -139,7 +139,7 @@ function look(state: RenewalState, now: Instant): Period {
  * that renewal's concurrency slot. Then come the leases closest to their deadline. A lease that is nearly lost comes
  * last, because its response would arrive too late and it would delay the others.
  */
-function urgencyRank({ ttlMs, underWay }: RenewedLease, heldForMs: number): number {
+function urgencyRank({ ttlMs, underWay }: TrackedLease, heldForMs: number): number {
   if (underWay > 0) return 0
   return heldForMs < ttlMs / 8 ? ttlMs + heldForMs : heldForMs
 }
@@ -156,7 +156,7 @@ function renewDue(state: RenewalState, now: Instant): Action | null {
   return null
 }
 
-function kill(lease: RenewedLease): Action {
+function kill(lease: TrackedLease): Action {
   lease.endAt = null
   return { kind: 'kill' }
 }

@@ -6,10 +6,10 @@ import { existsSync } from 'node:fs'
 import { MessageChannel, receiveMessageOnPort, Worker } from 'node:worker_threads'
 import type { MessagePort } from 'node:worker_threads'
 import { systemClock } from '../shared/clock.ts'
-import { Exchanges, processParts } from '../calls/exchanges.ts'
+import { Transports, systemTransportDeps } from '../calls/exchanges.ts'
 import type { FromRenewer } from './renewer-messages.ts'
 import { renewInThisThread } from './same-thread-renewal.ts'
-import { packed, wakeUp } from './packed-messages.ts'
+import { pack, wakeUp } from './packed-messages.ts'
 import { RenewingLeaseManager } from './lease-manager.ts'
 import type { LeaseManager, RenewalOptions, LinkEvents, RenewerLink } from './lease-manager.ts'
 import { openMailbox } from './mailbox.ts'
@@ -20,12 +20,12 @@ import { workerText } from './worker-text.ts'
 import { noCredentials } from '../shared/credentials.ts'
 import type { CredentialSources } from '../shared/credentials.ts'
 
-interface RenewerSetup extends RenewalOptions {
+interface ThreadOptions extends RenewalOptions {
   readonly credentials: CredentialSources
 }
 
 /** The `workerData` of the thread. */
-export interface WorkerData extends RenewerSetup {
+export interface WorkerData extends ThreadOptions {
   readonly port: MessagePort
   readonly mailbox: SharedArrayBuffer
   readonly network: NetworkSettings
@@ -35,10 +35,10 @@ export interface WorkerData extends RenewerSetup {
 const mailboxBytes = 512 * 1024
 
 export function workerLeaseManager(renewal: RenewalOptions, credentials = noCredentials): LeaseManager {
-  const programs = threadPrograms()
-  const neverBegan = (error: unknown): void => {
-    programs.shift()
-    if (programs.length > 0) return
+  const sources = threadPrograms()
+  const failedToStart = (error: unknown): void => {
+    sources.shift()
+    if (sources.length > 0) return
     const why = error instanceof Error ? error.message : String(error)
     warn(
       `no thread could be started to renew locks (${why}): the current thread renews them, and loses them if it is blocked`,
@@ -47,10 +47,10 @@ export function workerLeaseManager(renewal: RenewalOptions, credentials = noCred
   const connect = (events: LinkEvents): RenewerLink => {
     const options = { credentials, ...renewal }
     try {
-      const [program] = programs
-      if (program !== undefined) return connectToThread(program, options, { ...events, neverBegan })
+      const [source] = sources
+      if (source !== undefined) return connectToThread(source, options, { ...events, failedToStart })
     } catch (error) {
-      neverBegan(error)
+      failedToStart(error)
     }
     return connectToThisThread(options, events)
   }
@@ -74,11 +74,11 @@ function threadPrograms(): (URL | string)[] {
   // Some bundlers leave `import.meta.url` undefined.
   const here: unknown = import.meta.url
   const hasFile = typeof here === 'string' && existsSync(new URL('./renewal-worker.js', import.meta.url))
-  const programs = [
+  const sources = [
     ...(hasFile ? [new URL('./renewal-worker.js', import.meta.url)] : []),
     ...(workerText === null ? [] : [workerText]),
   ]
-  if (programs.length > 0) return programs
+  if (sources.length > 0) return sources
   throw new Error(
     'holdfast/client renews locks in a worker thread, and the file of that thread, renewal-worker.js, is missing: tell your ' +
       'bundler not to bundle holdfast (esbuild: --external:holdfast, webpack: externals, Next.js: serverExternalPackages)',
@@ -89,8 +89,8 @@ function warn(text: string): void {
   process.emitWarning(text, 'HoldfastWarning')
 }
 
-function connectToThisThread(options: RenewerSetup, events: LinkEvents): RenewerLink {
-  const exchanges = new Exchanges(processParts(options.credentials))
+function connectToThisThread(options: ThreadOptions, events: LinkEvents): RenewerLink {
+  const exchanges = new Transports(systemTransportDeps(options.credentials))
   const link = renewInThisThread(options, renewingProcess(exchanges), events)
   return {
     ...link,
@@ -103,16 +103,16 @@ function connectToThisThread(options: RenewerSetup, events: LinkEvents): Renewer
 
 interface ThreadEvents extends LinkEvents {
   /** The thread could not be started from this source, so retrying it is pointless. `crashed` is called next. */
-  neverBegan(error: unknown): void
+  failedToStart(error: unknown): void
 }
 
-function connectToThread(program: URL | string, options: RenewerSetup, events: ThreadEvents): RenewerLink {
+function connectToThread(source: URL | string, options: ThreadOptions, events: ThreadEvents): RenewerLink {
   const { port1, port2 } = new MessageChannel()
   const mailbox = openMailbox(mailboxBytes)
   const network = networkSettings({ isSecure: options.endpoints.some((endpoint) => endpoint.startsWith('https:')) })
   const workerData: WorkerData = { ...options, port: port2, mailbox: mailbox.memory, network }
-  const worker = new Worker(program, {
-    eval: typeof program === 'string',
+  const worker = new Worker(source, {
+    eval: typeof source === 'string',
     name: 'holdfast renewals',
     workerData,
     transferList: [port2],
@@ -125,7 +125,7 @@ function connectToThread(program: URL | string, options: RenewerSetup, events: T
     stderr: true,
   })
   worker.unref()
-  let hasBegun = false
+  let hasStarted = false
   let isOver = false
   let isFull = false
   const broke = (tell: () => void): void => {
@@ -133,14 +133,14 @@ function connectToThread(program: URL | string, options: RenewerSetup, events: T
     isOver = true
     port1.close()
     tell()
-    events.broke()
+    events.crashed()
   }
   const ended = (why: string): void =>
     broke(() => warn(`the thread that renews locks ended (${why}); starting another`))
   // Wait for a message instead of `online`, which fires before the thread has loaded its modules. Loading can fail if
   // they are inside an archive or a deployment has replaced them.
-  worker.once('message', () => (hasBegun = true))
-  worker.on('error', (error) => (hasBegun ? ended(error.message) : broke(() => events.neverBegan(error))))
+  worker.once('message', () => (hasStarted = true))
+  worker.on('error', (error) => (hasStarted ? ended(error.message) : broke(() => events.failedToStart(error))))
   worker.on('exit', (code) => ended(`exit code ${code}`))
   port1.on('message', (message: FromRenewer) => events.received(message))
   port1.unref()
@@ -148,9 +148,9 @@ function connectToThread(program: URL | string, options: RenewerSetup, events: T
     post: (message) => {
       // Once the mailbox has overflowed, all messages use the port. The thread drains the mailbox first, which
       // preserves their order.
-      isFull ||= !mailbox.put(JSON.stringify(packed(message)))
-      if (isFull) port1.postMessage(packed(message))
-      else if (mailbox.isToBeWoken()) port1.postMessage(wakeUp)
+      isFull ||= !mailbox.put(JSON.stringify(pack(message)))
+      if (isFull) port1.postMessage(pack(message))
+      else if (mailbox.needsWakeUp()) port1.postMessage(wakeUp)
     },
     receive: () => {
       const received: { readonly message: FromRenewer } | undefined = receiveMessageOnPort(port1)

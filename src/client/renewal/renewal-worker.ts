@@ -4,9 +4,9 @@
 // While messages keep arriving, the thread polls its mailbox often enough for any renewal or deadline. After a quiet
 // period it sleeps until the user's thread wakes it.
 import { parentPort, receiveMessageOnPort, workerData } from 'node:worker_threads'
-import { Exchanges, processParts } from '../calls/exchanges.ts'
-import { unpacked, wakeUp } from './packed-messages.ts'
-import type { Packed } from './packed-messages.ts'
+import { Transports, systemTransportDeps } from '../calls/exchanges.ts'
+import { unpack, wakeUp } from './packed-messages.ts'
+import type { PackedMessage } from './packed-messages.ts'
 import type { WorkerData } from './renewal-thread.ts'
 import { openMailbox } from './mailbox.ts'
 import { useNetworkSettings } from './network-settings.ts'
@@ -16,54 +16,54 @@ import { renewingProcess } from './renewing-process.ts'
 const { port, mailbox: memory, network, credentials, ...options }: WorkerData = workerData
 useNetworkSettings(network)
 /** The mailbox polling interval, which is short compared with the minimum TTL. */
-const lookEveryMs = 25
-const looksUntilSleep = 40
+const pollIntervalMs = 25
+const pollsUntilSleep = 40
 const mailbox = openMailbox(memory)
 /** Messages that arrived as port events and have not been processed yet. */
-const arrived: Packed[] = []
+const arrived: PackedMessage[] = []
 
-const exchanges = new Exchanges(processParts(credentials))
+const exchanges = new Transports(systemTransportDeps(credentials))
 const renewer = new Renewer(options, {
   ...renewingProcess(exchanges),
   receive: () => {
     const message = fromMailbox() ?? arrived.shift() ?? read()
-    return message === undefined ? undefined : unpacked(message)
+    return message === undefined ? undefined : unpack(message)
   },
   post: (message) => port.postMessage(message),
 })
 
-let looksInVain = 0
-let looking: NodeJS.Timeout | null = null
+let emptyPolls = 0
+let pollTimer: NodeJS.Timeout | null = null
 parentPort?.postMessage('began')
-look()
+poll()
 
 port.on('message', onMessage)
 exchanges.onHint = onMessage
 
-function onMessage(message: Packed): void {
+function onMessage(message: PackedMessage): void {
   if (message !== wakeUp) arrived.push(message)
-  looksInVain = 0
-  look()
+  emptyPolls = 0
+  poll()
 }
 
-function look(): void {
-  if (looking !== null) clearTimeout(looking)
-  looking = null
-  looksInVain = mailbox.isEmpty() && arrived.length === 0 ? looksInVain + 1 : 0
+function poll(): void {
+  if (pollTimer !== null) clearTimeout(pollTimer)
+  pollTimer = null
+  emptyPolls = mailbox.isEmpty() && arrived.length === 0 ? emptyPolls + 1 : 0
   renewer.run()
-  if (looksInVain >= looksUntilSleep && mailbox.fallAsleep()) return
-  looking = setTimeout(look, lookEveryMs)
+  if (emptyPolls >= pollsUntilSleep && mailbox.fallAsleep()) return
+  pollTimer = setTimeout(poll, pollIntervalMs)
 }
 
-function fromMailbox(): Packed | undefined {
+function fromMailbox(): PackedMessage | undefined {
   const text = mailbox.take()
   return text === undefined ? undefined : JSON.parse(text)
 }
 
 /** Reads from the port synchronously, without waiting for its `message` event. */
-function read(): Packed | undefined {
+function read(): PackedMessage | undefined {
   for (;;) {
-    const received: { readonly message: Packed } | undefined = receiveMessageOnPort(port)
+    const received: { readonly message: PackedMessage } | undefined = receiveMessageOnPort(port)
     if (received?.message !== wakeUp) return received?.message
   }
 }

@@ -34,14 +34,14 @@ export type ToRenewer =
   | { readonly kind: 'moved'; readonly cluster: string }
 
 export type FromRenewer =
-  | { readonly kind: 'renewed'; readonly sentAt: Instant; readonly leases: readonly Renewed[] }
+  | { readonly kind: 'renewed'; readonly sentAt: Instant; readonly leases: readonly LeaseRenewal[] }
   /** The lease is still held, but its renewals are failing. */
   | { readonly kind: 'late'; readonly id: number; readonly why: string | null }
   /** The lease was revoked. It is held until its current deadline, which no renewal extends. */
   | { readonly kind: 'revoked'; readonly id: number; readonly reason: string | undefined }
-  | { readonly kind: 'lost'; readonly id: number; readonly why: WhyLost }
+  | { readonly kind: 'lost'; readonly id: number; readonly why: LossReason }
 
-export interface Renewed {
+export interface LeaseRenewal {
   readonly id: number
   /** How long the lease is valid, counted from `sentAt`. */
   readonly validForMs: number
@@ -53,7 +53,7 @@ export interface Renewed {
   readonly taken?: readonly TakenGrant[]
 }
 
-export type WhyLost =
+export type LossReason =
   /** No renewal succeeded before the safety margin. `lastFailure` says why the last one failed. */
   | { readonly kind: 'deadline'; readonly lastFailure: string | null }
   /** Most endpoints now belong to a different cluster than the one that granted the lease. */

@@ -4,11 +4,11 @@ import type { FromRenewer, ToRenewer } from './renewer-messages.ts'
 import { RenewingLeaseManager } from './lease-manager.ts'
 import type { LeaseManager, RenewalOptions, LinkEvents, RenewerLink } from './lease-manager.ts'
 import { Renewer } from './renewer.ts'
-import type { RenewerParts } from './renewer.ts'
+import type { RenewerDeps } from './renewer.ts'
 import type { Platform } from '../calls/platform.ts'
 import { sendBy } from './renewal-exchange.ts'
 
-export interface SameThreadParts {
+export interface SameThreadDeps {
   readonly environment: Pick<Platform, 'clock' | 'setTimer' | 'random' | 'exchange'>
   /** The actions of `onLost`: a normal exit, and an immediate kill. */
   readonly exit: (code: number) => void
@@ -17,7 +17,7 @@ export interface SameThreadParts {
 
 export function sameThreadLeaseManager(
   options: RenewalOptions,
-  { environment, exit, kill }: SameThreadParts,
+  { environment, exit, kill }: SameThreadDeps,
 ): LeaseManager {
   const { clock, random } = environment
   const setTimer = (delayMs: number, fire: () => void) => environment.setTimer(delayMs, fire)
@@ -33,7 +33,7 @@ export function sameThreadLeaseManager(
 /** Runs the renewer in this thread. */
 export function renewInThisThread(
   options: RenewalOptions,
-  parts: Omit<RenewerParts, 'receive' | 'post'>,
+  deps: Omit<RenewerDeps, 'receive' | 'post'>,
   events: LinkEvents,
 ): RenewerLink {
   const { toRenewer, fromRenewer }: { toRenewer: ToRenewer[]; fromRenewer: FromRenewer[] } = {
@@ -42,7 +42,7 @@ export function renewInThisThread(
   }
   let isClosed = false
   const renewer = new Renewer(options, {
-    ...parts,
+    ...deps,
     receive: () => toRenewer.shift(),
     post: (message) => {
       fromRenewer.push(message)

@@ -2,8 +2,8 @@ import type { TakenGrant } from '../calls/answers.ts'
 import { leftMs } from '../shared/clock.ts'
 import type { Instant } from '../shared/clock.ts'
 import { cutShort, noteEnded } from './renewed-lease.ts'
-import type { RenewedLease } from './renewed-lease.ts'
-import { lookInTime, lose } from './renewal-state.ts'
+import type { TrackedLease } from './renewed-lease.ts'
+import { scheduleScan, lose } from './renewal-state.ts'
 import type { RenewalState } from './renewal-state.ts'
 
 /**
@@ -14,7 +14,7 @@ const keptMs = 60_000
 /** Records the `taken` list of a session renewal. Must be called before that renewal extends the session. */
 export function noteTaken(
   state: RenewalState,
-  session: RenewedLease,
+  session: TrackedLease,
   grants: readonly TakenGrant[],
   now: Instant,
 ): void {
@@ -28,16 +28,16 @@ export function noteTaken(
  * only to enforce a deadline of its own, or because its loss must end the process even if the user's thread is blocked.
  * The user's thread applies the same list to its lock objects (locks/taken-locks.ts).
  */
-export function applyTaken(state: RenewalState, lease: RenewedLease, now: Instant): void {
+export function applyTaken(state: RenewalState, lease: TrackedLease, now: Instant): void {
   const taken = lease.what.kind === 'lock' ? state.taken.get(lease.what.token) : undefined
   if (taken === undefined || lease.stage === 'lost') return
   const { endedBy, reason } = taken.grant
   if (endedBy === 'revoked') cutShort(lease, taken.valid, now)
   else {
     noteEnded(lease, now)
-    state.toDo.push(
+    state.actions.push(
       lose(state, lease, { kind: 'ended', code: 'token_stale', endedBy, ...(reason !== undefined && { reason }) }),
     )
   }
-  lookInTime(state, lease, now)
+  scheduleScan(state, lease, now)
 }

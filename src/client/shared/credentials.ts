@@ -28,9 +28,9 @@ export const noCredentials: CredentialSources = { endpoints: [], key: null, auth
 
 /** Takes the credentials from the options, or else from environment variables. Throws `invalid_option`. */
 export function resolveCredentials(options: CredentialOptions, variables = process.env): CredentialSources {
-  const given = (name: string, value: unknown): Given | null => (value === undefined ? null : { name, value })
+  const given = (name: string, value: unknown): Setting | null => (value === undefined ? null : { name, value })
   // Treat an empty variable as unset, because Docker Compose passes unset variables as empty strings.
-  const variable = (name: string): Given | null => given(name, variables[name]?.trim() || undefined)
+  const variable = (name: string): Setting | null => given(name, variables[name]?.trim() || undefined)
   const [key, keyFile] =
     options.key === undefined && options.keyFile === undefined
       ? [variable('HOLDFAST_KEY'), variable('HOLDFAST_KEY_FILE')]
@@ -50,15 +50,15 @@ export function hasKeyFile({ key }: Pick<CredentialSources, 'key'>): boolean {
 
 export class Credentials {
   readonly #endpoints: readonly string[]
-  readonly #key: KeptText | null
-  readonly #authorities: KeptText | null
+  readonly #key: ReloadingText | null
+  readonly #caCertificates: ReloadingText | null
   /** Whether the key comes from a file and may therefore change. */
   readonly hasKeyFile: boolean
 
   constructor({ endpoints, key, authorities }: CredentialSources = noCredentials) {
     this.#endpoints = endpoints
-    this.#key = key && new KeptText(key, keys)
-    this.#authorities = authorities && new KeptText(authorities, certificates)
+    this.#key = key && new ReloadingText(key, keys)
+    this.#caCertificates = authorities && new ReloadingText(authorities, certificates)
     this.hasKeyFile = hasKeyFile({ key })
   }
 
@@ -80,13 +80,13 @@ export class Credentials {
    */
   tlsOptions(): { readonly ca?: string; readonly rejectUnauthorized?: true } {
     return {
-      ...(this.#authorities && { ca: this.#authorities.read(0) }),
+      ...(this.#caCertificates && { ca: this.#caCertificates.read(0) }),
       ...(this.#key && { rejectUnauthorized: true }),
     }
   }
 }
 
-interface Given {
+interface Setting {
   readonly name: string
   readonly value: unknown
 }
@@ -103,7 +103,7 @@ const keys: Content = {
 const certificates: Content = { what: 'certificates in PEM', form: /-----END (?:TRUSTED )?CERTIFICATE-----/ }
 
 /** A value that is reloaded from its file. While the file is missing or invalid, the last valid value is kept. */
-class KeptText {
+class ReloadingText {
   readonly #file: string | null
   readonly #content: Content
   #text: string
@@ -124,13 +124,13 @@ class KeptText {
   }
 }
 
-function sourceOfKey({ name, value }: Given): Source {
+function sourceOfKey({ name, value }: Setting): Source {
   const text = typeof value === 'string' ? value.trim() : ''
   if (!keys.form.test(text)) throw invalid(name, `must be ${keys.what}, and nothing else`)
   return { text, file: null }
 }
 
-function sourceIn({ name, value }: Given, content: Content): Source {
+function sourceIn({ name, value }: Setting, content: Content): Source {
   if (typeof value !== 'string' || /hf_\w{40}|eyJ[\w-]+\.eyJ|-----BEGIN/.test(value))
     throw invalid(name, 'must be the name of a file, not its content')
   // Resolve the path now, because the process may change its working directory.

@@ -25,7 +25,7 @@ export interface Loss {
 }
 
 /** The cluster's explanation of why a token no longer holds its lock. */
-export interface StoreEnding {
+export interface EndReason {
   readonly endedBy?: EndedBy | null | undefined
   readonly reason?: string | undefined
 }
@@ -34,7 +34,7 @@ export interface StoreEnding {
  * Describes how a grant ended, using `otherwise` for ordinary causes. The reason is quoted to prevent log injection.
  */
 export function howEnded(
-  { endedBy = null, reason }: StoreEnding,
+  { endedBy = null, reason }: EndReason,
   otherwise: string,
 ): Pick<Loss, 'why' | 'endedBy' | 'reason'> {
   if (endedBy === null) return { why: otherwise }

@@ -47,9 +47,9 @@ type Checks<Options> = Readonly<Record<keyof Options, Check>>
 const checkedWhereUsed: Check = () => {}
 const callback: Check = (value, { name }) => checkFunction(name, value)
 const owner: Check = (value) => checkLabel('owner', value)
-const sharing: Check = (_, { options }) => checkShare(options)
-const running: Check = (_, { options }) => checkRun(options)
-const ofRun: Check = (_, { options }) => {
+const shareOption: Check = (_, { options }) => checkShare(options)
+const runOption: Check = (_, { options }) => checkRun(options)
+const jobOption: Check = (_, { options }) => {
   checkShare(options)
   checkRun({ ...options, once: 'run' })
 }
@@ -77,11 +77,11 @@ const value: Check = (given) => checkMetadata({ value: given })
 const oneLock = {
   ...grant,
   minHoldMs,
-  mode: sharing,
-  limit: sharing,
-  permits: sharing,
-  once: running,
-  maxAttempts: running,
+  mode: shareOption,
+  limit: shareOption,
+  permits: shareOption,
+  once: runOption,
+  maxAttempts: runOption,
 }
 /** `lead` waits forever, so it has no use for `timeoutMs`. */
 const { timeoutMs: _timeoutMs, ...withoutTimeout } = oneLock
@@ -95,7 +95,7 @@ const multiLock = {
   once: singleLockOnly,
   maxAttempts: singleLockOnly,
 }
-const run = { ...grant, ...lease, minHoldMs, mode: ofRun, limit: ofRun, permits: ofRun, maxAttempts: ofRun }
+const run = { ...grant, ...lease, minHoldMs, mode: jobOption, limit: jobOption, permits: jobOption, maxAttempts: jobOption }
 const acquire = { ...oneLock, ...lease, waitMs } satisfies Checks<AcquireOptions>
 const tryAcquire = { ...oneLock, ...lease, retry: checkRetry } satisfies Checks<TryAcquireOptions>
 const acquireAll = { ...multiLock, ...lease } satisfies Checks<AcquireAllOptions>

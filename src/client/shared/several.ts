@@ -5,14 +5,14 @@ import { checkLockName } from './options.ts'
 const locksMax: typeof limits.locksPerRequestMax = 64
 
 /** Validates the names of a multi-lock, and splits them into the first and the others. Throws `invalid_option`. */
-export function checkSeveral(names: readonly string[]): readonly [string, readonly string[]] {
+export function checkLockNames(names: readonly string[]): readonly [string, readonly string[]] {
   if (!Array.isArray(names)) throw mustBe('locks', 'an array of names', names)
   if (names.length < 1 || names.length > locksMax)
     throw invalid('locks', `must be 1 to ${locksMax} names, not ${names.length}`)
   const [first = '', ...others]: readonly string[] = names
-  for (const [place, name] of [first, ...others].entries()) {
+  for (const [index, name] of [first, ...others].entries()) {
     checkLockName(name)
-    if (names.indexOf(name) < place) throw invalid('locks', `${JSON.stringify(name)} is named twice`)
+    if (names.indexOf(name) < index) throw invalid('locks', `${JSON.stringify(name)} is named twice`)
   }
   return [first, others]
 }

@@ -33,7 +33,7 @@ export class Stopper implements StopSignal {
 
   addEventListener(_event: 'abort', listener: () => void): void {
     if (this.aborted || listener === this.#first) return
-    if (this.isHeard) (this.#later ??= new Set()).add(listener)
+    if (this.hasListeners) (this.#later ??= new Set()).add(listener)
     else this.#first = listener
   }
 
@@ -42,7 +42,7 @@ export class Stopper implements StopSignal {
     else this.#later?.delete(listener)
   }
 
-  get isHeard(): boolean {
+  get hasListeners(): boolean {
     return this.#first !== null || (this.#later?.size ?? 0) > 0
   }
 }
@@ -69,7 +69,7 @@ export function listenTo(signal: StopSignal, listener: () => void): () => void {
   stopper.addEventListener('abort', listener)
   return () => {
     stopper.removeEventListener('abort', listener)
-    if (stopper.isHeard) return
+    if (stopper.hasListeners) return
     signal.removeEventListener('abort', stop)
     relays.delete(signal)
   }

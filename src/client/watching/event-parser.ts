@@ -1,15 +1,15 @@
 import { LineError, LineReader } from '../../base/lines.ts'
 import { isHolder } from '../calls/answers.ts'
-import { isCount, isRecord, isText, orAbsent, orNull, shapeOf } from '../calls/shapes.ts'
+import { isCount, isRecord, isString, orAbsent, orNull, shapeOf } from '../calls/shapes.ts'
 import type { WatchEvent } from '../shared/event-types.ts'
 
 /** The limit for one line of the stream. Real events are far smaller. */
 const lineBytesMax = 1024 * 1024
 
-const ofLock = { lock: isText, queueLength: isCount }
+const ofLock = { lock: isString, queueLength: isCount }
 const holds = shapeOf({ ...ofLock, holder: isHolder })
-const ends = shapeOf({ ...ofLock, holder: isHolder, endedBy: isText, reason: orAbsent(isText) })
-const waiter = shapeOf({ sequence: isCount, session: orNull(isText), owner: orNull(isText), waitedMs: isCount })
+const ends = shapeOf({ ...ofLock, holder: isHolder, endedBy: isString, reason: orAbsent(isString) })
+const waiter = shapeOf({ sequence: isCount, session: orNull(isString), owner: orNull(isString), waitedMs: isCount })
 const waits = shapeOf({ ...ofLock, waiter })
 const shapes = new Map<unknown, (event: unknown) => boolean>(
   Object.entries({
@@ -65,7 +65,7 @@ export class EventParser {
     const event: { readonly type?: unknown } = { id, ...JSON.parse(this.#data) }
     this.#data = ''
     if (isEvent(event)) events.push(event)
-    else if (shapes.has(event.type) || !isText(event.type)) throw new SyntaxError('an event lacks a field')
+    else if (shapes.has(event.type) || !isString(event.type)) throw new SyntaxError('an event lacks a field')
     this.cursor = id
   }
 }

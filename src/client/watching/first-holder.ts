@@ -15,9 +15,9 @@ export async function* firstHolders(batches: AsyncIterable<Batch>): AsyncGenerat
   let holders = new Map<number, Holder>()
   let queueLength = 0
   let isSynced = false
-  let told: string | null = null
+  let lastYielded: string | null = null
   for await (const batch of batches) {
-    for (const [place, event] of batch.entries()) {
+    for (const [index, event] of batch.entries()) {
       if ('lock' in event) queueLength = event.queueLength
       if ('holder' in event) {
         if (event.endedBy === undefined) holders.set(event.holder.token, event.holder)
@@ -32,10 +32,10 @@ export async function* firstHolders(batches: AsyncIterable<Batch>): AsyncGenerat
         isSynced = true
       }
       const [holder = null] = holders.values()
-      const isPassedOn = holder === null && (queueLength > 0 || batch[place + 1]?.type === 'resting')
+      const isPassedOn = holder === null && (queueLength > 0 || batch[index + 1]?.type === 'resting')
       const now = JSON.stringify([holder?.token, holder?.metadata])
-      if (!isSynced || isPassedOn || now === told) continue
-      told = now
+      if (!isSynced || isPassedOn || now === lastYielded) continue
+      lastYielded = now
       yield { holder, queueLength }
     }
   }

@@ -3,7 +3,7 @@
 // cluster rejects it.
 //
 // Nodes of release 0.1.0 have no event stream. There a single lock is polled, and each change is reported as a reset.
-import type { LockNow } from '../calls/answers.ts'
+import type { LockStatus } from '../calls/answers.ts'
 import type { ByteStream } from '../calls/byte-stream.ts'
 import type { Operations } from '../calls/operations.ts'
 import type { Platform } from '../calls/platform.ts'
@@ -22,12 +22,12 @@ const pollDefaultMs = 1000
 /** After this many polls the event stream is tried again, because the nodes may have been upgraded. */
 const pollsMax = 30
 
-export interface SubscriptionParts {
+export interface SubscriptionDeps {
   readonly environment: Pick<Platform, 'setTimer' | 'random' | 'hasKeyFile'>
   readonly operations: Pick<Operations, 'events' | 'lock'>
 }
 
-export interface SubscriptionTerms extends Omit<WatchOptions, 'signal'> {
+export interface SubscriptionOptions extends Omit<WatchOptions, 'signal'> {
   readonly watched: WatchTarget
   readonly signal: StopSignal
   /** The polling interval for nodes without an event stream. */
@@ -42,26 +42,26 @@ export interface SubscriptionTerms extends Omit<WatchOptions, 'signal'> {
 export type Batch = readonly WatchEvent[]
 
 export class Subscription implements AsyncIterable<Batch> {
-  readonly #parts: SubscriptionParts
-  readonly #terms: SubscriptionTerms
+  readonly #deps: SubscriptionDeps
+  readonly #options: SubscriptionOptions
   #cursor: string | null
-  #hasBegun = false
+  #hasStarted = false
   /** The number of connection attempts since data was last received. */
   #failures = 0
-  #isOutageTold = false
+  #isOutageReported = false
   #isKeyRejected = false
   /** A fingerprint of the last poll's result; null after a stream was opened. */
   #polled: string | null = null
 
-  constructor(parts: SubscriptionParts, terms: SubscriptionTerms) {
-    this.#parts = parts
-    this.#terms = terms
-    this.#cursor = terms.after ?? null
+  constructor(deps: SubscriptionDeps, options: SubscriptionOptions) {
+    this.#deps = deps
+    this.#options = options
+    this.#cursor = options.after ?? null
   }
 
   /** Ends when the signal aborts. Throws a HoldfastError if the cluster rejects the subscription. */
   async *[Symbol.asyncIterator](): AsyncGenerator<Batch, void> {
-    const { signal } = this.#terms
+    const { signal } = this.#options
     while (!signal.aborted) {
       try {
         yield* await this.#open()
@@ -69,16 +69,16 @@ export class Subscription implements AsyncIterable<Batch> {
         if (signal.aborted) return
         this.#onFailure(error)
       }
-      await this.#pause(this.#parts.environment.random() * Math.min(pauseMaxMs, pauseMinMs * 2 ** this.#failures++))
+      await this.#pause(this.#deps.environment.random() * Math.min(pauseMaxMs, pauseMinMs * 2 ** this.#failures++))
     }
   }
 
   async #open(): Promise<AsyncIterable<Batch>> {
-    const { watched, state = true, signal } = this.#terms
+    const { watched, state = true, signal } = this.#options
     const selection = typeof watched === 'string' ? { lock: watched } : { prefix: watched.prefix }
     const query = { after: this.#cursor ?? undefined, state: String(state), ...selection }
     try {
-      return this.#read(await this.#parts.operations.events(query, { signal }))
+      return this.#read(await this.#deps.operations.events(query, { signal }))
     } catch (error) {
       if (!isHoldfastError(error) || error.code !== 'not_found') throw error
       if (typeof watched === 'string') return this.#poll(watched)
@@ -90,38 +90,38 @@ export class Subscription implements AsyncIterable<Batch> {
   #onFailure(error: unknown): void {
     if (!isHoldfastError(error) || error.code === 'invalid_option') throw error
     // A node issued this cursor, so its rejection means that the cluster was restored from a backup. Start over.
-    if (this.#hasBegun && error.code === 'invalid_request' && error.details.field === 'after') {
+    if (this.#hasStarted && error.code === 'invalid_request' && error.details.field === 'after') {
       this.#cursor = null
       return
     }
     // During a rolling upgrade, only some nodes have the event stream.
-    if (this.#hasBegun && error.code === 'not_found') return
+    if (this.#hasStarted && error.code === 'not_found') return
     // Keep retrying, because an expired token in the key file may still be replaced.
-    if (this.#hasBegun && error.code === 'unauthenticated' && this.#parts.environment.hasKeyFile === true) {
-      if (!this.#isKeyRejected) this.#terms.onKeyRejected?.(error)
+    if (this.#hasStarted && error.code === 'unauthenticated' && this.#deps.environment.hasKeyFile === true) {
+      if (!this.#isKeyRejected) this.#options.onKeyRejected?.(error)
       this.#isKeyRejected = true
       return
     }
     if (error.details.status !== undefined && error.details.status < 500) throw error
-    if (!this.#isOutageTold) this.#terms.onOutage?.(error)
-    this.#isOutageTold = true
+    if (!this.#isOutageReported) this.#options.onOutage?.(error)
+    this.#isOutageReported = true
   }
 
   async *#read(stream: ByteStream): AsyncGenerator<Batch, void> {
-    const { signal } = this.#terms
+    const { signal } = this.#options
     const parser = new EventParser(this.#cursor)
     const leave = listenTo(signal, () => stream.close())
     this.#polled = null
     try {
       while (!signal.aborted && !parser.isBroken) {
-        const silence = this.#parts.environment.setTimer(silenceMaxMs, () => stream.close())
+        const silence = this.#deps.environment.setTimer(silenceMaxMs, () => stream.close())
         const chunk = await stream.read()
         silence.cancel()
         if (chunk === null) return
         const events = parser.take(chunk)
         this.#cursor = parser.cursor
         if (events.length === 0) continue
-        this.#heard()
+        this.#markConnected()
         yield events
       }
     } finally {
@@ -131,14 +131,14 @@ export class Subscription implements AsyncIterable<Batch> {
   }
 
   async *#poll(lock: string): AsyncGenerator<Batch, void> {
-    const { signal, state = true, pollMs = pollDefaultMs } = this.#terms
+    const { signal, state = true, pollMs = pollDefaultMs } = this.#options
     for (let polls = 0; polls < pollsMax; polls++) {
-      const now = await this.#parts.operations.lock(lock, { signal })
+      const now = await this.#deps.operations.lock(lock, { signal })
       const found = JSON.stringify([
         now.holders.map(({ token, mode, metadata }) => [token, mode, metadata]),
         now.queue.map(({ sequence }) => sequence),
       ])
-      this.#heard()
+      this.#markConnected()
       this.#cursor = null
       if (found !== this.#polled)
         yield [{ id: null, type: 'reset' }, ...(state ? stateOf(now) : []), { id: null, type: 'synced' }]
@@ -147,20 +147,20 @@ export class Subscription implements AsyncIterable<Batch> {
     }
   }
 
-  #heard(): void {
-    this.#hasBegun = true
+  #markConnected(): void {
+    this.#hasStarted = true
     this.#failures = 0
-    this.#isOutageTold = false
-    if (this.#isKeyRejected) this.#terms.onKeyRejected?.(null)
+    this.#isOutageReported = false
+    if (this.#isKeyRejected) this.#options.onKeyRejected?.(null)
     this.#isKeyRejected = false
   }
 
   #pause(delayMs: number): Promise<void> {
-    return pause(this.#parts.environment, { delayMs, signal: this.#terms.signal }).catch(() => {})
+    return pause(this.#deps.environment, { delayMs, signal: this.#options.signal }).catch(() => {})
   }
 }
 
-function stateOf({ lock, holders, queue, queueLength }: LockNow): Batch {
+function stateOf({ lock, holders, queue, queueLength }: LockStatus): Batch {
   return [
     ...holders.map((holder): WatchEvent => ({ id: null, type: 'held', lock, queueLength, holder })),
     ...queue.map((waiter): WatchEvent => ({ id: null, type: 'waiting', lock, queueLength, waiter })),

@@ -11,7 +11,7 @@ import type { StopSignal } from '../shared/stop-signal.ts'
 import type { LeaderInfo } from '../shared/types.ts'
 import { firstHolders } from './first-holder.ts'
 import { Subscription } from './subscription.ts'
-import type { SubscriptionTerms } from './subscription.ts'
+import type { SubscriptionOptions } from './subscription.ts'
 import type { ObserveOptions, WatchTarget, WatchEvent, WatchOptions } from '../shared/event-types.ts'
 
 /** Throws `invalid_option` or `closed`. */
@@ -22,7 +22,7 @@ export function watch(
 ): AsyncGenerator<WatchEvent, void> {
   checkWatched(watched)
   checkOptions('watch', options)
-  context.scope.throwIfOver()
+  context.scope.throwIfEnded()
   const { after, state } = options
   return whileWanted(context, options, async function* (signal) {
     for await (const batch of subscribe(context, { watched, after, state, signal })) yield* batch
@@ -36,7 +36,7 @@ export function observe(
   options: ObserveOptions,
 ): AsyncGenerator<LeaderInfo | null, void> {
   checkCall('observe', name, options)
-  context.scope.throwIfOver()
+  context.scope.throwIfEnded()
   return whileWanted(context, options, async function* (signal) {
     let wasVacant = false
     for await (const { holder } of firstHolders(subscribe(context, { watched: name, signal }))) {
@@ -47,9 +47,9 @@ export function observe(
   })
 }
 
-function subscribe(context: ClientContext, terms: SubscriptionTerms): Subscription {
+function subscribe(context: ClientContext, options: SubscriptionOptions): Subscription {
   return new Subscription(context, {
-    ...terms,
+    ...options,
     onKeyRejected: (error) =>
       context.options.onTrouble(
         error === null
@@ -73,7 +73,7 @@ async function* whileWanted<Item>(
   { signal: caller }: ObserveOptions,
   itemsUntil: (signal: StopSignal) => AsyncIterable<Item>,
 ): AsyncGenerator<Item, void> {
-  if (scope.isOver || caller?.aborted === true) return
+  if (scope.hasEnded || caller?.aborted === true) return
   const stopper = new Stopper()
   const asCall = scope.run(caller, (signal) => {
     listenTo(signal, () => stopper.stop())

@@ -23,7 +23,7 @@ export function terminateTls(
     port.close()
     done()
   })
-  return port.sort({
+  return port.connectionHandler({
     secure: (socket, raw) => {
       connections.encrypted(socket, raw)
       serve(socket)

@@ -3,7 +3,7 @@ import { errorRows } from '../../api/errors.ts'
 import { problemBody } from '../../api/problem.ts'
 import type { ProblemDetails } from '../../api/problem.ts'
 import { assert } from '../../base/assert.ts'
-import type { Outlet } from '../../node/events/feed.ts'
+import type { EventSink } from '../../node/events/feed.ts'
 import type { Responder, Result } from '../../service/core/responder.ts'
 import type { Operation } from '../../service/operations/operation.ts'
 import { encodePage } from '../events.ts'
@@ -75,7 +75,7 @@ export class MuxResponder implements Responder {
     this.respond({ problem: this.#channel.logBug(error) }, null)
   }
 
-  openStream(cluster: string): Outlet {
+  openStream(cluster: string): EventSink {
     const channel = this.#channel
     this.queued()
     return {

@@ -42,7 +42,7 @@ export async function addOpenApi(app: FastifyInstance): Promise<Route> {
   const readDocument = operation({
     name: 'openApi',
     summary: 'The OpenAPI document',
-    permission: null,
+    requires: null,
     responses: { ok: Type.Object({}, { additionalProperties: true }) },
     run: (_call, done) => done(ok(new RawBody('application/json; charset=utf-8', JSON.stringify(app.swagger())))),
   })

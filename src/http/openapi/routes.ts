@@ -17,12 +17,12 @@ declare module 'fastify' {
 
 export function describeRoute(route: Route | undefined): FastifySchema {
   if (route?.tag === undefined) return { hide: true }
-  const { name, summary, permission, params, query = NoQuery, body } = route.operation
+  const { name, summary, requires, params, query = NoQuery, body } = route.operation
   return {
     operationId: name,
     tags: [route.tag],
     summary,
-    ...(permission === null ? { security: [] } : { 'x-right': permission.right }),
+    ...(requires === null ? { security: [] } : { 'x-right': requires.permission }),
     ...(params !== undefined && { params }),
     ...(body !== undefined && { body }),
     ...(route.idempotencyKey && { headers: idempotencyHeader }),
@@ -32,10 +32,10 @@ export function describeRoute(route: Route | undefined): FastifySchema {
 }
 
 function errorCodesOf({ method, operation }: Route): ErrorCode[] {
-  const { permission, body, errors = [] } = operation
+  const { requires, body, errors = [] } = operation
   const codes: ErrorCode[] = ['invalid_request', 'internal']
-  if (permission !== null) codes.push('unauthenticated', 'forbidden')
-  if (permission?.right === 'hold') codes.push('not_owner')
+  if (requires !== null) codes.push('unauthenticated', 'forbidden')
+  if (requires?.permission === 'hold') codes.push('not_owner')
   if (method !== 'GET') codes.push('foreign_origin')
   if (body !== undefined || 'command' in operation) codes.push('too_large', 'unsupported_media_type')
   if (!('run' in operation)) codes.push('no_leader', 'overloaded')

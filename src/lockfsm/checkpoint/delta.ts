@@ -2,14 +2,14 @@
 // after an entry and read in slices while `apply` continues, yet it shows every record as of that entry. Only one delta
 // is open at a time; later changes belong to the next.
 import { assert } from '../../base/assert.ts'
-import type { Changes, LockState, Reading } from '../state/state.ts'
+import type { Changes, LockState, PendingDelta } from '../state/state.ts'
 import type { EndedTokenRecord, RecordChange } from '../state/record-types.ts'
 import { takeEndedTokensDelta } from '../memory/ended-tokens.ts'
 import type { EndedTokensDelta } from '../memory/ended-tokens.ts'
 import { firstReleases } from '../memory/releases.ts'
 import type { ReleaseBlock } from '../memory/releases.ts'
-import { countersRecord, livingRecord, nodeEpochRecord } from '../state/records.ts'
-import { bucketNumbers, memoryOf, oldestBucketAt } from '../memory/remembered.ts'
+import { countersRecord, liveRecord, nodeEpochRecord } from '../state/records.ts'
+import { bucketNumbers, unpackTombstone, oldestBucketAt } from '../memory/remembered.ts'
 
 export interface Delta {
   /** Tombstone buckets with lower numbers have been dropped, so their stored records are obsolete. */
@@ -19,7 +19,7 @@ export interface Delta {
 }
 
 /** The contents of a delta, apart from the changed sessions and requests, which are in `PendingDelta`. */
-interface Noted extends Pick<
+interface DeltaContents extends Pick<
   Changes,
   'ended' | 'tombstoneList' | 'tombstonesBySession' | 'forgotten' | 'buckets' | 'runs' | 'forgottenRuns'
 > {
@@ -38,8 +38,8 @@ export function takeDelta(state: LockState): Delta {
   const { changes } = state
   assert(changes.reading === null, 'a delta is read out completely before the next is taken')
   const { changed, ended, tombstoneList, tombstonesBySession, forgotten, buckets, runs, forgottenRuns } = changes
-  const noted: Noted = {
-    always: [...ownedByState(state)],
+  const contents: DeltaContents = {
+    always: [...counterAndEpochChanges(state)],
     blocks: changes.blocks.map((block) => ({ block, length: block.tokens.length })),
     ended,
     tombstoneList,
@@ -51,11 +51,11 @@ export function takeDelta(state: LockState): Delta {
     endedTokens: takeEndedTokensDelta(state.endedTokens, state.nextEnding),
     oldestBucket: oldestBucketAt(state.time),
   }
-  const reading: Reading = { waiting: changed, captured: [] }
+  const reading: PendingDelta = { waiting: changed, captured: [] }
   beginDelta(state)
   changes.reading = reading
 
-  const source = changesOf(noted, reading)
+  const source = changesOf(contents, reading)
   const take = (count: number): readonly RecordChange[] => {
     const taken: RecordChange[] = []
     while (taken.length < count) {
@@ -68,65 +68,65 @@ export function takeDelta(state: LockState): Delta {
     }
     return taken
   }
-  return { oldestBucket: noted.oldestBucket, take }
+  return { oldestBucket: contents.oldestBucket, take }
 }
 
 /** Estimates the number of changes in a delta taken now. */
 export function changedCount({ changes, endedTokens, nextEnding }: LockState): number {
   const tokens = nextEnding - endedTokens.deltaOrdinal + endedTokens.forgotten.length
   const runs = changes.runs.size + changes.forgottenRuns.length
-  return changes.changed.length + changes.ended.length + changes.memoryCount + changes.blocks.length + tokens + runs
+  return changes.changed.length + changes.ended.length + changes.tombstoneCount + changes.blocks.length + tokens + runs
 }
 
 /** Resets change tracking, so that the next delta is relative to the current state. */
 export function beginDelta(state: LockState): void {
   const { changes } = state
-  changes.bornFrom = state.nextSequence
+  changes.firstNewSequence = state.nextSequence
   changes.changed = []
   changes.ended = []
   changes.tombstoneList = []
   changes.tombstonesBySession = new Map()
   changes.forgotten = []
-  changes.memoryCount = 0
+  changes.tombstoneCount = 0
   changes.blocks = []
   changes.runs = new Set()
   changes.forgottenRuns = []
-  changes.buckets = bucketNumbers(state.remembered)
+  changes.buckets = bucketNumbers(state.tombstones)
   takeEndedTokensDelta(state.endedTokens, state.nextEnding)
 }
 
-function* ownedByState(state: LockState): Generator<RecordChange> {
+function* counterAndEpochChanges(state: LockState): Generator<RecordChange> {
   yield { kind: 'put', record: countersRecord(state), owner: state.changes.counters }
   for (const [node, epoch] of state.epochs) yield { kind: 'put', record: nodeEpochRecord(node, epoch), owner: epoch }
 }
 
-function* changesOf(noted: Noted, { waiting, captured }: Reading): Generator<RecordChange> {
-  yield* noted.always
-  for (const [place, item] of waiting.entries()) {
+function* changesOf(contents: DeltaContents, { waiting, captured }: PendingDelta): Generator<RecordChange> {
+  yield* contents.always
+  for (const [index, item] of waiting.entries()) {
     if (item === null) continue
-    waiting[place] = null
-    yield { kind: 'put', record: livingRecord(item), owner: item }
+    waiting[index] = null
+    yield { kind: 'put', record: liveRecord(item), owner: item }
   }
   // All pending records have been read, so no more can be captured.
   yield* captured
-  for (const item of noted.ended) {
+  for (const item of contents.ended) {
     yield { kind: 'remove', record: { kind: item.kind, sequence: item.sequence }, owner: item, was: null }
   }
-  yield* memoryChanges(noted)
-  for (const record of noted.runs) yield { kind: 'put', record, owner: null }
-  for (const was of noted.forgottenRuns) yield { kind: 'remove', record: was, owner: null, was }
-  for (const token of noted.endedTokens.kept) {
+  yield* tombstoneChanges(contents)
+  for (const record of contents.runs) yield { kind: 'put', record, owner: null }
+  for (const was of contents.forgottenRuns) yield { kind: 'remove', record: was, owner: null, was }
+  for (const token of contents.endedTokens.kept) {
     yield { kind: 'put', record: { kind: 'endedToken', ...token }, owner: null }
   }
-  for (const token of noted.endedTokens.forgotten) {
+  for (const token of contents.endedTokens.forgotten) {
     const was: EndedTokenRecord = { kind: 'endedToken', ...token }
     yield { kind: 'remove', record: was, owner: null, was }
   }
 }
 
 /** A dropped bucket is a single change. Its tombstones are not removed one by one. */
-function* memoryChanges(noted: Noted): Generator<RecordChange> {
-  const { tombstoneList, tombstonesBySession, blocks, buckets, oldestBucket } = noted
+function* tombstoneChanges(contents: DeltaContents): Generator<RecordChange> {
+  const { tombstoneList, tombstonesBySession, blocks, buckets, oldestBucket } = contents
   for (const bucket of buckets) if (bucket < oldestBucket) yield { kind: 'dropBucket', bucket }
   for (const list of [tombstoneList, ...tombstonesBySession.values()]) {
     for (const record of list) if (record.bucket >= oldestBucket) yield { kind: 'put', record, owner: null }
@@ -140,12 +140,12 @@ function* memoryChanges(noted: Noted): Generator<RecordChange> {
       owner: block,
     }
   }
-  for (const { tombstoneList: forgotten, isNew } of noted.forgotten) {
+  for (const { tombstoneList: forgotten, isNew } of contents.forgotten) {
     const { session, bucket, requests } = forgotten
     if (bucket < oldestBucket) continue
-    for (const [requestId, memory] of requests) {
+    for (const [requestId, tombstone] of requests) {
       if (isNew.has(requestId)) continue
-      const was = { kind: 'rememberedRequest', bucket, session, requestId, ...memoryOf(memory) } as const
+      const was = { kind: 'rememberedRequest', bucket, session, requestId, ...unpackTombstone(tombstone) } as const
       yield { kind: 'remove', record: was, owner: null, was }
     }
   }

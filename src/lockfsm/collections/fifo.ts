@@ -14,8 +14,8 @@ export class Fifo<Item extends object> implements Iterable<Item> {
   }
 
   /** Like `Array.at`: 0 is the first item, -1 the last. */
-  at(place: number): Item | undefined {
-    return this.#items.at(place < 0 ? place : this.#start + place)
+  at(index: number): Item | undefined {
+    return this.#items.at(index < 0 ? index : this.#start + index)
   }
 
   push(item: Item): void {
@@ -23,8 +23,8 @@ export class Fifo<Item extends object> implements Iterable<Item> {
   }
 
   /** Removes the item at this index, which must exist. */
-  remove(place: number): void {
-    if (place > 0) this.#items.splice(this.#start + place, 1)
+  remove(index: number): void {
+    if (index > 0) this.#items.splice(this.#start + index, 1)
     else this.#items[this.#start++] = undefined
     if (this.#start < this.length) return
     this.#items = this.#items.slice(this.#start)

@@ -3,7 +3,7 @@
 // once, and it finds its first item in constant time however many were deleted.
 import { assert } from '../../base/assert.ts'
 
-export interface Ordered<Item> {
+export interface OrderedSet<Item> {
   /** Must be a total order, and must not change for an item that is in the set. */
   readonly isBefore: (a: Item, b: Item) => boolean
   /** Non-empty chunks in ascending order, each sorted. */
@@ -13,12 +13,12 @@ export interface Ordered<Item> {
 
 const chunkSizeMax = 512
 
-export function createOrdered<Item>(isBefore: (a: Item, b: Item) => boolean): Ordered<Item> {
+export function createOrderedSet<Item>(isBefore: (a: Item, b: Item) => boolean): OrderedSet<Item> {
   return { isBefore, chunks: [], size: 0 }
 }
 
 /** Does nothing if the set has the item already. */
-export function addOrdered<Item>(ordered: Ordered<Item>, item: Item): void {
+export function addOrdered<Item>(ordered: OrderedSet<Item>, item: Item): void {
   const { chunks } = ordered
   if (ordered.size === 0) {
     // Most sets have one item, and an array literal allocates no spare capacity.
@@ -27,26 +27,26 @@ export function addOrdered<Item>(ordered: Ordered<Item>, item: Item): void {
     return
   }
   const isBefore = (other: Item): boolean => ordered.isBefore(other, item)
-  const chunkIndex = Math.min(chunkWith(chunks, isBefore), chunks.length - 1)
+  const chunkIndex = Math.min(findChunk(chunks, isBefore), chunks.length - 1)
   const chunk = chunkAt(chunks, chunkIndex)
-  const place = placeIn(chunk, isBefore)
-  if (place === chunk.length) chunk.push(item)
-  else if (chunk[place] === item) return
-  else chunk.splice(place, 0, item)
+  const offset = lowerBound(chunk, isBefore)
+  if (offset === chunk.length) chunk.push(item)
+  else if (chunk[offset] === item) return
+  else chunk.splice(offset, 0, item)
   ordered.size += 1
   if (chunk.length > chunkSizeMax) chunks.splice(chunkIndex + 1, 0, chunk.splice(chunkSizeMax >> 1))
 }
 
 /** Returns whether the set had the item. */
-export function deleteOrdered<Item>(ordered: Ordered<Item>, item: Item): boolean {
+export function deleteOrdered<Item>(ordered: OrderedSet<Item>, item: Item): boolean {
   if (ordered.size === 0) return false
   const { chunks } = ordered
   const isBefore = (other: Item): boolean => ordered.isBefore(other, item)
-  const chunkIndex = chunkWith(chunks, isBefore)
+  const chunkIndex = findChunk(chunks, isBefore)
   const chunk = chunks[chunkIndex] ?? []
-  const place = placeIn(chunk, isBefore)
-  if (chunk[place] !== item) return false
-  chunk.splice(place, 1)
+  const offset = lowerBound(chunk, isBefore)
+  if (chunk[offset] !== item) return false
+  chunk.splice(offset, 1)
   ordered.size -= 1
   if (chunk.length === 0) chunks.splice(chunkIndex, 1)
   else {
@@ -56,27 +56,27 @@ export function deleteOrdered<Item>(ordered: Ordered<Item>, item: Item): boolean
   return true
 }
 
-const nothing = (): boolean => false
+const alwaysFalse = (): boolean => false
 
 /** Returns the first item for which `isBefore` is false. `isBefore` must be true only for a prefix of the order. */
 export function firstOrdered<Item>(
-  { chunks }: Ordered<Item>,
-  isBefore: (item: Item) => boolean = nothing,
+  { chunks }: OrderedSet<Item>,
+  isBefore: (item: Item) => boolean = alwaysFalse,
 ): Item | null {
-  const chunk = chunks[chunkWith(chunks, isBefore)]
-  return chunk?.[placeIn(chunk, isBefore)] ?? null
+  const chunk = chunks[findChunk(chunks, isBefore)]
+  return chunk?.[lowerBound(chunk, isBefore)] ?? null
 }
 
 /** Iterates from the first item for which `isBefore` is false. The set must not change during the iteration. */
 export function* orderedFrom<Item>(
-  { chunks }: Ordered<Item>,
-  isBefore: (item: Item) => boolean = nothing,
+  { chunks }: OrderedSet<Item>,
+  isBefore: (item: Item) => boolean = alwaysFalse,
 ): Generator<Item> {
-  const first = chunkWith(chunks, isBefore)
+  const first = findChunk(chunks, isBefore)
   for (let index = first; index < chunks.length; index += 1) {
     const chunk = chunkAt(chunks, index)
-    for (let place = index === first ? placeIn(chunk, isBefore) : 0; place < chunk.length; place += 1)
-      yield itemAt(chunk, place)
+    for (let offset = index === first ? lowerBound(chunk, isBefore) : 0; offset < chunk.length; offset += 1)
+      yield itemAt(chunk, offset)
   }
 }
 
@@ -90,7 +90,7 @@ function joinWithNext<Item>(chunks: Item[][], chunkIndex: number): void {
 }
 
 /** Binary search for the first chunk whose last item fails `isBefore`. Returns `chunks.length` if there is none. */
-function chunkWith<Item>(chunks: readonly Item[][], isBefore: (item: Item) => boolean): number {
+function findChunk<Item>(chunks: readonly Item[][], isBefore: (item: Item) => boolean): number {
   let low = 0
   let high = chunks.length
   while (low < high) {
@@ -103,7 +103,7 @@ function chunkWith<Item>(chunks: readonly Item[][], isBefore: (item: Item) => bo
 }
 
 /** Binary search for the first item that fails `isBefore`. Returns `list.length` if there is none. */
-function placeIn<Item>(list: readonly Item[], isBefore: (item: Item) => boolean): number {
+function lowerBound<Item>(list: readonly Item[], isBefore: (item: Item) => boolean): number {
   let low = 0
   let high = list.length
   while (low < high) {
@@ -120,8 +120,8 @@ function chunkAt<Item>(chunks: readonly Item[][], index: number): Item[] {
   return chunk
 }
 
-function itemAt<Item>(chunk: readonly Item[], place: number): Item {
-  const item = chunk[place]
+function itemAt<Item>(chunk: readonly Item[], offset: number): Item {
+  const item = chunk[offset]
   assert(item !== undefined, 'the index lies inside the chunk')
   return item
 }

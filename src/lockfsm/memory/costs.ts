@@ -7,7 +7,7 @@ export const costs = {
   /** Includes the lock's record, although all requests for one lock share it. */
   request: 560,
   /** Extra for a request with non-default options, including its entry in the lock's holder set. */
-  terms: 360,
+  options: 360,
   /** Extra for each additional lock name in a multi-lock request. */
   otherLock: 32,
   /** Extra while a request waits, for the long poll that any one node may have to keep open. */

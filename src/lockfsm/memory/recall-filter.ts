@@ -5,31 +5,31 @@ import type { RequestId } from '../../base/ids.ts'
 import { hashText } from '../collections/text-hash.ts'
 
 /** One byte per hash slot. A bucket uses the bit of its number modulo 8, which suffices for the seven live buckets. */
-export type RecallFilter = Uint8Array
+export type RequestIdFilter = Uint8Array
 
 const slots = 1 << 20
 export const allBuckets = 0xff
 
-export function createFilter(): RecallFilter {
+export function createFilter(): RequestIdFilter {
   return new Uint8Array(slots)
 }
 
-export function noteId(filter: RecallFilter, requestId: RequestId, bucket: number): void {
+export function addToFilter(filter: RequestIdFilter, requestId: RequestId, bucket: number): void {
   const slot = slotOf(requestId)
   filter[slot] = bitsAt(filter, slot) | bitOf(bucket)
 }
 
 /** Returns a bit mask of the buckets that may contain the id. */
-export function bucketsKnowing(filter: RecallFilter, requestId: RequestId): number {
+export function candidateBuckets(filter: RequestIdFilter, requestId: RequestId): number {
   return bitsAt(filter, slotOf(requestId))
 }
 
-export function isAmong(bits: number, bucket: number): boolean {
+export function isCandidate(bits: number, bucket: number): boolean {
   return (bits & bitOf(bucket)) !== 0
 }
 
 /** Clears the bit of a dropped bucket in every slot, so that a later bucket can reuse it. */
-export function clearBucket(filter: RecallFilter, bucket: number): void {
+export function clearBucket(filter: RequestIdFilter, bucket: number): void {
   const others = allBuckets ^ bitOf(bucket)
   for (let slot = 0; slot < slots; slot += 1) filter[slot] = bitsAt(filter, slot) & others
 }
@@ -38,7 +38,7 @@ function bitOf(bucket: number): number {
   return 1 << (bucket & 7)
 }
 
-function bitsAt(filter: RecallFilter, slot: number): number {
+function bitsAt(filter: RequestIdFilter, slot: number): number {
   return filter[slot] ?? 0
 }
 

@@ -36,7 +36,7 @@ export interface ReleaseBlock extends Releases {
 }
 
 /** The capacity of a block. It determines the replicated records, so changing it requires a new cluster version. */
-export const blockReleases = 256
+export const releasesPerBlock = 256
 
 /** Adds a release to the last of the bucket's blocks, or to a new one. Returns the block. */
 export function addRelease(
@@ -45,7 +45,7 @@ export function addRelease(
   { token, lock, requestId, session }: Release,
 ): ReleaseBlock {
   let block = blocks.at(-1)
-  if (block === undefined || block.tokens.length >= blockReleases) {
+  if (block === undefined || block.tokens.length >= releasesPerBlock) {
     block = { bucket, number: blocks.length + 1, tokens: [], locks: [], requestIds: [], sessions: [], digested: 0 }
     blocks.push(block)
   }
@@ -58,7 +58,7 @@ export function addRelease(
 
 export function countReleases(blocks: readonly ReleaseBlock[]): number {
   const last = blocks.at(-1)
-  return last === undefined ? 0 : (blocks.length - 1) * blockReleases + last.tokens.length
+  return last === undefined ? 0 : (blocks.length - 1) * releasesPerBlock + last.tokens.length
 }
 
 /** Copies the first `count` releases. Blocks are append-only, so this equals the block's earlier state. */
@@ -72,8 +72,8 @@ export function firstReleases({ tokens, locks, requestIds, sessions }: Releases,
 }
 
 export function* eachRelease({ tokens, locks, requestIds, sessions }: Releases): Generator<Release> {
-  for (const [place, token] of tokens.entries()) {
-    const [lock, requestId, session] = [locks[place], requestIds[place], sessions[place]]
+  for (const [index, token] of tokens.entries()) {
+    const [lock, requestId, session] = [locks[index], requestIds[index], sessions[index]]
     assert(
       lock !== undefined && requestId !== undefined && session !== undefined,
       'the lists of a block are equally long',

@@ -2,24 +2,24 @@
 // records that have ended but are not removed yet. Both depend only on the records, so a replica that loaded a
 // checkpoint agrees with the others.
 import { addOrdered, deleteOrdered } from '../collections/ordered.ts'
-import { isRequestOver } from '../state/due.ts'
-import type { Refused } from '../state/outcome.ts'
+import { hasRequestEnded } from '../state/due.ts'
+import type { Rejection } from '../state/outcome.ts'
 import type { Lock, LockState, Request } from '../state/state.ts'
-import { refused } from './answers.ts'
+import { rejected } from './answers.ts'
 import { waitsForSettledRuns } from './runs.ts'
-import { recountSeveral } from './several.ts'
-import { hasRoom, holdersIn } from './sharing.ts'
+import { recountBusyLocks } from './several.ts'
+import { isCompatible, holdersIn } from './sharing.ts'
 import { hasBacklog, isBounded } from './work.ts'
 
 /** The result of a command that exceeded the entry's work budget. It had no effect, and the node resubmits it. */
-export const deferred: Refused = refused({ code: 'deferred' })
+export const deferred: Rejection = rejected({ code: 'deferred' })
 
 /** An acquire checks all holders for expiry if there are at most this many. A change needs a new cluster version. */
 const inspectedMax = 64
 
 /** Updates the backlog indexes. Call it after every change to a lock's holders, queue or job runs. */
-export function noteLockChange(state: LockState, lock: Lock): void {
-  recountSeveral(state, lock)
+export function updateBacklog(state: LockState, lock: Lock): void {
+  recountBusyLocks(state, lock)
   if (isUnserved(state, lock)) addOrdered(state.unserved, lock)
   else deleteOrdered(state.unserved, lock)
 }
@@ -27,20 +27,20 @@ export function noteLockChange(state: LockState, lock: Lock): void {
 /** Whether serving the lock would change its queue. This must not depend on time, or the index would go stale. */
 export function isUnserved(state: LockState, lock: Lock): boolean {
   const next = lock.queue.at(0)
-  return next !== undefined && (hasRoom(lock, next.terms) || waitsForSettledRuns(state, lock.name) !== null)
+  return next !== undefined && (isCompatible(lock, next.options) || waitsForSettledRuns(state, lock.name) !== null)
 }
 
 /** Returns the ended holders of a shared lock or semaphore, or null if it has too many holders to check. */
-export function endedSharers(state: LockState, lock: Lock): readonly Request[] | null {
-  if (lock.sharers === null || !isBounded(state) || !hasBacklog(state)) return []
-  if (lock.sharers.grants.size > inspectedMax) return null
-  return holdersIn(lock).filter((grant) => isRequestOver(grant, state.time))
+export function endedGroupHolders(state: LockState, lock: Lock): readonly Request[] | null {
+  if (lock.group === null || !isBounded(state) || !hasBacklog(state)) return []
+  if (lock.group.grants.size > inspectedMax) return null
+  return holdersIn(lock).filter((grant) => hasRequestEnded(grant, state.time))
 }
 
 /** Whether the lock might be available once the backlog is done. An expired exclusive holder must be removed first. */
 export function mayBeFreed(state: LockState, lock: Lock): boolean {
   if (lock.holder !== null || !isBounded(state) || !hasBacklog(state)) return false
-  if (lock.sharers === null || endedSharers(state, lock)?.length !== 0) return true
+  if (lock.group === null || endedGroupHolders(state, lock)?.length !== 0) return true
   const next = lock.queue.at(0)
-  return next !== undefined && (isRequestOver(next, state.time) || isUnserved(state, lock))
+  return next !== undefined && (hasRequestEnded(next, state.time) || isUnserved(state, lock))
 }

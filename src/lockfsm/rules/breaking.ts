@@ -6,15 +6,15 @@
 // state marks their tokens as ended until later entries remove them.
 import { asToken } from '../../base/ids.ts'
 import type { BreakLock } from '../state/command.ts'
-import { grantEnding, isRequestOver } from '../state/due.ts'
+import { grantEndReason, hasRequestEnded } from '../state/due.ts'
 import type { Result } from '../state/outcome.ts'
 import type { Break } from '../state/record-types.ts'
 import type { LockState, Request } from '../state/state.ts'
-import { holdersMentioned, holderView, tokenOf } from './answers.ts'
-import type { Step } from './work.ts'
+import { holdersReportedMax, holderView, tokenOf } from './answers.ts'
+import type { ApplyContext } from './work.ts'
 import { endGrant } from './ending.ts'
-import { heldBy, stale } from './grants.ts'
-import { serve, settleLock } from './queue.ts'
+import { findLiveGrant, staleTokenRejection } from './grants.ts'
+import { serve, refreshLock } from './queue.ts'
 import { firstHolders, holderFrom } from './sharing.ts'
 import { spend } from './work.ts'
 
@@ -22,20 +22,20 @@ import { spend } from './work.ts'
 const brokenMax = 10_000
 
 /** Breaking a lock that is in cooldown ends the cooldown. */
-export function breakLock(step: Step, { lock, token, reason }: BreakLock): Result {
+export function breakLock(step: ApplyContext, { lock, token, reason }: BreakLock): Result {
   const { state } = step
-  const grants = token === null ? holdersNow(step, lock) : [heldBy(step, lock, token)].filter((grant) => grant !== null)
+  const grants = token === null ? unbrokenHolders(step, lock) : [findLiveGrant(step, lock, token)].filter((grant) => grant !== null)
   const last = grants.at(-1)
-  if (last === undefined && token !== null) return stale(state, lock, token)
-  const live = grants.filter((grant) => !isRequestOver(grant, state.time))
-  const holders = live.slice(0, holdersMentioned).map((grant) => holderView(state, grant))
+  if (last === undefined && token !== null) return staleTokenRejection(state, lock, token)
+  const live = grants.filter((grant) => !hasRequestEnded(grant, state.time))
+  const holders = live.slice(0, holdersReportedMax).map((grant) => holderView(state, grant))
   for (const grant of grants) {
     // The command's own cost covers one grant. More are charged to the budget.
     if (grants.length > 1 && !spend(step, 1)) {
       addBreak(state, { lock, below: asToken(tokenOf(last ?? grant) + 1), reason })
       break
     }
-    if (isRequestOver(grant, state.time)) endGrant(state, grant, grantEnding(grant, state.time))
+    if (hasRequestEnded(grant, state.time)) endGrant(state, grant, grantEndReason(grant, state.time))
     else endGrant(state, grant, 'broken', { reason })
   }
   if (last !== undefined) serve(step, last.lock)
@@ -43,9 +43,9 @@ export function breakLock(step: Step, { lock, token, reason }: BreakLock): Resul
 }
 
 /** Returns the first holders that no earlier break has ended, in token order. */
-function holdersNow(step: Step, name: BreakLock['lock']): readonly Request[] {
-  const lock = settleLock(step, name)
-  return lock === null ? [] : firstHolders(lock, brokenMax, lock.sharers?.broken?.below)
+function unbrokenHolders(step: ApplyContext, name: BreakLock['lock']): readonly Request[] {
+  const lock = refreshLock(step, name)
+  return lock === null ? [] : firstHolders(lock, brokenMax, lock.group?.broken?.below)
 }
 
 /** Records an unfinished break. It replaces any earlier break of the same lock, whose tokens it also covers. */
@@ -55,12 +55,12 @@ function addBreak(state: LockState, added: Break): void {
 }
 
 export function markBroken({ locks }: LockState, broken: Break): void {
-  const sharers = locks.get(broken.lock)?.sharers ?? null
-  if (sharers !== null) sharers.broken = broken
+  const group = locks.get(broken.lock)?.group ?? null
+  if (group !== null) group.broken = broken
 }
 
 /** Removes broken grants that earlier entries had no budget for. */
-export function continueBreaks(step: Step): void {
+export function continueBreaks(step: ApplyContext): void {
   const { state } = step
   for (const broken of state.breaks) {
     const lock = state.locks.get(broken.lock)
@@ -69,10 +69,10 @@ export function continueBreaks(step: Step): void {
       return grant !== null && tokenOf(grant) < broken.below ? grant : null
     }
     for (let grant = next(); grant !== null && spend(step, 1); grant = next())
-      endGrant(state, grant, grantEnding(grant, state.time))
+      endGrant(state, grant, grantEndReason(grant, state.time))
     if (lock !== undefined) serve(step, lock)
     if (next() !== null || !spend(step, 1)) return
     state.breaks = state.breaks.slice(1)
-    if (lock !== undefined && lock.sharers !== null) lock.sharers.broken = null
+    if (lock !== undefined && lock.group !== null) lock.group.broken = null
   }
 }

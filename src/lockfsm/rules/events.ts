@@ -1,15 +1,15 @@
 // Emits the watch events of an entry. Every node identifies an event by its log entry and its position within that
 // entry. Changing which events an entry emits, or their order, therefore requires a new cluster version
 // (state/version.ts). Otherwise a watcher that resumes on another node would miss events (H62).
-import type { GrantEnding, HolderEventType } from '../../base/enums.ts'
-import type { EventFacts, LockEvent } from '../state/event.ts'
+import type { GrantEndReason, HolderEventType } from '../../base/enums.ts'
+import type { RawEvent, LockEvent } from '../state/event.ts'
 import type { HolderView } from '../state/outcome.ts'
 import type { LockState, Request } from '../state/state.ts'
 import type { Revocation } from '../state/terms.ts'
-import { livesUntil, owned, revokedBy, runOf, shareOf, tokenOf } from './answers.ts'
-import { isRest } from './sharing.ts'
+import { expiryOf, identityField, revocationFields, runFieldsOf, modeFieldsOf, tokenOf } from './answers.ts'
+import { isCooldown } from './sharing.ts'
 
-const endings: Readonly<Record<GrantEnding, HolderEventType>> = {
+const eventTypeByEndReason: Readonly<Record<GrantEndReason, HolderEventType>> = {
   released: 'released',
   session_closed: 'released',
   expired: 'expired',
@@ -19,30 +19,30 @@ const endings: Readonly<Record<GrantEnding, HolderEventType>> = {
   broken: 'broken',
 }
 
-export function announceHolder(state: LockState, type: 'granted' | 'changed' | 'resting', grant: Request): void {
-  state.events.push(factsOf(state, type, grant))
+export function emitHolderEvent(state: LockState, type: 'granted' | 'changed' | 'resting', grant: Request): void {
+  state.events.push(rawEventOf(state, type, grant))
 }
 
-export function announceRevocation(state: LockState, grant: Request, { reason }: Revocation): void {
-  state.events.push(factsOf(state, 'revoked', grant, null, reason))
+export function emitRevokedEvent(state: LockState, grant: Request, { reason }: Revocation): void {
+  state.events.push(rawEventOf(state, 'revoked', grant, null, reason))
 }
 
-export function announceEnd(state: LockState, grant: Request, endedBy: GrantEnding, reason: string | null): void {
-  state.events.push(factsOf(state, isRest(grant) ? 'rested' : endings[endedBy], grant, endedBy, reason))
+export function emitEndEvent(state: LockState, grant: Request, endedBy: GrantEndReason, reason: string | null): void {
+  state.events.push(rawEventOf(state, isCooldown(grant) ? 'rested' : eventTypeByEndReason[endedBy], grant, endedBy, reason))
 }
 
 /** Multi-lock waiters are in no queue, so they emit no queue events. */
-export function announceWaiter(state: LockState, type: 'queued' | 'left', wait: Request): void {
-  if (wait.terms.others === null) state.events.push(factsOf(state, type, wait))
+export function emitWaiterEvent(state: LockState, type: 'queued' | 'left', wait: Request): void {
+  if (wait.options.others === null) state.events.push(rawEventOf(state, type, wait))
 }
 
-export function factsOf(
+export function rawEventOf(
   state: LockState,
   type: LockEvent['type'],
   request: Request,
-  endedBy: GrantEnding | null = null,
+  endedBy: GrantEndReason | null = null,
   reason: string | null = null,
-): EventFacts {
+): RawEvent {
   const { lock, token } = request
   return {
     type,
@@ -51,32 +51,32 @@ export function factsOf(
     sequence: request.sequence,
     session: request.session?.id ?? null,
     owner: request.owner,
-    terms: request.terms,
+    options: request.options,
     ageMs: state.time - request.since,
     token,
-    expiresInMs: token === null || endedBy !== null ? 0 : Math.max(0, livesUntil(request) - state.time),
+    expiresInMs: token === null || endedBy !== null ? 0 : Math.max(0, expiryOf(request) - state.time),
     metadata: token === null ? null : request.metadata,
     endedBy,
     reason,
   }
 }
 
-export function eventOf(facts: Readonly<EventFacts>): LockEvent {
-  const { type, lock, queueLength, sequence, session, owner, terms, ageMs, expiresInMs, metadata, endedBy, reason } =
+export function eventOf(facts: Readonly<RawEvent>): LockEvent {
+  const { type, lock, queueLength, sequence, session, owner, options, ageMs, expiresInMs, metadata, endedBy, reason } =
     facts
   if (type === 'queued' || type === 'left' || type === 'waiting') {
     const waiter = {
       sequence,
       session,
       owner,
-      mode: terms.mode,
+      mode: options.mode,
       waitedMs: ageMs,
-      ...shareOf(facts),
-      ...owned(terms.identity),
+      ...modeFieldsOf(facts),
+      ...identityField(options.identity),
     }
     return { type, lock, queueLength, waiter }
   }
-  const mode = type === 'resting' || type === 'rested' ? 'resting' : terms.mode
+  const mode = type === 'resting' || type === 'rested' ? 'resting' : options.mode
   const holder: HolderView = {
     session,
     owner,
@@ -86,10 +86,10 @@ export function eventOf(facts: Readonly<EventFacts>): LockEvent {
     heldMs: ageMs,
     expiresInMs,
     metadata,
-    ...shareOf(facts),
-    ...runOf(facts),
-    ...owned(terms.identity),
-    ...revokedBy(terms.revocation),
+    ...modeFieldsOf(facts),
+    ...runFieldsOf(facts),
+    ...identityField(options.identity),
+    ...revocationFields(options.revocation),
   }
   return { type, lock, queueLength, holder, endedBy, reason }
 }

@@ -1,11 +1,11 @@
-import { grantedAll, validForMs } from './answers.ts'
+import { grantResult, validForMs } from './answers.ts'
 import type { Acquire, OpenSession, CommandId } from '../state/command.ts'
-import type { Granted, Queued, SessionOpened } from '../state/outcome.ts'
-import { isRequestOver, isSessionOver } from '../state/due.ts'
+import type { GrantResult, QueuedResult, SessionOpened } from '../state/outcome.ts'
+import { hasRequestEnded, hasSessionEnded } from '../state/due.ts'
 import { requestsOf } from '../state/state.ts'
 import type { LockState } from '../state/state.ts'
 import { grantedAttemptsOf } from '../state/granted-attempts.ts'
-import { lostPlace } from './several.ts'
+import { lostPartIndex } from './several.ts'
 
 /**
  * Reconstructs the result of a command whose log entry this node skipped by installing a snapshot (H19). This works
@@ -17,12 +17,12 @@ export function outcomeAfterSnapshot(
   state: LockState,
   commandId: CommandId,
   command: Pick<Acquire, 'kind' | 'session' | 'requestId'> | Pick<OpenSession, 'kind' | 'requestId'>,
-): Queued | Granted | SessionOpened | null {
+): QueuedResult | GrantResult | SessionOpened | null {
   const isOurs = ({ node, epoch, number }: CommandId): boolean =>
     node === commandId.node && epoch === commandId.epoch && number === commandId.number
   if (command.kind === 'openSession') {
     const session = state.openings.get(command.requestId)
-    if (session === undefined || isSessionOver(session, state.time) || !session.attempts.some(isOurs)) return null
+    if (session === undefined || hasSessionEnded(session, state.time) || !session.attempts.some(isOurs)) return null
     const { id, ttlMs, deadline } = session
     const validFor = validForMs({ deadline, carriedAt: state.time })
     return { kind: 'sessionOpened', session: id, ttlMs, validForMs: validFor, repeated: false }
@@ -31,6 +31,6 @@ export function outcomeAfterSnapshot(
   const request = session === undefined ? undefined : requestsOf(state, session).get(command.requestId)
   if (request === undefined) return null
   if (request.attempts.some(isOurs)) return { kind: 'queued' }
-  if (isRequestOver(request, state.time) || lostPlace(state, request) !== null) return null
-  return grantedAttemptsOf(request).some(isOurs) ? grantedAll(state, request, state.time) : null
+  if (hasRequestEnded(request, state.time) || lostPartIndex(state, request) !== null) return null
+  return grantedAttemptsOf(request).some(isOurs) ? grantResult(state, request, state.time) : null
 }

@@ -5,20 +5,20 @@ import { unreachable } from '../../base/assert.ts'
 import type { LockName, RequestId, SessionId, Token } from '../../base/ids.ts'
 import { usedBy } from '../state/accounts.ts'
 import type { Actor, Command } from '../state/command.ts'
-import { isRequestOver, isSessionOver } from '../state/due.ts'
-import type { Refused } from '../state/outcome.ts'
+import { hasRequestEnded, hasSessionEnded } from '../state/due.ts'
+import type { Rejection } from '../state/outcome.ts'
 import { requestsOf } from '../state/state.ts'
 import type { LockState, Request, Session } from '../state/state.ts'
-import { refused } from './answers.ts'
-import type { Step } from './work.ts'
-import { settleLock } from './queue.ts'
+import { rejected } from './answers.ts'
+import type { ApplyContext } from './work.ts'
+import { refreshLock } from './queue.ts'
 import { grantOf } from './sharing.ts'
 import { ownerOfAttempt } from './runs.ts'
 import { scanCost, spend } from './work.ts'
 
 /** Returns the identity that owns the command's target if it is not the actor, and null otherwise. */
 export function otherOwner(state: LockState, command: Command, { identity }: Actor): string | null {
-  const owner = ownerOfTouched(state, command, identity)
+  const owner = ownerOfTarget(state, command, identity)
   return owner === identity ? null : owner
 }
 
@@ -26,13 +26,13 @@ export function otherOwner(state: LockState, command: Command, { identity }: Act
  * Expires overdue holders of the named locks. Call it before comparing owners: otherwise the command itself could pass
  * the lock to the next waiter and then act on that grant with a guessed token.
  */
-export function settleNamed(step: Step, command: Command): void {
-  if (command.kind === 'releaseAll') for (const { lock } of command.grants) settleLock(step, lock)
-  else if ('token' in command && (command.token ?? 0) >= step.state.nextToken) settleLock(step, command.lock)
+export function expireNamedLocks(step: ApplyContext, command: Command): void {
+  if (command.kind === 'releaseAll') for (const { lock } of command.grants) refreshLock(step, lock)
+  else if ('token' in command && (command.token ?? 0) >= step.state.nextToken) refreshLock(step, command.lock)
 }
 
 /** Charges the budget for checking the owner of every request in a session. Returns false if the budget is used up. */
-export function spendOnOwners(step: Step, command: Command): boolean {
+export function spendOnOwnerCheck(step: ApplyContext, command: Command): boolean {
   const { kind } = command
   if (kind !== 'closeSession' && kind !== 'revokeSession' && kind !== 'revokeRenewals') return true
   const session = step.state.sessions.get(command.session)
@@ -40,17 +40,17 @@ export function spendOnOwners(step: Step, command: Command): boolean {
   return cost === 0 || spend(step, cost)
 }
 
-function ownerOfTouched(state: LockState, command: Command, actor: string | null): string | null {
+function ownerOfTarget(state: LockState, command: Command, actor: string | null): string | null {
   switch (command.kind) {
     case 'openSession':
       return ownerOfSession(state, state.openings.get(command.requestId))
     case 'closeSession':
     case 'revokeSession':
     case 'revokeRenewals':
-      return ownerOfClosed(state, state.sessions.get(command.session), actor)
+      return ownerOfSessionToClose(state, state.sessions.get(command.session), actor)
     case 'acquire':
     case 'cancelRequest':
-      return ownerOfNamed(state, command)
+      return ownerOfNamedRequest(state, command)
     case 'release':
       return ownerOfGrant(state, command) ?? ownerOfAttempt(state, command)
     case 'releaseFailed':
@@ -83,12 +83,12 @@ function ownerOfTouched(state: LockState, command: Command, actor: string | null
 // A record that is past its deadline has no owner, even if it has not been removed yet.
 
 function ownerOfSession({ time }: LockState, session: Session | undefined): string | null {
-  return session === undefined || isSessionOver(session, time) ? null : session.identity
+  return session === undefined || hasSessionEnded(session, time) ? null : session.identity
 }
 
 /** A session opened before authentication was enabled has no owner, but its later requests do, so check those. */
-function ownerOfClosed(state: LockState, session: Session | undefined, actor: string | null): string | null {
-  if (session?.identity !== null || isSessionOver(session, state.time)) return ownerOfSession(state, session)
+function ownerOfSessionToClose(state: LockState, session: Session | undefined, actor: string | null): string | null {
+  if (session?.identity !== null || hasSessionEnded(session, state.time)) return ownerOfSession(state, session)
   let first: string | null = null
   for (const request of session.requests.values()) {
     const owner = ownerOfRequest(state, request)
@@ -99,7 +99,7 @@ function ownerOfClosed(state: LockState, session: Session | undefined, actor: st
 }
 
 function ownerOfRequest({ time }: LockState, request: Request | null): string | null {
-  return request === null || isRequestOver(request, time) ? null : request.terms.identity
+  return request === null || hasRequestEnded(request, time) ? null : request.options.identity
 }
 
 function ownerOfGrant(state: LockState, named: { lock: LockName; token: Token }): string | null {
@@ -107,7 +107,7 @@ function ownerOfGrant(state: LockState, named: { lock: LockName; token: Token })
   return lock === undefined ? null : ownerOfRequest(state, grantOf(lock, named.token))
 }
 
-function ownerOfNamed(state: LockState, named: { session: SessionId | null; requestId: RequestId }): string | null {
+function ownerOfNamedRequest(state: LockState, named: { session: SessionId | null; requestId: RequestId }): string | null {
   const session = named.session === null ? null : state.sessions.get(named.session)
   if (session === undefined) return null
   if (session !== null && session.identity !== null) return ownerOfSession(state, session)
@@ -120,8 +120,8 @@ export function ownerOfNew(session: Session | null, by: Actor | undefined): stri
 }
 
 /** Returns a rejection if `added` more sessions or requests would exceed the actor's quota. */
-export function overLimit(state: LockState, by: Actor | undefined, added = 1): Refused | null {
+export function checkIdentityQuota(state: LockState, by: Actor | undefined, added = 1): Rejection | null {
   if (by === undefined || by.identity === null || by.limit === null) return null
   if (usedBy(state, by.identity) + added <= by.limit) return null
-  return refused({ code: 'quota_exceeded', limit: 'identity', max: by.limit, identity: by.identity })
+  return rejected({ code: 'quota_exceeded', limit: 'identity', max: by.limit, identity: by.identity })
 }

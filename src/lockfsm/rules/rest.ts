@@ -8,39 +8,39 @@
 // by its token, which the views show like any other.
 import { asClusterTime, asRequestId } from '../../base/ids.ts'
 import type { ClusterTime } from '../../base/ids.ts'
-import type { GrantEnding } from '../../base/enums.ts'
-import { noteBirth } from '../state/changes.ts'
+import type { GrantEndReason } from '../../base/enums.ts'
+import { trackCreation } from '../state/changes.ts'
 import { scheduleRequest } from '../state/due.ts'
 import { noGrantedAttempts } from '../state/granted-attempts.ts'
 import { noAttempts, takeSequence, takeToken } from '../state/state.ts'
 import type { LockState, Request } from '../state/state.ts'
-import { heldTerms } from '../state/terms.ts'
-import { enter } from './sharing.ts'
+import { storedOptions } from '../state/terms.ts'
+import { addHolder } from './sharing.ts'
 
 /** The owner that views report for a cooldown. */
-const restingOwner = 'the lock is resting'
+const cooldownOwner = 'the lock is resting'
 
 /** Call after a grant has ended and left its lock. Returns the placeholder grant, or null if no cooldown applies. */
-export function letRest(state: LockState, grant: Request, endedBy: GrantEnding): Request | null {
-  const { minHoldMs, lockDelayMs } = grant.terms
-  const delayMs = isGivenBack(endedBy) ? 0 : lockDelayMs
+export function startCooldown(state: LockState, grant: Request, endedBy: GrantEndReason): Request | null {
+  const { minHoldMs, lockDelayMs } = grant.options
+  const delayMs = isVoluntaryEnd(endedBy) ? 0 : lockDelayMs
   const until = asClusterTime(Math.max(grant.since + minHoldMs, state.time + delayMs))
   if (until <= state.time) return null
-  const rest = restOf(state, grant, until)
-  enter(rest)
-  state.sessionless.set(rest.id, rest)
+  const cooldown = createCooldown(state, grant, until)
+  addHolder(cooldown)
+  state.sessionless.set(cooldown.id, cooldown)
   state.held += 1
-  noteBirth(state, rest)
-  scheduleRequest(state, rest)
-  return rest
+  trackCreation(state, cooldown)
+  scheduleRequest(state, cooldown)
+  return cooldown
 }
 
 /** A holder that released the lock or closed its session has stopped working, so the lock delay does not apply. */
-function isGivenBack(endedBy: GrantEnding): boolean {
+function isVoluntaryEnd(endedBy: GrantEndReason): boolean {
   return endedBy === 'released' || endedBy === 'session_closed'
 }
 
-function restOf(state: LockState, { lock, terms }: Request, until: ClusterTime): Request {
+function createCooldown(state: LockState, { lock, options }: Request, until: ClusterTime): Request {
   const token = takeToken(state)
   const ttlMs = until - state.time
   return {
@@ -49,12 +49,12 @@ function restOf(state: LockState, { lock, terms }: Request, until: ClusterTime):
     lock,
     session: null,
     sequence: takeSequence(state),
-    owner: restingOwner,
+    owner: cooldownOwner,
     metadata: null,
     askedTtlMs: ttlMs,
-    terms: heldTerms(
-      { ...terms, minHoldMs: 0, maxHoldMs: 0, lockDelayMs: 0, once: null, others: null, revocation: null },
-      terms.identity,
+    options: storedOptions(
+      { ...options, minHoldMs: 0, maxHoldMs: 0, lockDelayMs: 0, once: null, others: null, revocation: null },
+      options.identity,
     ),
     ttlMs,
     attempts: noAttempts,

@@ -5,68 +5,68 @@
 // in the response (taken-grants.ts). Without that declaration, the only safe way to stop extending one lock is to stop
 // renewing the whole session (H72).
 import { changeRequest, changeSession } from '../state/changes.ts'
-import type { OnBehalf, RevokeLock, RevokeRenewals } from '../state/command.ts'
-import { isRequestOver, revocationOf, scheduleRequest } from '../state/due.ts'
+import type { WithActor, RevokeLock, RevokeRenewals } from '../state/command.ts'
+import { hasRequestEnded, revocationOf, scheduleRequest } from '../state/due.ts'
 import { bytesOf } from '../state/footprint.ts'
 import type { LockRevoked, Result } from '../state/outcome.ts'
 import type { Lock, LockState, Request, Session } from '../state/state.ts'
 import type { Revocation } from '../state/terms.ts'
-import { done, holdersMentioned, holderView, livesUntil, refused, tokenOf } from './answers.ts'
-import type { Step } from './work.ts'
-import { announceRevocation } from './events.ts'
-import { heldBy, stale } from './grants.ts'
-import { serveAll, settleLock } from './queue.ts'
+import { done, holdersReportedMax, holderView, expiryOf, rejected, tokenOf } from './answers.ts'
+import type { ApplyContext } from './work.ts'
+import { emitRevokedEvent } from './events.ts'
+import { findLiveGrant, staleTokenRejection } from './grants.ts'
+import { serveAll, refreshLock } from './queue.ts'
 import { cleanUpSession } from './session-end.ts'
 import { liveSession } from './sessions.ts'
-import { eachHolder, firstHolders, isRest } from './sharing.ts'
-import { hasRoomForRevoked, tellSession } from './taken-grants.ts'
+import { eachHolder, firstHolders, isCooldown } from './sharing.ts'
+import { hasRoomForRevoked, notifySession } from './taken-grants.ts'
 import { scanCost, spend } from './work.ts'
 
 /** The most grants that one command revokes. A later command continues with the others. */
 const revokedMax = 2_000
 
 /** Revoking a grant again changes nothing and has the same result, so a command that names a token can be retried. */
-export function revokeLock(step: Step, command: RevokeLock & OnBehalf): Result {
+export function revokeLock(step: ApplyContext, command: RevokeLock & WithActor): Result {
   const { state } = step
   const { lock, token, reason, mayRevokeAnySession, by } = command
   const grants = namedGrants(step, command)
-  if (token !== null && grants.length === 0) return stale(state, lock, token)
+  if (token !== null && grants.length === 0) return staleTokenRejection(state, lock, token)
   const fresh = grants.filter((grant) => revocationOf(grant) === null)
   const sessions = sessionsToRevoke(fresh)
   for (const [session, count] of sessions) {
     const isOwn = session.identity !== null && session.identity === by?.identity
     if (session.requests.size > count && !mayRevokeAnySession && !isOwn)
-      return refused({ code: 'forbidden', session: session.id })
+      return rejected({ code: 'forbidden', session: session.id })
   }
   const revocation = { reason }
   for (const session of sessions.keys()) stopRenewals(state, session, revocation)
   for (const grant of fresh) revokeGrant(state, grant, revocation)
-  windDown(step, sessions.keys(), revocation)
+  cleanUpRevokedSessions(step, sessions.keys(), revocation)
   return resultOf(state, command, grants)
 }
 
-export function revokeRenewals(step: Step, { session: id, reason }: RevokeRenewals): Result {
+export function revokeRenewals(step: ApplyContext, { session: id, reason }: RevokeRenewals): Result {
   const session = liveSession(step.state, id)
   if (typeof session === 'string' || session.revocation !== null) return done
   stopRenewals(step.state, session, { reason })
-  windDown(step, [session], { reason })
+  cleanUpRevokedSessions(step, [session], { reason })
   return done
 }
 
 /** Returns the grants to revoke, in token order. Cooldowns are skipped, because they have no holder. */
-function namedGrants(step: Step, { lock: name, token }: RevokeLock): readonly Request[] {
+function namedGrants(step: ApplyContext, { lock: name, token }: RevokeLock): readonly Request[] {
   if (token !== null) {
-    const grant = heldBy(step, name, token)
-    return grant === null || isRest(grant) ? [] : [grant]
+    const grant = findLiveGrant(step, name, token)
+    return grant === null || isCooldown(grant) ? [] : [grant]
   }
-  const lock = settleLock(step, name)
+  const lock = refreshLock(step, name)
   if (lock === null) return []
-  const isHeld = (grant: Request): boolean => !isRest(grant) && !isRequestOver(grant, step.state.time)
+  const isHeld = (grant: Request): boolean => !isCooldown(grant) && !hasRequestEnded(grant, step.state.time)
   const earlier = firstHolders(lock, 10 * revokedMax).filter((grant) => revocationOf(grant) !== null && isHeld(grant))
   const fresh: Request[] = []
-  for (const grant of eachHolder(lock, lock.sharers?.revocableFrom)) {
+  for (const grant of eachHolder(lock, lock.group?.revocableFrom)) {
     if (revocationOf(grant) === null && isHeld(grant) && fresh.push(grant) === revokedMax) break
-    if (fresh.length === 0 && lock.sharers !== null) lock.sharers.revocableFrom = tokenOf(grant)
+    if (fresh.length === 0 && lock.group !== null) lock.group.revocableFrom = tokenOf(grant)
   }
   return [...earlier.slice(0, revokedMax), ...fresh].sort((a, b) => tokenOf(a) - tokenOf(b))
 }
@@ -81,20 +81,20 @@ function sessionsToRevoke(grants: readonly Request[]): ReadonlyMap<Session, numb
 }
 
 function revokeGrant(state: LockState, grant: Request, revocation: Revocation): void {
-  if (grant.session?.revocation === null) tellSession(state, grant, 'revoked', revocation.reason)
-  state.livingBytes -= bytesOf(grant)
+  if (grant.session?.revocation === null) notifySession(state, grant, 'revoked', revocation.reason)
+  state.liveBytes -= bytesOf(grant)
   const change = changeRequest(state, grant)
-  change.deadline = livesUntil(grant)
-  change.terms = { ...grant.terms, revocation }
-  state.livingBytes += bytesOf(grant)
+  change.deadline = expiryOf(grant)
+  change.options = { ...grant.options, revocation }
+  state.liveBytes += bytesOf(grant)
   scheduleRequest(state, grant)
-  announceRevocation(state, grant, revocation)
+  emitRevokedEvent(state, grant, revocation)
 }
 
 function stopRenewals(state: LockState, session: Session, revocation: Revocation): void {
-  state.livingBytes -= bytesOf(session)
+  state.liveBytes -= bytesOf(session)
   changeSession(state, session).revocation = revocation
-  state.livingBytes += bytesOf(session)
+  state.liveBytes += bytesOf(session)
 }
 
 /**
@@ -102,13 +102,13 @@ function stopRenewals(state: LockState, session: Session, revocation: Revocation
  * revocation event for each of their grants as far as the budget allows. Grants beyond the budget, and waiters that are
  * granted before the cleanup reaches them, are still safe: they end with the session, whose deadline is now fixed.
  */
-function windDown(step: Step, sessions: Iterable<Session>, revocation: Revocation): void {
+function cleanUpRevokedSessions(step: ApplyContext, sessions: Iterable<Session>, revocation: Revocation): void {
   const touched = new Set<Lock>()
   for (const session of sessions) {
     if (session.waiting > 0) cleanUpSession(step, session, touched)
     // If any budget is left, all waiters have been removed, so this visits only grants, in token order.
     for (const grant of session.requests.values()) {
-      const isDue = grant.terms.revocation === null && !isRequestOver(grant, step.state.time)
+      const isDue = grant.options.revocation === null && !hasRequestEnded(grant, step.state.time)
       if (!spend(step, isDue ? 1 : scanCost)) break
       if (isDue) revokeGrant(step.state, grant, revocation)
     }
@@ -121,17 +121,17 @@ function resultOf(state: LockState, { lock }: RevokeLock, grants: readonly Reque
   let lastDeadline = state.time
   for (const grant of grants) {
     if (grant.session !== null && grant.session.revocation !== null) sessions.add(grant.session)
-    if (livesUntil(grant) > lastDeadline) lastDeadline = livesUntil(grant)
+    if (expiryOf(grant) > lastDeadline) lastDeadline = expiryOf(grant)
   }
   return {
     kind: 'lockRevoked',
     lock,
     revoked: grants.length,
     endsInMs: lastDeadline - state.time,
-    holders: grants.slice(0, holdersMentioned).map((grant) => holderView(state, grant)),
+    holders: grants.slice(0, holdersReportedMax).map((grant) => holderView(state, grant)),
     sessionCount: sessions.size,
     sessions: [...sessions]
-      .slice(0, holdersMentioned)
+      .slice(0, holdersReportedMax)
       .map(({ id, requests }) => ({ session: id, requests: requests.size })),
   }
 }

@@ -1,17 +1,17 @@
 import { unschedule } from '../collections/deadlines.ts'
 import { removeSorted } from '../collections/sorted.ts'
-import { forgetSession } from '../memory/remembered.ts'
+import { dropSessionTombstones } from '../memory/remembered.ts'
 import { weightOf } from '../state/accounts.ts'
-import { changeSession, noteEnd, noteForgotten } from '../state/changes.ts'
-import type { CloseSession, OnBehalf, RevokeSession } from '../state/command.ts'
-import { isSessionOver, scheduleSession } from '../state/due.ts'
+import { changeSession, trackEnd, trackDroppedTombstones } from '../state/changes.ts'
+import type { CloseSession, WithActor, RevokeSession } from '../state/command.ts'
+import { hasSessionEnded, scheduleSession } from '../state/due.ts'
 import type { Lock, LockState, Request, Session } from '../state/state.ts'
 import { waitsOf } from '../state/waits.ts'
-import type { Step } from './work.ts'
-import { endGrant, endWait, rememberSession } from './ending.ts'
+import type { ApplyContext } from './work.ts'
+import { endGrant, endWait, recordSessionTombstone } from './ending.ts'
 import { serveAll } from './queue.ts'
 import { liveSession } from './sessions.ts'
-import { awaitedBy } from './several.ts'
+import { awaitedLocks } from './several.ts'
 import { spend } from './work.ts'
 
 /**
@@ -19,7 +19,7 @@ import { spend } from './work.ts'
  * their deadline. The cleanup then removes the waiters, the grants and finally the session, over as many entries as it
  * needs.
  */
-export function closeSession(step: Step, { kind, session: id, by }: (CloseSession | RevokeSession) & OnBehalf): void {
+export function closeSession(step: ApplyContext, { kind, session: id, by }: (CloseSession | RevokeSession) & WithActor): void {
   const { state } = step
   const session = liveSession(state, id)
   if (typeof session === 'string') return
@@ -39,25 +39,25 @@ export function closeSession(step: Step, { kind, session: id, by }: (CloseSessio
  * sequence order and adds their locks to `touched`. Returns the grants in token order. The caller ends them together
  * with all other due grants, or queues would be served too early (H6).
  */
-export function cleanUpSession(step: Step, session: Session, touched: Set<Lock>): readonly Request[] {
+export function cleanUpSession(step: ApplyContext, session: Session, touched: Set<Lock>): readonly Request[] {
   const { state } = step
-  for (const wait of affordable(step, waitsOf(state, session))) {
+  for (const wait of takeWithinBudget(step, waitsOf(state, session))) {
     endWait(step, wait, 'session_ended')
-    for (const lock of awaitedBy(state, wait)) touched.add(lock)
+    for (const lock of awaitedLocks(state, wait)) touched.add(lock)
   }
-  if (!isSessionOver(session, state.time)) {
+  if (!hasSessionEnded(session, state.time)) {
     setBacklog(state, session, session.waiting > 0)
     return []
   }
   // If any budget is left, all waiters have been removed, so only grants remain.
-  const grants = affordable(step, session.requests.values())
+  const grants = takeWithinBudget(step, session.requests.values())
   for (const { id } of grants) session.requests.delete(id)
   if (session.requests.size > 0) setBacklog(state, session, true)
   else removeSession(state, session)
   return grants
 }
 
-function affordable(step: Step, requests: Iterable<Request>): readonly Request[] {
+function takeWithinBudget(step: ApplyContext, requests: Iterable<Request>): readonly Request[] {
   const taken: Request[] = []
   if (step.workLeft <= 0) return taken
   for (const request of requests) {
@@ -83,7 +83,7 @@ function removeSession(state: LockState, session: Session): void {
   state.cleanups.delete(session)
   removeSorted(state.sessionsBySequence, session)
   unschedule(state.deadlines, session)
-  noteEnd(state, session)
-  noteForgotten(state, session.id, forgetSession(state.remembered, session.id))
-  rememberSession(state, session)
+  trackEnd(state, session)
+  trackDroppedTombstones(state, session.id, dropSessionTombstones(state.tombstones, session.id))
+  recordSessionTombstone(state, session)
 }

@@ -1,49 +1,49 @@
 import { assert } from '../../base/assert.ts'
 import { asToken } from '../../base/ids.ts'
 import type { LockName, RequestId, Token } from '../../base/ids.ts'
-import { recallRequest } from '../memory/remembered.ts'
+import { findRequestTombstone } from '../memory/remembered.ts'
 import type { Acquire } from '../state/command.ts'
-import type { Refused } from '../state/outcome.ts'
+import type { Rejection } from '../state/outcome.ts'
 import { requestsOf } from '../state/state.ts'
 import type { LockState, Request, Session } from '../state/state.ts'
-import { quotaExceeded, refused, tokenOf } from './answers.ts'
-import { endOf } from './grants.ts'
-import { lostPlace, partId, severalLimits, severalWaitsFor } from './several.ts'
+import { quotaExceeded, rejected, tokenOf } from './answers.ts'
+import { endDetailsOf } from './grants.ts'
+import { lostPartIndex, partId, multiLockLimits, multiLockWaitsFor } from './several.ts'
 
 /** Returns a rejection if another multi-lock waiter for these locks would exceed a quota. */
-export function refusedAsTooMany(state: LockState, names: readonly LockName[]): Refused | null {
-  const { severalPerLockMax, severalAwaitedMax } = severalLimits
-  if (state.severalWaits.count + names.length > severalAwaitedMax)
+export function checkMultiLockQuotas(state: LockState, names: readonly LockName[]): Rejection | null {
+  const { severalPerLockMax, severalAwaitedMax } = multiLockLimits
+  if (state.multiLockWaits.count + names.length > severalAwaitedMax)
     return quotaExceeded('severalAwaited', severalAwaitedMax)
   const locks = names.flatMap((name) => state.locks.get(name) ?? [])
-  const isFull = locks.some((lock) => severalWaitsFor(state, lock).length >= severalPerLockMax)
+  const isFull = locks.some((lock) => multiLockWaitsFor(state, lock).length >= severalPerLockMax)
   return isFull ? quotaExceeded('severalPerLock', severalPerLockMax) : null
 }
 
 /** Rejects the retry of a granted multi-lock request that has lost a lock. A partial grant is never returned (H56). */
-export function refusedAsPartial(state: LockState, request: Request): Refused | null {
-  const place = lostPlace(state, request)
-  if (place === null) return null
-  const lock = request.terms.others?.[place]
+export function partialGrantRejection(state: LockState, request: Request): Rejection | null {
+  const index = lostPartIndex(state, request)
+  if (index === null) return null
+  const lock = request.options.others?.[index]
   assert(lock !== undefined, 'a request has lost one of its own locks')
-  return alreadyReleased(state, request.id, lock, asToken(tokenOf(request) + place + 1))
+  return alreadyReleased(state, request.id, lock, asToken(tokenOf(request) + index + 1))
 }
 
 /** Rejects a multi-lock retry that looks new because its first part's tombstone expired, if another part is known. */
-export function refusedAsForgotten(
+export function orphanedPartRejection(
   state: LockState,
   session: Session | null,
   { lock, requestId, others }: Acquire,
-): Refused | null {
+): Rejection | null {
   if (others === null) return null
-  for (const place of others.keys()) {
-    const key = { session: session?.id ?? null, requestId: partId(requestId, place) }
-    const token = (requestsOf(state, session).get(key.requestId) ?? recallRequest(state.remembered, key))?.token ?? null
-    if (token !== null) return alreadyReleased(state, requestId, lock, asToken(token - place - 1))
+  for (const index of others.keys()) {
+    const key = { session: session?.id ?? null, requestId: partId(requestId, index) }
+    const token = (requestsOf(state, session).get(key.requestId) ?? findRequestTombstone(state.tombstones, key))?.token ?? null
+    if (token !== null) return alreadyReleased(state, requestId, lock, asToken(token - index - 1))
   }
   return null
 }
 
-function alreadyReleased(state: LockState, requestId: RequestId, lock: LockName, token: Token): Refused {
-  return refused({ code: 'already_released', requestId, token, endedBy: endOf(state, lock, token).endedBy })
+function alreadyReleased(state: LockState, requestId: RequestId, lock: LockName, token: Token): Rejection {
+  return rejected({ code: 'already_released', requestId, token, endedBy: endDetailsOf(state, lock, token).endedBy })
 }

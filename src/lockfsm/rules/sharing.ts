@@ -8,34 +8,34 @@
 // Semaphores have no fence, because no number distinguishes a former holder from a concurrent one.
 import { assert } from '../../base/assert.ts'
 import type { Token } from '../../base/ids.ts'
-import { addOrdered, createOrdered, deleteOrdered, firstOrdered, orderedFrom } from '../collections/ordered.ts'
-import { isRequestOver } from '../state/due.ts'
+import { addOrdered, createOrderedSet, deleteOrdered, firstOrdered, orderedFrom } from '../collections/ordered.ts'
+import { hasRequestEnded } from '../state/due.ts'
 import type { Lock, LockState, Request } from '../state/state.ts'
 import { takeToken } from '../state/state.ts'
-import type { Terms } from '../state/terms.ts'
-import type { Step } from './work.ts'
+import type { LockOptions } from '../state/terms.ts'
+import type { ApplyContext } from './work.ts'
 import { scanCost, spend } from './work.ts'
 
 /** Whether a request with these options is compatible with the lock's current holders. */
-export function hasRoom({ holder, sharers }: Lock, { mode, permits, limit }: Terms): boolean {
+export function isCompatible({ holder, group }: Lock, { mode, permits, limit }: LockOptions): boolean {
   if (holder !== null) return false
-  if (sharers === null) return true
-  const theirs = sharers.terms
+  if (group === null) return true
+  const theirs = group.options
   if (mode !== theirs.mode) return false
-  return mode === 'shared' || (limit === theirs.limit && sharers.permits + permits <= limit)
+  return mode === 'shared' || (limit === theirs.limit && group.permits + permits <= limit)
 }
 
 /** Iterates the holders in token order; a group starts at token `from`. The holders must not change meanwhile. */
-export function eachHolder({ holder, sharers }: Lock, from = 0): Iterable<Request> {
-  if (sharers !== null) return orderedFrom(sharers.grants, (grant) => tokenOf(grant) < from)
+export function eachHolder({ holder, group }: Lock, from = 0): Iterable<Request> {
+  if (group !== null) return orderedFrom(group.grants, (grant) => tokenOf(grant) < from)
   return holder === null ? [] : [holder]
 }
 
 /** Visits up to `max` holders until `visit` returns false. A generator is too slow for reads that scan 250,000. */
-export function visitHolders({ holder, sharers }: Lock, max: number, visit: (grant: Request) => boolean): void {
+export function visitHolders({ holder, group }: Lock, max: number, visit: (grant: Request) => boolean): void {
   if (holder !== null) visit(holder)
   let left = max
-  for (const chunk of sharers?.grants.chunks ?? []) for (const grant of chunk) if (!visit(grant) || --left === 0) return
+  for (const chunk of group?.grants.chunks ?? []) for (const grant of chunk) if (!visit(grant) || --left === 0) return
 }
 
 /** The first `max` holders from token `from` on. */
@@ -50,51 +50,51 @@ export function holdersIn(lock: Lock): readonly Request[] {
 }
 
 /** The holder with the lowest token that is at least `token`. */
-export function holderFrom({ holder, sharers }: Lock, token: number): Request | null {
-  if (sharers !== null) return firstOrdered(sharers.grants, (grant) => tokenOf(grant) < token)
+export function holderFrom({ holder, group }: Lock, token: number): Request | null {
+  if (group !== null) return firstOrdered(group.grants, (grant) => tokenOf(grant) < token)
   return holder !== null && tokenOf(holder) >= token ? holder : null
 }
 
 /** Whether the grant is the placeholder for a cooldown (cooldown.ts). */
-export function isRest({ id }: Pick<Request, 'id'>): boolean {
+export function isCooldown({ id }: Pick<Request, 'id'>): boolean {
   return id.startsWith('#')
 }
 
 /** Adds a request that has a token to the holders of its lock. */
-export function enter(request: Request): void {
-  const { lock, terms } = request
-  if (terms.mode === 'exclusive') {
-    assert(lock.holder === null && lock.sharers === null, 'an exclusive lock has one holder')
+export function addHolder(request: Request): void {
+  const { lock, options } = request
+  if (options.mode === 'exclusive') {
+    assert(lock.holder === null && lock.group === null, 'an exclusive lock has one holder')
     lock.holder = request
     return
   }
-  lock.sharers ??= {
-    grants: createOrdered(hasLowerToken),
-    terms,
+  lock.group ??= {
+    grants: createOrderedSet(hasLowerToken),
+    options,
     permits: 0,
-    resting: 0,
+    cooldowns: 0,
     broken: null,
     revocableFrom: 0,
   }
-  addOrdered(lock.sharers.grants, request)
-  lock.sharers.permits += terms.permits
-  if (isRest(request)) lock.sharers.resting += 1
+  addOrdered(lock.group.grants, request)
+  lock.group.permits += options.permits
+  if (isCooldown(request)) lock.group.cooldowns += 1
 }
 
 const hasLowerToken = (a: Request, b: Request): boolean => tokenOf(a) < tokenOf(b)
 
 /** Removes a grant from the holders of its lock. */
-export function leave(grant: Request): void {
+export function removeHolder(grant: Request): void {
   const { lock } = grant
-  const { sharers } = lock
-  if (sharers === null) {
+  const { group } = lock
+  if (group === null) {
     lock.holder = null
     return
   }
-  deleteOrdered(sharers.grants, grant)
-  if (isRest(grant)) sharers.resting -= 1
-  sharers.permits -= grant.terms.permits
-  if (sharers.grants.size === 0) lock.sharers = null
+  deleteOrdered(group.grants, grant)
+  if (isCooldown(grant)) group.cooldowns -= 1
+  group.permits -= grant.options.permits
+  if (group.grants.size === 0) lock.group = null
 }
 
 /** Returns the holder with exactly this token, or null. */
@@ -104,8 +104,8 @@ export function grantOf(lock: Lock, token: Token): Request | null {
 }
 
 /** Returns the fence of the lock's shared holders, and allocates one if there are none yet. */
-export function fenceFor(state: LockState, { sharers }: Lock): Token {
-  const { fence } = sharers === null ? { fence: null } : sharers.terms
+export function fenceFor(state: LockState, { group }: Lock): Token {
+  const { fence } = group === null ? { fence: null } : group.options
   if (fence !== null) return fence
   const first = takeToken(state)
   // Reserve fence + 1, the value to which readers raise the guard's high-water mark.
@@ -117,17 +117,17 @@ export function fenceFor(state: LockState, { sharers }: Lock): Token {
  * Returns the permit limit that the semaphore's holders and waiters use, or null if there are none. The queue is
  * scanned from the back, and the last waiter usually matches, because most queues have only one mode.
  */
-export function agreedLimit(step: Step, { sharers, queue }: Lock): number | null | 'deferred' {
+export function semaphoreLimit(step: ApplyContext, { group, queue }: Lock): number | null | 'deferred' {
   // Expired holders count too: they keep their permits until they are removed, and may leave a cooldown.
-  const held = sharers === null ? null : sharers.terms
+  const held = group === null ? null : group.options
   if (held?.mode === 'permits') return held.limit
   const wantsPermits = (wait: Request): boolean =>
-    wait.terms.mode === 'permits' && !isRequestOver(wait, step.state.time)
+    wait.options.mode === 'permits' && !hasRequestEnded(wait, step.state.time)
   // The command's own cost covers a short queue. Longer scans are charged to the budget.
   let scanned = 0
   const last = queue.findLast((wait) => wantsPermits(wait) || (++scanned * scanCost > 1 && !spend(step, scanCost)))
   if (last === undefined) return null
-  return wantsPermits(last) ? last.terms.limit : 'deferred'
+  return wantsPermits(last) ? last.options.limit : 'deferred'
 }
 
 function tokenOf({ token }: Request): Token {

@@ -7,17 +7,17 @@ import type { CommandId, EndWaits } from '../state/command.ts'
 import type { Lock, Request } from '../state/state.ts'
 import type { Sweep } from '../state/record-types.ts'
 import { positionOf, waitsAfter } from '../state/waits.ts'
-import type { Step } from './work.ts'
-import { isLost, leaveLost } from './attempts.ts'
+import type { ApplyContext } from './work.ts'
+import { isLost, removeLostAttempts } from './attempts.ts'
 import { endWait } from './ending.ts'
 import { serveAll } from './queue.ts'
-import { awaitedBy } from './several.ts'
+import { awaitedLocks } from './several.ts'
 import { scanCost, spend } from './work.ts'
 
 const newSweep: Sweep = { session: 0, sequence: 0, lostNodes: [], identities: [] }
 
 /** Removes from all waiters the attempts that the node sent up to this command, because their clients are gone. */
-export function leaveOfNode(step: Step, node: NodeId, { epoch, number }: Omit<CommandId, 'node'>): void {
+export function removeNodeAttempts(step: ApplyContext, node: NodeId, { epoch, number }: Omit<CommandId, 'node'>): void {
   const { lostNodes, identities } = step.state.sweep ?? newSweep
   const last = { node, epoch, number }
   const merged = isLost(lostNodes, last) ? lostNodes : [...lostNodes.filter((lost) => lost.node !== node), last]
@@ -26,7 +26,7 @@ export function leaveOfNode(step: Step, node: NodeId, { epoch, number }: Omit<Co
 }
 
 /** Cancels an identity's unattended waiters. They get no tombstone, so a client that is still permitted can requeue. */
-export function endWaits(step: Step, { identity }: EndWaits): void {
+export function endWaits(step: ApplyContext, { identity }: EndWaits): void {
   const { state } = step
   const { lostNodes, identities } = state.sweep ?? newSweep
   const others = identities.filter((each) => each.identity !== identity)
@@ -34,13 +34,13 @@ export function endWaits(step: Step, { identity }: EndWaits): void {
   continueSweep(step)
 }
 
-export function continueSweep(step: Step): void {
+export function continueSweep(step: ApplyContext): void {
   const { state } = step
   const { sweep } = state
   if (sweep === null || step.workLeft <= 0) return
   const before = new Map<string | null, number>(sweep.identities.map((each) => [each.identity, each.before]))
-  const isEnded = ({ attempts, sequence, terms }: Request): boolean =>
-    attempts.length === 0 && sequence < (before.get(terms.identity) ?? 0)
+  const isEnded = ({ attempts, sequence, options }: Request): boolean =>
+    attempts.length === 0 && sequence < (before.get(options.identity) ?? 0)
   const found: Request[] = []
   let stoppedAt: Request | null = null
   for (const wait of waitsAfter(state, sweep)) {
@@ -55,8 +55,8 @@ export function continueSweep(step: Step): void {
   for (const wait of found.sort((a, b) => a.sequence - b.sequence)) {
     if (isEnded(wait)) {
       endWait(step, wait, 'request_cancelled')
-      for (const lock of awaitedBy(state, wait)) touched.add(lock)
-    } else leaveLost(step, wait)
+      for (const lock of awaitedLocks(state, wait)) touched.add(lock)
+    } else removeLostAttempts(step, wait)
   }
   serveAll(step, touched)
   state.sweep = stoppedAt === null ? null : { ...sweep, ...positionOf(stoppedAt) }

@@ -14,7 +14,7 @@ import { tokenOf } from './answers.ts'
 /** The maximum length of the list. A revoked grant is never evicted from it, because safety depends on its entry. */
 export const takenListedMax = 64
 
-export function tellSession(
+export function notifySession(
   state: LockState,
   grant: Request,
   endedBy: TakenGrant['endedBy'] | 'max_hold',
@@ -23,14 +23,14 @@ export function tellSession(
   const { session } = grant
   if (session === null) return
   // A revoked grant was already counted as lost when it was revoked.
-  if (grant.terms.revocation === null) changeSession(state, session).lost += 1
+  if (grant.options.revocation === null) changeSession(state, session).lost += 1
   // A maximum hold time needs no notice, because the client has known it since the grant.
   if (state.version < since.revoke || endedBy === 'max_hold') return
   const token = tokenOf(grant)
   const others = (session.taken ?? []).filter((each) => each.token !== token)
   const taken = [...others, { token, endedBy, reason, listedUntil: session.deadline }]
   const dropped = taken.length > takenListedMax ? taken.find((each) => !isRevoked(each)) : null
-  keepTaken(state, session, taken, (each) => each !== dropped)
+  filterTaken(state, session, taken, (each) => each !== dropped)
 }
 
 export function hasRoomForRevoked({ taken }: Session, count: number): boolean {
@@ -38,25 +38,25 @@ export function hasRoomForRevoked({ taken }: Session, count: number): boolean {
 }
 
 /** Removes a revoked grant from the session's list after its holder has released it. */
-export function forgetRevoked(state: LockState, { session, token }: Request): void {
+export function unlistRevoked(state: LockState, { session, token }: Request): void {
   if (session === null || session.taken === null) return
-  keepTaken(state, session, session.taken, (each) => each.token !== token || !isRevoked(each))
+  filterTaken(state, session, session.taken, (each) => each.token !== token || !isRevoked(each))
 }
 
-export function forgetOldTaken(state: LockState, session: Session): void {
-  if (session.taken !== null) keepTaken(state, session, session.taken, ({ listedUntil }) => listedUntil > state.time)
+export function pruneTaken(state: LockState, session: Session): void {
+  if (session.taken !== null) filterTaken(state, session, session.taken, ({ listedUntil }) => listedUntil > state.time)
 }
 
-function keepTaken(
+function filterTaken(
   state: LockState,
   session: Session,
   taken: readonly TakenGrant[],
   isKept: (grant: TakenGrant) => boolean,
 ): void {
   const kept = taken.filter(isKept)
-  state.livingBytes -= bytesOf(session)
+  state.liveBytes -= bytesOf(session)
   changeSession(state, session).taken = kept.length === 0 ? null : kept
-  state.livingBytes += bytesOf(session)
+  state.liveBytes += bytesOf(session)
 }
 
 function isRevoked({ endedBy }: TakenGrant): boolean {

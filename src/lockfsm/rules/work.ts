@@ -11,7 +11,7 @@ import { since } from '../state/version.ts'
 import type { Outcome } from '../state/outcome.ts'
 
 /** The context of applying one entry: the state, the outcomes so far and the remaining budgets. */
-export interface Step {
+export interface ApplyContext {
   readonly state: LockState
   readonly outcomes: Outcome[]
   /** The remaining budget of the current phase. It is unlimited before cluster version 5. */
@@ -39,13 +39,13 @@ export function isBounded({ version }: LockState): boolean {
 }
 
 /** Each phase has its own budget, so that a backlog of one kind delays no other kind of work. */
-export function beginPhase(step: Step): void {
+export function beginPhase(step: ApplyContext): void {
   const { state } = step
   step.workLeft = isBounded(state) ? (state.limits.phaseWorkMax ?? phaseWorkMax) : Infinity
 }
 
 /** Charges the budget, or returns false if it is used up. The last charge may overdraw it, to guarantee progress. */
-export function spend(step: Step, cost: number): boolean {
+export function spend(step: ApplyContext, cost: number): boolean {
   if (step.workLeft <= 0) return false
   step.workLeft -= cost
   return true
@@ -53,8 +53,8 @@ export function spend(step: Step, cost: number): boolean {
 
 /** Whether any work is overdue, so that another entry is needed at once. */
 export function hasBacklog(state: LockState): boolean {
-  const { unserved, severalWaits, sweep, breaks, deadlines, time } = state
-  if (unserved.size > 0 || severalWaits.ready > 0 || sweep !== null || breaks.length > 0) return true
+  const { unserved, multiLockWaits, sweep, breaks, deadlines, time } = state
+  if (unserved.size > 0 || multiLockWaits.ready > 0 || sweep !== null || breaks.length > 0) return true
   return firstDue(deadlines, time) !== null
 }
 

@@ -3,34 +3,34 @@
 // log.
 import { assert } from '../../base/assert.ts'
 import type { LockState, Request, Session } from './state.ts'
-import { alone, heldTerms } from './terms.ts'
-import type { HeldTerms } from './terms.ts'
+import { defaultStoredOptions, storedOptions } from './terms.ts'
+import type { StoredOptions } from './terms.ts'
 
 /** Returns the identity that owns the session or request, or null if it has none. */
 export function identityOf(item: Session | Request): string | null {
-  return item.kind === 'session' ? item.identity : item.terms.identity
+  return item.kind === 'session' ? item.identity : item.options.identity
 }
 
 /** Returns the options with `identity` as their owner, reusing the account's shared object if possible. */
-export function ownedTerms({ accounts }: LockState, terms: HeldTerms, identity: string | null): HeldTerms {
-  if (identity === null) return terms
-  return (terms === alone ? accounts.get(identity)?.alone : undefined) ?? heldTerms(terms, identity)
+export function optionsWithOwner({ accounts }: LockState, options: StoredOptions, identity: string | null): StoredOptions {
+  if (identity === null) return options
+  return (options === defaultStoredOptions ? accounts.get(identity)?.defaultOptions : undefined) ?? storedOptions(options, identity)
 }
 
 /** Returns the record's weight in quotas and budgets. A multi-lock waiter counts once per lock. */
 export function weightOf(item: Session | Request): number {
-  return item.kind === 'request' && item.token === null ? 1 + (item.terms.others?.length ?? 0) : 1
+  return item.kind === 'request' && item.token === null ? 1 + (item.options.others?.length ?? 0) : 1
 }
 
-export function countIn({ accounts }: LockState, item: Session | Request): void {
+export function addToAccount({ accounts }: LockState, item: Session | Request): void {
   const identity = identityOf(item)
   if (identity === null) return
   const account = accounts.get(identity)
-  if (account === undefined) accounts.set(identity, { count: weightOf(item), alone: heldTerms(alone, identity) })
+  if (account === undefined) accounts.set(identity, { count: weightOf(item), defaultOptions: storedOptions(defaultStoredOptions, identity) })
   else account.count += weightOf(item)
 }
 
-export function countOut({ accounts }: LockState, item: Session | Request): void {
+export function removeFromAccount({ accounts }: LockState, item: Session | Request): void {
   const identity = identityOf(item)
   if (identity === null) return
   const account = accounts.get(identity)
@@ -44,8 +44,8 @@ export function usedBy({ accounts }: LockState, identity: string): number {
 }
 
 /** Counts the sessions and requests that were created without an identity. */
-export function ownerless({ accounts, sessions, held, waiting, severalWaits }: LockState): number {
-  let count = sessions.size + held + waiting - severalWaits.requests + severalWaits.count
+export function countOwnerless({ accounts, sessions, held, waiting, multiLockWaits }: LockState): number {
+  let count = sessions.size + held + waiting - multiLockWaits.requests + multiLockWaits.count
   for (const account of accounts.values()) count -= account.count
   return count
 }

@@ -2,9 +2,9 @@
 // contains its full visible state. A watcher that keeps the last event of each live request therefore knows all holders
 // and waiters. Renewals emit no events.
 import type { LockName, Sequence, SessionId, Token } from '../../base/ids.ts'
-import type { GrantEnding, HolderEventType, Mode, WaiterEventType } from '../../base/enums.ts'
-import type { HolderView, Owned, Share } from './outcome.ts'
-import type { HeldTerms } from './terms.ts'
+import type { GrantEndReason, HolderEventType, Mode, WaiterEventType } from '../../base/enums.ts'
+import type { HolderView, IdentityField, ModeFields } from './outcome.ts'
+import type { StoredOptions } from './terms.ts'
 
 export type LockEvent = HolderEvent | WaiterEvent
 
@@ -15,7 +15,7 @@ export interface HolderEvent {
   readonly queueLength: number
   readonly holder: HolderView
   /** Null unless the grant has ended. */
-  readonly endedBy: GrantEnding | null
+  readonly endedBy: GrantEndReason | null
   /** The reason that was given for revoking or breaking the lock. */
   readonly reason: string | null
 }
@@ -27,7 +27,7 @@ export interface WaiterEvent {
   readonly waiter: Waiter
 }
 
-interface Waiter extends Owned, Pick<Share, 'permits' | 'limit'> {
+interface Waiter extends IdentityField, Pick<ModeFields, 'permits' | 'limit'> {
   readonly sequence: Sequence
   readonly session: SessionId | null
   readonly owner: string | null
@@ -39,20 +39,20 @@ interface Waiter extends Owned, Pick<Share, 'permits' | 'limit'> {
  * The internal form of an event: flat and always of one shape, so that it is cheap to create and copy. Most events have
  * no watcher and are never converted to a `LockEvent`.
  */
-export interface EventFacts {
+export interface RawEvent {
   type: LockEvent['type']
   lock: LockName
   queueLength: number
   sequence: Sequence
   session: SessionId | null
   owner: string | null
-  terms: HeldTerms
+  options: StoredOptions
   /** How long the request has held the lock, or waited for it. */
   ageMs: number
   /** Null for a waiter, in which case the fields below are unused. */
   token: Token | null
   expiresInMs: number
   metadata: string | null
-  endedBy: GrantEnding | null
+  endedBy: GrantEndReason | null
   reason: string | null
 }

@@ -25,8 +25,8 @@ export function isSettled({ isDone, attempt, maxAttempts }: RunRecord): boolean 
 }
 
 /** Stores a run record. It replaces the record with the same name or, if the job's history is full, the oldest. */
-export function keepRun(state: LockState, run: RunRecord): void {
-  const { runs } = jobNamed(state.jobs, run.lock)
+export function storeRun(state: LockState, run: RunRecord): void {
+  const { runs } = ensureJob(state.jobs, run.lock)
   const replaced = findRun(state, run.lock, run.name) ?? runs.at(-runsKept)
   addRun(state, run)
   state.changes.runs.add(run)
@@ -35,38 +35,38 @@ export function keepRun(state: LockState, run: RunRecord): void {
 
 /** Inserts the record in sequence order, because a checkpoint may load records in any order. */
 export function addRun(state: LockState, run: RunRecord): void {
-  const { runs } = jobNamed(state.jobs, run.lock)
+  const { runs } = ensureJob(state.jobs, run.lock)
   countOwner(state.jobs, runs, -1)
   runs.splice(runs.findLastIndex(({ sequence }) => sequence < run.sequence) + 1, 0, run)
   countOwner(state.jobs, runs, 1)
-  state.livingBytes += runBytes(run)
+  state.liveBytes += runBytes(run)
 }
 
 export function forgetRun(state: LockState, run: RunRecord): void {
   const { jobs, changes } = state
-  const job = jobNamed(jobs, run.lock)
+  const job = ensureJob(jobs, run.lock)
   countOwner(jobs, job.runs, -1)
   job.runs.splice(job.runs.indexOf(run), 1)
   countOwner(jobs, job.runs, 1)
-  state.livingBytes -= runBytes(run)
+  state.liveBytes -= runBytes(run)
   if (!changes.runs.delete(run)) changes.forgottenRuns.push(run)
   dropIfEmpty(jobs, job)
 }
 
 /** Call for every new holder or waiter, to index it by its job run. */
-export function enterJob({ jobs }: LockState, request: Request): void {
-  const { once } = request.terms
+export function addToJob({ jobs }: LockState, request: Request): void {
+  const { once } = request.options
   if (once === null) return
-  const job = jobNamed(jobs, request.lock.name)
+  const job = ensureJob(jobs, request.lock.name)
   job.requests.set(once.run, (job.requests.get(once.run) ?? new Set<Request>()).add(request))
   job.requestCount += 1
 }
 
 /** Call for every request that ends, to remove it from its job's index. */
-export function leaveJob({ jobs }: LockState, request: Request): void {
-  const { once } = request.terms
+export function removeFromJob({ jobs }: LockState, request: Request): void {
+  const { once } = request.options
   if (once === null) return
-  const job = jobNamed(jobs, request.lock.name)
+  const job = ensureJob(jobs, request.lock.name)
   const requests = job.requests.get(once.run)
   assert(requests !== undefined, 'a job lists the requests for its runs')
   requests.delete(request)
@@ -83,7 +83,7 @@ function countOwner({ owned }: Jobs, runs: readonly RunRecord[], change: number)
   else owned.set(identity, count)
 }
 
-function jobNamed({ byName, inOrder }: Jobs, name: LockName): Job {
+function ensureJob({ byName, inOrder }: Jobs, name: LockName): Job {
   const known = byName.get(name)
   if (known !== undefined) return known
   const job: Job = { name, plain: isPlain(name), runs: [], requests: new Map(), requestCount: 0 }

@@ -14,17 +14,17 @@ import type {
 import type { Actor, Capacity, CommandId } from './command.ts'
 import type { EndedToken } from '../memory/ended-tokens.ts'
 import type { Releases } from '../memory/releases.ts'
-import type { Memory } from '../memory/remembered.ts'
-import type { HeldTerms, Revocation } from './terms.ts'
-import type { GrantEnding, TakenEnding } from '../../base/enums.ts'
+import type { Tombstone } from '../memory/remembered.ts'
+import type { StoredOptions, Revocation } from './terms.ts'
+import type { GrantEndReason, TakenReason } from '../../base/enums.ts'
 
 export type StateRecord =
   | CountersRecord
   | NodeEpochRecord
   | SessionRecord
   | RequestRecord
-  | RememberedRequestRecord
-  | RememberedOpeningRecord
+  | RequestTombstoneRecord
+  | OpeningTombstoneRecord
   | ReleasedTokenRecord
   | ReleaseBlockRecord
   | EndedTokenRecord
@@ -71,7 +71,7 @@ export interface SessionRecord {
   readonly cleanupAt: ClusterTime | null
 }
 
-export interface RequestRecord extends HeldTerms {
+export interface RequestRecord extends StoredOptions {
   readonly kind: 'request'
   readonly sequence: Sequence
   readonly requestId: RequestId
@@ -92,7 +92,7 @@ export interface RequestRecord extends HeldTerms {
 }
 
 /** The tombstone of an ended request, keyed by its request id. */
-export type RememberedRequestRecord = Memory & {
+export type RequestTombstoneRecord = Tombstone & {
   readonly kind: 'rememberedRequest'
   readonly bucket: number
   readonly session: SessionId | null
@@ -100,7 +100,7 @@ export type RememberedRequestRecord = Memory & {
 }
 
 /** The tombstone of the request id that opened a session that has ended. */
-export interface RememberedOpeningRecord {
+export interface OpeningTombstoneRecord {
   readonly kind: 'rememberedOpening'
   readonly bucket: number
   readonly requestId: RequestId
@@ -141,7 +141,7 @@ export interface RunRecord {
   readonly owner: string | null
   readonly token: Token
   readonly identity: string | null
-  readonly endedBy: GrantEnding
+  readonly endedBy: GrantEndReason
   /** Unix time in milliseconds, as in `RunOptions.at`. */
   readonly startedAt: number
   readonly endedAt: number
@@ -176,7 +176,7 @@ export interface Closure {
 
 export interface TakenGrant {
   readonly token: Token
-  readonly endedBy: TakenEnding
+  readonly endedBy: TakenReason
   readonly reason: string | null
   readonly listedUntil: ClusterTime
 }
@@ -190,7 +190,7 @@ export interface Attempt extends CommandId {
 }
 
 /** Individual tombstone records. They expire a whole bucket at a time. */
-export type MemoryRecord = RememberedRequestRecord | RememberedOpeningRecord | ReleasedTokenRecord
+export type TombstoneRecord = RequestTombstoneRecord | OpeningTombstoneRecord | ReleasedTokenRecord
 
 /** The key of a record. It is unique within a state and is never reused. */
 export type RecordName =
@@ -198,8 +198,8 @@ export type RecordName =
   | Pick<NodeEpochRecord, 'kind' | 'node'>
   | Pick<SessionRecord, 'kind' | 'sequence'>
   | Pick<RequestRecord, 'kind' | 'sequence'>
-  | Pick<RememberedRequestRecord, 'kind' | 'bucket' | 'session' | 'requestId'>
-  | Pick<RememberedOpeningRecord, 'kind' | 'bucket' | 'requestId'>
+  | Pick<RequestTombstoneRecord, 'kind' | 'bucket' | 'session' | 'requestId'>
+  | Pick<OpeningTombstoneRecord, 'kind' | 'bucket' | 'requestId'>
   | Pick<ReleasedTokenRecord, 'kind' | 'bucket' | 'token'>
   | Pick<ReleaseBlockRecord, 'kind' | 'bucket' | 'number'>
   | Pick<EndedTokenRecord, 'kind' | 'ordinal'>

@@ -5,7 +5,7 @@ import { defaultMode } from '../../base/enums.ts'
 import type { Mode } from '../../base/enums.ts'
 
 /** The options that a client requests. An option added in a later version must have a default with no effect. */
-export interface Terms {
+export interface LockOptions {
   readonly mode: Mode
   /** The number of permits to take, out of `limit`. Both are 0 except in mode `permits`. */
   readonly permits: number
@@ -17,12 +17,12 @@ export interface Terms {
   /** The length of the cooldown after a grant that its holder did not release. */
   readonly lockDelayMs: number
   /** The job run that the request is for (runs.ts). Only in mode `exclusive`. */
-  readonly once: Once | null
+  readonly once: RunOptions | null
   /** The additional locks of a multi-lock request (multi-lock.ts). Only in mode `exclusive`, and not with `once`. */
   readonly others: readonly LockName[] | null
 }
 
-export interface Once {
+export interface RunOptions {
   readonly run: string
   /** The run is given up if this request fails as attempt number `maxAttempts` or later. */
   readonly maxAttempts: number
@@ -35,7 +35,7 @@ export interface Once {
   readonly at: number
 }
 
-export interface HeldTerms extends Terms {
+export interface StoredOptions extends LockOptions {
   /** The fencing value that concurrent shared holders have in common; null unless held in mode `shared`. */
   readonly fence: Token | null
   /** The revision of the grant's metadata; 0 until the holder first proclaims (grants.ts). */
@@ -52,7 +52,7 @@ export interface Revocation {
 }
 
 /** The options of a plain exclusive acquire. */
-export const defaultTerms: Terms = Object.freeze({
+export const defaultLockOptions: LockOptions = Object.freeze({
   mode: defaultMode,
   permits: 0,
   limit: 0,
@@ -64,8 +64,8 @@ export const defaultTerms: Terms = Object.freeze({
 })
 
 /** The stored form of the default options, shared by nearly all requests. */
-export const alone: HeldTerms = Object.freeze({
-  ...defaultTerms,
+export const defaultStoredOptions: StoredOptions = Object.freeze({
+  ...defaultLockOptions,
   fence: null,
   revision: 0,
   identity: null,
@@ -73,16 +73,16 @@ export const alone: HeldTerms = Object.freeze({
 })
 
 /** Whether the options equal the defaults, ignoring the identity. */
-export function isOrdinary(terms: Omit<HeldTerms, 'identity'>): boolean {
-  const { mode, minHoldMs, maxHoldMs, lockDelayMs, once, others, fence, revision, revocation } = terms
+export function isDefault(options: Omit<StoredOptions, 'identity'>): boolean {
+  const { mode, minHoldMs, maxHoldMs, lockDelayMs, once, others, fence, revision, revocation } = options
   const isTimed = minHoldMs > 0 || maxHoldMs > 0 || lockDelayMs > 0 || revocation !== null
   return mode === 'exclusive' && !isTimed && once === null && others === null && fence === null && revision === 0
 }
 
 /** Builds the stored form of the options. Returns the shared `defaultStoredOptions` if they equal it. */
-export function heldTerms(terms: Omit<HeldTerms, 'identity'>, identity: string | null = null): HeldTerms {
-  if (identity === null && isOrdinary(terms)) return alone
-  const { mode, permits, limit, minHoldMs, maxHoldMs, lockDelayMs, once, others, fence, revision, revocation } = terms
+export function storedOptions(options: Omit<StoredOptions, 'identity'>, identity: string | null = null): StoredOptions {
+  if (identity === null && isDefault(options)) return defaultStoredOptions
+  const { mode, permits, limit, minHoldMs, maxHoldMs, lockDelayMs, once, others, fence, revision, revocation } = options
   return {
     mode,
     permits,

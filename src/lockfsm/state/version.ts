@@ -28,8 +28,8 @@ export const since = {
   proclaim: asClusterVersion(4),
   owners: asClusterVersion(4),
   once: asClusterVersion(4),
-  several: asClusterVersion(4),
-  refusalsChangeNothing: asClusterVersion(4),
+  multiLock: asClusterVersion(4),
+  rejectionsChangeNothing: asClusterVersion(4),
   revoke: asClusterVersion(5),
   boundedWork: asClusterVersion(5),
 } as const

@@ -14,7 +14,7 @@ export interface CheckpointLimits {
 
 export const defaultCheckpointLimits: CheckpointLimits = { logBytes: 8 * 1024 * 1024, entries: 10_000, records: 20_000 }
 
-export interface CheckpointScheduleParts {
+export interface CheckpointScheduleDeps {
   /** How many records a checkpoint would write now. */
   changed(): number
   /**
@@ -26,7 +26,7 @@ export interface CheckpointScheduleParts {
 
 export class CheckpointSchedule {
   readonly #options: CheckpointLimits
-  readonly #parts: CheckpointScheduleParts
+  readonly #deps: CheckpointScheduleDeps
   #entries = 0
   #bytes = 0
   /** The index of the last checkpoint request that this node proposed, or 0. */
@@ -36,9 +36,9 @@ export class CheckpointSchedule {
   /** Whether any entry was applied after the newest checkpoint. */
   #hasChanges = false
 
-  constructor(options: CheckpointLimits, parts: CheckpointScheduleParts) {
+  constructor(options: CheckpointLimits, deps: CheckpointScheduleDeps) {
     this.#options = options
-    this.#parts = parts
+    this.#deps = deps
   }
 
   /** Whether the next entry should request a checkpoint. */
@@ -46,16 +46,16 @@ export class CheckpointSchedule {
     // The previous checkpoint request has not been applied yet.
     if (this.#proposedAt > this.#appliedIndex) return false
     const { logBytes, entries, records } = this.#options
-    if (this.#isWanted && this.#hasChanges && !this.#parts.isBusy()) return true
+    if (this.#isWanted && this.#hasChanges && !this.#deps.isBusy()) return true
     if (this.#bytes >= logBytes || this.#entries >= entries) return true
-    return !this.#parts.isBusy() && this.#parts.changed() >= records
+    return !this.#deps.isBusy() && this.#deps.changed() >= records
   }
 
   /**
    * Requests a checkpoint because a member needs a snapshot. The last checkpoint may be too old for that member's log,
    * and an idle cluster would not make another.
    */
-  wanted(): void {
+  snapshotWanted(): void {
     this.#isWanted = true
   }
 
@@ -66,7 +66,7 @@ export class CheckpointSchedule {
   applied(entry: Entry): void {
     this.#appliedIndex = entry.index
     const isCheckpoint = entry.note?.kind === 'checkpoint'
-    this.#hasChanges = !isCheckpoint || this.#parts.isBusy()
+    this.#hasChanges = !isCheckpoint || this.#deps.isBusy()
     if (!this.#hasChanges) this.#isWanted = false
     this.#entries = isCheckpoint ? 0 : this.#entries + 1
     this.#bytes = isCheckpoint ? 0 : this.#bytes + entryBytes(entry)

@@ -14,11 +14,11 @@ import type { Host } from '../host/host.ts'
 import type { Submitter } from './submission.ts'
 
 /** Minimum time between leadership transfers, because a failed transfer blocks renewals for an election timeout. */
-const handOverEveryMs = 5000
+const transferEveryMs = 5000
 /** How long a leader with a shortage still accepts forwarded work, to allow time for a leadership transfer. */
 const graceMs = 1000
 
-export interface CapacitiesParts {
+export interface CapacityReporterDeps {
   readonly self: NodeId
   readonly host: Host
   readonly core: RaftDriver
@@ -27,43 +27,43 @@ export interface CapacitiesParts {
   readonly commands: Submitter
 }
 
-export class Capacities {
-  readonly #parts: CapacitiesParts
+export class CapacityReporter {
+  readonly #deps: CapacityReporterDeps
   #isAnnouncing = false
-  #refusingFrom = Infinity
-  #handOverAt = -Infinity
+  #rejectingFrom = Infinity
+  #nextTransferAt = -Infinity
 
-  constructor(parts: CapacitiesParts) {
-    this.#parts = parts
+  constructor(deps: CapacityReporterDeps) {
+    this.#deps = deps
   }
 
   turn(now: number): void {
-    const { core, lock, space, host } = this.#parts
+    const { core, lock, space, host } = this.#deps
     if (lock.version >= since.capacity) this.#announce()
     const { role } = core.raft
     if (space.shortage === null || role.kind !== 'leader') {
-      this.#refusingFrom = Infinity
-      this.#handOverAt = -Infinity
+      this.#rejectingFrom = Infinity
+      this.#nextTransferAt = -Infinity
       return
     }
-    this.#refusingFrom = Math.min(this.#refusingFrom, now + graceMs)
-    const to = this.#successor(role)
+    this.#rejectingFrom = Math.min(this.#rejectingFrom, now + graceMs)
+    const to = this.#transferTarget(role)
     if (to === null) return
-    this.#handOverAt = now + handOverEveryMs
+    this.#nextTransferAt = now + transferEveryMs
     host.report({ level: 'warn', message: `handing over to ${to}, because this node is short of ${space.shortage}` })
     core.step({ kind: 'transferLeadership', to, now })
   }
 
   /** The shortage for which this leader currently rejects new work from all nodes, or null. */
   get blockingShortage(): Shortage | null {
-    const { core, space } = this.#parts
-    return core.raft.now >= this.#refusingFrom ? space.shortage : null
+    const { core, space } = this.#deps
+    return core.raft.now >= this.#rejectingFrom ? space.shortage : null
   }
 
   /** Submits a changed capacity. Only one such command is in flight at a time, so the last in the log is the newest. */
   #announce(): void {
     if (this.#isAnnouncing) return
-    const { self, lock, space, commands } = this.#parts
+    const { self, lock, space, commands } = this.#deps
     const known = lock.epochs.get(self) ?? unknownCapacity
     const { shortage } = space
     const memoryBytes = space.tableBytes()
@@ -78,11 +78,11 @@ export class Capacities {
   }
 
   /** Picks the target of a leadership transfer: a voter that is responsive, caught up and has no shortage. */
-  #successor({ progress, transfer, termStart }: Leader): NodeId | null {
-    const { core, lock } = this.#parts
+  #transferTarget({ progress, transfer, termStart }: Leader): NodeId | null {
+    const { core, lock } = this.#deps
     const { now, commitIndex, appliedIndex, options, voters } = core.raft
     const isKnown = lock.version >= since.capacity && appliedIndex >= termStart
-    if (!isKnown || transfer !== null || now < this.#handOverAt) return null
+    if (!isKnown || transfer !== null || now < this.#nextTransferAt) return null
     for (const [member, { contactAt, voterMatchIndex }] of progress) {
       const keepsUp = now - contactAt < options.electionTimeoutMinMs && voterMatchIndex >= commitIndex
       if (keepsUp && voters.includes(member) && lock.epochs.get(member)?.shortage === null) return member

@@ -8,7 +8,7 @@ export interface CommandBatch {
 const partBytesMax = 256 * 1024
 
 /** Splits a batch into parts that each fit into one frame. */
-export function inParts({ batch, commands }: CommandBatch): readonly CommandBatch[] {
+export function splitBatch({ batch, commands }: CommandBatch): readonly CommandBatch[] {
   const parts: CommandBatch[] = []
   for (let start = 0; start < commands.length;) {
     let [end, bytes] = [start, 0]

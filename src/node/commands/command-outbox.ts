@@ -5,16 +5,16 @@
 // by the leader that received it (H18).
 import { assert } from '../../base/assert.ts'
 import { encodeCommand } from '../../codec/command.ts'
-import type { NotDoneCode } from '../../codec/frame.ts'
+import type { NotExecutedCode } from '../../codec/frame.ts'
 import type { ClusterTime, Index, NodeId, ProcessEpoch } from '../../base/ids.ts'
 import { costOf } from '../../lockfsm/rules/work.ts'
 import type { Command } from '../../lockfsm/state/command.ts'
 import type { Outcome, Result } from '../../lockfsm/state/outcome.ts'
-import { createsRequest, takesRoom } from './submission.ts'
+import { createsRequest, consumesSpace } from './submission.ts'
 import type { CommandBatch } from './command-batch.ts'
-import type { Arrived } from './intake.ts'
-import { OwnCommand } from './own-command.ts'
-import type { Submission, Submitted, Submitter, UnstampedCommand } from './submission.ts'
+import type { CommandInfo } from './intake.ts'
+import { OutboxCommand } from './own-command.ts'
+import type { Submission, CommandHandle, Submitter, UnstampedCommand } from './submission.ts'
 
 /**
  * Flow control: the most command bytes in flight on the current route. It must be far below a link's send queue limit
@@ -24,15 +24,15 @@ const windowBytes = 4 * 1024 * 1024
 
 interface OpenBatch extends CommandBatch {
   readonly commands: Uint8Array[]
-  readonly arrived: Arrived[]
+  readonly infos: CommandInfo[]
   /** `[batch]`, shared as the `batches` array of all commands that were sent only in this batch. */
-  readonly alone: readonly number[]
+  readonly onlyBatch: readonly number[]
 }
 
 /** A batch ready to send. If this node is the leader, its intake reads `infos` and need not decode the commands. */
-export type OwnBatch = Readonly<OpenBatch>
+export type OutgoingBatch = Readonly<OpenBatch>
 
-export interface CommandOutboxParts {
+export interface CommandOutboxDeps {
   readonly node: NodeId
   /** This process's epoch, which must be known before the first command is sent. */
   epoch(): ProcessEpoch
@@ -46,29 +46,29 @@ export interface CommandOutboxParts {
 }
 
 export class CommandOutbox implements Submitter {
-  readonly #parts: CommandOutboxParts
+  readonly #deps: CommandOutboxDeps
   #lastNumber = 0
   #lastBatch: number
   /** Commands without a number, in the order of submission. */
-  #unsent: OwnCommand[] = []
+  #unsent: OutboxCommand[] = []
   /** How many commands in `#unsent` are canceled. */
-  #takenBack = 0
+  #canceled = 0
   /** Numbered commands without a result, in ascending order. */
-  #sent: OwnCommand[] = []
+  #sent: OutboxCommand[] = []
   /** Commands applied as `queued`, whose outcome comes in a later entry. */
-  readonly #queued = new Map<number, OwnCommand>()
+  readonly #queued = new Map<number, OutboxCommand>()
   /** Index into `#sent`. Commands before it do not need to be sent over the current route. */
   #position = 0
   /** Bytes of pending commands that were sent over the current route. */
   #bytesOnRoute = 0
 
-  constructor(parts: CommandOutboxParts) {
-    this.#parts = parts
-    this.#lastBatch = parts.lastBatch
+  constructor(deps: CommandOutboxDeps) {
+    this.#deps = deps
+    this.#lastBatch = deps.lastBatch
   }
 
-  submit(submission: Submission): Submitted {
-    const command = new OwnCommand(submission, this.#onTakenBack)
+  submit(submission: Submission): CommandHandle {
+    const command = new OutboxCommand(submission, this.#onCancel)
     this.#unsent.push(command)
     return command
   }
@@ -83,10 +83,10 @@ export class CommandOutbox implements Submitter {
    * Returns the next commands to send, in numbered order and up to the flow control window, or null if there are none.
    * Resent commands come before new ones.
    */
-  nextBatch(ready: boolean): OwnBatch | null {
+  nextBatch(ready: boolean): OutgoingBatch | null {
     if (this.#position === this.#sent.length && this.#unsent.length === 0) return null
     const number = this.#lastBatch + 1
-    const batch: OpenBatch = { batch: number, commands: [], arrived: [], alone: [number] }
+    const batch: OpenBatch = { batch: number, commands: [], infos: [], onlyBatch: [number] }
     while (this.#position < this.#sent.length && this.#bytesOnRoute < windowBytes) {
       const command = this.#sent[this.#position++]
       if (command !== undefined && !command.abandoned && command.onRoute === null) this.#put(command, batch)
@@ -105,26 +105,26 @@ export class CommandOutbox implements Submitter {
    *
    * Returns true if the sender should back off, because the next batch would be rejected too.
    */
-  refused(batch: number, code: NotDoneCode, numbers: readonly number[]): boolean {
-    const refused = new Set(numbers)
-    const hopeless = new Set<OwnCommand>()
-    let [again, shouldWait] = [Infinity, false]
+  rejected(batch: number, code: NotExecutedCode, numbers: readonly number[]): boolean {
+    const rejected = new Set(numbers)
+    const failed = new Set<OutboxCommand>()
+    let [resendFrom, shouldWait] = [Infinity, false]
     for (const [position, command] of this.#sent.entries()) {
-      if (!refused.has(command.number ?? 0) || !command.batches.includes(batch)) continue
+      if (!rejected.has(command.number ?? 0) || !command.batches.includes(batch)) continue
       command.batches = command.batches.filter((other) => other !== batch)
       const isLast = command.batches.length === 0
-      if (isLast) hopeless.add(command)
+      if (isLast) failed.add(command)
       // Ignore a rejection from an earlier route: a newer copy is in flight.
       if (command.onRoute !== batch) continue
       this.#leaveRoute(command)
-      if (!isLast) again = Math.min(again, position)
+      if (!isLast) resendFrom = Math.min(resendFrom, position)
       // If the leader rejects even commands that may use its reserve, it would reject any command.
-      shouldWait ||= code === 'no_leader' || !isLast || !takesRoom(command.submission.command)
+      shouldWait ||= code === 'no_leader' || !isLast || !consumesSpace(command.submission.command)
     }
-    if (code === 'no_leader') for (const command of this.#sent.slice(again)) this.#leaveRoute(command)
-    this.#position = Math.min(this.#position, again)
-    this.#dropSent(hopeless)
-    for (const command of hopeless) command.submission.settled({ kind: 'notDone', code })
+    if (code === 'no_leader') for (const command of this.#sent.slice(resendFrom)) this.#leaveRoute(command)
+    this.#position = Math.min(this.#position, resendFrom)
+    this.#dropSent(failed)
+    for (const command of failed) command.submission.settled({ kind: 'notDone', code })
     return shouldWait
   }
 
@@ -193,16 +193,16 @@ export class CommandOutbox implements Submitter {
 
   /** The number of commands without a result. Used for metrics and during shutdown. */
   get size(): number {
-    return this.#unsent.length - this.#takenBack + this.#sent.length + this.#queued.size
+    return this.#unsent.length - this.#canceled + this.#sent.length + this.#queued.size
   }
 
   #putUnsent(ready: boolean, batch: OpenBatch): void {
-    const { node } = this.#parts
-    const epoch = this.#parts.epoch()
-    const submittedAt = this.#parts.clusterTime()
-    const kept: OwnCommand[] = []
+    const { node } = this.#deps
+    const epoch = this.#deps.epoch()
+    const submittedAt = this.#deps.clusterTime()
+    const kept: OutboxCommand[] = []
     for (const command of this.#unsent) {
-      if (command.isTakenBack) continue
+      if (command.isCanceled) continue
       if (this.#bytesOnRoute >= windowBytes || (!ready && createsRequest(command.submission.command))) {
         kept.push(command)
         continue
@@ -216,35 +216,35 @@ export class CommandOutbox implements Submitter {
       this.#put(command, batch)
     }
     this.#unsent = kept
-    this.#takenBack = 0
+    this.#canceled = 0
     this.#position = this.#sent.length
   }
 
   /** Compacts `#unsent` once more than half is canceled. Otherwise it would keep growing while there is no leader. */
-  readonly #onTakenBack = (): void => {
-    if (++this.#takenBack * 2 <= this.#unsent.length) return
-    this.#unsent = this.#unsent.filter(({ isTakenBack }) => !isTakenBack)
-    this.#takenBack = 0
+  readonly #onCancel = (): void => {
+    if (++this.#canceled * 2 <= this.#unsent.length) return
+    this.#unsent = this.#unsent.filter(({ isCanceled }) => !isCanceled)
+    this.#canceled = 0
   }
 
-  #put(command: OwnCommand, { batch, commands, arrived, alone }: OpenBatch): void {
+  #put(command: OutboxCommand, { batch, commands, infos, onlyBatch }: OpenBatch): void {
     const { number, bytes, submission } = command
     assert(number !== null, 'a command that is sent has a number')
-    command.batches = command.batches.length === 0 ? alone : [...command.batches, batch]
+    command.batches = command.batches.length === 0 ? onlyBatch : [...command.batches, batch]
     command.onRoute = batch
     this.#bytesOnRoute += bytes.length
     commands.push(bytes)
-    arrived.push({ number, takesRoom: takesRoom(submission.command), cost: costOf(submission.command), bytes })
+    infos.push({ number, consumesSpace: consumesSpace(submission.command), cost: costOf(submission.command), bytes })
   }
 
-  #leaveRoute(command: OwnCommand): void {
+  #leaveRoute(command: OutboxCommand): void {
     if (command.onRoute === null) return
     command.onRoute = null
     this.#bytesOnRoute -= command.bytes.length
   }
 
   /** Removes and returns the sent command with this number. Fails earlier ones, which can no longer be applied. */
-  #takeApplied(number: number): OwnCommand | undefined {
+  #takeApplied(number: number): OutboxCommand | undefined {
     if ((this.#sent[0]?.number ?? Infinity) < number)
       for (const { submission } of this.#takeUpTo(number - 1))
         submission.settled({ kind: 'notDone', code: 'no_leader' })
@@ -257,7 +257,7 @@ export class CommandOutbox implements Submitter {
   }
 
   /** Removes and returns the sent commands up to `number`. */
-  #takeUpTo(number: number): OwnCommand[] {
+  #takeUpTo(number: number): OutboxCommand[] {
     let count = 0
     while ((this.#sent[count]?.number ?? Infinity) <= number) count++
     this.#position = Math.max(0, this.#position - count)
@@ -266,9 +266,9 @@ export class CommandOutbox implements Submitter {
     return taken
   }
 
-  #dropSent(dropped: ReadonlySet<OwnCommand>): void {
+  #dropSent(dropped: ReadonlySet<OutboxCommand>): void {
     if (dropped.size === 0) return
-    const kept: OwnCommand[] = []
+    const kept: OutboxCommand[] = []
     let keptBefore = 0
     for (const [position, command] of this.#sent.entries()) {
       if (dropped.has(command)) {

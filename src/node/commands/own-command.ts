@@ -1,10 +1,10 @@
-import type { Submission, Submitted } from './submission.ts'
+import type { Submission, CommandHandle } from './submission.ts'
 
 const noBytes = new Uint8Array(0)
 const noBatches: readonly number[] = []
 
 /** The state of one command in the outbox, from its submission to its result. */
-export class OwnCommand implements Submitted {
+export class OutboxCommand implements CommandHandle {
   readonly submission: Submission
   number: number | null = null
   /** Empty until the command is numbered. */
@@ -14,20 +14,20 @@ export class OwnCommand implements Submitted {
   /** The batch in which this command was sent over the current route, or null. */
   onRoute: number | null = null
   abandoned = false
-  isTakenBack = false
-  readonly #takenBack: () => void
+  isCanceled = false
+  readonly #onCancel: () => void
 
   /** `onCancel` is called at most once. */
-  constructor(submission: Submission, takenBack: () => void) {
+  constructor(submission: Submission, onCancel: () => void) {
     this.submission = submission
-    this.#takenBack = takenBack
+    this.#onCancel = onCancel
   }
 
-  takeBack(): boolean {
+  tryCancel(): boolean {
     if (this.number !== null) return false
-    if (this.isTakenBack) return true
-    this.isTakenBack = true
-    this.#takenBack()
+    if (this.isCanceled) return true
+    this.isCanceled = true
+    this.#onCancel()
     return true
   }
 

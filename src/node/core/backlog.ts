@@ -4,12 +4,12 @@
 import type { Entry } from '../../raft/entry.ts'
 
 /** Once the oldest buffered entry is this old, the buffer is applied when the next write completes. */
-const ripeMs = 20
+const dueAfterMs = 20
 /** At this age the buffer is applied even if a write is in flight. */
 const ageMaxMs = 100
 const bytesMax = 64 * 1024
 
-export class Backlog {
+export class DeferredApply {
   #entries: Entry[] = []
   #since = Infinity
   #bytes = 0
@@ -28,8 +28,8 @@ export class Backlog {
     }
   }
 
-  isRipe(now: number): boolean {
-    return now - this.#since >= ripeMs
+  isDue(now: number): boolean {
+    return now - this.#since >= dueAfterMs
   }
 
   /** Whether applying can wait. Entries with a note cannot, as they change members, version or checkpoints. */

@@ -1,7 +1,7 @@
 // Drives the pure Raft core: feeds it inputs and executes its effects, which include disk writes, log reads and
 // messages that must wait for a write. All effects of one step are executed in order before the next input.
 import { unreachable } from '../../base/assert.ts'
-import type { NotDoneCode } from '../../codec/frame.ts'
+import type { NotExecutedCode } from '../../codec/frame.ts'
 import { asIndex, asWriteNumber } from '../../base/ids.ts'
 import type { Index, WriteNumber, NodeId } from '../../base/ids.ts'
 import type {
@@ -23,7 +23,7 @@ import { commitsByOwnDisk } from '../../raft/commit.ts'
 import { isLateAcknowledgement } from '../../raft/replication.ts'
 import { step } from '../../raft/step.ts'
 import type { LogStore } from '../../storage/log-store.ts'
-import { Backlog } from './backlog.ts'
+import { DeferredApply } from './backlog.ts'
 import { CommitLatency } from './commit-latency.ts'
 import type { DiskWriter } from './disk-writer.ts'
 import { ThriftySender } from './thrifty-sender.ts'
@@ -34,14 +34,14 @@ export interface RaftDriverEvents {
   send(to: NodeId, voter: VoterProof | null, message: Message): void
   apply(entries: readonly Entry[]): void
   readReady(id: number, index: Index): void
-  readRefused(id: number): void
-  transferRefused(reason: RefuseTransfer['reason']): void
+  readRejected(id: number): void
+  transferRejected(reason: RefuseTransfer['reason']): void
   roleChanged(change: RoleChanged): void
   sendSnapshot(to: NodeId): void
   installSnapshot(effect: InstallSnapshot): void
   ignoreSnapshot(effect: IgnoreSnapshot): void
   storeVoterSince(by: Index): void
-  replacementRefused(refusal: RefuseReplacement): void
+  replacementRejected(rejection: RefuseReplacement): void
   /** Whether there is work to do as soon as the disk becomes idle. */
   isDiskAwaited(): boolean
   /** Whether a caller on this node is waiting for committed entries to be applied. */
@@ -63,18 +63,18 @@ export class RaftDriver {
   #inbox: WithoutNow<Input>[] = []
   /** The last durable write. The Raft core may not learn of it until the next turn. */
   #durableWrite = asWriteNumber(0)
-  #refusal: Extract<NotDoneCode, 'no_leader' | 'overloaded'> | null = null
-  #changeRefusal: RefuseChange['reason'] | null = null
-  readonly #backlog = new Backlog()
+  #rejection: Extract<NotExecutedCode, 'no_leader' | 'overloaded'> | null = null
+  #changeRejection: RefuseChange['reason'] | null = null
+  readonly #deferredApply = new DeferredApply()
   #isDraining = false
 
-  constructor(parts: { raft: RaftState; host: Host; store: LogStore; disk: DiskWriter; events: RaftDriverEvents }) {
-    this.raft = parts.raft
-    this.disk = parts.disk
-    this.#host = parts.host
-    this.#store = parts.store
-    this.#events = parts.events
-    this.sender = new ThriftySender(parts.raft, ({ to, voter, message }) => parts.events.send(to, voter, message))
+  constructor(deps: { raft: RaftState; host: Host; store: LogStore; disk: DiskWriter; events: RaftDriverEvents }) {
+    this.raft = deps.raft
+    this.disk = deps.disk
+    this.#host = deps.host
+    this.#store = deps.store
+    this.#events = deps.events
+    this.sender = new ThriftySender(deps.raft, ({ to, voter, message }) => deps.events.send(to, voter, message))
   }
 
   /** Queues an input for the next turn, which timestamps it. */
@@ -99,7 +99,7 @@ export class RaftDriver {
     // Completions must stay in order, so take the shortcut only if the inbox cannot contain an earlier one.
     if (role.kind === 'follower' && this.#inbox.length === 0) {
       this.step({ kind: 'persisted', writeNumber, now })
-      if (this.#backlog.isRipe(now)) this.#events.wake()
+      if (this.#deferredApply.isDue(now)) this.#events.wake()
       return
     }
     this.#inbox.push({ kind: 'persisted', writeNumber })
@@ -113,41 +113,41 @@ export class RaftDriver {
     const inputs = this.#inbox
     this.#inbox = []
     this.#isDraining = true
-    for (const input of inputs) this.step(timed(input, now))
+    for (const input of inputs) this.step(withNow(input, now))
     this.#isDraining = false
-    if (this.#backlog.isEmpty) return
+    if (this.#deferredApply.isEmpty) return
     this.disk.start()
-    if (!this.disk.busy || !this.#backlog.canWait(now) || this.#events.isTableAwaited()) this.#applyBacklog()
+    if (!this.disk.busy || !this.#deferredApply.canWait(now) || this.#events.isTableAwaited()) this.#applyDeferred()
   }
 
   step(input: Input): void {
-    for (const effect of step(this.raft, input)) this.#carryOut(effect)
+    for (const effect of step(this.raft, input)) this.#execute(effect)
   }
 
   /** Appends one entry. Returns null on success, or the reason for the rejection. */
-  propose(payload: Uint8Array, now: number, note: CheckpointRequest | VersionRaised | null = null): NotDoneCode | null {
-    this.#refusal = null
+  propose(payload: Uint8Array, now: number, note: CheckpointRequest | VersionRaised | null = null): NotExecutedCode | null {
+    this.#rejection = null
     // The intake has already checked the headroom for each command, so the entry may use the reserve.
     this.step({ kind: 'propose', payload, note, exempt: true, now })
-    if (this.#refusal === null) this.commits.proposed(this.raft.log.lastIndex, now)
-    return this.#refusal
+    if (this.#rejection === null) this.commits.proposed(this.raft.log.lastIndex, now)
+    return this.#rejection
   }
 
   /** Appends a membership change. Returns null on success, or the reason for the rejection. */
   changeMembers(input: Omit<ChangeMembers, 'kind'>, now: number): RefuseChange['reason'] | null {
-    this.#changeRefusal = null
+    this.#changeRejection = null
     this.step({ kind: 'changeMembers', now, ...input })
-    return this.#changeRefusal
+    return this.#changeRejection
   }
 
-  #applyBacklog(): void {
-    if (!this.#backlog.isEmpty) this.#events.apply(this.#backlog.take())
+  #applyDeferred(): void {
+    if (!this.#deferredApply.isEmpty) this.#events.apply(this.#deferredApply.take())
   }
 
-  #carryOut(effect: Effect): void {
+  #execute(effect: Effect): void {
     if (effect.kind === 'apply' && this.#isDraining && this.raft.role.kind === 'follower')
-      return this.#backlog.add(effect.entries, this.raft.now)
-    if (effect.kind !== 'persist' && effect.kind !== 'send') this.#applyBacklog()
+      return this.#deferredApply.add(effect.entries, this.raft.now)
+    if (effect.kind !== 'persist' && effect.kind !== 'send') this.#applyDeferred()
     switch (effect.kind) {
       case 'persist':
         return this.disk.persist(effect)
@@ -164,21 +164,21 @@ export class RaftDriver {
       case 'readReady':
         return this.#events.readReady(effect.id, effect.index)
       case 'refuseRead':
-        return this.#events.readRefused(effect.id)
+        return this.#events.readRejected(effect.id)
       case 'refuseProposal':
         // A leadership transfer also counts as `no_leader`: the next leader accepts the commands, or this one does
         // afterwards.
-        this.#refusal = effect.reason === 'overloaded' ? 'overloaded' : 'no_leader'
+        this.#rejection = effect.reason === 'overloaded' ? 'overloaded' : 'no_leader'
         return
       case 'refuseChange':
-        this.#changeRefusal = effect.reason
+        this.#changeRejection = effect.reason
         return
       case 'refuseTransfer':
-        return this.#events.transferRefused(effect.reason)
+        return this.#events.transferRejected(effect.reason)
       case 'loadEntries':
         return this.#load(effect)
       case 'roleChanged':
-        if (effect.role !== 'leader') this.commits.ended()
+        if (effect.role !== 'leader') this.commits.steppedDown()
         return this.#events.roleChanged(effect)
       case 'sendSnapshot':
         return this.#events.sendSnapshot(effect.to)
@@ -189,7 +189,7 @@ export class RaftDriver {
       case 'storeVoterSince':
         return this.#events.storeVoterSince(effect.since)
       case 'refuseReplacement':
-        return this.#events.replacementRefused(effect)
+        return this.#events.replacementRejected(effect)
       default:
         return unreachable(effect)
     }
@@ -209,7 +209,7 @@ export class RaftDriver {
 }
 
 /** Adds `now` to an input. Most inputs are messages, and copying fields by name is 5x faster than a spread. */
-function timed(input: WithoutNow<Input>, now: number): Input {
+function withNow(input: WithoutNow<Input>, now: number): Input {
   if (input.kind !== 'message') return { now, ...input }
   const { kind, from, voter, message } = input
   return { kind, from, voter, message, now }

@@ -15,7 +15,7 @@ import type { RaftState } from '../../raft/state.ts'
 /** Each member gets an undelayed append at least this often. */
 const bundleMs = 50
 /** Delayed appends are sent when the commit index has not advanced for this long. */
-const patienceMs = 4
+const stallTimeoutMs = 4
 /** Appends to a member are not delayed if its clients waited for one of this many most recent entries. */
 const awaitedEntries = 64
 
@@ -29,22 +29,22 @@ interface Bundle {
 }
 
 interface Recipient {
-  held: Bundle | null
+  delayed: Bundle | null
   sentAt: number
   /** The heartbeat round of the last append sent. A new round is never delayed: it is a heartbeat or confirms reads. */
   round: number
   isSpare: boolean
 }
 
-type Addressed = Pick<Send, 'to' | 'voter' | 'message'>
+type OutgoingMessage = Pick<Send, 'to' | 'voter' | 'message'>
 
 export class ThriftySender {
   readonly #raft: RaftState
-  readonly #send: (send: Addressed) => void
+  readonly #send: (send: OutgoingMessage) => void
   readonly #recipients = new Map<NodeId, Recipient>()
   #dueAt = Infinity
 
-  constructor(raft: RaftState, send: (send: Addressed) => void) {
+  constructor(raft: RaftState, send: (send: OutgoingMessage) => void) {
     this.#raft = raft
     this.#send = send
   }
@@ -55,17 +55,17 @@ export class ThriftySender {
   }
 
   /** Sends or delays a message. Messages to the same member stay in order. */
-  send(send: Addressed): void {
+  send(send: OutgoingMessage): void {
     const { to, voter, message } = send
     const recipient = this.#recipients.get(to)
     if (recipient === undefined) return this.#send(send)
     if (message.kind === 'appendEntries' && this.#canWait(to, message, recipient)) {
-      recipient.held ??= { first: message, voter, entries: [], leaderCommit: message.leaderCommit, bytes: 0 }
-      addTo(recipient.held, message)
-      this.#dueAt = Math.min(this.#dueAt, this.#raft.now + patienceMs)
+      recipient.delayed ??= { first: message, voter, entries: [], leaderCommit: message.leaderCommit, bytes: 0 }
+      addTo(recipient.delayed, message)
+      this.#dueAt = Math.min(this.#dueAt, this.#raft.now + stallTimeoutMs)
       return
     }
-    this.#release(to, recipient)
+    this.#flush(to, recipient)
     if (message.kind === 'appendEntries') {
       recipient.round = message.round
       if (message.entries.length > 0) recipient.sentAt = this.#raft.now
@@ -77,12 +77,12 @@ export class ThriftySender {
   committed(): void {
     const { role, commitIndex, voters, now } = this.#raft
     if (role.kind !== 'leader') return
-    if (this.#dueAt < Infinity) this.#dueAt = now + patienceMs
+    if (this.#dueAt < Infinity) this.#dueAt = now + stallTimeoutMs
     for (const [member, { voterMatchIndex }] of role.progress) {
       // Appends to learners are never delayed, because their promotion depends on how well they keep up.
       const isSpare = voterMatchIndex < commitIndex && voters.includes(member)
       const recipient = this.#recipients.get(member)
-      if (recipient === undefined) this.#recipients.set(member, { held: null, sentAt: -Infinity, round: 0, isSpare })
+      if (recipient === undefined) this.#recipients.set(member, { delayed: null, sentAt: -Infinity, round: 0, isSpare })
       else recipient.isSpare = isSpare
     }
   }
@@ -91,29 +91,29 @@ export class ThriftySender {
     if (now < this.#dueAt) return
     this.#dueAt = Infinity
     for (const [member, recipient] of this.#recipients) {
-      this.#release(member, recipient)
+      this.#flush(member, recipient)
       if (!this.#raft.members.includes(member)) this.#recipients.delete(member)
     }
   }
 
-  #canWait(to: NodeId, append: AppendEntries, { isSpare, sentAt, round, held }: Recipient): boolean {
+  #canWait(to: NodeId, append: AppendEntries, { isSpare, sentAt, round, delayed }: Recipient): boolean {
     const { role, now, commitIndex, options } = this.#raft
     if (!isSpare || now - sentAt >= bundleMs || role.kind !== 'leader' || role.transfer !== null) return false
     if (append.entries.length === 0 || append.round !== round) return false
-    if (held !== null && !continues(held, append)) return false
+    if (delayed !== null && !continues(delayed, append)) return false
     // Keep a bundle within the core's size limit for an append, and well below its limit on in-flight appends.
-    const bytes = append.entries.reduce((sum, entry) => sum + entryBytes(entry), held?.bytes ?? 0)
-    if (bytes > options.appendBytesMax || 2 * (held?.entries.length ?? 0) >= options.inflightMessagesMax) return false
+    const bytes = append.entries.reduce((sum, entry) => sum + entryBytes(entry), delayed?.bytes ?? 0)
+    if (bytes > options.appendBytesMax || 2 * (delayed?.entries.length ?? 0) >= options.inflightMessagesMax) return false
     const progress = role.progress.get(to)
     const isCatchingUp = append.prevLogIndex < commitIndex
     return progress?.mode === 'replicate' && !isCatchingUp && progress.commitAwaited + awaitedEntries < commitIndex
   }
 
-  #release(to: NodeId, recipient: Recipient): void {
-    if (recipient.held === null) return
-    const { first, voter, entries, leaderCommit } = recipient.held
+  #flush(to: NodeId, recipient: Recipient): void {
+    if (recipient.delayed === null) return
+    const { first, voter, entries, leaderCommit } = recipient.delayed
     const { kind, term, prevLogIndex, prevLogTerm, round } = first
-    recipient.held = null
+    recipient.delayed = null
     const { role, currentTerm } = this.#raft
     // Drop the bundle if this node is no longer leader in that term, or the recipient is no longer a member.
     if (role.kind !== 'leader' || term !== currentTerm || !role.progress.has(to)) return

@@ -4,14 +4,14 @@
 import type { Index, LockName } from '../../base/ids.ts'
 import type { LockState } from '../../lockfsm/state/state.ts'
 import type { Host, Timer } from '../host/host.ts'
-import type { EventHistory, Excerpt, PastEvent } from './history.ts'
+import type { EventHistory, HistoryPage, PastEvent } from './history.ts'
 import { Pacer } from '../host/pacer.ts'
 import type { Pace } from '../host/pacer.ts'
 import type { Cursor, DropReason, Page } from './page.ts'
 import { EventReader } from './reader.ts'
-import type { Interest } from './reader.ts'
+import type { Subscription } from './reader.ts'
 import { RenewalHints } from './renewal-hints.ts'
-import type { Moment } from './slot.ts'
+import type { Timestamp } from './slot.ts'
 import { Topics } from './topics.ts'
 import type { Topic } from './topics.ts'
 
@@ -32,7 +32,7 @@ const cutOffAfterMs = 3000
 const deliveryPace: Pace = { share: 0.1, sliceMs: 1, stepsMax: Infinity, burstMs: 20, debtMaxMs: 5 }
 
 /** The output stream of one listener. */
-export interface Outlet {
+export interface EventSink {
   /** Whether earlier pages are still buffered. */
   readonly isFull: boolean
   /** Calls `drained` once, when the buffered pages have been sent. */
@@ -41,7 +41,7 @@ export interface Outlet {
   end(): void
 }
 
-export interface FeedParts {
+export interface FeedDeps {
   readonly host: Host
   readonly lock: LockState
   readonly history: EventHistory
@@ -50,7 +50,7 @@ export interface FeedParts {
 }
 
 interface Listener {
-  readonly outlet: Outlet
+  readonly sink: EventSink
   readonly reader: EventReader
   readonly topic: Topic<Listener>
   sentAt: number
@@ -63,14 +63,14 @@ interface Round {
   readonly until: Index
   /** Served from the end of the array. */
   readonly listeners: Listener[]
-  readonly excerpts: Map<Topic<Listener>, Map<string, Excerpt>>
+  readonly cache: Map<Topic<Listener>, Map<string, HistoryPage>>
 }
 
 export class EventFeed {
   /** How many listeners were dropped because they did not read, for metrics. */
   tooSlow = 0
   readonly hints: RenewalHints
-  readonly #parts: FeedParts
+  readonly #deps: FeedDeps
   readonly #listeners = new Set<Listener>()
   readonly #topics = new Topics<Listener>()
   readonly #due = new Set<Listener>()
@@ -80,10 +80,10 @@ export class EventFeed {
   #readyAt = 0
   #isStopped = false
 
-  constructor(parts: FeedParts) {
-    this.#parts = parts
-    this.hints = new RenewalHints(parts.host)
-    this.#pacer = new Pacer(parts.host, deliveryPace)
+  constructor(deps: FeedDeps) {
+    this.#deps = deps
+    this.hints = new RenewalHints(deps.host)
+    this.#pacer = new Pacer(deps.host, deliveryPace)
   }
 
   get listeners(): number {
@@ -91,22 +91,22 @@ export class EventFeed {
   }
 
   /** Whether any node could have issued the cursor. Like `listen`, it must be called after a linearizable read. */
-  isPossible(cursor: Cursor): boolean {
-    return this.#parts.history.isPossible(cursor)
+  isValidCursor(cursor: Cursor): boolean {
+    return this.#deps.history.isValidCursor(cursor)
   }
 
   lastOf(lock: LockName, limit: number): readonly PastEvent[] {
-    return this.#parts.history.lastOf(lock, limit, this.#moment())
+    return this.#deps.history.lastOf(lock, limit, this.#timestamp())
   }
 
   /**
    * Adds a listener, and returns a function that removes it. Call it after a linearizable read, so that this node has
    * applied every event that the listener saw at other nodes.
    */
-  listen(interest: Interest, outlet: Outlet): () => void {
-    const { host, history, lock } = this.#parts
+  listen(interest: Subscription, sink: EventSink): () => void {
+    const { host, history, lock } = this.#deps
     const topic = this.#topics.join(interest.selection, history.applied)
-    const listener = { outlet, topic, reader: new EventReader(history, lock, interest), sentAt: host.now() }
+    const listener = { sink, topic, reader: new EventReader(history, lock, interest), sentAt: host.now() }
     this.#listeners.add(listener)
     this.#readyAt = host.now()
     this.#nextCheck ??= host.setTimer(checkEveryMs, () => this.#check())
@@ -117,17 +117,17 @@ export class EventFeed {
 
   /** Call it after each entry is applied. */
   applied(index: Index): void {
-    const { history, lock } = this.#parts
+    const { history, lock } = this.#deps
     // Wake idle listeners before the events are added, so that their cursors skip only up to this entry.
     if (this.#listeners.size > 0) for (const event of lock.events) this.#topics.touch(event.lock, index, this.#wake)
-    history.add(index, lock.events, this.#moment())
-    this.hints.take(lock.events)
+    history.add(index, lock.events, this.#timestamp())
+    this.hints.collect(lock.events)
   }
 
   /** Call it when a snapshot at `index` has replaced the lock table. Every listener gets a reset. */
   installed(index: Index): void {
     for (const listener of this.#listeners) if (listener.topic.idle.has(listener)) this.#wake(listener)
-    this.#parts.history.skipTo(index)
+    this.#deps.history.skipTo(index)
   }
 
   stop(): void {
@@ -142,7 +142,7 @@ export class EventFeed {
   }
 
   #endIdling(listener: Listener): void {
-    if (listener.topic.idle.delete(listener)) listener.reader.skipTo(this.#parts.history.end)
+    if (listener.topic.idle.delete(listener)) listener.reader.skipTo(this.#deps.history.end)
   }
 
   /** Sends one page. Returns whether more listeners are due. */
@@ -160,48 +160,48 @@ export class EventFeed {
   #newRound(): Round {
     const listeners = [...this.#due].sort((a, b) => b.sentAt - a.sentAt)
     this.#due.clear()
-    return { until: this.#parts.history.applied, listeners, excerpts: new Map() }
+    return { until: this.#deps.history.applied, listeners, cache: new Map() }
   }
 
   #serve(listener: Listener, round: Round): void {
-    const { outlet, reader, topic } = listener
-    if (outlet.isFull) return outlet.whenDrained(() => this.#wake(listener))
-    const page = reader.nextPage((after) => this.#excerpt(round, topic, after))
-    listener.sentAt = this.#parts.host.now()
+    const { sink, reader, topic } = listener
+    if (sink.isFull) return sink.whenDrained(() => this.#wake(listener))
+    const page = reader.nextPage((after) => this.#readShared(round, topic, after))
+    listener.sentAt = this.#deps.host.now()
     if (reader.isPast(topic.lastIndex)) topic.idle.add(listener)
     else this.#due.add(listener)
-    outlet.send(page)
+    sink.send(page)
   }
 
-  #excerpt({ excerpts, until }: Round, topic: Topic<Listener>, after: Cursor): Excerpt {
-    const ofTopic = excerpts.get(topic) ?? new Map<string, Excerpt>()
+  #readShared({ cache, until }: Round, topic: Topic<Listener>, after: Cursor): HistoryPage {
+    const ofTopic = cache.get(topic) ?? new Map<string, HistoryPage>()
     const key = `${after.index} ${after.number}`
-    const excerpt =
-      ofTopic.get(key) ?? this.#parts.history.read(topic.selection, after, Math.min(until, topic.lastIndex))
-    excerpts.set(topic, ofTopic.set(key, excerpt))
-    return excerpt
+    const result =
+      ofTopic.get(key) ?? this.#deps.history.read(topic.selection, after, Math.min(until, topic.lastIndex))
+    cache.set(topic, ofTopic.set(key, result))
+    return result
   }
 
   #check(): void {
-    const { host } = this.#parts
+    const { host } = this.#deps
     const now = host.now()
     this.#nextCheck = host.setTimer(checkEveryMs, () => this.#check())
-    if (this.#parts.isReady()) this.#readyAt = now
+    if (this.#deps.isReady()) this.#readyAt = now
     for (const listener of this.#listeners) {
       const silentMs = now - listener.sentAt
       if (now - this.#readyAt >= cutOffAfterMs) this.#drop(listener, 'no_leader')
-      else if (silentMs >= tooSlowAfterMs && listener.outlet.isFull) this.#drop(listener, 'too_slow')
+      else if (silentMs >= tooSlowAfterMs && listener.sink.isFull) this.#drop(listener, 'too_slow')
       else if (silentMs >= progressAfterMs && listener.topic.idle.has(listener)) this.#wake(listener)
     }
   }
 
   #drop(listener: Listener, reason: DropReason): void {
-    const { outlet, reader } = listener
+    const { sink, reader } = listener
     if (reason === 'too_slow') this.tooSlow++
     this.#endIdling(listener)
     this.#remove(listener)
-    outlet.send([{ cursor: reader.cursor, event: { type: 'dropped', reason } }])
-    outlet.end()
+    sink.send([{ cursor: reader.cursor, event: { type: 'dropped', reason } }])
+    sink.end()
   }
 
   #remove(listener: Listener): void {
@@ -212,7 +212,7 @@ export class EventFeed {
     this.#nextCheck = null
   }
 
-  #moment(): Moment {
-    return { time: this.#parts.lock.time, now: Math.floor(this.#parts.host.now()) }
+  #timestamp(): Timestamp {
+    return { time: this.#deps.lock.time, now: Math.floor(this.#deps.host.now()) }
   }
 }

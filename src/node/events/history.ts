@@ -5,17 +5,17 @@ import type { Index, LockName } from '../../base/ids.ts'
 import { isSelected } from '../../lockfsm/present.ts'
 import type { Selection } from '../../lockfsm/present.ts'
 import { eventOf } from '../../lockfsm/rules/events.ts'
-import type { EventFacts, LockEvent } from '../../lockfsm/state/event.ts'
-import { memoized } from './memo.ts'
+import type { RawEvent, LockEvent } from '../../lockfsm/state/event.ts'
+import { memoize } from './memo.ts'
 import { pageBytes } from './page.ts'
-import type { Cursor, Item, Page } from './page.ts'
-import { clear, createSlot, fill } from './slot.ts'
-import type { Moment, Slot } from './slot.ts'
+import type { Cursor, PageItem, Page } from './page.ts'
+import { clearSlot, createSlot, fillSlot } from './slot.ts'
+import type { Timestamp, Slot } from './slot.ts'
 
 const eventsMax = 50_000
 const bytesMax = 16 * 1024 * 1024
 
-export interface Excerpt {
+export interface HistoryPage {
   readonly page: Page
   /** The cursor at which the next read continues. */
   readonly next: Cursor
@@ -33,10 +33,10 @@ export class EventHistory {
   /**
    * Interns owner names. Each command carries its own copy, and retaining those would more than double an event's cost.
    */
-  readonly #oneCopyOf = memoized((owner: string) => owner)
+  readonly #intern = memoize((owner: string) => owner)
   /** Looks up an event by its ordinal. All listeners get the same object, so that it is encoded only once. */
-  readonly #event = memoized((before: number) => eventOf(this.#at(before - this.#forgotten)))
-  #forgotten = 0
+  readonly #event = memoize((before: number) => eventOf(this.#at(before - this.#evicted)))
+  #evicted = 0
   #count = 0
   #bytes = 0
   /** The history contains every event after this cursor. */
@@ -59,47 +59,47 @@ export class EventHistory {
   }
 
   /** Call it for every entry, even one without events. */
-  add(index: Index, events: readonly EventFacts[], moment: Moment): void {
+  add(index: Index, events: readonly RawEvent[], timestamp: Timestamp): void {
     this.#applied = index
     let number = 0
     for (const facts of events) {
-      while (this.#count === this.#capacity || this.#bytes > bytesMax) this.#forgetOldest()
+      while (this.#count === this.#capacity || this.#bytes > bytesMax) this.#evictOldest()
       const slot = this.#at(this.#count++)
-      fill(slot, facts, index, ++number, moment)
-      slot.owner = facts.owner === null ? null : this.#oneCopyOf(facts.owner)
+      fillSlot(slot, facts, index, ++number, timestamp)
+      slot.owner = facts.owner === null ? null : this.#intern(facts.owner)
       this.#bytes += slot.bytes
     }
   }
 
   /** Clears the history when a snapshot, which carries no events, has replaced the entries up to `index` (H60). */
   skipTo(index: Index): void {
-    while (this.#count > 0) this.#forgetOldest()
+    while (this.#count > 0) this.#evictOldest()
     this.#applied = index
     this.#start = this.end
   }
 
   /** Whether the history contains every event after the cursor. */
-  reaches(cursor: Cursor): boolean {
+  covers(cursor: Cursor): boolean {
     return !isBefore(cursor, this.#start)
   }
 
   /** Whether a node that has applied no more than this one could have issued the cursor. */
-  isPossible(cursor: Cursor): boolean {
+  isValidCursor(cursor: Cursor): boolean {
     if (cursor.number === 0) return cursor.index <= this.end.index
     const passed = this.#countUpTo(cursor)
     return !isBefore(passed === 0 ? this.#start : this.#at(passed - 1), cursor)
   }
 
   /** A page of the selected events after the cursor, up to the entry at `until`. */
-  read(selection: Selection, after: Cursor, until: number): Excerpt {
-    const page: Item[] = []
+  read(selection: Selection, after: Cursor, until: number): HistoryPage {
+    const page: PageItem[] = []
     let bytes = 0
-    for (let place = this.#countUpTo(after); place < this.#count; place++) {
-      const slot = this.#at(place)
+    for (let position = this.#countUpTo(after); position < this.#count; position++) {
+      const slot = this.#at(position)
       if (slot.index > until) break
       if (!isSelected(selection, slot.lock)) continue
       const cursor = cursorOf(slot)
-      page.push({ cursor, event: this.#event(this.#forgotten + place) })
+      page.push({ cursor, event: this.#event(this.#evicted + position) })
       bytes += slot.bytes
       if (bytes >= pageBytes) return { page, next: cursor }
     }
@@ -107,31 +107,31 @@ export class EventHistory {
   }
 
   /** The latest events of a lock, newest first. */
-  lastOf(lock: LockName, limit: number, present: Moment): readonly PastEvent[] {
+  lastOf(lock: LockName, limit: number, current: Timestamp): readonly PastEvent[] {
     const found: PastEvent[] = []
-    for (let place = this.#count - 1; place >= 0 && found.length < limit; place--) {
-      const slot = this.#at(place)
+    for (let position = this.#count - 1; position >= 0 && found.length < limit; position--) {
+      const slot = this.#at(position)
       if (slot.lock !== lock) continue
       // Either clock may underestimate the age: cluster time stops while no lock is held, and a node may apply an entry
       // late.
-      const agoMs = Math.max(present.time - slot.time, present.now - slot.now)
+      const agoMs = Math.max(current.time - slot.time, current.now - slot.now)
       found.push({ cursor: cursorOf(slot), event: eventOf(slot), agoMs })
     }
     return found
   }
 
   /** Position 0 is the oldest event. */
-  #at(place: number): Slot {
-    return (this.#slots[(this.#forgotten + place) % this.#capacity] ??= createSlot())
+  #at(position: number): Slot {
+    return (this.#slots[(this.#evicted + position) % this.#capacity] ??= createSlot())
   }
 
-  #forgetOldest(): void {
+  #evictOldest(): void {
     const oldest = this.#at(0)
     this.#start = cursorOf(oldest)
     this.#bytes -= oldest.bytes
-    this.#forgotten++
+    this.#evicted++
     this.#count--
-    clear(oldest)
+    clearSlot(oldest)
   }
 
   /** The number of events at or before the cursor. */

@@ -3,7 +3,7 @@
 
 const resultsMax = 1024
 
-export function memoized<Key, Result>(compute: (key: Key) => Result): (key: Key) => Result {
+export function memoize<Key, Result>(compute: (key: Key) => Result): (key: Key) => Result {
   let results = new Map<Key, Result>()
   return (key) => {
     const known = results.get(key)

@@ -1,6 +1,6 @@
 // The data sent to a listener: pages of lock events and of notices about the stream itself. Listeners with the same
 // selection and cursor share a page, so that it is encoded only once.
-import type { EventFacts, LockEvent } from '../../lockfsm/state/event.ts'
+import type { RawEvent, LockEvent } from '../../lockfsm/state/event.ts'
 
 /**
  * A position in the event stream, valid at every node: after event `number` of entry `index` (0 is before the first).
@@ -21,18 +21,18 @@ export type Notice =
   | { readonly type: 'progress' }
   | { readonly type: 'dropped'; readonly reason: DropReason }
 
-export interface Item {
+export interface PageItem {
   /** Where to resume after this item. Null between `reset` and `synced`, because a partial state cannot be resumed. */
   readonly cursor: Cursor | null
   readonly event: LockEvent | Notice
 }
 
-export type Page = readonly Item[]
+export type Page = readonly PageItem[]
 
 /** A page ends with the event that reaches this size. A stalled listener costs about this much memory. */
 export const pageBytes = 64 * 1024
 
 /** The approximate size of an event, both in memory and encoded. */
-export function bytesOf({ lock, owner, metadata }: Readonly<EventFacts>): number {
+export function eventBytes({ lock, owner, metadata }: Readonly<RawEvent>): number {
   return 256 + lock.length + (owner?.length ?? 0) + (metadata?.length ?? 0)
 }

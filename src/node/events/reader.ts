@@ -1,16 +1,16 @@
 // Builds the pages for one listener. It resumes from its cursor if the history still covers it. Otherwise, or without a
 // cursor, it gets a reset and the current state. Events that occur meanwhile are interleaved with the pages of the
 // state in chronological order, so older information never follows newer.
-import { presentState } from '../../lockfsm/present.ts'
+import { currentStateEvents } from '../../lockfsm/present.ts'
 import type { Selection } from '../../lockfsm/present.ts'
 import { eventOf } from '../../lockfsm/rules/events.ts'
-import type { EventFacts } from '../../lockfsm/state/event.ts'
+import type { RawEvent } from '../../lockfsm/state/event.ts'
 import type { LockState } from '../../lockfsm/state/state.ts'
-import type { EventHistory, Excerpt } from './history.ts'
-import { bytesOf, pageBytes } from './page.ts'
-import type { Cursor, Item, Page } from './page.ts'
+import type { EventHistory, HistoryPage } from './history.ts'
+import { eventBytes, pageBytes } from './page.ts'
+import type { Cursor, PageItem, Page } from './page.ts'
 
-export interface Interest {
+export interface Subscription {
   readonly selection: Selection
   /** Null to begin with a reset. */
   readonly after: Cursor | null
@@ -24,17 +24,17 @@ const beforeAll: Cursor = { index: 0, number: 0 }
 export class EventReader {
   readonly #history: EventHistory
   readonly #lock: LockState
-  readonly #interest: Interest
+  readonly #subscription: Subscription
   #cursor: Cursor
   /** The part of the current state that remains to be sent; null except during a reset. */
-  #state: Iterator<EventFacts, unknown> | null = null
+  #state: Iterator<RawEvent, unknown> | null = null
   #isSynced = false
 
-  constructor(history: EventHistory, lock: LockState, interest: Interest) {
+  constructor(history: EventHistory, lock: LockState, subscription: Subscription) {
     this.#history = history
     this.#lock = lock
-    this.#interest = interest
-    this.#cursor = interest.after ?? beforeAll
+    this.#subscription = subscription
+    this.#cursor = subscription.after ?? beforeAll
   }
 
   /** The cursor from which the listener can resume, at any node, after the pages sent so far. */
@@ -53,8 +53,8 @@ export class EventReader {
   }
 
   /** Returns a non-empty page. `readShared` reads a range of the history that other listeners may get as well. */
-  nextPage(readShared: (after: Cursor) => Excerpt): Page {
-    if (!this.#history.reaches(this.#cursor)) return this.#reset()
+  nextPage(readShared: (after: Cursor) => HistoryPage): Page {
+    if (!this.#history.covers(this.#cursor)) return this.#reset()
     if (!this.#isSynced) return this.#catchUp()
     const { page, next } = readShared(this.#cursor)
     this.#cursor = next
@@ -62,16 +62,16 @@ export class EventReader {
   }
 
   #reset(): Page {
-    const { selection, withState } = this.#interest
+    const { selection, withState } = this.#subscription
     this.#cursor = this.#history.end
-    this.#state = withState ? presentState(this.#lock, selection) : [].values()
+    this.#state = withState ? currentStateEvents(this.#lock, selection) : [].values()
     this.#isSynced = false
     return [{ cursor: null, event: { type: 'reset' } }, ...this.#restOfState()]
   }
 
   #catchUp(): Page {
     const { applied } = this.#history
-    const { page, next } = this.#history.read(this.#interest.selection, this.#cursor, applied)
+    const { page, next } = this.#history.read(this.#subscription.selection, this.#cursor, applied)
     this.#cursor = next
     const events = this.#state === null ? page : page.map(({ event }) => ({ cursor: null, event }))
     return next.index > applied ? [...events, ...this.#restOfState()] : events
@@ -79,7 +79,7 @@ export class EventReader {
 
   /** The next page of the current state. The last one ends with `synced`. */
   #restOfState(): Page {
-    const page: Item[] = []
+    const page: PageItem[] = []
     for (let bytes = 0; bytes < pageBytes;) {
       const next = this.#state?.next()
       if (next === undefined || next.done === true) {
@@ -88,7 +88,7 @@ export class EventReader {
         return [...page, { cursor: this.#cursor, event: { type: 'synced' } }]
       }
       page.push({ cursor: null, event: eventOf(next.value) })
-      bytes += bytesOf(next.value)
+      bytes += eventBytes(next.value)
     }
     return page
   }

@@ -4,7 +4,7 @@
 // A node does not know which connection belongs to a holder, so a hint goes to all connections of the holder's
 // identity. That is affordable because only operators cause hints, and because the pause between two rounds grows with
 // the number of connections.
-import type { EventFacts } from '../../lockfsm/state/event.ts'
+import type { RawEvent } from '../../lockfsm/state/event.ts'
 import type { Host } from '../host/host.ts'
 
 export interface HintedConnection {
@@ -20,7 +20,7 @@ interface Hint {
 }
 
 /** Maximum tokens and sessions per hint. Further holders find out at their regular renewals. */
-const namedMax = 1000
+const hintSizeMax = 1000
 const pauseMinMs = 50
 const connectionsPerMs = 10
 
@@ -36,13 +36,13 @@ export class RenewalHints {
   }
 
   /** Collects hints from the events of one entry. They are sent later, outside the node's turn. */
-  take(events: readonly EventFacts[]): void {
+  collect(events: readonly RawEvent[]): void {
     if (this.connections.size === 0) return
-    for (const { type, token, session, terms } of events) {
+    for (const { type, token, session, options } of events) {
       if ((type !== 'revoked' && type !== 'broken') || token === null) continue
-      const hint: Hint = this.#pending.get(terms.identity) ?? { tokens: [], sessions: new Set() }
-      this.#pending.set(terms.identity, hint)
-      if (hint.tokens.length + hint.sessions.size >= namedMax) continue
+      const hint: Hint = this.#pending.get(options.identity) ?? { tokens: [], sessions: new Set() }
+      this.#pending.set(options.identity, hint)
+      if (hint.tokens.length + hint.sessions.size >= hintSizeMax) continue
       if (session === null) hint.tokens.push(token)
       else hint.sessions.add(session)
       this.#sendAfter(0)

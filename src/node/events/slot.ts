@@ -1,11 +1,11 @@
 import { asClusterTime, asLockName, asSequence } from '../../base/ids.ts'
 import type { ClusterTime } from '../../base/ids.ts'
-import type { EventFacts } from '../../lockfsm/state/event.ts'
-import { alone } from '../../lockfsm/state/terms.ts'
-import { bytesOf } from './page.ts'
+import type { RawEvent } from '../../lockfsm/state/event.ts'
+import { defaultStoredOptions } from '../../lockfsm/state/terms.ts'
+import { eventBytes } from './page.ts'
 
 /** An instant as cluster time (`time`) and as whole milliseconds on this node's clock (`now`). */
-export interface Moment {
+export interface Timestamp {
   time: ClusterTime
   now: number
 }
@@ -14,7 +14,7 @@ export interface Moment {
  * A reusable slot for one event in the history's ring buffer. Slots are overwritten rather than allocated: new objects
  * would live just long enough to be promoted to the old generation, which costs more than all other work for an event.
  */
-export interface Slot extends EventFacts, Moment {
+export interface Slot extends RawEvent, Timestamp {
   index: number
   number: number
   bytes: number
@@ -35,7 +35,7 @@ export function createSlot(): Slot {
     sequence: asSequence(1),
     session: null,
     owner: null,
-    terms: alone,
+    options: defaultStoredOptions,
     ageMs: 0,
     token: null,
     expiresInMs: 0,
@@ -46,16 +46,16 @@ export function createSlot(): Slot {
 }
 
 /** Copies an event into a slot, except for the owner, which the history interns. */
-export function fill(
+export function fillSlot(
   slot: Slot,
-  facts: Readonly<EventFacts>,
+  facts: Readonly<RawEvent>,
   index: number,
   ordinal: number,
-  { time, now }: Moment,
+  { time, now }: Timestamp,
 ): void {
   slot.index = index
   slot.number = ordinal
-  slot.bytes = bytesOf(facts)
+  slot.bytes = eventBytes(facts)
   slot.time = time
   slot.now = now
   slot.type = facts.type
@@ -63,7 +63,7 @@ export function fill(
   slot.queueLength = facts.queueLength
   slot.sequence = facts.sequence
   slot.session = facts.session
-  slot.terms = facts.terms
+  slot.options = facts.options
   slot.ageMs = facts.ageMs
   slot.token = facts.token
   slot.expiresInMs = facts.expiresInMs
@@ -73,9 +73,9 @@ export function fill(
 }
 
 /** Drops the slot's references to values that may be large. */
-export function clear(slot: Slot): void {
+export function clearSlot(slot: Slot): void {
   slot.lock = noLock
   slot.owner = null
-  slot.terms = alone
+  slot.options = defaultStoredOptions
   slot.metadata = null
 }

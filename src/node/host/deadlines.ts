@@ -15,7 +15,7 @@ export interface Deadline<Item> {
 
 export class Deadlines<Item> {
   readonly #buckets = new Map<number, Deadline<Item>[]>()
-  #lastLook = -Infinity
+  #lastCheckedBucket = -Infinity
 
   /** Schedules `item` for the future monotonic time `at`, in milliseconds. It may expire up to 50 ms late. */
   add(item: Item, at: number): Deadline<Item> {
@@ -32,8 +32,8 @@ export class Deadlines<Item> {
   takeDue(now: number): readonly Item[] {
     if (this.#buckets.size === 0) return []
     const current = Math.floor(now / bucketMs)
-    if (current === this.#lastLook) return []
-    this.#lastLook = current
+    if (current === this.#lastCheckedBucket) return []
+    this.#lastCheckedBucket = current
     return this.#take([...this.#buckets.keys()].filter((bucket) => bucket <= current))
   }
 

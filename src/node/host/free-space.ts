@@ -6,33 +6,33 @@
 // A follower cannot reject committed entries, so it keeps appending. For the leader, see commands/capacity-reporter.ts.
 import type { Shortage } from '../../base/enums.ts'
 import type { Host } from './host.ts'
-import { Reserve } from './reserve.ts'
+import { SpaceMonitor } from './reserve.ts'
 import type { Volume } from './reserve.ts'
 
-export interface Memory extends Volume {
+export interface ProcessMemory extends Volume {
   /** The memory budget of the lock table, in bytes. */
   tableBytes(): number
 }
 
-export interface FreeSpaceParts {
+export interface FreeSpaceDeps {
   readonly host: Host
   /** The file system that holds the data directory. */
   readonly volume: Volume
   /** Omitted if the node shares its process with others, as in the simulator. */
-  readonly memory?: Memory
+  readonly memory?: ProcessMemory
 }
 
 const memoryLowBytes = 32 * 2 ** 20
 
 export class FreeSpace {
-  readonly disk: Reserve
-  readonly memory: Reserve | null
+  readonly disk: SpaceMonitor
+  readonly memory: SpaceMonitor | null
   readonly tableBytes: () => number | null
 
-  constructor({ host, volume, memory }: FreeSpaceParts, diskLowBytes: number) {
-    this.disk = new Reserve({ host, name: 'disk space', volume, lowBytes: diskLowBytes })
+  constructor({ host, volume, memory }: FreeSpaceDeps, diskLowBytes: number) {
+    this.disk = new SpaceMonitor({ host, name: 'disk space', volume, lowBytes: diskLowBytes })
     this.memory =
-      memory === undefined ? null : new Reserve({ host, name: 'memory', volume: memory, lowBytes: memoryLowBytes })
+      memory === undefined ? null : new SpaceMonitor({ host, name: 'memory', volume: memory, lowBytes: memoryLowBytes })
     this.tableBytes = () => memory?.tableBytes() ?? null
   }
 

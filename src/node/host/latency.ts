@@ -6,7 +6,7 @@ export const latencyBounds: readonly number[] = [
   0.0005, 0.001, 0.002, 0.004, 0.008, 0.016, 0.032, 0.064, 0.125, 0.25, 0.5, 1, 2, 4, 8, 30, 120, 600,
 ]
 
-export class Latency {
+export class LatencyBuckets {
   /** Samples per bucket, not cumulative. The last bucket counts those above the highest bound. */
   readonly counts = new Float64Array(latencyBounds.length + 1)
   sumS = 0

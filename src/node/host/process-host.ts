@@ -25,10 +25,10 @@ export function createProcessHost(reporter: { report(report: Report): void; fata
 }
 
 /** Reports the free space on the file system of `directory`, which must exist before the first poll. */
-export function createVolume(folder: string): Volume {
+export function createVolume(directory: string): Volume {
   return {
     freeBytes: (done) =>
-      statfs(folder, (error, stats) => {
+      statfs(directory, (error, stats) => {
         if (error === null) done(null, stats.bavail * stats.bsize)
         else done(error, 0)
       }),

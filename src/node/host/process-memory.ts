@@ -3,11 +3,11 @@
 import { freemem, totalmem } from 'node:os'
 import { getHeapStatistics, setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
-import type { Memory } from './free-space.ts'
+import type { ProcessMemory } from './free-space.ts'
 
 const mebibyte = 2 ** 20
 /** Heap needed apart from the lock table: code, the log tail, in-flight calls and short-lived garbage. */
-const besideTableBytes = 128 * mebibyte
+const overheadBytes = 128 * mebibyte
 const tableBytesMin = 8 * mebibyte
 /** Above this fraction of its heap limit, V8 spends most of its time collecting garbage and soon aborts. */
 const usableHeapShare = 0.85
@@ -22,7 +22,7 @@ const collectEveryMs = 30_000
  * that memory, and LevelDB and socket buffers live outside it.
  */
 export function tableBytesFor({ heapBytes, machineBytes }: { heapBytes: number; machineBytes: number }): number {
-  const share = (Math.min(heapBytes, machineBytes * 0.6) - besideTableBytes) / 3
+  const share = (Math.min(heapBytes, machineBytes * 0.6) - overheadBytes) / 3
   return Math.max(tableBytesMin, Math.floor(share / mebibyte) * mebibyte)
 }
 
@@ -49,7 +49,7 @@ export function oldGenerationBytes(flags: string, sizes: { heapBytes: number; ma
   )
 }
 
-export function createMemory(tableBytes: number): Memory {
+export function createMemory(tableBytes: number): ProcessMemory {
   const { oldBytes, totalBytes } = heapLimits()
   const usableBytes = Math.min(oldBytes, Math.floor(totalBytes * usableHeapShare))
   const freeHeapBytes = (): number => usableBytes - getHeapStatistics().used_heap_size

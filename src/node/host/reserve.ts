@@ -8,9 +8,9 @@ export interface Volume {
 
 const pollMs = 1000
 /** The low state ends only this far above the threshold, so that temporary LevelDB tables cause no flapping. */
-const marginShare = 1 / 4
+const hysteresisShare = 1 / 4
 
-export interface ReserveParts {
+export interface SpaceMonitorDeps {
   readonly host: Host
   /** The name of the resource in log messages. */
   readonly name: 'disk space' | 'memory'
@@ -20,7 +20,7 @@ export interface ReserveParts {
 }
 
 /** Polls the free space of a disk or of memory, and reports when it falls below a threshold. */
-export class Reserve {
+export class SpaceMonitor {
   readonly #name: string
   readonly #host: Host
   readonly #volume: Volume
@@ -32,11 +32,11 @@ export class Reserve {
   freeBytes: number | null = null
   isLow = false
 
-  constructor(parts: ReserveParts) {
-    this.#name = parts.name
-    this.#host = parts.host
-    this.#volume = parts.volume
-    this.#lowBytes = parts.lowBytes
+  constructor(deps: SpaceMonitorDeps) {
+    this.#name = deps.name
+    this.#host = deps.host
+    this.#volume = deps.volume
+    this.#lowBytes = deps.lowBytes
   }
 
   /** Polls now, and then once a second. */
@@ -44,7 +44,7 @@ export class Reserve {
     this.#volume.freeBytes((error, bytes) => {
       if (this.#isStopped) return
       if (error === null) this.#observe(bytes)
-      else this.#cannotAsk(error)
+      else this.#onPollError(error)
       this.#timer = this.#host.setTimer(pollMs, () => this.start())
     })
   }
@@ -58,7 +58,7 @@ export class Reserve {
     this.freeBytes = freeBytes
     this.#isUnreadable = false
     const lowBytes = this.#lowBytes
-    const isLow = freeBytes < (this.isLow ? lowBytes * (1 + marginShare) : lowBytes)
+    const isLow = freeBytes < (this.isLow ? lowBytes * (1 + hysteresisShare) : lowBytes)
     if (isLow === this.isLow) return
     this.isLow = isLow
     const details = { freeBytes, lowBytes }
@@ -77,7 +77,7 @@ export class Reserve {
   }
 
   /** Logs a failed poll once and keeps the last known state. An error neither starts nor ends rejections. */
-  #cannotAsk(error: Error): void {
+  #onPollError(error: Error): void {
     if (!this.#isUnreadable)
       this.#host.report({ level: 'warn', message: `cannot read the free ${this.#name}: ${error.message}` })
     this.#isUnreadable = true

@@ -6,7 +6,7 @@ import type { Host } from '../host/host.ts'
 import { readFrame } from './dialled-link.ts'
 import type { Destination, LinkClosed, Wire } from './wire.ts'
 
-const answerMs = 2000
+const timeoutMs = 2000
 
 export type InquiryResult = Description | { readonly kind: 'noAnswer'; readonly why: string }
 
@@ -20,7 +20,7 @@ export function inquire(host: Host, wire: Wire, to: Destination, done: (result: 
     link.close()
     done(result)
   }
-  const timer = host.setTimer(answerMs, () => end({ kind: 'noAnswer', why: `no answer within ${answerMs} ms` }))
+  const timer = host.setTimer(timeoutMs, () => end({ kind: 'noAnswer', why: `no answer within ${timeoutMs} ms` }))
   const link = wire.dial(to, {
     onOpen: () => link.send(encodeFrame({ kind: 'inquiry' })),
     onFrame: (bytes) => {

@@ -8,30 +8,30 @@ import { connect } from 'node:net'
 import type { Socket, TcpNetConnectOpts } from 'node:net'
 import { connect as connectTls } from 'node:tls'
 import type { TLSSocket } from 'node:tls'
-import { objectionTo } from '../../tls/certificates.ts'
+import { checkMemberName } from '../../tls/certificates.ts'
 import { remoteOf } from '../../tls/tls-port.ts'
 import type { TlsPort } from '../../tls/tls-port.ts'
-import { whyUntrusted } from '../../tls/why-untrusted.ts'
+import { describeCertificateError } from '../../tls/why-untrusted.ts'
 import type { Report } from '../host/host.ts'
 import type { Destination, Link, LinkClosed } from './wire.ts'
 
-export interface MemberTlsSetup {
+export interface PeerTlsOptions {
   readonly port: TlsPort
   report(report: Report): void
 }
 
 /** Receives an accepted socket. `checkCertificate` is omitted for plaintext connections. */
-export type AcceptedSocket = (socket: Socket, objectionTo?: Link['objectionTo']) => void
+export type SocketHandler = (socket: Socket, checkCertificate?: Link['checkCertificate']) => void
 
-export class MemberTls {
-  readonly #setup: MemberTlsSetup
+export class PeerTls {
+  readonly #options: PeerTlsOptions
   /** Addresses for which the next dial uses plaintext. */
   readonly #plainNext = new Set<string>()
   /** The last warning logged for each member or remote host. */
   readonly #reported = new Map<string, string>()
 
-  constructor(setup: MemberTlsSetup) {
-    this.#setup = setup
+  constructor(setup: PeerTlsOptions) {
+    this.#options = setup
   }
 
   dial(
@@ -39,10 +39,10 @@ export class MemberTls {
     options: TcpNetConnectOpts,
   ): { readonly socket: Socket; readonly isSecure: boolean } {
     if (this.#plainNext.delete(address)) return { socket: connect(options), isSecure: false }
-    const { ca, cert, key } = this.#setup.port.setup.credentials.current.options
+    const { ca, cert, key } = this.#options.port.setup.credentials.current.options
     const checkServerIdentity = (_host: string, { raw }: { raw: Buffer }): Error | undefined => {
-      const objection = node === null ? null : objectionTo(new X509Certificate(raw), node)
-      return objection === null ? undefined : new Error(objection)
+      const problem = node === null ? null : checkMemberName(new X509Certificate(raw), node)
+      return problem === null ? undefined : new Error(problem)
     }
     // Set `rejectUnauthorized` explicitly, so that NODE_TLS_REJECT_UNAUTHORIZED cannot turn verification off.
     const socket = connectTls({ ...options, ca, cert, key, checkServerIdentity, rejectUnauthorized: true })
@@ -51,47 +51,47 @@ export class MemberTls {
 
   /** Call when an outbound TLS link closes before receiving any data. Falls back to plaintext if that is allowed. */
   failed({ node, address }: Destination, { why, detail }: LinkClosed): void {
-    if (this.#setup.port.setup.isRequired || why === 'refused' || why === 'local') return
+    if (this.#options.port.setup.isRequired || why === 'refused' || why === 'local') return
     this.#plainNext.add(address)
     const peer = node ?? address
     this.#report(peer, `there is no link with TLS to ${peer}, so the next goes without`, detail)
   }
 
   /** Returns a connection listener that tells TLS from plaintext and passes permitted connections to `accept`. */
-  sort(accept: AcceptedSocket): (socket: Socket) => void {
-    const refuse = (remote: string, why: string): void =>
+  createListener(accept: SocketHandler): (socket: Socket) => void {
+    const reject = (remote: string, why: string): void =>
       this.#report(remote.replace(/:\d+$/, ''), 'refused a link', `${remote}: ${why}`)
-    return this.#setup.port.sort({
+    return this.#options.port.connectionHandler({
       secure: (socket) => {
-        const why = whyRefused(socket)
-        if (why === null) return accept(socket, (member) => objectionTo(certificateOf(socket), member))
-        refuse(remoteOf(socket), why)
+        const why = certificateError(socket)
+        if (why === null) return accept(socket, (member) => checkMemberName(certificateOf(socket), member))
+        reject(remoteOf(socket), why)
         socket.destroy()
       },
       plain: (socket) => {
-        if (!this.#setup.port.setup.isRequired) return accept(socket)
-        refuse(remoteOf(socket), 'it came without TLS, which --peer-tls requires')
+        if (!this.#options.port.setup.isRequired) return accept(socket)
+        reject(remoteOf(socket), 'it came without TLS, which --peer-tls requires')
         socket.destroy()
       },
-      failed: (remote, error) => refuse(remote, `the TLS handshake failed: ${error.message}`),
+      failed: (remote, error) => reject(remote, `the TLS handshake failed: ${error.message}`),
     })
   }
 
   /** Logs a warning unless it repeats the last one for this peer. Members redial several times a second. */
-  #report(about: string, message: string, detail: string): void {
+  #report(source: string, message: string, detail: string): void {
     const text = detail.replace(/:\d+/, '')
-    if (this.#reported.get(about) === text) return
+    if (this.#reported.get(source) === text) return
     // Bound the map, because connections can come from any number of addresses.
     if (this.#reported.size > 100) this.#reported.clear()
-    this.#reported.set(about, text)
-    this.#setup.report({ level: 'warn', message, details: { detail } })
+    this.#reported.set(source, text)
+    this.#options.report({ level: 'warn', message, details: { detail } })
   }
 }
 
-function whyRefused(socket: TLSSocket): string | null {
+function certificateError(socket: TLSSocket): string | null {
   if (socket.authorized) return null
   const code = String(socket.authorizationError)
-  return socket.getPeerX509Certificate() === undefined ? 'it has no certificate' : (whyUntrusted(code) ?? code)
+  return socket.getPeerX509Certificate() === undefined ? 'it has no certificate' : (describeCertificateError(code) ?? code)
 }
 
 function certificateOf(socket: TLSSocket): X509Certificate {

@@ -1,6 +1,6 @@
 // Describes the log position that a peer's current process has reported, in order to detect that its VM was rolled back
 // to a memory snapshot.
-import type { Introduction, LogEnd } from '../../codec/introduction.ts'
+import type { Handshake, LogEnd } from '../../codec/introduction.ts'
 import { asIndex, asTerm } from '../../base/ids.ts'
 import type { DiskId, ProcessEpoch } from '../../base/ids.ts'
 
@@ -9,19 +9,19 @@ export interface PeerProcess extends LogEnd {
   readonly diskId: DiskId
   readonly epoch: ProcessEpoch
   /** Whether the peer reports the end of its log in every handshake. Release 0.1.0 does not. */
-  readonly tells: boolean
+  readonly reportsLogEnd: boolean
   /** Whether the peer has reported as missing an entry that it had acknowledged. */
-  readonly hasDenied: boolean
+  readonly hasLostEntry: boolean
 }
 
 /** The log position of a process before the cluster is bootstrapped. */
-export const unfounded: LogEnd = { term: asTerm(0), lastIndex: asIndex(0) }
+export const emptyLogEnd: LogEnd = { term: asTerm(0), lastIndex: asIndex(0) }
 
 /** Whether the handshake is from the known process, but shows an earlier state than it had already reported. */
-export function hasGoneBack({ diskId, epoch, founding, now }: Introduction, process: PeerProcess): boolean {
+export function wasRolledBack({ diskId, epoch, founding, now }: Handshake, process: PeerProcess): boolean {
   if (diskId !== process.diskId || epoch !== process.epoch) return false
-  if (process.hasDenied) return true
-  const end = founding.founded ? now : unfounded
+  if (process.hasLostEntry) return true
+  const end = founding.founded ? now : emptyLogEnd
   return end !== null && isBehind(end, process)
 }
 

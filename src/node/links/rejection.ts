@@ -1,12 +1,12 @@
 import type { RejectReason } from '../../codec/frame.ts'
-import type { Introduction } from '../../codec/introduction.ts'
+import type { Handshake } from '../../codec/introduction.ts'
 import type { ClusterVersion } from '../../base/ids.ts'
-import { hasGoneBack } from './peer-process.ts'
+import { wasRolledBack } from './peer-process.ts'
 import type { PeerProcess } from './peer-process.ts'
 
-export interface Meeting {
-  readonly ours: Introduction
-  readonly theirs: Introduction
+export interface RejectionContext {
+  readonly ours: Handshake
+  readonly theirs: Handshake
   /** The log position that the peer's process reported before this handshake. */
   readonly process: PeerProcess | null
   /** The cluster version recorded in the local log. */
@@ -14,7 +14,7 @@ export interface Meeting {
 }
 
 /** Describes why a handshake was rejected, for the logs at both ends of the link. */
-export function explainRejection(reason: RejectReason, { ours, theirs, process, version }: Meeting): string {
+export function explainRejection(reason: RejectReason, { ours, theirs, process, version }: RejectionContext): string {
   const { node, diskId, founding, program } = theirs
   switch (reason) {
     case 'foreign_cluster':
@@ -31,7 +31,7 @@ export function explainRejection(reason: RejectReason, { ours, theirs, process, 
     case 'not_a_member':
       return `${ours.node} refuses ${node}. A node enters a running cluster with --join, not with --members`
     case 'lost_data':
-      return process !== null && hasGoneBack(theirs, process)
+      return process !== null && wasRolledBack(theirs, process)
         ? `${node} has gone back in time without a restart, behind entry ${process.lastIndex} of term ${process.term}`
         : `${node} has less than it had confirmed`
     default:

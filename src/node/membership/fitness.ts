@@ -13,23 +13,23 @@ export interface ExpectedNode {
   readonly neededBytes: number
 }
 
-const startAnew = 'start it with an empty data folder and --join'
+const adviceToStartEmpty = 'start it with an empty data folder and --join'
 
 /** Describes the problem as the predicate of a sentence whose subject is the node. Returns null if there is none. */
-export function whyUnfit(found: Description, expected: ExpectedNode): string | null {
+export function checkNode(found: Description, expected: ExpectedNode): string | null {
   const { member, diskId, clusterId, version, neededBytes } = expected
-  const { node, record, joins, knows, memoryBytes } = found
+  const { node, record, joins, maxVersion: knows, memoryBytes } = found
   if (node !== member) return `is ${node}, not ${member}`
   if (record !== null && record.clusterId !== clusterId) {
-    const founders = record.members.map(({ id }) => id).join(', ')
-    return `belongs to another cluster, ${record.clusterId}, founded by ${founders}. Clusters cannot be merged, because each has granted locks and tokens of its own. When no client uses that one any more, ${startAnew}`
+    const initialMembers = record.members.map(({ id }) => id).join(', ')
+    return `belongs to another cluster, ${record.clusterId}, founded by ${initialMembers}. Clusters cannot be merged, because each has granted locks and tokens of its own. When no client uses that one any more, ${adviceToStartEmpty}`
   }
   if (diskId !== null)
     return found.diskId === diskId
       ? null
       : `has another disk than ${member}: start it with the data folder of that member`
-  if (record !== null) return `has the data of a member that was removed: ${startAnew}`
-  if (!found.isJoining) return `waits to found a cluster of its own: ${startAnew}`
+  if (record !== null) return `has the data of a member that was removed: ${adviceToStartEmpty}`
+  if (!found.isJoining) return `waits to found a cluster of its own: ${adviceToStartEmpty}`
   if (joins === null) return 'reaches no member at the addresses of its --join: its log says why'
   if (joins !== clusterId)
     return `waits for another cluster, ${joins}: give its --join the address of a member of this one`

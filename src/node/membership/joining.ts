@@ -4,15 +4,15 @@
 import type { Description } from '../../codec/member-frame.ts'
 import type { ClusterId, DiskId, Index, NodeId } from '../../base/ids.ts'
 import { memberIn } from '../../raft/configuration.ts'
-import type { FoundingRecord } from '../../storage/founding-store.ts'
+import type { BootstrapRecord } from '../../storage/founding-store.ts'
 import type { Host, Report } from '../host/host.ts'
 import type { InquiryResult } from '../links/inquiry.ts'
 import type { Destination } from '../links/wire.ts'
 import type { Roster } from './roster.ts'
 
-const askAgainMs = { waiting: 200, member: 2000 }
+const pollMs = { waiting: 200, member: 2000 }
 
-export interface JoiningParts {
+export interface JoiningDeps {
   readonly self: NodeId
   readonly diskId: DiskId
   /** This node's peer address, and the addresses given to `--join`. */
@@ -28,11 +28,11 @@ export interface JoiningParts {
   /** Whether a leader has contacted this node. */
   hasLeader(): boolean
   /** Called once. `since` is a committed index at which this disk is a member, or null if it is not listed. */
-  found(record: FoundingRecord, since: Index | null): void
+  clusterFound(record: BootstrapRecord, since: Index | null): void
 }
 
 export class Joining {
-  readonly #parts: JoiningParts
+  readonly #deps: JoiningDeps
   /** The addresses being polled: those from `--join`, and those of the members that they list. */
   readonly #contacts = new Set<string>()
   readonly #reported = new Set<string>()
@@ -41,9 +41,9 @@ export class Joining {
   #newestIndex = 0
   #isDone = false
 
-  constructor(parts: JoiningParts) {
-    this.#parts = parts
-    this.#clusterId = parts.clusterId
+  constructor(deps: JoiningDeps) {
+    this.#deps = deps
+    this.#clusterId = deps.clusterId
   }
 
   /** The first cluster that responded, or null. No other cluster can add this node. */
@@ -52,7 +52,7 @@ export class Joining {
   }
 
   start(): void {
-    const { join, isVoter, roster } = this.#parts
+    const { join, isVoter, roster } = this.#deps
     for (const address of join) this.#contact(address)
     const unknown = isVoter ? roster.withoutAddress() : []
     if (unknown.length === 0) return
@@ -63,24 +63,24 @@ export class Joining {
   }
 
   #contact(address: string): void {
-    if (this.#contacts.has(address) || address === this.#parts.address) return
+    if (this.#contacts.has(address) || address === this.#deps.address) return
     this.#contacts.add(address)
-    this.#ask(address)
+    this.#poll(address)
   }
 
-  #ask(address: string): void {
-    const { host, clusterId, roster } = this.#parts
+  #poll(address: string): void {
+    const { host, clusterId, roster } = this.#deps
     const lacksAddresses = clusterId !== null && roster.withoutAddress().length > 0
-    if ((this.#isDone || this.#parts.hasLeader()) && !lacksAddresses) return
-    this.#parts.inquire({ node: null, address }, (result) => {
+    if ((this.#isDone || this.#deps.hasLeader()) && !lacksAddresses) return
+    this.#deps.inquire({ node: null, address }, (result) => {
       if (result.kind === 'description') this.#onDescription(address, result)
       else if (!this.#isDone) this.#report('warn', `--join: no member answers at ${address}: ${result.why}`)
-      host.setTimer(clusterId === null ? askAgainMs.waiting : askAgainMs.member, () => this.#ask(address))
+      host.setTimer(clusterId === null ? pollMs.waiting : pollMs.member, () => this.#poll(address))
     })
   }
 
   #onDescription(from: string, { record, configuration, index }: Description): void {
-    const { self, diskId, address, clusterId, roster } = this.#parts
+    const { self, diskId, address, clusterId, roster } = this.#deps
     if (record === null) return this.#report('warn', `--join: the node at ${from} belongs to no cluster yet`)
     this.#clusterId ??= record.clusterId
     if (record.clusterId !== this.#clusterId) return this.#reportOtherCluster(from, record.clusterId)
@@ -91,7 +91,7 @@ export class Joining {
     if (own?.diskId === diskId || clusterId !== null) {
       this.#isDone = true
       roster.setReportedMembers(configuration)
-      return this.#parts.found(record, own?.diskId === diskId ? index : null)
+      return this.#deps.clusterFound(record, own?.diskId === diskId ? index : null)
     }
     for (const member of configuration) if (member.id !== self && member.address !== null) this.#contact(member.address)
     const add = `holdfast members add ${self} ${address}`
@@ -104,7 +104,7 @@ export class Joining {
 
   #reportOtherCluster(from: string, other: ClusterId): void {
     const consequence =
-      this.#parts.clusterId === null
+      this.#deps.clusterId === null
         ? `another address leads to cluster ${this.#clusterId}, for which this node waits. Give addresses of one cluster only`
         : `this node stays in cluster ${this.#clusterId}, whose data it has. Only a node with an empty data folder can join another`
     this.#report('error', `--join: ${from} belongs to cluster ${other}, but ${consequence}`)
@@ -113,6 +113,6 @@ export class Joining {
   #report(level: Report['level'], message: string): void {
     if (this.#reported.has(message)) return
     this.#reported.add(message)
-    this.#parts.host.report({ level, message })
+    this.#deps.host.report({ level, message })
   }
 }

@@ -6,15 +6,15 @@
 // So this node also tracks the log position that each peer's current process has reported. A rollback breaks all links,
 // and the position is checked at the next handshake.
 import type { RejectReason } from '../../codec/frame.ts'
-import type { Introduction } from '../../codec/introduction.ts'
+import type { Handshake } from '../../codec/introduction.ts'
 import { asIndex, asProcessEpoch, asTerm } from '../../base/ids.ts'
 import type { DiskId, Index, NodeId, ProcessEpoch, Term } from '../../base/ids.ts'
 import type { Message } from '../../raft/message.ts'
 import type { PeerHistory } from '../../storage/log-store.ts'
-import { hasGoneBack, isBehind, unfounded } from '../links/peer-process.ts'
+import { wasRolledBack, isBehind, emptyLogEnd } from '../links/peer-process.ts'
 import type { PeerProcess } from '../links/peer-process.ts'
 
-type Loss = Extract<RejectReason, 'old_run' | 'lost_data'>
+type DataLoss = Extract<RejectReason, 'old_run' | 'lost_data'>
 
 export class PeerHistories {
   readonly #peers: Map<NodeId, PeerHistory>
@@ -22,10 +22,10 @@ export class PeerHistories {
   #hasChanges = false
 
   constructor(stored: readonly PeerHistory[]) {
-    this.#peers = new Map(stored.map((witness) => [witness.node, witness]))
+    this.#peers = new Map(stored.map((history) => [history.node, history]))
     for (const { node, diskId, epoch, ackEpoch, ackTerm: term, ackIndex: lastIndex } of stored) {
-      const end = epoch === ackEpoch ? { term, lastIndex } : unfounded
-      this.#processes.set(node, { diskId, epoch, ...end, tells: true, hasDenied: false })
+      const end = epoch === ackEpoch ? { term, lastIndex } : emptyLogEnd
+      this.#processes.set(node, { diskId, epoch, ...end, reportsLogEnd: true, hasLostEntry: false })
     }
   }
 
@@ -39,9 +39,9 @@ export class PeerHistories {
    * Returns a rejection reason if the handshake shows that the peer has lost data, otherwise null. `process` must be
    * captured before the handshake, because newer messages may overtake the handshake on the other link.
    */
-  refusalOf(peer: Introduction, process: PeerProcess | null): Loss | null {
+  validatePeer(peer: Handshake, process: PeerProcess | null): DataLoss | null {
     const { node, diskId, epoch, disk } = peer
-    if (process !== null && hasGoneBack(peer, process)) return 'lost_data'
+    if (process !== null && wasRolledBack(peer, process)) return 'lost_data'
     const known = this.#peers.get(node)
     if (known === undefined || known.diskId !== diskId) return null
     if (epoch < known.epoch) return 'old_run'
@@ -52,17 +52,17 @@ export class PeerHistories {
   }
 
   /** Records a peer's accepted handshake. `hasLogEnd` is whether the handshake included the end of its log. */
-  met(node: NodeId, diskId: DiskId, epoch: ProcessEpoch, hasLogEnd = true): void {
+  peerAccepted(node: NodeId, diskId: DiskId, epoch: ProcessEpoch, hasLogEnd = true): void {
     const process = this.#processes.get(node)
     // Handshakes from before the bootstrap never include the log end, and one may arrive late on the other link.
-    if (process?.diskId === diskId && process.epoch === epoch) process.tells ||= hasLogEnd
+    if (process?.diskId === diskId && process.epoch === epoch) process.reportsLogEnd ||= hasLogEnd
     const known = this.#peers.get(node)
     if (known?.diskId === diskId && known.epoch >= epoch) return
     const ack =
       known?.diskId === diskId ? known : { ackTerm: asTerm(0), ackIndex: asIndex(0), ackEpoch: asProcessEpoch(0) }
     const { ackTerm, ackIndex, ackEpoch } = ack
     this.#peers.set(node, { node, diskId, epoch, ackTerm, ackIndex, ackEpoch })
-    this.#processes.set(node, { diskId, epoch, ...unfounded, tells: hasLogEnd, hasDenied: false })
+    this.#processes.set(node, { diskId, epoch, ...emptyLogEnd, reportsLogEnd: hasLogEnd, hasLostEntry: false })
     this.#hasChanges = true
   }
 
@@ -70,23 +70,23 @@ export class PeerHistories {
    * Call for every Raft message from a peer. Returns false if the peer was rolled back. Its links must then be closed,
    * so that its next handshake is rejected.
    */
-  heard(node: NodeId, message: Message): boolean {
+  onMessage(node: NodeId, message: Message): boolean {
     const process = this.#processes.get(node)
     // Pre-vote messages may carry a term that the sender has not entered.
     if (process === undefined || message.kind === 'preVote' || message.kind === 'preVoteResponse') return true
     const { term } = message
     if (message.kind === 'appendAccepted') this.#acknowledged(node, term, message.matchIndex)
     if (term < process.term) return true
-    const lastIndex = endIn(message)
+    const lastIndex = retainedIndexOf(message)
     if (term > process.term) Object.assign(process, { term, lastIndex })
     else if (lastIndex > process.lastIndex) process.lastIndex = lastIndex
     // Links preserve order, so this rejection is not stale. Peers that report their log end are checked at the
     // handshake instead.
-    if (message.kind === 'appendRejected' && !process.tells && message.rejectedIndex <= process.lastIndex)
+    if (message.kind === 'appendRejected' && !process.reportsLogEnd && message.rejectedIndex <= process.lastIndex)
       // If the peer acknowledged nothing to this node in this term, the rejection may only mean that our term is
       // outdated.
-      process.hasDenied ||= this.#peers.get(node)?.ackTerm === term
-    return !process.hasDenied
+      process.hasLostEntry ||= this.#peers.get(node)?.ackTerm === term
+    return !process.hasLostEntry
   }
 
   /** Records that the peer's latest process has stored the log up to `index` in `term`. */
@@ -112,7 +112,7 @@ export class PeerHistories {
  * The highest index that the sender must keep for the rest of the term. A leader never truncates its log, and a
  * follower never truncates entries that match the leader's.
  */
-function endIn(message: Message): Index {
+function retainedIndexOf(message: Message): Index {
   if (message.kind === 'appendAccepted') return message.matchIndex
   return asIndex(message.kind === 'appendEntries' ? message.prevLogIndex + message.entries.length : 0)
 }

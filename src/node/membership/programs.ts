@@ -4,18 +4,18 @@
 //
 // An unreachable member may return with the older release, so it blocks the automatic upgrade. Only an operator can
 // declare it permanently gone.
-import type { Introduction, Program } from '../../codec/introduction.ts'
+import type { Handshake, ReleaseInfo } from '../../codec/introduction.ts'
 import type { ClusterVersion, DiskId, NodeId } from '../../base/ids.ts'
 import { asClusterVersion } from '../../base/ids.ts'
 
-export interface ProgramsSetup {
+export interface PeerVersionsOptions {
   readonly self: NodeId
-  readonly program: Program
+  readonly program: ReleaseInfo
   /** How long after the last member starts a newer release the leader upgrades the cluster version. */
   readonly finalizeAfterMs: number
 }
 
-export interface ProgramsParts {
+export interface PeerVersionsDeps {
   now(): number
   /** All current members, including learners. */
   members(): readonly NodeId[]
@@ -23,16 +23,16 @@ export interface ProgramsParts {
 }
 
 /** A member that blocks a version upgrade, and its release if known. */
-export interface MissingProgram {
+export interface UpgradeBlocker {
   readonly member: NodeId
-  readonly program: Program | null
+  readonly program: ReleaseInfo | null
   readonly isConnected: boolean
 }
 
-export class Programs {
-  readonly #setup: ProgramsSetup
-  readonly #parts: ProgramsParts
-  readonly #known = new Map<NodeId, Program>()
+export class PeerVersions {
+  readonly #options: PeerVersionsOptions
+  readonly #deps: PeerVersionsDeps
+  readonly #releases = new Map<NodeId, ReleaseInfo>()
   /** The disk id that each peer had when it reported its release. */
   readonly #disks = new Map<NodeId, DiskId>()
   /** When a member last reported a different release, or reported one for the first time. */
@@ -42,16 +42,16 @@ export class Programs {
   /** The newest version that every release seen so far supports. */
   #lowestSeen: ClusterVersion
 
-  constructor(setup: ProgramsSetup, parts: ProgramsParts) {
-    this.#setup = setup
-    this.#parts = parts
-    this.#changedAt = parts.now()
-    this.#lowestSeen = setup.program.knows
-    this.#known.set(setup.self, setup.program)
+  constructor(options: PeerVersionsOptions, deps: PeerVersionsDeps) {
+    this.#options = options
+    this.#deps = deps
+    this.#changedAt = deps.now()
+    this.#lowestSeen = options.program.maxVersion
+    this.#releases.set(options.self, options.program)
   }
 
   /** Call when this process has taken part in bootstrapping the cluster. */
-  founded(): void {
+  bootstrapped(): void {
     this.#isNewCluster = true
   }
 
@@ -59,38 +59,38 @@ export class Programs {
    * Records the release in a peer's handshake. A peer that is not bootstrapped yet reports none. If it has a new disk,
    * its previous release is forgotten, because the replacement may run an older one.
    */
-  met({ node, diskId, founding, program }: Introduction): void {
+  peerAccepted({ node, diskId, founding, program }: Handshake): void {
     if (!founding.founded) {
-      if (this.#disks.get(node) !== diskId) this.#known.delete(node)
+      if (this.#disks.get(node) !== diskId) this.#releases.delete(node)
       return
     }
     this.#disks.set(node, diskId)
-    const before = this.#known.get(node)
-    if (before?.release === program.release && before.knows === program.knows) return
-    this.#known.set(node, program)
-    this.#changedAt = this.#parts.now()
-    if (program.knows < this.#lowestSeen) this.#lowestSeen = program.knows
+    const before = this.#releases.get(node)
+    if (before?.release === program.release && before.maxVersion === program.maxVersion) return
+    this.#releases.set(node, program)
+    this.#changedAt = this.#deps.now()
+    if (program.maxVersion < this.#lowestSeen) this.#lowestSeen = program.maxVersion
   }
 
   /** A member's release, or null if it has sent no handshake since this process started. */
-  of(member: NodeId): Program | null {
-    return this.#known.get(member) ?? null
+  releaseOf(member: NodeId): ReleaseInfo | null {
+    return this.#releases.get(member) ?? null
   }
 
   /** The highest cluster version that all members support, ignoring those in `without`. */
-  common(without: readonly NodeId[] = []): ClusterVersion {
-    const members = this.#parts.members().filter((member) => !without.includes(member))
-    return asClusterVersion(Math.min(...members.map((member) => this.of(member)?.knows ?? 1)))
+  commonVersion(without: readonly NodeId[] = []): ClusterVersion {
+    const members = this.#deps.members().filter((member) => !without.includes(member))
+    return asClusterVersion(Math.min(...members.map((member) => this.releaseOf(member)?.maxVersion ?? 1)))
   }
 
   /**
    * Returns the first member that blocks an upgrade beyond `current`, or null. Members in `without` are declared gone,
    * so they block it only if they are connected.
    */
-  missing(current: ClusterVersion, without: readonly NodeId[]): MissingProgram | null {
-    for (const member of this.#parts.members()) {
-      const [program, isConnected] = [this.of(member), this.#isConnected(member)]
-      const isReady = without.includes(member) ? !isConnected : isConnected && (program?.knows ?? 1) > current
+  upgradeBlocker(current: ClusterVersion, without: readonly NodeId[]): UpgradeBlocker | null {
+    for (const member of this.#deps.members()) {
+      const [program, isConnected] = [this.releaseOf(member), this.#isConnected(member)]
+      const isReady = without.includes(member) ? !isConnected : isConnected && (program?.maxVersion ?? 1) > current
       if (!isReady) return { member, program, isConnected }
     }
     return null
@@ -98,9 +98,9 @@ export class Programs {
 
   /** The version that the leader should upgrade to now, or null if it must wait or there is no newer one. */
   due(current: ClusterVersion): ClusterVersion | null {
-    const version = this.common()
-    if (version <= current || this.missing(current, []) !== null) return null
-    if (this.#parts.now() - this.#changedAt >= this.#setup.finalizeAfterMs) return version
+    const version = this.commonVersion()
+    if (version <= current || this.upgradeBlocker(current, []) !== null) return null
+    if (this.#deps.now() - this.#changedAt >= this.#options.finalizeAfterMs) return version
     // A new cluster skips the waiting period for a version that all releases it has run support.
     return this.isFirstRaiseAhead(current) ? this.#lowestSeen : null
   }
@@ -112,11 +112,11 @@ export class Programs {
 
   /** Time until the automatic upgrade ends the rollback window. Null if no upgrade is pending or it is blocked. */
   dueInMs(current: ClusterVersion): number | null {
-    if (this.common() <= current || this.missing(current, []) !== null) return null
-    return Math.max(0, Math.ceil(this.#changedAt + this.#setup.finalizeAfterMs - this.#parts.now()))
+    if (this.commonVersion() <= current || this.upgradeBlocker(current, []) !== null) return null
+    return Math.max(0, Math.ceil(this.#changedAt + this.#options.finalizeAfterMs - this.#deps.now()))
   }
 
   #isConnected(member: NodeId): boolean {
-    return member === this.#setup.self || this.#parts.isConnected(member)
+    return member === this.#options.self || this.#deps.isConnected(member)
   }
 }

@@ -5,7 +5,7 @@ import type { RaftState } from '../../raft/state.ts'
 
 const roundsNeeded = 2
 
-interface Round {
+interface CatchUpRound {
   /** How many consecutive rounds the learner passed before this one. */
   readonly passed: number
   readonly target: Index
@@ -17,19 +17,19 @@ interface Round {
  * one election timeout later whether the learner has reached it. A learner that passes consecutive rounds without
  * losing contact will not delay commits. One that keeps disconnecting is never promoted (B96).
  */
-export class Promotions {
+export class LearnerPromotion {
   /** Keyed by the learner's Progress object, so that the rounds restart with each new term or disk. */
-  readonly #rounds = new WeakMap<Progress, Round>()
+  readonly #rounds = new WeakMap<Progress, CatchUpRound>()
 
   /** Returns a learner that is ready for promotion, or null. Call in every turn. */
-  due(raft: RaftState, now: number, isWell: (member: NodeId) => boolean): Member | null {
+  due(raft: RaftState, now: number, isResponsive: (member: NodeId) => boolean): Member | null {
     const { role, configuration, voters } = raft
     if (role.kind !== 'leader' || voters.length === configuration.length) return null
     let due: Member | null = null
     for (const member of configuration) {
       const progress = role.progress.get(member.id)
       if (!member.isLearner || progress === undefined) continue
-      if (!isWell(member.id)) this.#rounds.delete(progress)
+      if (!isResponsive(member.id)) this.#rounds.delete(progress)
       else if (this.#passed(raft, progress, now) >= roundsNeeded) due ??= member
     }
     return due

@@ -2,30 +2,30 @@
 // rejects unsafe changes (raft/member-changes.ts). This file also rejects safe changes that endanger availability:
 // those that leave the responsive voters without a quorum, or with less margin than necessary. A voter counts as
 // responsive only if it responds after the request, because a host that just lost power was still heard recently.
-import type { ChangeRefused, ChangeRequest } from '../../codec/member-frame.ts'
+import type { ChangeRejection, ChangeRequest } from '../../codec/member-frame.ts'
 import type { Index, NodeId } from '../../base/ids.ts'
 import type { RefuseChange } from '../../raft/effect.ts'
 import type { MemberChange } from '../../raft/input.ts'
 import { whyNotChange } from '../../raft/member-changes.ts'
-import { isHeard } from '../../raft/members.ts'
+import { isInContact } from '../../raft/members.ts'
 import { isQuorum } from '../../raft/quorum.ts'
 import type { RaftState } from '../../raft/state.ts'
 import type { RaftDriver } from '../core/raft-driver.ts'
-import { Promotions } from './promotions.ts'
+import { LearnerPromotion } from './promotions.ts'
 import type { Roster } from './roster.ts'
 
 /** How long voters have to respond to a heartbeat. */
-const answerMs = 400
+const responseTimeoutMs = 400
 
-export interface ReconfigurationParts {
+export interface ReconfigurationDeps {
   readonly core: RaftDriver
   readonly roster: Pick<Roster, 'committed'>
   /** Whether the member is connected and needs no snapshot. */
   isAvailable(member: NodeId): boolean
-  refuse(to: NodeId, refusal: ChangeRefused): void
+  reject(to: NodeId, rejection: ChangeRejection): void
 }
 
-interface Pending {
+interface PendingChange {
   readonly from: NodeId
   readonly request: ChangeRequest
   /** The heartbeat round and commit index on arrival. Voters must acknowledge a later round and that index. */
@@ -35,55 +35,55 @@ interface Pending {
 }
 
 export class Reconfiguration {
-  readonly #parts: ReconfigurationParts
-  readonly #promotions = new Promotions()
-  #pending: readonly Pending[] = []
+  readonly #deps: ReconfigurationDeps
+  readonly #promotions = new LearnerPromotion()
+  #pending: readonly PendingChange[] = []
 
-  constructor(parts: ReconfigurationParts) {
-    this.#parts = parts
+  constructor(deps: ReconfigurationDeps) {
+    this.#deps = deps
   }
 
   receive(from: NodeId, request: ChangeRequest): void {
-    const { role, commitIndex, now, options } = this.#parts.core.raft
+    const { role, commitIndex, now, options } = this.#deps.core.raft
     const round = role.kind === 'leader' ? role.rounds.current : 0
     this.#pending = [
       ...this.#pending,
-      { from, request, round, commitIndex, until: now + 2 * options.heartbeatMs + answerMs },
+      { from, request, round, commitIndex, until: now + 2 * options.heartbeatMs + responseTimeoutMs },
     ]
   }
 
   turn(now: number): void {
-    const { raft } = this.#parts.core
+    const { raft } = this.#deps.core
     if (this.#pending.length > 0) this.#pending = this.#pending.filter((pending) => !this.#decide(pending, now))
     const learner = this.#promotions.due(
       raft,
       now,
-      (member) => this.#parts.isAvailable(member) && isHeard(raft, member, now),
+      (member) => this.#deps.isAvailable(member) && isInContact(raft, member, now),
     )
     if (learner !== null) this.#append({ kind: 'promote', member: learner.id, diskId: learner.diskId }, now)
   }
 
   /** Appends or rejects the change. Returns false to keep waiting for voters to respond. */
-  #decide({ from, request, round, commitIndex, until }: Pending, now: number): boolean {
-    const { raft } = this.#parts.core
+  #decide({ from, request, round, commitIndex, until }: PendingChange, now: number): boolean {
+    const { raft } = this.#deps.core
     const { id, change, isForced } = request
     const silent = raft.voters.filter((voter) => {
       const progress = raft.role.kind === 'leader' ? raft.role.progress.get(voter) : undefined
       if (progress === undefined) return false
       return (
-        progress.roundAnswered <= round || progress.voterMatchIndex < commitIndex || !this.#parts.isAvailable(voter)
+        progress.roundAnswered <= round || progress.voterMatchIndex < commitIndex || !this.#deps.isAvailable(voter)
       )
     })
     const unsafe = whyNotChange(raft, change)
-    const unwise = isForced ? null : whyUnwise(raft, change, silent)
-    if (unsafe === null && unwise !== null && now < until) return false
-    const reason = unsafe ?? unwise ?? this.#append(change, now)
-    if (reason !== null) this.#parts.refuse(from, { kind: 'changeRefused', id, reason, silent })
+    const risk = isForced ? null : availabilityRisk(raft, change, silent)
+    if (unsafe === null && risk !== null && now < until) return false
+    const reason = unsafe ?? risk ?? this.#append(change, now)
+    if (reason !== null) this.#deps.reject(from, { kind: 'changeRefused', id, reason, silent })
     return true
   }
 
   #append(change: MemberChange, now: number): RefuseChange['reason'] | null {
-    const { core, roster } = this.#parts
+    const { core, roster } = this.#deps
     const addresses = new Map(
       roster.committed().flatMap(({ id, address }) => (address === null ? [] : [[id, address]])),
     )
@@ -91,11 +91,11 @@ export class Reconfiguration {
   }
 }
 
-function whyUnwise(
+function availabilityRisk(
   { voters }: RaftState,
   { kind, member }: MemberChange,
   silent: readonly NodeId[],
-): ChangeRefused['reason'] | null {
+): ChangeRejection['reason'] | null {
   // Adding a voter while one is down only raises the quorum: three of four must respond instead of two of three.
   if (kind === 'add' && silent.length > 0) return 'removeFirst'
   if (kind !== 'remove' || !voters.includes(member)) return null

@@ -1,7 +1,7 @@
 // Provides the cluster's members and their addresses to code outside the Raft core. The log is authoritative
 // (raft/configuration.ts). Flags and `--join` responses fill in only where it has no information: before the bootstrap,
 // while this node has no state, and for addresses until the first membership change.
-import type { Introduction } from '../../codec/introduction.ts'
+import type { Handshake } from '../../codec/introduction.ts'
 import type { DiskId, Index, NodeId } from '../../base/ids.ts'
 import { committedConfiguration, isChanging, memberIn, outgoingConfiguration } from '../../raft/configuration.ts'
 import type { Configuration, Member } from '../../raft/entry.ts'
@@ -9,7 +9,7 @@ import { diskAt } from '../../raft/members.ts'
 import type { RaftState } from '../../raft/state.ts'
 import type { PeerRoster } from '../links/peers.ts'
 
-export interface RosterSetup {
+export interface RosterOptions {
   readonly self: NodeId
   /** The initial members, including this node. Empty if this node joins an existing cluster. */
   readonly members: readonly NodeId[]
@@ -23,7 +23,7 @@ export interface ListedMember extends Omit<Member, 'diskId'> {
 }
 
 /** The cached result of `linked`, with the inputs from which it was computed. */
-interface Linked {
+interface LinkedPeersCache {
   readonly configuration: Configuration
   readonly isChanging: boolean
   readonly leader: NodeId | null
@@ -31,25 +31,25 @@ interface Linked {
 }
 
 export class Roster implements PeerRoster {
-  readonly #setup: RosterSetup
+  readonly #options: RosterOptions
   readonly #raft: () => RaftState | null
-  #hearsay: Configuration = []
-  #linked: Linked | null = null
+  #reportedMembers: Configuration = []
+  #linked: LinkedPeersCache | null = null
 
   /** `raft` returns null until this node is a replica. */
-  constructor(setup: RosterSetup, raft: () => RaftState | null) {
-    this.#setup = setup
+  constructor(options: RosterOptions, raft: () => RaftState | null) {
+    this.#options = options
     this.#raft = raft
   }
 
   /** Stores the configuration that a member reported in response to `--join`. */
   setReportedMembers(configuration: Configuration): void {
-    this.#hearsay = configuration
+    this.#reportedMembers = configuration
   }
 
   /** Takes only missing addresses from a later response, because the responding node may be lagging. */
   fillInAddresses(configuration: Configuration): void {
-    this.#hearsay = this.#hearsay.map((member) => ({
+    this.#reportedMembers = this.#reportedMembers.map((member) => ({
       ...member,
       address: member.address ?? memberIn(configuration, member.id)?.address ?? null,
     }))
@@ -57,7 +57,7 @@ export class Roster implements PeerRoster {
 
   /** The peer address with which this process was started. */
   get givenAddress(): string | null {
-    return this.#setup.addresses.get(this.#setup.self) ?? null
+    return this.#options.addresses.get(this.#options.self) ?? null
   }
 
   /** The members for which no address is known. */
@@ -69,8 +69,8 @@ export class Roster implements PeerRoster {
   ids(): readonly NodeId[] {
     const raft = this.#raft()
     if (raft?.hasState === true) return raft.members
-    const { self, members } = this.#setup
-    return [...new Set([self, ...members, ...this.#hearsay.map(({ id }) => id), ...(raft?.members ?? [])])].sort()
+    const { self, members } = this.#options
+    return [...new Set([self, ...members, ...this.#reportedMembers.map(({ id }) => id), ...(raft?.members ?? [])])].sort()
   }
 
   list(): readonly ListedMember[] {
@@ -95,7 +95,7 @@ export class Roster implements PeerRoster {
 
   addressesOf(id: NodeId): readonly string[] {
     const logged = memberIn(this.#raft()?.configuration ?? [], id)?.address
-    const known = [logged, this.#setup.addresses.get(id), memberIn(this.#hearsay, id)?.address]
+    const known = [logged, this.#options.addresses.get(id), memberIn(this.#reportedMembers, id)?.address]
     return known.filter((address) => typeof address === 'string')
   }
 
@@ -130,13 +130,13 @@ export class Roster implements PeerRoster {
   }
 
   /** An unknown node was removed if the local commit index has reached the entry that added it. Otherwise it is new. */
-  absentAt({ node, memberSince }: Introduction): Index | null {
+  absentAt({ node, memberSince }: Handshake): Index | null {
     const raft = this.#raft()
     if (raft?.hasState !== true || raft.commitIndex < memberSince || this.linked().includes(node)) return null
     return diskAt(raft, node, raft.commitIndex) === null ? raft.commitIndex : null
   }
 
   #others(ids: readonly NodeId[]): readonly NodeId[] {
-    return [...new Set(ids)].filter((id) => id !== this.#setup.self)
+    return [...new Set(ids)].filter((id) => id !== this.#options.self)
   }
 }

@@ -1,15 +1,15 @@
 // Operator requests to finalize an upgrade: to move the cluster to the newest version that all members support, before
 // the leader does so automatically. The request completes when this node applies the new version.
 import type { ClusterVersion, NodeId } from '../../base/ids.ts'
-import type { RaiseRequest } from '../../codec/frame.ts'
-import type { MissingProgram } from '../membership/programs.ts'
+import type { UpgradeRequest } from '../../codec/frame.ts'
+import type { UpgradeBlocker } from '../membership/programs.ts'
 import { OperatorRequests } from './requests.ts'
 import type { PendingRequest, RequestPolicy } from './requests.ts'
 
 export type FinalizeResult =
   | { readonly kind: 'done'; readonly version: ClusterVersion }
   /** A member is not known to support the version, so nothing was changed. */
-  | ({ readonly kind: 'missing' } & MissingProgram)
+  | ({ readonly kind: 'missing' } & UpgradeBlocker)
   | { readonly kind: 'unknownMember'; readonly member: NodeId }
   | { readonly kind: 'noLeader' }
   | { readonly kind: 'unknown' }
@@ -29,16 +29,16 @@ export class Finalizations extends OperatorRequests<FinalizeResult, FinalizeCall
   }
 
   protected attempt(request: PendingRequest<FinalizeCall, ClusterVersion>): FinalizeResult | null {
-    const { core, self, send, programs, lock } = this.deps
+    const { core, self, send, peerVersions: programs, lock } = this.deps
     const { without } = request.call
     const nonMember = without.find((member) => !core.raft.members.includes(member))
     if (nonMember !== undefined) return { kind: 'unknownMember', member: nonMember }
-    if (lock.version >= (programs.of(self)?.knows ?? lock.version)) return { kind: 'done', version: lock.version }
-    const missing = programs.missing(lock.version, without)
+    if (lock.version >= (programs.releaseOf(self)?.maxVersion ?? lock.version)) return { kind: 'done', version: lock.version }
+    const missing = programs.upgradeBlocker(lock.version, without)
     if (missing !== null) return { kind: 'missing', ...missing }
     const leader = this.deps.leader()
     if (leader === null) return this.policy.noLeader
-    request.sent = programs.common(without)
+    request.sent = programs.commonVersion(without)
     send(leader, { kind: 'raiseRequest', version: request.sent, without })
     return null
   }
@@ -49,10 +49,10 @@ export class Finalizations extends OperatorRequests<FinalizeResult, FinalizeCall
   }
 
   /** Checks a request again on the leader: the sender may not know that a member with an older release is back. */
-  receive({ version, without }: RaiseRequest): void {
-    const { self, core, programs, lock, leader } = this.deps
-    if (leader() !== self || programs.missing(lock.version, without) !== null) return
-    if (version <= lock.version || version > programs.common(without)) return
+  receive({ version, without }: UpgradeRequest): void {
+    const { self, core, peerVersions: programs, lock, leader } = this.deps
+    if (leader() !== self || programs.upgradeBlocker(lock.version, without) !== null) return
+    if (version <= lock.version || version > programs.commonVersion(without)) return
     const note = { kind: 'versionRaised', version } as const
     core.receive({ kind: 'propose', payload: new Uint8Array(0), note, exempt: true })
   }

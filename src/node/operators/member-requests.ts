@@ -3,7 +3,7 @@
 //
 // Transient rejections are retried: the new node may still be starting, the leader may change, or another change may
 // be in progress. Requests are idempotent.
-import type { ChangeRefused, ChangeRequest } from '../../codec/member-frame.ts'
+import type { ChangeRejection, ChangeRequest } from '../../codec/member-frame.ts'
 import type { NodeId } from '../../base/ids.ts'
 import { usedBytes } from '../../lockfsm/state/footprint.ts'
 import { since } from '../../lockfsm/state/version.ts'
@@ -11,7 +11,7 @@ import { committedConfiguration, memberIn } from '../../raft/configuration.ts'
 import type { Configuration } from '../../raft/entry.ts'
 import type { MemberChange } from '../../raft/input.ts'
 import type { Peers } from '../links/peers.ts'
-import { whyUnfit } from '../membership/fitness.ts'
+import { checkNode } from '../membership/fitness.ts'
 import type { Roster } from '../membership/roster.ts'
 import { OperatorRequests } from './requests.ts'
 import type { OperatorDeps, PendingRequest, RequestPolicy } from './requests.ts'
@@ -28,7 +28,7 @@ export type MemberResult =
   | { readonly kind: 'oldVersion' }
   | { readonly kind: 'addressTaken'; readonly by: NodeId }
   | { readonly kind: 'unfit'; readonly why: string }
-  | { readonly kind: ChangeRefused['reason']; readonly silent?: readonly NodeId[] }
+  | { readonly kind: ChangeRejection['reason']; readonly silent?: readonly NodeId[] }
 
 const transientKinds: readonly MemberResult['kind'][] = [
   'unfit',
@@ -65,7 +65,7 @@ export class MemberRequests extends OperatorRequests<MemberResult, MemberCall, C
     isTransient: ({ kind }) => transientKinds.includes(kind),
   }
 
-  rejected({ id, reason, silent }: ChangeRefused): void {
+  rejected({ id, reason, silent }: ChangeRejection): void {
     const pending = [...this.pending].find(({ sent }) => sent?.id === id)
     // The membership has changed since the read barrier, possibly in the requested way, so check again.
     const isOutdated = reason === 'alreadyMember' || reason === 'unknownMember'
@@ -85,7 +85,7 @@ export class MemberRequests extends OperatorRequests<MemberResult, MemberCall, C
   }
 
   protected attempt(pending: Pending): MemberResult | null {
-    const { lock, roster, peers, programs, clusterId } = this.deps
+    const { lock, roster, peers, peerVersions: programs, clusterId } = this.deps
     const { request, change } = pending.call
     const { member } = request
     const members = roster.committed()
@@ -112,7 +112,7 @@ export class MemberRequests extends OperatorRequests<MemberResult, MemberCall, C
       if (kind === 'add' && known !== null)
         return end(found.diskId === known.diskId ? { kind: 'done', isChanged: false } : { kind: 'alreadyMember' })
       const needs = { version: lock.version, neededBytes: usedBytes(lock) }
-      const why = whyUnfit(found, { member, diskId: known?.diskId ?? null, clusterId, ...needs })
+      const why = checkNode(found, { member, diskId: known?.diskId ?? null, clusterId, ...needs })
       if (why !== null) end({ kind: 'unfit', why: `the node at ${address} ${why}` })
       else if (this.pending.has(pending)) end(this.#send(pending, { kind, member, diskId: found.diskId, address }))
     })

@@ -13,7 +13,7 @@ const electionTimeouts = 3
 const slowWriteMs = 400
 const slowReportEveryMs = 60_000
 
-export interface OutagesParts {
+export interface OutageReporterDeps {
   readonly host: Host
   readonly core: RaftDriver
   leader(): NodeId | null
@@ -21,39 +21,39 @@ export interface OutagesParts {
   readonly roster: Pick<Roster, 'givenAddress'>
 }
 
-export class Outages {
-  readonly #parts: OutagesParts
+export class OutageReporter {
+  readonly #deps: OutageReporterDeps
   #leaderlessSince: number | null = null
   #isReported = false
   #slowReportedAt = -Infinity
 
-  constructor(parts: OutagesParts) {
-    this.#parts = parts
+  constructor(deps: OutageReporterDeps) {
+    this.#deps = deps
   }
 
   turn(now: number): void {
-    const leader = this.#parts.leader()
+    const leader = this.#deps.leader()
     if (leader === null) this.#withoutLeader(now)
     else this.#withLeader(leader, now)
     this.#watchDisk(now)
   }
 
   #withoutLeader(now: number): void {
-    const { host, core, peers, roster } = this.#parts
+    const { host, core, peers, roster } = this.#deps
     const { self, voters, options } = core.raft
     this.#leaderlessSince ??= now
     if (this.#isReported || now - this.#leaderlessSince < electionTimeouts * options.electionTimeoutMaxMs) return
     this.#isReported = true
     const others = voters.filter((member) => member !== self)
     const unreachable = others.filter((member) => !peers.isConnected(member))
-    const notCalling = others.filter((member) => peers.isConnected(member) && !peers.isCalledBy(member))
+    const notDialing = others.filter((member) => peers.isConnected(member) && !peers.isCalledBy(member))
     const details = { voters: voters.join(), unreachable: unreachable.join() }
     const report = (why: string, advice = ''): void =>
       host.report({ level: 'error', message: `${why}: nothing is granted or renewed at this node${advice}`, details })
     if (unreachable.length * 2 >= voters.length) return report('the majority is lost')
-    if (notCalling.length === 0) return report('no leader has a majority')
+    if (notDialing.length === 0) return report('no leader has a majority')
     report(
-      `some voters answer, but do not reach this node (${notCalling.join(', ')})`,
+      `some voters answer, but do not reach this node (${notDialing.join(', ')})`,
       `. If its peer address is new: holdfast members move ${self} ${roster.givenAddress ?? ''}`,
     )
   }
@@ -61,14 +61,14 @@ export class Outages {
   #withLeader(leader: NodeId, now: number): void {
     if (this.#isReported) {
       const details = { leader, outageMs: Math.round(now - (this.#leaderlessSince ?? now)) }
-      this.#parts.host.report({ level: 'warn', message: 'the majority is back', details })
+      this.#deps.host.report({ level: 'warn', message: 'the majority is back', details })
     }
     this.#leaderlessSince = null
     this.#isReported = false
   }
 
   #watchDisk(now: number): void {
-    const { host, core } = this.#parts
+    const { host, core } = this.#deps
     const { underWayMs } = core.disk
     if (underWayMs < slowWriteMs || now - this.#slowReportedAt < slowReportEveryMs) return
     this.#slowReportedAt = now

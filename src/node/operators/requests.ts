@@ -9,7 +9,7 @@ import type { LockState } from '../../lockfsm/state/state.ts'
 import type { ReadRequest } from '../calls/read-rounds.ts'
 import type { RaftDriver } from '../core/raft-driver.ts'
 import type { Host } from '../host/host.ts'
-import type { Programs } from '../membership/programs.ts'
+import type { PeerVersions } from '../membership/programs.ts'
 
 /** How long after the start of a request transient rejections are retried, and the pause before each retry. */
 const retryForMs = 1500
@@ -21,7 +21,7 @@ export interface OperatorDeps {
   readonly host: Host
   readonly core: RaftDriver
   readonly lock: LockState
-  readonly programs: Programs
+  readonly peerVersions: PeerVersions
   readonly leader: () => NodeId | null
   readonly isConnected: (to: NodeId) => boolean
   /** A frame addressed to this node itself is handled synchronously. */

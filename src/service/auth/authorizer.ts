@@ -1,14 +1,14 @@
 // Authenticates callers and authorizes their calls. Permissions are checked here and never in the lock table, because
 // nodes can have different access files for a while and must still apply every entry in the same way.
 import { noCredential } from '../../access/access.ts'
-import type { Credential, Standing, Access } from '../../access/access.ts'
+import type { Credential, AuthnResult, Access } from '../../access/access.ts'
 import type { Identity } from '../../access/policy.ts'
-import { Rights } from '../../access/rights.ts'
+import { Permissions } from '../../access/rights.ts'
 import type { ProblemDetails } from '../../api/problem.ts'
 import { asRequestId } from '../../base/ids.ts'
 import type { RequestId } from '../../base/ids.ts'
 import { otherOwner } from '../../lockfsm/rules/owners.ts'
-import { ownerless, usedBy } from '../../lockfsm/state/accounts.ts'
+import { countOwnerless, usedBy } from '../../lockfsm/state/accounts.ts'
 import type { Actor } from '../../lockfsm/state/command.ts'
 import { since } from '../../lockfsm/state/version.ts'
 import type { CommandResult, FinalResult, UnstampedCommand } from '../../node/commands/submission.ts'
@@ -20,7 +20,7 @@ import type { Input } from '../core/responder.ts'
 import { auditedFields, AuditLog } from './audit.ts'
 import type { AuditEvent, AuditSink } from './audit.ts'
 import { denialFor, mayOperate } from './permissions.ts'
-import type { Permission } from './permissions.ts'
+import type { Requirement } from './permissions.ts'
 
 /** The sender of a request, or of all calls on a multiplexed connection. */
 export interface Caller {
@@ -28,10 +28,10 @@ export interface Caller {
   readonly address: string | null
 }
 
-/** The part of an operation that authorization needs. A null permission means that the operation is public. */
+/** The part of an operation that authorization needs. A null requirement means that the operation is public. */
 export interface Protected {
   readonly name: string
-  readonly permission: Permission | null
+  readonly requires: Requirement | null
 }
 
 export class Authorizer {
@@ -50,7 +50,7 @@ export class Authorizer {
 
   /** Calls `identified` synchronously, unless the signature of a token has to be verified. */
   identify(authorization: string | undefined, address: string | null, identified: (caller: Caller) => void): void {
-    const examined = this.access?.examine(authorization) ?? noCredential
+    const examined = this.access?.parseCredential(authorization) ?? noCredential
     if (examined instanceof Promise) void examined.then((credential) => identified({ credential, address }))
     else identified({ credential: examined, address })
   }
@@ -70,8 +70,8 @@ export class Authorizer {
   }
 
   /** Checks a credential against the current access file. */
-  authenticate({ credential }: Caller): Standing {
-    return this.access?.standingOf(credential) ?? noCredential
+  authenticate({ credential }: Caller): AuthnResult {
+    return this.access?.authenticate(credential) ?? noCredential
   }
 
   /** Whether the cluster version lets commands name their actors. Throws NotReady. */
@@ -87,7 +87,7 @@ export class Authorizer {
   /** Whether any session or request has no owner. Throws NotReady. */
   readonly hasOwnerless = (): boolean => {
     const { replica } = this.node
-    if (replica !== null && ownerless(replica.lock) > 0) return true
+    if (replica !== null && countOwnerless(replica.lock) > 0) return true
     this.#reads.requireBarrier()
     return false
   }
@@ -96,7 +96,7 @@ export class Authorizer {
 /** An authorized call. It determines the actor of the command, what the response may show, and the audit events. */
 export class AuthContext {
   /** The result of authentication at the start of the call. */
-  readonly standing: Standing
+  readonly standing: AuthnResult
   readonly #authorizer: Authorizer
   readonly #caller: Caller
   readonly #operation: Protected
@@ -115,19 +115,19 @@ export class AuthContext {
   }
 
   /** A caller has all permissions unless the node enforces them. */
-  get rights(): Rights {
-    return this.#authorizer.isEnforced ? (this.standing.identity?.rights ?? Rights.none) : Rights.all
+  get rights(): Permissions {
+    return this.#authorizer.isEnforced ? (this.standing.identity?.permissions ?? Permissions.none) : Permissions.all
   }
 
   /** Null if the call is allowed. */
   denial(standing = this.standing): ProblemDetails | null {
-    const { permission } = this.#operation
-    if (this.#authorizer.access === null || permission === null) return null
-    return denialFor(standing, permission, this.#input, this.#authorizer.hasOwnerless)
+    const { requires } = this.#operation
+    if (this.#authorizer.access === null || requires === null) return null
+    return denialFor(standing, requires, this.#input, this.#authorizer.hasOwnerless)
   }
 
   /** Checks the caller's key or token again, because it may have expired or been revoked. */
-  reauthenticate(): Standing {
+  reauthenticate(): AuthnResult {
     return this.#authorizer.authenticate(this.#caller)
   }
 
@@ -150,10 +150,10 @@ export class AuthContext {
 
   /** Operator actions, and calls that give a reason, are audited regardless of their outcome. */
   get isAudited(): boolean {
-    const { permission } = this.#operation
+    const { requires } = this.#operation
     const { query } = this.#input
     if (typeof query === 'object' && query !== null && 'reason' in query) return true
-    return permission !== null && (permission.right === 'operate' || permission.right === 'administer')
+    return requires !== null && (requires.permission === 'operate' || requires.permission === 'administer')
   }
 
   recordAction(outcome: string, owners: readonly string[] = []): void {
@@ -180,11 +180,11 @@ export class AuthContext {
   }
 
   #mayOperate(command: UnstampedCommand): boolean {
-    const { permission } = this.#operation
-    if (permission === null) return false
+    const { requires } = this.#operation
+    if (requires === null) return false
     // A lock in a session counts toward the quota of the session's owner, who may be outside the caller's scope.
     const isInSession = command.kind === 'acquire' && command.session !== null
-    return mayOperate(this.standing, isInSession ? onSessions : permission, this.#input)
+    return mayOperate(this.standing, isInSession ? onSessions : requires, this.#input)
   }
 
   /** The owners according to the local lock table, for a command whose outcome is unknown. */
@@ -217,7 +217,7 @@ export class AuthContext {
   }
 }
 
-const onSessions = { right: 'operate', on: 'allLocks' } as const
+const onSessions = { permission: 'operate', on: 'allLocks' } as const
 
 type Actors = Readonly<Record<'holder' | 'operator' | 'unbound', Actor>>
 

@@ -31,7 +31,7 @@ export class Reauthorizer {
     this.#node = node
     this.#after = after
     this.#checkStreamsPeriodically()
-    this.#stopListening = access.whenChanged((curtailed) => {
+    this.#stopListening = access.onChange((curtailed) => {
       for (const [auth, end] of this.#waits) this.#endIf(auth.denial(auth.reauthenticate()), auth, end)
       this.#checkStreams()
       for (const identity of curtailed) this.#endWaitsSoon(identity)
@@ -67,7 +67,7 @@ export class Reauthorizer {
   #checkStreams(): void {
     for (const [auth, end] of this.#streams) {
       const now = auth.reauthenticate()
-      const isSame = now.identity?.rights.isSameAs(auth.rights, 'read') === true
+      const isSame = now.identity?.permissions.isSameAs(auth.rights, 'read') === true
       this.#endIf(auth.denial(now) ?? (isSame ? null : permissionsChanged), auth, end)
     }
   }
@@ -87,7 +87,7 @@ export class Reauthorizer {
       replica.call({
         command: { kind: 'endWaits', identity },
         waitMs: 0,
-        answer: ({ kind }) => {
+        respond: ({ kind }) => {
           if (kind !== 'outcome') this.#endWaitsSoon(identity)
           return true
         },

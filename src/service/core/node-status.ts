@@ -4,7 +4,7 @@ import type { Shortage } from '../../base/enums.ts'
 import { firstClusterVersion } from '../../base/ids.ts'
 import type { ClusterVersion, NodeId } from '../../base/ids.ts'
 import { shortageCodes } from '../../node/calls/admission.ts'
-import type { MissingProgram } from '../../node/membership/programs.ts'
+import type { UpgradeBlocker } from '../../node/membership/programs.ts'
 import type { ServedNode } from '../../node/served-node.ts'
 
 /** The last entry that this node's lock table has applied. A read reflects exactly the entries up to it. */
@@ -72,7 +72,7 @@ export function whyRejected(node: ServedNode, code: 'disk_low' | 'overloaded'): 
   return `too many calls are in progress at ${self}${leader === null || leader === self ? '' : ` or at the leader, ${leader}`}`
 }
 
-export function whyMissing({ member, program, isConnected }: MissingProgram, without: readonly NodeId[] = []): string {
+export function whyMissing({ member, program, isConnected }: UpgradeBlocker, without: readonly NodeId[] = []): string {
   if (!isConnected) {
     return `${member} cannot be reached. Start it with the new program or, if it is gone for good, name it in \`without\``
   }

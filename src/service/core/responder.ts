@@ -1,7 +1,7 @@
 // The interface between the service and a transport: the input of a call, and the responder that receives its result.
 import type { Readable } from 'node:stream'
 import type { ProblemDetails } from '../../api/problem.ts'
-import type { Outlet } from '../../node/events/feed.ts'
+import type { EventSink } from '../../node/events/feed.ts'
 
 /** A call as a transport has parsed it. Nothing in it has been validated. */
 export interface Input<Params = unknown, Query = unknown, Body = unknown> {
@@ -58,5 +58,5 @@ export interface Responder {
   /** Logs a bug in the server, and responds with an internal error. */
   fail(error: unknown): void
   /** Responds with a stream of events, whose ids name this cluster. */
-  openStream(cluster: string): Outlet
+  openStream(cluster: string): EventSink
 }

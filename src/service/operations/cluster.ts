@@ -21,10 +21,10 @@ import type { Backend, Done } from './operation.ts'
 
 export const transferLeadership = operation({
   name: 'transferLeadership',
-  permission: administer,
+  requires: administer,
   summary: 'Transfer leadership to another member',
   body: api.TransferBody,
-  responses: { ok: api.Transferred },
+  responses: { ok: api.TransferResponse },
   errors: ['no_leader', 'outcome_unknown'],
   run: ({ body: { to }, backend: { node } }, done) =>
     withReplica(node, done, (replica) =>
@@ -40,11 +40,11 @@ export const transferLeadership = operation({
 
 export const replaceMember = operation({
   name: 'replaceMember',
-  permission: administer,
+  requires: administer,
   summary: 'Let a member take part with a new, empty disk, because its old one is lost for good',
   params: api.ReplaceParams,
   body: api.ReplaceBody,
-  responses: { ok: api.Replaced },
+  responses: { ok: api.ReplaceResponse },
   errors: ['not_found', 'replacement_under_way', 'no_leader', 'outcome_unknown'],
   run: ({ params: { id }, body: { incarnation }, backend: { node } }, done) =>
     withReplica(node, done, (replica) =>
@@ -59,10 +59,10 @@ export const replaceMember = operation({
 
 export const finalizeUpgrade = operation({
   name: 'finalizeUpgrade',
-  permission: administer,
+  requires: administer,
   summary: 'Begin to use what the newest programs bring, without waiting any longer',
   body: api.FinalizeBody,
-  responses: { ok: api.Finalized },
+  responses: { ok: api.FinalizeResponse },
   errors: ['upgrade_incomplete', 'no_leader', 'outcome_unknown'],
   run: ({ body, backend: { node } }, done) =>
     withReplica(node, done, (replica) => {
@@ -83,10 +83,10 @@ const memberErrors = ['member_change_refused', 'upgrade_incomplete', 'no_leader'
 
 export const addMember = operation({
   name: 'addMember',
-  permission: administer,
+  requires: administer,
   summary: 'Add a node that was started with --join; it votes as soon as it keeps up',
   body: api.AddMemberBody,
-  responses: { ok: api.MemberChanged },
+  responses: { ok: api.MembershipChange },
   errors: [...memberErrors, 'majority_at_risk'],
   run: ({ body: { id, address, force = false }, backend }, done) =>
     changeMembers(backend.node, { kind: 'add', member: asNodeId(id), address, isForced: force }, done),
@@ -94,11 +94,11 @@ export const addMember = operation({
 
 export const removeMember = operation({
   name: 'removeMember',
-  permission: administer,
+  requires: administer,
   summary: 'Remove a member, whether it runs or not',
   params: api.MemberParams,
   body: api.RemoveMemberBody,
-  responses: { ok: api.MemberChanged },
+  responses: { ok: api.MembershipChange },
   errors: ['not_found', ...memberErrors, 'majority_at_risk'],
   run: ({ params, body: { force = false }, backend }, done) =>
     changeMembers(backend.node, { kind: 'remove', member: asNodeId(params.id), isForced: force }, done),
@@ -106,11 +106,11 @@ export const removeMember = operation({
 
 export const moveMember = operation({
   name: 'moveMember',
-  permission: administer,
+  requires: administer,
   summary: 'Give a member another peer address',
   params: api.MemberParams,
   body: api.MoveMemberBody,
-  responses: { ok: api.MemberChanged },
+  responses: { ok: api.MembershipChange },
   errors: ['not_found', ...memberErrors],
   run: ({ params, body: { address, force = false }, backend }, done) =>
     changeMembers(backend.node, { kind: 'move', member: asNodeId(params.id), address, isForced: force }, done),
@@ -123,7 +123,7 @@ export const moveMember = operation({
 export const backup = operation({
   name: 'backup',
   metric: 'backup',
-  permission: administer,
+  requires: administer,
   summary: 'Download a backup of everything committed, to found a new cluster from; one at a time per node',
   query: api.ReadQuery,
   responses: { ok: api.BackupFile },

@@ -1,12 +1,12 @@
 // The operations on events: listen to changes of locks, and read the recent events of one lock.
-import type { Rights } from '../../access/rights.ts'
+import type { Permissions } from '../../access/rights.ts'
 import * as api from '../../api/index.ts'
 import { asLockName } from '../../base/ids.ts'
 import type { Selection } from '../../lockfsm/present.ts'
 import { listenersMax } from '../../node/events/feed.ts'
-import type { Outlet, EventFeed } from '../../node/events/feed.ts'
+import type { EventSink, EventFeed } from '../../node/events/feed.ts'
 import type { Cursor, Page } from '../../node/events/page.ts'
-import type { Interest } from '../../node/events/reader.ts'
+import type { Subscription } from '../../node/events/reader.ts'
 import type { ServedNode } from '../../node/served-node.ts'
 import { addressedLock } from '../auth/permissions.ts'
 import { whyNotReady } from '../core/node-status.ts'
@@ -23,7 +23,7 @@ import { eventId, showEvent } from './views.ts'
  */
 export const listen = operation({
   name: 'listen',
-  permission: { right: 'read', on: ({ query: { lock, prefix = '' } }) => lock ?? { prefix } },
+  requires: { permission: 'read', on: ({ query: { lock, prefix = '' } }) => lock ?? { prefix } },
   metric: 'events',
   summary: 'Listen to what happens to locks',
   query: api.EventsQuery,
@@ -39,7 +39,7 @@ export const listen = operation({
     const id = lastEventId ?? query.after ?? ''
     const after = id === '' ? null : parseEventId(id, { cluster, field })
     return () => {
-      if (after !== null && !feed.isPossible(after))
+      if (after !== null && !feed.isValidCursor(after))
         return { problem: { code: 'invalid_request', field, detail: `${field}: there has been no such event` } }
       if (feed.listeners >= listenersMax)
         return { problem: { code: 'overloaded', detail: `this node has ${listenersMax} listeners: ask another` } }
@@ -52,7 +52,7 @@ export const listen = operation({
 
 export const readLastEvents = operation({
   name: 'readLastEvents',
-  permission: { right: 'read', on: addressedLock },
+  requires: { permission: 'read', on: addressedLock },
   metric: 'last_events',
   summary: 'Show what happened last to a lock',
   params: api.LockParams,
@@ -90,8 +90,8 @@ function parseEventId(id: string, { cluster, field }: { cluster: string; field: 
 function listenAuthorized(
   { auth, backend: { reauthorizer } }: Call,
   feed: EventFeed,
-  interest: Interest,
-  outlet: Outlet,
+  interest: Subscription,
+  outlet: EventSink,
 ): () => void {
   if (reauthorizer === null) return feed.listen(interest, outlet)
   const { rights } = auth
@@ -103,7 +103,7 @@ function listenAuthorized(
     outlet.send([{ cursor: code === 'forbidden' ? null : cursor, event: { type: 'dropped', reason: 'access' } }])
     outlet.end()
   })
-  const guarded: Outlet = {
+  const guarded: EventSink = {
     get isFull() {
       return outlet.isFull
     },
@@ -126,13 +126,13 @@ function listenAuthorized(
 }
 
 /** The readable part of a selection, if that is a single selection. Listeners can then share its unfiltered pages. */
-function exactlyReadable(rights: Rights, selection: Selection): Selection | null {
+function exactlyReadable(rights: Permissions, selection: Selection): Selection | null {
   if ('lock' in selection) return selection
   const [range, another] = rights.within('read', selection.prefix)
   if (range === undefined || another !== undefined) return null
   return 'lock' in range ? { lock: asLockName(range.lock) } : range
 }
 
-function readablePart(rights: Rights, page: Page): Page {
+function readablePart(rights: Permissions, page: Page): Page {
   return page.filter(({ event }) => !('lock' in event) || rights.on('read', event.lock))
 }

@@ -11,12 +11,12 @@ import { endedByFields, readablePage, showBlockers, showHolders, showMultiLockWa
 
 export const checkToken = operation({
   name: 'checkToken',
-  permission: { right: 'read', on: addressedLock },
+  requires: { permission: 'read', on: addressedLock },
   metric: 'check',
   summary: 'Check whether a token still holds its lock',
   params: api.LockParams,
   body: api.CheckBody,
-  responses: { ok: api.Checked },
+  responses: { ok: api.CheckResponse },
   view: (call) => (state) => {
     const grant = { lock: asLockName(call.params.lock), token: asToken(call.body.token) }
     const { endedBy, holders, ...checked } = views.checkToken(state, grant)
@@ -27,7 +27,7 @@ export const checkToken = operation({
 
 export const readLock = operation({
   name: 'readLock',
-  permission: { right: 'read', on: addressedLock },
+  requires: { permission: 'read', on: addressedLock },
   metric: 'read_lock',
   summary: 'Show who holds a lock and who waits for it',
   params: api.LockParams,
@@ -43,7 +43,7 @@ export const readLock = operation({
 
 export const listLocks = operation({
   name: 'listLocks',
-  permission: { right: 'read', on: queriedPrefix },
+  requires: { permission: 'read', on: queriedPrefix },
   metric: 'list_locks',
   summary: 'List the locks that are held or waited for, in byte order of their names',
   query: api.LockSearchQuery,
@@ -54,7 +54,7 @@ export const listLocks = operation({
     return (state) => {
       const { locks, next } = search.listLocks(state, page, (searched) =>
         readablePage(call.auth.rights, searched, {
-          rows: (part) => search.stretchOfLocks(state, part).rows,
+          rows: (part) => search.lockRange(state, part).rows,
           nameOf: ({ name }) => name,
         }),
       )
@@ -66,7 +66,7 @@ export const listLocks = operation({
 
 export const readRequest = operation({
   name: 'readRequest',
-  permission: { right: 'read', on: addressedLock },
+  requires: { permission: 'read', on: addressedLock },
   metric: 'read_request',
   summary: 'Show what became of a request',
   params: api.RequestParams,

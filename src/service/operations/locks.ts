@@ -5,8 +5,8 @@ import { limits } from '../../api/limits.ts'
 import { defaultMode } from '../../base/enums.ts'
 import { asLockName, asToken } from '../../base/ids.ts'
 import type { Acquire } from '../../lockfsm/state/command.ts'
-import type { Granted } from '../../lockfsm/state/outcome.ts'
-import type { Once } from '../../lockfsm/state/terms.ts'
+import type { GrantResult } from '../../lockfsm/state/outcome.ts'
+import type { RunOptions } from '../../lockfsm/state/terms.ts'
 import { since } from '../../lockfsm/state/version.ts'
 import type { Unstamped } from '../../node/commands/submission.ts'
 import { addressedLock } from '../auth/permissions.ts'
@@ -35,12 +35,12 @@ const acquireVersions: readonly VersionGate<AcquireCall>[] = [
 
 export const acquireLock = operation({
   name: 'acquireLock',
-  permission: { right: 'hold', on: addressedLock },
+  requires: { permission: 'hold', on: addressedLock },
   metric: 'acquire',
   summary: 'Take a lock, or wait for it',
   params: api.LockParams,
   body: api.AcquireBody,
-  responses: { ok: api.Granted, waiting: api.StillWaiting },
+  responses: { ok: api.Grant, waiting: api.QueuePosition },
   errors: [
     'lock_held',
     'wait_timeout',
@@ -63,8 +63,8 @@ export const acquireLocks = operation({
   metric: 'acquire_several',
   summary: 'Take several exclusive locks, all or none, or wait until all are free',
   body: api.AcquireAllBody,
-  permission: { right: 'hold', on: ({ body }) => body.locks },
-  responses: { ok: api.AllGranted, waiting: api.StillWaitingForAll },
+  requires: { permission: 'hold', on: ({ body }) => body.locks },
+  responses: { ok: api.MultiLockGrant, waiting: api.MultiLockPending },
   errors: [
     'lock_held',
     'wait_timeout',
@@ -75,7 +75,7 @@ export const acquireLocks = operation({
     'request_mismatch',
     'quota_exceeded',
   ],
-  versions: [{ feature: 'locks', since: since.several }, ...acquireVersions],
+  versions: [{ feature: 'locks', since: since.multiLock }, ...acquireVersions],
   command: (call) => {
     checkDistinct(call.body.locks)
     const [lock = '', ...others] = call.body.locks
@@ -87,12 +87,12 @@ export const acquireLocks = operation({
 
 export const renewLock = operation({
   name: 'renewLock',
-  permission: { right: 'hold', on: addressedLock, only: 'keeps' },
+  requires: { permission: 'hold', on: addressedLock, only: 'keeps' },
   metric: 'renew_grant',
   summary: 'Renew a grant that has a TTL of its own',
   params: api.LockParams,
   body: api.RenewGrantBody,
-  responses: { ok: api.GrantRenewed },
+  responses: { ok: api.RenewGrantResponse },
   errors: ['token_stale', 'held_by_session'],
   command: ({ params, body }) => ({
     kind: 'renewGrant',
@@ -104,12 +104,12 @@ export const renewLock = operation({
 
 export const releaseLock = operation({
   name: 'releaseLock',
-  permission: { right: 'hold', on: addressedLock, only: 'ends' },
+  requires: { permission: 'hold', on: addressedLock, only: 'ends' },
   metric: 'release',
   summary: 'Release a lock by its token',
   params: api.LockParams,
   body: api.ReleaseBody,
-  responses: { ok: api.Released },
+  responses: { ok: api.ReleaseResponse },
   errors: ['token_stale'],
   versions: [{ feature: 'outcome', since: since.once, when: ({ body }) => body.outcome === 'failed' }],
   command: ({ params, body }) => ({
@@ -125,9 +125,9 @@ export const releaseLocks = operation({
   metric: 'release_several',
   summary: 'Release several locks together, each by its token',
   body: api.ReleaseAllBody,
-  permission: { right: 'hold', on: ({ body }) => body.locks.map(({ lock }) => lock), only: 'ends' },
-  responses: { ok: api.AllReleased },
-  versions: [{ feature: 'locks', since: since.several }],
+  requires: { permission: 'hold', on: ({ body }) => body.locks.map(({ lock }) => lock), only: 'ends' },
+  responses: { ok: api.ReleaseAllResponse },
+  versions: [{ feature: 'locks', since: since.multiLock }],
   command: ({ body: { locks, session } }) => {
     checkDistinct(locks.map(({ lock }) => lock))
     return {
@@ -140,24 +140,24 @@ export const releaseLocks = operation({
 
 export const cancelRequest = operation({
   name: 'cancelRequest',
-  permission: { right: 'hold', on: addressedLock, only: 'ends' },
+  requires: { permission: 'hold', on: addressedLock, only: 'ends' },
   metric: 'cancel_request',
   summary: 'End a request: it no longer waits or holds, and copies that are still on their way are refused',
   params: api.RequestParams,
   query: api.RequestQuery,
-  responses: { ok: api.RequestCancelled },
+  responses: { ok: api.CancelResponse },
   errors: ['session_unknown', 'request_mismatch', 'quota_exceeded'],
   command: ({ params, query }) => ({ kind: 'cancelRequest', ...requestAddress(params, query) }),
 })
 
 export const downgradeLock = operation({
   name: 'downgradeLock',
-  permission: { right: 'hold', on: addressedLock, only: 'keeps' },
+  requires: { permission: 'hold', on: addressedLock, only: 'keeps' },
   metric: 'downgrade',
   summary: 'Let others share a lock that is held exclusively, without letting go of it',
   params: api.LockParams,
   body: api.DowngradeBody,
-  responses: { ok: api.Downgraded },
+  responses: { ok: api.DowngradeResponse },
   errors: ['token_stale', 'not_exclusive'],
   versions: [{ feature: 'downgrade', since: since.modes }],
   command: ({ params, body }) => ({ kind: 'downgrade', lock: asLockName(params.lock), token: asToken(body.token) }),
@@ -165,12 +165,12 @@ export const downgradeLock = operation({
 
 export const proclaim = operation({
   name: 'proclaim',
-  permission: { right: 'hold', on: addressedLock },
+  requires: { permission: 'hold', on: addressedLock },
   metric: 'proclaim',
   summary: 'Replace the metadata of a holder, such as the address of a leader',
   params: api.LockParams,
   body: api.ProclaimBody,
-  responses: { ok: api.Proclaimed },
+  responses: { ok: api.ProclaimResponse },
   errors: ['token_stale', 'revision_stale', 'quota_exceeded'],
   versions: [{ feature: 'proclaim', since: since.proclaim }],
   command: ({ params, body }) => ({
@@ -184,12 +184,12 @@ export const proclaim = operation({
 
 export const revokeLock = operation({
   name: 'revokeLock',
-  permission: { right: 'operate', on: addressedLock },
+  requires: { permission: 'operate', on: addressedLock },
   metric: 'revoke',
   summary: 'Take a lock away safely: it passes on when its holders release it, or at their current deadlines',
   params: api.LockParams,
   body: api.RevokeBody,
-  responses: { ok: api.LockRevoked },
+  responses: { ok: api.RevokeResponse },
   errors: ['token_stale'],
   versions: [{ feature: 'revoke', since: since.revoke }],
   command: ({ params, body: { token, reason }, auth }) => ({
@@ -203,12 +203,12 @@ export const revokeLock = operation({
 
 export const breakLock = operation({
   name: 'breakLock',
-  permission: { right: 'operate', on: addressedLock },
+  requires: { permission: 'operate', on: addressedLock },
   metric: 'break',
   summary: 'Take a lock away at once, although its holders may still be working',
   params: api.LockParams,
   body: api.BreakBody,
-  responses: { ok: api.LockBroken },
+  responses: { ok: api.BreakResponse },
   errors: ['token_stale'],
   versions: [{ feature: 'break', since: since.holdingRules }],
   command: ({ params, body: { token, reason } }) => ({
@@ -267,7 +267,7 @@ function checkSessionFields({ session, ttlMs, waitMs = 0, pollMs }: AcquireCall[
   }
 }
 
-function runOf({ once, maxAttempts, mode, limit }: AcquireCall['body'], backend: Backend): Once | null {
+function runOf({ once, maxAttempts, mode, limit }: AcquireCall['body'], backend: Backend): RunOptions | null {
   if (once === undefined) {
     if (maxAttempts !== undefined) throw new InvalidRequest('maxAttempts', 'makes sense only with `once`')
     return null
@@ -284,7 +284,7 @@ function checkDistinct(names: readonly string[]): void {
 }
 
 /** A retry can arrive after some of the locks were renewed, so the shortest validity is reported. */
-function grantsBody(first: Granted): object {
+function grantsBody(first: GrantResult): object {
   const { session, requestId, sequence, ttlMs, maxValidForMs, others = [] } = first
   const locks = [first, ...others]
   const validForMs = Math.min(...locks.map((grant) => grant.validForMs))

@@ -8,7 +8,7 @@ import type { ServedNode } from '../../node/served-node.ts'
 import type { Log } from '../../telemetry/log.ts'
 import type { Metrics } from '../../telemetry/metrics.ts'
 import type { AuthContext, Authorizer } from '../auth/authorizer.ts'
-import type { Permission } from '../auth/permissions.ts'
+import type { Requirement } from '../auth/permissions.ts'
 import type { Reauthorizer } from '../auth/reauthorizer.ts'
 import type { Reads } from '../core/reads.ts'
 import type { Read, View } from '../core/reads.ts'
@@ -49,8 +49,8 @@ interface Common<C> {
   readonly summary: string
   /** The label of the operation in metrics. */
   readonly metric?: string
-  /** Null if the operation is public. */
-  readonly permission: Permission<Omit<C, 'auth' | 'backend'>> | null
+  /** The permission that a caller needs, or null if the operation is public. */
+  readonly requires: Requirement<Omit<C, 'auth' | 'backend'>> | null
   readonly responses: Readonly<Partial<Record<Status, TSchema>>>
   /** Its own error codes, besides those that all operations of its kind have. */
   readonly errors?: readonly ErrorCode[]

@@ -3,8 +3,8 @@ import type { ProblemDetails } from '../../api/problem.ts'
 import { unreachable } from '../../base/assert.ts'
 import type { EndedBy } from '../../base/enums.ts'
 import type { RequestId, SessionId } from '../../base/ids.ts'
-import type { NotDoneCode } from '../../codec/frame.ts'
-import type { Refused, Released, Revoked, RunSettled, SessionsRenewed } from '../../lockfsm/state/outcome.ts'
+import type { NotExecutedCode } from '../../codec/frame.ts'
+import type { Rejection, ReleaseResult, RevocationFields, RunSettled, SessionsRenewed } from '../../lockfsm/state/outcome.ts'
 import type { FinalResult } from '../../node/commands/submission.ts'
 import type { ServedNode } from '../../node/served-node.ts'
 import { whyNotReady, whyRejected } from '../core/node-status.ts'
@@ -51,7 +51,7 @@ export function resultOf(outcome: FinalResult, call: Call): Result {
   }
 }
 
-function releasedBody({ lock, token, repeated, late }: Released): object {
+function releasedBody({ lock, token, repeated, late }: ReleaseResult): object {
   if (late !== undefined) return { lock, token, released: true, late }
   return repeated === undefined ? { lock, token, released: true } : { lock, token, released: true, repeated }
 }
@@ -67,7 +67,7 @@ function renewalsBody({ renewals }: SessionsRenewed): object {
 }
 
 /** The error for a command that certainly had no effect. */
-export function nothingDone(node: ServedNode, code: NotDoneCode, requestId: RequestId | null): ProblemDetails {
+export function nothingDone(node: ServedNode, code: NotExecutedCode, requestId: RequestId | null): ProblemDetails {
   const detail = `nothing was done: ${code === 'no_leader' ? whyNotReady(node) : whyRejected(node, code)}`
   return requestId === null ? { code, detail } : { code, detail, requestId }
 }
@@ -82,7 +82,7 @@ export function unknownOutcome(requestId: RequestId | null): ProblemDetails {
 export function noSession(
   code: 'session_unknown' | 'session_ended',
   session: SessionId | null,
-  { revoked, reason }: Revoked = {},
+  { revoked, reason }: RevocationFields = {},
 ): ProblemDetails {
   if (revoked === true) {
     const detail = `session ${session} was revoked${inParentheses(reason)}: stop the work under its locks, then close it`
@@ -112,7 +112,7 @@ const howItEnded: Readonly<Record<EndedBy, string>> = {
   unknown: 'it was not granted for this lock and session, or ended long ago',
 }
 
-function problemOf(refusal: Refused, call: Call): ProblemDetails {
+function problemOf(refusal: Rejection, call: Call): ProblemDetails {
   switch (refusal.code) {
     case 'session_unknown':
     case 'session_ended':
@@ -178,7 +178,7 @@ function problemOf(refusal: Refused, call: Call): ProblemDetails {
 }
 
 function staleToken(
-  { code, token, endedBy, reason }: Extract<Refused, { readonly code: 'token_stale' }>,
+  { code, token, endedBy, reason }: Extract<Rejection, { readonly code: 'token_stale' }>,
   call: Call,
 ): ProblemDetails {
   const what = endedBy === 'revoked' ? 'must no longer be used' : 'does not hold this lock'
@@ -191,7 +191,7 @@ function overQuota({
   limit,
   max,
   identity,
-}: Extract<Refused, { readonly code: 'quota_exceeded' }>): ProblemDetails {
+}: Extract<Rejection, { readonly code: 'quota_exceeded' }>): ProblemDetails {
   if (identity !== undefined) {
     const what = limit === 'jobs' ? 'jobs' : 'sessions, locks and waiting requests'
     return { code, detail: `${identity} has reached its limit of ${max} ${what}`, limit, max, identity }
@@ -208,7 +208,7 @@ function memoryIsFull(bytes: number): string {
 }
 
 function notFree(
-  { code, requestId, lock, holders, queueLength }: Extract<Refused, { readonly queueLength: number }>,
+  { code, requestId, lock, holders, queueLength }: Extract<Rejection, { readonly queueLength: number }>,
   call: Call,
 ): ProblemDetails {
   const which = lock === undefined ? 'the lock' : `lock ${lock}`

@@ -20,11 +20,11 @@ import { modeFields, parseMetadata } from './views.ts'
 
 export const openSession = operation({
   name: 'openSession',
-  permission: { right: 'hold', on: 'someLock' },
+  requires: { permission: 'hold', on: 'someLock' },
   metric: 'open_session',
   summary: 'Open a session',
   body: api.OpenSessionBody,
-  responses: { created: api.SessionOpened, ok: api.SessionOpened },
+  responses: { created: api.OpenSessionResponse, ok: api.OpenSessionResponse },
   errors: ['session_ended', 'request_mismatch', 'quota_exceeded'],
   command: ({ body, idempotencyKey, backend }) => ({
     kind: 'openSession',
@@ -38,12 +38,12 @@ export const openSession = operation({
 
 export const renewSession = operation({
   name: 'renewSession',
-  permission: { right: 'hold', on: 'someLock', only: 'keeps' },
+  requires: { permission: 'hold', on: 'someLock', only: 'keeps' },
   metric: 'renew_session',
   summary: 'Renew a session; its deadline never moves earlier',
   params: api.SessionParams,
   body: api.RenewSessionBody,
-  responses: { ok: api.SessionRenewed },
+  responses: { ok: api.RenewSessionResponse },
   errors: ['session_ended', 'session_unknown'],
   command: ({ params, body }) => ({
     kind: 'renewSessions',
@@ -61,11 +61,11 @@ export const renewSession = operation({
 
 export const renewSessions = operation({
   name: 'renewSessions',
-  permission: { right: 'hold', on: 'someLock', only: 'keeps' },
+  requires: { permission: 'hold', on: 'someLock', only: 'keeps' },
   metric: 'renew_sessions',
   summary: 'Renew many sessions at once',
   body: api.RenewSessionsBody,
-  responses: { ok: api.SessionsRenewed },
+  responses: { ok: api.RenewSessionsResponse },
   command: ({ body }) => ({
     kind: 'renewSessions',
     renewals: body.sessions.map((session) => ({ session: asSessionId(session), ttlMs: null })),
@@ -74,12 +74,12 @@ export const renewSessions = operation({
 
 export const closeSession = operation({
   name: 'closeSession',
-  permission: { right: 'hold', on: 'someLock', only: 'ends' },
+  requires: { permission: 'hold', on: 'someLock', only: 'ends' },
   metric: 'close_session',
   summary: 'Close a session: release all its locks and leave all its queues',
   params: api.SessionParams,
   query: api.CloseSessionQuery,
-  responses: { empty: api.Nothing },
+  responses: { empty: api.NoContent },
   versions: [{ feature: 'revoke', since: since.revoke, when: ({ query }) => query.revoke === 'true' }],
   command: ({ params, query, backend }) => {
     const session = asSessionId(params.session)
@@ -95,7 +95,7 @@ export const closeSession = operation({
 
 export const readSession = operation({
   name: 'readSession',
-  permission: { right: 'read', on: 'someLock' },
+  requires: { permission: 'read', on: 'someLock' },
   metric: 'read_session',
   summary: 'Show what a session holds and waits for',
   params: api.SessionParams,
@@ -108,7 +108,7 @@ export const readSession = operation({
 
 export const listSessions = operation({
   name: 'listSessions',
-  permission: { right: 'read', on: 'someLock' },
+  requires: { permission: 'read', on: 'someLock' },
   metric: 'list_sessions',
   summary: 'List the open sessions, oldest first',
   query: api.SessionsQuery,

@@ -1,5 +1,5 @@
 // The operations that inspect a node: its view of the cluster, the identity of the caller, health checks and metrics.
-import { rightNames } from '../../access/rights.ts'
+import { permissionNames } from '../../access/rights.ts'
 import * as api from '../../api/index.ts'
 import { firstClusterVersion } from '../../base/ids.ts'
 import type { ClusterVersion, NodeId } from '../../base/ids.ts'
@@ -15,7 +15,7 @@ import type { Backend } from './operation.ts'
 
 export const readCluster = operation({
   name: 'readCluster',
-  permission: { right: 'read', on: 'someLock' },
+  requires: { permission: 'read', on: 'someLock' },
   summary: 'Show the cluster as this node sees it',
   responses: { ok: api.ClusterView },
   run: ({ backend }, done) => done(ok(clusterView(backend))),
@@ -23,7 +23,7 @@ export const readCluster = operation({
 
 export const readAccess = operation({
   name: 'readAccess',
-  permission: null,
+  requires: null,
   summary: 'Show who the caller is, and what it may do',
   responses: { ok: api.CallerView },
   errors: ['unauthenticated', 'overloaded'],
@@ -38,7 +38,7 @@ export const readAccess = operation({
       ok({
         mode: backend.authorizer.access?.mode ?? 'open',
         identity,
-        rights: Object.fromEntries(rightNames.map((right) => [right, rights.scopes(right)])),
+        rights: Object.fromEntries(permissionNames.map((right) => [right, rights.scopes(right)])),
         limit: standing.identity?.limit ?? null,
         used: identity === null || replica === null ? 0 : usedBy(replica.lock, identity),
       }),
@@ -48,9 +48,9 @@ export const readAccess = operation({
 
 export const health = operation({
   name: 'health',
-  permission: null,
+  requires: null,
   summary: 'Check that the process is alive',
-  responses: { ok: api.Healthy },
+  responses: { ok: api.Health },
   run: (_call, done) => done(ok({ status: 'ok' })),
 })
 
@@ -60,9 +60,9 @@ export const health = operation({
  */
 export const readiness = operation({
   name: 'readiness',
-  permission: null,
+  requires: null,
   summary: 'Check that the node can serve: it knows a leader, is up to date, and refuses nothing that others accept',
-  responses: { ok: api.Ready },
+  responses: { ok: api.Readiness },
   errors: ['no_leader', 'disk_low', 'overloaded'],
   run: ({ backend: { node } }, done) => {
     if (node.replica?.readiness().ready !== true) return done({ problem: noLeader(node) })
@@ -75,7 +75,7 @@ export const readiness = operation({
 
 export const metrics = operation({
   name: 'metrics',
-  permission: { right: 'read', on: 'someLock' },
+  requires: { permission: 'read', on: 'someLock' },
   summary: 'Metrics in the text format of Prometheus',
   responses: { ok: api.MetricsText },
   run: async ({ backend: { metrics } }, done) => done(ok(new RawBody(metrics.contentType, await metrics.text()))),
@@ -119,7 +119,7 @@ function memberView({ node }: Backend, { id, diskId, address, isLearner }: Liste
     role: id === leader ? 'leader' : isSelf ? ownRole(replica) : reachable && leader !== null ? 'follower' : 'unknown',
     incarnation: diskId,
     reachable,
-    program: node.programs.of(id)?.release ?? null,
+    program: node.programs.releaseOf(id)?.release ?? null,
     memoryBytes: replica?.lock.epochs.get(id)?.memoryBytes ?? null,
     shortOf: shortageOf(node, id),
     matchIndex: replica === null ? null : matchIndex(replica, id),
@@ -168,9 +168,9 @@ function matchIndex({ core: { raft } }: ServedReplica, id: NodeId): number | nul
 function upgradeView({ node }: Backend, current: ClusterVersion) {
   const { programs } = node
   const { self } = node.setup
-  const to = programs.of(self)?.knows ?? firstClusterVersion
+  const to = programs.releaseOf(self)?.maxVersion ?? firstClusterVersion
   // A node whose state is not loaded does not know the cluster version.
   if (to <= current || node.replica?.hasState !== true) return null
-  const missing = programs.missing(current, [])
+  const missing = programs.upgradeBlocker(current, [])
   return { to, finalizedInMs: programs.dueInMs(current), waitingFor: missing === null ? null : whyMissing(missing) }
 }

@@ -3,14 +3,14 @@
 // An enum value that is newer than the caller's API version is masked as the closest older value. A second field beside
 // each masked field always has the real value.
 import type { Static } from 'typebox'
-import type { Rights } from '../../access/rights.ts'
+import type { Permissions } from '../../access/rights.ts'
 import type { Holder } from '../../api/holders.ts'
 import type { Run } from '../../api/jobs.ts'
 import type { EndedBy, HolderMode, Mode } from '../../base/enums.ts'
 import type { LockName } from '../../base/ids.ts'
 import type { HolderView, RunView } from '../../lockfsm/state/outcome.ts'
-import type { Obstacle, SeveralWaiterView, WaiterView } from '../../lockfsm/waiting-views.ts'
-import type { Cursor, Item } from '../../node/events/page.ts'
+import type { BlockingLock, MultiLockWaiterView, WaiterView } from '../../lockfsm/waiting-views.ts'
+import type { Cursor, PageItem } from '../../node/events/page.ts'
 import type { PageRequest } from './inputs.ts'
 import type { Call } from './operation.ts'
 
@@ -65,12 +65,12 @@ export function showWaiter(wait: WaiterView, call: Call): object {
 }
 
 /** A multi-lock request also names other locks than the one that was read. Unreadable ones are omitted. */
-export function showMultiLockWaiter(wait: SeveralWaiterView, call: Call): object {
+export function showMultiLockWaiter(wait: MultiLockWaiterView, call: Call): object {
   const isReadable = (lock: string): boolean => call.auth.rights.on('read', lock)
   return { ...showWaiter(wait, call), locks: wait.locks.filter(isReadable), busy: wait.busy.filter(isReadable) }
 }
 
-export function showBlockers(blockers: readonly Obstacle[], call: Call): object[] {
+export function showBlockers(blockers: readonly BlockingLock[], call: Call): object[] {
   return blockers
     .filter(({ lock }) => call.auth.rights.on('read', lock))
     .map((blocker) => ({
@@ -92,7 +92,7 @@ export function showRun(run: RunView, call: Call): Static<typeof Run> {
 }
 
 /** Events are never masked, because every client that can listen knows all their values. */
-export function showEvent(event: Item['event']): object {
+export function showEvent(event: PageItem['event']): object {
   if (!('holder' in event)) return event
   const { type, lock, queueLength, endedBy, reason } = event
   const holder = { ...event.holder, metadata: parseMetadata(event.holder.metadata) }
@@ -111,7 +111,7 @@ interface Listing<Row> {
  * next page, null on the last.
  */
 export function readablePage<Row>(
-  rights: Rights,
+  rights: Permissions,
   { prefix, after, limit }: PageRequest,
   listing: Listing<Row>,
 ): { rows: readonly Row[]; next: LockName | null } {

@@ -3,35 +3,35 @@
 // releases at all.
 import { setTimeout as pause } from 'node:timers/promises'
 import { call } from '../../support/processes/http-client.ts'
-import type { HttpAnswer, HttpCall } from '../../support/processes/http-client.ts'
-import type { ClientSetup } from './records.ts'
+import type { HttpResponse, HttpCall } from '../../support/processes/http-client.ts'
+import type { ChaosClientOptions } from './records.ts'
 import { instant } from './instant.ts'
 
-interface Answer extends HttpAnswer {
+interface RetriedResponse extends HttpResponse {
   /** The time just before the attempt that got this response was sent. */
   readonly sentAt: number
   /** Whether an earlier attempt had an unknown outcome, so that a duplicate of the request may still be applied. */
   readonly hasCopies: boolean
 }
 
-interface BareSetup extends ClientSetup {
+interface BareClientOptions extends ChaosClientOptions {
   /** Added to every call, for a cluster that requires TLS or a key. */
   readonly callOptions?: HttpCall
 }
 
 const ttlMs = 4000
 /** How long to retry a call whose outcome is unknown. */
-const patienceMs = 20_000
+const retryForMs = 20_000
 /** The response timeout, in addition to the time that the call may wait for a lock. */
-const answerMs = 3000
+const responseTimeoutMs = 3000
 
 export class BareClient {
-  readonly #setup: BareSetup
+  readonly #setup: BareClientOptions
   #requests = 0
   /** The token of each lock's last known holder. */
   readonly #seen = new Map<string, number>()
 
-  constructor(setup: BareSetup) {
+  constructor(setup: BareClientOptions) {
     this.#setup = setup
   }
 
@@ -39,7 +39,7 @@ export class BareClient {
     const { random, locks } = this.#setup
     while (!isOver()) {
       const lock = random.pick(locks)
-      if (random.chance(0.3)) await this.#look(lock)
+      if (random.chance(0.3)) await this.#read(lock)
       else await this.#use(lock)
       await pause(random.exponential(20))
     }
@@ -50,7 +50,7 @@ export class BareClient {
     const token = await this.#acquire(lock)
     if (token === null) return
     await pause(random.exponential(10))
-    if (random.chance(0.1) && !(await this.#keep(lock, token))) return
+    if (random.chance(0.1) && !(await this.#renew(lock, token))) return
     // Sometimes skip the release, so that the lock expires.
     if (random.chance(0.02)) return
     await this.#release(lock, token)
@@ -58,14 +58,14 @@ export class BareClient {
   }
 
   /** Reads the lock's holder or, half of the time, checks whether the last known token is still valid. */
-  async #look(lock: string): Promise<void> {
+  async #read(lock: string): Promise<void> {
     const { random, tell } = this.#setup
     const call = this.#nextName()
     const token = random.chance(0.5) ? this.#seen.get(lock) : undefined
     tell({ kind: 'reads', call, lock })
     const response = await (token === undefined
-      ? this.#insist(`/v1/locks/${lock}`, { method: 'GET' })
-      : this.#insist(`/v1/locks/${lock}/check`, { body: { token } }))
+      ? this.#callWithRetries(`/v1/locks/${lock}`, { method: 'GET' })
+      : this.#callWithRetries(`/v1/locks/${lock}/check`, { body: { token } }))
     if (response === null || !this.#isExpected(response, [200])) return
     const [holder] = response.body['holders'] as readonly { readonly token: number }[]
     if (holder !== undefined) this.#seen.set(lock, holder.token)
@@ -79,7 +79,7 @@ export class BareClient {
     const requestId = this.#nextName()
     const waitMs = random.pick([0, 500, 2000])
     const ask = async (): Promise<'refused' | 'unknown' | number> => {
-      const response = await this.#insist(`/v1/locks/${lock}/acquire`, { body: { requestId, ttlMs, waitMs } }, waitMs)
+      const response = await this.#callWithRetries(`/v1/locks/${lock}/acquire`, { body: { requestId, ttlMs, waitMs } }, waitMs)
       // 409: an attempt whose response was lost got the lock, and it was released before the retry arrived. 429: too
       // many attempts of this request are still in flight.
       if (response === null || !this.#isExpected(response, [200, 409, 423, 429])) return 'unknown'
@@ -98,14 +98,14 @@ export class BareClient {
   }
 
   /** Renews a few times. Returns whether the client still has the lock. */
-  async #keep(lock: string, token: number): Promise<boolean> {
+  async #renew(lock: string, token: number): Promise<boolean> {
     const { random, tell } = this.#setup
     for (let renewals = random.whole(1, 4); renewals > 0; renewals--) {
       await pause(random.between(0, ttlMs / 3))
-      const response = await this.#insist(`/v1/locks/${lock}/renew`, { body: { token, ttlMs } })
+      const response = await this.#callWithRetries(`/v1/locks/${lock}/renew`, { body: { token, ttlMs } })
       if (response === null || !this.#isExpected(response, [200, 412])) return false
       if (response.status === 412) {
-        this.#over(token, response)
+        this.#recordEnd(token, response)
         return false
       }
       tell({ kind: 'counts', token, until: response.sentAt + Number(response.body['validForMs']) })
@@ -116,27 +116,27 @@ export class BareClient {
   async #release(lock: string, token: number): Promise<void> {
     const { tell } = this.#setup
     tell({ kind: 'releases', lock, token })
-    const response = await this.#insist(`/v1/locks/${lock}/release`, { body: { token } })
+    const response = await this.#callWithRetries(`/v1/locks/${lock}/release`, { body: { token } })
     if (response === null || !this.#isExpected(response, [200, 412])) return
     if (response.status === 200) tell({ kind: 'released', token })
-    else this.#over(token, response)
+    else this.#recordEnd(token, response)
   }
 
-  #over(token: number, { body, text }: HttpAnswer): void {
+  #recordEnd(token: number, { body, text }: HttpResponse): void {
     this.#setup.tell({ kind: 'over', token, endedBy: String(body['endedBy']), why: text })
   }
 
   /** Retries a call until its outcome is known. Returns null on timeout. */
-  async #insist(path: string, asked: HttpCall, waitMs = 0): Promise<Answer | null> {
+  async #callWithRetries(path: string, asked: HttpCall, waitMs = 0): Promise<RetriedResponse | null> {
     const { endpoints, random, callOptions } = this.#setup
     let hasCopies = false
-    for (const givenUpAt = instant() + patienceMs; instant() < givenUpAt; await pause(random.between(10, 100))) {
+    for (const givenUpAt = instant() + retryForMs; instant() < givenUpAt; await pause(random.between(10, 100))) {
       const sentAt = instant()
       try {
         const response = await call(`${random.pick(endpoints)}${path}`, {
           ...callOptions,
           ...asked,
-          timeoutMs: waitMs + answerMs,
+          timeoutMs: waitMs + responseTimeoutMs,
         })
         if (response.status !== 503) return { ...response, sentAt, hasCopies }
         hasCopies ||= response.body['code'] === 'outcome_unknown'
@@ -147,7 +147,7 @@ export class BareClient {
     return null
   }
 
-  #isExpected({ status, text }: HttpAnswer, expected: readonly number[]): boolean {
+  #isExpected({ status, text }: HttpResponse, expected: readonly number[]): boolean {
     if (expected.includes(status)) return true
     this.#setup.tell({ kind: 'strange', what: `an answer with status ${status}: ${text}` })
     return false

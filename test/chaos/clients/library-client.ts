@@ -4,24 +4,24 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { isHoldfastError, LockClient } from '../../../src/client/index.ts'
 import type { Lock, Session } from '../../../src/client/index.ts'
-import type { ClientSetup } from './records.ts'
+import type { ChaosClientOptions } from './records.ts'
 import { instant } from './instant.ts'
 
 const ttlMs = 4000
-const lookEveryMs = 20
+const checkEveryMs = 20
 
 /** Error codes that are expected while faults are being injected. */
-const excused = new Set([
+const expectedErrors = new Set([
   ...['unreachable', 'outcome_unknown', 'no_leader', 'overloaded', 'lock_held', 'wait_timeout', 'already_released'],
   ...['lock_lost', 'session_ended', 'session_unknown', 'closed'],
 ])
 
 export class LibraryClient implements AsyncDisposable {
-  readonly #setup: ClientSetup
+  readonly #setup: ChaosClientOptions
   readonly #client: LockClient
   #requests = 0
 
-  constructor(setup: ClientSetup) {
+  constructor(setup: ChaosClientOptions) {
     this.#setup = setup
     this.#client = new LockClient({ endpoints: setup.endpoints, owner: setup.name, ttlMs })
   }
@@ -66,7 +66,7 @@ export class LibraryClient implements AsyncDisposable {
     // been due before that sleep was. Its exact deadline is unknown, but is later than the second-to-last check.
     let [surely, beforeLast, last] = [0, 0, instant()]
     while (last < end && !isOver()) {
-      await pause(lookEveryMs)
+      await pause(checkEveryMs)
       if (signal.aborted) break
       surely = beforeLast
       beforeLast = last
@@ -86,7 +86,7 @@ export class LibraryClient implements AsyncDisposable {
       tell({ kind: 'released', token })
     } catch (error) {
       if (isHoldfastError(error) && error.code === 'lock_lost') this.#lost(token, error)
-      else await this.#excuse(error)
+      else await this.#handleError(error)
     }
   }
 
@@ -100,14 +100,14 @@ export class LibraryClient implements AsyncDisposable {
     try {
       return await act()
     } catch (error) {
-      await this.#excuse(error)
+      await this.#handleError(error)
       return null
     }
   }
 
-  async #excuse(error: unknown): Promise<void> {
+  async #handleError(error: unknown): Promise<void> {
     const { name, tell } = this.#setup
-    if (!isHoldfastError(error) || !excused.has(error.code))
+    if (!isHoldfastError(error) || !expectedErrors.has(error.code))
       tell({ kind: 'strange', what: `${name} got ${String(error)}` })
     await pause(100)
   }

@@ -1,11 +1,11 @@
 // A process that runs several clients. It works until its stdin ends, then releases everything and exits.
 import { createRandom } from '../../sim/engine/random.ts'
 import { BareClient } from './bare-client.ts'
-import { tellOnStdout } from './records.ts'
-import type { ClientSetup } from './records.ts'
+import { stdoutRecorder } from './records.ts'
+import type { ChaosClientOptions } from './records.ts'
 import { LibraryClient } from './library-client.ts'
 
-export interface ClientPlan extends Pick<ClientSetup, 'name' | 'endpoints' | 'locks'> {
+export interface ClientPlan extends Pick<ChaosClientOptions, 'name' | 'endpoints' | 'locks'> {
   readonly kind: 'bare' | 'library'
   readonly seed: string
 }
@@ -14,8 +14,8 @@ export interface ClientPlan extends Pick<ClientSetup, 'name' | 'endpoints' | 'lo
 const bareTasks = 8
 
 const { kind, seed, ...plan }: ClientPlan = JSON.parse(process.argv[2] ?? '')
-const tell = tellOnStdout(plan.name)
-const setupOf = (task: string): ClientSetup => {
+const tell = stdoutRecorder(plan.name)
+const setupOf = (task: string): ChaosClientOptions => {
   const name = `${plan.name}-${task}`
   return { ...plan, name, tell, random: createRandom(`${seed}/${name}`) }
 }

@@ -27,29 +27,29 @@ export type ClientRecord =
   | { readonly kind: 'strange'; readonly what: string }
 
 /** A client record with the client's name and a timestamp. */
-export type Told = ClientRecord & { readonly client: string; readonly at: number }
+export type TimedRecord = ClientRecord & { readonly client: string; readonly at: number }
 
 /** Returns the record with its times relative to `began`. */
-export function since(began: number, records: Told): Told {
+export function since(began: number, records: TimedRecord): TimedRecord {
   const at = records.at - began
   return 'until' in records ? { ...records, at, until: records.until - began } : { ...records, at }
 }
 
 /** Writes a record with the current time. */
-export type Tell = (record: ClientRecord) => void
+export type Recorder = (record: ClientRecord) => void
 
 /** The options common to all kinds of chaos clients. */
-export interface ClientSetup {
+export interface ChaosClientOptions {
   /** A unique name for the client. */
   readonly name: string
   readonly endpoints: readonly string[]
   readonly locks: readonly string[]
   readonly random: Random
-  readonly tell: Tell
+  readonly tell: Recorder
 }
 
 /** Writes records to stdout synchronously, so that none are lost when the process is killed. */
-export function tellOnStdout(client: string): Tell {
+export function stdoutRecorder(client: string): Recorder {
   return (record) => {
     writeSync(1, `${JSON.stringify({ ...record, client, at: instant() })}\n`)
   }

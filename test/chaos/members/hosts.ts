@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { assert } from '../../../src/base/assert.ts'
 import { call } from '../../support/processes/http-client.ts'
-import type { HttpAnswer } from '../../support/processes/http-client.ts'
+import type { HttpResponse } from '../../support/processes/http-client.ts'
 import { until } from '../../support/processes/process-cluster.ts'
 import type { ClusterNode } from '../../support/processes/process-cluster.ts'
 import { authority, certificate } from '../../support/tls/test-certificates.ts'
@@ -65,7 +65,7 @@ export class Hosts {
   }
 
   /** Sends one request to add the next spare host, without retrying. */
-  askToAdd(): Promise<HttpAnswer> {
+  askToAdd(): Promise<HttpResponse> {
     const [spare] = this.#spares
     assert(spare !== undefined, 'a host is left')
     return this.#ask('', { id: spare.id, address: peerAddressOf(spare.node) })
@@ -94,7 +94,7 @@ export class Hosts {
     )
   }
 
-  #ask(path: string, body: object): Promise<HttpAnswer> {
+  #ask(path: string, body: object): Promise<HttpResponse> {
     return call(`${this.nodes[0]?.url}/v1/cluster/members${path}`, { body })
   }
 }

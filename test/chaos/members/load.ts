@@ -6,7 +6,7 @@ import { createRandom } from '../../sim/engine/random.ts'
 import { BareClient } from '../clients/bare-client.ts'
 import { instant } from '../clients/instant.ts'
 import { LibraryClient } from '../clients/library-client.ts'
-import type { ClientSetup, Told } from '../clients/records.ts'
+import type { ChaosClientOptions, TimedRecord } from '../clients/records.ts'
 
 const pacedCallers = 8
 const paceMs = 20
@@ -19,7 +19,7 @@ export interface Pace {
 }
 
 export class Load {
-  readonly records: Told[] = []
+  readonly records: TimedRecord[] = []
   readonly #endpoints: readonly string[]
   readonly #grants: { readonly at: number; readonly tookMs: number }[] = []
   readonly #work: Promise<unknown>
@@ -77,7 +77,7 @@ export class Load {
     await throughout.release()
   }
 
-  #setupOf(name: string): ClientSetup {
+  #setupOf(name: string): ChaosClientOptions {
     return {
       name,
       endpoints: this.#endpoints,

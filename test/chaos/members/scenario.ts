@@ -4,12 +4,12 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { until } from '../../support/processes/process-cluster.ts'
 import { instant } from '../clients/instant.ts'
-import { breachesIn } from '../judge.ts'
+import { checkHistory } from '../judge.ts'
 import type { Member } from '../member.ts'
 import { NamespacedNetwork } from '../namespaced-network.ts'
-import { judgeRest, takeLasting } from '../recovery.ts'
-import { isAnswer } from '../report/figures.ts'
-import { endWithStarter } from '../sandbox.ts'
+import { checkRecovery, acquireLongLived } from '../recovery.ts'
+import { isResponse } from '../report/figures.ts'
+import { exitWithParent } from '../sandbox.ts'
 import { Timeline } from '../timeline.ts'
 import { Hosts } from './hosts.ts'
 import { Load } from './load.ts'
@@ -19,26 +19,26 @@ const stepMs = 3000
 const afterMs = 1000
 
 const directory = process.argv[2] ?? ''
-endWithStarter()
+exitWithParent()
 const timeline = new Timeline()
-const network = await NamespacedNetwork.lay({ size: 6, directory, program: null })
+const network = await NamespacedNetwork.create({ size: 6, directory, program: null })
 const hosts = await Hosts.start(network.nodes, { initialCount: 3, directory, timeline })
-const lasting = await takeLasting(hosts.nodes)
+const lasting = await acquireLongLived(hosts.nodes)
 const load = new Load(network.nodes.map(({ url }) => url))
 
 try {
-  await Promise.race([live(), timeline.broken])
+  await Promise.race([runScenario(), timeline.broken])
 } catch (error) {
   if (timeline.violations.length === 0) timeline.breach(String(error))
 }
-const violations = [...timeline.violations, ...breachesIn(load.records)]
+const violations = [...timeline.violations, ...checkHistory(load.records)]
 for (const breach of violations) console.log(`BREACH ${breach}`)
-console.log(`${load.records.filter(isAnswer).length} answers to contending clients were judged`)
+console.log(`${load.records.filter(isResponse).length} answers to contending clients were judged`)
 const failed = Math.min(1, violations.length)
 console.log(`# { total: 1, pass: ${1 - failed}, fail: ${failed} }`)
 process.exit(failed)
 
-async function live(): Promise<void> {
+async function runScenario(): Promise<void> {
   console.log(row('', 'grants', 'longest gap', 'p99'))
   await step('warming up', () => pause(2 * stepMs))
   await step('three members')
@@ -62,14 +62,14 @@ async function live(): Promise<void> {
   await step('the leader is removed', async () => retire(await hosts.leader()))
   await step('the lost host turns up', () => {
     network.plug(lost.id, true)
-    return lost.endsAs('removed')
+    return lost.expectExit('removed')
   })
   const { members, nodes } = hosts
-  await judgeRest({ members, network: { nodes }, clientProcesses: load }, { timeline, lasting })
+  await checkRecovery({ members, network: { nodes }, clientProcesses: load }, { timeline, lasting })
 }
 
 function retire(member: Member): Promise<unknown> {
-  return Promise.all([member.endsAs('removed'), hosts.remove(member)])
+  return Promise.all([member.expectExit('removed'), hosts.remove(member)])
 }
 
 async function step(what: string, act: () => Promise<unknown> = async () => {}): Promise<void> {

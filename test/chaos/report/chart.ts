@@ -1,11 +1,11 @@
 // Draws a round as SVG: members, faults and client responses on a common time axis.
 import { percentile } from '../../../bench/statistics.ts'
 import { leaderLane } from '../leader-watch.ts'
-import type { Played } from '../round.ts'
+import type { RoundResult } from '../round.ts'
 import type { Span } from '../timeline.ts'
 import { element, text } from './markup.ts'
-import { partsOf } from './series.ts'
-import type { Part } from './series.ts'
+import { bucketsOf } from './series.ts'
+import type { Bucket } from './series.ts'
 import { membersOf, secondsOf } from './wording.ts'
 
 const width = 1100
@@ -25,9 +25,9 @@ interface Row {
   readonly drawn: string
 }
 
-export function chartOf(played: Played): string {
-  const buckets = partsOf(played, parts)
-  const rows = [...barRows(played), answerRow(buckets), releaseRow(buckets)]
+export function chartOf(round: RoundResult): string {
+  const buckets = bucketsOf(round, parts)
+  const rows = [...barRows(round), answerRow(buckets), releaseRow(buckets)]
   let top = gap
   const drawn = rows.map(({ label, height, drawn }) => {
     const name = element('text', { x: 0, y: 12 }, text(label))
@@ -40,13 +40,13 @@ export function chartOf(played: Played): string {
     'svg',
     { viewBox: `0 0 ${width} ${height}`, role: 'img' },
     element('title', {}, 'what happened when'),
-    ...ticksOf(played.lastedMs).map((ms) => tick(ms, { x: acrossOf(played)(ms), bottom: top })),
+    ...ticksOf(round.lastedMs).map((ms) => tick(ms, { x: acrossOf(round)(ms), bottom: top })),
     ...drawn,
   )
 }
 
 /** Maps a time to a horizontal position. */
-function acrossOf({ lastedMs }: Played): (ms: number) => number {
+function acrossOf({ lastedMs }: RoundResult): (ms: number) => number {
   return (ms) => left + (Math.min(ms, lastedMs) / lastedMs) * (width - left - right)
 }
 
@@ -61,9 +61,9 @@ function ticksOf(lastedMs: number): readonly number[] {
   return Array.from({ length: Math.ceil(lastedMs / every) }, (_, number) => number * every)
 }
 
-function barRows(played: Played): readonly Row[] {
-  const { spans, injectors, lastedMs } = played
-  const across = acrossOf(played)
+function barRows(round: RoundResult): readonly Row[] {
+  const { spans, injectors, lastedMs } = round
+  const across = acrossOf(round)
   const bar = (kind: string, { from, until, what, detail }: Span): string => {
     const lasted = secondsOf(Math.min(until, lastedMs) - from)
     const title = `${secondsOf(from)}: ${detail === '' ? what : detail}, for ${lasted}`
@@ -81,7 +81,7 @@ function barRows(played: Played): readonly Row[] {
       .filter(({ lane, what }) => lane === id && what === 'up')
       .map(({ from }) => element('rect', { class: 'start', x: across(from).toFixed(1), width: 2, height: barHeight }))
       .join('')
-  const members = membersOf(played).map((id) => ({
+  const members = membersOf(round).map((id) => ({
     label: id,
     height: barHeight,
     drawn: [
@@ -99,7 +99,7 @@ function barRows(played: Played): readonly Row[] {
   return [...members, ...faults]
 }
 
-function answerRow(buckets: readonly Part[]): Row {
+function answerRow(buckets: readonly Bucket[]): Row {
   const most = Math.max(1, ...buckets.map(({ answersPerSecond }) => answersPerSecond))
   const bars = buckets.map(({ answersPerSecond }, at) =>
     column(at, { class: 'answers', from: 0, to: answersPerSecond / most }),
@@ -109,7 +109,7 @@ function answerRow(buckets: readonly Part[]): Row {
 }
 
 /** Draws release latency as bars from the median to the 99th percentile. */
-function releaseRow(buckets: readonly Part[]): Row {
+function releaseRow(buckets: readonly Bucket[]): Row {
   const height = (ms: number): number =>
     Math.log(Math.max(ms, releaseMs.least) / releaseMs.least) / Math.log(releaseMs.most / releaseMs.least)
   const bars = buckets.flatMap(({ releasesMs }, at) => {

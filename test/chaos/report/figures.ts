@@ -1,9 +1,9 @@
 // Computes a round's statistics, for the report and to decide whether it had enough activity to be conclusive.
-import type { Told } from '../clients/records.ts'
+import type { TimedRecord } from '../clients/records.ts'
 import { leaderLane } from '../leader-watch.ts'
 import type { Span } from '../timeline.ts'
 
-export interface Figures {
+export interface RoundStats {
   /** The number of calls with a known outcome. */
   readonly answers: number
   /** The number of grants for each kind of client. */
@@ -19,11 +19,11 @@ export interface Figures {
 /** The minimum activity for a round to be conclusive. */
 const atLeast = { grants: { bare: 100, library: 20, run: 3 }, leaders: 3, lost: 1, faults: 1 } as const
 
-export function figuresOf(records: readonly Told[], spans: readonly Span[], faultNames: readonly string[]): Figures {
+export function statsOf(records: readonly TimedRecord[], spans: readonly Span[], faultNames: readonly string[]): RoundStats {
   const faults = new Map(faultNames.map((name) => [name, 0]))
   for (const { what } of spans) if (faults.has(what)) faults.set(what, (faults.get(what) ?? 0) + 1)
   return {
-    answers: records.filter(isAnswer).length,
+    answers: records.filter(isResponse).length,
     grants: grantsIn(records),
     lost: records.filter(({ kind }) => kind === 'over').length,
     leaders: spans.filter(({ lane }) => lane === leaderLane).length,
@@ -31,12 +31,12 @@ export function figuresOf(records: readonly Told[], spans: readonly Span[], faul
   }
 }
 
-export function isAnswer({ kind }: Told): boolean {
+export function isResponse({ kind }: TimedRecord): boolean {
   return ['granted', 'refused', 'released', 'read', 'checked', 'over'].includes(kind)
 }
 
 /** Describes each kind of activity that fell short of its minimum. */
-export function shortfallsIn({ grants, lost, leaders, faults }: Figures): readonly string[] {
+export function shortfallsIn({ grants, lost, leaders, faults }: RoundStats): readonly string[] {
   const counted: readonly (readonly [what: string, count: number, least: number])[] = [
     ...Object.entries(atLeast.grants).map(
       ([kind, least]) => [`grants to clients of the kind ${kind}`, grants.get(kind) ?? 0, least] as const,
@@ -51,7 +51,7 @@ export function shortfallsIn({ grants, lost, leaders, faults }: Figures): readon
 }
 
 /** Counts grants by kind of client. Client names have the form `side-kind-task`. */
-function grantsIn(records: readonly Told[]): ReadonlyMap<string, number> {
+function grantsIn(records: readonly TimedRecord[]): ReadonlyMap<string, number> {
   const grants = new Map<string, number>()
   for (const { kind, client } of records) {
     const [, kindOfClient = ''] = client.split('-')

@@ -2,7 +2,7 @@
 import { chartOf } from './chart.ts'
 import { element, text } from './markup.ts'
 import { countsOf, faultsOf, secondsOf, titleOf, verdictOf } from './wording.ts'
-import type { Played } from '../round.ts'
+import type { RoundResult } from '../round.ts'
 
 const style = `
   :root { color-scheme: light dark; --ink: #1d2733; --faint: #8a97a6; --line: #dfe4ea; --paper: #fff;
@@ -22,22 +22,22 @@ const style = `
 `
 
 /** Renders one round as an HTML section, which is much smaller than the round's raw data. */
-export function sectionOf(played: Played): string {
-  const { violations } = played
-  const faults = played.spans.filter(({ lane }) => played.injectors.includes(lane))
+export function sectionOf(round: RoundResult): string {
+  const { violations } = round
+  const faults = round.spans.filter(({ lane }) => round.injectors.includes(lane))
   const rows = faults.map(({ from, until, what, detail }) => {
-    const lasted = secondsOf(Math.min(until, played.lastedMs) - from)
+    const lasted = secondsOf(Math.min(until, round.lastedMs) - from)
     const cells = [`${(from / 1000).toFixed(1)} s`, lasted].map((cell) => element('td', { class: 'number' }, cell))
     return element('tr', {}, ...cells, element('td', {}, text(what)), element('td', {}, text(detail)))
   })
   return element(
     'section',
     {},
-    element('h2', {}, `${text(titleOf(played))}: `, verdictMark(violations)),
+    element('h2', {}, `${text(titleOf(round))}: `, verdictMark(violations)),
     ...violations.map((breach) => element('div', { class: 'broken' }, element('pre', {}, text(breach)))),
-    chartOf(played),
-    element('p', {}, text(countsOf(played))),
-    element('p', {}, text(faultsOf(played).join(', '))),
+    chartOf(round),
+    element('p', {}, text(countsOf(round))),
+    element('p', {}, text(faultsOf(round).join(', '))),
     element('details', {}, element('summary', {}, 'every fault'), element('table', {}, ...rows)),
   )
 }

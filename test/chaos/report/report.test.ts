@@ -1,9 +1,9 @@
 // Tests the chaos reports with a small scripted round.
 import t from 'tap'
-import type { Told } from '../clients/records.ts'
-import type { Played } from '../round.ts'
+import type { TimedRecord } from '../clients/records.ts'
+import type { RoundResult } from '../round.ts'
 import type { Span } from '../timeline.ts'
-import { figuresOf, shortfallsIn } from './figures.ts'
+import { statsOf, shortfallsIn } from './figures.ts'
 import { pageOf, sectionOf } from './html.ts'
 import { textOf } from './text.ts'
 
@@ -20,18 +20,18 @@ const spans: readonly Span[] = [
   span('leader', 'n1', 3000, 10_000),
   span('processes', 'a member is killed', 2000, 5000, 'n2 <is> killed'),
 ]
-const records: readonly Told[] = [
+const records: readonly TimedRecord[] = [
   { kind: 'asks', call: 'a', lock: 'x', client: 'near-bare-0', at: 1000 },
   { kind: 'granted', call: 'a', token: 1, until: 5000, client: 'near-bare-0', at: 1010 },
   { kind: 'releases', lock: 'x', token: 1, client: 'near-bare-0', at: 1020 },
   { kind: 'released', token: 1, client: 'near-bare-0', at: 1070 },
 ]
-const played: Played = {
+const played: RoundResult = {
   plan: {
     ...{ seed: '7/1', size: 3, network: 'proxies', forMs: 8000, canMount: false, directory: '', program: null },
   },
   ...{ lastedMs: 10_000, injectors: ['processes'], spans, records, violations: [] },
-  stats: figuresOf(records, spans, ['a member is killed', 'a disk is full']),
+  stats: statsOf(records, spans, ['a member is killed', 'a disk is full']),
 }
 
 t.test('the text shows who led, who was down, and which faults were active when', (t) => {

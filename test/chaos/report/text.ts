@@ -1,9 +1,9 @@
 // Prints a round as a text timeline, with a row for each member, each fault injector, and the client responses.
 import { percentile } from '../../../bench/statistics.ts'
 import { leaderLane } from '../leader-watch.ts'
-import type { Played } from '../round.ts'
+import type { RoundResult } from '../round.ts'
 import type { Span } from '../timeline.ts'
-import { partsOf } from './series.ts'
+import { bucketsOf } from './series.ts'
 import { countsOf, faultsOf, membersOf, titleOf, verdictOf } from './wording.ts'
 
 const columns = 100
@@ -13,8 +13,8 @@ const heights = '▁▂▃▄▅▆▇█'
 const violationsMax = 20
 const legend = '━ leads  ─ up  z stopped  x started again  = a fault is under way'
 
-export function textOf(played: Played): string {
-  const { spans, lastedMs, injectors, violations } = played
+export function textOf(round: RoundResult): string {
+  const { spans, lastedMs, injectors, violations } = round
   const columnMs = lastedMs / columns
   /** Spans that overlap the column. */
   const during = (column: number): readonly Span[] =>
@@ -23,20 +23,20 @@ export function textOf(played: Played): string {
     const marks = Array.from({ length: columns }, (_, column) => mark(column))
     return `  ${label.padEnd(labelWidth)}${marks.join('')}`.trimEnd()
   }
-  const parts = partsOf(played, columns)
+  const parts = bucketsOf(round, columns)
   const rates = parts.map(({ answersPerSecond }) => answersPerSecond)
   const times = parts.map(({ releasesMs }) => Math.log(percentile(releasesMs, 0.5)))
   return [
-    `${titleOf(played)}: ${verdictOf(violations)}`,
-    ...membersOf(played).map((id) => row(id, (column) => memberMark(id, during(column)))),
+    `${titleOf(round)}: ${verdictOf(violations)}`,
+    ...membersOf(round).map((id) => row(id, (column) => memberMark(id, during(column)))),
     ...injectors.map((injector) =>
       row(injector, (column) => (during(column).some(({ lane }) => lane === injector) ? '=' : ' ')),
     ),
     row('answers', heightsOf(rates)),
     row('release time', heightsOf(times)),
     `  ${legend}`,
-    `  ${countsOf(played)}`,
-    `  ${faultsOf(played).join(', ')}`,
+    `  ${countsOf(round)}`,
+    `  ${faultsOf(round).join(', ')}`,
     ...violations.slice(0, violationsMax).map((breach) => `  BREACH: ${breach}`),
     ...(violations.length > violationsMax ? [`  and ${violations.length - violationsMax} more`] : []),
   ].join('\n')

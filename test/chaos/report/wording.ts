@@ -1,14 +1,14 @@
 // Text formatting shared by the HTML and terminal reports.
 import { percentile } from '../../../bench/statistics.ts'
-import type { Played } from '../round.ts'
-import { partsOf } from './series.ts'
+import type { RoundResult } from '../round.ts'
+import { bucketsOf } from './series.ts'
 
-export function titleOf({ plan: { size, network, seed }, lastedMs }: Played): string {
+export function titleOf({ plan: { size, network, seed }, lastedMs }: RoundResult): string {
   const where = network === 'proxies' ? 'through proxies' : 'in network namespaces'
   return `${size} members ${where}, ${Math.round(lastedMs / 1000)} s, seed ${seed}`
 }
 
-export function membersOf({ plan: { size } }: Played): readonly string[] {
+export function membersOf({ plan: { size } }: RoundResult): readonly string[] {
   return Array.from({ length: size }, (_, position) => `n${position + 1}`)
 }
 
@@ -16,10 +16,10 @@ export function verdictOf(violations: readonly string[]): string {
   return violations.length === 0 ? 'clean' : `${violations.length} ${violations.length === 1 ? 'breach' : 'breaches'}`
 }
 
-export function countsOf(played: Played): string {
-  const { answers, grants, lost, leaders } = played.stats
+export function countsOf(round: RoundResult): string {
+  const { answers, grants, lost, leaders } = round.stats
   const byKind = [...grants].map(([kind, count]) => `${count} to ${kind}`).join(', ')
-  const released = partsOf(played, 1).flatMap(({ releasesMs }) => releasesMs)
+  const released = bucketsOf(round, 1).flatMap(({ releasesMs }) => releasesMs)
   const times = [0.5, 0.99].map((share) => secondsOf(percentile(released, share)))
   return [
     `${answers} answers`,
@@ -31,7 +31,7 @@ export function countsOf(played: Played): string {
 }
 
 /** Formats fault counts such as `3 x a member is killed`, most frequent first. */
-export function faultsOf({ stats: { faults } }: Played): readonly string[] {
+export function faultsOf({ stats: { faults } }: RoundResult): readonly string[] {
   return [...faults].toSorted(([, a], [, b]) => b - a).map(([name, count]) => `${count} x ${name}`)
 }
 

@@ -3,28 +3,28 @@ import { Operations } from '../../../src/client/calls/operations.ts'
 import { resolveOptions } from '../../../src/client/shared/options.ts'
 import type { ClientOptions } from '../../../src/client/shared/types.ts'
 import { granted, problem, stillWaiting, VirtualEnvironment } from '../../support/client/virtual-environment.ts'
-import type { Scripted, Sent } from '../../support/client/virtual-environment.ts'
+import type { ScriptedResult, SentRequest } from '../../support/client/virtual-environment.ts'
 
 const endpoints = ['http://a:7101', 'http://b:7101', 'http://c:7101'] as const
 const [a] = endpoints
-const withdrawn: Scripted = { status: 200, body: { state: 'withdrawn' } }
-const ready: Scripted = { status: 200, body: { ready: true } }
+const withdrawn: ScriptedResult = { status: 200, body: { state: 'withdrawn' } }
+const ready: ScriptedResult = { status: 200, body: { ready: true } }
 
 const onTrouble = (): void => {}
 
 /** The callback scripts the responses to acquires. All other requests get the responses of a healthy node. */
-function start(answer: (request: Sent, count: number) => Scripted, options: Partial<ClientOptions> = {}) {
+function start(answer: (request: SentRequest, count: number) => ScriptedResult, options: Partial<ClientOptions> = {}) {
   let count = 0
   const world = new VirtualEnvironment((request) => {
     if (request.path.endsWith('/acquire')) return answer(request, count++)
     return request.method === 'DELETE' ? withdrawn : ready
   })
-  world.chances = [0]
+  world.randomValues = [0]
   const operations = new Operations({
     environment: world,
     options: resolveOptions({ endpoints, onTrouble, ...options }),
   })
-  world.chances = [0.5]
+  world.randomValues = [0.5]
   const acquires = () => world.sent.filter(({ path }) => path.endsWith('/acquire'))
   const withdrawals = () => world.sent.filter(({ method }) => method === 'DELETE')
   return { world, operations, acquires, withdrawals }
@@ -52,7 +52,7 @@ t.test('a field that an older node rejects is omitted from the retry, also after
       return request.fields[field] === undefined ? granted(request) : problem(400, 'invalid_request', { field })
     })
     await world.run(operations.acquire({ lock: 'x', waitMs: 60_000, minHoldMs: 5000 }))
-    await world.run(operations.settled({ timeoutMs: 1000 }))
+    await world.run(operations.finishWithdrawals({ timeoutMs: 1000 }))
     const ids = acquires().map(({ fields }) => fields['requestId'])
     t.equal(ids.length, 3)
     // Only `minHoldMs` changes the meaning of the request, so only it needs a new ID.
@@ -62,14 +62,14 @@ t.test('a field that an older node rejects is omitted from the retry, also after
 })
 
 t.test("an acquire ignores a response from another cluster at the leader's address", async (t) => {
-  const stranger = 'http://127.0.0.1:7101'
+  const foreign = 'http://127.0.0.1:7101'
   const { world, operations, acquires } = start((request) => {
-    const cluster = request.endpoint === stranger ? 'theirs' : 'ours'
-    return { ...granted(request), cluster, leader: stranger }
+    const cluster = request.endpoint === foreign ? 'theirs' : 'ours'
+    return { ...granted(request), cluster, leader: foreign }
   })
   for (let n = 0; n < 3; n++) await world.run(operations.acquire({ lock: 'x', waitMs: 0 }))
   const asked = acquires().map(({ endpoint }) => endpoint)
-  t.equal(asked.filter((endpoint) => endpoint === stranger).length, 1, 'asked once, and its answer ignored')
+  t.equal(asked.filter((endpoint) => endpoint === foreign).length, 1, 'asked once, and its answer ignored')
   t.equal(asked.length, 4)
 })
 
@@ -140,7 +140,7 @@ t.test('an acquire that is aborted before its response arrives is withdrawn', as
     const call = operations.acquire({ lock: 'x', session, waitMs: 10_000, signal: giveUp.signal })
     await t.rejects(world.run(call), { code: 'aborted' })
     t.equal(world.nowMs, 500)
-    t.same(await world.run(operations.settled({ timeoutMs: 1000 })), [])
+    t.same(await world.run(operations.finishWithdrawals({ timeoutMs: 1000 })), [])
     const id = String(acquires()[0]?.fields['requestId'])
     const query = session === undefined ? '' : `?session=${session}`
     t.same(
@@ -155,12 +155,12 @@ t.test('an acquire is withdrawn if it timed out, or was rejected after an earlie
   const late = start(() => 'silence', { timeoutMs: 2000 })
   await t.rejects(late.world.run(late.operations.acquire({ lock: 'x', waitMs: 1000 })), { code: 'outcome_unknown' })
   t.ok(late.world.nowMs <= 3000)
-  await late.world.run(late.operations.settled({ timeoutMs: 1000 }))
+  await late.world.run(late.operations.finishWithdrawals({ timeoutMs: 1000 }))
   t.equal(late.withdrawals().length, 1)
 
   const refused = start((_, count) => (count === 0 ? { fails: 'lost' } : problem(423, 'lock_held', { holders: [] })))
   await t.rejects(refused.world.run(refused.operations.acquire({ lock: 'x', waitMs: 0 })), { code: 'lock_held' })
-  await refused.world.run(refused.operations.settled({ timeoutMs: 1000 }))
+  await refused.world.run(refused.operations.finishWithdrawals({ timeoutMs: 1000 }))
   t.equal(refused.withdrawals().length, 1)
 })
 
@@ -198,7 +198,7 @@ t.test('however an acquire ends, it leaves no timer and no listener on the signa
     }
     const call = operations.acquire({ lock: 'x', waitMs: 500, timeoutMs: 2000, signal })
     await world.run(call.catch(() => null))
-    await world.run(operations.settled({ timeoutMs: 1000 }))
+    await world.run(operations.finishWithdrawals({ timeoutMs: 1000 }))
     t.equal(listeners, 0)
     t.equal(world.pendingTimers, 0)
   }
@@ -212,7 +212,7 @@ t.test('an abort between two polls withdraws the wait, too', async (t) => {
   })
   const call = operations.acquire({ lock: 'x', session: 's-1', waitMs: 90_000, signal: giveUp.signal })
   await t.rejects(world.run(call), { code: 'aborted' })
-  await world.run(operations.settled({ timeoutMs: 1000 }))
+  await world.run(operations.finishWithdrawals({ timeoutMs: 1000 }))
   t.equal(withdrawals().length, 1)
 })
 
@@ -227,18 +227,18 @@ t.test('settled() reports requests that could not be withdrawn, except those tha
   }
   const first = lost()
   await t.rejects(first.world.run(first.operations.acquire({ lock: 'x', waitMs: 0 })), { code: 'outcome_unknown' })
-  t.same(await first.world.run(first.operations.settled({ timeoutMs: 300 })), [{ what: 'request', name: 'x' }])
+  t.same(await first.world.run(first.operations.finishWithdrawals({ timeoutMs: 300 })), [{ what: 'request', name: 'x' }])
   t.ok(first.world.nowMs <= 1400, `${first.world.nowMs}`)
   t.equal(first.world.pendingTimers, 0, 'no more attempts')
 
   const second = lost()
   await t.rejects(second.world.run(second.operations.acquire({ lock: 'x', waitMs: 0 })), { code: 'outcome_unknown' })
   await second.world.pass(31_000)
-  t.same(await second.world.run(second.operations.settled({ timeoutMs: 300 })), [])
+  t.same(await second.world.run(second.operations.finishWithdrawals({ timeoutMs: 300 })), [])
 })
 
 t.test('if opening a session is aborted, the client resends the request and closes the session', async (t) => {
-  const opened: Scripted = { status: 200, body: { session: 's-7', ttlMs: 5000, validForMs: 4900 } }
+  const opened: ScriptedResult = { status: 200, body: { session: 's-7', ttlMs: 5000, validForMs: 4900 } }
   let posts = 0
   const world = new VirtualEnvironment(({ method }) => {
     if (method === 'DELETE') return { status: 204 }
@@ -250,7 +250,7 @@ t.test('if opening a session is aborted, the client resends the request and clos
   await t.rejects(world.run(operations.openSession({ ttlMs: 5000, name: 'n', signal: giveUp.signal })), {
     code: 'aborted',
   })
-  t.same(await world.run(operations.settled({ timeoutMs: 1000 })), [])
+  t.same(await world.run(operations.finishWithdrawals({ timeoutMs: 1000 })), [])
   t.same(world.sent[0]?.body, { supportsRevoke: true, ...Object(world.sent[1]?.body) }, 'with the same request id')
   t.same(world.sent.at(-1)?.path, '/v1/sessions/s-7')
 })
@@ -262,7 +262,7 @@ t.test('a waiter fails over from a hung node in time to keep its queue position'
     if (endpoint === a && (path.endsWith('/acquire') || atMs >= hangsFromMs)) return 'silence'
     return path === '/readyz' ? ready : { ...granted(request), afterMs: 40_000 }
   })
-  world.chances = [0]
+  world.randomValues = [0]
   const operations = new Operations({ environment: world, options: resolveOptions({ endpoints, onTrouble }) })
   const call = operations.acquire({ lock: 'x', waitMs: 200_000 })
   hangsFromMs = 42_000
@@ -334,8 +334,8 @@ t.test('waits at one node share one readiness probe, whose interval grows to fiv
   })
   const calls = Array.from({ length: 50 }, () => operations.acquire({ lock: 'x', waitMs: 100_000 }))
   await world.run(Promise.all(calls))
-  const looks = world.sent.filter(({ path }) => path === '/readyz').length
-  t.equal(looks, 5 + 6, 'five in the first 6.2 s')
+  const probes = world.sent.filter(({ path }) => path === '/readyz').length
+  t.equal(probes, 5 + 6, 'five in the first 6.2 s')
 })
 
 t.test('invalid options are rejected before anything is sent', async (t) => {

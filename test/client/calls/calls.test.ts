@@ -1,14 +1,14 @@
 import t from 'tap'
 import { HoldfastError } from '../../../src/client/shared/errors.ts'
 import { problem } from '../../support/client/virtual-environment.ts'
-import type { Scripted } from '../../support/client/virtual-environment.ts'
-import { a, asked, b, c, endpoints, letGo, released, start } from './scripted-endpoints.ts'
+import type { ScriptedResult } from '../../support/client/virtual-environment.ts'
+import { a, endpointsTried, b, c, endpoints, heldGrant, released, start } from './scripted-endpoints.ts'
 
 t.test('a call fails over from an endpoint that refuses, disconnects, hangs or sends garbage', async (t) => {
   for (const bad of [{ fails: 'refused' }, { fails: 'lost' }, { fails: 'bad_answer' }, 'silence'] as const) {
     const { world, operations } = start(({ endpoint }) => (endpoint === c ? released : bad))
-    await world.run(operations.release(letGo))
-    t.same(asked(world), [a, b, c])
+    await world.run(operations.release(heldGrant))
+    t.same(endpointsTried(world), [a, b, c])
     t.ok(world.nowMs < 10_000, 'in good time')
     t.equal(world.pendingTimers, 0, 'no timer is left')
   }
@@ -16,15 +16,15 @@ t.test('a call fails over from an endpoint that refuses, disconnects, hangs or s
 
 t.test('later calls start at an endpoint that did not fail', async (t) => {
   const { world, operations } = start(({ endpoint }) => (endpoint === a ? { fails: 'refused' } : released))
-  await world.run(operations.release(letGo))
-  for (let n = 0; n < 4; n++) await world.run(operations.release(letGo))
-  t.equal(asked(world).filter((endpoint) => endpoint === a).length, 1)
+  await world.run(operations.release(heldGrant))
+  for (let n = 0; n < 4; n++) await world.run(operations.release(heldGrant))
+  t.equal(endpointsTried(world).filter((endpoint) => endpoint === a).length, 1)
 })
 
 t.test('if all endpoints are down, a call fails as unreachable at its timeout, not earlier', async (t) => {
   for (const timeoutMs of [300, 1500, 5000]) {
     const { world, operations } = start(() => ({ fails: 'refused' }), { timeoutMs })
-    await t.rejects(world.run(operations.release(letGo)), {
+    await t.rejects(world.run(operations.release(heldGrant)), {
       code: 'unreachable',
       message: /a:7101: refused; .*c:7101: refused/,
     })
@@ -52,7 +52,7 @@ t.test('an attempt that times out does not hide why the earlier attempts failed'
 t.test('if one attempt may have taken effect, the outcome is unknown, even if later ones are refused', async (t) => {
   for (const bad of [{ fails: 'lost' }, { fails: 'bad_answer' }, 'silence', problem(503, 'outcome_unknown')] as const) {
     const { world, operations } = start((_, count) => (count === 0 ? bad : { fails: 'refused' }))
-    await t.rejects(world.run(operations.release(letGo)), { code: 'outcome_unknown' })
+    await t.rejects(world.run(operations.release(heldGrant)), { code: 'outcome_unknown' })
   }
 })
 
@@ -63,7 +63,7 @@ t.test('a read has no effect, so it fails as unreachable, never as outcome_unkno
 
 t.test('a final rejection is thrown without a retry', async (t) => {
   const { world, operations } = start(() => problem(412, 'token_stale', { token: 5, endedBy: 'expired' }))
-  await t.rejects(world.run(operations.release(letGo)), {
+  await t.rejects(world.run(operations.release(heldGrant)), {
     code: 'token_stale',
     details: { status: 412, token: 5, endedBy: 'expired' },
   })
@@ -72,7 +72,7 @@ t.test('a final rejection is thrown without a retry', async (t) => {
 
 t.test('an internal error of the server is not retried', async (t) => {
   const { world, operations } = start(() => problem(500, 'internal'))
-  await t.rejects(world.run(operations.release(letGo)), { code: 'internal' })
+  await t.rejects(world.run(operations.release(heldGrant)), { code: 'internal' })
   t.equal(world.sent.length, 1)
 })
 
@@ -80,7 +80,7 @@ t.test('an endpoint that sends Retry-After is avoided for that time, and the oth
   const { world, operations } = start(({ endpoint, atMs }) =>
     atMs < 2500 ? problem(503, endpoint === b ? 'overloaded' : 'no_leader') : released,
   )
-  await world.run(operations.release(letGo))
+  await world.run(operations.release(heldGrant))
   const times = new Map(
     endpoints.map((endpoint) => [endpoint, world.sent.filter((sent) => sent.endpoint === endpoint)]),
   )
@@ -91,7 +91,7 @@ t.test('an endpoint that sends Retry-After is avoided for that time, and the oth
       `${endpoint}: ${gaps.join(' ')}`,
     )
   }
-  t.same(asked(world).slice(0, 3), endpoints)
+  t.same(endpointsTried(world).slice(0, 3), endpoints)
 })
 
 t.test('an endpoint with a long Retry-After is skipped while the others fail', async (t) => {
@@ -99,39 +99,39 @@ t.test('an endpoint with a long Retry-After is skipped while the others fail', a
     if (endpoint === a) return { ...problem(503, 'overloaded'), retryAfterMs: 10_000 }
     return count < 6 ? { fails: 'refused' } : released
   })
-  await world.run(operations.release(letGo))
-  t.same(asked(world), [a, b, c, b, c, b, c])
+  await world.run(operations.release(heldGrant))
+  t.same(endpointsTried(world), [a, b, c, b, c, b, c])
 })
 
 t.test('a leader that responds with outcome_unknown does not get the next attempt', async (t) => {
   const { world, operations } = start((_, count) =>
     count === 1 ? { ...problem(503, 'outcome_unknown'), leader: b } : { ...released, leader: b },
   )
-  await world.run(operations.release(letGo))
-  await world.run(operations.release(letGo))
-  t.same(asked(world).slice(0, 2), [a, b])
-  t.not(asked(world)[2], b)
+  await world.run(operations.release(heldGrant))
+  await world.run(operations.release(heldGrant))
+  t.same(endpointsTried(world).slice(0, 2), [a, b])
+  t.not(endpointsTried(world)[2], b)
 })
 
 t.test('if every Retry-After ends after the timeout, the rejection is thrown at once', async (t) => {
   const { world, operations } = start(() => ({ ...problem(503, 'disk_low'), retryAfterMs: 30_000 }))
-  await t.rejects(world.run(operations.release(letGo)), { code: 'disk_low', details: { status: 503 } })
+  await t.rejects(world.run(operations.release(heldGrant)), { code: 'disk_low', details: { status: 503 } })
   t.ok(world.nowMs < 1000, `${world.nowMs}`)
 })
 
 t.test('if an idle connection was closed, the call is retried at once at the same endpoint', async (t) => {
-  const stale: Scripted = { fails: 'lost', wasStale: true, afterMs: 0 }
+  const stale: ScriptedResult = { fails: 'lost', wasStale: true, afterMs: 0 }
   const { world, operations } = start((_, count) => (count === 1 ? stale : { ...released, leader: b, afterMs: 0 }))
-  await world.run(operations.release(letGo))
-  await world.run(operations.release(letGo))
-  t.same(asked(world), [a, b, b])
+  await world.run(operations.release(heldGrant))
+  await world.run(operations.release(heldGrant))
+  t.same(endpointsTried(world), [a, b, b])
   t.equal(world.nowMs, 0, 'without a pause')
 })
 
 t.test('the backoff between attempts is random, from zero to a bound that doubles up to a second', async (t) => {
   const { world, operations } = start(() => ({ fails: 'refused', afterMs: 0 }), { endpoints: [a] })
-  world.chances = [0.5, 0.999999]
-  await t.rejects(world.run(operations.release(letGo)), { code: 'unreachable' })
+  world.randomValues = [0.5, 0.999999]
+  await t.rejects(world.run(operations.release(heldGrant)), { code: 'unreachable' })
   const gaps = world.sent.slice(1).map(({ atMs }, n) => Math.round(atMs - (world.sent[n]?.atMs ?? 0)))
   t.same(gaps.slice(0, 8), [25, 25, 100, 100, 400, 400, 1000, 500])
 })
@@ -139,7 +139,7 @@ t.test('the backoff between attempts is random, from zero to a bound that double
 t.test('a signal aborts a call before it is sent, while it is in flight, and between attempts', async (t) => {
   const before = start(() => released)
   const reason = new Error('changed my mind')
-  await t.rejects(before.world.run(before.operations.release({ ...letGo, signal: AbortSignal.abort(reason) })), {
+  await t.rejects(before.world.run(before.operations.release({ ...heldGrant, signal: AbortSignal.abort(reason) })), {
     code: 'aborted',
     cause: reason,
   })
@@ -147,9 +147,9 @@ t.test('a signal aborts a call before it is sent, while it is in flight, and bet
 
   for (const answer of ['silence', { fails: 'refused' }] as const) {
     const { world, operations } = start(() => answer, { endpoints: [a] })
-    world.chances = [0.9]
+    world.randomValues = [0.9]
     const giveUp = new AbortController()
-    const call = operations.release({ ...letGo, signal: giveUp.signal })
+    const call = operations.release({ ...heldGrant, signal: giveUp.signal })
     world.setTimer(10, () => giveUp.abort())
     await t.rejects(world.run(call), { code: 'aborted' })
     t.equal(world.nowMs, 10)
@@ -179,8 +179,8 @@ t.test('a response with wrong types, or about another lock or token, counts as a
   for (const body of wrong) {
     const right = { lock: 'x', token: 5, ttlMs: 1000, validForMs: 990 }
     const { world, operations } = start(({ endpoint }) => ({ status: 200, body: endpoint === b ? right : body }))
-    t.match(await world.run(operations.renewLock(letGo)), { validForMs: 990 }, JSON.stringify(body))
-    t.same(asked(world), [a, b])
+    t.match(await world.run(operations.renewLock(heldGrant)), { validForMs: 990 }, JSON.stringify(body))
+    t.same(endpointsTried(world), [a, b])
     const alone = start(() => ({ status: 200, body }), { endpoints: [a] })
     await t.rejects(alone.world.run(alone.operations.lock('x')), { code: 'bad_answer' })
   }
@@ -189,7 +189,7 @@ t.test('a response with wrong types, or about another lock or token, counts as a
 t.test('a 4xx error with an unknown code is thrown at once, with that code', async (t) => {
   const type = 'urn:holdfast:error:lock_closed'
   const { world, operations } = start(() => problem(409, 'lock_closed', { type, token: 5 }))
-  await t.rejects(world.run(operations.release(letGo)), {
+  await t.rejects(world.run(operations.release(heldGrant)), {
     code: 'lock_closed',
     message: /^lock_closed: /,
     details: { status: 409, lock: 'x', token: 5 },
@@ -200,10 +200,10 @@ t.test('a 4xx error with an unknown code is thrown at once, with that code', asy
 t.test('a 5xx error with an unknown code is retried like an outage', async (t) => {
   const moving = problem(503, 'moving', { type: 'urn:holdfast:error:moving' })
   const { world, operations } = start(({ endpoint }) => (endpoint === a ? moving : released))
-  await world.run(operations.release(letGo))
-  t.same(asked(world), [a, b])
+  await world.run(operations.release(heldGrant))
+  t.same(endpointsTried(world), [a, b])
   const down = start(() => moving)
-  await t.rejects(down.world.run(down.operations.release(letGo)), { code: 'outcome_unknown', message: /moving/ })
+  await t.rejects(down.world.run(down.operations.release(heldGrant)), { code: 'outcome_unknown', message: /moving/ })
   await t.rejects(down.world.run(down.operations.lock('x')), { code: 'unreachable', message: /moving/ })
 })
 
@@ -215,7 +215,7 @@ t.test('unknown enum values and fields in a response are accepted', async (t) =>
   await t.rejects(held.world.run(acquiring), { code: 'lock_held', details: { holders } })
 
   const broken = start(() => problem(412, 'token_stale', { token: 5, endedBy: 'broken' }))
-  await t.rejects(broken.world.run(broken.operations.release(letGo)), {
+  await t.rejects(broken.world.run(broken.operations.release(heldGrant)), {
     code: 'token_stale',
     details: { token: 5, endedBy: 'broken' },
   })
@@ -244,7 +244,7 @@ t.test('validForMs counts from when the successful attempt was sent', async (t) 
   const { world, operations } = start(({ endpoint }) =>
     endpoint === a ? 'silence' : { status: 200, body, afterMs: 700 },
   )
-  const { sentAt } = await world.run(operations.renewLock(letGo))
+  const { sentAt } = await world.run(operations.renewLock(heldGrant))
   t.equal(sentAt.monotonicMs, world.sent.findLast(({ method }) => method === 'POST')?.atMs)
   t.equal(world.nowMs - sentAt.monotonicMs, 700)
 })
@@ -256,7 +256,7 @@ t.test('time during which the machine was suspended counts towards the timeout',
   Object.assign(world, {
     clock: { now: () => ({ monotonicMs: world.nowMs, sinceBootMs: world.nowMs + sleptMs }) },
   })
-  const call = operations.release(letGo)
+  const call = operations.release(heldGrant)
   world.setTimer(100, () => {
     sleptMs = asleepMs
   })

@@ -2,19 +2,19 @@
 import t from 'tap'
 import type { Test } from 'tap'
 import type { Socket } from 'node:net'
-import { Exchanges } from '../../../src/client/calls/exchanges.ts'
-import type { ExchangeAnswer, ExchangeRequest } from '../../../src/client/calls/exchange.ts'
+import { Transports } from '../../../src/client/calls/exchanges.ts'
+import type { ExchangeResponse, ExchangeRequest } from '../../../src/client/calls/exchange.ts'
 import { http, startHostileServer } from '../../support/client/hostile-server.ts'
-import type { Manners } from '../../support/client/hostile-server.ts'
+import type { Responder } from '../../support/client/hostile-server.ts'
 
 const name = 'ExchangeError'
 const switched = 'HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: holdfast-calls\r\n\r\n'
 const hello = '{"cluster":"0af3","leader":"http://a:7101"}\n'
 
-type Exchange = (endpoint: string, more?: Partial<ExchangeRequest>) => Promise<ExchangeAnswer>
+type Exchange = (endpoint: string, more?: Partial<ExchangeRequest>) => Promise<ExchangeResponse>
 
 function start(t: Test): Exchange {
-  const exchanges = new Exchanges()
+  const exchanges = new Transports()
   t.teardown(() => exchanges.close())
   return (endpoint, more = {}) =>
     exchanges.exchange({
@@ -28,7 +28,7 @@ function start(t: Test): Exchange {
 }
 
 /** Accepts the upgrade, and then passes each request line to `onCall`. */
-function node(onCall: (socket: Socket, id: number, line: string) => void): Manners {
+function node(onCall: (socket: Socket, id: number, line: string) => void): Responder {
   return (socket, _count) => {
     socket.removeAllListeners('data')
     socket.write(switched + hello)

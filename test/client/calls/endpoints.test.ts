@@ -2,7 +2,7 @@ import t from 'tap'
 import { Operations } from '../../../src/client/calls/operations.ts'
 import { resolveOptions } from '../../../src/client/shared/options.ts'
 import { problem, VirtualEnvironment } from '../../support/client/virtual-environment.ts'
-import { a, asked, b, c, endpoints, letGo, onTrouble, released, start } from './scripted-endpoints.ts'
+import { a, endpointsTried, b, c, endpoints, heldGrant, onTrouble, released, start } from './scripted-endpoints.ts'
 
 t.test('responses from an endpoint that now belongs to another cluster are ignored', async (t) => {
   let other = b
@@ -10,13 +10,13 @@ t.test('responses from an endpoint that now belongs to another cluster are ignor
     ...released,
     cluster: endpoint === other ? 'theirs' : 'ours',
   }))
-  for (let n = 0; n < 4; n++) await world.run(operations.release(letGo))
-  t.same(asked(world), [a, b, c, a, c])
+  for (let n = 0; n < 4; n++) await world.run(operations.release(heldGrant))
+  t.same(endpointsTried(world), [a, b, c, a, c])
   t.equal(operations.clusterId, 'ours')
 
   other = a
   const alone = start(() => ({ ...released, cluster: 'theirs' }), { endpoints: [a, b] })
-  await alone.world.run(alone.operations.release(letGo))
+  await alone.world.run(alone.operations.release(heldGrant))
   t.equal(alone.operations.clusterId, 'theirs')
 })
 
@@ -28,9 +28,9 @@ t.test('a client switches clusters when most endpoints report a new one, and rep
     cluster: restored.includes(endpoint) ? 'restored' : 'ours',
   }))
   const options = resolveOptions({ endpoints, onTrouble })
-  const operations = new Operations({ environment: world, options, moved: (cluster) => moves.push(cluster) })
+  const operations = new Operations({ environment: world, options, onClusterChange: (cluster) => moves.push(cluster) })
   const use = async (): Promise<void> => {
-    for (let n = 0; n < 6; n++) await world.run(operations.release(letGo))
+    for (let n = 0; n < 6; n++) await world.run(operations.release(heldGrant))
   }
   await use()
   restored = [a]
@@ -47,14 +47,14 @@ t.test('a client switches clusters when most endpoints report a new one, and rep
 
 t.test('once a response names the leader, later calls go there', async (t) => {
   const { world, operations } = start(() => ({ ...released, leader: c }))
-  for (let n = 0; n < 3; n++) await world.run(operations.release(letGo))
-  t.same(asked(world), [a, c, c])
+  for (let n = 0; n < 3; n++) await world.run(operations.release(heldGrant))
+  t.same(endpointsTried(world), [a, c, c])
 })
 
 t.test('with followLeader: false, calls rotate among the endpoints', async (t) => {
   const { world, operations } = start(() => ({ ...released, leader: c }), { followLeader: false })
-  for (let n = 0; n < 4; n++) await world.run(operations.release(letGo))
-  t.same(asked(world), [a, b, c, a])
+  for (let n = 0; n < 4; n++) await world.run(operations.release(heldGrant))
+  t.same(endpointsTried(world), [a, b, c, a])
 })
 
 t.test('a call follows at most two leader hints', async (t) => {
@@ -63,9 +63,9 @@ t.test('a call follows at most two leader hints', async (t) => {
     ...problem(503, 'outcome_unknown'),
     leader: `http://leader-${++other}:1`,
   }))
-  await t.rejects(world.run(operations.release(letGo)), { code: 'outcome_unknown' })
-  const strangers = asked(world).filter((endpoint) => !endpoints.includes(endpoint))
-  t.same(strangers, ['http://leader-1:1', 'http://leader-2:1'])
+  await t.rejects(world.run(operations.release(heldGrant)), { code: 'outcome_unknown' })
+  const hinted = endpointsTried(world).filter((endpoint) => !endpoints.includes(endpoint))
+  t.same(hinted, ['http://leader-1:1', 'http://leader-2:1'])
 })
 
 t.test('a leader hint that failed is ignored for half a minute, and for a minute if it fails again', async (t) => {
@@ -75,8 +75,8 @@ t.test('a leader hint that failed is ignored for half a minute, and for a minute
   )
   const calls = async (): Promise<number> => {
     const before = world.sent.length
-    for (let n = 0; n < 5; n++) await world.run(operations.release(letGo))
-    return asked(world)
+    for (let n = 0; n < 5; n++) await world.run(operations.release(heldGrant))
+    return endpointsTried(world)
       .slice(before)
       .filter((endpoint) => endpoint === away).length
   }
@@ -92,11 +92,11 @@ t.test('a leader hint that failed is ignored for half a minute, and for a minute
 t.test('a leader hint that is not a valid address, or drops TLS, is not followed', async (t) => {
   for (const leader of ['n2', 'ftp://c:1', 'http://user:secret@c:1', 'http://c:1/path', 'javascript:alert(1)', '']) {
     const { world, operations } = start(() => ({ ...released, leader }))
-    for (let n = 0; n < 3; n++) await world.run(operations.release(letGo))
-    t.same(asked(world), [a, b, c], leader)
+    for (let n = 0; n < 3; n++) await world.run(operations.release(heldGrant))
+    t.same(endpointsTried(world), [a, b, c], leader)
   }
   const secure = ['https://a', 'https://b']
   const { world, operations } = start(() => ({ ...released, leader: 'http://b' }), { endpoints: secure })
-  for (let n = 0; n < 2; n++) await world.run(operations.release(letGo))
-  t.same(asked(world), secure)
+  for (let n = 0; n < 2; n++) await world.run(operations.release(heldGrant))
+  t.same(endpointsTried(world), secure)
 })

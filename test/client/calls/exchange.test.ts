@@ -2,21 +2,21 @@ import { createServer } from 'node:http'
 import t from 'tap'
 import type { Test } from 'tap'
 import { Addresses } from '../../../src/client/calls/addresses.ts'
-import { exchangeAlone } from '../../../src/client/calls/exchange.ts'
+import { exchangeOverHttp } from '../../../src/client/calls/exchange.ts'
 import type { ExchangeRequest } from '../../../src/client/calls/exchange.ts'
 import { systemTimers } from '../../../src/client/shared/clock.ts'
 import { freePort, until } from '../../support/processes/process-cluster.ts'
 import { http, startHostileServer } from '../../support/client/hostile-server.ts'
-import type { Manners } from '../../support/client/hostile-server.ts'
+import type { Responder } from '../../support/client/hostile-server.ts'
 
 const name = 'ExchangeError'
 const html = '<html><body>502 Bad Gateway</body></html>'
 
-function start(t: Test): (endpoint: string, more?: Partial<ExchangeRequest>) => ReturnType<typeof exchangeAlone> {
+function start(t: Test): (endpoint: string, more?: Partial<ExchangeRequest>) => ReturnType<typeof exchangeOverHttp> {
   const addresses = new Addresses(systemTimers)
   t.teardown(() => addresses.close())
   return (endpoint, more = {}) =>
-    exchangeAlone(
+    exchangeOverHttp(
       { endpoint, method: 'POST', path: '/v1/sessions', body: { ttlMs: 1000 }, timeoutMs: 20_000, ...more },
       addresses.of(endpoint),
       systemTimers,
@@ -87,7 +87,7 @@ t.test('a response that no node would send fails as bad_answer, with the right m
 
 t.test('a partial response counts as lost if the connection ends, and as silent if it stays open', async (t) => {
   const half = http({ body: '{"token": 1', length: 100 })
-  const ends: Readonly<Record<string, Manners>> = {
+  const ends: Readonly<Record<string, Responder>> = {
     'it ends in the body': (socket) => void socket.end(half),
     'it ends in the head': (socket) => void socket.end('HTTP/1.1 200 OK\r\ncontent-'),
     'it ends before the first byte': (socket) => void socket.end(),
@@ -97,7 +97,7 @@ t.test('a partial response counts as lost if the connection ends, and as silent 
     const server = await startHostileServer(t, manners)
     await t.rejects(start(t)(server.url), { name, kind: 'lost', mayBeDone: true, wasStale: false }, what)
   }
-  const silences: Readonly<Record<string, Manners>> = {
+  const silences: Readonly<Record<string, Responder>> = {
     'nothing comes': () => {},
     'the rest does not come': (socket) => void socket.write(half),
     'only 100 Continue comes': (socket) => void socket.write('HTTP/1.1 100 Continue\r\n\r\n'),

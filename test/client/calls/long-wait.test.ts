@@ -42,16 +42,16 @@ t.test('if a long wait loses its session, it queues again in a new one', async (
 
 t.test('a grant after an outage counts only if the session can be renewed', async (t) => {
   for (const canBeRenewed of [true, false]) {
-    const { client, leases, queued, other, sent, meddle } = await startWorld(t)
+    const { client, leases, queued, other, sent, intercept: meddle } = await startWorld(t)
     const name = `after an outage ${canBeRenewed}`
     const holder = await other().acquire(name)
     let isOld = true
     meddle(async ({ path }, go) => {
       if (path.endsWith('/renew') && !canBeRenewed) throw new ExchangeError('refused', 'no node', { mayBeDone: false })
-      const answer = await go()
-      if (!path.endsWith('/acquire') || !isOld) return answer
+      const response = await go()
+      if (!path.endsWith('/acquire') || !isOld) return response
       isOld = false
-      return { ...answer, body: { ...Object(answer.body), validForMs: 0 } }
+      return { ...response, body: { ...Object(response.body), validForMs: 0 } }
     })
     const waiting = client.acquire(name, { waitMs, timeoutMs: 50 })
     await queued(name, 1)
@@ -76,7 +76,7 @@ t.test('if the session of a long wait is lost, so is the lock', async (t) => {
 })
 
 t.test('an aborted long wait leaves no queued request and no session', async (t) => {
-  const { client, other, queued, member, leases, meddle } = await startWorld(t)
+  const { client, other, queued, member, leases, intercept: meddle } = await startWorld(t)
   await other().acquire('left')
   const abort = new AbortController()
   const waiting = client.acquire('left', { waitMs, signal: abort.signal })
@@ -94,16 +94,16 @@ t.test('an aborted long wait leaves no queued request and no session', async (t)
 })
 
 t.test('an abort while the session is being opened leaves no session', async (t) => {
-  const { client, meddle, member } = await startWorld(t)
+  const { client, intercept: meddle, member } = await startWorld(t)
   const abort = new AbortController()
   const opened = gate()
   meddle(async ({ path }, go) => {
-    const answer = await go()
+    const response = await go()
     if (path === '/v1/sessions') {
       abort.abort()
       opened.open()
     }
-    return answer
+    return response
   })
   await t.rejects(client.acquire('opening', { waitMs, signal: abort.signal }), { code: 'aborted' })
   await opened.opened
@@ -113,7 +113,7 @@ t.test('an abort while the session is being opened leaves no session', async (t)
 })
 
 t.test('an unconfirmed release may be retried', async (t) => {
-  const { client, meddle, free, leases } = await startWorld(t)
+  const { client, intercept: meddle, free, leases } = await startWorld(t)
   const lock = await client.acquire('unconfirmed', { waitMs })
   meddle(() => new Promise(() => {}))
   for (let time = 0; time < 2; time++) await t.rejects(lock.release({ timeoutMs: 20 }), { code: 'outcome_unknown' })

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { NodeWatch } from '../../../src/client/calls/node-watch.ts'
+import { NodeMonitor } from '../../../src/client/calls/node-watch.ts'
 import { granted, problem, VirtualEnvironment } from '../../support/client/virtual-environment.ts'
 import { Operations } from '../../../src/client/calls/operations.ts'
 import { resolveOptions } from '../../../src/client/shared/options.ts'
@@ -15,7 +15,7 @@ t.test('a probe on a stale connection is retried, unless no call is waiting any 
     [false, 1],
   ] as const) {
     const environment = new VirtualEnvironment(() => ({ fails: 'lost', wasStale: true, afterMs: 100 }))
-    const watch = new NodeWatch(environment, { origins: [] }).watch('http://a:7101', { waits: true, signal: undefined })
+    const watch = new NodeMonitor(environment, { origins: [] }).watch('http://a:7101', { waits: true, signal: undefined })
     await environment.pass(250)
     t.equal(environment.sent.length, 1)
     if (!waits) watch.end(false)
@@ -36,7 +36,7 @@ t.test('a wait leaves an unready node at once if another is ready, and otherwise
       if (request.path !== '/readyz') return { ...granted(request), afterMs: 40_000 }
       return request.atMs < untilMs && unready.some((each) => each === request.endpoint) ? problem(503, code) : ready
     })
-    world.chances = [0]
+    world.randomValues = [0]
     const operations = new Operations({ environment: world, options: resolveOptions({ endpoints: [a, b], onTrouble }) })
     await world.run(operations.acquire({ lock: 'x', waitMs: 200_000 }))
     const [, second] = world.sent.filter(({ path }) => path.endsWith('/acquire'))

@@ -3,25 +3,25 @@ import { Operations } from '../../../src/client/calls/operations.ts'
 import { resolveOptions } from '../../../src/client/shared/options.ts'
 import type { ClientOptions } from '../../../src/client/shared/types.ts'
 import { VirtualEnvironment } from '../../support/client/virtual-environment.ts'
-import type { Scripted, Sent } from '../../support/client/virtual-environment.ts'
+import type { ScriptedResult, SentRequest } from '../../support/client/virtual-environment.ts'
 
 export const [a, b, c] = ['http://a:7101', 'http://b:7101', 'http://c:7101']
 export const endpoints = [a, b, c]
 export const released = { status: 200, body: { lock: 'x', token: 5, released: true } }
-export const letGo = { lock: 'x', token: 5 }
+export const heldGrant = { lock: 'x', token: 5 }
 
 export const onTrouble = (): void => {}
 
-export function start(answer: (request: Sent, count: number) => Scripted, options: Partial<ClientOptions> = {}) {
+export function start(answer: (request: SentRequest, count: number) => ScriptedResult, options: Partial<ClientOptions> = {}) {
   const world = new VirtualEnvironment(answer)
-  world.chances = [0]
+  world.randomValues = [0]
   const operations = new Operations({
     environment: world,
     options: resolveOptions({ endpoints, onTrouble, ...options }),
   })
-  world.chances = [0.5]
+  world.randomValues = [0.5]
   return { world, operations }
 }
 
-export const asked = ({ sent }: VirtualEnvironment) =>
+export const endpointsTried = ({ sent }: VirtualEnvironment) =>
   sent.filter(({ path }) => path !== '/readyz').map(({ endpoint }) => endpoint)

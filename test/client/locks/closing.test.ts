@@ -52,7 +52,7 @@ t.test('after close() every call fails as closed, and another close() returns th
 })
 
 t.test('close() reports what it could not confirm', async (t) => {
-  const { client, other, queued, meddle } = await startWorld(t, { timeoutMs: 100 })
+  const { client, other, queued, intercept: meddle } = await startWorld(t, { timeoutMs: 100 })
   await client.acquire('lock')
   const session = await client.session()
   await other().acquire('busy')
@@ -69,7 +69,7 @@ t.test('close() reports what it could not confirm', async (t) => {
 })
 
 t.test('close() also reports the session of a long wait if closing it was not confirmed', async (t) => {
-  const { client, other, queued, meddle, leases } = await startWorld(t, { timeoutMs: 60 })
+  const { client, other, queued, intercept: meddle, leases } = await startWorld(t, { timeoutMs: 60 })
   await other().acquire('busy')
   const waiting = client.acquire('busy', { waitMs: Infinity })
   await queued('busy', 1)
@@ -81,14 +81,14 @@ t.test('close() also reports the session of a long wait if closing it was not co
 })
 
 t.test('a lock that is granted while the client closes is released', async (t) => {
-  const { client, free, meddle, leases } = await startWorld(t)
+  const { client, free, intercept: meddle, leases } = await startWorld(t)
   const [asked, go] = [gate(), gate()]
   meddle(async ({ path }, pass) => {
-    const answer = await pass()
-    if (!path.endsWith('/acquire')) return answer
+    const response = await pass()
+    if (!path.endsWith('/acquire')) return response
     asked.open()
     await go.opened
-    return answer
+    return response
   })
   const acquiring = client.acquire('crossed')
   await asked.opened
@@ -101,19 +101,19 @@ t.test('a lock that is granted while the client closes is released', async (t) =
 })
 
 t.test('close() at any moment of an acquire leaves no lock behind', async (t) => {
-  const { other, meddle, free, sent } = await startWorld(t)
+  const { other, intercept: meddle, free, sent } = await startWorld(t)
   for (let ticks = 0; ticks < 12; ticks++) {
     const leases = new ManualLeaseManager()
     const client = other({}, leases)
     let closing: Promise<unknown> = Promise.resolve()
     meddle(async ({ path }, go) => {
-      const answer = await go()
+      const response = await go()
       if (path.endsWith('/acquire') || path === '/v1/sessions') {
         void inTicks(ticks, () => {
           closing = client.close()
         })
       }
-      return answer
+      return response
     })
     const acquiring = [client.acquire('alone'), client.acquire('own session', { waitMs: Infinity })]
     for (const outcome of await Promise.allSettled(acquiring)) {
@@ -130,7 +130,7 @@ t.test('close() at any moment of an acquire leaves no lock behind', async (t) =>
 })
 
 t.test('close() at any moment of a campaign resigns', async (t) => {
-  const { other, meddle, free, member } = await startWorld(t)
+  const { other, intercept: meddle, free, member } = await startWorld(t)
   for (let ticks = 0; ticks < 40; ticks++) {
     const leases = new ManualLeaseManager()
     const client = other({}, leases)
@@ -146,20 +146,20 @@ t.test('close() at any moment of a campaign resigns', async (t) => {
 })
 
 t.test('withLock does not start the work if the client was closed before', async (t) => {
-  const { other, meddle, free } = await startWorld(t)
+  const { other, intercept: meddle, free } = await startWorld(t)
   for (let ticks = 0; ticks < 12; ticks++) {
     const client = other()
     let closing: Promise<unknown> = Promise.resolve()
     let isClosed = false
     meddle(async ({ path }, go) => {
-      const answer = await go()
+      const response = await go()
       if (path.endsWith('/acquire')) {
         void inTicks(ticks, () => {
           isClosed = true
           closing = client.close()
         })
       }
-      return answer
+      return response
     })
     const working = client.withLock('work', async () => t.equal(isClosed, false))
     await working.catch((error: unknown) => t.match(error, { code: 'closed' }))
@@ -220,7 +220,7 @@ t.test('await using closes a client at the end of the block', async (t) => {
 
 t.test('close() retries unconfirmed releases, and reports those that fail again', async (t) => {
   for (const isBack of [true, false]) {
-    const { client, meddle, free, member } = await startWorld(t, { timeoutMs: 600 })
+    const { client, intercept: meddle, free, member } = await startWorld(t, { timeoutMs: 600 })
     const lock = await client.acquire('lock')
     const session = await client.session()
     const unheard = { code: 'outcome_unknown' }
@@ -243,7 +243,7 @@ t.test('close() retries unconfirmed releases, and reports those that fail again'
 })
 
 t.test('close() waits for releases that are already in flight', async (t) => {
-  const { client, meddle } = await startWorld(t, { timeoutMs: 600 })
+  const { client, intercept: meddle } = await startWorld(t, { timeoutMs: 600 })
   const session = await client.session()
   const election = client.elect('office')
   await election.elected()
@@ -257,7 +257,7 @@ t.test('close() waits for releases that are already in flight', async (t) => {
 })
 
 t.test('close() does not report a lock that turns out to have ended before', async (t) => {
-  const { client, meddle } = await startWorld(t)
+  const { client, intercept: meddle } = await startWorld(t)
   await client.acquire('lock')
   const stale = {
     status: 412,

@@ -141,7 +141,7 @@ t.test('an abort of the signal resigns', async (t) => {
 })
 
 t.test('a campaign continues while no node can be reached', async (t) => {
-  const { client, meddle } = await startWorld(t, { timeoutMs: 30 })
+  const { client, intercept: meddle } = await startWorld(t, { timeoutMs: 30 })
   let failures = 0
   meddle((_, go) => (failures++ < 3 ? new Promise(() => {}) : go()))
   const election = client.elect('patient')
@@ -150,7 +150,7 @@ t.test('a campaign continues while no node can be reached', async (t) => {
 })
 
 t.test('if the cluster permanently rejects a campaign, elected() throws that error', async (t) => {
-  const { client, meddle } = await startWorld(t)
+  const { client, intercept: meddle } = await startWorld(t)
   meddle(() => Promise.resolve(refused))
   const election = client.elect('hopeless')
   await t.rejects(election.elected(), { code: 'invalid_request' })

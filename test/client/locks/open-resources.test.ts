@@ -57,7 +57,7 @@ t.test('the work to withdraw 20,000 requests grows linearly with their number', 
     },
     close: () => {},
   }
-  const endpoints = new Endpoints(['http://127.0.0.1:1'], { followLeader: false, turn: 0, takeTurns: true })
+  const endpoints = new Endpoints(['http://127.0.0.1:1'], { followLeader: false, startIndex: 0, roundRobin: true })
   const withdrawals = new Withdrawals({ environment, endpoints }, { timeoutMs: 1000 })
   let reads = 0
   const givenUp = {

@@ -29,7 +29,7 @@ t.test('the end of a scope aborts its calls with the reason, and allows no new o
     { code: 'closed' },
   )
   scope.end(() => closed('something else'))
-  t.throws(() => scope.throwIfOver(), { message: 'the scope was closed' })
+  t.throws(() => scope.throwIfEnded(), { message: 'the scope was closed' })
 })
 
 t.test('the signal of a caller aborts only its own call', async (t) => {

@@ -30,7 +30,7 @@ t.test('two acquires of one lock in the same session exclude each other', async 
 })
 
 t.test('close() first aborts the signals of the session’s locks, then ends its locks and waits', async (t) => {
-  const { client, other, leases, queued, free, meddle } = await startWorld(t)
+  const { client, other, leases, queued, free, intercept: meddle } = await startWorld(t)
   const session = await client.session()
   const lock = await session.acquire('ends')
   await other().acquire('awaited')
@@ -90,7 +90,7 @@ t.test('if another client releases a lock of a session, only that lock is lost',
 })
 
 t.test('closing a session aborts its pending query for its locks', async (t) => {
-  const { client, leases, meddle } = await startWorld(t)
+  const { client, leases, intercept: meddle } = await startWorld(t)
   const session = await client.session()
   await session.acquire('asked about')
   const asked = new Promise<ExchangeRequest>((resolve) => {
@@ -107,15 +107,15 @@ t.test('closing a session aborts its pending query for its locks', async (t) => 
 })
 
 t.test('a lock that the client itself releases does not count as lost, however late the response is', async (t) => {
-  const { client, leases, meddle, sent, free } = await startWorld(t)
+  const { client, leases, intercept: meddle, sent, free } = await startWorld(t)
   const session = await client.session({ onLost: 'exit' })
   const lock = await session.acquire('given back')
   const [answered, compared] = [gate(), gate()]
   meddle(async ({ method, path }, go) => {
-    const answer = await go()
+    const response = await go()
     if (path.endsWith('/release')) await answered.opened
     if (method === 'GET') compared.open()
-    return answer
+    return response
   })
   const release = lock.release()
   await free('given back')
@@ -142,15 +142,15 @@ t.test('when the deadline of a session passes, its locks are lost', async (t) =>
 })
 
 t.test('a grant that arrives while its session closes is released', async (t) => {
-  const { client, meddle, free } = await startWorld(t)
+  const { client, intercept: meddle, free } = await startWorld(t)
   const session = await client.session()
   const [asked, go] = [gate(), gate()]
   meddle(async ({ path }, pass) => {
-    const answer = await pass()
-    if (!path.endsWith('/acquire')) return answer
+    const response = await pass()
+    if (!path.endsWith('/acquire')) return response
     asked.open()
     await go.opened
-    return answer
+    return response
   })
   const acquiring = session.acquire('crossed')
   await asked.opened
@@ -163,19 +163,19 @@ t.test('a grant that arrives while its session closes is released', async (t) =>
 })
 
 t.test('a grant that arrives after the deadline of its session is released', async (t) => {
-  const { client, meddle, leases, sent } = await startWorld(t)
+  const { client, intercept: meddle, leases, sent } = await startWorld(t)
   const session = await client.session()
   meddle(async ({ path }, go) => {
-    const answer = await go()
+    const response = await go()
     if (path.endsWith('/acquire')) leases.last.runOut()
-    return answer
+    return response
   })
   await t.rejects(session.acquire('late'), { code: 'session_ended' })
   t.ok(sent.some((call) => call.endsWith('/release')))
 })
 
 t.test('a release that arrives after the end of its session succeeds', async (t) => {
-  const { client, meddle, free } = await startWorld(t)
+  const { client, intercept: meddle, free } = await startWorld(t)
   const session = await client.session()
   const lock = await session.acquire('crossing')
   const closed = gate()
@@ -191,7 +191,7 @@ t.test('a release that arrives after the end of its session succeeds', async (t)
 })
 
 t.test('an unconfirmed release is retried for as long as the session lives', async (t) => {
-  const { client, meddle, free } = await startWorld(t)
+  const { client, intercept: meddle, free } = await startWorld(t)
   const session = await client.session()
   const lock = await session.acquire('given up')
   meddle(lost)
@@ -202,12 +202,12 @@ t.test('an unconfirmed release is retried for as long as the session lives', asy
 })
 
 t.test('a session is not used if the response that opened it arrived too late', async (t) => {
-  const { client, meddle, member } = await startWorld(t)
+  const { client, intercept: meddle, member } = await startWorld(t)
   let openings = 0
   meddle(async ({ path }, go) => {
-    const answer = await go()
-    if (path !== '/v1/sessions') return answer
-    return openings++ > 0 ? answer : { ...answer, body: { ...Object(answer.body), validForMs: 3 } }
+    const response = await go()
+    if (path !== '/v1/sessions') return response
+    return openings++ > 0 ? response : { ...response, body: { ...Object(response.body), validForMs: 3 } }
   })
   const session = await client.session()
   t.equal(openings, 2)
@@ -218,12 +218,12 @@ t.test('a session is not used if the response that opened it arrived too late', 
 })
 
 t.test('if a session ended before the response that opened it arrived, the client opens another', async (t) => {
-  const { client, meddle, member } = await startWorld(t)
+  const { client, intercept: meddle, member } = await startWorld(t)
   let ended: string | null = null
   meddle(async (request, go) => {
-    const answer = await go()
-    if (request.path !== '/v1/sessions' || ended !== null) return answer
-    ended = Object(answer.body).session
+    const response = await go()
+    if (request.path !== '/v1/sessions' || ended !== null) return response
+    ended = Object(response.body).session
     await member.app.inject({ method: 'DELETE', url: `/v1/sessions/${ended}` })
     return lost(request, go)
   })

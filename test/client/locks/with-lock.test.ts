@@ -2,7 +2,7 @@ import t from 'tap'
 import { setTimeout as wait } from 'node:timers/promises'
 import { eventually } from '../../http/calling.ts'
 import { gate, startWorld } from '../../support/client/client-world.ts'
-import type { Meddling } from '../../support/client/client-world.ts'
+import type { Interceptor } from '../../support/client/client-world.ts'
 
 t.test('withLock() runs the work while the lock is held, and returns its result', async (t) => {
   const { client, holders, leases } = await startWorld(t)
@@ -24,7 +24,7 @@ t.test('options may come before or after the work', async (t) => {
 })
 
 t.test('if the work fails, the lock is released and the error of the work is thrown', async (t) => {
-  const { client, holders, meddle } = await startWorld(t)
+  const { client, holders, intercept: meddle } = await startWorld(t)
   const failing = client.withLock('fails', () => {
     throw new TypeError('of the work')
   })
@@ -107,7 +107,7 @@ t.test('work may release the lock itself', async (t) => {
 })
 
 t.test('minHoldMs: the lock stays held after the work, without renewals or a release', async (t) => {
-  const { client, leases, sent, other, member, meddle } = await startWorld(t)
+  const { client, leases, sent, other, member, intercept: meddle } = await startWorld(t)
   meddle(asFirstVersion)
   await client.withLock('nightly', { minHoldMs: 3_600_000, ttlMs: 5000 }, () => 'done')
   t.equal(leases.held.length, 0)
@@ -120,7 +120,7 @@ t.test('minHoldMs: the lock stays held after the work, without renewals or a rel
 })
 
 t.test('minHoldMs counts from before the work starts, and renewals do not extend it', async (t) => {
-  const { client, leases, member, meddle } = await startWorld(t)
+  const { client, leases, member, intercept: meddle } = await startWorld(t)
   meddle(asFirstVersion)
   const work = client.withLock('from the start', { minHoldMs: 600_000, ttlMs: 5000 }, async ({ token }) => {
     t.ok(leases.last.validForMs > 590_000)
@@ -151,7 +151,7 @@ t.test('minHoldMs: if the work took longer, the lock is released at its end', as
 })
 
 t.test('minHoldMs after a long wait keeps the session of the lock', async (t) => {
-  const { client, member, leases, meddle } = await startWorld(t)
+  const { client, member, leases, intercept: meddle } = await startWorld(t)
   meddle(asFirstVersion)
   await client.withLock('patient', { waitMs: Infinity, minHoldMs: 600_000, ttlMs: 5000 }, ({ lock }) => {
     t.ok(lock.remainingMs() > 590_000)
@@ -164,7 +164,7 @@ t.test('minHoldMs after a long wait keeps the session of the lock', async (t) =>
 })
 
 t.test('minHoldMs: if the lease cannot be extended, the lock is released and the work does not start', async (t) => {
-  const { client, meddle, holders } = await startWorld(t)
+  const { client, intercept: meddle, holders } = await startWorld(t)
   let worked = false
   meddle((request, go) => (request.path.endsWith('/renew') ? Promise.resolve(tooMuch) : asFirstVersion(request, go)))
   const work = client.withLock('refused', { minHoldMs: 600_000 }, () => {
@@ -188,7 +188,7 @@ t.test('minHoldMs: the lock is released after the work, and stays in cooldown fo
 })
 
 /** Simulates cluster version 1, which rejects the field `minHoldMs`. */
-const asFirstVersion: Meddling = async ({ body }, go) => {
+const asFirstVersion: Interceptor = async ({ body }, go) => {
   if (Object(body).minHoldMs === undefined) return go()
   const refusal = { code: 'invalid_request', detail: 'is an unknown field', field: 'minHoldMs' }
   return { status: 400, body: refusal, cluster: null, leader: null, retryAfterMs: null }

@@ -5,14 +5,14 @@ import { HoldfastError } from '../../../src/client/shared/errors.ts'
 import type { FromRenewer, ToRenewer } from '../../../src/client/renewal/renewer-messages.ts'
 import { RenewingLeaseManager, lostExitCode } from '../../../src/client/renewal/lease-manager.ts'
 import type { LeaseHandle, Lease, LinkEvents } from '../../../src/client/renewal/lease-manager.ts'
-import { packed, unpacked } from '../../../src/client/renewal/packed-messages.ts'
+import { pack, unpack } from '../../../src/client/renewal/packed-messages.ts'
 
 /** A lease manager in virtual time. The test plays the renewer at the other end of its link. */
-class Bench {
+class Harness {
   now = 0
   /** The total time suspended; null to simulate a system without a clock that includes suspension. */
   suspendedMs: number | null = null
-  readonly said: ToRenewer[] = []
+  readonly posted: ToRenewer[] = []
   /** Messages from the renewer that the manager has not read yet. */
   readonly unread: FromRenewer[] = []
   readonly exits: number[] = []
@@ -33,7 +33,7 @@ class Bench {
       this.connections++
       this.events = events
       return {
-        post: (message) => void this.said.push(unpacked(packed(message))),
+        post: (message) => void this.posted.push(unpack(pack(message))),
         receive: () => this.unread.shift(),
         close: async () => {
           this.isClosed = true
@@ -89,12 +89,12 @@ class Bench {
 }
 
 t.test('hold() tells the renewer about the lease synchronously', async (t) => {
-  const bench = new Bench()
+  const bench = new Harness()
   bench.block(5)
   bench.hold()
   bench.hold({ what: { kind: 'session', session: 's-1' }, onLost: 'kill' })
   const valid = { from: { monotonicMs: 5, sinceBootMs: null }, ms: 2990 }
-  t.same(bench.said, [
+  t.same(bench.posted, [
     {
       kind: 'hold',
       lease: { id: 1, what: { kind: 'lock', lock: 'x', token: 7 }, ttlMs: 3000, valid, onLost: 'abort' },
@@ -105,7 +105,7 @@ t.test('hold() tells the renewer about the lease synchronously', async (t) => {
 })
 
 t.test('a lease counts as held until a margin before its deadline, and then is lost once', async (t) => {
-  const bench = new Bench()
+  const bench = new Harness()
   const kept = bench.hold()
   t.equal(kept.remainingMs(), 2840)
   bench.pass(2839)
@@ -116,12 +116,12 @@ t.test('a lease counts as held until a margin before its deadline, and then is l
   t.equal(kept.remainingMs(), 0)
   bench.pass(5000)
   t.equal(bench.lost.length, 1)
-  t.match(bench.said.at(-1), { kind: 'givenUp', id: 1 })
+  t.match(bench.posted.at(-1), { kind: 'givenUp', id: 1 })
   t.equal(bench.timers, 0)
 })
 
 t.test('after the event loop was blocked, unread renewals are read before a lease is declared lost', async (t) => {
-  const bench = new Bench()
+  const bench = new Harness()
   const kept = bench.hold()
   bench.block(3500)
   bench.renewed(1, 2900)
@@ -135,7 +135,7 @@ t.test('after the event loop was blocked, unread renewals are read before a leas
 })
 
 t.test('the first remainingMs() after the deadline reports the loss', async (t) => {
-  const bench = new Bench()
+  const bench = new Harness()
   const kept = bench.hold()
   bench.block(60_000)
   t.equal(kept.remainingMs(), 0)
@@ -145,7 +145,7 @@ t.test('the first remainingMs() after the deadline reports the loss', async (t) 
 t.test(
   'after a suspension the lease manager checks the deadlines itself, without a message from the renewer',
   async (t) => {
-    const bench = new Bench()
+    const bench = new Harness()
     bench.suspendedMs = 0
     bench.hold()
     const forgotten = bench.hold()
@@ -169,7 +169,7 @@ t.test(
 )
 
 t.test('an old renewal does not shorten a lease, and a renewal of another lease does not change it', async (t) => {
-  const bench = new Bench()
+  const bench = new Harness()
   const kept = bench.hold()
   const other = bench.hold()
   bench.block(100)
@@ -181,7 +181,7 @@ t.test('an old renewal does not shorten a lease, and a renewal of another lease 
 })
 
 t.test('when a node says that a lease has ended, it is lost at once, and the reason says how it ended', async (t) => {
-  const bench = new Bench()
+  const bench = new Harness()
   const kept = bench.hold()
   bench.events?.received({ kind: 'lost', id: 1, why: { kind: 'ended', code: 'token_stale', endedBy: 'expired' } })
   t.match(bench.lost, [{ code: 'lock_lost', message: /token_stale, expired/, details: { endedBy: 'expired' } }])
@@ -190,11 +190,11 @@ t.test('when a node says that a lease has ended, it is lost at once, and the rea
 })
 
 t.test('a forgotten lease is never reported as lost', async (t) => {
-  const bench = new Bench()
+  const bench = new Harness()
   const kept = bench.hold()
   kept.forget()
   t.equal(kept.remainingMs(), 0)
-  t.match(bench.said.at(-1), { kind: 'forget', id: 1 })
+  t.match(bench.posted.at(-1), { kind: 'forget', id: 1 })
   bench.events?.received({ kind: 'lost', id: 1, why: { kind: 'deadline', lastFailure: null } })
   bench.pass(10_000)
   t.same(bench.lost, [])
@@ -202,7 +202,7 @@ t.test('a forgotten lease is never reported as lost', async (t) => {
 })
 
 t.test('with onLost exit, the process exits after the lost callback, even if the callback throws', async (t) => {
-  const bench = new Bench()
+  const bench = new Harness()
   const order: string[] = []
   bench.hold({ onLost: 'exit', lost: () => void order.push(`told, ${bench.exits.length} exits`) })
   bench.pass(2840)
@@ -219,7 +219,7 @@ t.test('with onLost exit, the process exits after the lost callback, even if the
 })
 
 t.test('if the renewer crashes, a new one gets all leases with their latest deadlines', async (t) => {
-  const bench = new Bench()
+  const bench = new Harness()
   bench.hold()
   const other = bench.hold()
   bench.block(500)
@@ -236,16 +236,16 @@ t.test('if the renewer crashes, a new one gets all leases with their latest dead
   other.forget()
   const [first] = bench.unread
   if (first !== undefined) bench.events?.received(first)
-  bench.said.length = 0
-  bench.events?.broke()
+  bench.posted.length = 0
+  bench.events?.crashed()
   t.equal(bench.connections, 1)
   bench.pass(100)
   t.equal(bench.connections, 2)
-  t.match(bench.said, [
+  t.match(bench.posted, [
     { kind: 'hold', lease: { id: 1, valid: { from: { monotonicMs: 400 } } } },
     { kind: 'hold', lease: { id: 3 } },
   ])
-  bench.events?.broke()
+  bench.events?.crashed()
   bench.pass(199)
   t.equal(bench.connections, 2, 'a longer pause, since the last renewer never answered')
   bench.pass(1)
@@ -253,22 +253,22 @@ t.test('if the renewer crashes, a new one gets all leases with their latest dead
 })
 
 t.test('close() forgets all leases and starts no new renewer', async (t) => {
-  const bench = new Bench()
+  const bench = new Harness()
   const kept = bench.hold()
   await bench.leases.close()
-  t.match(bench.said.at(-1), { kind: 'forget', id: 1 })
+  t.match(bench.posted.at(-1), { kind: 'forget', id: 1 })
   t.equal(kept.remainingMs(), 0)
-  bench.events?.broke()
+  bench.events?.crashed()
   bench.pass(60_000)
   t.equal(bench.connections, 1)
   t.same(bench.lost, [])
 })
 
 t.test('a lease that is left to expire is lost at its deadline, even after close()', async (t) => {
-  const bench = new Bench()
+  const bench = new Harness()
   const kept = bench.hold({ onLost: 'exit' })
-  kept.letRunOut()
-  t.same(bench.said.at(-1), { kind: 'runOut', id: 1 })
+  kept.letExpire()
+  t.same(bench.posted.at(-1), { kind: 'runOut', id: 1 })
   t.equal(bench.timers, 0, 'it does not keep the process alive')
   await bench.leases.close()
   t.equal(bench.isClosed, false)
@@ -282,16 +282,16 @@ t.test('a lease that is left to expire is lost at its deadline, even after close
 })
 
 t.test('close() keeps the renewer while it has to end the process, and only then', async (t) => {
-  const bench = new Bench()
+  const bench = new Harness()
   const lost = bench.hold({ onLost: 'kill' })
   bench.pass(2900)
   t.equal(lost.remainingMs(), 0)
   await bench.leases.close()
   t.equal(bench.isClosed, false, 'lost, and not yet killed')
 
-  const other = new Bench()
+  const other = new Harness()
   const left = other.hold({ onLost: 'kill' })
-  left.letRunOut()
+  left.letExpire()
   await other.leases.close()
   t.equal(other.isClosed, false)
   left.forget()
@@ -299,21 +299,21 @@ t.test('close() keeps the renewer while it has to end the process, and only then
 })
 
 t.test('a lease that replaces another keeps the later deadline', async (t) => {
-  const bench = new Bench()
+  const bench = new Harness()
   const first = bench.hold()
   bench.block(2000)
   bench.renewed(1, 1900)
   const sentAt = { monotonicMs: 0, sinceBootMs: null }
   const second = bench.hold({ sentAt, before: first.valid() })
   t.equal(second.remainingMs(), first.remainingMs())
-  t.match(bench.said.at(-1), { lease: { id: 2, valid: { from: { monotonicMs: 1900 }, ms: 2990 } } })
+  t.match(bench.posted.at(-1), { lease: { id: 2, valid: { from: { monotonicMs: 1900 }, ms: 2990 } } })
 })
 
 t.test('when the endpoints belong to another cluster, all leases are lost at once', async (t) => {
-  const bench = new Bench()
+  const bench = new Harness()
   const held = [bench.hold(), bench.hold()]
   bench.leases.moveTo('restored')
-  t.same(bench.said.at(-1), { kind: 'moved', cluster: 'restored' })
+  t.same(bench.posted.at(-1), { kind: 'moved', cluster: 'restored' })
   t.match(bench.lost, [{ code: 'lock_lost', message: /another cluster/ }, { code: 'lock_lost' }])
   t.same(
     held.map((each) => each.remainingMs()),
@@ -322,7 +322,7 @@ t.test('when the endpoints belong to another cluster, all leases are lost at onc
 })
 
 t.test('a late renewal is reported with the time that is left and the last failure', async (t) => {
-  const bench = new Bench()
+  const bench = new Harness()
   const troubles: unknown[] = []
   bench.hold({ late: (trouble) => troubles.push(trouble) })
   bench.block(2000)
@@ -342,5 +342,5 @@ t.test('messages to the renewer are unpacked as they were before packing', async
     { kind: 'hold', lease: { id: 5, what: { kind: 'lock', lock: 'ö/x', token: 1 }, ttlMs: 9, valid, onLost: 'exit' } },
     { kind: 'hold', lease: { id: 6, what: { kind: 'session', session: 's-1' }, ttlMs: 9, valid, onLost: 'kill' } },
   ]
-  for (const message of messages) t.same(unpacked(packed(message)), message)
+  for (const message of messages) t.same(unpack(pack(message)), message)
 })

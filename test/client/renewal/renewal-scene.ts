@@ -2,8 +2,8 @@
 import type { Instant } from '../../../src/client/shared/clock.ts'
 import type { FromRenewer, LeaseName } from '../../../src/client/renewal/renewer-messages.ts'
 import { createRenewalState } from '../../../src/client/renewal/renewal-state.ts'
-import { next, take } from '../../../src/client/renewal/renewal-steps.ts'
-import type { RenewalSetup } from '../../../src/client/renewal/renewal-state.ts'
+import { nextAction, handleEvent } from '../../../src/client/renewal/renewal-steps.ts'
+import type { RenewerOptions } from '../../../src/client/renewal/renewal-state.ts'
 import type { Action, RenewalEvent } from '../../../src/client/renewal/renewal-events.ts'
 import type { OnLost } from '../../../src/client/shared/types.ts'
 
@@ -11,13 +11,13 @@ export type Sent = Extract<Action, { kind: 'send' }> & { readonly at: number }
 
 export const [a, b, c] = ['http://a:1', 'http://b:1', 'http://c:1'] as const
 
-export class Scene {
+export class RenewalHarness {
   now = 0
   /** The total time that the simulated machine has been suspended. */
   suspendedMs = 0
   readonly sent: Sent[] = []
-  readonly cancelled: number[] = []
-  readonly told: (FromRenewer & { readonly at: number })[] = []
+  readonly canceled: number[] = []
+  readonly messages: (FromRenewer & { readonly at: number })[] = []
   readonly killedAt: number[] = []
   /** When leases were reported as late. */
   readonly lateAt: number[] = []
@@ -25,7 +25,7 @@ export class Scene {
   sleepMs = Infinity
   readonly state
 
-  constructor(options: Partial<RenewalSetup> = {}) {
+  constructor(options: Partial<RenewerOptions> = {}) {
     const { endpoints = [a, b, c], followLeader = true, random = () => 0.5, cluster = null } = options
     this.state = createRenewalState({ endpoints, followLeader, random, cluster })
   }
@@ -36,21 +36,21 @@ export class Scene {
 
   hold(
     id: number,
-    { what = lock(id), ttlMs = 3000, validForMs = ttlMs - 10, onLost = 'abort' }: Partial<HeldParts> = {},
+    { what = lock(id), ttlMs = 3000, validForMs = ttlMs - 10, onLost = 'abort' }: Partial<HoldOptions> = {},
   ): this {
     const valid = { from: this.instant, ms: validForMs }
     return this.take({ kind: 'hold', lease: { id, what, ttlMs, valid, onLost } })
   }
 
   take(event: RenewalEvent): this {
-    take(this.state, event, this.instant)
+    handleEvent(this.state, event, this.instant)
     return this.act()
   }
 
   /** Records the state machine's actions until it asks to sleep. */
   act(): this {
     for (;;) {
-      const action = next(this.state, this.instant)
+      const action = nextAction(this.state, this.instant)
       switch (action.kind) {
         case 'sleep':
           this.sleepMs = action.forMs
@@ -59,11 +59,11 @@ export class Scene {
           this.sent.push({ ...action, at: this.now })
           break
         case 'cancel':
-          this.cancelled.push(action.renewal)
+          this.canceled.push(action.renewal)
           break
         case 'tell':
           if (action.message.kind === 'late') this.lateAt.push(this.now)
-          else this.told.push({ ...action.message, at: this.now })
+          else this.messages.push({ ...action.message, at: this.now })
           break
         case 'kill':
           this.killedAt.push(this.now)
@@ -84,7 +84,7 @@ export class Scene {
   }
 
   /** Responds to the last renewal, unless another is given. */
-  answer({ renewal = this.last.renewal, ...more }: Partial<Answer> = {}): this {
+  respond({ renewal = this.last.renewal, ...more }: Partial<ScriptedResponse> = {}): this {
     const response = { status: 200, body: this.good(), cluster: null, leader: null, ...more }
     return this.take({ kind: 'answered', renewal, response })
   }
@@ -109,18 +109,18 @@ export class Scene {
   }
 
   get lost(): readonly number[] {
-    return this.told.flatMap((news) => (news.kind === 'lost' ? [news.id] : []))
+    return this.messages.flatMap((news) => (news.kind === 'lost' ? [news.id] : []))
   }
 }
 
-interface HeldParts {
+interface HoldOptions {
   readonly what: LeaseName
   readonly ttlMs: number
   readonly validForMs: number
   readonly onLost: OnLost
 }
 
-interface Answer {
+interface ScriptedResponse {
   readonly renewal: number
   readonly status: number
   readonly body: unknown

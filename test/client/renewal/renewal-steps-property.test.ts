@@ -2,7 +2,7 @@
 import { fc } from '../../support/fast-check.ts'
 import t from 'tap'
 import { leftMs } from '../../../src/client/shared/clock.ts'
-import { lock, namesIn, Scene, session } from './renewal-scene.ts'
+import { lock, namesIn, RenewalHarness, session } from './renewal-scene.ts'
 import type { Sent } from './renewal-scene.ts'
 
 type Step =
@@ -36,7 +36,7 @@ const steps: fc.Arbitrary<Step[]> = fc.array(
 )
 
 class Play {
-  readonly scene = new Scene()
+  readonly scene = new RenewalHarness()
   readonly names = new Map<number, string>()
   readonly over = new Map<number, number>()
   #lastId = 0
@@ -82,8 +82,8 @@ class Play {
     if (sent === null) return
     const { renewal } = sent
     if (how === 'fail') scene.fail({ renewal })
-    else if (how === 'refuse') scene.answer({ renewal, status: 503, body: { code: 'no_leader' } })
-    else scene.answer({ renewal, body: answerTo(sent) })
+    else if (how === 'refuse') scene.respond({ renewal, status: 503, body: { code: 'no_leader' } })
+    else scene.respond({ renewal, body: answerTo(sent) })
   }
 
   #id(at: number): number {
@@ -150,7 +150,7 @@ t.test('without failures, one call per third of a TTL renews a lock or all sessi
     maxLength: 20,
   })
   const property = fc.property(held, fc.integer({ min: 1000, max: 30_000 }), fc.nat(80), (leases, ttlMs, latencyMs) => {
-    const scene = new Scene()
+    const scene = new RenewalHarness()
     for (const [index, { isSession, afterMs }] of leases.entries()) {
       run(scene, afterMs, latencyMs)
       const what = isSession ? session(index + 1) : lock(index + 1)
@@ -175,7 +175,7 @@ function sessionCalls(leases: readonly { readonly isSession: boolean }[]): numbe
 }
 
 /** Advances time, responding to every renewal after `latencyMs`. */
-function run(scene: Scene, ms: number, latencyMs: number): void {
+function run(scene: RenewalHarness, ms: number, latencyMs: number): void {
   const until = scene.now + ms
   for (;;) {
     const open = scene.sent.find(({ renewal }) => scene.state.renewals.has(renewal))
@@ -188,12 +188,12 @@ function run(scene: Scene, ms: number, latencyMs: number): void {
     }
     scene.pass(Math.max(0, answerAt - scene.now))
     if (open !== undefined && scene.state.renewals.has(open.renewal)) {
-      scene.answer({ renewal: open.renewal, body: wellAnswered(open, scene) })
+      scene.respond({ renewal: open.renewal, body: wellAnswered(open, scene) })
     }
   }
 }
 
-function wellAnswered(sent: Sent, scene: Scene): unknown {
+function wellAnswered(sent: Sent, scene: RenewalHarness): unknown {
   const [first] = [...scene.state.leases.values()]
   const validForMs = first?.ttlMs ?? 0
   const names = namesIn(sent)

@@ -1,41 +1,41 @@
 // The state machine that renews leases: the test feeds it events and checks its actions.
 import t from 'tap'
-import { take } from '../../../src/client/renewal/renewal-steps.ts'
-import { a, b, c, lock, namesIn, Scene, session } from './renewal-scene.ts'
+import { handleEvent } from '../../../src/client/renewal/renewal-steps.ts'
+import { a, b, c, lock, namesIn, RenewalHarness, session } from './renewal-scene.ts'
 
 t.test('a lease is renewed when a third of its TTL has passed since its request was sent', async (t) => {
-  const scene = new Scene().hold(1).pass(999)
+  const scene = new RenewalHarness().hold(1).pass(999)
   t.same(scene.sent, [])
   scene.pass(1)
   t.match(scene.sent, [{ at: 1000, endpoint: a, path: '/v1/locks/lock%201/renew', body: { token: 1 } }])
-  scene.pass(200).answer().pass(799)
+  scene.pass(200).respond().pass(799)
   t.equal(scene.sent.length, 1)
   scene.pass(1)
   t.equal(scene.last.at, 2000, 'counted from the sending, not from the answer')
 })
 
 t.test('one call renews all sessions that are due or nearly due, and each lock has a call of its own', async (t) => {
-  const scene = new Scene().hold(1, { what: session(1) }).pass(200)
+  const scene = new RenewalHarness().hold(1, { what: session(1) }).pass(200)
   scene
     .hold(2, { what: session(2) })
     .hold(3)
     .pass(500)
   scene.hold(4, { what: session(4) }).pass(300)
   t.same(scene.sent.map(namesIn), [['s-1', 's-2']], 'a session far from due is left out')
-  scene.answer().pass(200)
+  scene.respond().pass(200)
   t.same(scene.sent.map(namesIn), [['s-1', 's-2'], ['token 3']])
   t.equal(scene.last.at, 1200)
-  scene.answer().pass(500)
+  scene.respond().pass(500)
   t.same(namesIn(scene.last), ['s-4', 's-1', 's-2'], 'a session that is due takes along those that are nearly due')
   t.equal(scene.last.at, 1700)
-  scene.answer().pass(500)
+  scene.respond().pass(500)
   t.same(namesIn(scene.last), ['token 3'])
-  scene.answer().pass(500)
+  scene.respond().pass(500)
   t.same(namesIn(scene.last), ['s-1', 's-2', 's-4'], 'and they stay together')
 })
 
 t.test('more sessions than fit into one call are split over several', async (t) => {
-  const scene = new Scene()
+  const scene = new RenewalHarness()
   for (let id = 1; id <= 2500; id++) scene.hold(id, { what: session(id) })
   scene.pass(1000)
   t.same(
@@ -48,17 +48,17 @@ t.test('more sessions than fit into one call are split over several', async (t) 
 t.test(
   'an unanswered renewal is hedged at another endpoint, and each response counts from its own request',
   async (t) => {
-    const scene = new Scene().hold(1).pass(1000 + 375)
+    const scene = new RenewalHarness().hold(1).pass(1000 + 375)
     t.match(scene.sent, [
       { at: 1000, endpoint: a },
       { at: 1375, endpoint: b },
     ])
-    scene.answer({ renewal: 1, body: { token: 1, validForMs: 2990 } })
-    t.match(scene.told, [{ kind: 'renewed', sentAt: { monotonicMs: 1000 }, leases: [{ id: 1, validForMs: 2990 }] }])
+    scene.respond({ renewal: 1, body: { token: 1, validForMs: 2990 } })
+    t.match(scene.messages, [{ kind: 'renewed', sentAt: { monotonicMs: 1000 }, leases: [{ id: 1, validForMs: 2990 }] }])
     scene.pass(624)
     t.equal(scene.sent.length, 2)
-    scene.answer({ renewal: 2, body: { token: 1, validForMs: 2990 } })
-    t.match(scene.told.at(-1), { sentAt: { monotonicMs: 1375 } })
+    scene.respond({ renewal: 2, body: { token: 1, validForMs: 2990 } })
+    t.match(scene.messages.at(-1), { sentAt: { monotonicMs: 1375 } })
     scene.pass(375)
     t.equal(scene.sent.length, 2, 'the newer answer postpones the next renewal')
     scene.pass(1)
@@ -67,17 +67,17 @@ t.test(
 )
 
 t.test('a late response to an older renewal does not shorten the lease', async (t) => {
-  const scene = new Scene().hold(1).pass(1375)
-  scene.answer({ renewal: 2, body: { token: 1, validForMs: 2990 } })
+  const scene = new RenewalHarness().hold(1).pass(1375)
+  scene.respond({ renewal: 2, body: { token: 1, validForMs: 2990 } })
   const lease = scene.state.leases.get(1)
   const { valid } = { ...lease }
-  scene.pass(100).answer({ renewal: 1, body: { token: 1, validForMs: 2990 } })
+  scene.pass(100).respond({ renewal: 1, body: { token: 1, validForMs: 2990 } })
   t.same(lease?.valid, valid)
   t.match(lease?.due, { from: { monotonicMs: 1375 } })
 })
 
 t.test('a failed renewal is retried at the next endpoint, with exponential backoff', async (t) => {
-  const scene = new Scene().hold(1).pass(1000).fail().pass(24)
+  const scene = new RenewalHarness().hold(1).pass(1000).fail().pass(24)
   t.equal(scene.sent.length, 1)
   scene.pass(1).fail().pass(50).fail().pass(100)
   t.match(scene.sent, [
@@ -95,7 +95,7 @@ t.test('a failed renewal is retried at the next endpoint, with exponential backo
 
 t.test('the backoff has full jitter: it lasts from zero to its bound', async (t) => {
   let drawn = 0
-  const scene = new Scene({ random: () => drawn }).hold(1).pass(1000).fail()
+  const scene = new RenewalHarness({ random: () => drawn }).hold(1).pass(1000).fail()
   t.equal(scene.last.at, 1000, 'nothing')
   t.equal(scene.sent.length, 2)
   drawn = 0.999
@@ -119,23 +119,23 @@ t.test('an error that does not end the lease, or a response about another lease,
     { status: 200, body: { renewed: [{ session: 's-1', validForMs: 9000 }], gone: [] } },
   ]
   for (const other of others) {
-    const scene = new Scene().hold(1).pass(1000).answer(other).pass(25)
-    t.same(scene.told, [], JSON.stringify(other))
+    const scene = new RenewalHarness().hold(1).pass(1000).respond(other).pass(25)
+    t.same(scene.messages, [], JSON.stringify(other))
     t.match(scene.sent, [{ endpoint: a }, { endpoint: b }])
   }
-  const sessions = new Scene().hold(1, { what: session(1) }).pass(1000)
+  const sessions = new RenewalHarness().hold(1, { what: session(1) }).pass(1000)
   for (const body of [
     { token: 1, validForMs: 9000 },
     { renewed: [{ session: 's-2', validForMs: 9000 }], gone: ['s-3'] },
   ]) {
-    sessions.answer({ body }).pass(100)
+    sessions.respond({ body }).pass(100)
   }
-  t.same(sessions.told, [])
+  t.same(sessions.messages, [])
   t.equal(sessions.sent.length, 3)
 })
 
 t.test('if an idle connection was closed, the renewal is retried at once at the same endpoint', async (t) => {
-  const scene = new Scene().hold(1).pass(1000).fail({ wasStale: true })
+  const scene = new RenewalHarness().hold(1).pass(1000).fail({ wasStale: true })
   t.match(scene.sent, [
     { at: 1000, endpoint: a },
     { at: 1000, endpoint: a },
@@ -143,11 +143,11 @@ t.test('if an idle connection was closed, the renewal is retried at once at the 
 })
 
 t.test('a lease is lost a margin before its deadline, once, and is not renewed any more', async (t) => {
-  const scene = new Scene().hold(1).pass(1000).fail({ why: 'no route' }).pass(1839)
+  const scene = new RenewalHarness().hold(1).pass(1000).fail({ why: 'no route' }).pass(1839)
   t.same(scene.lost, [])
   const { length } = scene.sent
   scene.pass(5000)
-  t.match(scene.told, [{ kind: 'lost', id: 1, why: { kind: 'deadline', lastFailure: 'no route' }, at: 2840 }])
+  t.match(scene.messages, [{ kind: 'lost', id: 1, why: { kind: 'deadline', lastFailure: 'no route' }, at: 2840 }])
   t.equal(scene.sent.length, length)
   t.same(scene.killedAt, [])
 })
@@ -158,98 +158,98 @@ t.test('the margin is a twentieth of the TTL, at least 50 ms and at most a secon
     [10_000, 9500],
     [60_000, 59_000],
   ] as const) {
-    const scene = new Scene({ random: () => 0.999 }).hold(1, { ttlMs, validForMs: ttlMs }).pass(ttlMs)
-    t.match(scene.told, [{ kind: 'lost', at }])
+    const scene = new RenewalHarness({ random: () => 0.999 }).hold(1, { ttlMs, validForMs: ttlMs }).pass(ttlMs)
+    t.match(scene.messages, [{ kind: 'lost', at }])
   }
 })
 
 t.test('with onLost kill or exit, the process is killed just before the deadline', async (t) => {
   for (const onLost of ['kill', 'exit'] as const) {
-    const scene = new Scene().hold(1, { onLost }).pass(2974)
+    const scene = new RenewalHarness().hold(1, { onLost }).pass(2974)
     t.same(scene.lost, [1])
     t.same(scene.killedAt, [])
     scene.pass(100)
     t.same(scene.killedAt, [2975])
   }
-  const renewed = new Scene().hold(1, { onLost: 'kill' }).pass(1000).answer().pass(2974)
+  const renewed = new RenewalHarness().hold(1, { onLost: 'kill' }).pass(1000).respond().pass(2974)
   t.same(renewed.killedAt, [])
   renewed.pass(1)
   t.same(renewed.killedAt, [3975], 'a renewal postpones it')
 })
 
 t.test('the deadline of a forgotten lease does not kill the process, even if the lease was lost', async (t) => {
-  const scene = new Scene().hold(1, { onLost: 'kill' }).pass(2900).take({ kind: 'forget', id: 1 }).pass(1000)
+  const scene = new RenewalHarness().hold(1, { onLost: 'kill' }).pass(2900).take({ kind: 'forget', id: 1 }).pass(1000)
   t.same(scene.lost, [1])
   t.same(scene.killedAt, [])
   t.equal(scene.sleepMs, Infinity)
 })
 
 t.test('a lease that its holder has given up is not renewed, but still kills the process in time', async (t) => {
-  const scene = new Scene().hold(1, { onLost: 'kill' }).pass(500).take({ kind: 'givenUp', id: 1 }).pass(3000)
+  const scene = new RenewalHarness().hold(1, { onLost: 'kill' }).pass(500).take({ kind: 'givenUp', id: 1 }).pass(3000)
   t.same(scene.sent, [])
-  t.same(scene.told, [])
+  t.same(scene.messages, [])
   t.same(scene.killedAt, [2975])
 })
 
 t.test('a lease with an unknown endedBy value is lost at once, and the reason includes that value', async (t) => {
-  const scene = new Scene().hold(1).pass(1000)
-  scene.answer({ status: 412, body: { code: 'token_stale', endedBy: 'broken' } })
-  t.match(scene.told, [{ kind: 'lost', id: 1, why: { kind: 'ended', code: 'token_stale', endedBy: 'broken' } }])
+  const scene = new RenewalHarness().hold(1).pass(1000)
+  scene.respond({ status: 412, body: { code: 'token_stale', endedBy: 'broken' } })
+  t.match(scene.messages, [{ kind: 'lost', id: 1, why: { kind: 'ended', code: 'token_stale', endedBy: 'broken' } }])
 })
 
 t.test('an error with an unknown code leaves a lease held until its deadline', async (t) => {
-  const scene = new Scene().hold(1).pass(1000)
-  scene.answer({ status: 403, body: { code: 'not_allowed' } }).pass(25)
+  const scene = new RenewalHarness().hold(1).pass(1000)
+  scene.respond({ status: 403, body: { code: 'not_allowed' } }).pass(25)
   t.equal(scene.last.endpoint, b, 'another node is asked')
   scene.pass(3000)
-  t.match(scene.told, [{ kind: 'lost', why: { kind: 'deadline', lastFailure: 'not_allowed' }, at: 2840 }])
+  t.match(scene.messages, [{ kind: 'lost', why: { kind: 'deadline', lastFailure: 'not_allowed' }, at: 2840 }])
 })
 
 t.test('when a node says that a lease has ended, it is lost at once', async (t) => {
   const stale = { status: 412, body: { code: 'token_stale', endedBy: 'expired' } }
-  const scene = new Scene().hold(1, { onLost: 'kill' }).pass(1000).answer(stale)
-  t.match(scene.told, [{ kind: 'lost', id: 1, why: { kind: 'ended', code: 'token_stale', endedBy: 'expired' } }])
+  const scene = new RenewalHarness().hold(1, { onLost: 'kill' }).pass(1000).respond(stale)
+  t.match(scene.messages, [{ kind: 'lost', id: 1, why: { kind: 'ended', code: 'token_stale', endedBy: 'expired' } }])
   t.same(scene.killedAt, [1000], 'and the process is killed')
-  const exits = new Scene().hold(1, { onLost: 'exit' }).pass(1000).answer(stale).pass(149)
+  const exits = new RenewalHarness().hold(1, { onLost: 'exit' }).pass(1000).respond(stale).pass(149)
   t.same(exits.killedAt, [])
   exits.pass(1)
   t.same(exits.killedAt, [1150], 'onLost exit gives the process a margin to exit by itself')
 
-  const sessions = new Scene()
+  const sessions = new RenewalHarness()
     .hold(1, { what: session(1) })
     .hold(2, { what: session(2) })
     .pass(1000)
-  sessions.answer({ body: { renewed: [{ session: 's-2', validForMs: 2990 }], gone: ['s-1'] } })
-  t.match(sessions.told, [
+  sessions.respond({ body: { renewed: [{ session: 's-2', validForMs: 2990 }], gone: ['s-1'] } })
+  t.match(sessions.messages, [
     { kind: 'lost', id: 1, why: { code: 'session_ended' } },
     { kind: 'renewed', leases: [{ id: 2 }] },
   ])
 })
 
 t.test('forgetting a lease cancels its renewal in flight, and no more follow', async (t) => {
-  const scene = new Scene().hold(1).pass(1000).take({ kind: 'forget', id: 1 })
-  t.same(scene.cancelled, [1])
+  const scene = new RenewalHarness().hold(1).pass(1000).take({ kind: 'forget', id: 1 })
+  t.same(scene.canceled, [1])
   scene
-    .answer({ renewal: 1, body: { token: 1, validForMs: 2990 } })
+    .respond({ renewal: 1, body: { token: 1, validForMs: 2990 } })
     .fail({ renewal: 1 })
     .pass(10_000)
   t.equal(scene.sent.length, 1)
-  t.same(scene.told, [])
+  t.same(scene.messages, [])
 })
 
 t.test('if one session of a batch is forgotten, the request is canceled and resent for the others', async (t) => {
-  const scene = new Scene()
+  const scene = new RenewalHarness()
     .hold(1, { what: session(1) })
     .hold(2, { what: session(2) })
     .pass(1000)
   scene.take({ kind: 'forget', id: 1 })
-  t.same(scene.cancelled, [1])
+  t.same(scene.canceled, [1])
   t.same(scene.sent.map(namesIn), [['s-1', 's-2'], ['s-2']])
   t.equal(scene.state.awaited, 1)
 })
 
 t.test('a lease is lost after a suspension that is longer than its TTL', async (t) => {
-  const scene = new Scene().hold(1).pass(500)
+  const scene = new RenewalHarness().hold(1).pass(500)
   scene.suspendedMs = 10_000
   t.same(scene.lost, [])
   scene.pass(100)
@@ -257,69 +257,69 @@ t.test('a lease is lost after a suspension that is longer than its TTL', async (
 })
 
 t.test('a suspension that is shorter than the TTL makes the renewal due', async (t) => {
-  const scene = new Scene().hold(1).pass(100)
+  const scene = new RenewalHarness().hold(1).pass(100)
   scene.suspendedMs = 2000
   scene.pass(100)
   t.match(scene.sent, [{ at: 200 }])
 })
 
 t.test('renewals go to the leader that a response names, unless that address has failed', async (t) => {
-  const scene = new Scene().hold(1).pass(1000).answer({ leader: c }).pass(1000)
+  const scene = new RenewalHarness().hold(1).pass(1000).respond({ leader: c }).pass(1000)
   t.equal(scene.last.endpoint, c)
   scene.fail().pass(25)
   t.equal(scene.last.endpoint, a)
-  scene.answer({ leader: c }).pass(1000)
+  scene.respond({ leader: c }).pass(1000)
   t.equal(scene.last.endpoint, a)
-  const alone = new Scene({ endpoints: [a] }).hold(1).pass(1000).answer({ leader: b }).pass(1000)
+  const alone = new RenewalHarness({ endpoints: [a] }).hold(1).pass(1000).respond({ leader: b }).pass(1000)
   t.equal(alone.last.endpoint, b, 'also if it is not among the endpoints')
   alone.fail().pass(25)
   t.equal(alone.last.endpoint, a)
   for (const leader of ['file:///etc', 'nonsense', 'http://x/path', 'http://[', 'http://x:99999']) {
-    t.equal(new Scene().hold(1).pass(1000).answer({ leader }).pass(1000).last.endpoint, a, leader)
+    t.equal(new RenewalHarness().hold(1).pass(1000).respond({ leader }).pass(1000).last.endpoint, a, leader)
   }
-  const own = new Scene({ followLeader: false }).hold(1).pass(1000).answer({ leader: c }).pass(1000)
+  const own = new RenewalHarness({ followLeader: false }).hold(1).pass(1000).respond({ leader: c }).pass(1000)
   t.equal(own.last.endpoint, a)
 })
 
 t.test('a client with https endpoints does not follow a leader hint to http', async (t) => {
   const secure = { endpoints: ['https://a', 'https://b'] }
   const renewedAfter = (leader: string): string =>
-    new Scene(secure).hold(1).pass(1000).answer({ leader }).pass(1000).last.endpoint
+    new RenewalHarness(secure).hold(1).pass(1000).respond({ leader }).pass(1000).last.endpoint
   t.equal(renewedAfter('http://b'), 'https://a')
   t.equal(renewedAfter('https://c'), 'https://c')
 })
 
 t.test('when renewals fail, the holder is told once, while a third of the TTL is left', async (t) => {
-  const scene = new Scene().hold(1).pass(1000).answer().pass(1000)
+  const scene = new RenewalHarness().hold(1).pass(1000).respond().pass(1000)
   t.same(scene.lateAt, [])
   scene.fail().pass(800)
   t.same(scene.lateAt, [])
   scene.pass(200)
   t.equal(scene.lateAt.length, 1)
-  scene.answer().pass(500)
+  scene.respond().pass(500)
   t.same(scene.lost, [])
   t.equal(scene.lateAt.length, 1)
 })
 
 t.test("a response from another cluster at the leader's address is ignored", async (t) => {
-  const scene = new Scene({ endpoints: [a] }).hold(1).pass(1000)
-  scene.answer({ cluster: 'ours', leader: b }).pass(1000)
+  const scene = new RenewalHarness({ endpoints: [a] }).hold(1).pass(1000)
+  scene.respond({ cluster: 'ours', leader: b }).pass(1000)
   t.equal(scene.last.endpoint, b)
-  const { length } = scene.told
+  const { length } = scene.messages
   const stale = { status: 412, body: { code: 'token_stale' } }
-  scene.answer({ ...stale, cluster: 'theirs' }).pass(25)
-  t.equal(scene.told.length, length)
+  scene.respond({ ...stale, cluster: 'theirs' }).pass(25)
+  t.equal(scene.messages.length, length)
   t.equal(scene.last.endpoint, a)
-  scene.answer({ cluster: 'ours', leader: b }).pass(1000)
+  scene.respond({ cluster: 'ours', leader: b }).pass(1000)
   t.equal(scene.last.endpoint, a)
 })
 
 t.test('many locks are renewed 64 at a time, and a silent endpoint does not hold up the others', async (t) => {
-  const scene = new Scene()
+  const scene = new RenewalHarness()
   for (let id = 1; id <= 100; id++) scene.hold(id, { what: lock(id), ttlMs: 30_000 })
   scene.pass(10_000)
   t.equal(scene.sent.length, 64)
-  scene.answer({ renewal: 5, body: { token: 5, validForMs: 29_000 } })
+  scene.respond({ renewal: 5, body: { token: 5, validForMs: 29_000 } })
   t.equal(scene.sent.length, 65)
   scene.pass(2000)
   t.ok(
@@ -333,7 +333,7 @@ t.test('many locks are renewed 64 at a time, and a silent endpoint does not hold
     const token = Number(/\d+$/.exec(namesIn(sent ?? { path: '', body: null })[0] ?? '')?.[0])
     if (sent === undefined || sent.endpoint === a) continue
     answered.add(token)
-    scene.answer({ renewal: sent.renewal, body: { token, validForMs: 29_000 } })
+    scene.respond({ renewal: sent.renewal, body: { token, validForMs: 29_000 } })
   }
   t.equal(answered.size, 100)
   t.equal(scene.state.renewals.size, 64, 'only those at the silent endpoint are open')
@@ -343,14 +343,14 @@ t.test('600 locks are kept even if there are too many to renew all in each third
   // 40 renewals a second are enough for 400 locks. All locks start at once, and those that are not renewed within 18 s
   // after the first is due are lost.
   for (const count of [600, 1200]) {
-    const scene = new Scene()
+    const scene = new RenewalHarness()
     for (let id = 1; id <= count; id++) scene.hold(id, { what: lock(id), ttlMs: 30_000 })
     for (let answered = 0; scene.now < 60_000; scene.pass(25)) {
       const sent = scene.sent[answered]
       if (sent === undefined) continue
       answered++
       const token = Number(/\d+$/.exec(namesIn(sent)[0] ?? '')?.[0])
-      scene.answer({ renewal: sent.renewal, body: { token, validForMs: 29_900 } })
+      scene.respond({ renewal: sent.renewal, body: { token, validForMs: 29_900 } })
     }
     const kept = count - scene.lost.length
     t.ok(kept >= 600, `${kept} of ${count}`)
@@ -358,7 +358,7 @@ t.test('600 locks are kept even if there are too many to renew all in each third
 })
 
 t.test('a lost lease is removed, and sets no more timers', async (t) => {
-  const scene = new Scene().hold(1).pass(2850)
+  const scene = new RenewalHarness().hold(1).pass(2850)
   t.same(scene.lost, [1])
   scene.pass(100)
   t.equal(scene.state.leases.size, 0)
@@ -366,12 +366,12 @@ t.test('a lost lease is removed, and sets no more timers', async (t) => {
 })
 
 t.test('a new lease does not delay a renewal that is due for another', async (t) => {
-  const scene = new Scene().hold(1).pass(1000)
+  const scene = new RenewalHarness().hold(1).pass(1000)
   // Two events arrive before the state machine acts: a failure, and a new lease that is far from due.
   const { instant, state, last } = scene
-  take(state, { kind: 'failed', renewal: last.renewal, failure: { why: 'refused', wasStale: true } }, instant)
+  handleEvent(state, { kind: 'failed', renewal: last.renewal, failure: { why: 'refused', wasStale: true } }, instant)
   const lease = { id: 2, what: lock(2), ttlMs: 60_000, valid: { from: instant, ms: 59_000 }, onLost: 'abort' } as const
-  take(state, { kind: 'hold', lease }, instant)
+  handleEvent(state, { kind: 'hold', lease }, instant)
   scene.act()
   t.same(namesIn(scene.last), ['token 1'])
   t.equal(scene.sent.length, 2)

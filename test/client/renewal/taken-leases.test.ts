@@ -1,6 +1,6 @@
 // Tests how the renewer handles revoked and broken locks on its own, as it must while the user's thread is blocked.
 import t from 'tap'
-import { lock, namesIn, Scene, session } from './renewal-scene.ts'
+import { lock, namesIn, RenewalHarness, session } from './renewal-scene.ts'
 
 const renewal = (more: object) => ({
   body: { renewed: [{ session: 's-1', validForMs: 2990, lost: 1, ...more }], gone: [] },
@@ -8,7 +8,7 @@ const renewal = (more: object) => ({
 const listing = (endedBy: string) => renewal({ taken: [{ token: 7, endedBy }] })
 
 /** Registers a session's lock as the client does when losing it must end the process. */
-function watch(scene: Scene): Scene {
+function watch(scene: RenewalHarness): RenewalHarness {
   const valid = { from: scene.instant, ms: Number.MAX_SAFE_INTEGER }
   scene.take({ kind: 'hold', lease: { id: 2, what: lock(7), ttlMs: 3000, valid, onLost: 'kill' } })
   return scene.take({ kind: 'runOut', id: 2 })
@@ -17,24 +17,24 @@ function watch(scene: Scene): Scene {
 t.test(
   'the process is killed at once for a broken lock of a session, and at the old deadline for a revoked one',
   async (t) => {
-    const broken = watch(new Scene().hold(1, { what: session(1) }))
-    t.same(broken.pass(1000).answer(listing('broken')).killedAt, [1000])
+    const broken = watch(new RenewalHarness().hold(1, { what: session(1) }))
+    t.same(broken.pass(1000).respond(listing('broken')).killedAt, [1000])
     t.same(
-      broken.told.map(({ kind }) => kind),
+      broken.messages.map(({ kind }) => kind),
       ['renewed', 'lost'],
     )
 
-    const revoked = watch(new Scene().hold(1, { what: session(1) }))
-    revoked.pass(1000).answer(listing('revoked')).pass(1000).answer(listing('revoked')).pass(1000)
+    const revoked = watch(new RenewalHarness().hold(1, { what: session(1) }))
+    revoked.pass(1000).respond(listing('revoked')).pass(1000).respond(listing('revoked')).pass(1000)
     t.same([revoked.killedAt, revoked.lost], [[2975], [2]])
   },
 )
 
 t.test('a lock that is registered after the renewal that listed it also gets the old deadline', async (t) => {
-  const scene = new Scene()
+  const scene = new RenewalHarness()
     .hold(1, { what: session(1) })
     .pass(1000)
-    .answer(listing('revoked'))
+    .respond(listing('revoked'))
   t.same(watch(scene).pass(2000).killedAt, [2975])
 })
 
@@ -43,15 +43,15 @@ t.test('H73 a response that comes after the deadline does not revive a session t
     [0, []],
     [1, [1]],
   ] as const) {
-    const scene = new Scene().hold(1, { what: session(1) }).pass(1000)
+    const scene = new RenewalHarness().hold(1, { what: session(1) }).pass(1000)
     // The process is paused, and reads the response before any timer fires.
     scene.now = 3100
-    t.same(scene.answer(renewal({ lost })).lost, expected)
+    t.same(scene.respond(renewal({ lost })).lost, expected)
   }
 })
 
 t.test('a hint makes only the leases that it names due', async (t) => {
-  const scene = new Scene()
+  const scene = new RenewalHarness()
     .hold(1)
     .hold(2)
     .hold(3, { what: session(3) })

@@ -7,7 +7,7 @@ import { createServer } from 'node:http'
 import { join } from 'node:path'
 import { inspect } from 'node:util'
 import { createKey } from '../../../src/access/keys.ts'
-import { Exchanges, processParts } from '../../../src/client/calls/exchanges.ts'
+import { Transports, systemTransportDeps } from '../../../src/client/calls/exchanges.ts'
 import { LockClient } from '../../../src/client/lock-client.ts'
 import { Credentials, resolveCredentials } from '../../../src/client/shared/credentials.ts'
 import type { CredentialOptions } from '../../../src/client/shared/credentials.ts'
@@ -21,13 +21,13 @@ const { key } = createKey()
 const endpoints: readonly string[] = []
 
 function getWith(t: Test, options: CredentialOptions) {
-  const exchanges = new Exchanges(processParts(resolveCredentials(options, {})))
+  const exchanges = new Transports(systemTransportDeps(resolveCredentials(options, {})))
   t.teardown(() => exchanges.close())
   return (endpoint: string) => exchanges.exchange({ endpoint, method: 'GET', path: '/', timeoutMs: 30_000 })
 }
 
 t.test('keys are read in common file encodings, and errors never contain the key', async (t) => {
-  const folder = t.testdir({
+  const directory = t.testdir({
     unix: `${key}\n`,
     windows: Buffer.from(`\ufeff${key}\r\n`, 'utf16le'),
     two: `${key}\n${key}\n`,
@@ -36,7 +36,7 @@ t.test('keys are read in common file encodings, and errors never contain the key
   const keyFrom = (variables: NodeJS.ProcessEnv, options = {}) =>
     new Credentials(resolveCredentials({ endpoints, ...options }, variables)).key()
   for (const file of ['unix', 'windows'])
-    t.equal(keyFrom({ HOLDFAST_KEY: '', HOLDFAST_KEY_FILE: join(folder, file) }), key)
+    t.equal(keyFrom({ HOLDFAST_KEY: '', HOLDFAST_KEY_FILE: join(directory, file) }), key)
   t.equal(keyFrom({ HOLDFAST_KEY: `${key}\r\n` }), key)
   t.equal(keyFrom({ HOLDFAST_KEY_FILE: 'missing' }, { key }), key, 'an option goes before both variables')
   const mistakes: [NodeJS.ProcessEnv, RegExp][] = [
@@ -44,23 +44,23 @@ t.test('keys are read in common file encodings, and errors never contain the key
     [{ HOLDFAST_KEY: key, HOLDFAST_KEY_FILE: 'a' }, /together with HOLDFAST_KEY_FILE$/],
     [{ HOLDFAST_KEY_FILE: key }, /FILE: must be the name of a file, not its content$/],
     [{ HOLDFAST_KEY_FILE: 'missing' }, /missing cannot be read \(ENOENT\)$/],
-    [{ HOLDFAST_KEY_FILE: join(folder, 'two') }, /two must contain one access key/],
-    [{ HOLDFAST_CA_FILE: join(folder, 'empty') }, /must contain certificates/],
+    [{ HOLDFAST_KEY_FILE: join(directory, 'two') }, /two must contain one access key/],
+    [{ HOLDFAST_CA_FILE: join(directory, 'empty') }, /must contain certificates/],
   ]
   for (const [variables, message] of mistakes) t.throws(() => keyFrom(variables), { code: 'invalid_option', message })
-  const kept = new Credentials(resolveCredentials({ endpoints, keyFile: join(folder, 'unix') }))
-  rmSync(join(folder, 'unix'))
+  const kept = new Credentials(resolveCredentials({ endpoints, keyFile: join(directory, 'unix') }))
+  rmSync(join(directory, 'unix'))
   t.equal(kept.key(0), key, 'a file that is being replaced costs nothing')
 })
 
 t.test('the key goes to endpoints, and to other addresses only if their certificate is valid', async (t) => {
   const ca = await authority()
   const caFile = join(t.testdir({ ca: ca.certificate }), 'ca')
-  const heard: unknown[] = []
+  const received: unknown[] = []
   const serve = async (own: typeof ca | null): Promise<string> => {
     const server = own === null ? createServer() : createTlsServer({ cert: own.certificate, key: own.key })
     server.on('request', ({ headers }, answer) => {
-      heard.push(headers.authorization)
+      received.push(headers.authorization)
       answer.writeHead(204).end()
     })
     await once(server.listen(0, '127.0.0.1'), 'listening')
@@ -70,7 +70,7 @@ t.test('the key goes to endpoints, and to other addresses only if their certific
   const named = await serve(null)
   const get = getWith(t, { endpoints: [named], key, caFile })
   const here = ['127.0.0.1']
-  const strangers: [string, RegExp][] = [
+  const untrusted: [string, RegExp][] = [
     [await serve(null), /not asked, because the key goes only to endpoints/],
     [await serve(await certificate(ca, here, days(-9, -1))), /its certificate has expired/],
     [await serve(await certificate(ca, here, days(1, 9))), /not valid yet/],
@@ -79,11 +79,11 @@ t.test('the key goes to endpoints, and to other addresses only if their certific
     [await serve(await authority('self')), /self-signed|not meant for this end/],
     [named.replace('http', 'https'), /does this node speak http/],
   ]
-  for (const [url, message] of strangers) await t.rejects(get(url), { kind: 'refused', message })
-  t.same(heard, [])
+  for (const [url, message] of untrusted) await t.rejects(get(url), { kind: 'refused', message })
+  t.same(received, [])
   await get(named)
   await get(await serve(await certificate(ca, here)))
-  t.same(heard, [`Bearer ${key}`, `Bearer ${key}`])
+  t.same(received, [`Bearer ${key}`, `Bearer ${key}`])
 })
 
 t.test('rotating the key, certificate and CA affects neither a held lock nor a waiting call', async (t) => {
@@ -110,7 +110,7 @@ t.test('rotating the key, certificate and CA affects neither a held lock nor a w
   t.notMatch(inspect([client, held], { depth: null, showHidden: true }), keys.ann)
 
   await issue('new')
-  await tls.setup.credentials.look()
+  await tls.setup.credentials.reload()
   writeFileSync(keyFile, addKey('ann'))
   revoke('ann')
   const deadline = (): number => performance.now() + held.remainingMs()

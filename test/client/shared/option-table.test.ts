@@ -6,7 +6,7 @@ import type { RenewalOptions } from '../../../src/client/renewal/lease-manager.t
 import type { CallName, OptionName } from '../../../src/client/shared/option-table.ts'
 import { ManualLeaseManager } from '../../support/client/client-world.ts'
 import { granted, problem, VirtualEnvironment } from '../../support/client/virtual-environment.ts'
-import type { Scripted, Sent } from '../../support/client/virtual-environment.ts'
+import type { ScriptedResult, SentRequest } from '../../support/client/virtual-environment.ts'
 
 const endpoints = ['http://a:7100']
 const warnings: string[] = []
@@ -110,7 +110,7 @@ const calls: Record<CallName, (client: LockClient, options: {}) => unknown> = {
 }
 
 /** Scripts the node. Requests whose result does not matter to the test get a final error. */
-function respond(request: Sent, isBusy: boolean): Scripted {
+function respond(request: SentRequest, isBusy: boolean): ScriptedResult {
   const { path, method, fields } = request
   const grant = { lock: 'x', token: 1, ttlMs: 30_000, validForMs: 29_900 }
   if (path.endsWith('/acquire')) {

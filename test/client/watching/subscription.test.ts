@@ -4,7 +4,7 @@ import { ByteStream } from '../../../src/client/calls/byte-stream.ts'
 import { HoldfastError } from '../../../src/client/shared/errors.ts'
 import { Stopper } from '../../../src/client/shared/stop-signal.ts'
 import { Subscription } from '../../../src/client/watching/subscription.ts'
-import type { SubscriptionParts } from '../../../src/client/watching/subscription.ts'
+import type { SubscriptionDeps } from '../../../src/client/watching/subscription.ts'
 import type { WatchTarget } from '../../../src/client/shared/event-types.ts'
 
 const notFound = new HoldfastError('not_found', '', { details: { status: 404 } })
@@ -15,7 +15,7 @@ async function follow(watched: WatchTarget, answers: (string | Error)[]): Promis
   const story: string[] = []
   const signal = new Stopper()
   let polls = 0
-  const parts: SubscriptionParts = {
+  const parts: SubscriptionDeps = {
     environment: {
       random: () => 0,
       setTimer: (_delayMs, fire) => {

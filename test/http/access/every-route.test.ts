@@ -1,7 +1,7 @@
 // Walks the OpenAPI document, so that a route which is added later is tried here without anybody thinking of it.
 import t from 'tap'
-import { rightNames } from '../../../src/access/rights.ts'
-import type { Right } from '../../../src/access/rights.ts'
+import { permissionNames } from '../../../src/access/rights.ts'
+import type { Permission } from '../../../src/access/rights.ts'
 import { eventually } from '../calling.ts'
 import type { Asked } from '../calling.ts'
 import { LineClient } from '../mux/line-client.ts'
@@ -20,7 +20,7 @@ interface Schema {
 
 interface Operation {
   readonly operationId: string
-  readonly 'x-right'?: Right
+  readonly 'x-right'?: Permission
   readonly requestBody?: { readonly content: Readonly<Record<string, { readonly schema: Schema }>> }
 }
 
@@ -67,7 +67,7 @@ t.test(
   async (t) => {
     for (const { operationId, right, template, method, path, body } of routes) {
       if (right === undefined) continue
-      const below = rightNames[rightNames.indexOf(right) - 1] ?? 'nothing'
+      const below = permissionNames[permissionNames.indexOf(right) - 1] ?? 'nothing'
       t.equal((await cluster.using(null).call(method, path, body)).body.code, 'unauthenticated', operationId)
       t.equal((await cluster.as(below).call(method, path, body)).body.code, 'forbidden', operationId)
       t.match(cluster.acts.at(-1), { identity: below, act: operationId, outcome: 'forbidden' })

@@ -125,7 +125,7 @@ t.test('what was taken without an identity is kept and ended without one, and no
   isProblem(t, await stranger.lock('acquire', 'new', { session }), 'unauthenticated')
   isProblem(t, await stranger.lock('release', 'team/x', { token: owned }), 'not_owner')
   await stranger.call('DELETE', `/v1/locks/x/requests/${requestId}`)
-  t.equal(node.replica?.lock.remembered.count, 0, 'strangers leave nothing behind')
+  t.equal(node.replica?.lock.tombstones.count, 0, 'strangers leave nothing behind')
   t.equal((await stranger.lock('release', 'old', { token })).status, 200)
   t.equal((await stranger.call('DELETE', `/v1/sessions/${session}`)).status, 204)
   isProblem(t, await stranger.lock('release', 'team/x', { token: owned }), 'unauthenticated')

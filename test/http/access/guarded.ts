@@ -28,7 +28,7 @@ export async function startGuarded<Name extends string>(
     keys[name] = key
     identities[name] = { ...given[name], keys: [hashed] }
   }
-  const access = new Access(mode, { identities, issuers }, { folder: '.', now, report: () => {} })
+  const access = new Access(mode, { identities, issuers }, { directory: '.', now, report: () => {} })
   const acts: AuditEvent[] = []
   const node = createNode()
   const app = await serve(node, undefined, null, { access, tls, audit: (line) => void acts.push(JSON.parse(line)) })
@@ -54,7 +54,7 @@ export async function startGuarded<Name extends string>(
   }
   const change = (name: Name, changed: IdentityEntry): void => {
     identities[name] = { ...identities[name], ...changed }
-    access.use({ identities, issuers })
+    access.update({ identities, issuers })
   }
   return {
     ...{ app, node, access, acts, keys, using, change },

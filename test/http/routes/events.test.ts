@@ -3,7 +3,7 @@ import type { Test } from 'tap'
 import { get as httpGet } from 'node:http'
 import type { IncomingMessage } from 'node:http'
 import { listenersMax } from '../../../src/node/events/feed.ts'
-import { Ear, Station } from '../../node/events/station.ts'
+import { TestListener, FeedHarness } from '../../node/events/station.ts'
 import { acquire, ask, eventually, get, isProblem, lockPath, post, release, tokenOf } from '../calling.ts'
 import { LineClient } from '../mux/line-client.ts'
 import { serveReplica, startOneMember } from '../one-member.ts'
@@ -99,7 +99,7 @@ t.test('H61 a cursor that lies or is of another cluster is refused', async (t) =
 })
 
 t.test('H61 a node judges a cursor only when it has applied what is committed', async (t) => {
-  const station = new Station()
+  const station = new FeedHarness()
   const behind = await serveReplica({
     events: station.feed,
     read: (request) => {
@@ -131,7 +131,7 @@ t.test('a selection that makes no sense is refused', async (t) => {
 t.test('a node takes only so many listeners, and forgets those that hang up', async (t) => {
   await nobodyListens()
   const interest = { selection: { prefix: 'none' }, after: null, withState: false }
-  const crowd = Array.from({ length: listenersMax }, () => node.replica?.events.listen(interest, new Ear()))
+  const crowd = Array.from({ length: listenersMax }, () => node.replica?.events.listen(interest, new TestListener()))
   isProblem(t, await get(app, '/v1/events'), 'overloaded')
   t.match((await get(app, '/metrics')).text, `holdfast_listeners ${listenersMax}`)
   const asEventSource = (url: string, headers = {}) =>

@@ -1,6 +1,6 @@
 // Lists of locks that are narrowed to one kind.
 import t from 'tap'
-import { searchedMax } from '../../../src/lockfsm/search-views.ts'
+import { locksScannedMax } from '../../../src/lockfsm/search-views.ts'
 import { acquire, ask, get, isProblem, lockPath, openSession, post, tokenOf } from '../calling.ts'
 import { startOneMember } from '../one-member.ts'
 
@@ -44,7 +44,7 @@ t.test('elections are locks whose holders proclaim a value', async (t) => {
 t.test('a page looks through only so many locks, and the next goes on from there', async (t) => {
   const takeGroup = (_: unknown, group: number): Promise<unknown> =>
     post(app, '/v1/locks/acquire', { ttlMs, locks: Array.from({ length: 50 }, (_, n) => `m/${group}/${n}`) })
-  await Promise.all(Array.from({ length: searchedMax / 50 }, takeGroup))
+  await Promise.all(Array.from({ length: locksScannedMax / 50 }, takeGroup))
   t.same(await pages('only=elections'), [[], ['z/leads']])
 })
 

@@ -23,7 +23,7 @@ t.test('a new cluster of new programs has the newest version, and there is nothi
 
 t.test('an operator is told which member stands against an upgrade, and what to do about it', async (t) => {
   const n3 = asNodeId('n3')
-  const old = { release: '0.1.0', knows: asClusterVersion(1) }
+  const old = { release: '0.1.0', maxVersion: asClusterVersion(1) }
   const cases: readonly (readonly [FinalizeResult, code: ErrorCode, detail: RegExp])[] = [
     [
       { kind: 'missing', member: n3, program: old, isConnected: true },
@@ -31,7 +31,7 @@ t.test('an operator is told which member stands against an upgrade, and what to 
       /n3 runs Holdfast 0\.1\.0/,
     ],
     [
-      { kind: 'missing', member: n3, program: { release: '0.2.0', knows: newestClusterVersion }, isConnected: true },
+      { kind: 'missing', member: n3, program: { release: '0.2.0', maxVersion: newestClusterVersion }, isConnected: true },
       'upgrade_incomplete',
       /n3 runs Holdfast 0\.2\.0: only members that are gone for good can be named in `without`/,
     ],

@@ -63,9 +63,9 @@ t.test('tombstones in expired buckets are not loaded', async (t) => {
   table.at(15_000)
   table.release(table.hold().token)
   const { loaded } = load(table, { seed: 1, oldestBucket: 1 })
-  t.equal(loaded.remembered.count, 1)
+  t.equal(loaded.tombstones.count, 1)
   t.same(
-    loaded.remembered.buckets.map(({ number }) => number),
+    loaded.tombstones.buckets.map(({ number }) => number),
     [1],
   )
 })

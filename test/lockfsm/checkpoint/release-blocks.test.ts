@@ -6,7 +6,7 @@ import { asClusterTime, asSessionId, asToken } from '../../../src/base/ids.ts'
 import { apply } from '../../../src/lockfsm/apply.ts'
 import type { TableEntry } from '../../../src/lockfsm/apply.ts'
 import { checkState } from '../../../src/lockfsm/invariants.ts'
-import { blockReleases } from '../../../src/lockfsm/memory/releases.ts'
+import { releasesPerBlock } from '../../../src/lockfsm/memory/releases.ts'
 import { createState, defaultLimits } from '../../../src/lockfsm/state/state.ts'
 import type { LockState } from '../../../src/lockfsm/state/state.ts'
 import { newestClusterVersion } from '../../../src/lockfsm/state/version.ts'
@@ -52,7 +52,7 @@ const everything = 1_000_000
 const anyCount = fc.constantFrom(0, 0, 2, 3, everything)
 const anyStep = fc.record({
   movedMs: fc.constantFrom(0, 0, 0, 100, 5_000, 30_000, 70_000),
-  releases: fc.oneof(fc.nat(3), fc.nat(2 * blockReleases)),
+  releases: fc.oneof(fc.nat(3), fc.nat(2 * releasesPerBlock)),
   ofSession: fc.boolean(),
   /** Whether the session then ends and a new one is opened. */
   endsSession: fc.boolean(),
@@ -107,12 +107,12 @@ t.test('S7 members have the same blocks, whichever checkpoints they made and loa
       checkState(state)
       if (sortedRecords(state).join() !== sortedRecords(reference.state).join()) throw new Error('the records differ')
     }
-    for (const bucket of one.state.remembered.buckets) blocks = Math.max(blocks, bucket.blocks.length)
+    for (const bucket of one.state.tombstones.buckets) blocks = Math.max(blocks, bucket.blocks.length)
   }
   // Random histories do not always fill several blocks within ten seconds.
   const full: Omit<Step, 'reads' | 'restart'> = {
     movedMs: 0,
-    releases: 2 * blockReleases,
+    releases: 2 * releasesPerBlock,
     ofSession: true,
     endsSession: false,
     isRaise: true,

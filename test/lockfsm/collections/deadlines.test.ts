@@ -1,13 +1,13 @@
 import t from 'tap'
 import { fc } from '../../support/fast-check.ts'
 import { asClusterTime, asSequence } from '../../../src/base/ids.ts'
-import { createDeadlines, firstDue, schedule, unschedule } from '../../../src/lockfsm/collections/deadlines.ts'
-import type { Deadlines, Timed } from '../../../src/lockfsm/collections/deadlines.ts'
+import { createDeadlineHeap, firstDue, schedule, unschedule } from '../../../src/lockfsm/collections/deadlines.ts'
+import type { DeadlineHeap, HeapItem } from '../../../src/lockfsm/collections/deadlines.ts'
 
-const items = (count: number): Timed[] =>
+const items = (count: number): HeapItem[] =>
   Array.from({ length: count }, (_, index) => ({ sequence: asSequence(index + 1), heapPosition: null }))
 
-function drain(heap: Deadlines<Timed>): number[] {
+function drain(heap: DeadlineHeap<HeapItem>): number[] {
   const order: number[] = []
   for (;;) {
     const next = firstDue(heap, asClusterTime(Number.MAX_SAFE_INTEGER))
@@ -21,9 +21,9 @@ t.test('items come out by time, then by sequence, whatever was moved or removed 
   const step = fc.record({ index: fc.nat(19), time: fc.option(fc.nat(9), { nil: null }) })
   fc.assert(
     fc.property(fc.array(step, { maxLength: 200 }), (steps) => {
-      const heap = createDeadlines<Timed>()
+      const heap = createDeadlineHeap<HeapItem>()
       const all = items(20)
-      const expected = new Map<Timed, number>()
+      const expected = new Map<HeapItem, number>()
       for (const { index, time } of steps) {
         const item = all[index]
         if (item === undefined) throw new Error('the index lies inside')
@@ -49,7 +49,7 @@ t.test('items come out by time, then by sequence, whatever was moved or removed 
 })
 
 t.test('an item is due exactly at its time, not a millisecond before', async (t) => {
-  const heap = createDeadlines<Timed>()
+  const heap = createDeadlineHeap<HeapItem>()
   const [item] = items(1)
   if (item === undefined) throw new Error('there is one')
   schedule(heap, item, asClusterTime(100))
@@ -58,7 +58,7 @@ t.test('an item is due exactly at its time, not a millisecond before', async (t)
 })
 
 t.test('equally many insertions and removals leave nothing behind', async (t) => {
-  const heap = createDeadlines<Timed>()
+  const heap = createDeadlineHeap<HeapItem>()
   const [stays, ...others] = items(100)
   if (stays === undefined) throw new Error('there are many')
   schedule(heap, stays, asClusterTime(1))

@@ -1,10 +1,10 @@
 import t from 'tap'
 import { fc } from '../../support/fast-check.ts'
-import { createSorted, insertSorted, removeSorted, sortedFrom } from '../../../src/lockfsm/collections/sorted.ts'
-import type { Sorted } from '../../../src/lockfsm/collections/sorted.ts'
+import { createLazySortedSet, insertSorted, removeSorted, sortedFrom } from '../../../src/lockfsm/collections/sorted.ts'
+import type { LazySortedSet } from '../../../src/lockfsm/collections/sorted.ts'
 
-const numbers = (): Sorted<number> => createSorted<number>((a, b) => a < b)
-const listed = (sorted: Sorted<number>, from = -Infinity): number[] => [...sortedFrom(sorted, (item) => item < from)]
+const numbers = (): LazySortedSet<number> => createLazySortedSet<number>((a, b) => a < b)
+const listed = (sorted: LazySortedSet<number>, from = -Infinity): number[] => [...sortedFrom(sorted, (item) => item < from)]
 
 t.test('an index lists exactly what was inserted and not removed, in order, from any starting point', async (t) => {
   fc.assert(

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { asClusterTime, asNodeId, asProcessEpoch } from '../../../src/base/ids.ts'
-import { durationMs } from '../../../src/lockfsm/rules/admission.ts'
+import { clampDurationMs } from '../../../src/lockfsm/rules/admission.ts'
 import { Table, openSession, sortedRecords } from '../table.ts'
 
 t.test('H20 a command is ignored without an outcome if one with a higher number was applied before it', async (t) => {
@@ -86,10 +86,10 @@ t.test('H16 no other command can be too old: a node that starts at time 0 still 
 })
 
 t.test('B107 durations outside their range are clamped to it', async (t) => {
-  t.equal(durationMs(1_500), 1_500)
-  t.equal(durationMs(0.5), 0)
-  for (const none of [0, -0, -1, -Infinity, NaN]) t.equal(durationMs(none), 0)
-  for (const much of [86_400_001, 2 ** 53, Infinity]) t.equal(durationMs(much), 86_400_000)
+  t.equal(clampDurationMs(1_500), 1_500)
+  t.equal(clampDurationMs(0.5), 0)
+  for (const none of [0, -0, -1, -Infinity, NaN]) t.equal(clampDurationMs(none), 0)
+  for (const much of [86_400_001, 2 ** 53, Infinity]) t.equal(clampDurationMs(much), 86_400_000)
 })
 
 t.test('B107 a session with a zero, negative or NaN TTL ends at the next entry and does no harm', async (t) => {

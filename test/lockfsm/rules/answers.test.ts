@@ -42,8 +42,8 @@ t.test('H8 validForMs is measured from the entry of each attempt, however long t
   table.at(60_000)
   table.release(token)
   const until = 60_000 + 30_000
-  t.match(table.answer(early), { kind: 'granted', ttlMs: 30_000, validForMs: valid(until, 0) })
-  t.match(table.answer(later), { kind: 'granted', ttlMs: 30_000, validForMs: valid(until, 50_000) })
+  t.match(table.lastResult(early), { kind: 'granted', ttlMs: 30_000, validForMs: valid(until, 0) })
+  t.match(table.lastResult(later), { kind: 'granted', ttlMs: 30_000, validForMs: valid(until, 50_000) })
 })
 
 t.test('a grant of a session is valid for as long as the session is at that moment', async (t) => {
@@ -64,7 +64,7 @@ t.test('a poll that times out reports the current queue position and length', as
   )
   table.at(3_000)
   t.same(
-    calls.map((call) => table.answer(call)),
+    calls.map((call) => table.lastResult(call)),
     ['a', 'b', 'c'].map((requestId, index) => ({
       kind: 'stillWaiting',
       lock: 'x',
@@ -103,7 +103,7 @@ t.test('a rejection reports the holders, and the queue length without the reject
     queueLength: 2,
   })
   table.at(6_000)
-  t.same(table.answer(waiting), {
+  t.same(table.lastResult(waiting), {
     kind: 'refused',
     code: 'wait_timeout',
     requestId: 'impatient',

@@ -17,7 +17,7 @@ t.test('a grant is delivered to every attempt of the request', async (t) => {
     ['queued', 'queued', 'queued'],
   )
   table.release(token)
-  for (const call of calls) t.match(table.answer(call), { kind: 'granted', token: token + 1, requestId: 'one' })
+  for (const call of calls) t.match(table.lastResult(call), { kind: 'granted', token: token + 1, requestId: 'one' })
 })
 
 t.test('a retry of a granted request returns at once with the same token and its own validForMs', async (t) => {
@@ -34,7 +34,7 @@ t.test('a ninth waiting attempt is rejected and changes nothing', async (t) => {
   const ninth = table.acquire({ session, requestId: 'one', waitMs: 9_000 })
   t.same(ninth.result, { kind: 'refused', code: 'quota_exceeded', limit: 'attempts', max: 8 })
   table.at(1_000)
-  for (const call of calls) t.match(table.answer(call), { code: 'wait_timeout' })
+  for (const call of calls) t.match(table.lastResult(call), { code: 'wait_timeout' })
   t.same(table.queue(), [])
   table.release(token)
 })
@@ -57,10 +57,10 @@ t.test('an attempt leaves exactly at the end of its pollMs, and the request keep
   const call = table.acquire({ session, requestId: 'one', waitMs: 60_000, pollMs: 5_000 })
   t.same(table.at(4_999), [])
   table.at(5_000)
-  t.match(table.answer(call), { kind: 'stillWaiting', position: 1 })
+  t.match(table.lastResult(call), { kind: 'stillWaiting', position: 1 })
   t.same(table.queue(), ['one'])
   table.release(token)
-  t.same(table.answers(call).length, 2, 'it has had its answer, so it is not told of the grant')
+  t.same(table.results(call).length, 2, 'it has had its answer, so it is not told of the grant')
   t.match(table.acquire({ session, requestId: 'one', waitMs: 60_000 }).result, { kind: 'granted' })
 })
 
@@ -70,8 +70,8 @@ t.test('if the wait and the poll time out together, the result is wait_timeout',
     const call = table.acquire({ session, waitMs: 5_000, pollMs: 5_000 })
     const sessionless = table.acquire({ waitMs: 5_000 })
     table.at(at)
-    t.match(table.answer(call), { code: 'wait_timeout' })
-    t.match(table.answer(sessionless), { code: 'wait_timeout' })
+    t.match(table.lastResult(call), { code: 'wait_timeout' })
+    t.match(table.lastResult(sessionless), { code: 'wait_timeout' })
   }
 })
 
@@ -80,11 +80,11 @@ t.test('without a session each call keeps its own waitMs, even if a later one ex
   const short = table.acquire({ requestId: 'one', waitMs: 1_000, pollMs: 50_000 })
   const long = table.acquire({ requestId: 'one', waitMs: 3_000, pollMs: 0 })
   table.at(1_000)
-  t.same(table.answer(short), { kind: 'detached', requestId: 'one' })
+  t.same(table.lastResult(short), { kind: 'detached', requestId: 'one' })
   table.at(2_999)
-  t.equal(table.answer(long).kind, 'queued')
+  t.equal(table.lastResult(long).kind, 'queued')
   table.at(3_000)
-  t.match(table.answer(long), { code: 'wait_timeout' })
+  t.match(table.lastResult(long), { code: 'wait_timeout' })
 })
 
 t.test('a wait ends at the latest deadline of its attempts', async (t) => {
@@ -116,7 +116,7 @@ t.test('with a session, a retry that does not wait for the lock still uses its p
   const repeat = table.acquire({ session, requestId: 'one', waitMs: 0, pollMs: 2_000 })
   t.equal(repeat.result.kind, 'queued')
   table.at(2_000)
-  t.match(table.answer(repeat), { kind: 'stillWaiting' })
+  t.match(table.lastResult(repeat), { kind: 'stillWaiting' })
 })
 
 t.test('an acquire with a session and a pollMs of 0 is queued and returns at once', async (t) => {
@@ -136,9 +136,9 @@ t.test(
     const without = table.acquire({ requestId: 'lost', waitMs: 50_000, node: 'n2' })
     const other = table.acquire({ requestId: 'other', waitMs: 50_000, node: 'n3' })
     table.nodeLost('n2', 1)
-    t.match(table.answer(withSession), { kind: 'stillWaiting', position: 1, queueLength: 3 })
-    t.same(table.answer(without), { kind: 'detached', requestId: 'lost' })
-    t.equal(table.answer(other).kind, 'queued')
+    t.match(table.lastResult(withSession), { kind: 'stillWaiting', position: 1, queueLength: 3 })
+    t.same(table.lastResult(without), { kind: 'detached', requestId: 'lost' })
+    t.equal(table.lastResult(other).kind, 'queued')
     table.at(2_000)
     t.same(table.queue(), ['kept', 'other'])
   },
@@ -150,7 +150,7 @@ t.test('B104 a nodeLost for an earlier epoch does not affect a later one', async
   table.restart('n2')
   const call = table.acquire({ requestId: 'new-life', waitMs: 50_000, node: 'n2' })
   table.nodeLost('n2', 1)
-  t.equal(table.answer(call).kind, 'queued')
+  t.equal(table.lastResult(call).kind, 'queued')
   table.at(10_000)
   t.same(table.queue(), ['new-life'])
 })
@@ -160,8 +160,8 @@ t.test('B104 a nodeLost that is applied late removes nothing that its node sent 
   const before = table.acquire({ requestId: 'before', waitMs: 50_000, node: 'n2' })
   const after = table.acquire({ requestId: 'after', waitMs: 50_000, node: 'n2' })
   table.nodeLost('n2', 1, { number: before.commandId.number })
-  t.equal(table.answer(before).kind, 'detached')
-  t.equal(table.answer(after).kind, 'queued')
+  t.equal(table.lastResult(before).kind, 'detached')
+  t.equal(table.lastResult(after).kind, 'queued')
   table.at(10_000)
   t.same(table.queue(), ['after'])
 })
@@ -172,7 +172,7 @@ t.test('nodeLost removes the attempts of earlier epochs, whatever their numbers'
   table.acquire({ lock: 'z', node: 'n2' })
   const call = table.acquire({ requestId: 'old-life', waitMs: 50_000, node: 'n2' })
   table.nodeLost('n2', 2, { number: 1 })
-  t.equal(table.answer(call).kind, 'detached')
+  t.equal(table.lastResult(call).kind, 'detached')
 })
 
 t.test('a lost node keeps the grants that it was given', async (t) => {
@@ -198,7 +198,7 @@ t.test(
     t.same(table.queue(), [])
     table.release(token)
     t.equal(table.acquire({ requestId: 'one' }).result.kind, 'granted')
-    t.equal(table.answers(call).length, 1, 'a withdrawn attempt is not answered')
+    t.equal(table.results(call).length, 1, 'a withdrawn attempt is not answered')
   },
 )
 

@@ -59,7 +59,7 @@ t.test('a full table rejects new records, while retries, renewals, releases, que
   t.match(table.renew(session), { renewals: [{ ttlMs: 30_000 }] })
   t.match(table.cancel('last'), { state: 'withdrawn' })
   t.match(table.release(token), { kind: 'released' })
-  t.match(table.answer(waiter), { kind: 'granted' })
+  t.match(table.lastResult(waiter), { kind: 'granted' })
   table.at(30_000)
   t.equal(table.holder(), null)
   t.equal(nextDeadline(table.state), 70_000, 'time goes on until ended requests are forgotten')

@@ -18,7 +18,7 @@ t.test('a released request has tombstones by id and by token, which count once t
   const table = new Table()
   table.release(table.hold().token)
   t.same(memoryOf(table), ['releasedToken', 'rememberedRequest released'])
-  t.equal(table.state.remembered.count, 1)
+  t.equal(table.state.tombstones.count, 1)
 })
 
 t.test('an expired grant has a tombstone by id, and a longer-lived record by token', async (t) => {
@@ -50,10 +50,10 @@ t.test(
     table.cancel('never', { session })
     table.at(30_000)
     table.hold({ lock: 'c', session })
-    t.equal(table.state.remembered.count, 3)
+    t.equal(table.state.tombstones.count, 3)
     table.close(session)
     t.same(memoryOf(table), ['endedToken', 'endedToken', 'releasedToken', 'rememberedOpening'])
-    t.equal(table.state.remembered.count, 2)
+    t.equal(table.state.tombstones.count, 2)
   },
 )
 

@@ -24,9 +24,9 @@ t.test('an entry emits the events of its changes in order', async (t) => {
 })
 
 t.test('an event describes a holder as a rejection does', async (t) => {
-  for (const terms of [{}, { mode: 'shared' }, { limit: 3, maxHoldMs: 500 }, { once: 'monday' }] as const) {
+  for (const options of [{}, { mode: 'shared' }, { limit: 3, maxHoldMs: 500 }, { once: 'monday' }] as const) {
     const table = new Table()
-    table.hold({ session: table.open(), owner: 'me', metadata: '{}', ...terms })
+    table.hold({ session: table.open(), owner: 'me', metadata: '{}', ...options })
     const shown = eventsOf(table.state).map((event) => 'holder' in event && event.holder)
     const { result } = table.acquire()
     t.strictSame(shown, 'holders' in result && result.holders)

@@ -21,7 +21,7 @@ t.test('sessions, grants and waits end exactly at their deadline, not a millisec
   t.match([table.holder('of-session'), table.holder('own')], [1, 2])
   table.at(10_000)
   t.match([table.holder('of-session'), table.holder('own')], [null, null])
-  t.match(table.answer(wait), { code: 'wait_timeout' })
+  t.match(table.lastResult(wait), { code: 'wait_timeout' })
   t.equal(table.state.sessions.size, 0)
 })
 
@@ -60,13 +60,13 @@ t.test('H6 no lock is granted to a session that ends in the same entry', async (
   const second = table.acquire({ session: dying, waitMs: 5_000 })
   const third = table.acquire({ waitMs: 5_000 })
   table.at(102)
-  t.match(table.answer(second), { code: 'session_ended' })
+  t.match(table.lastResult(second), { code: 'session_ended' })
   t.same(
-    table.answers(second).map(({ kind }) => kind),
+    table.results(second).map(({ kind }) => kind),
     ['queued', 'refused'],
     'it was never granted in between',
   )
-  t.match(table.answer(third), { kind: 'granted', token: 2 })
+  t.match(table.lastResult(third), { kind: 'granted', token: 2 })
 })
 
 t.test('H6 a wait that is due ends before it could get a lock that becomes free in the same entry', async (t) => {
@@ -75,8 +75,8 @@ t.test('H6 a wait that is due ends before it could get a lock that becomes free 
   const due = table.acquire({ waitMs: 101 })
   const next = table.acquire({ waitMs: 5_000 })
   table.at(101)
-  t.match(table.answer(due), { code: 'wait_timeout', holders: [] })
-  t.match(table.answer(next), { kind: 'granted', token: 2 })
+  t.match(table.lastResult(due), { code: 'wait_timeout', holders: [] })
+  t.match(table.lastResult(next), { kind: 'granted', token: 2 })
 })
 
 t.test('when several locks become free, their queues are served in byte order of their names', async (t) => {
@@ -87,7 +87,7 @@ t.test('when several locks become free, their queues are served in byte order of
   const calls = names.map((lock) => ({ lock, call: table.acquire({ lock, waitMs: 5_000 }) }))
   table.at(1_000)
   const order = calls
-    .map(({ lock, call }) => ({ lock, token: tokenOf(table.answer(call)) }))
+    .map(({ lock, call }) => ({ lock, token: tokenOf(table.lastResult(call)) }))
     .sort((x, y) => x.token - y.token)
   t.same(
     order.map(({ lock }) => lock),
@@ -198,7 +198,7 @@ t.test(
       'a command that touches a lock frees it, and no waiter past its deadline gets it',
     )
     t.equal(table.state.sessions.size, 500)
-    t.match(table.answer(waits), { code: 'session_ended' })
+    t.match(table.lastResult(waits), { code: 'session_ended' })
     t.equal(table.holder(), null)
     table.entry(null, [])
     t.equal(table.state.sessions.size, 0)
@@ -235,12 +235,12 @@ t.test(
     const next = table.acquire({ lock: 'l0', waitMs: 50_000 })
     table.at(1_000)
     t.equal(table.holder('l0'), null)
-    t.equal(table.answer(due).kind, 'queued')
-    t.equal(table.answer(next).kind, 'queued')
+    t.equal(table.lastResult(due).kind, 'queued')
+    t.equal(table.lastResult(next).kind, 'queued')
     t.equal(nextDeadline(table.state), 1_000)
     table.entry(null, [])
-    t.match(table.answer(due), { code: 'wait_timeout' })
-    t.match(table.answer(next), { kind: 'granted' })
+    t.match(table.lastResult(due), { code: 'wait_timeout' })
+    t.match(table.lastResult(next), { kind: 'granted' })
   },
 )
 
@@ -255,8 +255,8 @@ t.test('a command on a free lock with expired waiters finds it granted to the ne
   const due = table.acquire({ lock: 'l0', waitMs: 1_000 })
   const next = table.acquire({ lock: 'l0', waitMs: 50_000 })
   const outcomes = table.entry(1_000, [table.numbered(table.acquireCommand({ lock: 'l0' }))])
-  t.match(table.answer(due), { code: 'wait_timeout' })
-  t.match(table.answer(next), { kind: 'granted', token: 10_001 })
+  t.match(table.lastResult(due), { code: 'wait_timeout' })
+  t.match(table.lastResult(next), { kind: 'granted', token: 10_001 })
   t.match(outcomes.at(-1)?.result, { code: 'lock_held', holders: [{ token: 10_001 }], queueLength: 0 })
 })
 
@@ -279,7 +279,7 @@ t.test('canceling a waiter also ends an expired holder of its lock, and the next
   }
   const outcomes = table.entry(1_000, [table.numbered(cancel)])
   t.match(outcomes.at(-1)?.result, { kind: 'requestCancelled', state: 'withdrawn' })
-  t.match(table.answer(next), { kind: 'granted' })
+  t.match(table.lastResult(next), { kind: 'granted' })
 })
 
 t.test('a retry finds its request granted even if the expired holder has not been removed yet', async (t) => {
@@ -295,7 +295,7 @@ t.test('a retry finds its request granted even if the expired holder has not bee
   const repeat = table.numbered(table.acquireCommand({ lock: 'late', requestId: 'waits', waitMs: 0 }))
   const outcomes = table.entry(1_000, [repeat])
   t.match(outcomes.at(-1), { to: repeat.commandId, result: { kind: 'granted', token: 10_002 } })
-  t.match(table.answer(first), { kind: 'granted', token: 10_002 })
+  t.match(table.lastResult(first), { kind: 'granted', token: 10_002 })
 })
 
 t.test('an attempt past its pollMs does not receive a grant, even if it has not been removed yet', async (t) => {
@@ -310,8 +310,8 @@ t.test('an attempt past its pollMs does not receive a grant, even if it has not 
   const polled = table.acquire({ lock: 'l0', session, requestId: 'one', waitMs: day, pollMs: 1_000 })
   const patient = table.acquire({ lock: 'l0', session, requestId: 'one', waitMs: day, pollMs: 5_000 })
   table.at(1_000)
-  t.match(table.answer(polled), { kind: 'stillWaiting', position: 1 })
-  t.match(table.answer(patient), { kind: 'granted', token: 10_001 })
+  t.match(table.lastResult(polled), { kind: 'stillWaiting', position: 1 })
+  t.match(table.lastResult(patient), { kind: 'granted', token: 10_001 })
 })
 
 t.test('a session that is due ends its waits, even those that are due themselves', async (t) => {
@@ -320,7 +320,7 @@ t.test('a session that is due ends its waits, even those that are due themselves
   const session = table.open(1_000)
   const polls = table.acquire({ session, waitMs: day, pollMs: 900 })
   table.at(1_000)
-  t.match(table.answer(polls), { code: 'session_ended' })
+  t.match(table.lastResult(polls), { code: 'session_ended' })
 })
 
 t.test('a grant that is reclaimed as its session ends is ended only once', async (t) => {

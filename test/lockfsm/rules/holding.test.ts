@@ -16,7 +16,7 @@ t.test('a grant ends at its maximum hold time, even if its session is alive or i
   t.ok(renewed.kind === 'grantRenewed' && renewed.validForMs < 5_000)
   table.renew(session)
   table.at(10_000)
-  t.match(table.answer(next), { kind: 'granted' })
+  t.match(table.lastResult(next), { kind: 'granted' })
   t.match(table.renewGrant(own.token, { lock: 'y' }), { code: 'token_stale', endedBy: 'max_hold' })
 })
 
@@ -31,11 +31,11 @@ t.test('a grant that ends without a release puts its lock in cooldown for its lo
     if (end === 'close') table.close(session)
     if (end === 'revoke') table.entry(5_000, [table.numbered({ kind: 'revokeSession', session: asSessionId(session) })])
     table.at(5_000)
-    t.match(table.answer(next), { kind: meanwhile }, end)
+    t.match(table.lastResult(next), { kind: meanwhile }, end)
     table.reload()
     table.at(19_999)
-    t.match(table.answer(next), { kind: meanwhile })
+    t.match(table.lastResult(next), { kind: meanwhile })
     table.at(20_000)
-    t.match(table.answer(next), { kind: 'granted' })
+    t.match(table.lastResult(next), { kind: 'granted' })
   }
 })

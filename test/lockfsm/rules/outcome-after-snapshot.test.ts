@@ -4,10 +4,10 @@ import { outcomeAfterSnapshot } from '../../../src/lockfsm/rules/outcome-after-s
 import type { Command } from '../../../src/lockfsm/state/command.ts'
 import type { LockState } from '../../../src/lockfsm/state/state.ts'
 import { openSession, Table } from '../table.ts'
-import type { Sent } from '../table.ts'
+import type { SentCommand } from '../table.ts'
 
 /** Reconstructs the result of `sent` from the state. Undefined if its kind of command does not support that. */
-function told(state: LockState, { commandId }: Pick<Sent, 'commandId'>, command: Command) {
+function told(state: LockState, { commandId }: Pick<SentCommand, 'commandId'>, command: Command) {
   return command.kind === 'acquire' || command.kind === 'openSession'
     ? outcomeAfterSnapshot(state, commandId, command)
     : undefined

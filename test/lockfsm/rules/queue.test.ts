@@ -9,10 +9,10 @@ t.test('waiters are served in the order of their sequence numbers, one per relea
     table.acquire(index === 1 ? { requestId, waitMs: 60_000, ttlMs: 60_000 } : { requestId, waitMs: 60_000, session }),
   )
   for (const [index, call] of calls.entries()) {
-    t.equal(table.answer(call).kind, 'queued')
+    t.equal(table.lastResult(call).kind, 'queued')
     table.release(token)
     token += 1
-    t.match(table.answer(call), { kind: 'granted', token })
+    t.match(table.lastResult(call), { kind: 'granted', token })
     t.equal(table.queue().length, 2 - index)
   }
 })
@@ -24,7 +24,7 @@ t.test('two requests of one session exclude each other', async (t) => {
   const second = table.acquire({ session, waitMs: 5_000 })
   t.equal(second.result.kind, 'queued')
   table.release(first.token)
-  t.match(table.answer(second), { kind: 'granted', token: first.token + 1 })
+  t.match(table.lastResult(second), { kind: 'granted', token: first.token + 1 })
 })
 
 t.test('a request that does not wait cannot overtake the queue', async (t) => {
@@ -44,9 +44,9 @@ t.test('B102 a waiter whose session has ended is not granted the lock when the h
   const dead = table.acquire({ session: dying, waitMs: 50_000 })
   const alive = table.acquire({ waitMs: 50_000 })
   table.at(5_000)
-  t.match(table.answer(dead), { code: 'session_ended', session: dying })
+  t.match(table.lastResult(dead), { code: 'session_ended', session: dying })
   table.release(token)
-  t.match(table.answer(alive), { kind: 'granted' })
+  t.match(table.lastResult(alive), { kind: 'granted' })
 })
 
 t.test('H26 a waiter is served as soon as the one ahead of it leaves, not only at the next release', async (t) => {
@@ -56,8 +56,8 @@ t.test('H26 a waiter is served as soon as the one ahead of it leaves, not only a
   const behind = table.acquire({ requestId: 'behind', waitMs: 50_000 })
   // The grant expires and the first waiter times out in the same entry. No release follows.
   table.at(5_000)
-  t.match(table.answer(ahead), { code: 'wait_timeout', holders: [], queueLength: 1 })
-  t.match(table.answer(behind), { kind: 'granted' })
+  t.match(table.lastResult(ahead), { code: 'wait_timeout', holders: [], queueLength: 1 })
+  t.match(table.lastResult(behind), { kind: 'granted' })
 })
 
 t.test('H26 when a session ends that held the lock and also waited for it, the next waiter is served', async (t) => {
@@ -67,7 +67,7 @@ t.test('H26 when a session ends that held the lock and also waited for it, the n
   table.acquire({ session, waitMs: 50_000 })
   const behind = table.acquire({ waitMs: 50_000 })
   table.close(session)
-  t.match(table.answer(behind), { kind: 'granted' })
+  t.match(table.lastResult(behind), { kind: 'granted' })
 })
 
 t.test('a lock without holder and waiters takes no memory, and its next token is still higher', async (t) => {

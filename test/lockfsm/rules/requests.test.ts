@@ -1,6 +1,6 @@
 import t from 'tap'
 import { Table, openSession } from '../table.ts'
-import type { Sent } from '../table.ts'
+import type { SentCommand } from '../table.ts'
 
 const day = 86_400_000
 
@@ -76,7 +76,7 @@ t.test('a rejection leaves no tombstone, so the same id may try again', async (t
   t.match(table.acquire({ requestId: 'one' }).result, { code: 'lock_held' })
   const waits = table.acquire({ requestId: 'one', waitMs: 1_000 })
   table.at(1_000)
-  t.match(table.answer(waits), { code: 'wait_timeout' })
+  t.match(table.lastResult(waits), { code: 'wait_timeout' })
   table.release(token)
   t.match(table.acquire({ requestId: 'one' }).result, { kind: 'granted' })
 })
@@ -87,7 +87,7 @@ t.test('DELETE of a waiter withdraws it and rejects all its attempts and delayed
   table.hold({ ttlMs: day })
   const calls = ['n1', 'n2'].map((node) => table.acquire({ session, requestId: 'one', waitMs: 50_000, node }))
   t.same(table.cancel('one', { session }), { kind: 'requestCancelled', state: 'withdrawn' })
-  for (const call of calls) t.same(table.answer(call), { kind: 'refused', code: 'request_cancelled', requestId: 'one' })
+  for (const call of calls) t.same(table.lastResult(call), { kind: 'refused', code: 'request_cancelled', requestId: 'one' })
   t.same(table.queue(), [])
   t.same(table.acquire({ session, requestId: 'one', waitMs: 5_000 }).result, {
     kind: 'refused',
@@ -102,7 +102,7 @@ t.test('DELETE of a grant releases it and grants the lock to the next', async (t
   const { token } = table.hold({ requestId: 'one' })
   const next = table.acquire({ waitMs: 5_000 })
   t.same(table.cancel('one'), { kind: 'requestCancelled', state: 'released' })
-  t.match(table.answer(next), { kind: 'granted' })
+  t.match(table.lastResult(next), { kind: 'granted' })
   t.match(table.cancel('one'), { state: 'released' })
   t.match(table.acquire({ requestId: 'one' }).result, { code: 'already_released', token, endedBy: 'released' })
   t.match(table.release(token), { kind: 'released' })
@@ -127,7 +127,7 @@ t.test('DELETE of an expired request returns none, and does not change its end r
 
 t.test('the id of an ended grant is a mismatch on another lock, however the grant ended', async (t) => {
   const mismatch = { kind: 'refused', code: 'request_mismatch', requestId: 'one', field: 'lock' }
-  const endings: Record<string, (table: Table, call: Sent) => void> = {
+  const endings: Record<string, (table: Table, call: SentCommand) => void> = {
     released: (table) => table.cancel('one'),
     expired: (table) => table.at(10_000),
     unclaimed: (table, call) => {
@@ -199,7 +199,7 @@ t.test('DELETE with an ended session returns none; with an unknown session it is
   table.close(session)
   t.same(table.cancel('one', { session }), { kind: 'requestCancelled', state: 'none' })
   t.same(table.cancel('one', { session: 's-77' }), { kind: 'refused', code: 'session_unknown', session: 's-77' })
-  t.equal(table.state.remembered.count, 1, 'only the opening')
+  t.equal(table.state.tombstones.count, 1, 'only the opening')
 })
 
 t.test('the requests of a session, the requests without one, and the waiters of a lock are limited', async (t) => {
@@ -248,7 +248,7 @@ t.test('at the tombstone limit acquires are rejected, but commands that end reco
   t.match(table.acquire({ lock: 'b', session, requestId: held[1]?.requestId ?? '' }).result, { kind: 'granted' })
   t.match(table.release(held[1]?.token ?? 0, { lock: 'b' }), { kind: 'released' })
   t.match(table.cancel('waits', { lock: 'c', session }), { state: 'withdrawn' })
-  t.match(table.answer(waits), { code: 'request_cancelled' })
+  t.match(table.lastResult(waits), { code: 'request_cancelled' })
   t.same(table.close(session), { kind: 'done' })
   table.at(70_000)
   t.match(table.acquire({ lock: 'd' }).result, { kind: 'granted' }, 'as time passes there is room again')

@@ -57,7 +57,7 @@ t.test('S5 a revoked grant cannot be renewed, and passes on exactly at the deadl
   t.match(table.check(token), { valid: true, holders: [{ revoked: true, reason: 'stuck', endsInMs: 1 }] })
   table.at(40_000)
   t.match(eventsOf(table.state), [{ type: 'expired', endedBy: 'revoked', reason: 'stuck' }, { type: 'granted' }])
-  t.match(table.answer(next), { kind: 'granted' })
+  t.match(table.lastResult(next), { kind: 'granted' })
   t.match(table.check(token), { valid: false, endedBy: 'revoked', reason: 'stuck' })
 })
 
@@ -108,7 +108,7 @@ t.test('a revoked run can still be finished, and otherwise goes to the next atte
   const second = table.acquire({ once: 'monday', waitMs: day })
   table.revoke()
   table.at(30_000)
-  t.match(table.answer(second), { kind: 'granted', attempt: 2 })
+  t.match(table.lastResult(second), { kind: 'granted', attempt: 2 })
   table.revoke()
   table.release(table.holder() ?? NaN)
   t.match(table.acquire({ once: 'monday' }).result, { code: 'already_done' })
@@ -124,7 +124,7 @@ t.test(
     const wait = table.acquire({ lock: 'z', session, waitMs: day })
     table.at(10_000)
     t.match(table.revoke(), { endsInMs: 20_000, sessionCount: 1, sessions: [{ session, requests: 2 }] })
-    t.match(table.answer(wait), { code: 'session_ended' })
+    t.match(table.lastResult(wait), { code: 'session_ended' })
     t.same(
       eventsOf(table.state).map(({ type, lock }) => `${type} ${lock}`),
       ['revoked x', 'left z', 'revoked y'],
@@ -217,5 +217,5 @@ t.test('the client of a revoked session hands its locks over by closing it', asy
   t.same(table.renewal(session), { session, refusal: 'session_ended', revoked: true })
   t.match(table.check(token), { valid: true, holders: [{ revoked: true, endsInMs: 30_000 }] })
   table.close(session)
-  t.match(table.answer(next), { kind: 'granted' })
+  t.match(table.lastResult(next), { kind: 'granted' })
 })

@@ -35,8 +35,8 @@ t.test('H51 standbys wait until the run is done, and then learn when and by whom
   table.release(token)
   table.reload()
   const run = { name: once, state: 'done', owner: 'a', requestId, startedAt: 1_000_000, endedAt: 1_005_000 }
-  for (const sent of [first, last, table.acquire(waiting)]) t.match(table.answer(sent), { code: 'already_done', run })
-  t.match(table.answer(tomorrow), { kind: 'granted', run: '2026-12-25', attempt: 1 })
+  for (const sent of [first, last, table.acquire(waiting)]) t.match(table.lastResult(sent), { code: 'already_done', run })
+  t.match(table.lastResult(tomorrow), { kind: 'granted', run: '2026-12-25', attempt: 1 })
   t.match(runs(table), [{ state: 'running', startedAt: 2_005_000 }, run])
 })
 
@@ -45,13 +45,13 @@ t.test('H53 a run that fails or is lost goes to the next waiter, until it has no
   table.hold({ once })
   const [second, third, fourth] = [table.acquire(waiting), table.acquire(waiting), table.acquire(waiting)]
   fail(table)
-  t.match(table.answer(second), { kind: 'granted', attempt: 2 })
+  t.match(table.lastResult(second), { kind: 'granted', attempt: 2 })
   table.at(30_000)
-  t.match(table.answer(third), { kind: 'granted', attempt: 3 })
+  t.match(table.lastResult(third), { kind: 'granted', attempt: 3 })
   t.match(viewJob(table.state, lock), { waiting: 1, runs: { length: 1, 0: { state: 'running', attempt: 3 } } })
   table.send({ kind: 'breakLock', lock, token: null, reason: null })
   const givenUp = { code: 'attempts_exhausted', run: { state: 'given_up', attempt: 3, endedBy: 'broken' } }
-  t.match(table.answer(fourth), givenUp)
+  t.match(table.lastResult(fourth), givenUp)
   t.match(table.acquire({ once, maxAttempts: 9 }).result, givenUp)
   t.match(forget(table, once), { forgotten: 1 })
   t.match(table.hold({ once }), { attempt: 1 })
@@ -65,7 +65,7 @@ t.test('an unclaimed or canceled grant does not count as an attempt', async (t) 
   const alive = table.acquire(waiting)
   table.at(2_000)
   table.at(5_000)
-  t.match(table.answer(alive), { kind: 'granted', attempt: 1 })
+  t.match(table.lastResult(alive), { kind: 'granted', attempt: 1 })
 })
 
 t.test('H50 "done" counts after the lock was lost, until the next attempt is granted', async (t) => {
@@ -79,7 +79,7 @@ t.test('H50 "done" counts after the lock was lost, until the next attempt is gra
   t.match(table.release(first.token), { code: 'token_stale' })
   t.match(fail(table, second.token), { code: 'token_stale' })
   for (const _ of ['first', 'repeated']) t.match(table.release(second.token), { kind: 'released', late: true })
-  t.match(table.answer(third), { code: 'already_done', run: { attempt: 2, endedBy: 'expired' } })
+  t.match(table.lastResult(third), { code: 'already_done', run: { attempt: 2, endedBy: 'expired' } })
 })
 
 t.test('a holder that reported "failed" cannot report "done" afterwards', async (t) => {
@@ -119,7 +119,7 @@ t.test('a holder that downgrades is still executing its run', async (t) => {
   table.reload()
   t.match(runs(table), [{ state: 'running', token }])
   table.release(token)
-  t.match(table.answer(next), { code: 'already_done' })
+  t.match(table.lastResult(next), { code: 'already_done' })
 })
 
 t.test('H54 the last runs of a job are kept for ever, and make no entry due', async (t) => {
@@ -157,7 +157,7 @@ t.test(
     t.same([table.queue().length, table.holder(), nextDeadline(table.state)], [1_501, null, 0])
     const told = [table.at(0), table.at(0)].map((all) => all.filter(({ result }) => 'run' in result).length)
     t.same(told, [1_000, 500])
-    t.match(table.answer(other), { kind: 'granted' })
+    t.match(table.lastResult(other), { kind: 'granted' })
   },
 )
 

@@ -3,10 +3,10 @@ import { decodeRecord, encodeRecord } from '../../../src/codec/record.ts'
 import { limits } from '../../../src/api/limits.ts'
 import { asRequestId, asToken } from '../../../src/base/ids.ts'
 import { outcomeAfterSnapshot } from '../../../src/lockfsm/rules/outcome-after-snapshot.ts'
-import { severalLimits } from '../../../src/lockfsm/rules/several.ts'
-import { ownerless } from '../../../src/lockfsm/state/accounts.ts'
+import { multiLockLimits } from '../../../src/lockfsm/rules/several.ts'
+import { countOwnerless } from '../../../src/lockfsm/state/accounts.ts'
 import type { Command } from '../../../src/lockfsm/state/command.ts'
-import type { Granted } from '../../../src/lockfsm/state/outcome.ts'
+import type { GrantResult } from '../../../src/lockfsm/state/outcome.ts'
 import { toRecords } from '../../../src/lockfsm/state/records.ts'
 import { newestClusterVersion } from '../../../src/lockfsm/state/version.ts'
 import { lockNamed, sessionNamed, Table } from '../table.ts'
@@ -17,7 +17,7 @@ const waiting = { waitMs: day, pollMs: day, ttlMs: day }
 const holders = (table: Table) => ['a', 'b'].map((lock) => table.holder(lock))
 const names = (prefix: string, length: number) => Array.from({ length }, (_, place) => `${prefix}${place}`)
 
-function releaseAll(table: Table, first: Granted, session: string | null = null) {
+function releaseAll(table: Table, first: GrantResult, session: string | null = null) {
   const grants = [first, ...(first.others ?? [])].map(({ lock, token }) => ({ lock, token }))
   return table.send({ kind: 'releaseAll', grants, session: session === null ? null : sessionNamed(session) }).result
 }
@@ -45,16 +45,16 @@ t.test('H55 a multi-lock waiter reserves nothing: the holder of one lock can get
   const a = table.hold({ lock: 'a' })
   table.release(b.token, { lock: 'b' })
   t.same(holders(table), [a.token, null])
-  t.match(table.answer(both), { kind: 'queued' })
+  t.match(table.lastResult(both), { kind: 'queued' })
   table.release(a.token, { lock: 'a' })
-  t.match(table.answer(both), { kind: 'granted', token: 3, others: [{ token: 4 }] })
+  t.match(table.lastResult(both), { kind: 'granted', token: 3, others: [{ token: 4 }] })
 })
 
 t.test('L2 a multi-lock waiter precedes later waiters if it can, and never overtakes earlier ones', async (t) => {
   const table = new Table()
   const first = table.hold({ ...pair, requestId: 'first' })
   const waits = [{ lock: 'b' }, pair, { lock: 'b' }].map((asked) => table.acquire({ ...asked, ...waiting }))
-  const answers = () => waits.map((wait) => table.answer(wait).kind)
+  const answers = () => waits.map((wait) => table.lastResult(wait).kind)
   releaseAll(table, first)
   t.same(answers(), ['granted', 'queued', 'queued'])
   table.release(3, { lock: 'b' })
@@ -71,7 +71,7 @@ t.test('locks that are released together are all free before any queue is served
     'not in the name of another session',
   )
   t.match(releaseAll(table, first), { released: [{ token: 1 }, { token: 2 }] })
-  t.match(both && table.answer(both), { kind: 'granted' })
+  t.match(both && table.lastResult(both), { kind: 'granted' })
   t.match(releaseAll(table, first), { released: [{ repeated: true }, { repeated: true }] })
 })
 
@@ -80,9 +80,9 @@ t.test('a multi-lock waits for readers and cooldowns, and its hold options apply
   const reader = table.hold({ lock: 'b', mode: 'shared', minHoldMs: 1_000 })
   const both = table.acquire({ ...pair, ...waiting, maxHoldMs: 2_000, lockDelayMs: 500 })
   table.release(reader.token, { lock: 'b' })
-  t.match(table.answer(both), { kind: 'queued' })
+  t.match(table.lastResult(both), { kind: 'queued' })
   table.at(1_000)
-  t.match(table.answer(both), { kind: 'granted' })
+  t.match(table.lastResult(both), { kind: 'granted' })
   table.at(3_000)
   for (const lock of ['a', 'b']) t.match(table.acquire({ lock }).result, { holders: [{ mode: 'resting' }] })
   table.at(3_500)
@@ -101,7 +101,7 @@ t.test('a multi-lock waiter leaves no records, however its wait ends', async (t)
     table.hold({ lock: 'b' })
     const wait = table.acquire({ ...pair, others: ['b', 'c'], session, waitMs: 1_000 })
     end(table, session)
-    t.match(table.answer(wait), code === 'wait_timeout' ? { code, lock: 'b' } : { code })
+    t.match(table.lastResult(wait), code === 'wait_timeout' ? { code, lock: 'b' } : { code })
     t.same([...table.state.locks.keys()], ['b'])
   }
 })
@@ -117,7 +117,7 @@ t.test('H6 an expired multi-lock waiter is not granted, even if the entry has no
   const both = table.acquire({ ...pair, waitMs: 1_002 })
   table.at(2_000)
   table.at(2_000)
-  t.match(table.answer(both), { code: 'wait_timeout' })
+  t.match(table.lastResult(both), { code: 'wait_timeout' })
 })
 
 t.test('H56 a retry never gets a partial grant, and a DELETE releases the remaining locks', async (t) => {
@@ -183,7 +183,7 @@ t.test('multi-lock waiters are limited per lock and in total', async (t) => {
 t.test('the records of the largest request with the longest id can be stored', async (t) => {
   const table = new Table()
   table.state.version = newestClusterVersion
-  t.equal(limits.locksPerRequestMax, severalLimits.locksPerRequestMax)
+  t.equal(limits.locksPerRequestMax, multiLockLimits.locksPerRequestMax)
   table.hold({ others: names('o', 63), requestId: 'r'.repeat(128) })
   t.match(table.release(64, { lock: 'o62' }), { kind: 'released' })
   const records = [...toRecords(table.state)]
@@ -202,7 +202,7 @@ t.test('all locks of a multi-lock have one owner, and count toward its quota whi
   t.match(as('ann', table.acquireCommand({ ...pair, ...waiting })), { kind: 'queued' })
   table.reload()
   t.match(as('ann', table.acquireCommand({})), { limit: 'identity' })
-  t.equal(ownerless(table.state), 1)
+  t.equal(countOwnerless(table.state), 1)
   table.release(1, { lock: 'b' })
   t.match(as('bob', table.acquireCommand({})), { token: 4 })
   const grants = [

@@ -1,5 +1,5 @@
 import t from 'tap'
-import type { Granted } from '../../../src/lockfsm/state/outcome.ts'
+import type { GrantResult } from '../../../src/lockfsm/state/outcome.ts'
 import { nextDeadline } from '../../../src/lockfsm/rules/expiry.ts'
 import { Table } from '../table.ts'
 import type { AcquireOptions } from '../table.ts'
@@ -9,7 +9,7 @@ const shared: AcquireOptions = { mode: 'shared', ttlMs: day }
 
 const times = <Item>(length: number, make: (place: number) => Item): readonly Item[] =>
   Array.from({ length }, (_, place) => make(place))
-const fenceOf = ({ fence }: Granted): number => fence ?? NaN
+const fenceOf = ({ fence }: GrantResult): number => fence ?? NaN
 
 t.test('any number of readers share a lock, and exclude writers', async (t) => {
   const table = new Table()
@@ -17,9 +17,9 @@ t.test('any number of readers share a lock, and exclude writers', async (t) => {
   t.match(table.acquire().result, { code: 'lock_held', holders: [{ mode: 'shared' }, { mode: 'shared' }] })
   const writer = table.acquire({ waitMs: day })
   table.release(first.token)
-  t.match(table.answer(writer), { kind: 'queued' })
+  t.match(table.lastResult(writer), { kind: 'queued' })
   table.release(second.token)
-  t.match(table.answer(writer), { kind: 'granted', mode: 'exclusive' })
+  t.match(table.lastResult(writer), { kind: 'granted', mode: 'exclusive' })
   t.match(table.acquire(shared).result, { code: 'lock_held' })
 })
 
@@ -31,13 +31,13 @@ t.test('a waiting writer is not overtaken, and the readers behind it are granted
   const last = table.acquire({ waitMs: day })
   t.match(table.acquire(shared).result, { code: 'lock_held' }, 'not even by who does not want to wait')
   table.release(reader.token)
-  const { token } = table.answer(writer) as Granted
+  const { token } = table.lastResult(writer) as GrantResult
   table.release(token)
   t.same(
-    late.map((call) => table.answer(call).kind),
+    late.map((call) => table.lastResult(call).kind),
     ['granted', 'granted', 'granted'],
   )
-  t.match(table.answer(last), { kind: 'queued' })
+  t.match(table.lastResult(last), { kind: 'queued' })
 })
 
 t.test('H42 when a waiting writer leaves, the readers behind it join the one that holds', async (t) => {
@@ -50,7 +50,7 @@ t.test('H42 when a waiting writer leaves, the readers behind it join the one tha
     if (leave === 'cancel') table.cancel('writer', { session })
     else if (leave === 'close') table.close(session)
     else table.at(5_000)
-    t.match(table.answer(reader), { kind: 'granted' }, leave)
+    t.match(table.lastResult(reader), { kind: 'granted' }, leave)
   }
 })
 
@@ -83,11 +83,11 @@ t.test('permits are held up to their limit, first come first served', async (t) 
   const all = table.acquire({ limit: 3, permits: 3, waitMs: day })
   const single = table.acquire({ limit: 3, waitMs: day })
   table.release(two.token)
-  t.match(table.answer(single), { kind: 'queued' }, 'who waits for all permits is not starved')
+  t.match(table.lastResult(single), { kind: 'queued' }, 'who waits for all permits is not starved')
   table.release(one.token)
-  t.match(table.answer(all), { kind: 'granted', permits: 3 })
-  table.release((table.answer(all) as Granted).token)
-  t.match(table.answer(single), { kind: 'granted' })
+  t.match(table.lastResult(all), { kind: 'granted', permits: 3 })
+  table.release((table.lastResult(all) as GrantResult).token)
+  t.match(table.lastResult(single), { kind: 'granted' })
 })
 
 t.test('all holders and waiters of a semaphore must use the same limit', async (t) => {
@@ -136,8 +136,8 @@ t.test('H45 a downgraded holder keeps its token and gets a new fence', async (t)
   t.match(downgraded, { kind: 'downgraded', token: writer.token, mode: 'shared' })
   const fence = downgraded.kind === 'downgraded' ? downgraded.fence : NaN
   t.ok(fence > writer.token)
-  for (const call of readers) t.match(table.answer(call), { kind: 'granted', fence })
-  t.match(table.answer(next), { kind: 'queued' })
+  for (const call of readers) t.match(table.lastResult(call), { kind: 'granted', fence })
+  t.match(table.lastResult(next), { kind: 'queued' })
   t.same(table.downgrade(writer.token), downgraded, 'a repeat changes nothing')
   table.reload()
   const repeat = table.acquire({ requestId: 'writer', minHoldMs: 10, ttlMs: day })
@@ -160,10 +160,10 @@ t.test('H48 a reader that acquires again behind a waiting writer blocks on its o
   table.hold({ mode: 'shared', session })
   const writer = table.acquire({ waitMs: 5_000 })
   const again = table.acquire({ mode: 'shared', session, waitMs: day })
-  t.match(table.answer(again), { kind: 'queued' })
+  t.match(table.lastResult(again), { kind: 'queued' })
   table.at(5_000)
-  t.match(table.answer(writer), { code: 'wait_timeout' })
-  t.match(table.answer(again), { kind: 'granted' }, 'until the writer gives up')
+  t.match(table.lastResult(writer), { code: 'wait_timeout' })
+  t.match(table.lastResult(again), { kind: 'granted' }, 'until the writer gives up')
 })
 
 t.test("a minimum hold time reserves only its own holder's share of the lock", async (t) => {

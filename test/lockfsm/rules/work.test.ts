@@ -122,7 +122,7 @@ t.test('the waits of a closed or revoked session leave in bounded entries', asyn
     drain(t, table)
     t.same(table.queue(), [])
     t.match(
-      calls.map((call) => table.answer(call)),
+      calls.map((call) => table.lastResult(call)),
       times(50, () => ({ code: 'session_ended' })),
     )
   }
@@ -137,7 +137,7 @@ t.test('the cleanup of a large session delays no other expiry', async (t) => {
   table.close(session)
   table.at(1001)
   table.at(1002)
-  t.match(table.answer(next), { kind: 'granted' })
+  t.match(table.lastResult(next), { kind: 'granted' })
   t.ok(hasBacklog(table.state))
 })
 
@@ -163,7 +163,7 @@ t.test('readers are granted in bounded entries and in order, and no new request 
   table.release(token)
   calls.push(table.acquire({ mode: 'shared', ...waiting }))
   drain(t, table)
-  const tokens = calls.map((call) => table.answer(call)).map((answer) => (answer.kind === 'granted' ? answer.token : 0))
+  const tokens = calls.map((call) => table.lastResult(call)).map((answer) => (answer.kind === 'granted' ? answer.token : 0))
   t.same(tokens, table.holders())
 })
 
@@ -178,7 +178,7 @@ t.test('L2 no new request passes a multi-lock request whose grant is in the back
   ])
   t.match(results.slice(-2), [{ kind: 'queued' }, { kind: 'queued' }])
   drain(t, table)
-  t.ok(calls.every((call) => table.answer(call).kind === 'granted'))
+  t.ok(calls.every((call) => table.lastResult(call).kind === 'granted'))
 })
 
 t.test('H51 the standbys of a finished run are dismissed in bounded entries, and none is granted', async (t) => {
@@ -189,10 +189,10 @@ t.test('H51 the standbys of a finished run are dismissed in bounded entries, and
   table.release(token)
   drain(t, table)
   t.match(
-    calls.map((call) => table.answer(call)),
+    calls.map((call) => table.lastResult(call)),
     times(50, () => ({ code: 'already_done' })),
   )
-  t.match(table.answer(next), { kind: 'granted' })
+  t.match(table.lastResult(next), { kind: 'granted' })
 })
 
 t.test('H12 the attempts of a lost node leave in bounded entries, and none is granted meanwhile', async (t) => {
@@ -207,8 +207,8 @@ t.test('H12 the attempts of a lost node leave in bounded entries, and none is gr
   const later = table.acquire({ ...waiting, node: 'n2' })
   table.release(token, { lock: 'last' })
   drain(t, table)
-  t.same(new Set(calls.map((call) => table.answer(call).kind)), new Set(['stillWaiting']))
-  t.equal(table.answer(later).kind, 'queued')
+  t.same(new Set(calls.map((call) => table.lastResult(call).kind)), new Set(['stillWaiting']))
+  t.equal(table.lastResult(later).kind, 'queued')
 })
 
 t.test("an identity's waiters are canceled in bounded entries, except those created afterwards", async (t) => {

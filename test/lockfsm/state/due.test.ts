@@ -2,12 +2,12 @@ import t from 'tap'
 import { asClusterTime } from '../../../src/base/ids.ts'
 import { changeRequest, changeSession } from '../../../src/lockfsm/state/changes.ts'
 import {
-  grantEnding,
-  isRequestOver,
-  isSessionOver,
+  grantEndReason,
+  hasRequestEnded,
+  hasSessionEnded,
   requestDue,
   sessionDue,
-  sessionEnding,
+  sessionEndReason,
 } from '../../../src/lockfsm/state/due.ts'
 import type { Request } from '../../../src/lockfsm/state/state.ts'
 import { Table, sessionNamed } from '../table.ts'
@@ -28,11 +28,11 @@ t.test('a session ends at its deadline or when it is closed, whichever is earlie
   const session = table.state.sessions.get(sessionNamed(table.open(10_000)))
   if (session === undefined) throw new Error('it is open')
   t.equal(sessionDue(session), 10_000)
-  t.same([isSessionOver(session, at(9_999)), isSessionOver(session, at(10_000))], [false, true])
+  t.same([hasSessionEnded(session, at(9_999)), hasSessionEnded(session, at(10_000))], [false, true])
   changeSession(table.state, session).reclaimAt = at(4_000)
   t.equal(sessionDue(session), 4_000)
-  t.equal(sessionEnding(session, at(4_000)), 'unclaimed')
-  t.equal(sessionEnding(session, at(10_000)), 'expired')
+  t.equal(sessionEndReason(session, at(4_000)), 'unclaimed')
+  t.equal(sessionEndReason(session, at(10_000)), 'expired')
   changeSession(table.state, session).reclaimAt = at(12_000)
   t.equal(sessionDue(session), 10_000)
 })
@@ -47,7 +47,7 @@ t.test('a waiter is due when it or one of its polls times out, but has ended onl
   table.acquire({ session, requestId: 'one', waitMs: 1_000, pollMs: 5_000 })
   t.equal(requestDue(wait), 5_000)
   t.same(
-    [5_000, 8_999, 9_000].map((time) => isRequestOver(wait, at(time))),
+    [5_000, 8_999, 9_000].map((time) => hasRequestEnded(wait, at(time))),
     [false, false, true],
   )
 })
@@ -61,14 +61,14 @@ t.test("a session's grant has its own deadline only while it is unattended, and 
   table.withdraw(call, 'one', { session })
   t.equal(requestDue(grant), 30_000)
   t.same(
-    [29_999, 30_000].map((time) => isRequestOver(grant, at(time))),
+    [29_999, 30_000].map((time) => hasRequestEnded(grant, at(time))),
     [false, true],
   )
-  t.equal(grantEnding(grant, at(30_000)), 'unclaimed')
-  t.equal(grantEnding(grant, at(40_000)), 'expired', 'its session has')
+  t.equal(grantEndReason(grant, at(30_000)), 'unclaimed')
+  t.equal(grantEndReason(grant, at(40_000)), 'expired', 'its session has')
   changeRequest(table.state, grant).reclaimAt = null
   t.same(
-    [39_999, 40_000].map((time) => isRequestOver(grant, at(time))),
+    [39_999, 40_000].map((time) => hasRequestEnded(grant, at(time))),
     [false, true],
   )
 })

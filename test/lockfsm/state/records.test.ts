@@ -60,7 +60,7 @@ t.test('every kind of record is written, and loading them in any order gives the
     checkState(loaded)
     t.same(sortedRecords(loaded), sortedRecords(state))
     t.equal(nextDeadline(loaded), nextDeadline(state))
-    t.equal(loaded.remembered.count, state.remembered.count)
+    t.equal(loaded.tombstones.count, state.tombstones.count)
   }
 })
 
@@ -109,7 +109,7 @@ t.test(
       const calls = ['x', 'y', 'z'].map((lock) => table.acquire({ lock, waitMs: day }))
       if (isReloaded) table.reload()
       table.at(5_000)
-      return { said: calls.map((call) => table.answer(call)), records: sortedRecords(table.state) }
+      return { prediction: calls.map((call) => table.lastResult(call)), records: sortedRecords(table.state) }
     }
     t.same(history(true), history(false))
   },

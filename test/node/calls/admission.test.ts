@@ -1,15 +1,15 @@
 import t from 'tap'
 import { asLockName, asRequestId, asSessionId, asToken } from '../../../src/base/ids.ts'
-import { refusalOf } from '../../../src/node/calls/admission.ts'
+import { admissionError } from '../../../src/node/calls/admission.ts'
 import type { UnstampedCommand } from '../../../src/node/commands/submission.ts'
-import { defaultTerms } from '../../../src/lockfsm/state/terms.ts'
+import { defaultLockOptions } from '../../../src/lockfsm/state/terms.ts'
 
 const lock = asLockName('x')
 const requestId = asRequestId('request-of-somebody')
 const wait = { ttlMs: 1000, waitMs: 0, pollMs: 0, owner: null, metadata: null }
 const acquire: UnstampedCommand = {
   kind: 'acquire',
-  ...defaultTerms,
+  ...defaultLockOptions,
   lock,
   session: null,
   requestId,
@@ -27,28 +27,28 @@ const release: UnstampedCommand = { kind: 'release', lock, token: asToken(1), se
 const renew: UnstampedCommand = { kind: 'renewSessions', renewals: [{ session: asSessionId('s-1'), ttlMs: null }] }
 
 /** The error codes for an acquire, a new session, a release and a renewal; null for those that are accepted. */
-function refusals({ calls = { open: 0, queued: 0 }, isLow = false }) {
+function errors({ calls = { open: 0, queued: 0 }, isLow = false }) {
   return [acquire, open, release, renew].map((command) =>
-    refusalOf(command, { calls, space: { shortage: isLow ? 'disk' : null } }),
+    admissionError(command, { calls, space: { shortage: isLow ? 'disk' : null } }),
   )
 }
 
 t.test('open calls are limited, with a reserve for releases and renewals', async (t) => {
-  t.same(refusals({ calls: { open: 9999, queued: 0 } }), [null, null, null, null])
-  t.same(refusals({ calls: { open: 10_000, queued: 0 } }), ['overloaded', 'overloaded', null, null])
-  t.same(refusals({ calls: { open: 12_000, queued: 0 } }), ['overloaded', 'overloaded', 'overloaded', 'overloaded'])
+  t.same(errors({ calls: { open: 9999, queued: 0 } }), [null, null, null, null])
+  t.same(errors({ calls: { open: 10_000, queued: 0 } }), ['overloaded', 'overloaded', null, null])
+  t.same(errors({ calls: { open: 12_000, queued: 0 } }), ['overloaded', 'overloaded', 'overloaded', 'overloaded'])
 })
 
 t.test('queued calls count toward a separate limit', async (t) => {
-  t.same(refusals({ calls: { open: 99_999, queued: 99_999 } }), [null, null, null, null])
-  t.same(refusals({ calls: { open: 100_000, queued: 100_000 } }), ['overloaded', null, null, null])
+  t.same(errors({ calls: { open: 99_999, queued: 99_999 } }), [null, null, null, null])
+  t.same(errors({ calls: { open: 100_000, queued: 100_000 } }), ['overloaded', null, null, null])
 })
 
 t.test('while disk space is low, acquires and new sessions are refused', async (t) => {
-  t.same(refusals({ isLow: true }), ['disk_low', 'disk_low', null, null])
+  t.same(errors({ isLow: true }), ['disk_low', 'disk_low', null, null])
 })
 
 t.test('new metadata does not use the reserve that renewals need', async (t) => {
   const command = { kind: 'proclaim', lock, token: asToken(1), metadata: '{}', revision: null } as const
-  t.equal(refusalOf(command, { calls: { open: 10_000, queued: 0 }, space: { shortage: null } }), 'overloaded')
+  t.equal(admissionError(command, { calls: { open: 10_000, queued: 0 }, space: { shortage: null } }), 'overloaded')
 })

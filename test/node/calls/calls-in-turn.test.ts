@@ -2,13 +2,13 @@
 // held the locks for which all of them wait.
 import t from 'tap'
 import { asIndex, asLockName, asRequestId, asSequence, asSessionId, asToken } from '../../../src/base/ids.ts'
-import type { Granted } from '../../../src/lockfsm/state/outcome.ts'
+import type { GrantResult } from '../../../src/lockfsm/state/outcome.ts'
 import { Calls, responsePace } from '../../../src/node/calls/calls.ts'
 import type { CommandResult, Submission } from '../../../src/node/commands/submission.ts'
 import { Pacer } from '../../../src/node/host/pacer.ts'
 import { ManualHost } from '../../support/node/manual-host.ts'
 import { sampleTurns } from '../sample-turns.ts'
-import { defaultTerms } from '../../../src/lockfsm/state/terms.ts'
+import { defaultLockOptions } from '../../../src/lockfsm/state/terms.ts'
 
 const ttlMs = 10_000
 const request = {
@@ -17,7 +17,7 @@ const request = {
   session: null,
   ttlMs,
 } as const
-const granted: Granted = {
+const granted: GrantResult = {
   ...request,
   mode: 'exclusive',
   kind: 'granted',
@@ -33,7 +33,7 @@ function grantAtOnce(count: number) {
   let answered = 0
   const submit = (submission: Submission) => {
     const number = submissions.push(submission)
-    return { number, takeBack: () => false, abandon: () => {} }
+    return { number, tryCancel: () => false, abandon: () => {} }
   }
   const host = new ManualHost()
   const responses = new Pacer(host, responsePace)
@@ -47,13 +47,13 @@ function grantAtOnce(count: number) {
   const command = {
     ...request,
     kind: 'acquire',
-    ...defaultTerms,
+    ...defaultLockOptions,
     waitMs,
     pollMs: waitMs,
     owner: null,
     metadata: null,
   } as const
-  const begun = Array.from({ length: count }, () => calls.begin({ command, waitMs, answer: () => ++answered > 0 }))
+  const begun = Array.from({ length: count }, () => calls.begin({ command, waitMs, respond: () => ++answered > 0 }))
   for (const submission of submissions) submission.queued?.(asIndex(8))
   for (const submission of submissions) submission.settled({ kind: 'outcome', index: asIndex(9), result: granted })
   return { calls, host, begun, withdrawn, answered: () => answered }
@@ -86,12 +86,12 @@ t.test('calls that found no leader are dequeued at once, and rejected over sever
   const host = new ManualHost()
   const responses = new Pacer(host, responsePace)
   let [taken, refused, now] = [0, 0, 0]
-  const submitted = { number: null, takeBack: () => ++taken > 0, abandon: () => {} }
+  const submitted = { number: null, tryCancel: () => ++taken > 0, abandon: () => {} }
   const submitterOf = () => ({ submit: () => submitted })
   const calls = new Calls({ responses, now: () => now, submitterOf, withdraw: () => t.fail('nothing was sent') })
   const command = { kind: 'closeSession', session: asSessionId('s-1') } as const
   const answer = ({ kind }: CommandResult) => kind === 'notDone' && ++refused > 0
-  for (let count = 0; count < 1500; count++) calls.begin({ command, waitMs: 0, answer })
+  for (let count = 0; count < 1500; count++) calls.begin({ command, waitMs: 0, respond: answer })
   now = 3100
   calls.expire(now)
   t.ok(taken >= 1500, 'none of them can be sent any more')

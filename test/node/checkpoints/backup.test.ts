@@ -5,23 +5,23 @@ import t from 'tap'
 import { asClusterId, asClusterTime, asDiskId, asIndex, asNodeId, asSequence, asToken } from '../../../src/base/ids.ts'
 import { defaultLimits } from '../../../src/lockfsm/state/state.ts'
 import {
-  countedFrom,
+  withInitialCounters,
   firstCounters,
-  isFoundedFrom,
+  isRestoredFrom,
   restore,
   restoreJump,
 } from '../../../src/node/membership/restore.ts'
 import type { Restorable } from '../../../src/node/membership/restore.ts'
 import { hashBackup, readBackup } from '../../../src/storage/backup-file.ts'
-import type { FoundingRecord } from '../../../src/storage/founding-store.ts'
+import type { BootstrapRecord } from '../../../src/storage/founding-store.ts'
 import { anyWorld, World } from '../../lockfsm/world.ts'
 import type { WorldEntry } from '../../lockfsm/world.ts'
-import { someFounding } from '../../storage/builders.ts'
-import { temporaryFolder } from '../../storage/temporary-folder.ts'
+import { someBootstrapRecord } from '../../storage/builders.ts'
+import { temporaryDirectory } from '../../storage/temporary-folder.ts'
 import { RecordedNode } from '../../support/node/recorded-node.ts'
 import { Ended } from '../../support/node/manual-host.ts'
 
-const path = join(temporaryFolder(t), 'some.backup')
+const path = join(temporaryDirectory(t), 'some.backup')
 
 /** Restores a backup from these bytes, as a new cluster would. */
 async function restored(bytes: Buffer): Promise<Restorable> {
@@ -31,12 +31,12 @@ async function restored(bytes: Buffer): Promise<Restorable> {
 
 /** A node with `count` entries, each with one command. */
 function nodeWith(count: number): RecordedNode {
-  const node = new RecordedNode(someFounding)
-  go(node, new World(), count)
+  const node = new RecordedNode(someBootstrapRecord)
+  applyEntries(node, new World(), count)
   return node
 }
 
-function go(node: RecordedNode, world: World, count: number): void {
+function applyEntries(node: RecordedNode, world: World, count: number): void {
   for (let n = 0; n < count; n++)
     step(node, world, { movedMs: 1, actions: [{ what: 'acquire', node: 0, pick: 0, chance: n }], reload: null })
 }
@@ -60,16 +60,16 @@ t.test(
     })
     await fc.assert(
       fc.asyncProperty(plan, async ({ entries, beginAt, checkpointEvery, trimEvery, pullEvery }) => {
-        const [node, world] = [new RecordedNode(someFounding), new World()]
+        const [node, world] = [new RecordedNode(someBootstrapRecord), new World()]
         let backup = beginAt === 0 ? node.begin() : null
         const before = { token: node.state.nextToken, sequence: node.state.nextSequence }
-        const pieces: Buffer[] = []
+        const chunks: Buffer[] = []
         let isWhole = false
         const pull = (): void => {
           if (backup === null || isWhole) return
-          const piece = node.pull(backup)
-          if (piece === null) isWhole = true
-          else pieces.push(piece)
+          const chunk = node.pull(backup)
+          if (chunk === null) isWhole = true
+          else chunks.push(chunk)
         }
         for (const [position, entry] of entries.entries()) {
           step(node, world, entry)
@@ -83,11 +83,11 @@ t.test(
         }
         backup ??= node.begin()
         while (!isWhole) pull()
-        const { firstToken, firstSequence, from } = await restored(Buffer.concat(pieces))
-        if (from !== someFounding.clusterId) throw new Error('from another cluster')
+        const { firstToken, firstSequence, from } = await restored(Buffer.concat(chunks))
+        if (from !== someBootstrapRecord.clusterId) throw new Error('from another cluster')
         if (firstToken < before.token + restoreJump || firstSequence < before.sequence + restoreJump)
           throw new Error(`${firstToken} and ${firstSequence} after ${before.token} and ${before.sequence}`)
-        if (node.openViews !== 0 || node.backups.holdsLogFrom !== null) throw new Error('something is still held')
+        if (node.openViews !== 0 || node.backups.retainsLogFrom !== null) throw new Error('something is still held')
       }),
       { numRuns: 60 },
     )
@@ -98,14 +98,14 @@ t.test(
 t.test('a backup holds everything up to its last entry and nothing later, with and without a checkpoint', async (t) => {
   for (const hasCheckpoint of [false, true]) {
     const world = new World()
-    const node = new RecordedNode(someFounding)
-    go(node, world, 10)
+    const node = new RecordedNode(someBootstrapRecord)
+    applyEntries(node, world, 10)
     if (hasCheckpoint) node.checkpoint()
-    go(node, world, 10)
+    applyEntries(node, world, 10)
     const { nextSequence } = node.state
     const backup = node.begin()
     t.equal(backup.to, 20)
-    go(node, world, 10)
+    applyEntries(node, world, 10)
     const found = await restored(node.pullWhole(backup))
     t.equal(found.firstSequence, nextSequence + restoreJump)
     t.ok(node.state.nextSequence > nextSequence)
@@ -113,18 +113,18 @@ t.test('a backup holds everything up to its last entry and nothing later, with a
 })
 
 t.test('a long series of empty entries is split into chunks that are small enough to be restored', async (t) => {
-  const node = new RecordedNode(someFounding)
+  const node = new RecordedNode(someBootstrapRecord)
   for (let n = 0; n < 20_000; n++) node.append(node.state.time + 500, [])
   const backup = node.begin()
-  const pieces: Buffer[] = []
-  for (let piece = node.pull(backup); piece !== null; piece = node.pull(backup)) pieces.push(piece)
-  t.ok(pieces.every(({ length }) => length < 512 * 1024))
-  t.equal((await restored(Buffer.concat(pieces))).firstToken, 1 + restoreJump)
+  const chunks: Buffer[] = []
+  for (let chunk = node.pull(backup); chunk !== null; chunk = node.pull(backup)) chunks.push(chunk)
+  t.ok(chunks.every(({ length }) => length < 512 * 1024))
+  t.equal((await restored(Buffer.concat(chunks))).firstToken, 1 + restoreJump)
 })
 
 t.test('a backup of a restored cluster continues from the numbers at which that cluster began', async (t) => {
-  const founding: FoundingRecord = {
-    ...someFounding,
+  const founding: BootstrapRecord = {
+    ...someBootstrapRecord,
     restored: {
       from: asClusterId('e'.repeat(32)),
       sha256: 'a'.repeat(64),
@@ -133,7 +133,7 @@ t.test('a backup of a restored cluster continues from the numbers at which that 
     },
   }
   const node = new RecordedNode(founding, firstCounters(founding))
-  go(node, new World(), 5)
+  applyEntries(node, new World(), 5)
   const found = await restored(node.pullWhole(node.begin()))
   t.equal(found.firstSequence, node.state.nextSequence + restoreJump)
   t.ok(found.firstToken > 8e12 - 1)
@@ -146,7 +146,7 @@ t.test('a backup is refused if its counters would pass 2^53', async (t) => {
     [{ token: asToken(1), sequence: asSequence(high + 1) }, true],
     [{ token: asToken(high + 1), sequence: asSequence(1) }, true],
   ] as const) {
-    const node = new RecordedNode(someFounding, first)
+    const node = new RecordedNode(someBootstrapRecord, first)
     node.checkpoint()
     const bytes = node.pullWhole(node.begin())
     if (refused) await t.rejects(restored(bytes), { code: 'backup_damaged', message: /too high to add 1000000000000/ })
@@ -157,15 +157,15 @@ t.test('a backup is refused if its counters would pass 2^53', async (t) => {
 t.test('the log is kept from the next entry to be read on, and released when the backup ends', async (t) => {
   const node = nodeWith(10)
   node.checkpoint()
-  go(node, new World(), 5)
-  t.equal(node.backups.holdsLogFrom, null)
+  applyEntries(node, new World(), 5)
+  t.equal(node.backups.retainsLogFrom, null)
   const backup = node.begin()
-  t.equal(node.backups.holdsLogFrom, 11)
+  t.equal(node.backups.retainsLogFrom, 11)
   node.checkpoint()
   node.trim()
   t.equal(node.start, 10)
   node.pullWhole(backup)
-  t.equal(node.backups.holdsLogFrom, null)
+  t.equal(node.backups.retainsLogFrom, null)
   node.trim()
   t.equal(node.start, 15)
 })
@@ -192,9 +192,9 @@ t.test('a backup that is not read for a minute is aborted', async (t) => {
   node.host.pass(59_000)
   node.pull(backup)
   node.host.pass(59_000)
-  t.not(node.backups.holdsLogFrom, null)
+  t.not(node.backups.retainsLogFrom, null)
   node.host.pass(1001)
-  t.equal(node.backups.holdsLogFrom, null)
+  t.equal(node.backups.retainsLogFrom, null)
   t.equal(node.openViews, 0)
   t.throws(() => node.pull(backup), /closed/)
   t.equal(node.host.timers, 0)
@@ -208,13 +208,13 @@ t.test('a backup waits for an entry that is committed but not yet on this disk',
   t.equal(backup.to, 4)
   t.equal(node.pull(backup)?.includes('Holdfast backup'), true)
   node.pull(backup)
-  let said: Uint8Array | null = null
-  backup.read((_, piece) => (said = piece))
+  let result: Uint8Array | null = null
+  backup.read((_, chunk) => (result = chunk))
   node.host.pass(100)
-  t.equal(said, null)
+  t.equal(result, null)
   node.durable = asIndex(4)
   node.host.pass(30)
-  t.not(said, null)
+  t.not(result, null)
 })
 
 t.test('if a snapshot replaces the log, the backup fails without reporting corruption', async (t) => {
@@ -225,7 +225,7 @@ t.test('if a snapshot replaces the log, the backup fails without reporting corru
     if (when === 'before the read') node.start = asIndex(3)
     else node.host.defer(() => (node.start = asIndex(3)))
     t.throws(() => node.pull(backup), when)
-    t.equal(node.backups.holdsLogFrom, null)
+    t.equal(node.backups.retainsLogFrom, null)
     t.same(node.host.failures, [])
   }
 })
@@ -237,7 +237,7 @@ t.test('if a snapshot replaces the log after all entries were read, the backup e
   node.pull(backup)
   node.start = asIndex(9)
   t.throws(() => node.pull(backup), /removed log entries that the backup needs/)
-  t.equal(node.backups.holdsLogFrom, null)
+  t.equal(node.backups.retainsLogFrom, null)
   t.same(node.host.failures, [])
 })
 
@@ -252,24 +252,24 @@ t.test('a node with a trimmed log and no checkpoint cannot start a backup', asyn
   const node = nodeWith(5)
   node.start = asIndex(2)
   t.equal(node.backups.begin(node.lastIndex), 'stateMissing')
-  t.equal(node.backups.holdsLogFrom, null)
+  t.equal(node.backups.retainsLogFrom, null)
 })
 
 t.test('when the node stops, the backup under way ends', async (t) => {
   const node = nodeWith(5)
   const backup = node.begin()
-  const said: (Error | null)[] = []
+  const result: (Error | null)[] = []
   node.pull(backup)
-  backup.read((error) => said.push(error))
+  backup.read((error) => result.push(error))
   node.backups.stop()
-  t.match(said, [{ message: /closed/ }])
+  t.match(result, [{ message: /closed/ }])
   node.host.settle()
-  t.equal(said.length, 1)
+  t.equal(result.length, 1)
   t.equal(node.backups.begin(node.lastIndex), 'stateMissing', 'the disks are about to be closed')
 })
 
 /** Initial members whose disk ids were created at this time. */
-function disksOf(ms: number): FoundingRecord['members'] {
+function disksOf(ms: number): BootstrapRecord['members'] {
   return [ms, ms - 5000].map((at, n) => ({
     id: asNodeId(`n${n}`),
     diskId: asDiskId(`${at.toString(16).padStart(12, '0')}${'f'.repeat(20)}`),
@@ -283,7 +283,7 @@ t.test('S2 restoring the same backup again gives higher numbers than the first t
     firstToken: asToken(7),
     firstSequence: asSequence(9),
   }
-  const foundedAt = (ms: number) => countedFrom({ ...once, ahead: null }, disksOf(ms))
+  const foundedAt = (ms: number) => withInitialCounters({ ...once, ahead: null }, disksOf(ms))
   const now = Date.UTC(2026, 11, 18)
   t.match(foundedAt(now), { firstToken: now * 1000, firstSequence: now * 1000 })
   t.match(foundedAt(now + 1), { firstToken: now * 1000 + 1000 })
@@ -295,17 +295,17 @@ t.test(
   'S2 over generations of restores, each cluster starts above all earlier clusters of the same lineage',
   async (t) => {
     // Backs up a cluster with this bootstrap record after it has issued `given` tokens.
-    const backupOf = async (record: FoundingRecord, given: number): Promise<Restorable> => {
+    const backupOf = async (record: BootstrapRecord, given: number): Promise<Restorable> => {
       const { token, sequence } = firstCounters(record)
       const node = new RecordedNode(record, { token: asToken(token + given), sequence: asSequence(sequence + given) })
       node.checkpoint()
       return restored(node.pullWhole(node.begin()))
     }
-    const foundedFrom = (backup: Restorable, ms: number): FoundingRecord => {
+    const restoredFrom = (backup: Restorable, ms: number): BootstrapRecord => {
       const members = disksOf(ms)
-      return { ...someFounding, members, restored: countedFrom(backup, members) }
+      return { ...someBootstrapRecord, members, restored: withInitialCounters(backup, members) }
     }
-    let cluster: FoundingRecord = { ...someFounding, members: disksOf(Date.UTC(2026, 11)) }
+    let cluster: BootstrapRecord = { ...someBootstrapRecord, members: disksOf(Date.UTC(2026, 11)) }
     let now = Date.UTC(2026, 11, 18)
     let given = 5e9
     const first = await backupOf(cluster, 1000)
@@ -315,14 +315,14 @@ t.test(
       // Each cluster is lost after issuing 100,000 tokens per second for four hours.
       for (const backup of [late, late, early, first, late]) {
         now += 4 * 3_600_000
-        cluster = foundedFrom(backup, now)
+        cluster = restoredFrom(backup, now)
         const { token, sequence } = firstCounters(cluster)
         t.ok(token > given && sequence > given, `generation ${generation}: ${token} after ${given}`)
         given = token + 4 * 3600 * 1e5
       }
     }
     t.equal(firstCounters(cluster).token, now * 1000, 'they do not run away from the clock')
-    const behind = foundedFrom(await backupOf(cluster, 1000), now - 1000)
+    const behind = restoredFrom(await backupOf(cluster, 1000), now - 1000)
     t.ok(firstCounters(behind).token > given, 'a clock that is behind the backup does not matter')
   },
 )
@@ -331,15 +331,15 @@ t.test('S2 a cluster whose counters 0.1.0 set ahead of the clock can also be res
   const [foundedAt, ahead] = [Date.UTC(2026, 11, 18), 9 * 86_400 * 1e6]
   const counters = { token: foundedAt * 1000 + ahead, sequence: foundedAt * 1000 + ahead }
   const members = disksOf(foundedAt)
-  const once = { from: someFounding.clusterId, sha256: 'a'.repeat(64) }
+  const once = { from: someBootstrapRecord.clusterId, sha256: 'a'.repeat(64) }
   const firsts = { firstToken: asToken(counters.token), firstSequence: asSequence(counters.sequence) }
   const node = new RecordedNode(
-    { ...someFounding, members, restored: { ...once, ...firsts } },
+    { ...someBootstrapRecord, members, restored: { ...once, ...firsts } },
     firstCounters({ restored: { ...once, ...firsts } }),
   )
   node.checkpoint()
   const backup = await restored(node.pullWhole(node.begin()))
-  const [one, two] = [1, 2].map((day) => countedFrom(backup, disksOf(foundedAt + day * 86_400_000)))
+  const [one, two] = [1, 2].map((day) => withInitialCounters(backup, disksOf(foundedAt + day * 86_400_000)))
   t.ok(one !== undefined && one.firstToken > counters.token + 86_400 * 1e6)
   t.equal((two?.firstToken ?? 0) - (one?.firstToken ?? 0), 86_400 * 1e6)
 })
@@ -347,14 +347,14 @@ t.test('S2 a cluster whose counters 0.1.0 set ahead of the clock can also be res
 t.test(
   'the backup of a restored cluster gets a different hash than in 0.1.0, which derives other counters from it',
   async (t) => {
-    const plain = new RecordedNode(someFounding)
+    const plain = new RecordedNode(someBootstrapRecord)
     const first = await restored(plain.pullWhole(plain.begin()))
     t.equal(first.sha256, await hashBackup(path))
     const members = disksOf(Date.UTC(2026, 11, 18))
-    const again = new RecordedNode({ ...someFounding, members, restored: countedFrom(first, members) })
+    const again = new RecordedNode({ ...someBootstrapRecord, members, restored: withInitialCounters(first, members) })
     const second = await restored(again.pullWhole(again.begin()))
     t.not(second.sha256, await hashBackup(path))
-    t.ok(isFoundedFrom(second, await hashBackup(path)), 'and know the file again')
-    t.notOk(isFoundedFrom(second, first.sha256))
+    t.ok(isRestoredFrom(second, await hashBackup(path)), 'and know the file again')
+    t.notOk(isRestoredFrom(second, first.sha256))
   },
 )

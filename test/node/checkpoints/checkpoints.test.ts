@@ -1,31 +1,31 @@
 import t from 'tap'
 import { createDigestBuilder } from '../../../src/codec/digest.ts'
-import { hashRecord, voidKeys } from '../../../src/codec/record.ts'
+import { hashRecord, expiredKeyRanges } from '../../../src/codec/record.ts'
 import { asClusterTime, asDiskId, asIndex, asNodeId, asProcessEpoch, asTerm } from '../../../src/base/ids.ts'
 import { defaultLimits } from '../../../src/lockfsm/state/state.ts'
 import type { LockState } from '../../../src/lockfsm/state/state.ts'
 import { replaceState } from '../../../src/lockfsm/checkpoint/load.ts'
 import { Checkpoints } from '../../../src/node/checkpoints/checkpoints.ts'
-import { LoadingState } from '../../../src/node/checkpoints/loading-state.ts'
+import { StateLoader } from '../../../src/node/checkpoints/loading-state.ts'
 import type { LoadedState } from '../../../src/node/checkpoints/loading-state.ts'
 import type { LogStore } from '../../../src/storage/log-store.ts'
 import type { Checkpoint, RecordBytes, StateStore } from '../../../src/storage/state-store.ts'
 import { ManualHost } from '../../support/node/manual-host.ts'
 import { MemoryDisk } from '../../../src/testing/memory-disk.ts'
-import { foundedWith } from '../../support/raft/founding.ts'
+import { bootstrappedWith } from '../../support/raft/founding.ts'
 import { checkpointOf, hold, lockTable, recordsOf, textOf } from '../lock-tables.ts'
 
 const meta = {
   node: asNodeId('n1'),
   diskId: asDiskId('a'),
   epoch: asProcessEpoch(1),
-  founded: true,
+  bootstrapped: true,
   voterSince: asIndex(0),
 }
-const configuration = foundedWith([asNodeId('n1')])
+const configuration = bootstrappedWith([asNodeId('n1')])
 
 /** Checkpoints of a lock table, on a disk that completes writes when the test says so. The log has 100 entries. */
-class Bench {
+class Harness {
   readonly host = new ManualHost()
   readonly made: Checkpoint[] = []
   readonly failed: string[] = []
@@ -40,7 +40,7 @@ class Bench {
 
   constructor(locks = 10) {
     this.lock = lockTable(locks)
-    const rules = { hashRecord, voidKeys }
+    const rules = { hashRecord, expiredKeyRanges }
     this.disk = new MemoryDisk({ schedule: (_, epoch) => this.#pending.push(epoch), random: () => 0, rules })
     this.log = this.disk.openLog()
     this.state = this.disk.openState()
@@ -69,7 +69,7 @@ class Bench {
   }
 
   mark(index: number): void {
-    this.checkpoints.marked({ index: asIndex(index), term: asTerm(1), time: asClusterTime(0) }, configuration)
+    this.checkpoints.begin({ index: asIndex(index), term: asTerm(1), time: asClusterTime(0) }, configuration)
   }
 
   completeDisk(): void {
@@ -97,8 +97,8 @@ class Bench {
 }
 
 function loaded(host: ManualHost, records: readonly RecordBytes[]): LoadedState {
-  const loading = new LoadingState(host, defaultLimits, 0)
-  for (const record of records) loading.take(record)
+  const loading = new StateLoader(host, defaultLimits, 0)
+  for (const record of records) loading.add(record)
   const states: LoadedState[] = []
   loading.finish(checkpointOf(records), (problem, state) => {
     if (state === null) throw new Error(problem)
@@ -111,46 +111,46 @@ function loaded(host: ManualHost, records: readonly RecordBytes[]): LoadedState 
 }
 
 t.test('a checkpoint is the state at its entry, whatever is applied while it is made', async (t) => {
-  const bench = new Bench()
-  const atMark = textOf(bench.lock)
-  const expected = checkpointOf(recordsOf(bench.lock))
-  bench.mark(50)
-  hold(bench.lock, 'later')
-  t.same(bench.made, [], 'nothing is done in the turn of the request')
-  bench.settle()
-  t.equal(bench.stored(), atMark)
-  const [made] = bench.made
+  const harness = new Harness()
+  const atMark = textOf(harness.lock)
+  const expected = checkpointOf(recordsOf(harness.lock))
+  harness.mark(50)
+  hold(harness.lock, 'later')
+  t.same(harness.made, [], 'nothing is done in the turn of the request')
+  harness.settle()
+  t.equal(harness.stored(), atMark)
+  const [made] = harness.made
   t.match(made, { index: 50, term: 1, digest: expected.digest, records: expected.records, oldestBucket: 0 })
   t.same(made?.configuration, configuration)
-  t.same(bench.state.stored.checkpoint, made)
-  t.equal(bench.checkpoints.made, 1)
+  t.same(harness.state.stored.checkpoint, made)
+  t.equal(harness.checkpoints.made, 1)
 })
 
 t.test('the next checkpoint writes what has changed, but its digest covers the whole state', async (t) => {
-  const bench = new Bench()
-  bench.mark(50)
-  bench.settle()
-  hold(bench.lock, 'later')
-  bench.mark(60)
-  bench.settle()
-  const expected = checkpointOf(recordsOf(bench.lock))
-  t.match(bench.made[1], { index: 60, digest: expected.digest, records: expected.records })
-  t.equal(bench.stored(), textOf(bench.lock))
+  const harness = new Harness()
+  harness.mark(50)
+  harness.settle()
+  hold(harness.lock, 'later')
+  harness.mark(60)
+  harness.settle()
+  const expected = checkpointOf(recordsOf(harness.lock))
+  t.match(harness.made[1], { index: 60, digest: expected.digest, records: expected.records })
+  t.equal(harness.stored(), textOf(harness.lock))
 })
 
 t.test('S7 nodes that have applied the same have the same digest, whenever they made their checkpoints', async (t) => {
-  const [often, once] = [new Bench(), new Bench()]
-  for (const bench of [often, once]) {
-    bench.mark(10)
-    if (bench === often) bench.settle()
+  const [often, once] = [new Harness(), new Harness()]
+  for (const harness of [often, once]) {
+    harness.mark(10)
+    if (harness === often) harness.settle()
     for (const [position, lock] of ['x', 'y', 'z'].entries()) {
-      hold(bench.lock, lock)
-      bench.mark(20 + position)
-      if (bench === often) bench.settle()
+      hold(harness.lock, lock)
+      harness.mark(20 + position)
+      if (harness === often) harness.settle()
     }
-    bench.settle()
-    bench.mark(50)
-    bench.settle()
+    harness.settle()
+    harness.mark(50)
+    harness.settle()
   }
   t.equal(often.made.length, 5)
   t.equal(once.made.length, 2, 'the other requests were skipped')
@@ -158,37 +158,37 @@ t.test('S7 nodes that have applied the same have the same digest, whenever they 
 })
 
 t.test('a checkpoint request is skipped while a checkpoint is under way', async (t) => {
-  const bench = new Bench()
-  bench.mark(50)
-  t.equal(bench.checkpoints.isBusy, true)
-  bench.mark(51)
-  bench.host.settle()
-  bench.mark(52)
-  bench.settle()
+  const harness = new Harness()
+  harness.mark(50)
+  t.equal(harness.checkpoints.isBusy, true)
+  harness.mark(51)
+  harness.host.settle()
+  harness.mark(52)
+  harness.settle()
   t.same(
-    bench.made.map(({ index }) => index),
+    harness.made.map(({ index }) => index),
     [50],
   )
-  t.equal(bench.checkpoints.isBusy, false)
+  t.equal(harness.checkpoints.isBusy, false)
 })
 
 t.test('records are encoded in slices, each in a turn of its own', async (t) => {
-  const bench = new Bench(5000)
+  const harness = new Harness(5000)
   let slices = 0
-  const defer = bench.host.defer.bind(bench.host)
-  bench.host.defer = (epoch) => {
+  const defer = harness.host.defer.bind(harness.host)
+  harness.host.defer = (epoch) => {
     slices++
     defer(epoch)
   }
-  bench.mark(50)
-  bench.settle()
+  harness.mark(50)
+  harness.settle()
   t.ok(slices >= 5, `${slices} slices`)
-  t.equal(bench.made.length, 1)
+  t.equal(harness.made.length, 1)
 })
 
 t.test('after a slice of encoding, the event loop is free for at least three times as long', async (t) => {
-  const bench = new Bench(1000)
-  const { host } = bench
+  const harness = new Harness(1000)
+  const { host } = harness
   const slices: { from: number; until: number }[] = []
   const defer = host.defer.bind(host)
   host.defer = (run) =>
@@ -199,11 +199,11 @@ t.test('after a slice of encoding, the event loop is free for at least three tim
     })
   // The clock advances by a millisecond whenever it is read.
   host.now = () => host.time++
-  bench.mark(50)
+  harness.mark(50)
   host.settle()
   host.pass(1000)
-  bench.completeDisk()
-  t.equal(bench.made.length, 1)
+  harness.completeDisk()
+  t.equal(harness.made.length, 1)
   t.ok(slices.length >= 7, `${slices.length} slices for 1000 records in pieces of 64`)
   for (const [position, { from }] of slices.slice(1).entries()) {
     const before = slices[position]
@@ -215,47 +215,47 @@ t.test('after a slice of encoding, the event loop is free for at least three tim
 })
 
 t.test('H30 a checkpoint is written only when the log is durable up to it', async (t) => {
-  const bench = new Bench()
-  bench.durable = 49
-  bench.mark(50)
-  bench.settle()
-  bench.checkpoints.logDurable()
-  bench.settle()
-  t.equal(bench.state.stored.checkpoint, null)
-  t.equal(bench.disk.durable().state.checkpoint, null)
-  bench.durable = 50
-  bench.checkpoints.logDurable()
-  bench.settle()
-  t.equal(bench.state.stored.checkpoint?.index, 50)
-  t.same(bench.failed, [])
+  const harness = new Harness()
+  harness.durable = 49
+  harness.mark(50)
+  harness.settle()
+  harness.checkpoints.logDurable()
+  harness.settle()
+  t.equal(harness.state.stored.checkpoint, null)
+  t.equal(harness.disk.durable().state.checkpoint, null)
+  harness.durable = 50
+  harness.checkpoints.logDurable()
+  harness.settle()
+  t.equal(harness.state.stored.checkpoint?.index, 50)
+  t.same(harness.failed, [])
 })
 
 t.test('a checkpoint contains the hash of the log at its entry', async (t) => {
-  const bench = new Bench()
+  const harness = new Harness()
   const chains: string[] = []
-  bench.log.chainAt(asIndex(50), (_, chain) => chains.push(chain))
-  bench.mark(50)
-  bench.settle()
-  t.same([bench.made[0]?.chain], chains)
+  harness.log.chainAt(asIndex(50), (_, chain) => chains.push(chain))
+  harness.mark(50)
+  harness.settle()
+  t.same([harness.made[0]?.chain], chains)
 })
 
 t.test('a failed write ends the process, and the checkpoint is not reported as made', async (t) => {
-  const bench = new Bench()
-  bench.disk.failNextWrite(new Error('no space'))
-  bench.mark(50)
-  bench.settle()
-  t.same(bench.failed, ['no space'])
-  t.same(bench.made, [])
+  const harness = new Harness()
+  harness.disk.failNextWrite(new Error('no space'))
+  harness.mark(50)
+  harness.settle()
+  t.same(harness.failed, ['no space'])
+  t.same(harness.made, [])
 })
 
 const snapshot = lockTable(3)
 
 /** Replaces the lock table with a snapshot, as an install does. */
-function replace(bench: Bench): { isIdle: boolean } {
+function replace(harness: Harness): { isIdle: boolean } {
   const { lock, digestBuilder } = loaded(new ManualHost(), recordsOf(snapshot))
   const replaced = { isIdle: false }
-  replaceState(bench.lock, lock)
-  bench.checkpoints.replaced(digestBuilder, () => {
+  replaceState(harness.lock, lock)
+  harness.checkpoints.replaced(digestBuilder, () => {
     replaced.isIdle = true
   })
   return replaced
@@ -263,69 +263,69 @@ function replace(bench: Bench): { isIdle: boolean } {
 
 t.test('a snapshot cancels a checkpoint that is still being encoded or waits for the log', async (t) => {
   for (const durable of [100, 10]) {
-    const bench = new Bench(5000)
-    bench.durable = durable
-    bench.mark(50)
-    if (durable === 10) bench.settle()
-    t.equal(replace(bench).isIdle, true, 'at once')
-    bench.durable = 100
-    bench.checkpoints.logDurable()
-    bench.settle()
-    t.same(bench.made, [])
-    t.equal(bench.disk.durable().state.checkpoint, null)
-    t.equal(bench.checkpoints.isBusy, false)
+    const harness = new Harness(5000)
+    harness.durable = durable
+    harness.mark(50)
+    if (durable === 10) harness.settle()
+    t.equal(replace(harness).isIdle, true, 'at once')
+    harness.durable = 100
+    harness.checkpoints.logDurable()
+    harness.settle()
+    t.same(harness.made, [])
+    t.equal(harness.disk.durable().state.checkpoint, null)
+    t.equal(harness.checkpoints.isBusy, false)
   }
 })
 
 t.test('a snapshot waits for a checkpoint that is already being written', async (t) => {
-  const bench = new Bench()
-  const before = checkpointOf(recordsOf(bench.lock))
-  bench.mark(50)
-  bench.host.settle()
-  const replaced = replace(bench)
+  const harness = new Harness()
+  const before = checkpointOf(recordsOf(harness.lock))
+  harness.mark(50)
+  harness.host.settle()
+  const replaced = replace(harness)
   t.equal(replaced.isIdle, false)
-  bench.completeDisk()
+  harness.completeDisk()
   t.equal(replaced.isIdle, true)
-  t.same(bench.made, [], 'the log is not trimmed for it, and nobody is told about it')
+  t.same(harness.made, [], 'the log is not trimmed for it, and nobody is told about it')
   const { digest, records } = before
   t.match(
-    bench.disk.durable().state.checkpoint,
+    harness.disk.durable().state.checkpoint,
     { index: 50, digest, records },
     'a power cut now would leave it on disk',
   )
-  t.equal(bench.checkpoints.isBusy, false)
+  t.equal(harness.checkpoints.isBusy, false)
 })
 
 t.test(
   'after a snapshot, checkpoint requests are skipped until it is on disk; the next checkpoint builds on it',
   async (t) => {
-    const bench = new Bench()
-    replace(bench)
-    bench.mark(60)
-    bench.settle()
-    t.equal(bench.checkpoints.isBusy, false)
-    t.same(bench.made, [])
-    bench.checkpoints.settled()
-    hold(bench.lock, 'later')
-    bench.mark(70)
-    bench.settle()
-    t.match(bench.made, [{ index: 70, digest: checkpointOf(recordsOf(bench.lock)).digest }])
+    const harness = new Harness()
+    replace(harness)
+    harness.mark(60)
+    harness.settle()
+    t.equal(harness.checkpoints.isBusy, false)
+    t.same(harness.made, [])
+    harness.checkpoints.snapshotDurable()
+    hold(harness.lock, 'later')
+    harness.mark(70)
+    harness.settle()
+    t.match(harness.made, [{ index: 70, digest: checkpointOf(recordsOf(harness.lock)).digest }])
   },
 )
 
 t.test('after a stop no checkpoint begins, and the one under way reports nothing', async (t) => {
   for (const phase of ['encoding', 'waiting', 'writing']) {
-    const bench = new Bench()
-    bench.durable = phase === 'waiting' ? 0 : 100
-    bench.mark(50)
-    if (phase !== 'encoding') bench.host.settle()
-    bench.checkpoints.stop()
-    bench.durable = 100
-    bench.checkpoints.logDurable()
-    bench.settle()
-    bench.mark(60)
-    bench.settle()
-    t.same([bench.made, bench.failed], [[], []], phase)
-    t.equal(bench.disk.durable().state.checkpoint, null, phase)
+    const harness = new Harness()
+    harness.durable = phase === 'waiting' ? 0 : 100
+    harness.mark(50)
+    if (phase !== 'encoding') harness.host.settle()
+    harness.checkpoints.stop()
+    harness.durable = 100
+    harness.checkpoints.logDurable()
+    harness.settle()
+    harness.mark(60)
+    harness.settle()
+    t.same([harness.made, harness.failed], [[], []], phase)
+    t.equal(harness.disk.durable().state.checkpoint, null, phase)
   }
 })

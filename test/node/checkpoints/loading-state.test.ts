@@ -1,9 +1,9 @@
 import t from 'tap'
-import { hashRecord, voidKeys } from '../../../src/codec/record.ts'
+import { hashRecord, expiredKeyRanges } from '../../../src/codec/record.ts'
 import { asClusterVersion, asDigest } from '../../../src/base/ids.ts'
 import { defaultLimits } from '../../../src/lockfsm/state/state.ts'
 import { newestClusterVersion } from '../../../src/lockfsm/state/version.ts'
-import { LoadingState, loadState } from '../../../src/node/checkpoints/loading-state.ts'
+import { StateLoader, loadState } from '../../../src/node/checkpoints/loading-state.ts'
 import type { LoadedState } from '../../../src/node/checkpoints/loading-state.ts'
 import { FormatError } from '../../../src/codec/packr.ts'
 import { DamagedStateError } from '../../../src/storage/state-store.ts'
@@ -23,8 +23,8 @@ interface Loaded {
 
 function load(sent: readonly RecordBytes[], checkpoint: Checkpoint): Loaded | null {
   const host = new ManualHost()
-  const loading = new LoadingState(host, defaultLimits, checkpoint.oldestBucket)
-  for (const bytes of sent) loading.take(bytes)
+  const loading = new StateLoader(host, defaultLimits, checkpoint.oldestBucket)
+  for (const bytes of sent) loading.add(bytes)
   let result: Loaded | null = null
   loading.finish(checkpoint, (problem, loaded) => {
     result = { problem, loaded }
@@ -47,7 +47,7 @@ function loadFromDisk(
       host.settle()
     } while (pending.length > 0)
   }
-  const rules = { hashRecord, voidKeys }
+  const rules = { hashRecord, expiredKeyRanges }
   const disk = new MemoryDisk({ schedule: (_, epoch) => pending.push(epoch), random: () => 0, rules })
   const state = disk.openState()
   const writer = state.begin()
@@ -95,8 +95,8 @@ t.test('finishing a large state takes several turns', async (t) => {
   // In reverse order, requests precede their sessions, so they are resolved only after the last record.
   const many = [...recordsOf(lockTable(5000))].reverse()
   const host = new ManualHost()
-  const loading = new LoadingState(host, defaultLimits, 0)
-  for (const bytes of many) loading.take(bytes)
+  const loading = new StateLoader(host, defaultLimits, 0)
+  for (const bytes of many) loading.add(bytes)
   let turns = 0
   let isDone = false
   const defer = host.defer.bind(host)

@@ -1,12 +1,12 @@
 // A test fixture for SnapshotReceiver, whose disk writes complete when the test says so.
-import { hashRecord, voidKeys } from '../../../src/codec/record.ts'
+import { hashRecord, expiredKeyRanges } from '../../../src/codec/record.ts'
 import type { SnapshotReply } from '../../../src/codec/snapshot-frame.ts'
 import { asClusterId, asIndex, asNodeId, asTerm } from '../../../src/base/ids.ts'
 import { defaultLimits } from '../../../src/lockfsm/state/state.ts'
-import { LoadingState } from '../../../src/node/checkpoints/loading-state.ts'
+import { StateLoader } from '../../../src/node/checkpoints/loading-state.ts'
 import { SnapshotReceiver } from '../../../src/node/checkpoints/snapshot-receiver.ts'
-import type { Received } from '../../../src/node/checkpoints/snapshot-receiver.ts'
-import type { Installing } from '../../../src/storage/log-store.ts'
+import type { ReceivedSnapshot } from '../../../src/node/checkpoints/snapshot-receiver.ts'
+import type { InstallMarker } from '../../../src/storage/log-store.ts'
 import type {
   Checkpoint,
   InstallCheck,
@@ -24,13 +24,13 @@ export const table = lockTable(5)
 export const records = recordsOf(table)
 export const whole = checkpointOf(records, { index: asIndex(99), term: asTerm(2) })
 
-export class Bench {
+export class ReceiverHarness {
   readonly host: ManualHost
   readonly replies: string[] = []
   readonly failed: string[] = []
-  readonly received: Received[] = []
+  readonly received: ReceivedSnapshot[] = []
   /** The installs that were recorded in the log; null for one that was cleared. */
-  readonly marks: (Installing | null)[] = []
+  readonly marks: (InstallMarker | null)[] = []
   commitIndex = 0
   /** If set, overrides the result of the state store's verification. */
   verdict: InstallCheck | null = null
@@ -41,15 +41,15 @@ export class Bench {
 
   constructor(host = new ManualHost()) {
     this.host = host
-    const rules = { hashRecord, voidKeys }
+    const rules = { hashRecord, expiredKeyRanges }
     this.disk = new MemoryDisk({ schedule: (_, epoch) => this.#pending.push(epoch), random: () => 0, rules })
     this.state = this.disk.openState()
     this.receiver = new SnapshotReceiver({
       host: this.host,
-      state: this.#judging(this.state),
+      state: this.#withVerdict(this.state),
       clusterId: cluster,
       isNeeded: ({ index }) => index > this.commitIndex,
-      newLoading: ({ oldestBucket }) => new LoadingState(this.host, defaultLimits, oldestBucket),
+      newLoader: ({ oldestBucket }) => new StateLoader(this.host, defaultLimits, oldestBucket),
       storeInstalling: (installing, stored) =>
         this.#pending.push(() => {
           this.marks.push(installing)
@@ -63,7 +63,7 @@ export class Bench {
     })
   }
 
-  #judging(state: StateStore): StateStore {
+  #withVerdict(state: StateStore): StateStore {
     return {
       stored: state.stored,
       get nextGeneration() {
@@ -109,7 +109,7 @@ export class Bench {
   }
 
   /** Transfers these records as that checkpoint, through verification. */
-  takeIn(sent: readonly RecordBytes[], checkpoint: Checkpoint, transfer = 1): void {
+  receiveAll(sent: readonly RecordBytes[], checkpoint: Checkpoint, transfer = 1): void {
     this.offer({ transfer, checkpoint })
     this.settle()
     this.chunk(1, sent, { transfer })

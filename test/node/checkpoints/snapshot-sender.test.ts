@@ -6,7 +6,7 @@ import { SnapshotSender } from '../../../src/node/checkpoints/snapshot-sender.ts
 import type { RecordBytes, StateStore, StateView } from '../../../src/storage/state-store.ts'
 import { ManualHost } from '../../support/node/manual-host.ts'
 import { MemoryDisk } from '../../../src/testing/memory-disk.ts'
-import { foundedWith } from '../../support/raft/founding.ts'
+import { bootstrappedWith } from '../../support/raft/founding.ts'
 
 const [n2, n3] = [asNodeId('n2'), asNodeId('n3')]
 const silenceMs = 15_000
@@ -18,7 +18,7 @@ function record(number: number): RecordBytes {
 }
 
 /** A sender of a state with one chunk for each record. Its reads complete when the test says so. */
-class Bench {
+class Harness {
   readonly host = new ManualHost()
   readonly sent: string[] = []
   readonly ended: string[] = []
@@ -58,7 +58,7 @@ class Bench {
     const writer = state.begin()
     for (let number = 1; number <= records; number++) writer.put(record(number))
     const at = { index: asIndex(index), term: asTerm(1), time: asClusterTime(0), chain: '' }
-    const configuration = foundedWith([asNodeId('n1')])
+    const configuration = bootstrappedWith([asNodeId('n1')])
     writer.commit({ ...at, digest: asDigest(records), records, oldestBucket: 0, configuration }, () => {})
     this.settle()
   }
@@ -122,204 +122,204 @@ function textOf(frame: SnapshotFrame): string {
 }
 
 t.test('H36 without a link to a member, no transfer begins and no log is kept for it', async (t) => {
-  const bench = new Bench(3)
-  bench.isConnected = false
-  bench.sender.begin(n2)
-  t.same([bench.takeSent(), bench.openViews, bench.sender.holdsFrom], [[], 0, null])
-  t.same(bench.ended, [], 'the core would only ask again at once')
-  bench.isConnected = true
-  bench.sender.begin(n2)
-  t.equal(bench.openViews, 1)
+  const harness = new Harness(3)
+  harness.isConnected = false
+  harness.sender.begin(n2)
+  t.same([harness.takeSent(), harness.openViews, harness.sender.retainsLogFrom], [[], 0, null])
+  t.same(harness.ended, [], 'the core would only ask again at once')
+  harness.isConnected = true
+  harness.sender.begin(n2)
+  t.equal(harness.openViews, 1)
 })
 
 t.test('H36 after a snapshot, the log is kept until the receiver has caught up or is gone', async (t) => {
-  const bench = new Bench(1)
+  const harness = new Harness(1)
   let transfer = firstNumber
   const take = (): void => {
-    bench.behind = asIndex(4)
-    bench.sender.begin(n2)
-    bench.reply('installed', 0, { transfer: ++transfer })
+    harness.behind = asIndex(4)
+    harness.sender.begin(n2)
+    harness.reply('installed', 0, { transfer: ++transfer })
   }
   const holdsAfter = (ms: number): Index | null => {
-    bench.host.pass(ms)
-    bench.sender.expire(bench.host.now())
-    return bench.sender.holdsFrom
+    harness.host.pass(ms)
+    harness.sender.expire(harness.host.now())
+    return harness.sender.retainsLogFrom
   }
   take()
   t.equal(holdsAfter(2 * silenceMs), 10, 'it has the snapshot, whatever it result before')
-  bench.behind = asIndex(17)
+  harness.behind = asIndex(17)
   t.equal(holdsAfter(1), 17)
-  bench.behind = null
+  harness.behind = null
   t.equal(holdsAfter(1), null)
 
   take()
-  bench.isConnected = false
+  harness.isConnected = false
   t.equal(holdsAfter(silenceMs - 1), 10, 'there may be a new link soon')
   t.equal(holdsAfter(1), null)
 
-  bench.isConnected = true
+  harness.isConnected = true
   take()
-  bench.sender.stop()
-  t.equal(bench.sender.holdsFrom, null)
+  harness.sender.stop()
+  t.equal(harness.sender.retainsLogFrom, null)
 })
 
 t.test('a snapshot is offered first, and sent when the receiver has accepted it', async (t) => {
-  const bench = new Bench(2)
-  bench.sender.begin(n2)
-  bench.settleAll()
-  t.same(bench.takeSent(), ['n2: offer 1001 of 10 in term 5'])
-  bench.reply('taken', 0)
-  t.same(bench.takeSent(), ['n2: chunk 1 of 1001: 1', 'n2: chunk 2 of 1001: 2', 'n2: end of 1001 after 2'])
-  t.same(bench.ended, [])
-  bench.reply('installed', 2)
-  t.same(bench.ended, ['n2: 10'])
-  t.equal(bench.openViews, 0)
-  t.equal(bench.sender.checkpointFor(n2), null)
-  t.equal(bench.sender.sent, 1)
+  const harness = new Harness(2)
+  harness.sender.begin(n2)
+  harness.settleAll()
+  t.same(harness.takeSent(), ['n2: offer 1001 of 10 in term 5'])
+  harness.reply('taken', 0)
+  t.same(harness.takeSent(), ['n2: chunk 1 of 1001: 1', 'n2: chunk 2 of 1001: 2', 'n2: end of 1001 after 2'])
+  t.same(harness.ended, [])
+  harness.reply('installed', 2)
+  t.same(harness.ended, ['n2: 10'])
+  t.equal(harness.openViews, 0)
+  t.equal(harness.sender.checkpointFor(n2), null)
+  t.equal(harness.sender.sent, 1)
 })
 
 t.test('at most four chunks are in flight', async (t) => {
-  const bench = new Bench(7)
-  bench.sender.begin(n2)
-  bench.reply('taken', 0)
-  t.equal(bench.takeSent().length, 1 + 4)
-  bench.reply('taken', 0)
-  t.same(bench.takeSent(), [], 'the receiver has taken no more')
-  bench.reply('taken', 2)
-  t.same(bench.takeSent(), ['n2: chunk 5 of 1001: 5', 'n2: chunk 6 of 1001: 6'])
-  bench.reply('taken', 6)
-  t.same(bench.takeSent(), ['n2: chunk 7 of 1001: 7', 'n2: end of 1001 after 7'])
-  bench.reply('taken', 7)
-  t.same(bench.takeSent(), [])
+  const harness = new Harness(7)
+  harness.sender.begin(n2)
+  harness.reply('taken', 0)
+  t.equal(harness.takeSent().length, 1 + 4)
+  harness.reply('taken', 0)
+  t.same(harness.takeSent(), [], 'the receiver has taken no more')
+  harness.reply('taken', 2)
+  t.same(harness.takeSent(), ['n2: chunk 5 of 1001: 5', 'n2: chunk 6 of 1001: 6'])
+  harness.reply('taken', 6)
+  t.same(harness.takeSent(), ['n2: chunk 7 of 1001: 7', 'n2: end of 1001 after 7'])
+  harness.reply('taken', 7)
+  t.same(harness.takeSent(), [])
 })
 
 t.test(
   'a receiver that confirms chunks that were never sent does not move the window beyond the sent ones',
   async (t) => {
-    const bench = new Bench(9)
-    bench.sender.begin(n2)
-    bench.reply('taken', 0)
-    bench.takeSent()
-    bench.reply('taken', 1_000_000)
-    t.equal(bench.takeSent().length, 4, 'the window begins after the last chunk that was sent')
-    bench.reply('taken', 3)
-    t.same(bench.takeSent(), [], 'it never goes back')
+    const harness = new Harness(9)
+    harness.sender.begin(n2)
+    harness.reply('taken', 0)
+    harness.takeSent()
+    harness.reply('taken', 1_000_000)
+    t.equal(harness.takeSent().length, 4, 'the window begins after the last chunk that was sent')
+    harness.reply('taken', 3)
+    t.same(harness.takeSent(), [], 'it never goes back')
   },
 )
 
 t.test('without a checkpoint the transfer ends at once', async (t) => {
-  const bench = new Bench(null)
-  bench.sender.begin(n2)
-  t.same(bench.ended, ['n2: null'])
-  t.same(bench.takeSent(), [])
+  const harness = new Harness(null)
+  harness.sender.begin(n2)
+  t.same(harness.ended, ['n2: null'])
+  t.same(harness.takeSent(), [])
 })
 
 t.test('an empty state is sent as an offer and an end', async (t) => {
-  const bench = new Bench(0)
-  bench.sender.begin(n2)
-  bench.reply('taken', 0)
-  t.same(bench.takeSent(), ['n2: offer 1001 of 10 in term 5', 'n2: end of 1001 after 0'])
+  const harness = new Harness(0)
+  harness.sender.begin(n2)
+  harness.reply('taken', 0)
+  t.same(harness.takeSent(), ['n2: offer 1001 of 10 in term 5', 'n2: end of 1001 after 0'])
 })
 
 t.test('a receiver that already has the snapshot, or refuses it, ends the transfer', async (t) => {
-  const bench = new Bench(2)
-  bench.sender.begin(n2)
-  bench.reply('installed')
-  t.same(bench.ended, ['n2: 10'], 'it continues with the entries after the snapshot')
-  bench.sender.begin(n2)
-  bench.reply('refused', 0, { transfer: firstNumber + 2 })
-  t.same(bench.ended, ['n2: 10', 'n2: null'])
-  t.equal(bench.openViews, 0)
-  bench.settleAll()
-  t.equal(bench.sender.sent, 1)
+  const harness = new Harness(2)
+  harness.sender.begin(n2)
+  harness.reply('installed')
+  t.same(harness.ended, ['n2: 10'], 'it continues with the entries after the snapshot')
+  harness.sender.begin(n2)
+  harness.reply('refused', 0, { transfer: firstNumber + 2 })
+  t.same(harness.ended, ['n2: 10', 'n2: null'])
+  t.equal(harness.openViews, 0)
+  harness.settleAll()
+  t.equal(harness.sender.sent, 1)
 })
 
 t.test('replies to a finished transfer, or from another member, are ignored', async (t) => {
-  const bench = new Bench(2)
-  bench.sender.begin(n2)
-  bench.sender.begin(n2)
-  bench.takeSent()
-  bench.reply('installed', 2, { transfer: firstNumber + 1 })
-  bench.reply('taken', 0, { transfer: firstNumber + 1 })
-  bench.reply('taken', 0, { from: n3, transfer: firstNumber + 2 })
-  t.same([bench.takeSent(), bench.ended], [[], []])
-  t.equal(bench.openViews, 1, 'the view of the first is closed')
-  bench.reply('taken', 0, { transfer: firstNumber + 2 })
-  t.equal(bench.takeSent().length, 3)
+  const harness = new Harness(2)
+  harness.sender.begin(n2)
+  harness.sender.begin(n2)
+  harness.takeSent()
+  harness.reply('installed', 2, { transfer: firstNumber + 1 })
+  harness.reply('taken', 0, { transfer: firstNumber + 1 })
+  harness.reply('taken', 0, { from: n3, transfer: firstNumber + 2 })
+  t.same([harness.takeSent(), harness.ended], [[], []])
+  t.equal(harness.openViews, 1, 'the view of the first is closed')
+  harness.reply('taken', 0, { transfer: firstNumber + 2 })
+  t.equal(harness.takeSent().length, 3)
 })
 
 t.test('a read that completes after its transfer has ended sends nothing', async (t) => {
-  const bench = new Bench(3)
-  bench.sender.begin(n2)
-  bench.sender.onReply(n2, { kind: 'snapshotReply', transfer: firstNumber + 1, number: 0, result: 'taken' })
-  bench.sender.linkChanged(n2)
-  bench.takeSent()
-  bench.breaks = true
-  bench.settleAll()
-  t.same([bench.takeSent(), bench.failed], [[], []])
-  t.same(bench.ended, ['n2: null'])
+  const harness = new Harness(3)
+  harness.sender.begin(n2)
+  harness.sender.onReply(n2, { kind: 'snapshotReply', transfer: firstNumber + 1, number: 0, result: 'taken' })
+  harness.sender.linkChanged(n2)
+  harness.takeSent()
+  harness.breaks = true
+  harness.settleAll()
+  t.same([harness.takeSent(), harness.failed], [[], []])
+  t.same(harness.ended, ['n2: null'])
 })
 
 t.test('a new link to the receiver ends the transfer; one to another member does not', async (t) => {
-  const bench = new Bench(3)
-  bench.sender.begin(n2)
-  bench.sender.linkChanged(n3)
-  t.same(bench.ended, [])
-  bench.sender.linkChanged(n2)
-  bench.sender.linkChanged(n2)
-  t.same(bench.ended, ['n2: null'], 'only once')
+  const harness = new Harness(3)
+  harness.sender.begin(n2)
+  harness.sender.linkChanged(n3)
+  t.same(harness.ended, [])
+  harness.sender.linkChanged(n2)
+  harness.sender.linkChanged(n2)
+  t.same(harness.ended, ['n2: null'], 'only once')
 })
 
 t.test('a transfer ends after 15 s without a reply from the receiver', async (t) => {
-  const bench = new Bench(3)
-  bench.sender.begin(n2)
-  bench.host.pass(silenceMs - 1)
-  bench.sender.expire(bench.host.now())
-  bench.reply('taken', 0)
-  bench.host.pass(silenceMs - 1)
-  bench.sender.expire(bench.host.now())
-  t.same(bench.ended, [])
-  bench.host.pass(1)
-  bench.sender.expire(bench.host.now())
-  t.same(bench.ended, ['n2: null'])
-  t.equal(bench.openViews, 0)
+  const harness = new Harness(3)
+  harness.sender.begin(n2)
+  harness.host.pass(silenceMs - 1)
+  harness.sender.expire(harness.host.now())
+  harness.reply('taken', 0)
+  harness.host.pass(silenceMs - 1)
+  harness.sender.expire(harness.host.now())
+  t.same(harness.ended, [])
+  harness.host.pass(1)
+  harness.sender.expire(harness.host.now())
+  t.same(harness.ended, ['n2: null'])
+  t.equal(harness.openViews, 0)
 })
 
 t.test('a node that no longer leads stops sending, and reports no result', async (t) => {
-  const bench = new Bench(3)
-  bench.sender.begin(n2)
-  bench.sender.begin(n3)
-  bench.sender.stop()
-  t.same(bench.ended, [])
-  t.equal(bench.openViews, 0)
-  t.equal(bench.sender.holdsFrom, null)
+  const harness = new Harness(3)
+  harness.sender.begin(n2)
+  harness.sender.begin(n3)
+  harness.sender.stop()
+  t.same(harness.ended, [])
+  t.equal(harness.openViews, 0)
+  t.equal(harness.sender.retainsLogFrom, null)
 })
 
 t.test('H36 the log after the oldest snapshot that is being sent is kept', async (t) => {
-  const bench = new Bench(1)
-  t.equal(bench.sender.holdsFrom, null)
-  bench.sender.begin(n2)
-  bench.checkpoint(bench.state, 1, 20)
-  bench.sender.begin(n3)
-  t.equal(bench.sender.holdsFrom, asIndex(10))
-  t.equal(bench.sender.checkpointFor(n3)?.index, 20)
-  bench.sender.begin(n2)
-  t.equal(bench.sender.holdsFrom, asIndex(20), 'a new transfer sends the newest checkpoint')
+  const harness = new Harness(1)
+  t.equal(harness.sender.retainsLogFrom, null)
+  harness.sender.begin(n2)
+  harness.checkpoint(harness.state, 1, 20)
+  harness.sender.begin(n3)
+  t.equal(harness.sender.retainsLogFrom, asIndex(10))
+  t.equal(harness.sender.checkpointFor(n3)?.index, 20)
+  harness.sender.begin(n2)
+  t.equal(harness.sender.retainsLogFrom, asIndex(20), 'a new transfer sends the newest checkpoint')
 })
 
 t.test('a state that cannot be read ends the process', async (t) => {
-  const bench = new Bench(1)
-  bench.sender.begin(n2)
-  bench.breaks = true
-  bench.reply('taken', 0)
-  t.same(bench.failed, ['torn'])
+  const harness = new Harness(1)
+  harness.sender.begin(n2)
+  harness.breaks = true
+  harness.reply('taken', 0)
+  t.same(harness.failed, ['torn'])
 })
 
 t.test('two members can get a snapshot at the same time, each at its own pace', async (t) => {
-  const bench = new Bench(6)
-  for (const to of [n2, n3]) bench.sender.begin(to)
-  bench.reply('taken', 0)
-  t.equal(bench.takeSent().filter((line) => line.startsWith('n3')).length, 1, 'the offer')
-  bench.reply('taken', 0, { from: n3, transfer: firstNumber + 2 })
-  t.equal(bench.takeSent().length, 4)
+  const harness = new Harness(6)
+  for (const to of [n2, n3]) harness.sender.begin(to)
+  harness.reply('taken', 0)
+  t.equal(harness.takeSent().filter((line) => line.startsWith('n3')).length, 1, 'the offer')
+  harness.reply('taken', 0, { from: n3, transfer: firstNumber + 2 })
+  t.equal(harness.takeSent().length, 4)
 })

@@ -12,9 +12,9 @@ import {
 } from '../../../src/base/ids.ts'
 import type { Acquire, Command } from '../../../src/lockfsm/state/command.ts'
 import type { Result } from '../../../src/lockfsm/state/outcome.ts'
-import { defaultTerms } from '../../../src/lockfsm/state/terms.ts'
+import { defaultLockOptions } from '../../../src/lockfsm/state/terms.ts'
 import { CommandOutbox } from '../../../src/node/commands/command-outbox.ts'
-import type { CommandResult, Submitted } from '../../../src/node/commands/submission.ts'
+import type { CommandResult, CommandHandle } from '../../../src/node/commands/submission.ts'
 
 export const node = asNodeId('n1')
 export const epoch = asProcessEpoch(3)
@@ -33,22 +33,22 @@ export const acquire: Acquire = {
   owner: null,
   metadata: null,
   submittedAt: asClusterTime(0),
-  ...defaultTerms,
+  ...defaultLockOptions,
 }
 
 /** One node's outbox, with the results reported for each command. */
-export class Bench {
+export class OutboxHarness {
   time = asClusterTime(0)
   readonly commands = new CommandOutbox({ node, epoch: () => epoch, clusterTime: () => this.time, lastBatch: 0 })
   readonly results: string[][] = []
 
-  submit(command: Command = release): Submitted {
-    const learned: string[] = []
-    this.results.push(learned)
+  submit(command: Command = release): CommandHandle {
+    const reported: string[] = []
+    this.results.push(reported)
     return this.commands.submit({
       command,
-      queued: (index) => learned.push(`queued at ${index}`),
-      settled: (result) => learned.push(textOf(result)),
+      queued: (index) => reported.push(`queued at ${index}`),
+      settled: (result) => reported.push(textOf(result)),
     })
   }
 

@@ -7,7 +7,7 @@ import type { NodeId } from '../../../src/base/ids.ts'
 import type { Command } from '../../../src/lockfsm/state/command.ts'
 import { entryBytesMax, Intake } from '../../../src/node/commands/intake.ts'
 import { entryCostMax } from '../../../src/lockfsm/rules/work.ts'
-import { defaultTerms } from '../../../src/lockfsm/state/terms.ts'
+import { defaultLockOptions } from '../../../src/lockfsm/state/terms.ts'
 
 const [a, b] = [asNodeId('a'), asNodeId('b')]
 const plenty = { ordinary: 1e9, exempt: 1e9, isDiskLow: false }
@@ -15,7 +15,7 @@ const plenty = { ordinary: 1e9, exempt: 1e9, isDiskLow: false }
 const release: Command = { kind: 'release', lock: asLockName('x'), token: asToken(1), session: null }
 const acquire: Command = {
   kind: 'acquire',
-  ...defaultTerms,
+  ...defaultLockOptions,
   lock: asLockName('x'),
   session: null,
   requestId: asRequestId('request-of-somebody'),
@@ -31,18 +31,18 @@ function bytesOf(node: NodeId, number: number, command: Command = release): Uint
   return encodeCommand({ commandId: { node, epoch: asProcessEpoch(1), number }, command })
 }
 
-function bench() {
-  const refused: string[] = []
+function harness() {
+  const rejected: string[] = []
   const intake = new Intake((node, batch, reason, numbers) =>
-    refused.push(`${node} ${batch} ${reason} ${numbers.join(',')}`),
+    rejected.push(`${node} ${batch} ${reason} ${numbers.join(',')}`),
   )
   const packed = () =>
     decodePayload(intake.pack().payload).map(({ commandId }) => `${commandId.node}${commandId.number}`)
-  return { intake, refused, packed }
+  return { intake, rejected, packed }
 }
 
 t.test('H21 commands are packed in the order of their arrival, whatever their kind', async (t) => {
-  const { intake, packed } = bench()
+  const { intake, packed } = harness()
   intake.take(a, { batch: 1, commands: [bytesOf(a, 1, acquire), bytesOf(a, 2, release)] }, plenty)
   intake.take(b, { batch: 1, commands: [bytesOf(b, 1, acquire)] }, plenty)
   intake.take(a, { batch: 2, commands: [bytesOf(a, 3, acquire), bytesOf(a, 4, release)] }, plenty)
@@ -52,61 +52,61 @@ t.test('H21 commands are packed in the order of their arrival, whatever their ki
 })
 
 t.test('the bytes of commands are copied into the entry unchanged', async (t) => {
-  const { intake } = bench()
+  const { intake } = harness()
   const commands = [bytesOf(a, 1), bytesOf(a, 2, acquire)]
   intake.take(a, { batch: 1, commands }, plenty)
   t.same(Buffer.from(intake.pack().payload), Buffer.concat(commands))
 })
 
 t.test('without headroom, acquires are rejected by batch number, but releases may use the reserve', async (t) => {
-  const { intake, refused, packed } = bench()
+  const { intake, rejected, packed } = harness()
   const commands = [bytesOf(a, 1, acquire), bytesOf(a, 2, release), bytesOf(a, 3, acquire)]
   intake.take(a, { batch: 4, commands }, { ordinary: 0, exempt: 1000, isDiskLow: false })
-  t.same(refused, ['a 4 overloaded 1,3'])
+  t.same(rejected, ['a 4 overloaded 1,3'])
   t.same(packed(), ['a2'])
 })
 
 t.test('while disk space is low, acquires are rejected and releases are accepted', async (t) => {
-  const { intake, refused, packed } = bench()
+  const { intake, rejected, packed } = harness()
   const commands = [bytesOf(a, 1, acquire), bytesOf(a, 2, release), bytesOf(a, 3, acquire)]
   intake.take(a, { batch: 4, commands }, { ...plenty, isDiskLow: true })
-  t.same(refused, ['a 4 disk_low 1,3'])
+  t.same(rejected, ['a 4 disk_low 1,3'])
   t.same(packed(), ['a2'])
 })
 
 t.test('commands that wait to be packed use up headroom', async (t) => {
-  const { intake, refused } = bench()
+  const { intake, rejected } = harness()
   const size = bytesOf(a, 1).length
-  const room = { ordinary: 2 * size, exempt: 2 * size, isDiskLow: false }
-  intake.take(a, { batch: 1, commands: [bytesOf(a, 1), bytesOf(a, 2)] }, room)
-  t.same(refused, [])
-  intake.take(a, { batch: 2, commands: [bytesOf(a, 3)] }, room)
-  t.same(refused, ['a 2 overloaded 3'])
+  const headroom = { ordinary: 2 * size, exempt: 2 * size, isDiskLow: false }
+  intake.take(a, { batch: 1, commands: [bytesOf(a, 1), bytesOf(a, 2)] }, headroom)
+  t.same(rejected, [])
+  intake.take(a, { batch: 2, commands: [bytesOf(a, 3)] }, headroom)
+  t.same(rejected, ['a 2 overloaded 3'])
 })
 
 t.test('when the node no longer leads, all waiting commands are rejected, one batch at a time', async (t) => {
-  const { intake, refused } = bench()
+  const { intake, rejected } = harness()
   intake.take(a, { batch: 1, commands: [bytesOf(a, 1), bytesOf(a, 2)] }, plenty)
   intake.take(b, { batch: 1, commands: [bytesOf(b, 1)] }, plenty)
   intake.take(a, { batch: 2, commands: [bytesOf(a, 3)] }, plenty)
-  intake.refuseAll()
-  t.same(refused, ['a 1 no_leader 1,2', 'b 1 no_leader 1', 'a 2 no_leader 3'])
+  intake.rejectAll()
+  t.same(rejected, ['a 1 no_leader 1,2', 'b 1 no_leader 1', 'a 2 no_leader 3'])
   t.equal(intake.isEmpty, true)
   t.equal(intake.bytes, 0)
 })
 
 t.test('if a payload cannot be appended, all commands in it are rejected', async (t) => {
-  const { intake, refused } = bench()
+  const { intake, rejected } = harness()
   intake.take(a, { batch: 1, commands: [bytesOf(a, 1)] }, plenty)
   intake.take(b, { batch: 7, commands: [bytesOf(b, 5)] }, plenty)
-  intake.pack().undo('overloaded')
-  t.same(refused, ['a 1 overloaded 1', 'b 7 overloaded 5'])
+  intake.pack().reject('overloaded')
+  t.same(rejected, ['a 1 overloaded 1', 'b 7 overloaded 5'])
 })
 
 t.test(
   'invalid bytes, or a command of another node, cause a FormatError, and the whole frame is rejected',
   async (t) => {
-    const { intake } = bench()
+    const { intake } = harness()
     t.throws(() => intake.take(a, { batch: 1, commands: [bytesOf(a, 1), bytesOf(b, 2)] }, plenty), FormatError)
     t.throws(() => intake.take(a, { batch: 1, commands: [bytesOf(a, 1), Buffer.from('garbage')] }, plenty), FormatError)
     t.equal(intake.isEmpty, true)
@@ -119,7 +119,7 @@ t.test('entries are limited in commands and bytes, and no command is lost, repea
   })
   fc.assert(
     fc.property(sizes, (lengths) => {
-      const { intake } = bench()
+      const { intake } = harness()
       const commands = lengths.map((length, position) =>
         bytesOf(a, position + 1, { ...acquire, metadata: 'm'.repeat(length) }),
       )
@@ -143,9 +143,9 @@ t.test('entries are limited in commands and bytes, and no command is lost, repea
 })
 
 t.test('an entry has only as many commands as its cost allows', async (t) => {
-  const { intake } = bench()
-  const others = Array.from({ length: 63 }, (_, place) => asLockName(String(place)))
-  const commands = Array.from({ length: 40 }, (_, place) => bytesOf(a, place + 1, { ...acquire, others }))
+  const { intake } = harness()
+  const others = Array.from({ length: 63 }, (_, position) => asLockName(String(position)))
+  const commands = Array.from({ length: 40 }, (_, position) => bytesOf(a, position + 1, { ...acquire, others }))
   intake.take(a, { batch: 1, commands }, plenty)
   t.match([intake.pack(), intake.pack(), intake.pack()], [{ count: 15, cost: 960 }, { count: 15 }, { count: 10 }])
 })

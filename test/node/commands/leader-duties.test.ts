@@ -29,25 +29,25 @@ import { createRaft } from '../../../src/raft/start.ts'
 import { defaultRaftOptions } from '../../../src/raft/options.ts'
 import { ManualHost } from '../../support/node/manual-host.ts'
 import { MemoryDisk } from '../../../src/testing/memory-disk.ts'
-import { firstDiskOf, foundedSetup } from '../../support/raft/founding.ts'
-import { silentEvents } from '../core/silent-events.ts'
-import { defaultTerms } from '../../../src/lockfsm/state/terms.ts'
+import { firstDiskOf, bootstrappedOptions } from '../../support/raft/founding.ts'
+import { noopEvents } from '../core/silent-events.ts'
+import { defaultLockOptions } from '../../../src/lockfsm/state/terms.ts'
 
 const [self, n2, n3] = [asNodeId('n1'), asNodeId('n2'), asNodeId('n3')]
 const lock = asLockName('x')
 
 /** The leader n1, with simulated followers n2 and n3. Its own disk completes no write while `hangs` is set. */
-class Bench {
+class Harness {
   readonly lock = createState(defaultLimits)
   readonly leaderDuties: LeaderDuties
   /** The indices of the checkpoint requests that were applied. */
-  readonly marked: number[] = []
+  readonly checkpointIndexes: number[] = []
   /** The version that the leader should upgrade to, and the indices of the upgrade entries that were applied. */
   dueVersion: ClusterVersion | null = null
-  readonly raisedAt: number[] = []
+  readonly upgradeIndexes: number[] = []
   /** How many records a checkpoint would write now. */
   changed = 0
-  readonly marks = new CheckpointSchedule(defaultCheckpointLimits, { changed: () => this.changed, isBusy: () => false })
+  readonly schedule = new CheckpointSchedule(defaultCheckpointLimits, { changed: () => this.changed, isBusy: () => false })
   /** The submitted commands that were not abandoned. */
   readonly submitted: Submission[] = []
   readonly silent = new Set<NodeId>()
@@ -59,15 +59,15 @@ class Bench {
   readonly #core: RaftDriver
   #pending: (() => void)[] = []
   /** The delay of responses from n2 and n3. */
-  answersAfterMs = 0
-  #answers: { readonly from: NodeId; readonly message: Message; readonly at: number }[] = []
+  responseDelayMs = 0
+  #responses: { readonly from: NodeId; readonly message: Message; readonly at: number }[] = []
 
   constructor() {
     const disk = new MemoryDisk({ schedule: (_, epoch) => this.#pending.push(epoch), random: () => 0 })
     const store = disk.openLog()
     const durable = (writeNumber: WriteNumber) => this.#core.durable(writeNumber)
     const writer = new DiskWriter(store, { durable, failed: () => {} }, () => this.now)
-    const meta = { node: self, diskId: asDiskId('a'), epoch: asProcessEpoch(1), founded: true, voterSince: asIndex(0) }
+    const meta = { node: self, diskId: asDiskId('a'), epoch: asProcessEpoch(1), bootstrapped: true, voterSince: asIndex(0) }
     writer.store({ meta }, () => {})
     const raft = createRaft({
       self,
@@ -75,17 +75,17 @@ class Bench {
       random: () => 0.5,
       now: 0,
       stored: { ...store.stored, start: { index: asIndex(0), term: asTerm(0), time: asClusterTime(0) }, notes: [] },
-      ...foundedSetup(self, [self, n2, n3]),
+      ...bootstrappedOptions(self, [self, n2, n3]),
     })
     const events: RaftDriverEvents = {
-      ...silentEvents,
-      send: (to, _, message) => this.#answer(to, message),
+      ...noopEvents,
+      send: (to, _, message) => this.#respond(to, message),
       apply: (entries) => {
         for (const entry of entries) {
-          this.marks.applied(entry)
-          if (entry.note?.kind === 'checkpoint') this.marked.push(entry.index)
+          this.schedule.applied(entry)
+          if (entry.note?.kind === 'checkpoint') this.checkpointIndexes.push(entry.index)
           if (entry.note?.kind === 'versionRaised') {
-            this.raisedAt.push(entry.index)
+            this.upgradeIndexes.push(entry.index)
             this.dueVersion = null
           }
           apply(this.lock, { time: entry.time, commands: [] })
@@ -97,14 +97,14 @@ class Bench {
       core: this.#core,
       intake: this.#intake,
       lock: this.lock,
-      programs: { due: () => this.dueVersion },
-      checkpointSchedule: this.marks,
+      peerVersions: { due: () => this.dueVersion },
+      checkpointSchedule: this.schedule,
       wake: () => this.wakes++,
       commands: {
         submit: (submission) => {
           this.submitted.push(submission)
           const drop = () => this.submitted.splice(this.submitted.indexOf(submission) >>> 0, 1)
-          return { number: 1, takeBack: () => false, abandon: drop }
+          return { number: 1, tryCancel: () => false, abandon: drop }
         },
       },
     })
@@ -113,28 +113,28 @@ class Bench {
   }
 
   /** Responds as n2 or n3, which accept everything unless they are silent. */
-  #answer(from: NodeId, message: Message): void {
+  #respond(from: NodeId, message: Message): void {
     if (this.silent.has(from)) return
     const { term } = message
-    const at = this.now + this.answersAfterMs
+    const at = this.now + this.responseDelayMs
     if (message.kind === 'preVote') {
-      this.#answers.push({
+      this.#responses.push({
         from,
         at,
         message: { kind: 'preVoteResponse', term, preVoteRound: message.preVoteRound, granted: true },
       })
     } else if (message.kind === 'requestVote') {
-      this.#answers.push({ from, at, message: { kind: 'requestVoteResponse', term, granted: true } })
+      this.#responses.push({ from, at, message: { kind: 'requestVoteResponse', term, granted: true } })
     } else if (message.kind === 'appendEntries') {
       const matchIndex = asIndex(message.prevLogIndex + message.entries.length)
-      this.#answers.push({ from, at, message: { kind: 'appendAccepted', term, round: message.round, matchIndex } })
+      this.#responses.push({ from, at, message: { kind: 'appendAccepted', term, round: message.round, matchIndex } })
     }
   }
 
   turn(): void {
     if (!this.hangs) for (const run of this.#pending.splice(0)) run()
-    const arrived = this.#answers.filter(({ at }) => at <= this.now)
-    this.#answers = this.#answers.filter(({ at }) => at > this.now)
+    const arrived = this.#responses.filter(({ at }) => at <= this.now)
+    this.#responses = this.#responses.filter(({ at }) => at > this.now)
     for (const { from, message } of arrived)
       this.#core.receive({ kind: 'message', from, voter: { disk: firstDiskOf(from), since: asIndex(0) }, message })
     this.#core.drain(this.now)
@@ -163,7 +163,7 @@ class Bench {
   }
 
   /** Delivers a command from n2. */
-  takeIn(): void {
+  receiveCommand(): void {
     const bytes = encodeCommand({
       commandId: { node: n2, epoch: asProcessEpoch(1), number: ++this.#lastNumber },
       command: release,
@@ -179,7 +179,7 @@ class Bench {
   }
 
   /** Reports the latest `nodeLost` command as applied. */
-  learnDone(): void {
+  settleNodeLost(): void {
     this.submitted.at(-1)?.settled({ kind: 'outcome', index: asIndex(9), result: { kind: 'done' } })
   }
 }
@@ -192,7 +192,7 @@ function acquire(ttlMs: number): Command {
   const times = { ttlMs, waitMs: 0, pollMs: 0, submittedAt: asClusterTime(2 ** 50) }
   return {
     kind: 'acquire',
-    ...defaultTerms,
+    ...defaultLockOptions,
     lock,
     session: null,
     requestId,
@@ -203,200 +203,200 @@ function acquire(ttlMs: number): Command {
 }
 
 t.test('the leader proposes only as much as it can apply in one turn, and the rest once that is applied', async (t) => {
-  const bench = new Bench()
-  bench.answersAfterMs = 100
-  for (let count = 0; count < 12_000; count++) bench.takeIn()
-  bench.pass(50)
-  t.equal(bench.leaderDuties.commands, 5000)
-  t.ok(bench.leaderDuties.wakeAt(bench.now) > bench.now, 'it waits for the commit, and does not spin')
-  bench.pass(400)
-  t.equal(bench.leaderDuties.commands, 12_000)
+  const harness = new Harness()
+  harness.responseDelayMs = 100
+  for (let count = 0; count < 12_000; count++) harness.receiveCommand()
+  harness.pass(50)
+  t.equal(harness.leaderDuties.commands, 5000)
+  t.ok(harness.leaderDuties.wakeAt(harness.now) > harness.now, 'it waits for the commit, and does not spin')
+  harness.pass(400)
+  t.equal(harness.leaderDuties.commands, 12_000)
 })
 
 t.test('commands are gathered as long as each turn brings more, for at most 1 ms', async (t) => {
-  const bench = new Bench()
-  bench.takeIn()
-  bench.turn()
-  t.equal(bench.leaderDuties.commands, 0)
-  t.equal(bench.wakes, 1)
-  bench.takeIn()
-  bench.turn()
-  t.equal(bench.leaderDuties.commands, 0)
-  bench.turn()
-  t.same([bench.leaderDuties.entries, bench.leaderDuties.commands], [1, 2], 'a turn without commands ends it')
-  bench.pass(20)
+  const harness = new Harness()
+  harness.receiveCommand()
+  harness.turn()
+  t.equal(harness.leaderDuties.commands, 0)
+  t.equal(harness.wakes, 1)
+  harness.receiveCommand()
+  harness.turn()
+  t.equal(harness.leaderDuties.commands, 0)
+  harness.turn()
+  t.same([harness.leaderDuties.entries, harness.leaderDuties.commands], [1, 2], 'a turn without commands ends it')
+  harness.pass(20)
   for (let turns = 0; turns < 9; turns++) {
-    bench.takeIn()
-    bench.now += 0.25
-    bench.turn()
+    harness.receiveCommand()
+    harness.now += 0.25
+    harness.turn()
   }
-  t.same([bench.leaderDuties.entries, bench.leaderDuties.commands], [2, 7], 'and so does time')
+  t.same([harness.leaderDuties.entries, harness.leaderDuties.commands], [2, 7], 'and so does time')
 })
 
 t.test('a leader rarely waits for more commands if waiting never brings any', async (t) => {
-  const bench = new Bench()
+  const harness = new Harness()
   /** A command arrives, and then nothing. Returns whether the leader waited for more. */
   const gathers = (): boolean => {
-    const { entries } = bench.leaderDuties
-    bench.takeIn()
-    bench.turn()
-    return bench.leaderDuties.entries === entries
+    const { entries } = harness.leaderDuties
+    harness.receiveCommand()
+    harness.turn()
+    return harness.leaderDuties.entries === entries
   }
   const gathered = Array.from({ length: 40 }, () => {
     const isGathering = gathers()
-    if (isGathering) bench.turn()
+    if (isGathering) harness.turn()
     return isGathering
   })
   t.same(new Set(gathered.slice(0, 8)), new Set([true]))
   t.equal(gathered.slice(8).filter(Boolean).length, 2, 'every 16th time')
 
   while (!gathers());
-  bench.takeIn()
-  bench.turn()
-  bench.turn()
+  harness.receiveCommand()
+  harness.turn()
+  harness.turn()
   t.ok(gathers(), 'it has brought more, so it is tried again')
 })
 
 t.test('commands wait for the write in flight, for at most 5 ms', async (t) => {
-  const bench = new Bench()
-  bench.takeIn()
-  bench.turn()
-  bench.hangs = true
-  bench.turn()
-  t.equal(bench.leaderDuties.entries, 1)
-  bench.takeIn()
+  const harness = new Harness()
+  harness.receiveCommand()
+  harness.turn()
+  harness.hangs = true
+  harness.turn()
+  t.equal(harness.leaderDuties.entries, 1)
+  harness.receiveCommand()
   for (let turns = 0; turns < 49; turns++) {
-    bench.now += 0.1
-    bench.turn()
+    harness.now += 0.1
+    harness.turn()
   }
-  t.equal(bench.leaderDuties.entries, 1)
-  bench.now += 0.5
-  bench.turn()
-  t.equal(bench.leaderDuties.entries, 2)
+  t.equal(harness.leaderDuties.entries, 1)
+  harness.now += 0.5
+  harness.turn()
+  t.equal(harness.leaderDuties.entries, 2)
 })
 
 t.test('H12 a node out of contact for 10 s is announced as lost, up to its last known command', async (t) => {
-  const bench = new Bench()
-  bench.applied(n2, 7, release)
-  bench.silent.add(n2)
-  bench.pass(9900)
-  t.same(bench.lost, [])
-  bench.pass(200)
-  t.same(bench.lost, ['n2/1/7'])
-  bench.learnDone()
-  bench.pass(60_000)
-  t.same(bench.lost, ['n2/1/7'], 'only once, as long as nothing is heard from it')
+  const harness = new Harness()
+  harness.applied(n2, 7, release)
+  harness.silent.add(n2)
+  harness.pass(9900)
+  t.same(harness.lost, [])
+  harness.pass(200)
+  t.same(harness.lost, ['n2/1/7'])
+  harness.settleNodeLost()
+  harness.pass(60_000)
+  t.same(harness.lost, ['n2/1/7'], 'only once, as long as nothing is heard from it')
 })
 
 t.test('H12 a lost node is announced again if more of its commands were applied, but only every 10 s', async (t) => {
-  const bench = new Bench()
-  bench.applied(n2, 7, release)
-  bench.silent.add(n2)
-  bench.pass(10_100)
-  bench.learnDone()
+  const harness = new Harness()
+  harness.applied(n2, 7, release)
+  harness.silent.add(n2)
+  harness.pass(10_100)
+  harness.settleNodeLost()
   for (let number = 8; number < 90; number++) {
-    bench.pass(100)
-    bench.applied(n2, number, release)
+    harness.pass(100)
+    harness.applied(n2, number, release)
   }
-  t.same(bench.lost, ['n2/1/7'])
-  bench.pass(2000)
-  t.same(bench.lost, ['n2/1/7', 'n2/1/89'])
-  bench.learnDone()
-  bench.pass(20_000)
-  bench.applied(n2, 1, release, 2)
-  bench.pass(10)
-  t.same(bench.lost, ['n2/1/7', 'n2/1/89', 'n2/2/1'], 'a later epoch, too')
+  t.same(harness.lost, ['n2/1/7'])
+  harness.pass(2000)
+  t.same(harness.lost, ['n2/1/7', 'n2/1/89'])
+  harness.settleNodeLost()
+  harness.pass(20_000)
+  harness.applied(n2, 1, release, 2)
+  harness.pass(10)
+  t.same(harness.lost, ['n2/1/7', 'n2/1/89', 'n2/2/1'], 'a later epoch, too')
 })
 
 t.test('a node that returned and is lost again is announced again', async (t) => {
-  const bench = new Bench()
-  bench.applied(n2, 7, release)
-  bench.silent.add(n2)
-  bench.pass(10_100)
-  bench.learnDone()
-  bench.silent.clear()
-  bench.pass(200)
-  t.same(bench.lost, [], 'no announcement is under way')
-  bench.silent.add(n2)
-  bench.pass(10_100)
-  t.same(bench.lost, ['n2/1/7'])
+  const harness = new Harness()
+  harness.applied(n2, 7, release)
+  harness.silent.add(n2)
+  harness.pass(10_100)
+  harness.settleNodeLost()
+  harness.silent.clear()
+  harness.pass(200)
+  t.same(harness.lost, [], 'no announcement is under way')
+  harness.silent.add(n2)
+  harness.pass(10_100)
+  t.same(harness.lost, ['n2/1/7'])
 })
 
 t.test('a failed nodeLost command is retried, unless a newer one has replaced it', async (t) => {
-  const bench = new Bench()
-  bench.applied(n2, 7, release)
-  bench.silent.add(n2)
-  bench.pass(10_100)
-  const [first] = bench.submitted
+  const harness = new Harness()
+  harness.applied(n2, 7, release)
+  harness.silent.add(n2)
+  harness.pass(10_100)
+  const [first] = harness.submitted
   first?.settled({ kind: 'notDone', code: 'no_leader' })
-  bench.pass(10)
-  t.equal(bench.lost.length, 2)
+  harness.pass(10)
+  t.equal(harness.lost.length, 2)
   first?.settled({ kind: 'notDone', code: 'no_leader' })
-  bench.pass(10)
-  t.equal(bench.lost.length, 2)
+  harness.pass(10)
+  t.equal(harness.lost.length, 2)
 })
 
 t.test('B104 a node that no longer leads does not repeat its announcements of lost nodes', async (t) => {
-  const bench = new Bench()
-  bench.applied(n2, 7, release)
-  bench.silent.add(n2)
-  bench.pass(10_100)
-  t.same(bench.lost, ['n2/1/7'])
-  bench.leaderDuties.ended()
-  t.same(bench.lost, [])
+  const harness = new Harness()
+  harness.applied(n2, 7, release)
+  harness.silent.add(n2)
+  harness.pass(10_100)
+  t.same(harness.lost, ['n2/1/7'])
+  harness.leaderDuties.steppedDown()
+  t.same(harness.lost, [])
 })
 
 t.test('the leader wakes when a deadline is due, but not while an entry is still to be committed', async (t) => {
-  const bench = new Bench()
-  bench.catchUp()
-  bench.applied(n3, 1, acquire(400))
-  bench.pass(100)
-  const wait = bench.leaderDuties.wakeAt(bench.now) - bench.now
+  const harness = new Harness()
+  harness.catchUp()
+  harness.applied(n3, 1, acquire(400))
+  harness.pass(100)
+  const wait = harness.leaderDuties.wakeAt(harness.now) - harness.now
   t.ok(wait > 200 && wait <= 400, `in ${wait} ms`)
-  bench.hangs = true
-  bench.silent.add(n2).add(n3)
-  bench.pass(500)
-  t.equal(bench.lock.held, 1, 'the end of the grant is written, but not committed')
-  t.equal(bench.leaderDuties.wakeAt(bench.now), Infinity, 'the commit will wake the leader')
-  bench.hangs = false
-  bench.silent.clear()
-  bench.pass(200)
-  t.equal(bench.lock.held, 0)
+  harness.hangs = true
+  harness.silent.add(n2).add(n3)
+  harness.pass(500)
+  t.equal(harness.lock.held, 1, 'the end of the grant is written, but not committed')
+  t.equal(harness.leaderDuties.wakeAt(harness.now), Infinity, 'the commit will wake the leader')
+  harness.hangs = false
+  harness.silent.clear()
+  harness.pass(200)
+  t.equal(harness.lock.held, 0)
 })
 
 t.test('checkpoints are requested when they are due, by entries without commands, one at a time', async (t) => {
-  const bench = new Bench()
-  bench.pass(100)
-  t.same(bench.marked, [])
-  bench.changed = defaultCheckpointLimits.records
-  bench.turn()
-  t.same(bench.marked, [], 'it is not committed yet')
-  bench.changed = 0
-  bench.pass(100)
-  t.equal(bench.marked.length, 1)
-  t.equal(bench.leaderDuties.commands, 0)
+  const harness = new Harness()
+  harness.pass(100)
+  t.same(harness.checkpointIndexes, [])
+  harness.changed = defaultCheckpointLimits.records
+  harness.turn()
+  t.same(harness.checkpointIndexes, [], 'it is not committed yet')
+  harness.changed = 0
+  harness.pass(100)
+  t.equal(harness.checkpointIndexes.length, 1)
+  t.equal(harness.leaderDuties.commands, 0)
 })
 
 t.test('a checkpoint is not requested again before the last request has been applied', async (t) => {
-  const bench = new Bench()
-  bench.changed = defaultCheckpointLimits.records
-  bench.silent.add(n2).add(n3)
-  for (let turns = 0; turns < 20; turns++) bench.turn()
-  bench.silent.clear()
-  bench.changed = 0
-  bench.pass(500)
-  t.equal(bench.marked.length, 1)
+  const harness = new Harness()
+  harness.changed = defaultCheckpointLimits.records
+  harness.silent.add(n2).add(n3)
+  for (let turns = 0; turns < 20; turns++) harness.turn()
+  harness.silent.clear()
+  harness.changed = 0
+  harness.pass(500)
+  t.equal(harness.checkpointIndexes.length, 1)
 })
 
 t.test('the version is upgraded once, even if entries are always in flight', async (t) => {
-  const bench = new Bench()
-  bench.answersAfterMs = 40
-  bench.takeIn()
-  bench.pass(20)
-  bench.dueVersion = asClusterVersion(2)
+  const harness = new Harness()
+  harness.responseDelayMs = 40
+  harness.receiveCommand()
+  harness.pass(20)
+  harness.dueVersion = asClusterVersion(2)
   for (let turns = 0; turns < 100; turns++) {
-    bench.takeIn()
-    bench.pass(10)
+    harness.receiveCommand()
+    harness.pass(10)
   }
-  t.equal(bench.raisedAt.length, 1)
+  t.equal(harness.upgradeIndexes.length, 1)
 })

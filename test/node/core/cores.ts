@@ -8,12 +8,12 @@ import { createRaft } from '../../../src/raft/start.ts'
 import { defaultRaftOptions } from '../../../src/raft/options.ts'
 import { ManualHost } from '../../support/node/manual-host.ts'
 import { MemoryDisk } from '../../../src/testing/memory-disk.ts'
-import { firstDiskOf, foundedSetup } from '../../support/raft/founding.ts'
-import { silentEvents } from './silent-events.ts'
+import { firstDiskOf, bootstrappedOptions } from '../../support/raft/founding.ts'
+import { noopEvents } from './silent-events.ts'
 
 const self = asNodeId('n1')
 
-export class CoreBench {
+export class DriverHarness {
   readonly host = new ManualHost()
   readonly core: RaftDriver
   readonly #pending: (() => void)[] = []
@@ -30,7 +30,7 @@ export class CoreBench {
       node: self,
       diskId: firstDiskOf(self),
       epoch: asProcessEpoch(1),
-      founded: true,
+      bootstrapped: true,
       voterSince: asIndex(0),
     }
     disk.store({ meta }, () => {})
@@ -42,9 +42,9 @@ export class CoreBench {
       random: () => 0.5,
       now: 0,
       stored: { ...store.stored, start, notes: [] },
-      ...foundedSetup(self, members),
+      ...bootstrappedOptions(self, members),
     })
-    this.core = new RaftDriver({ raft, host: this.host, store, disk, events: { ...silentEvents, ...events } })
+    this.core = new RaftDriver({ raft, host: this.host, store, disk, events: { ...noopEvents, ...events } })
   }
 
   turn(): void {

@@ -10,17 +10,17 @@ import { createRaft } from '../../../src/raft/start.ts'
 import { defaultRaftOptions } from '../../../src/raft/options.ts'
 import { Ended, ManualHost } from '../../support/node/manual-host.ts'
 import { MemoryDisk } from '../../../src/testing/memory-disk.ts'
-import { firstDiskOf, foundedSetup } from '../../support/raft/founding.ts'
-import { silentEvents } from './silent-events.ts'
+import { firstDiskOf, bootstrappedOptions } from '../../support/raft/founding.ts'
+import { noopEvents } from './silent-events.ts'
 
 const [self, n2, n3] = [asNodeId('n1'), asNodeId('n2'), asNodeId('n3')]
-const meta = { node: self, diskId: asDiskId('a'), epoch: asProcessEpoch(1), founded: true, voterSince: asIndex(0) }
+const meta = { node: self, diskId: asDiskId('a'), epoch: asProcessEpoch(1), bootstrapped: true, voterSince: asIndex(0) }
 const none = { prevLogIndex: asIndex(0), prevLogTerm: asTerm(0), leaderCommit: asIndex(0), entries: [] }
 
 const emptyStart = { start: { index: asIndex(0), term: asTerm(0), time: asClusterTime(0) }, notes: [] }
 
 /** A core on a disk whose writes and reads complete when the test says so. */
-class Bench {
+class Harness {
   readonly host = new ManualHost()
   readonly sent: string[] = []
   readonly applied: number[] = []
@@ -44,10 +44,10 @@ class Bench {
       random: () => 0.5,
       now: 0,
       stored: { ...store.stored, ...emptyStart },
-      ...foundedSetup(self, [self, n2, n3]),
+      ...bootstrappedOptions(self, [self, n2, n3]),
     })
     const events: RaftDriverEvents = {
-      ...silentEvents,
+      ...noopEvents,
       send: (to, _, message) => {
         this.sent.push(`${message.kind} to ${to}`)
         this.whenSent()
@@ -89,104 +89,104 @@ class Bench {
 }
 
 t.test('a message that depends on a write is sent when the write is durable, not before', async (t) => {
-  const bench = new Bench()
-  bench.heartbeat(1)
-  bench.turn()
-  t.same(bench.sent, [], 'the term is not on disk yet')
-  bench.completeDisk()
-  t.same(bench.sent, ['appendAccepted to n2'])
+  const harness = new Harness()
+  harness.heartbeat(1)
+  harness.turn()
+  t.same(harness.sent, [], 'the term is not on disk yet')
+  harness.completeDisk()
+  t.same(harness.sent, ['appendAccepted to n2'])
 })
 
 t.test('a message is sent at once if the write that it depends on is already durable', async (t) => {
-  const bench = new Bench()
-  bench.heartbeat(1)
-  bench.turn()
+  const harness = new Harness()
+  harness.heartbeat(1)
+  harness.turn()
   // It is in the inbox before the completion of the write.
-  bench.heartbeat(2)
-  bench.completeDisk()
-  t.same(bench.sent, ['appendAccepted to n2'])
-  bench.turn()
-  t.same(bench.sent, ['appendAccepted to n2', 'appendAccepted to n2'], 'no further write will come to release it')
+  harness.heartbeat(2)
+  harness.completeDisk()
+  t.same(harness.sent, ['appendAccepted to n2'])
+  harness.turn()
+  t.same(harness.sent, ['appendAccepted to n2', 'appendAccepted to n2'], 'no further write will come to release it')
 })
 
 t.test('inputs that arrive during a turn are handled in the next one', async (t) => {
-  const bench = new Bench()
-  bench.whenSent = () => {
-    bench.whenSent = () => {}
-    bench.heartbeat(2)
+  const harness = new Harness()
+  harness.whenSent = () => {
+    harness.whenSent = () => {}
+    harness.heartbeat(2)
   }
-  bench.heartbeat(1)
-  t.equal(bench.wakes, 1)
-  bench.turn()
-  bench.completeDisk()
-  t.equal(bench.wakes, 3, 'the second heartbeat, and the write whose end was learned behind it')
-  t.equal(bench.core.raft.lastHeartbeatRound, 1)
-  bench.turn()
-  t.equal(bench.core.raft.lastHeartbeatRound, 2)
+  harness.heartbeat(1)
+  t.equal(harness.wakes, 1)
+  harness.turn()
+  harness.completeDisk()
+  t.equal(harness.wakes, 3, 'the second heartbeat, and the write whose end was learned behind it')
+  t.equal(harness.core.raft.lastHeartbeatRound, 1)
+  harness.turn()
+  t.equal(harness.core.raft.lastHeartbeatRound, 2)
 })
 
 const entry = { index: asIndex(1), term: asTerm(1), time: asClusterTime(0), payload: new Uint8Array(100) }
 
 t.test('a follower acknowledges entries as soon as they are on its disk, without a turn', async (t) => {
-  const bench = new Bench()
-  bench.heartbeat(1)
-  bench.turn()
-  bench.completeDisk()
-  bench.append({ round: 1, entries: [entry] })
-  bench.turn()
-  bench.sent.length = 0
-  const { wakes } = bench
-  bench.completeDisk()
-  t.same(bench.sent, ['appendAccepted to n2'])
-  t.equal(bench.wakes, wakes)
+  const harness = new Harness()
+  harness.heartbeat(1)
+  harness.turn()
+  harness.completeDisk()
+  harness.append({ round: 1, entries: [entry] })
+  harness.turn()
+  harness.sent.length = 0
+  const { wakes } = harness
+  harness.completeDisk()
+  t.same(harness.sent, ['appendAccepted to n2'])
+  t.equal(harness.wakes, wakes)
 })
 
 t.test('a follower begins to write new entries before it applies old ones', async (t) => {
-  const bench = new Bench()
-  bench.append({ round: 1, entries: [entry] })
-  bench.turn()
-  bench.completeDisk()
-  bench.whenApplied = () => t.ok(bench.core.disk.busy, 'the next entry is being written')
+  const harness = new Harness()
+  harness.append({ round: 1, entries: [entry] })
+  harness.turn()
+  harness.completeDisk()
+  harness.whenApplied = () => t.ok(harness.core.disk.busy, 'the next entry is being written')
   const next = { ...entry, index: asIndex(2) }
-  bench.append({
+  harness.append({
     round: 1,
     prevLogIndex: asIndex(1),
     prevLogTerm: asTerm(1),
     leaderCommit: asIndex(1),
     entries: [next],
   })
-  bench.core.drain(0)
-  t.same(bench.applied, [1])
+  harness.core.drain(0)
+  t.same(harness.applied, [1])
 })
 
 /** A follower with no callers waiting for its lock table. It has stored `first`. */
 function unawaited(first: Entry = entry) {
-  const bench = new Bench()
-  bench.isTableAwaited = false
-  bench.append({ round: 1, entries: [first] })
-  bench.turn()
-  bench.completeDisk()
+  const harness = new Harness()
+  harness.isTableAwaited = false
+  harness.append({ round: 1, entries: [first] })
+  harness.turn()
+  harness.completeDisk()
   /** Delivers the next entry, whose append commits the previous one. */
   const next = (now: number): void => {
-    const last = bench.core.raft.log.lastIndex
+    const last = harness.core.raft.log.lastIndex
     const entries = [{ ...entry, index: asIndex(last + 1) }]
-    bench.append({ round: 1, prevLogIndex: last, prevLogTerm: asTerm(1), leaderCommit: last, entries })
-    bench.turn(now)
+    harness.append({ round: 1, prevLogIndex: last, prevLogTerm: asTerm(1), leaderCommit: last, entries })
+    harness.turn(now)
   }
-  return { bench, next }
+  return { harness, next }
 }
 
 t.test('a follower without waiting callers acknowledges first, and applies 20 ms of entries together', async (t) => {
-  const { bench, next } = unawaited()
+  const { harness, next } = unawaited()
   for (const now of [0, 19, 20]) {
     next(now)
-    const { wakes } = bench
-    bench.completeDisk()
-    t.equal(bench.wakes - wakes, now < 20 ? 0 : 1)
+    const { wakes } = harness
+    harness.completeDisk()
+    t.equal(harness.wakes - wakes, now < 20 ? 0 : 1)
   }
-  t.same(bench.applied, [])
-  bench.turn(20)
-  t.same(bench.applied, [1, 2, 3])
+  t.same(harness.applied, [])
+  harness.turn(20)
+  t.same(harness.applied, [1, 2, 3])
 })
 
 t.test(
@@ -194,40 +194,40 @@ t.test(
   async (t) => {
     const asked = unawaited()
     asked.next(0)
-    asked.bench.isTableAwaited = true
-    asked.bench.turn()
-    t.same(asked.bench.applied, [1])
+    asked.harness.isTableAwaited = true
+    asked.harness.turn()
+    t.same(asked.harness.applied, [1])
 
     for (const first of [{ note: { kind: 'checkpoint' } }, { payload: new Uint8Array(64 * 1024) }] as const) {
-      const { bench, next } = unawaited({ ...entry, ...first })
+      const { harness, next } = unawaited({ ...entry, ...first })
       next(0)
-      t.same(bench.applied, [1])
+      t.same(harness.applied, [1])
     }
 
     const slow = unawaited()
     slow.next(0)
-    slow.bench.turn(99)
-    t.same(slow.bench.applied, [])
-    slow.bench.turn(100)
-    t.same(slow.bench.applied, [1])
+    slow.harness.turn(99)
+    t.same(slow.harness.applied, [])
+    slow.harness.turn(100)
+    t.same(slow.harness.applied, [1])
   },
 )
 
 t.test('a follower applies deferred entries before it handles a new term', async (t) => {
-  const { bench, next } = unawaited()
+  const { harness, next } = unawaited()
   next(0)
-  bench.append({ round: 1, term: asTerm(2) })
-  bench.turn()
-  t.same(bench.applied, [1])
+  harness.append({ round: 1, term: asTerm(2) })
+  harness.turn()
+  t.same(harness.applied, [1])
 })
 
 t.test('a proposal returns at once whether it was accepted', async (t) => {
-  const bench = new Bench()
-  t.equal(bench.core.propose(new Uint8Array(1), 0), 'no_leader')
+  const harness = new Harness()
+  t.equal(harness.core.propose(new Uint8Array(1), 0), 'no_leader')
 })
 
 t.test('entries that are only on disk are read back before they are applied', async (t) => {
-  const bench = new Bench({ windowBytesMax: 1 })
+  const harness = new Harness({ windowBytesMax: 1 })
   const entries = [1, 2, 3].map((index) => ({
     index: asIndex(index),
     term: asTerm(1),
@@ -235,25 +235,25 @@ t.test('entries that are only on disk are read back before they are applied', as
     payload: new Uint8Array(100),
   }))
   const append = { kind: 'appendEntries' as const, term: asTerm(1), ...none }
-  bench.core.receive({
+  harness.core.receive({
     kind: 'message',
     from: n2,
     voter: { disk: firstDiskOf(n2), since: asIndex(0) },
     message: { ...append, round: 1, entries },
   })
-  bench.turn()
-  bench.completeDisk()
-  bench.turn()
-  bench.core.receive({
+  harness.turn()
+  harness.completeDisk()
+  harness.turn()
+  harness.core.receive({
     kind: 'message',
     from: n2,
     voter: { disk: firstDiskOf(n2), since: asIndex(0) },
     message: { ...append, round: 2, prevLogIndex: asIndex(3), prevLogTerm: asTerm(1), leaderCommit: asIndex(3) },
   })
-  bench.turn()
-  bench.completeDisk()
-  bench.turn()
-  t.same(bench.applied, [1, 2, 3])
+  harness.turn()
+  harness.completeDisk()
+  harness.turn()
+  t.same(harness.applied, [1, 2, 3])
 })
 
 t.test('an entry that cannot be read back stops the process', async (t) => {
@@ -269,12 +269,12 @@ t.test('an entry that cannot be read back stops the process', async (t) => {
   }
   const members = [self, n2, n3]
   const given = { members, options: defaultRaftOptions, random: () => 0.5, now: 0, stored }
-  const setup = { self, ...given, ...foundedSetup(self, members) }
+  const setup = { self, ...given, ...bootstrappedOptions(self, members) }
   const damaged = {
     ...store,
     read: (_: object, done: (error: Error | null, entries: []) => void) => done(new Error('entry 1'), []),
   }
-  const core = new RaftDriver({ raft: createRaft(setup), host, store: damaged, disk: writer, events: silentEvents })
+  const core = new RaftDriver({ raft: createRaft(setup), host, store: damaged, disk: writer, events: noopEvents })
   const heartbeat: Message = {
     kind: 'appendEntries',
     term: asTerm(1),

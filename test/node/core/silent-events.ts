@@ -1,18 +1,18 @@
 import type { RaftDriverEvents } from '../../../src/node/core/raft-driver.ts'
 
 /** No-op RaftDriver event handlers. A test overrides those that it needs. */
-export const silentEvents: RaftDriverEvents = {
+export const noopEvents: RaftDriverEvents = {
   send: () => {},
   apply: () => {},
   readReady: () => {},
-  readRefused: () => {},
-  transferRefused: () => {},
+  readRejected: () => {},
+  transferRejected: () => {},
   roleChanged: () => {},
   sendSnapshot: () => {},
   installSnapshot: () => {},
   ignoreSnapshot: () => {},
   storeVoterSince: () => {},
-  replacementRefused: () => {},
+  replacementRejected: () => {},
   isDiskAwaited: () => false,
   isTableAwaited: () => true,
   wake: () => {},

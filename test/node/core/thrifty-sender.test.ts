@@ -23,25 +23,25 @@ function busyLeader(options: Partial<RaftOptions> = {}) {
   const sender = new ThriftySender(core.state, ({ to, message }) => {
     if (to !== 'n3' || message.kind !== 'appendEntries') return
     const indices = message.entries.map(({ index }) => index)
-    if (indices.some((index, place) => index !== message.prevLogIndex + 1 + place)) throw new Error('a gap')
+    if (indices.some((index, position) => index !== message.prevLogIndex + 1 + position)) throw new Error('a gap')
     appends.push(indices)
   })
-  const carryOut = (effects: readonly Effect[]): void => {
+  const execute = (effects: readonly Effect[]): void => {
     for (const effect of effects) {
       if (effect.kind === 'send') sender.send(effect)
       if (effect.kind === 'apply') sender.committed()
     }
   }
   const pass = (ms: number): void => {
-    carryOut(tickAfter(core, ms))
+    execute(tickAfter(core, ms))
     sender.turn(core.now)
   }
   const acknowledge = (from: string): void =>
-    carryOut(receive(core, from, accepted({ term: 1, match: core.state.log.lastIndex })))
+    execute(receive(core, from, accepted({ term: 1, match: core.state.log.lastIndex })))
   const add = (payload = 'x'): void => {
     propose(core, payload)
     pass(0)
-    carryOut(persistAll(core))
+    execute(persistAll(core))
   }
   const commit = (count: number, payload = 'x'): void => {
     for (let entries = 0; entries < count; entries++) {
@@ -49,7 +49,7 @@ function busyLeader(options: Partial<RaftOptions> = {}) {
       acknowledge('n2')
     }
   }
-  carryOut(becomeLeader(core))
+  execute(becomeLeader(core))
   for (const peer of ['n2', 'n3']) acknowledge(peer)
   while (core.state.log.lastIndex < 99) {
     commit(1)

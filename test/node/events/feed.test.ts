@@ -4,163 +4,163 @@ import type { Page } from '../../../src/node/events/page.ts'
 import { eventsOf } from '../../lockfsm/mirror.ts'
 import { lockNamed } from '../../lockfsm/table.ts'
 import { anyWorld, World } from '../../lockfsm/world.ts'
-import { Ear, Station } from './station.ts'
+import { TestListener, FeedHarness } from './station.ts'
 
-function holdAll(station: Station, locks: readonly string[]): void {
-  station.entry(
+function holdAll(harness: FeedHarness, locks: readonly string[]): void {
+  harness.entry(
     null,
-    locks.map((lock) => station.numbered(station.acquireCommand({ lock }))),
+    locks.map((lock) => harness.numbered(harness.acquireCommand({ lock }))),
   )
-  station.host.settle()
+  harness.host.settle()
 }
 
 t.test('a listener gets the current state of its locks, unless it opts out, and then their events', async (t) => {
-  const station = new Station()
-  holdAll(station, ['a', 'b', 'b/1', 'c'])
-  station.acquire({ lock: 'b', waitMs: 1000 })
-  const below = station.listen({ selection: { prefix: 'b' } })
-  const one = station.listen({ selection: { lock: lockNamed('b') } })
-  const fromNow = station.listen({ withState: false })
-  holdAll(station, ['d', 'b/2'])
+  const harness = new FeedHarness()
+  holdAll(harness, ['a', 'b', 'b/1', 'c'])
+  harness.acquire({ lock: 'b', waitMs: 1000 })
+  const below = harness.listen({ selection: { prefix: 'b' } })
+  const one = harness.listen({ selection: { lock: lockNamed('b') } })
+  const fromNow = harness.listen({ withState: false })
+  holdAll(harness, ['d', 'b/2'])
   t.equal(below.pages.flat().at(-1)?.event, fromNow.pages.flat().at(-1)?.event, 'one object, to be encoded once')
-  t.same(below.heard(), ['reset', 'held b', 'waiting b', 'held b/1', 'synced', 'granted b/2'])
-  t.same(one.heard(), ['reset', 'held b', 'waiting b', 'synced'])
-  t.same(fromNow.heard(), ['reset', 'synced', 'granted d', 'granted b/2'])
+  t.same(below.takeEvents(), ['reset', 'held b', 'waiting b', 'held b/1', 'synced', 'granted b/2'])
+  t.same(one.takeEvents(), ['reset', 'held b', 'waiting b', 'synced'])
+  t.same(fromNow.takeEvents(), ['reset', 'synced', 'granted d', 'granted b/2'])
 })
 
 t.test('H62 events are numbered before filtering, and a listener can resume in the middle of an entry', async (t) => {
-  const station = new Station()
-  const ear = station.listen({ selection: { prefix: 'b' } })
-  holdAll(station, ['a', 'b', 'c'])
-  t.same(ear.cursor, { index: 1, number: 2 })
-  t.same(station.listen({ after: ear.cursor }).heard(), ['granted c', 'synced'])
+  const harness = new FeedHarness()
+  const listener = harness.listen({ selection: { prefix: 'b' } })
+  holdAll(harness, ['a', 'b', 'c'])
+  t.same(listener.cursor, { index: 1, number: 2 })
+  t.same(harness.listen({ after: listener.cursor }).takeEvents(), ['granted c', 'synced'])
 })
 
 t.test('H60 a snapshot has no events, so current listeners and those with an older cursor get a reset', async (t) => {
-  const station = new Station()
-  const ear = station.listen()
-  const after = ear.cursor
-  ear.heard()
-  station.install(null, [station.numbered(station.acquireCommand({}))])
-  station.host.settle()
-  for (const each of [ear, station.listen({ after })]) t.same(each.heard(), ['reset', 'held x', 'synced'])
+  const harness = new FeedHarness()
+  const listener = harness.listen()
+  const after = listener.cursor
+  listener.takeEvents()
+  harness.install(null, [harness.numbered(harness.acquireCommand({}))])
+  harness.host.settle()
+  for (const each of [listener, harness.listen({ after })]) t.same(each.takeEvents(), ['reset', 'held x', 'synced'])
 })
 
 t.test(
   'an expired cursor gets a reset, but progress notices keep the cursor of an idle listener current',
   async (t) => {
-    const station = new Station(4)
+    const harness = new FeedHarness(4)
     const selection = { prefix: 'quiet' }
-    const ear = station.listen({ selection })
-    const old = ear.cursor
-    for (let count = 0; count < 10; count++) holdAll(station, [`busy/${count}`])
-    station.host.pass(3000)
-    t.same(ear.heard(), ['reset', 'synced', 'progress'])
-    t.same(station.listen({ selection, after: ear.cursor }).heard(), ['synced'])
-    t.same(station.listen({ selection, after: old }).heard(), ['reset', 'synced'])
+    const listener = harness.listen({ selection })
+    const old = listener.cursor
+    for (let count = 0; count < 10; count++) holdAll(harness, [`busy/${count}`])
+    harness.host.pass(3000)
+    t.same(listener.takeEvents(), ['reset', 'synced', 'progress'])
+    t.same(harness.listen({ selection, after: listener.cursor }).takeEvents(), ['synced'])
+    t.same(harness.listen({ selection, after: old }).takeEvents(), ['reset', 'synced'])
   },
 )
 
 t.test('the history returns events unchanged, and retains fewer large ones', async (t) => {
-  const small = new Station(3)
-  const ear = small.listen()
+  const small = new FeedHarness(3)
+  const listener = small.listen()
   const happened: unknown[] = []
-  const acts = [
+  const actions = [
     () => small.hold({ session: small.open(), mode: 'shared', owner: 'a', metadata: '1', lockDelayMs: 5 }),
     () => small.acquire({ limit: 2, waitMs: 9000 }),
     () => small.entry(7, [small.numbered({ kind: 'breakLock', lock: lockNamed('x'), token: null, reason: 'why' })]),
     () => small.at(12),
   ]
-  ear.heard()
-  for (const act of acts) {
-    act()
+  listener.takeEvents()
+  for (const action of actions) {
+    action()
     happened.push(...eventsOf(small.state))
     small.host.settle()
   }
   t.strictSame(
-    ear.pages.flat().map(({ event }) => event),
+    listener.pages.flat().map(({ event }) => event),
     happened,
   )
 
-  const station = new Station()
-  for (let count = 0; count < 20; count++) station.release(station.hold({ metadata: 'x'.repeat(2 ** 20) }).token)
-  t.equal(station.feed.lastOf(lockNamed('x'), 100).length, 16)
+  const harness = new FeedHarness()
+  for (let count = 0; count < 20; count++) harness.release(harness.hold({ metadata: 'x'.repeat(2 ** 20) }).token)
+  t.equal(harness.feed.lastOf(lockNamed('x'), 100).length, 16)
 })
 
 t.test('a state that changes while it is sent ends up exact, and has no cursor until it is complete', async (t) => {
-  const station = new Station()
+  const harness = new FeedHarness()
   const names = Array.from({ length: 700 }, (_, number) => `n${1000 + number}`)
-  holdAll(station, names)
-  const crowd = names.map((requestId) => station.acquireCommand({ lock: 'n1000', waitMs: 9000, requestId }))
-  station.entry(
+  holdAll(harness, names)
+  const crowd = names.map((requestId) => harness.acquireCommand({ lock: 'n1000', waitMs: 9000, requestId }))
+  harness.entry(
     null,
-    crowd.map((command) => station.numbered(command)),
+    crowd.map((command) => harness.numbered(command)),
   )
-  const ear = station.listen({}, new Ear(1))
+  const listener = harness.listen({}, new TestListener(1))
   for (let step = 0; step < 5; step++) {
-    t.ok(ear.pages.flat().every(({ cursor }) => cursor === null))
-    station.cancel(`n${1699 - step}`, { lock: 'n1000' })
+    t.ok(listener.pages.flat().every(({ cursor }) => cursor === null))
+    harness.cancel(`n${1699 - step}`, { lock: 'n1000' })
     for (const lock of ['n1000', `n${1100 + step}`, `n${1600 + step}`])
-      station.release(station.holder(lock) ?? 0, { lock })
-    holdAll(station, [`a${step}`, `z${step}`, `n${1100 + step}`])
-    ear.read(step < 4 ? 1 : Infinity)
-    station.host.settle()
+      harness.release(harness.holder(lock) ?? 0, { lock })
+    holdAll(harness, [`a${step}`, `z${step}`, `n${1100 + step}`])
+    listener.read(step < 4 ? 1 : Infinity)
+    harness.host.settle()
   }
-  t.equal(ear.heard().at(-1), 'synced')
-  t.doesNotThrow(() => ear.mirror.check(station.state))
+  t.equal(listener.takeEvents().at(-1), 'synced')
+  t.doesNotThrow(() => listener.mirror.check(harness.state))
 })
 
 t.test('a stalled listener is sent nothing more, and is dropped with a cursor to resume from', async (t) => {
-  const station = new Station()
-  const ear = station.listen({}, new Ear(2))
-  for (const lock of ['a', 'b', 'c']) holdAll(station, [lock])
-  station.host.pass(9000)
-  t.same(ear.heard(), ['reset', 'synced', 'granted a'])
-  station.host.pass(1000)
-  t.same([ear.heard(), ear.hasEnded], [['dropped too_slow'], true])
-  t.same([station.feed.listeners, station.feed.tooSlow, station.host.timers], [0, 1, 0])
-  t.same(station.listen({ after: ear.cursor }).heard(), ['granted b', 'granted c', 'synced'])
+  const harness = new FeedHarness()
+  const listener = harness.listen({}, new TestListener(2))
+  for (const lock of ['a', 'b', 'c']) holdAll(harness, [lock])
+  harness.host.pass(9000)
+  t.same(listener.takeEvents(), ['reset', 'synced', 'granted a'])
+  harness.host.pass(1000)
+  t.same([listener.takeEvents(), listener.hasEnded], [['dropped too_slow'], true])
+  t.same([harness.feed.listeners, harness.feed.tooSlow, harness.host.timers], [0, 1, 0])
+  t.same(harness.listen({ after: listener.cursor }).takeEvents(), ['granted b', 'granted c', 'synced'])
 })
 
 t.test('H63 a node drops its listeners when it is partitioned or stops, but not during an election', async (t) => {
-  const station = new Station()
-  const ear = station.listen()
+  const harness = new FeedHarness()
+  const listener = harness.listen()
   for (const isReady of [false, true, false]) {
-    station.isReady = isReady
-    station.host.pass(2000)
+    harness.isReady = isReady
+    harness.host.pass(2000)
   }
-  t.notOk(ear.hasEnded)
-  station.host.pass(1000)
-  t.equal(ear.heard().at(-1), 'dropped no_leader')
-  const before = station.listen()
-  station.feed.stop()
-  for (const each of [before, station.listen()]) t.equal(each.heard().at(-1), 'dropped stopping')
+  t.notOk(listener.hasEnded)
+  harness.host.pass(1000)
+  t.equal(listener.takeEvents().at(-1), 'dropped no_leader')
+  const before = harness.listen()
+  harness.feed.stop()
+  for (const each of [before, harness.listen()]) t.equal(each.takeEvents().at(-1), 'dropped stopping')
 })
 
 t.test('many listeners share their pages, and use a tenth of the time regardless of the event rate', async (t) => {
-  const station = new Station()
-  const { host } = station
+  const harness = new FeedHarness()
+  const { host } = harness
   let spentMs = 0
-  class CostlyEar extends Ear {
+  class SlowListener extends TestListener {
     override send(page: Page): void {
       host.time += 0.25
       spentMs += 0.25
       super.send(page)
     }
   }
-  const ears = Array.from({ length: 100 }, () => station.listen({}, new CostlyEar()))
+  const listeners = Array.from({ length: 100 }, () => harness.listen({}, new SlowListener()))
   host.pass(1000)
-  for (const ear of ears) ear.heard()
+  for (const listener of listeners) listener.takeEvents()
   const [began, spentBefore] = [host.time, spentMs]
   for (let count = 0; count < 300; count++) {
-    station.release(station.hold().token)
+    harness.release(harness.hold().token)
     host.settle()
     host.pass(10)
   }
   t.ok(spentMs - spentBefore < (host.time - began) * 0.11)
   host.pass(1000)
-  t.equal(new Set(ears.flatMap(({ pages }) => pages)).size, ears[0]?.pages.length)
-  t.ok(ears.every((ear) => ear.heard().length === 600))
+  t.equal(new Set(listeners.flatMap(({ pages }) => pages)).size, listeners[0]?.pages.length)
+  t.ok(listeners.every((listener) => listener.takeEvents().length === 600))
 })
 
 t.test(
@@ -169,25 +169,25 @@ t.test(
     const moves = fc.infiniteStream(fc.constantFrom('stall', 'read', 'read', 'move', 'move', 'none', 'none'))
     fc.assert(
       fc.property(anyWorld, moves, fc.constantFrom('', 'a'), (entries, moves, prefix) => {
-        const [world, steady, forgetful] = [new World(), new Station(), new Station(6)]
+        const [world, steady, forgetful] = [new World(), new FeedHarness(), new FeedHarness(6)]
         let at = steady
-        const ear = at.listen({ selection: { prefix } })
+        const listener = at.listen({ selection: { prefix } })
         for (const { movedMs, actions, reload } of entries) {
           const time = steady.state.time + movedMs
           const commands = world.commands(actions, time)
           world.learn(steady.entry(time, commands))
           forgetful[reload !== null && reload % 8 === 0 ? 'install' : 'entry'](time, commands)
           const { value: move } = moves.next()
-          if (move === 'stall') ear.room = 0
-          if (move === 'read') ear.read()
+          if (move === 'stall') listener.capacity = 0
+          if (move === 'read') listener.read()
           if (move === 'move') {
-            ear.leave()
+            listener.leave()
             at = at === steady ? forgetful : steady
-            if (ear.cursor !== null && !at.feed.isPossible(ear.cursor)) throw new Error('a true cursor is refused')
-            at.listen({ selection: { prefix }, after: ear.cursor }, ear)
+            if (listener.cursor !== null && !at.feed.isValidCursor(listener.cursor)) throw new Error('a true cursor is refused')
+            at.listen({ selection: { prefix }, after: listener.cursor }, listener)
           }
           at.host.settle()
-          if (!ear.isFull) ear.mirror.check(steady.state, prefix)
+          if (!listener.isFull) listener.mirror.check(steady.state, prefix)
         }
       }),
       { numRuns: 60, seed: 115 },

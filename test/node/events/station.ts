@@ -4,15 +4,15 @@ import { replaceState, fromRecords } from '../../../src/lockfsm/checkpoint/load.
 import type { NumberedCommand } from '../../../src/lockfsm/state/command.ts'
 import { toRecords } from '../../../src/lockfsm/state/records.ts'
 import { EventFeed } from '../../../src/node/events/feed.ts'
-import type { Outlet } from '../../../src/node/events/feed.ts'
+import type { EventSink } from '../../../src/node/events/feed.ts'
 import { EventHistory } from '../../../src/node/events/history.ts'
 import type { Cursor, Page } from '../../../src/node/events/page.ts'
-import type { Interest } from '../../../src/node/events/reader.ts'
+import type { Subscription } from '../../../src/node/events/reader.ts'
 import { Mirror } from '../../lockfsm/mirror.ts'
 import { Table } from '../../lockfsm/table.ts'
 import { ManualHost } from '../../support/node/manual-host.ts'
 
-export class Station extends Table {
+export class FeedHarness extends Table {
   readonly host = new ManualHost()
   readonly feed: EventFeed
   isReady = true
@@ -38,29 +38,29 @@ export class Station extends Table {
     return outcomes
   }
 
-  listen(interest: Partial<Interest> = {}, ear = new Ear()): Ear {
-    ear.leave = this.feed.listen({ selection: { prefix: '' }, after: null, withState: true, ...interest }, ear)
+  listen(subscription: Partial<Subscription> = {}, listener = new TestListener()): TestListener {
+    listener.leave = this.feed.listen({ selection: { prefix: '' }, after: null, withState: true, ...subscription }, listener)
     this.host.settle()
-    return ear
+    return listener
   }
 }
 
-export class Ear implements Outlet {
+export class TestListener implements EventSink {
   readonly mirror = new Mirror()
   readonly pages: Page[] = []
   cursor: Cursor | null = null
   hasEnded = false
   leave = (): void => {}
   /** How many more pages the listener accepts before it is full. */
-  room: number
+  capacity: number
   #drained: (() => void)[] = []
 
   constructor(room = Infinity) {
-    this.room = room
+    this.capacity = room
   }
 
   get isFull(): boolean {
-    return this.room <= 0
+    return this.capacity <= 0
   }
 
   whenDrained(drained: () => void): void {
@@ -68,12 +68,12 @@ export class Ear implements Outlet {
   }
 
   read(pages = Infinity): void {
-    this.room = pages
+    this.capacity = pages
     for (const drained of this.#drained.splice(0)) drained()
   }
 
   send(page: Page): void {
-    this.room--
+    this.capacity--
     this.pages.push(page)
     for (const { cursor, event } of page) {
       this.cursor = cursor
@@ -86,7 +86,7 @@ export class Ear implements Outlet {
   }
 
   /** Returns the events received since the last call. */
-  heard(): string[] {
+  takeEvents(): string[] {
     const events = this.pages.splice(0).flatMap((page) => page.map(({ event }) => event))
     return events.map((event) => {
       if ('lock' in event) return `${event.type} ${event.lock}`

@@ -1,17 +1,17 @@
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
-import { Reserve } from '../../../src/node/host/reserve.ts'
+import { SpaceMonitor } from '../../../src/node/host/reserve.ts'
 import { createVolume } from '../../../src/node/host/process-host.ts'
 import { ManualHost } from '../../support/node/manual-host.ts'
 
 const lowBytes = 1000
 
 /** A disk whose free space the test sets. An error means that the free space cannot be read. */
-function bench(low = lowBytes) {
+function harness(low = lowBytes) {
   const host = new ManualHost()
   const disk: { free: number | Error; asked: number } = { free: 5000, asked: 0 }
-  const space = new Reserve({
+  const space = new SpaceMonitor({
     name: 'disk space',
     host,
     lowBytes: low,
@@ -34,7 +34,7 @@ function bench(low = lowBytes) {
 }
 
 t.test('disk space is low when less than the watermark is free, and no sooner', async (t) => {
-  const { space, becomes } = bench()
+  const { space, becomes } = harness()
   t.equal(space.isLow, false)
   t.equal(space.freeBytes, 5000)
   t.equal(becomes(1000), false)
@@ -43,7 +43,7 @@ t.test('disk space is low when less than the watermark is free, and no sooner', 
 })
 
 t.test('disk space stays low until a quarter more is free, and each change is reported once', async (t) => {
-  const { host, becomes } = bench()
+  const { host, becomes } = harness()
   t.equal(becomes(900), true)
   t.equal(becomes(1000), true)
   t.equal(becomes(1249), true)
@@ -59,7 +59,7 @@ t.test('disk space stays low until a quarter more is free, and each change is re
 })
 
 t.test('the free space is read once a second, until the node stops', async (t) => {
-  const { host, disk, space } = bench()
+  const { host, disk, space } = harness()
   t.equal(disk.asked, 1)
   host.pass(10_000)
   t.equal(disk.asked, 11)
@@ -72,7 +72,7 @@ t.test('the free space is read once a second, until the node stops', async (t) =
 t.test('a poll result that arrives after the stop is ignored', async (t) => {
   const host = new ManualHost()
   const answers: (() => void)[] = []
-  const space = new Reserve({
+  const space = new SpaceMonitor({
     name: 'disk space',
     host,
     lowBytes,
@@ -88,7 +88,7 @@ t.test('a poll result that arrives after the stop is ignored', async (t) => {
 t.test(
   'if the free space cannot be read, the last known value stays valid, and the error is reported once',
   async (t) => {
-    const { host, becomes, space } = bench()
+    const { host, becomes, space } = harness()
     t.equal(becomes(500), true)
     t.equal(becomes(new Error('not here')), true)
     t.equal(becomes(new Error('not here')), true)
@@ -99,7 +99,7 @@ t.test(
 )
 
 t.test('with a watermark of 0, disk space is never low', async (t) => {
-  const { becomes } = bench(0)
+  const { becomes } = harness(0)
   t.equal(becomes(0), false)
 })
 

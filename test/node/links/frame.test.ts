@@ -10,8 +10,8 @@ function encode(frames: readonly Uint8Array[]): Buffer {
   return Buffer.concat(writer.take())
 }
 
-function cutAt(bytes: Buffer, places: readonly number[]): Buffer[] {
-  const borders = [0, ...places.map((place) => place % (bytes.length + 1)), bytes.length].sort((a, b) => a - b)
+function cutAt(bytes: Buffer, positions: readonly number[]): Buffer[] {
+  const borders = [0, ...positions.map((position) => position % (bytes.length + 1)), bytes.length].sort((a, b) => a - b)
   return borders.slice(1).map((end, index) => bytes.subarray(borders[index], end))
 }
 
@@ -35,9 +35,9 @@ t.test('frames are read as they were written, wherever the stream is cut into ch
     fc.property(
       fc.array(someFrame, { maxLength: 6 }),
       fc.array(fc.nat(2 ** 21), { maxLength: 30 }),
-      (frames, places) => {
+      (frames, positions) => {
         // Frames that were returned early must still be intact when everything has been read.
-        const read = readAll(cutAt(encode(frames), places))
+        const read = readAll(cutAt(encode(frames), positions))
         if (read.garbage !== null) throw new Error(read.garbage)
         if (read.frames.length !== frames.length) throw new Error(`${read.frames.length} frames`)
         for (const [index, frame] of frames.entries()) {
@@ -71,7 +71,7 @@ t.test('a flipped bit is detected as garbage, or leaves the frame incomplete', a
 })
 
 t.test('a length of zero, or over the limit, is rejected as soon as the header is complete', async (t) => {
-  for (const [length, isRefused] of [
+  for (const [length, isRejected] of [
     [0, true],
     [1, false],
     [1000, false],
@@ -82,7 +82,7 @@ t.test('a length of zero, or over the limit, is rejected as soon as the header i
     const header = Buffer.alloc(8)
     header.writeUInt32BE(length, 0)
     t.equal(readAll([header.subarray(0, 7)], 1000).garbage, null)
-    t.equal(readAll([header], 1000).garbage !== null, isRefused, `${length} bytes`)
+    t.equal(readAll([header], 1000).garbage !== null, isRejected, `${length} bytes`)
   }
 })
 

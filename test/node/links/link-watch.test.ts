@@ -1,22 +1,22 @@
 import { connect } from 'node:net'
 import t from 'tap'
-import { LinkWatches } from '../../../src/node/links/link-watch.ts'
+import { LinkMonitors } from '../../../src/node/links/link-watch.ts'
 import { createProcessHost } from '../../../src/node/host/process-host.ts'
 import { createTcpWire } from '../../../src/node/links/tcp.ts'
 import type { LinkClosed } from '../../../src/node/links/wire.ts'
 import { FakeLink } from '../../support/node/fake-wire.ts'
 import { ManualHost } from '../../support/node/manual-host.ts'
 
-function watched() {
+function monitoredLink() {
   const host = new ManualHost()
   const link = new FakeLink()
-  const watches = new LinkWatches(host)
-  return { host, link, watches, watch: watches.add(link) }
+  const monitors = new LinkMonitors(host)
+  return { host, link, monitors, monitor: monitors.add(link) }
 }
 
 t.test('an established link sends a keepalive every 500 ms, and needs one timer', async (t) => {
-  const { host, link, watch } = watched()
-  watch.established()
+  const { host, link, monitor } = monitoredLink()
+  monitor.established()
   for (let count = 1; count <= 20; count++) {
     host.pass(500)
     link.receivedBytes++
@@ -29,8 +29,8 @@ t.test('an established link sends a keepalive every 500 ms, and needs one timer'
 
 t.test('a link is aborted after 2.5 s of silence, at the latest 3 s after the last frame', async (t) => {
   for (const sinceTick of [0, 1, 250, 499]) {
-    const { host, link, watch } = watched()
-    watch.established()
+    const { host, link, monitor } = monitoredLink()
+    monitor.established()
     host.pass(5 * 500 + sinceTick)
     t.equal(link.aborted, null)
     link.receivedBytes++
@@ -43,8 +43,8 @@ t.test('a link is aborted after 2.5 s of silence, at the latest 3 s after the la
 })
 
 t.test('a link over which a large frame arrives slowly is not silent', async (t) => {
-  const { host, link, watch } = watched()
-  watch.established()
+  const { host, link, monitor } = monitoredLink()
+  monitor.established()
   for (let part = 0; part < 20; part++) {
     link.receivedBytes += 1000
     host.pass(1000)
@@ -55,8 +55,8 @@ t.test('a link over which a large frame arrives slowly is not silent', async (t)
 })
 
 t.test('a process that was paused does not mistake the pause for silence of the other end', async (t) => {
-  const { host, link, watch } = watched()
-  watch.established()
+  const { host, link, monitor } = monitoredLink()
+  monitor.established()
   host.pass(700)
   // Nothing runs for a minute. Then the timer that was due fires once.
   host.time += 60_000
@@ -67,8 +67,8 @@ t.test('a process that was paused does not mistake the pause for silence of the 
 })
 
 t.test('H5 after a stall, the socket is read before the link is aborted', async (t) => {
-  const { host, link, watch } = watched()
-  watch.established()
+  const { host, link, monitor } = monitoredLink()
+  monitor.established()
   host.pass(2900)
   host.time += 5000
   // The timer that was due fires first, then the sockets are read, and then deferred functions run.
@@ -80,15 +80,15 @@ t.test('H5 after a stall, the socket is read before the link is aborted', async 
 })
 
 t.test('one timer serves all links of a node, and ends with the last of them', async (t) => {
-  const { host, link, watches, watch } = watched()
+  const { host, link, monitors, monitor } = monitoredLink()
   const other = new FakeLink()
   host.pass(250)
-  const later = watches.add(other)
-  watch.established()
+  const later = monitors.add(other)
+  monitor.established()
   later.established()
   host.pass(1000)
   t.same([link.sent.length, other.sent.length, host.timers], [2, 2, 1])
-  watch.stop()
+  monitor.stop()
   host.pass(1000)
   t.same([link.sent.length, other.sent.length, host.timers], [2, 4, 1])
   later.stop()
@@ -96,7 +96,7 @@ t.test('one timer serves all links of a node, and ends with the last of them', a
 })
 
 t.test('a handshake that takes longer than 3 s is aborted', async (t) => {
-  const { host, link } = watched()
+  const { host, link } = monitoredLink()
   link.receivedBytes++
   host.pass(3000)
   t.equal(link.aborted, null)
@@ -106,10 +106,10 @@ t.test('a handshake that takes longer than 3 s is aborted', async (t) => {
 })
 
 t.test('a stopped monitor does nothing, even if a check was already deferred', async (t) => {
-  const { host, link, watch } = watched()
+  const { host, link, monitor } = monitoredLink()
   host.time += 4000
   host.fireDue()
-  watch.stop()
+  monitor.stop()
   host.settle()
   t.equal(link.aborted, null)
   t.equal(host.timers, 0)
@@ -123,14 +123,14 @@ t.test('over TCP, a silent link is closed at once, even if the other end has not
     dialTimeoutMs: 60_000,
   })
   const host = createProcessHost({ report: () => {}, fatal: () => {} })
-  const watches = new LinkWatches(host)
+  const monitors = new LinkMonitors(host)
   const closed = new Promise<LinkClosed>((resolve) => {
     wire.listen((link) => {
-      const watch = watches.add(link)
-      watch.established()
+      const monitor = monitors.add(link)
+      monitor.established()
       for (let count = 0; count < 40; count++) link.send(Buffer.alloc(1_000_000))
       const onClose = (reason: LinkClosed) => {
-        watch.stop()
+        monitor.stop()
         resolve(reason)
       }
       return { onOpen: () => {}, onFrame: () => {}, onClose }

@@ -5,13 +5,13 @@ import { asNodeId } from '../../../src/base/ids.ts'
 import type { Report } from '../../../src/node/host/host.ts'
 import { createTcpWire, type TcpWire } from '../../../src/node/links/tcp.ts'
 import type { Link, LinkClosed } from '../../../src/node/links/wire.ts'
-import type { Issued } from '../../../src/tls/issue.ts'
+import type { CertificateWithKey } from '../../../src/tls/issue.ts'
 import { authority, certificate, days, tlsPort, writeCredentials } from '../../support/tls/test-certificates.ts'
 
 const n2 = asNodeId('n2')
 
 interface Member {
-  readonly own: Issued
+  readonly own: CertificateWithKey
   readonly ca: string
   readonly isRequired?: boolean
 }
@@ -65,8 +65,8 @@ t.test('members talk over TLS, and each certificate must name its member', async
   const first = await open(t, 'n1', { own: await certificate(ours, ['n1']), ca }, second.wire.port)
   t.equal(await greet(first), 'hello')
   const [link] = second.accepted
-  t.equal(link?.objectionTo?.(asNodeId('n1')), null)
-  t.match(link?.objectionTo?.(asNodeId('n3')), /^the certificate does not name n3, but DNS:n1$/)
+  t.equal(link?.checkCertificate?.(asNodeId('n1')), null)
+  t.match(link?.checkCertificate?.(asNodeId('n3')), /^the certificate does not name n3, but DNS:n1$/)
   const third = await open(t, 'n3', { own: await certificate(ours, ['n3']), ca })
   t.match(await greet(await open(t, 'n1', { own: await certificate(ours, ['n1']), ca }, third.wire.port)), {
     why: 'unreachable',
@@ -85,15 +85,15 @@ t.test('a node without a valid member certificate gets no link, and the log says
     [{ own: await certificate(ours, ['n2'], days(1, 9)), ca: both }, /not valid yet/],
     [{ own: await certificate(other, ['n2']), ca: other.certificate }, /authority that is not trusted here/],
   ]
-  for (const [member, refusal] of cases) {
+  for (const [member, rejection] of cases) {
     const second = await open(t, 'n2', member)
-    t.match(await greet(await open(t, 'n1', n1, second.wire.port)), { why: 'unreachable', detail: refusal })
+    t.match(await greet(await open(t, 'n1', n1, second.wire.port)), { why: 'unreachable', detail: rejection })
     t.same(second.accepted, [])
   }
   // In these cases the dialed node rejects the link and logs why.
   const second = await open(t, 'n2', { own: await certificate(ours, ['n2']), ca: ours.certificate })
-  const stranger = { own: await certificate(other, ['n1']), ca: both }
-  t.match(await greet(await open(t, 'n1', stranger, second.wire.port)), { why: 'closed' })
+  const untrusted = { own: await certificate(other, ['n1']), ca: both }
+  t.match(await greet(await open(t, 'n1', untrusted, second.wire.port)), { why: 'closed' })
   t.match(second.reports, [{ message: 'refused a link', details: { detail: /authority that is not trusted here/ } }])
   t.match(await greet(await open(t, 'n1', null, second.wire.port)), { why: 'closed' })
   t.match(second.reports[1], { details: { detail: /came without TLS, which --peer-tls requires/ } })
@@ -118,18 +118,18 @@ t.test('while TLS is only accepted, members with and without it reach each other
 
   const second = await open(t, 'n2', await changing('n2'))
   t.equal(await greet(await open(t, 'n1', null, second.wire.port)), 'hello')
-  t.equal(second.accepted[0]?.objectionTo, undefined)
+  t.equal(second.accepted[0]?.checkCertificate, undefined)
   t.equal(await greet(await open(t, 'n1', await changing('n1'), second.wire.port)), 'hello')
-  t.equal(second.accepted[1]?.objectionTo?.(asNodeId('n1')), null)
+  t.equal(second.accepted[1]?.checkCertificate?.(asNodeId('n1')), null)
 })
 
 t.test('idle unauthenticated connections are evicted by newer ones, and do not delay closing the wire', async (t) => {
   t.testdir()
   const ours = await authority()
   const second = await open(t, 'n2', { own: await certificate(ours, ['n2']), ca: ours.certificate })
-  const strangers = Array.from({ length: 17 }, () => connect(second.wire.port, '127.0.0.1'))
-  for (const socket of strangers) socket.on('error', () => {})
-  const [oldest, next] = strangers
+  const idleSockets = Array.from({ length: 17 }, () => connect(second.wire.port, '127.0.0.1'))
+  for (const socket of idleSockets) socket.on('error', () => {})
+  const [oldest, next] = idleSockets
   if (oldest === undefined || next === undefined) throw new Error('there are seventeen')
   await once(oldest, 'close')
   t.notOk(next.closed)
@@ -142,7 +142,7 @@ t.test('certificates of members are checked even if the environment turns that o
   t.teardown(() => delete process.env['NODE_TLS_REJECT_UNAUTHORIZED'])
   const [ours, other] = [await authority(), await authority('other')]
   const ca = ours.certificate
-  const stranger = await open(t, 'n2', { own: await certificate(other, ['n2']), ca: ca + other.certificate })
-  const first = await open(t, 'n1', { own: await certificate(ours, ['n1']), ca }, stranger.wire.port)
+  const untrusted = await open(t, 'n2', { own: await certificate(other, ['n2']), ca: ca + other.certificate })
+  const first = await open(t, 'n1', { own: await certificate(ours, ['n1']), ca }, untrusted.wire.port)
   t.match(await greet(first), { why: 'unreachable', detail: /not trusted here/ })
 })

@@ -21,7 +21,7 @@ async function wireTo(t: Test, port: number, options: Partial<TcpOptions> = {}) 
 }
 
 /** The callbacks of a link, in order: `open`, frames as text, `closed <why>`. */
-class Record implements LinkHandlers {
+class Recorder implements LinkHandlers {
   readonly events: string[] = []
   detail = ''
   readonly #waiting: { count: number; resolve: () => void }[] = []
@@ -62,12 +62,12 @@ class Record implements LinkHandlers {
 }
 
 /** The next incoming link of a wire, with its callbacks. */
-function nextLink(wire: TcpWire): Promise<{ link: Link; record: Record }> {
+function nextLink(wire: TcpWire): Promise<{ link: Link; recorder: Recorder }> {
   return new Promise((resolve) => {
     wire.listen((link) => {
-      const record = new Record()
-      resolve({ link, record })
-      return record
+      const recorder = new Recorder()
+      resolve({ link, recorder })
+      return recorder
     })
   })
 }
@@ -76,18 +76,18 @@ function nextLink(wire: TcpWire): Promise<{ link: Link; record: Record }> {
 async function linkedPair(t: Test, options: Partial<TcpOptions> = {}) {
   const accepting = await someWire(t, options)
   const incoming = nextLink(accepting)
-  const dialling = await wireTo(t, accepting.port, options)
-  const record = new Record()
-  const link = dialling.dial(dialling.peer, record)
-  await record.reaches(1)
-  return { dialled: { link, record }, accepted: await incoming, accepting, dialling }
+  const dialing = await wireTo(t, accepting.port, options)
+  const recorder = new Recorder()
+  const link = dialing.dial(dialing.peer, recorder)
+  await recorder.reaches(1)
+  return { outbound: { link, recorder }, inbound: await incoming, accepting, dialing }
 }
 
 /** A raw connection to a wire, and the link at the other end. */
 async function rawClient(
   t: Test,
   options: Partial<TcpOptions> = {},
-): Promise<{ socket: Socket; record: Record; link: Link }> {
+): Promise<{ socket: Socket; recorder: Recorder; link: Link }> {
   const wire = await someWire(t, options)
   const incoming = nextLink(wire)
   const socket = connect(wire.port, '127.0.0.1')
@@ -101,30 +101,30 @@ const nextTurn = (): Promise<void> => new Promise((resolve) => setImmediate(reso
 const settle = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, 30))
 
 t.test('frames travel in both directions and keep their order', async (t) => {
-  const { dialled, accepted } = await linkedPair(t)
+  const { outbound, inbound } = await linkedPair(t)
   const texts = Array.from({ length: 5000 }, (_, index) => `${index}`.padEnd(1 + (index % 97) * 13, '.'))
-  for (const text of texts) dialled.link.send(Buffer.from(text))
-  for (const text of texts.slice(0, 100)) accepted.link.send(Buffer.from(text))
-  await accepted.record.reaches(5000)
-  await dialled.record.reaches(101)
-  t.same(accepted.record.events, texts)
-  t.same(dialled.record.events, ['open', ...texts.slice(0, 100)])
-  t.match(dialled.link.remote, /^n2 at 127\.0\.0\.1:\d+$/)
-  t.match(accepted.link.remote, /^127\.0\.0\.1:\d+$/)
+  for (const text of texts) outbound.link.send(Buffer.from(text))
+  for (const text of texts.slice(0, 100)) inbound.link.send(Buffer.from(text))
+  await inbound.recorder.reaches(5000)
+  await outbound.recorder.reaches(101)
+  t.same(inbound.recorder.events, texts)
+  t.same(outbound.recorder.events, ['open', ...texts.slice(0, 100)])
+  t.match(outbound.link.remote, /^n2 at 127\.0\.0\.1:\d+$/)
+  t.match(inbound.link.remote, /^127\.0\.0\.1:\d+$/)
 })
 
 t.test('the buffer of a frame may be reused as soon as send returns', async (t) => {
-  const { dialled, accepted } = await linkedPair(t)
+  const { outbound, inbound } = await linkedPair(t)
   const buffer = Buffer.alloc(50_000)
   for (const letter of ['a', 'b', 'c']) {
     buffer.fill(letter)
-    dialled.link.send(buffer)
-    dialled.link.send(buffer.subarray(0, 5))
+    outbound.link.send(buffer)
+    outbound.link.send(buffer.subarray(0, 5))
   }
   buffer.fill('-')
-  await accepted.record.reaches(6)
+  await inbound.recorder.reaches(6)
   t.same(
-    accepted.record.frames.map((text) => [text.length, new Set(text).size, text[0]]),
+    inbound.recorder.frames.map((text) => [text.length, new Set(text).size, text[0]]),
     ['a', 'b', 'c'].flatMap((letter) => [
       [50_000, 1, letter],
       [5, 1, letter],
@@ -137,9 +137,9 @@ t.test('a received frame is not overwritten by later ones', async (t) => {
   const kept: Uint8Array[] = []
   wire.listen(() => ({ onOpen: () => {}, onFrame: (frame) => kept.push(frame), onClose: () => {} }))
   const other = await wireTo(t, wire.port)
-  const record = new Record()
-  const link = other.dial(other.peer, record)
-  await record.reaches(1)
+  const recorder = new Recorder()
+  const link = other.dial(other.peer, recorder)
+  await recorder.reaches(1)
   for (let round = 0; round < 300; round++) {
     link.send(Buffer.alloc(1 + ((round * 37) % 3000), round))
     if (round % 10 === 0) await nextTurn()
@@ -159,9 +159,9 @@ t.test('the frames of one turn are sent in one write, at once by a flush', async
   t.teardown(() => server.close())
   const address = server.address()
   const wire = await wireTo(t, typeof address === 'object' && address !== null ? address.port : 0)
-  const record = new Record()
-  const link = wire.dial(wire.peer, record)
-  await record.reaches(1)
+  const recorder = new Recorder()
+  const link = wire.dial(wire.peer, recorder)
+  await recorder.reaches(1)
   for (let frame = 0; frame < 50; frame++) link.send(Buffer.alloc(20))
   t.equal(link.queuedBytes, 50 * 28)
   wire.flush()
@@ -178,13 +178,13 @@ t.test('if nothing listens at the address, the link closes as refused', async (t
   const { port } = gone
   await gone.close()
   const wire = await wireTo(t, port)
-  const record = new Record()
-  wire.dial(wire.peer, record)
-  t.same(record.events, [], 'no callback before dial has returned')
-  await record.reaches(1)
+  const recorder = new Recorder()
+  wire.dial(wire.peer, recorder)
+  t.same(recorder.events, [], 'no callback before dial has returned')
+  await recorder.reaches(1)
   await settle()
-  t.same(record.events, ['closed refused'])
-  t.match(record.detail, /ECONNREFUSED/)
+  t.same(recorder.events, ['closed refused'])
+  t.match(recorder.detail, /ECONNREFUSED/)
 })
 
 t.test('if the dial times out, the link closes as unreachable', async (t) => {
@@ -199,10 +199,10 @@ t.test('if the dial times out, the link closes as unreachable', async (t) => {
   t.teardown(() => fillers.forEach((socket) => socket.destroy()))
   await settle()
   const wire = await wireTo(t, port)
-  const record = new Record()
-  wire.dial(wire.peer, record)
-  await record.reaches(1)
-  t.same(record.events, ['closed unreachable'])
+  const recorder = new Recorder()
+  wire.dial(wire.peer, recorder)
+  await recorder.reaches(1)
+  t.same(recorder.events, ['closed unreachable'])
 })
 
 t.test('if the other end closes or resets within a frame, the link closes without that frame', async (t) => {
@@ -210,13 +210,13 @@ t.test('if the other end closes or resets within a frame, the link closes withou
   header.writeUInt32BE(1000, 0)
   const ways: readonly ((socket: Socket) => void)[] = [(socket) => socket.end(), (socket) => socket.resetAndDestroy()]
   for (const way of ways) {
-    const { socket, link, record } = await rawClient(t)
+    const { socket, link, recorder } = await rawClient(t)
     socket.write(Buffer.concat([header, Buffer.alloc(500)]))
     while (link.receivedBytes < 508) await nextTurn()
     way(socket)
-    await record.reaches(1)
+    await recorder.reaches(1)
     await settle()
-    t.same(record.events, ['closed closed'])
+    t.same(recorder.events, ['closed closed'])
   }
 })
 
@@ -226,7 +226,7 @@ t.test('if the other end closes, the link closes at once, even if it still has f
   const socket = connect({ port: wire.port, host: '127.0.0.1', allowHalfOpen: true })
   t.teardown(() => socket.destroy())
   await once(socket, 'connect')
-  const { link, record } = await incoming
+  const { link, recorder } = await incoming
   socket.pause()
   // Until the kernel accepts no more.
   for (let frame = 0; frame < 10_000 && link.queuedBytes < limits.queueBytesMax / 2; frame++) {
@@ -234,17 +234,17 @@ t.test('if the other end closes, the link closes at once, even if it still has f
     await nextTurn()
   }
   socket.end()
-  await record.reaches(1)
-  t.same(record.events, ['closed closed'])
+  await recorder.reaches(1)
+  t.same(recorder.events, ['closed closed'])
 })
 
 t.test('garbage and frames over the limit close the link, and only that link', async (t) => {
   const wire = await someWire(t)
-  const records: Record[] = []
+  const recorders: Recorder[] = []
   wire.listen(() => {
-    const record = new Record()
-    records.push(record)
-    return record
+    const recorder = new Recorder()
+    recorders.push(recorder)
+    return recorder
   })
   const oversized = Buffer.alloc(8)
   oversized.writeUInt32BE(limits.frameBytesMax + 1, 0)
@@ -267,15 +267,15 @@ t.test('garbage and frames over the limit close the link, and only that link', a
   }
   await settle()
   sound.write(Buffer.from('00000003' + '352441c2' + '616263', 'hex'))
-  await records[0]?.reaches(1)
+  await recorders[0]?.reaches(1)
   t.same(
-    records.map((record) => record.events),
+    recorders.map((recorder) => recorder.events),
     [['abc'], ...inputs.map(() => ['closed garbage'])],
   )
 })
 
 t.test('a queue over the limit closes the link, and nothing more is queued', async (t) => {
-  const { socket, record, link } = await rawClient(t)
+  const { socket, recorder, link } = await rawClient(t)
   socket.pause()
   const frame = Buffer.alloc(limits.frameBytesMax)
   let sent = 0
@@ -285,39 +285,39 @@ t.test('a queue over the limit closes the link, and nothing more is queued', asy
     await nextTurn()
   }
   t.ok(sent < 10_000, `the kernel took ${sent} frames`)
-  t.same(record.events, [])
+  t.same(recorder.events, [])
   for (let more = 0; more < 5; more++) link.send(frame)
-  await record.reaches(1)
-  t.same(record.events, ['closed local'])
-  t.match(record.detail, /bytes are queued, more than the limit/)
+  await recorder.reaches(1)
+  t.same(recorder.events, ['closed local'])
+  t.match(recorder.detail, /bytes are queued, more than the limit/)
   const queued = link.queuedBytes
   link.send(frame)
   t.equal(link.queuedBytes, queued)
 })
 
 t.test('a burst over the limit does not close the link while the other end reads', async (t) => {
-  const { dialled, accepted } = await linkedPair(t, { queueBytesMax: 50_000 })
+  const { outbound, inbound } = await linkedPair(t, { queueBytesMax: 50_000 })
   for (let frame = 0; frame < 100; frame++) {
-    dialled.link.send(Buffer.alloc(2000, 'x'))
+    outbound.link.send(Buffer.alloc(2000, 'x'))
     if (frame % 20 === 0) await nextTurn()
   }
-  await accepted.record.reaches(100)
-  t.same(dialled.record.events, ['open'])
+  await inbound.recorder.reaches(100)
+  t.same(outbound.recorder.events, ['open'])
 })
 
 t.test('close sends queued frames, notifies both ends once, and delivers nothing afterwards', async (t) => {
-  const { dialled, accepted } = await linkedPair(t)
-  for (let frame = 0; frame < 200; frame++) dialled.link.send(Buffer.from(`${frame}`.padEnd(5000)))
-  dialled.link.close()
-  dialled.link.close()
-  dialled.link.send(Buffer.from('too late'))
-  accepted.link.send(Buffer.from('crossing'))
-  await accepted.record.reaches(201)
-  await dialled.record.reaches(2)
+  const { outbound, inbound } = await linkedPair(t)
+  for (let frame = 0; frame < 200; frame++) outbound.link.send(Buffer.from(`${frame}`.padEnd(5000)))
+  outbound.link.close()
+  outbound.link.close()
+  outbound.link.send(Buffer.from('too late'))
+  inbound.link.send(Buffer.from('crossing'))
+  await inbound.recorder.reaches(201)
+  await outbound.recorder.reaches(2)
   await settle()
-  t.equal(accepted.record.frames.length, 200)
-  t.equal(accepted.record.events.at(-1), 'closed closed')
-  t.same(dialled.record.events, ['open', 'closed local'])
+  t.equal(inbound.recorder.frames.length, 200)
+  t.equal(inbound.recorder.events.at(-1), 'closed closed')
+  t.same(outbound.recorder.events, ['open', 'closed local'])
 })
 
 t.test('a handler that closes its link in the middle of a chunk gets no further frame', async (t) => {
@@ -337,9 +337,9 @@ t.test('a handler that closes its link in the middle of a chunk gets no further 
     }))
   })
   const other = await wireTo(t, wire.port)
-  const record = new Record()
-  const link = other.dial(other.peer, record)
-  await record.reaches(1)
+  const recorder = new Recorder()
+  const link = other.dial(other.peer, recorder)
+  await recorder.reaches(1)
   for (const text of ['a', 'b', 'c']) link.send(Buffer.from(text))
   await isClosed
   await settle()
@@ -348,46 +348,46 @@ t.test('a handler that closes its link in the middle of a chunk gets no further 
 
 t.test('a link that is closed while it is dialed never opens', async (t) => {
   const accepting = await someWire(t)
-  accepting.listen(() => new Record())
+  accepting.listen(() => new Recorder())
   const wire = await wireTo(t, accepting.port)
-  const record = new Record()
-  wire.dial(wire.peer, record).close()
-  t.same(record.events, [], 'no callback within the call')
-  await record.reaches(1)
+  const recorder = new Recorder()
+  wire.dial(wire.peer, recorder).close()
+  t.same(recorder.events, [], 'no callback within the call')
+  await recorder.reaches(1)
   await settle()
-  t.same(record.events, ['closed local'])
+  t.same(recorder.events, ['closed local'])
 })
 
 t.test('after close, a link does not wait long for the other end to close, too', async (t) => {
-  const { socket, record, link } = await rawClient(t)
+  const { socket, recorder, link } = await rawClient(t)
   socket.pause()
   link.send(Buffer.alloc(limits.frameBytesMax))
   link.close()
   const before = Date.now()
-  await record.reaches(1)
-  t.same(record.events, ['closed local'])
+  await recorder.reaches(1)
+  t.same(recorder.events, ['closed local'])
   t.ok(Date.now() - before < 2000)
 })
 
 t.test('closing the wire closes its links, and frees the port', async (t) => {
-  const { dialled, accepted, accepting, dialling } = await linkedPair(t)
+  const { outbound, inbound, accepting, dialing } = await linkedPair(t)
   const { port } = accepting
   await Promise.all([accepting.close(), accepting.close()])
-  t.same(accepted.record.events, ['closed local'])
-  await dialled.record.reaches(2)
-  t.same(dialled.record.events, ['open', 'closed closed'])
-  const record = new Record()
-  dialling.dial(dialling.peer, record)
-  await record.reaches(1)
-  t.same(record.events, ['closed refused'])
+  t.same(inbound.recorder.events, ['closed local'])
+  await outbound.recorder.reaches(2)
+  t.same(outbound.recorder.events, ['open', 'closed closed'])
+  const recorder = new Recorder()
+  dialing.dial(dialing.peer, recorder)
+  await recorder.reaches(1)
+  t.same(recorder.events, ['closed refused'])
   const again = await createTcpWire({ listen: { host: '127.0.0.1', port }, ...limits })
   await t.rejects(createTcpWire({ listen: { host: '127.0.0.1', port }, ...limits }), {
     code: 'EADDRINUSE',
   })
   await again.close()
-  await dialling.close()
-  const late = new Record()
-  dialling.dial(dialling.peer, late)
+  await dialing.close()
+  const late = new Recorder()
+  dialing.dial(dialing.peer, late)
   await late.reaches(1)
   t.same(late.events, ['closed local'])
 })

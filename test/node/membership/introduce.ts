@@ -1,10 +1,10 @@
 // Builds handshakes for the members of a bootstrapped three-node cluster.
-import { firstProgram, protocolVersion } from '../../../src/codec/introduction.ts'
-import type { Introduction } from '../../../src/codec/introduction.ts'
+import { firstRelease, protocolVersion } from '../../../src/codec/introduction.ts'
+import type { Handshake } from '../../../src/codec/introduction.ts'
 import { asClusterId, asDiskId, asIndex, asProcessEpoch, asTerm } from '../../../src/base/ids.ts'
 import type { DiskId, NodeId } from '../../../src/base/ids.ts'
 
-export function introduce(node: NodeId, { epoch = 1, diskId = 'i' } = {}): Introduction {
+export function handshakeFrom(node: NodeId, { epoch = 1, diskId = 'i' } = {}): Handshake {
   const [clusterId, record] = [asClusterId('c'.repeat(32)), null]
   const founding = { members: 'n1,n2,n3', limits: {}, backup: null, clusterId, founded: true, record }
   return {
@@ -15,7 +15,7 @@ export function introduce(node: NodeId, { epoch = 1, diskId = 'i' } = {}): Intro
     httpUrl: `http://${node}`,
     disk: { term: asTerm(0), lastIndex: asIndex(0) },
     founding,
-    program: firstProgram,
+    program: firstRelease,
     now: null,
     address: null,
     memberSince: asIndex(0),

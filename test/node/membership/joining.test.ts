@@ -1,48 +1,48 @@
 // Tests how a new disk replaces a lost one in a bootstrapped cluster: what its node stores, and in which order.
 import t from 'tap'
-import { hashRecord, voidKeys } from '../../../src/codec/record.ts'
-import { firstProgram } from '../../../src/codec/introduction.ts'
-import type { Introduction } from '../../../src/codec/introduction.ts'
+import { hashRecord, expiredKeyRanges } from '../../../src/codec/record.ts'
+import { firstRelease } from '../../../src/codec/introduction.ts'
+import type { Handshake } from '../../../src/codec/introduction.ts'
 import { asClusterId, asDiskId, asNodeId } from '../../../src/base/ids.ts'
 import type { NodeId } from '../../../src/base/ids.ts'
 import { defaultLimits } from '../../../src/lockfsm/state/state.ts'
 import { defaultCompaction } from '../../../src/node/checkpoints/compaction.ts'
 import { HoldfastNode } from '../../../src/node/node.ts'
 import { defaultRaftOptions } from '../../../src/raft/options.ts'
-import type { FoundingRecord } from '../../../src/storage/founding-store.ts'
+import type { BootstrapRecord } from '../../../src/storage/founding-store.ts'
 import { addressesOf, FakeWire } from '../../support/node/fake-wire.ts'
 import type { FakeLink } from '../../support/node/fake-wire.ts'
 import { Ended, ManualHost } from '../../support/node/manual-host.ts'
 import { MemoryDisk } from '../../../src/testing/memory-disk.ts'
-import { introduce } from './introduce.ts'
+import { handshakeFrom } from './introduce.ts'
 
 const [n1, self, n3] = [asNodeId('n1'), asNodeId('n2'), asNodeId('n3')]
 const members = [n1, self, n3]
 const lostDisk = asDiskId('d'.repeat(32))
-const strangerMs = 500
+const unknownDiskGraceMs = 500
 
-const record: FoundingRecord = {
+const record: BootstrapRecord = {
   clusterId: asClusterId('c'.repeat(32)),
-  members: members.map((id) => ({ id, diskId: id === self ? lostDisk : introduce(id).diskId })),
+  members: members.map((id) => ({ id, diskId: id === self ? lostDisk : handshakeFrom(id).diskId })),
   limits: { sessionsMax: 7 },
   restored: null,
 }
 
 /** The handshake of a member of the bootstrapped cluster. */
-function founded(node: NodeId, of = record): Introduction {
-  const introduction = introduce(node)
-  return { ...introduction, founding: { ...introduction.founding, record: of, limits: {} } }
+function bootstrapped(node: NodeId, of = record): Handshake {
+  const handshake = handshakeFrom(node)
+  return { ...handshake, founding: { ...handshake.founding, record: of, limits: {} } }
 }
 
 /** Processes of n2 on the same disk, which completes writes when the test says so. */
-class Bench {
+class Harness {
   readonly disk: MemoryDisk
   host = new ManualHost()
   wire = new FakeWire()
   #pending: (() => void)[] = []
 
   constructor() {
-    const rules = { hashRecord, voidKeys }
+    const rules = { hashRecord, expiredKeyRanges }
     this.disk = new MemoryDisk({ schedule: (_, epoch) => this.#pending.push(epoch), random: () => 0, rules })
   }
 
@@ -61,7 +61,7 @@ class Bench {
         raft: defaultRaftOptions,
         compaction: defaultCompaction,
         diskLowBytes: 0,
-        program: firstProgram,
+        program: firstRelease,
         finalizeAfterMs: 0,
         restored: null,
       },
@@ -73,7 +73,7 @@ class Bench {
         resetState: () => {
           throw new Error('the state must not be reset')
         },
-        foundingStore: disk.openFounding(),
+        foundingStore: disk.openBootstrap(),
         volume: { freeBytes: () => {} },
       },
     )
@@ -91,14 +91,14 @@ class Bench {
   }
 
   /** `node` accepts the link that we dialed to it. */
-  welcome(node: NodeId, introduction = founded(node)): void {
+  welcome(node: NodeId, handshake = bootstrapped(node)): void {
     const link = this.wire.newest(node)
     link.open()
-    link.frame({ kind: 'welcome', from: introduction })
+    link.frame({ kind: 'welcome', from: handshake })
   }
 
   /** `node` rejects the link that we dialed to it. */
-  refuse(node: NodeId): void {
+  reject(node: NodeId): void {
     const link = this.wire.newest(node)
     link.open()
     link.frame({ kind: 'rejected', reason: 'stranger', detail: 'who are you', absentAt: null })
@@ -111,96 +111,96 @@ class Bench {
 }
 
 t.test('H28 a new disk stores that it is not a voter before it stores the bootstrap record', async (t) => {
-  const bench = new Bench()
-  bench.start()
-  t.match(bench.disk.durable(), { meta: { voterSince: 0, founded: false }, founding: null })
-  bench.welcome(n1)
-  bench.settle(1)
-  t.match(bench.disk.durable(), { meta: { voterSince: null, founded: false }, founding: null })
-  bench.settle(1)
-  t.match(bench.disk.durable(), { meta: { founded: false }, founding: record })
-  bench.settle()
-  t.match(bench.disk.durable(), { meta: { voterSince: null, founded: true }, founding: record })
+  const harness = new Harness()
+  harness.start()
+  t.match(harness.disk.durable(), { meta: { voterSince: 0, bootstrapped: false }, founding: null })
+  harness.welcome(n1)
+  harness.settle(1)
+  t.match(harness.disk.durable(), { meta: { voterSince: null, bootstrapped: false }, founding: null })
+  harness.settle(1)
+  t.match(harness.disk.durable(), { meta: { bootstrapped: false }, founding: record })
+  harness.settle()
+  t.match(harness.disk.durable(), { meta: { voterSince: null, bootstrapped: true }, founding: record })
 })
 
 t.test('H28 after a crash at any step, joining continues, and the disk is not a voter yet', async (t) => {
   for (let steps = 0; steps <= 4; steps++) {
-    const bench = new Bench()
-    bench.start()
-    bench.welcome(n1)
-    bench.settle(steps)
-    bench.crash()
-    const node = bench.start()
-    if (node.founding === null) bench.welcome(n3)
-    else if (node.replica === null) bench.welcome(n1)
-    bench.settle()
-    t.match(bench.disk.durable(), { meta: { voterSince: null, founded: true }, founding: record }, `${steps}`)
+    const harness = new Harness()
+    harness.start()
+    harness.welcome(n1)
+    harness.settle(steps)
+    harness.crash()
+    const node = harness.start()
+    if (node.founding === null) harness.welcome(n3)
+    else if (node.replica === null) harness.welcome(n1)
+    harness.settle()
+    t.match(harness.disk.durable(), { meta: { voterSince: null, bootstrapped: true }, founding: record }, `${steps}`)
     t.equal(node.replica?.core.raft.voterSince, null, `${steps}`)
     t.equal(node.replica?.readiness().ready, false)
   }
 })
 
 t.test('the limits of the bootstrap apply, whatever the new process was configured with', async (t) => {
-  const bench = new Bench()
-  const node = bench.start()
-  bench.welcome(n1)
-  bench.settle()
+  const harness = new Harness()
+  const node = harness.start()
+  harness.welcome(n1)
+  harness.settle()
   t.equal(node.replica?.lock.limits.sessionsMax, 7)
 })
 
 t.test('H27 a node whose disk no peer accepts exits with instructions for replacing the member', async (t) => {
-  const bench = new Bench()
-  bench.start()
-  bench.refuse(n1)
-  bench.host.pass(strangerMs - 1)
-  t.same(bench.host.failures, [])
-  t.throws(() => bench.host.pass(1), Ended)
-  t.match(bench.host.failures, [{ code: 'stranger', advice: /members\/n2\/replace/ }])
-  t.equal(bench.disk.durable().founding, null)
+  const harness = new Harness()
+  harness.start()
+  harness.reject(n1)
+  harness.host.pass(unknownDiskGraceMs - 1)
+  t.same(harness.host.failures, [])
+  t.throws(() => harness.host.pass(1), Ended)
+  t.match(harness.host.failures, [{ code: 'stranger', advice: /members\/n2\/replace/ }])
+  t.equal(harness.disk.durable().bootstrap, null)
 })
 
 t.test('a new disk joins even if a member that lags behind rejects it', async (t) => {
-  const bench = new Bench()
-  bench.start()
-  bench.refuse(n1)
-  bench.welcome(n3)
-  bench.settle()
-  bench.host.pass(2 * strangerMs)
-  t.same(bench.host.failures, [])
+  const harness = new Harness()
+  harness.start()
+  harness.reject(n1)
+  harness.welcome(n3)
+  harness.settle()
+  harness.host.pass(2 * unknownDiskGraceMs)
+  t.same(harness.host.failures, [])
 })
 
 t.test('a node that was stopped does not fail later because its disk was rejected', async (t) => {
-  const bench = new Bench()
-  const node = bench.start()
-  bench.refuse(n1)
+  const harness = new Harness()
+  const node = harness.start()
+  harness.reject(n1)
   node.stop(() => {})
-  bench.settle()
-  bench.host.pass(2 * strangerMs)
-  t.same(bench.host.failures, [])
+  harness.settle()
+  harness.host.pass(2 * unknownDiskGraceMs)
+  t.same(harness.host.failures, [])
 })
 
 t.test('H28 an initial member that lost its record exits, because it has lost its votes and entries too', async (t) => {
-  const bench = new Bench()
-  bench.start()
-  const { diskId } = bench.disk.durable().meta ?? { diskId: lostDisk }
+  const harness = new Harness()
+  harness.start()
+  const { diskId } = harness.disk.durable().meta ?? { diskId: lostDisk }
   const own = record.members.map(({ id, diskId: theirs }) => ({
     id,
     diskId: id === self ? diskId : theirs,
   }))
-  t.throws(() => bench.welcome(n1, founded(n1, { ...record, members: own })), Ended)
-  t.match(bench.host.failures, [{ code: 'damaged', message: /has lost the founding record/ }])
-  bench.settle()
-  t.equal(bench.disk.durable().founding, null, 'and nothing is stored')
+  t.throws(() => harness.welcome(n1, bootstrapped(n1, { ...record, members: own })), Ended)
+  t.match(harness.host.failures, [{ code: 'damaged', message: /has lost the founding record/ }])
+  harness.settle()
+  t.equal(harness.disk.durable().bootstrap, null, 'and nothing is stored')
 })
 
 t.test('a replaced disk that dials us does not take over the links of the current disk', async (t) => {
-  const bench = new Bench()
-  bench.start()
-  bench.welcome(n1)
-  bench.settle()
+  const harness = new Harness()
+  harness.start()
+  harness.welcome(n1)
+  harness.settle()
   const hello = (diskId: string): FakeLink => {
-    const link = bench.wire.arrive()
-    const from = { ...founded(n3), diskId: introduce(n3, { diskId }).diskId }
+    const link = harness.wire.connectInbound()
+    const from = { ...bootstrapped(n3), diskId: handshakeFrom(n3, { diskId }).diskId }
     link.frame({ kind: 'hello', to: self, from })
     return link
   }

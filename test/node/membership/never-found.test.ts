@@ -1,6 +1,6 @@
 import t from 'tap'
 import { asDiskId, asNodeId } from '../../../src/base/ids.ts'
-import { Founding } from '../../../src/node/membership/founding.ts'
+import { Bootstrap } from '../../../src/node/membership/founding.ts'
 
 t.test('H27 an empty disk that may never bootstrap a cluster stores no bootstrap record', async (t) => {
   const self = asNodeId('n1')
@@ -11,8 +11,8 @@ t.test('H27 an empty disk that may never bootstrap a cluster stores no bootstrap
     limits: {},
     restored: null,
     record: null,
-    founded: false,
+    bootstrapped: false,
   }
-  t.equal(new Founding(empty).nextStep()?.kind, 'storeRecord')
-  t.equal(new Founding({ ...empty, neverFound: true }).nextStep(), null)
+  t.equal(new Bootstrap(empty).nextStep()?.kind, 'storeRecord')
+  t.equal(new Bootstrap({ ...empty, neverFound: true }).nextStep(), null)
 })

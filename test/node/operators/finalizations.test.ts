@@ -2,7 +2,7 @@ import t from 'tap'
 import { asClusterVersion, asNodeId } from '../../../src/base/ids.ts'
 import type { NodeId } from '../../../src/base/ids.ts'
 import type { FinalizeResult } from '../../../src/node/operators/finalizations.ts'
-import { introduce } from '../membership/introduce.ts'
+import { handshakeFrom } from '../membership/introduce.ts'
 import { n2, n3, OperatorHarness, self } from './harness.ts'
 
 t.test('an upgrade is finalized by the leader, and done when this node has applied the version', async (t) => {
@@ -12,8 +12,8 @@ t.test('an upgrade is finalized by the leader, and done when this node has appli
     node.finalizations.begin({ without, done: (result) => results.push(result) })
   finalize()
   t.match(results.pop(), { kind: 'missing', member: 'n2', program: null, isConnected: true })
-  const program = { release: '2.0.0', knows: asClusterVersion(2) }
-  node.programs.met({ ...introduce(n2), program })
+  const program = { release: '2.0.0', maxVersion: asClusterVersion(2) }
+  node.programs.peerAccepted({ ...handshakeFrom(n2), program })
   finalize([n3])
   t.match(results.pop(), { kind: 'missing', member: 'n3' }, 'n3 is there')
   finalize([asNodeId('n9')])
@@ -21,7 +21,7 @@ t.test('an upgrade is finalized by the leader, and done when this node has appli
   node.cutOff.add(n3)
   finalize([n3])
   t.same(node.sent, ['n2: raiseRequest {"version":2,"without":["n3"]}'])
-  node.lock.version = program.knows
+  node.lock.version = program.maxVersion
   node.pass(0)
   t.same(results, [{ kind: 'done', version: 2 }])
   finalize()

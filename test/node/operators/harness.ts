@@ -4,12 +4,12 @@ import type { NodeId } from '../../../src/base/ids.ts'
 import type { Frame } from '../../../src/codec/frame.ts'
 import { createState, defaultLimits } from '../../../src/lockfsm/state/state.ts'
 import type { ReadRequest } from '../../../src/node/calls/read-rounds.ts'
-import { Programs } from '../../../src/node/membership/programs.ts'
+import { PeerVersions } from '../../../src/node/membership/programs.ts'
 import { Finalizations } from '../../../src/node/operators/finalizations.ts'
 import { Replacements } from '../../../src/node/operators/replacements.ts'
 import type { OperatorDeps } from '../../../src/node/operators/requests.ts'
 import { Transfers } from '../../../src/node/operators/transfers.ts'
-import { CoreBench } from '../core/cores.ts'
+import { DriverHarness } from '../core/cores.ts'
 
 export const [self, n2, n3] = [asNodeId('n1'), asNodeId('n2'), asNodeId('n3')]
 export const newDisk = asDiskId('new')
@@ -19,23 +19,23 @@ export class OperatorHarness {
   readonly sent: string[] = []
   readonly results: string[] = []
   leader: NodeId | null
-  readonly cores: CoreBench
+  readonly cores: DriverHarness
   readonly transfers: Transfers
   readonly replacements: Replacements
   readonly finalizations: Finalizations
   readonly lock = createState(defaultLimits)
-  readonly programs: Programs
+  readonly programs: PeerVersions
   readonly cutOff = new Set<NodeId>()
   read = (request: ReadRequest): void => request.ready()
 
   constructor(members: readonly NodeId[] = [self, n2, n3]) {
-    this.cores = new CoreBench(members, {
-      replacementRefused: (refusal) => this.replacements.reject(refusal, refusal.reason),
-      transferRefused: (reason) => this.transfers.rejected(reason),
+    this.cores = new DriverHarness(members, {
+      replacementRejected: (refusal) => this.replacements.reject(refusal, refusal.reason),
+      transferRejected: (reason) => this.transfers.rejected(reason),
     })
     const { host, core } = this.cores
-    const program = { release: '2.0.0', knows: asClusterVersion(2) }
-    this.programs = new Programs(
+    const program = { release: '2.0.0', maxVersion: asClusterVersion(2) }
+    this.programs = new PeerVersions(
       { self, program, finalizeAfterMs: 1000 },
       { now: () => host.now(), members: () => members, isConnected: (member) => !this.cutOff.has(member) },
     )
@@ -45,7 +45,7 @@ export class OperatorHarness {
       host,
       core,
       lock: this.lock,
-      programs: this.programs,
+      peerVersions: this.programs,
       leader: () => this.leader,
       isConnected: () => true,
       read: (request) => this.read(request),

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { asDiskId, asNodeId } from '../../../src/base/ids.ts'
 import type { NodeId } from '../../../src/base/ids.ts'
-import type { ReplaceRefusal } from '../../../src/codec/frame.ts'
+import type { ReplaceRejectionReason } from '../../../src/codec/frame.ts'
 import { replaceWaitMs } from '../../../src/node/operators/replacements.ts'
 import { firstDiskOf } from '../../support/raft/founding.ts'
 import { n2, n3, newDisk, OperatorHarness, self } from './harness.ts'
@@ -15,7 +15,7 @@ class ReplacementHarness extends OperatorHarness {
     this.replacements.begin({ member, diskId, done: (result) => this.results.push(`${member} ${diskId}: ${result}`) })
   }
 
-  refuse(member: NodeId, reason: ReplaceRefusal): void {
+  refuse(member: NodeId, reason: ReplaceRejectionReason): void {
     this.replacements.rejected(n3, { member, diskId: second }, reason)
   }
 }

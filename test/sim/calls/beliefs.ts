@@ -8,22 +8,22 @@ import { viewLock } from '../../../src/lockfsm/views.ts'
 import type { Replica } from '../../../src/node/replica.ts'
 import type { Member } from '../../../src/testing/member.ts'
 import type { Cluster } from './cluster.ts'
-import type { Party } from './party.ts'
+import type { VirtualProcess } from './party.ts'
 
 interface Belief {
   readonly lock: Pick<Lock, 'name' | 'token' | 'signal' | 'remainingMs'>
-  readonly party: Pick<Party, 'name' | 'hasExited'>
+  readonly party: Pick<VirtualProcess, 'name' | 'hasExited'>
 }
 
-export class Beliefs {
+export class HolderChecks {
   readonly #cluster: Pick<Cluster, 'hosts'>
   #held: Belief[] = []
   /** For each lock, the highest token that any client has received. */
-  readonly #told = new Map<string, number>()
+  readonly #highestTokens = new Map<string, number>()
   /** For each lock, the latest token seen in any node's table, and that node's applied index at the time. */
-  readonly #shown = new Map<string, { readonly token: number; readonly index: number }>()
+  readonly #appliedTokens = new Map<string, { readonly token: number; readonly index: number }>()
   /** Requests that were reported to their client as having no effect, with the highest log index at that time. */
-  readonly #refused = new Map<string, number>()
+  readonly #rejected = new Map<string, number>()
   readonly #names: readonly string[]
   grants = 0
 
@@ -37,10 +37,10 @@ export class Beliefs {
   begins(belief: Belief): void {
     const { lock } = belief
     this.grants++
-    if (isCountedOn(belief)) {
-      const before = this.#told.get(lock.name) ?? 0
+    if (isReliedOn(belief)) {
+      const before = this.#highestTokens.get(lock.name) ?? 0
       assert(lock.token > before, () => `S2: ${lock.name} was granted with token ${lock.token} after ${before}`)
-      this.#told.set(lock.name, lock.token)
+      this.#highestTokens.set(lock.name, lock.token)
     }
     this.#held.push(belief)
     this.check()
@@ -51,7 +51,7 @@ export class Beliefs {
     // The node that responded may have crashed since, but the entries it had applied are in the other nodes' logs.
     const lastIndices = this.#cluster.hosts.map(({ member }) => member.node?.replica?.core.raft.log.lastIndex ?? 0)
     const index = Math.max(...lastIndices)
-    this.#refused.set(owner, index)
+    this.#rejected.set(owner, index)
   }
 
   /** Records that the client releases the lock. */
@@ -59,12 +59,12 @@ export class Beliefs {
     this.#held = this.#held.filter((belief) => belief.lock !== lock)
   }
 
-  holds(party: Party): boolean {
-    return this.#held.some((belief) => belief.party === party && isCountedOn(belief))
+  holds(party: VirtualProcess): boolean {
+    return this.#held.some((belief) => belief.party === party && isReliedOn(belief))
   }
 
   check(): void {
-    this.#held = this.#held.filter((belief) => isCountedOn(belief))
+    this.#held = this.#held.filter((belief) => isReliedOn(belief))
     const byLock = new Map<string, Belief>()
     for (const belief of this.#held) {
       const { name, token } = belief.lock
@@ -89,19 +89,19 @@ export class Beliefs {
     for (const { token, owner } of holders) {
       const isLater = belief !== null && token > belief.lock.token
       assert(!isLater, () => `S1: ${belief?.party.name} counts on ${name}, but ${member.id} shows ${owner} after it`)
-      this.#show(name, token, replica.appliedIndex)
+      this.#recordApplied(name, token, replica.appliedIndex)
     }
     for (const { owner } of [...holders, ...queue]) {
-      const isRefused = replica.appliedIndex >= (this.#refused.get(owner ?? '') ?? Infinity)
+      const isRefused = replica.appliedIndex >= (this.#rejected.get(owner ?? '') ?? Infinity)
       assert(!isRefused, () => `${owner} was told that nothing was done, but ${member.id} has its request for ${name}`)
     }
   }
 
-  #show(name: string, token: number, index: number): void {
-    const shown = this.#shown.get(name)
+  #recordApplied(name: string, token: number, index: number): void {
+    const shown = this.#appliedTokens.get(name)
     if (shown !== undefined && index < shown.index) return
     assert(token >= (shown?.token ?? 0), () => `S2: ${name} is held with ${token} after ${shown?.token}`)
-    this.#shown.set(name, { token, index })
+    this.#appliedTokens.set(name, { token, index })
   }
 }
 
@@ -109,6 +109,6 @@ export class Beliefs {
  * Whether the client still relies on the lock. A paused process gets no loss notification, so the remaining time is
  * checked too. A revoked lock stays valid until its deadline.
  */
-function isCountedOn({ lock, party }: Belief): boolean {
+function isReliedOn({ lock, party }: Belief): boolean {
   return !party.hasExited && (!lock.signal.aborted || isRevocation(lock.signal.reason)) && lock.remainingMs() > 0
 }

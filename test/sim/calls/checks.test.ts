@@ -1,9 +1,9 @@
 // Tests the safety checks with handwritten violations and similar valid cases.
 import t from 'tap'
-import { Beliefs } from './beliefs.ts'
-import { contradictionIn } from './own-answer.ts'
+import { HolderChecks } from './beliefs.ts'
+import { findMismatch } from './own-answer.ts'
 
-const fresh = () => new Beliefs({ hosts: [] }, [])
+const fresh = () => new HolderChecks({ hosts: [] }, [])
 const party = { name: 'x', hasExited: false }
 const lock = (token: number, leftMs = 1000) => ({
   name: 'a',
@@ -41,15 +41,15 @@ t.test('a response to a different request is detected by its identifying fields'
     timeoutMs: 1,
   } as const
   const answer = (body: object) => ({ status: 200, body, cluster: null, leader: null, retryAfterMs: null })
-  t.equal(contradictionIn(request, answer({ lock: 'a/b', token: 3 })), null)
-  t.match(contradictionIn(request, answer({ lock: 'a', token: 3 })), /lock "a\/b" was answered for "a"/)
-  t.match(contradictionIn(request, answer({ lock: 'a/b', token: 4 })), /token 3 was answered for 4/)
+  t.equal(findMismatch(request, answer({ lock: 'a/b', token: 3 })), null)
+  t.match(findMismatch(request, answer({ lock: 'a', token: 3 })), /lock "a\/b" was answered for "a"/)
+  t.match(findMismatch(request, answer({ lock: 'a/b', token: 4 })), /token 3 was answered for 4/)
   const cancel = {
     ...request,
     method: 'DELETE',
     path: '/v1/locks/a/requests/r-1?session=s-1',
     body: undefined,
   } as const
-  t.equal(contradictionIn(cancel, answer({ state: 'ended' })), null)
-  t.match(contradictionIn(cancel, answer({ requestId: 'r-2' })), /requestId "r-1"/)
+  t.equal(findMismatch(cancel, answer({ state: 'ended' })), null)
+  t.match(findMismatch(cancel, answer({ requestId: 'r-2' })), /requestId "r-1"/)
 })

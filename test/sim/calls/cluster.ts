@@ -3,21 +3,21 @@
 import { asNodeId } from '../../../src/base/ids.ts'
 import type { NodeId } from '../../../src/base/ids.ts'
 import { defaultRaftOptions } from '../../../src/raft/options.ts'
-import type { Chance } from '../../../src/testing/chance.ts'
+import type { RandomSource } from '../../../src/testing/chance.ts'
 import { Member } from '../../../src/testing/member.ts'
 import type { HttpServers } from '../../../src/testing/member.ts'
 import { MemoryNetwork } from '../../../src/testing/memory-network.ts'
 import { Partitions } from '../../../src/testing/partitions.ts'
 import type { Time } from '../../../src/testing/time.ts'
-import { Party } from './party.ts'
+import { VirtualProcess } from './party.ts'
 import type { Host } from './wires.ts'
 
 const raft = { ...defaultRaftOptions, heartbeatMs: 150, electionTimeoutMinMs: 1000, electionTimeoutMaxMs: 2000 }
 
-export interface ClusterParts {
+export interface ClusterDeps {
   readonly nodes: number
   readonly time: Time
-  readonly chance: Chance
+  readonly chance: RandomSource
   readonly servers: HttpServers
 }
 
@@ -25,27 +25,27 @@ export class Cluster {
   readonly hosts: readonly Host[]
   readonly #time: Time
   readonly #network: MemoryNetwork
-  readonly #partitions: Partitions<NodeId | Party>
+  readonly #partitions: Partitions<NodeId | VirtualProcess>
 
-  private constructor(parts: {
+  private constructor(deps: {
     readonly hosts: readonly Host[]
     readonly time: Time
     readonly network: MemoryNetwork
-    readonly partitions: Partitions<NodeId | Party>
+    readonly partitions: Partitions<NodeId | VirtualProcess>
   }) {
-    this.hosts = parts.hosts
-    this.#time = parts.time
-    this.#network = parts.network
-    this.#partitions = parts.partitions
+    this.hosts = deps.hosts
+    this.#time = deps.time
+    this.#network = deps.network
+    this.#partitions = deps.partitions
   }
 
-  static async found({ nodes, time, chance, servers }: ClusterParts): Promise<Cluster> {
-    const partitions = new Partitions<NodeId | Party>()
+  static async bootstrap({ nodes, time, chance, servers }: ClusterDeps): Promise<Cluster> {
+    const partitions = new Partitions<NodeId | VirtualProcess>()
     const network = new MemoryNetwork({ isCut: (a, b) => partitions.isCut(a, b) })
     const members = Array.from({ length: nodes }, (_, position) => asNodeId(`n${position + 1}`))
     const hosts: Host[] = []
     for (const id of members) {
-      const party = new Party(id, time)
+      const party = new VirtualProcess(id, time)
       hosts.push({ party, member: await Member.create({ id, members, raft, time: party, chance, network, servers }) })
     }
     for (const { member } of hosts) member.start()
@@ -63,8 +63,8 @@ export class Cluster {
   get leader(): Host | null {
     let leader: Host | null = null
     for (const host of this.hosts) {
-      const term = host.member.leads
-      if (term !== null && term > (leader?.member.leads ?? -1)) leader = host
+      const term = host.member.leaderTerm
+      if (term !== null && term > (leader?.member.leaderTerm ?? -1)) leader = host
     }
     return leader
   }
@@ -73,13 +73,13 @@ export class Cluster {
     return this.hosts.find(({ member }) => member.httpUrl === endpoint) ?? null
   }
 
-  isCut(client: Party, { member }: Host): boolean {
+  isCut(client: VirtualProcess, { member }: Host): boolean {
     return this.#partitions.isCut(client, member.id)
   }
 
   /** Partitions `side` from all other processes. Returns a function that heals the partition. */
-  cut(side: readonly (Host | Party)[]): () => void {
-    const heal = this.#partitions.cut(side.map((one) => (one instanceof Party ? one : one.member.id)))
+  cut(side: readonly (Host | VirtualProcess)[]): () => void {
+    const heal = this.#partitions.cut(side.map((one) => (one instanceof VirtualProcess ? one : one.member.id)))
     return () => {
       heal()
       this.#network.flush()

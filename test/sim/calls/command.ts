@@ -1,17 +1,17 @@
 // Implements `npm run sim -- --calls`: runs many seeds of the multiplexed-connection simulation, or one with a full
 // log.
-import { playSeeds } from '../runner/workers.ts'
+import { runSeeds } from '../runner/workers.ts'
 import type { WorkerPlan } from '../runner/workers.ts'
 import { callsEventKinds, noCallsEvents } from './events.ts'
-import { CallsSeedFailed, playCalls } from './play.ts'
+import { CallsSeedFailed, runCallsSeed } from './play.ts'
 import type { CallsRun } from './play.ts'
 import { SharedServers } from './servers.ts'
 
 /** Runs one seed and prints its log. Returns whether it passed. */
-export async function playCallsLoud(seed: number, log: (line: string) => void): Promise<boolean> {
+export async function runCallsVerbose(seed: number, log: (line: string) => void): Promise<boolean> {
   const servers = new SharedServers()
   try {
-    console.log(summary(await playCalls(seed, servers, { log })))
+    console.log(summary(await runCallsSeed(seed, servers, { log })))
     return true
   } catch (error) {
     if (!(error instanceof CallsSeedFailed)) throw error
@@ -23,14 +23,14 @@ export async function playCallsLoud(seed: number, log: (line: string) => void): 
 }
 
 /** Runs a range of seeds. Returns whether all passed. */
-export async function playManyCalls(
+export async function runCallsSeeds(
   plan: Omit<WorkerPlan<CallsRun>, 'onVerdict' | 'program'>,
   { quiet }: { readonly quiet: boolean },
 ): Promise<boolean> {
   const events = noCallsEvents()
   const failed: number[] = []
   const sums = { simulatedMs: 0, calls: 0, grants: 0 }
-  await playSeeds<CallsRun>({
+  await runSeeds<CallsRun>({
     ...plan,
     program: 'test/sim/calls/worker-thread.js',
     onVerdict: (verdict) => {

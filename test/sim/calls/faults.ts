@@ -4,8 +4,8 @@ import type { Random } from '../engine/random.ts'
 import type { Trace } from '../engine/trace.ts'
 import type { CallsEvents } from './events.ts'
 import type { Cluster } from './cluster.ts'
-import type { Party } from './party.ts'
-import type { Host, Wires } from './wires.ts'
+import type { VirtualProcess } from './party.ts'
+import type { Host, ClientNetwork } from './wires.ts'
 
 export const callsFaultKinds = [
   'break',
@@ -21,27 +21,27 @@ export const callsFaultKinds = [
 
 export type CallsFault = (typeof callsFaultKinds)[number]
 
-export interface FaultParts {
+export interface FaultDeps {
   readonly random: Random
   readonly kinds: readonly CallsFault[]
   readonly pauseMs: number
   readonly lastsMs: number
   readonly cluster: Cluster
-  readonly wires: Wires
+  readonly network: ClientNetwork
   readonly events: CallsEvents
   readonly trace: Trace
   /** A clock that no fault can pause. */
-  readonly time: Party
-  clients(): readonly Party[]
-  killClient(client: Party): void
+  readonly time: VirtualProcess
+  clients(): readonly VirtualProcess[]
+  killClient(client: VirtualProcess): void
 }
 
 export class CallsFaults {
-  readonly #parts: FaultParts
-  #isOver = false
+  readonly #deps: FaultDeps
+  #isStopped = false
 
-  constructor(parts: FaultParts) {
-    this.#parts = parts
+  constructor(deps: FaultDeps) {
+    this.#deps = deps
   }
 
   start(): void {
@@ -49,31 +49,31 @@ export class CallsFaults {
   }
 
   stop(): void {
-    this.#isOver = true
+    this.#isStopped = true
   }
 
   #next(): void {
-    const { random, time, pauseMs } = this.#parts
+    const { random, time, pauseMs } = this.#deps
     time.setTimer(random.exponential(pauseMs), () => {
-      if (this.#isOver) return
-      this.#happen()
+      if (this.#isStopped) return
+      this.#inject()
       this.#next()
     })
   }
 
-  #happen(): void {
-    const { random, kinds, cluster, wires, events, trace } = this.#parts
+  #inject(): void {
+    const { random, kinds, cluster, network, events, trace } = this.#deps
     const host = random.chance(0.5) ? (cluster.leader ?? random.pick(cluster.hosts)) : random.pick(cluster.hosts)
     const kind = random.pick(kinds)
     trace.note(`fault: ${kind}, ${host.member.id}`)
     switch (kind) {
       case 'break':
-        return this.#wire()?.break()
+        return this.#pickConnection()?.break()
       case 'breakAll':
-        for (const wire of wires.all) wire.break()
+        for (const connection of network.all) connection.break()
         return
       case 'stall':
-        return this.#wire()?.stall(this.#lastsMs())
+        return this.#pickConnection()?.stall(this.#drawDurationMs())
       case 'crash':
         return this.#crash(host)
       case 'pause':
@@ -85,21 +85,21 @@ export class CallsFaults {
         host.member.node?.replica?.transfer({ to: null, done: () => {} })
         return
       case 'stopClient':
-        return this.#pause(random.pick(this.#parts.clients()))
+        return this.#pause(random.pick(this.#deps.clients()))
       case 'killClient':
-        return this.#parts.killClient(random.pick(this.#parts.clients()))
+        return this.#deps.killClient(random.pick(this.#deps.clients()))
     }
   }
 
-  #wire(): Wires['all'][number] | null {
-    const all = this.#parts.wires.all
-    const shared = all.filter(({ isShared }) => isShared)
+  #pickConnection(): ClientNetwork['all'][number] | null {
+    const all = this.#deps.network.all
+    const shared = all.filter(({ isMultiplexed: isShared }) => isShared)
     const some = shared.length > 0 ? shared : all
-    return some.length === 0 ? null : this.#parts.random.pick(some)
+    return some.length === 0 ? null : this.#deps.random.pick(some)
   }
 
   #crash(host: Host): void {
-    const { cluster, events } = this.#parts
+    const { cluster, events } = this.#deps
     if (!host.member.isUp) return
     events.count('crashes')
     const killed = cluster.crash(host)
@@ -110,32 +110,32 @@ export class CallsFaults {
     })
   }
 
-  #pause(party: Party): void {
-    const { wires } = this.#parts
+  #pause(party: VirtualProcess): void {
+    const { network } = this.#deps
     party.pause()
     this.#after(() => {
       party.resume()
-      wires.flush()
+      network.flush()
     })
   }
 
   /** Partitions a node, together with some clients, from the other nodes and clients. */
   #cut(host: Host): void {
-    const { random, cluster, wires, events } = this.#parts
+    const { random, cluster, network, events } = this.#deps
     events.count('partitions')
-    const heal = cluster.cut([host, ...this.#parts.clients().filter(() => random.chance(0.4))])
+    const heal = cluster.cut([host, ...this.#deps.clients().filter(() => random.chance(0.4))])
     this.#after(() => {
       heal()
-      wires.flush()
+      network.flush()
     })
   }
 
   #after(run: () => void): void {
-    const { time } = this.#parts
-    time.setTimer(this.#lastsMs(), run)
+    const { time } = this.#deps
+    time.setTimer(this.#drawDurationMs(), run)
   }
 
-  #lastsMs(): number {
-    return this.#parts.random.exponential(this.#parts.lastsMs)
+  #drawDurationMs(): number {
+    return this.#deps.random.exponential(this.#deps.lastsMs)
   }
 }

@@ -1,14 +1,14 @@
-import type { ExchangeAnswer, ExchangeRequest } from '../../../src/client/calls/exchange.ts'
+import type { ExchangeResponse, ExchangeRequest } from '../../../src/client/calls/exchange.ts'
 
 /**
  * Describes a field in which a response contradicts its request, or returns null. The client would discard such a
  * response and retry, so only checking every exchange reveals that responses were mixed up.
  */
-export function contradictionIn(request: ExchangeRequest, answer: ExchangeAnswer): string | null {
-  const asked = { ...fieldsOf(request.body), ...namedIn(request.path) }
-  const told = fieldsOf(answer.body)
+export function findMismatch(request: ExchangeRequest, answer: ExchangeResponse): string | null {
+  const requested = { ...fieldsOf(request.body), ...namedIn(request.path) }
+  const returned = fieldsOf(answer.body)
   for (const name of ['lock', 'session', 'token', 'requestId']) {
-    const [before, after] = [asked[name], told[name]]
+    const [before, after] = [requested[name], returned[name]]
     if (before === undefined || after === undefined || before === null || after === null || before === after) continue
     return `${request.method} ${request.path} with ${name} ${JSON.stringify(before)} was answered for ${JSON.stringify(after)}`
   }

@@ -3,13 +3,13 @@
 import type { Timer } from '../../../src/node/host/host.ts'
 import type { Time } from '../../../src/testing/time.ts'
 
-export class Party implements Time {
+export class VirtualProcess implements Time {
   readonly name: string
   readonly #time: Time
   #isPaused = false
   #hasExited = false
   /** Callbacks that became due during a pause. */
-  #held: (() => void)[] = []
+  #deferred: (() => void)[] = []
   /** The time at which the last pause ended. */
   resumedAt = 0
 
@@ -34,7 +34,7 @@ export class Party implements Time {
   resume(): void {
     this.#isPaused = false
     this.resumedAt = this.now()
-    for (const run of this.#held.splice(0)) this.#run(run)
+    for (const run of this.#deferred.splice(0)) this.#run(run)
   }
 
   now(): number {
@@ -72,20 +72,20 @@ export class Party implements Time {
     return this.#time.during(work)
   }
 
-  stir(): void {
-    this.#time.stir()
+  noteActivity(): void {
+    this.#time.noteActivity()
   }
 
   end(): void {
     this.#hasExited = true
-    this.#held = []
+    this.#deferred = []
   }
 
   #run(run: () => void): void {
     if (this.#hasExited) return
-    if (this.#isPaused) return void this.#held.push(run)
+    if (this.#isPaused) return void this.#deferred.push(run)
     // The callback may write to a stream or resolve a promise, and virtual time must not advance before that settles.
-    this.#time.stir()
+    this.#time.noteActivity()
     run()
   }
 }

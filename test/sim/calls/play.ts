@@ -5,24 +5,24 @@ import { assert } from '../../../src/base/assert.ts'
 import { listLocks } from '../../../src/lockfsm/search-views.ts'
 import { listSessions, viewLock } from '../../../src/lockfsm/views.ts'
 import { asLockName } from '../../../src/base/ids.ts'
-import { createSeededChance } from '../../../src/testing/chance.ts'
+import { createSeededRandom } from '../../../src/testing/chance.ts'
 import type { Member } from '../../../src/testing/member.ts'
 import { VirtualTime } from '../../../src/testing/virtual-time.ts'
 import { createRandom } from '../engine/random.ts'
 import type { Random } from '../engine/random.ts'
 import { Trace } from '../engine/trace.ts'
-import { Beliefs } from './beliefs.ts'
+import { HolderChecks } from './beliefs.ts'
 import { CallsEvents } from './events.ts'
 import type { CallsEventCounts } from './events.ts'
 import { CallsFaults } from './faults.ts'
 import { Cluster } from './cluster.ts'
 import { drawCallsScenario } from './scenario.ts'
 import type { CallsScenario } from './scenario.ts'
-import { Party } from './party.ts'
-import { Program } from './program.ts'
+import { VirtualProcess } from './party.ts'
+import { ClientProgram } from './program.ts'
 import type { SharedServers } from './servers.ts'
-import { Wires } from './wires.ts'
-import { Work } from './work.ts'
+import { ClientNetwork } from './wires.ts'
+import { Workload } from './work.ts'
 
 export interface CallsRun {
   readonly seed: number
@@ -37,18 +37,18 @@ export class CallsSeedFailed extends Error {
   override readonly name = 'CallsSeedFailed'
 }
 
-const lookEveryMs = 50
+const checkEveryMs = 50
 const settlingMs = 1000
 /** How long the client programs keep running after the cluster has healed and settled. */
 const calmMs = 1500
 /** Longer than any call, including the time to withdraw it. */
 const settleMs = 60_000
 /** By this time a dead client's locks and sessions have reached their TTL, and its queued requests have ended. */
-const forgottenMs = 45_000
+const expiryMs = 45_000
 
-interface Running {
-  readonly program: Program
-  readonly work: Work
+interface RunningProgram {
+  readonly program: ClientProgram
+  readonly work: Workload
   readonly done: Promise<void>
 }
 
@@ -59,23 +59,23 @@ export interface CallsOptions {
 }
 
 /** Rejects with CallsSeedFailed if a guarantee is violated. */
-export async function playCalls(
+export async function runCallsSeed(
   seed: number,
   servers: SharedServers,
   { log = () => {}, twice = false }: CallsOptions = {},
 ): Promise<CallsRun> {
-  const run = await playOnce(seed, servers, log)
-  const again = twice ? await playOnce(seed, servers, () => {}) : run
+  const run = await runOnce(seed, servers, log)
+  const again = twice ? await runOnce(seed, servers, () => {}) : run
   if (run.trace !== again.trace) throw new CallsSeedFailed(`seed ${seed}: 18: played a second time, it was another run`)
   return run
 }
 
-async function playOnce(seed: number, servers: SharedServers, log: (line: string) => void): Promise<CallsRun> {
+async function runOnce(seed: number, servers: SharedServers, log: (line: string) => void): Promise<CallsRun> {
   const random = createRandom(`calls ${seed}`)
   const scenario = drawCallsScenario(random.fork('scenario'))
   const time = new VirtualTime()
-  const chance = createSeededChance(random.whole(0, 2 ** 31))
-  const cluster = await Cluster.found({ nodes: 3, time, chance, servers })
+  const chance = createSeededRandom(random.whole(0, 2 ** 31))
+  const cluster = await Cluster.bootstrap({ nodes: 3, time, chance, servers })
   const clock = {
     get now() {
       return time.now()
@@ -84,7 +84,7 @@ async function playOnce(seed: number, servers: SharedServers, log: (line: string
   const trace = new Trace(clock, log)
   const world = new CallsWorld({ random, scenario, time, cluster, trace })
   try {
-    await world.live()
+    await world.run()
     const { calls, beliefs, events } = world
     const simulatedMs = time.now()
     return { seed, simulatedMs, calls, grants: beliefs.grants, events: events.counts, trace: trace.hash }
@@ -101,7 +101,7 @@ async function playOnce(seed: number, servers: SharedServers, log: (line: string
   }
 }
 
-interface WorldParts {
+interface WorldDeps {
   readonly random: Random
   readonly scenario: CallsScenario
   readonly time: VirtualTime
@@ -111,93 +111,93 @@ interface WorldParts {
 
 class CallsWorld {
   readonly events = new CallsEvents()
-  readonly beliefs: Beliefs
+  readonly beliefs: HolderChecks
   calls = 0
-  readonly #parts: WorldParts
-  readonly #party: Party
-  readonly #wires: Wires
-  #running: Running[] = []
+  readonly #deps: WorldDeps
+  readonly #party: VirtualProcess
+  readonly #network: ClientNetwork
+  #running: RunningProgram[] = []
   #names = 0
   /** True once all faults have ended. */
-  #isCalm = false
-  #isOver = false
-  #broken: { readonly error: unknown } | null = null
+  #isHealed = false
+  #isFinishing = false
+  #failure: { readonly error: unknown } | null = null
 
-  constructor(parts: WorldParts) {
-    const { random, scenario, time, cluster } = parts
-    this.#parts = parts
-    this.#party = new Party('world', time)
-    this.beliefs = new Beliefs(cluster, scenario.locks)
+  constructor(deps: WorldDeps) {
+    const { random, scenario, time, cluster } = deps
+    this.#deps = deps
+    this.#party = new VirtualProcess('world', time)
+    this.beliefs = new HolderChecks(cluster, scenario.locks)
     this.events.breaksAtGrant = scenario.breaksAtGrant
-    this.#wires = new Wires({
+    this.#network = new ClientNetwork({
       ...{ random: random.fork('wires'), style: scenario.style, events: this.events, time: this.#party },
       hostAt: (endpoint) => cluster.at(endpoint),
       isCut: (client, host) => cluster.isCut(client, host),
-      broken: (error) => this.#breaks(error),
+      broken: (error) => this.#fail(error),
     })
   }
 
-  async live(): Promise<void> {
-    const { scenario, random, cluster, trace } = this.#parts
+  async run(): Promise<void> {
+    const { scenario, random, cluster, trace } = this.#deps
     for (let count = 0; count < scenario.clients; count++) this.#startProgram()
     const faults = new CallsFaults({
-      ...{ random: random.fork('faults'), trace, cluster, wires: this.#wires, events: this.events, time: this.#party },
+      ...{ random: random.fork('faults'), trace, cluster, network: this.#network, events: this.events, time: this.#party },
       ...{ kinds: scenario.faults, pauseMs: scenario.faultPauseMs, lastsMs: scenario.faultMs },
       clients: () => this.#running.map(({ program }) => program.party),
       killClient: (client) => this.#kill(client),
     })
     faults.start()
     const leaders = new Set<string>()
-    for (let passed = 0; passed < scenario.faultsMs; passed += lookEveryMs) {
-      await this.#pass(lookEveryMs)
+    for (let passed = 0; passed < scenario.faultsMs; passed += checkEveryMs) {
+      await this.#advance(checkEveryMs)
       const leader = cluster.leader?.member
-      if (leader !== undefined) leaders.add(`${leader.id} ${leader.leads}`)
+      if (leader !== undefined) leaders.add(`${leader.id} ${leader.leaderTerm}`)
     }
     this.events.counts['changes of leader'] += leaders.size - 1
     faults.stop()
     await this.#heal()
     await this.#finish()
-    await this.#leaveNothing()
+    await this.#checkTablesEmpty()
   }
 
   end(): void {
     for (const { program } of this.#running) program.end()
   }
 
-  async #pass(ms: number): Promise<void> {
-    await this.#parts.time.advance(ms)
-    if (this.#broken !== null) throw this.#broken.error
+  async #advance(ms: number): Promise<void> {
+    await this.#deps.time.advance(ms)
+    if (this.#failure !== null) throw this.#failure.error
     this.beliefs.check()
     for (const { program } of this.#running) program.check()
   }
 
   /** Records the first failure. It is thrown the next time virtual time advances. */
-  #breaks(error: unknown): void {
-    this.#broken ??= { error }
+  #fail(error: unknown): void {
+    this.#failure ??= { error }
   }
 
   #startProgram(): void {
-    const { random, scenario, cluster, trace } = this.#parts
+    const { random, scenario, cluster, trace } = this.#deps
     const name = `client-${++this.#names}`
     const own = random.fork(name)
-    const party = new Party(name, this.#parts.time)
-    const broken = (error: unknown): void => this.#breaks(error)
-    const program = new Program({
-      ...{ party, broken, trace, random: own, wires: this.#wires, endpoints: cluster.endpoints },
-      isCalm: () => this.#isCalm,
+    const party = new VirtualProcess(name, this.#deps.time)
+    const broken = (error: unknown): void => this.#fail(error)
+    const program = new ClientProgram({
+      ...{ party, broken, trace, random: own, network: this.#network, endpoints: cluster.endpoints },
+      isCalm: () => this.#isHealed,
       proxy: own.pick(scenario.proxies),
-      isOld: own.chance(scenario.oldClients),
+      isUnmultiplexed: own.chance(scenario.unmultiplexedShare),
     })
-    const work = new Work({
+    const work = new Workload({
       ...{ program, random: own.fork('work'), beliefs: this.beliefs, locks: scenario.locks },
-      isOver: () => this.#isOver,
+      isOver: () => this.#isFinishing,
     })
     const tasks = Array.from({ length: scenario.tasks }, () => work.run().catch(broken))
     this.#running.push({ program, work, done: Promise.all(tasks).then(() => {}) })
   }
 
   /** Kills a client process and starts a replacement. */
-  #kill(party: Party): void {
+  #kill(party: VirtualProcess): void {
     const killed = this.#running.find(({ program }) => program.party === party)
     if (killed === undefined) return
     if (this.beliefs.holds(party)) this.events.count('clients that died holding a lock')
@@ -209,13 +209,13 @@ class CallsWorld {
   }
 
   async #heal(): Promise<void> {
-    this.#parts.trace.note('everything heals')
+    this.#deps.trace.note('everything heals')
     for (const { program } of this.#running) program.party.resume()
-    await this.#parts.cluster.heal()
-    this.#wires.heal()
+    await this.#deps.cluster.heal()
+    this.#network.heal()
     await this.#settle()
-    this.#isCalm = true
-    await this.#pass(calmMs)
+    this.#isHealed = true
+    await this.#advance(calmMs)
   }
 
   /**
@@ -223,15 +223,15 @@ class CallsWorld {
    * about to break still do.
    */
   async #settle(): Promise<void> {
-    const replicas = () => this.#parts.cluster.hosts.flatMap(({ member }) => member.node?.replica ?? [])
+    const replicas = () => this.#deps.cluster.hosts.flatMap(({ member }) => member.node?.replica ?? [])
     const before = Math.max(...replicas().map(({ core }) => core.raft.log.lastIndex))
-    while (replicas().some(({ appliedIndex }) => appliedIndex <= before)) await this.#pass(lookEveryMs)
-    await this.#pass(settlingMs)
+    while (replicas().some(({ appliedIndex }) => appliedIndex <= before)) await this.#advance(checkEveryMs)
+    await this.#advance(settlingMs)
   }
 
   /** Lets all programs finish and close their clients, which must leave nothing in the lock table. */
   async #finish(): Promise<void> {
-    this.#isOver = true
+    this.#isFinishing = true
     let unfinished = this.#running.length
     for (const { program, work, done } of this.#running) {
       this.calls += work.calls
@@ -240,13 +240,13 @@ class CallsWorld {
         .then(({ unconfirmed }) => {
           unfinished--
           // Requests that the client could not withdraw in time are left to expire.
-          if (unconfirmed.length === 0) this.#leftBy(program)
+          if (unconfirmed.length === 0) this.#checkNothingLeftBy(program)
         })
-        .catch((error: unknown) => this.#breaks(error))
+        .catch((error: unknown) => this.#fail(error))
     }
-    for (let passed = 0; unfinished > 0; passed += lookEveryMs) {
+    for (let passed = 0; unfinished > 0; passed += checkEveryMs) {
       assert(passed < settleMs, () => `${unfinished} programs do not come to their end`)
-      await this.#pass(lookEveryMs)
+      await this.#advance(checkEveryMs)
     }
     for (const { program } of this.#running) assert(program.open.length === 0, () => 'a closed client has open calls')
   }
@@ -255,32 +255,32 @@ class CallsWorld {
    * Checks that a closed client left nothing behind that it created after the faults ended. Earlier requests may have
    * been left to their TTL, which does not advance while there is no leader.
    */
-  #leftBy(program: Program): void {
+  #checkNothingLeftBy(program: ClientProgram): void {
     // The leader may apply an entry later than the node that responded, so use the most advanced replica.
-    const replicas = this.#parts.cluster.hosts.flatMap(({ member }) => member.node?.replica ?? [])
+    const replicas = this.#deps.cluster.hosts.flatMap(({ member }) => member.node?.replica ?? [])
     const [replica] = replicas.toSorted((a, b) => b.appliedIndex - a.appliedIndex)
     if (replica === undefined) return
-    const requests = this.#parts.scenario.locks.flatMap((name) => {
+    const requests = this.#deps.scenario.locks.flatMap((name) => {
       const { holders, queue } = viewLock(replica.lock, asLockName(name))
       return [...holders, ...queue].map(({ owner }) => owner)
     })
     const { sessions } = listSessions(replica.lock, { after: null, limit: 1000 })
-    const left = [...requests, ...sessions.map(({ name }) => name)].filter((owner) => program.hasCalm(owner))
+    const left = [...requests, ...sessions.map(({ name }) => name)].filter((owner) => program.createdAfterHealing(owner))
     assert(left.length === 0, () => `${program.party.name} has closed its client, and left ${left.join()}`)
   }
 
   /** Checks that no holders, waiters or sessions remain once the locks of dead clients have expired. */
-  async #leaveNothing(): Promise<void> {
+  async #checkTablesEmpty(): Promise<void> {
     for (let passed = 0; ; passed += 1000) {
-      const left = this.#parts.cluster.hosts.flatMap(({ member }) => leftAt(member))
+      const left = this.#deps.cluster.hosts.flatMap(({ member }) => leftoversAt(member))
       if (left.length === 0) return
-      assert(passed < forgottenMs, () => `held, waited for or open by nobody: ${JSON.stringify(left)}`)
-      await this.#pass(1000)
+      assert(passed < expiryMs, () => `held, waited for or open by nobody: ${JSON.stringify(left)}`)
+      await this.#advance(1000)
     }
   }
 }
 
-function leftAt({ id, node }: Member): readonly unknown[] {
+function leftoversAt({ id, node }: Member): readonly unknown[] {
   const table = node?.replica?.lock
   if (table === undefined) return [`${id} has no lock table`]
   const { locks } = listLocks(table, { prefix: '', after: null, limit: 100 })

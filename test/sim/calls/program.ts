@@ -1,53 +1,53 @@
 // A simulated process that runs the real lock client on the simulation's clock and connections.
 import { assert } from '../../../src/base/assert.ts'
-import { exchangeAlone, ExchangeError } from '../../../src/client/calls/exchange.ts'
-import type { ExchangeAnswer, ExchangeRequest } from '../../../src/client/calls/exchange.ts'
-import { Exchanges } from '../../../src/client/calls/exchanges.ts'
+import { exchangeOverHttp, ExchangeError } from '../../../src/client/calls/exchange.ts'
+import type { ExchangeResponse, ExchangeRequest } from '../../../src/client/calls/exchange.ts'
+import { Transports } from '../../../src/client/calls/exchanges.ts'
 import { LockClient } from '../../../src/client/lock-client.ts'
 import type { Environment } from '../../../src/client/renewal/environment.ts'
 import { sameThreadLeaseManager } from '../../../src/client/renewal/same-thread-renewal.ts'
-import { createSeededChance } from '../../../src/testing/chance.ts'
+import { createSeededRandom } from '../../../src/testing/chance.ts'
 import type { Random } from '../engine/random.ts'
 import type { Trace } from '../engine/trace.ts'
-import { contradictionIn } from './own-answer.ts'
-import type { Party } from './party.ts'
-import type { ProxyManner } from './wire.ts'
-import type { Wires } from './wires.ts'
+import { findMismatch } from './own-answer.ts'
+import type { VirtualProcess } from './party.ts'
+import type { ProxyBehavior } from './wire.ts'
+import type { ClientNetwork } from './wires.ts'
 
-export interface ProgramParts {
-  readonly party: Party
+export interface ClientProgramDeps {
+  readonly party: VirtualProcess
   readonly random: Random
-  readonly wires: Wires
+  readonly network: ClientNetwork
   readonly endpoints: readonly string[]
-  readonly proxy: ProxyManner
+  readonly proxy: ProxyBehavior
   /** The client does not multiplex: it sends every call as a separate HTTP request. */
-  readonly isOld: boolean
+  readonly isUnmultiplexed: boolean
   readonly trace: Trace
   /** Whether all faults have ended. */
   readonly isCalm: () => boolean
   readonly broken: (error: unknown) => void
 }
 
-type Exchange = (request: ExchangeRequest) => Promise<ExchangeAnswer>
+type Exchange = (request: ExchangeRequest) => Promise<ExchangeResponse>
 
 /** A call with a shorter timeout than this may time out on ordinary network delay. */
 const quickMs = 500
 /** The allowed lateness of a timeout, because timers fire on whole milliseconds. */
 const lateMs = 2
 
-export class Program {
-  readonly party: Party
+export class ClientProgram {
+  readonly party: VirtualProcess
   readonly client: LockClient
   #requests = 0
-  readonly #parts: ProgramParts
+  readonly #deps: ClientProgramDeps
   readonly #open = new Map<ExchangeRequest, number>()
   #isClosed = false
 
-  constructor(parts: ProgramParts) {
-    this.party = parts.party
-    this.#parts = parts
-    const { party, endpoints, random } = parts
-    const chance = createSeededChance(random.whole(0, 2 ** 31))
+  constructor(deps: ClientProgramDeps) {
+    this.party = deps.party
+    this.#deps = deps
+    const { party, endpoints, random } = deps
+    const chance = createSeededRandom(random.whole(0, 2 ** 31))
     const calls = this.#exchanges()
     // The real client renews on a separate thread, and therefore on a separate connection.
     const renewals = this.#exchanges()
@@ -85,11 +85,11 @@ export class Program {
 
   /** Returns a unique owner or session name that identifies this program in the lock table. */
   nextOwner(): string {
-    return `${this.party.name}.${this.#parts.isCalm() ? 'calm' : 'rough'}.${++this.#requests}`
+    return `${this.party.name}.${this.#deps.isCalm() ? 'calm' : 'rough'}.${++this.#requests}`
   }
 
   /** Whether this program created `owner` after the faults ended. */
-  hasCalm(owner: string | null): boolean {
+  createdAfterHealing(owner: string | null): boolean {
     return owner?.startsWith(`${this.party.name}.calm.`) === true
   }
 
@@ -98,7 +98,7 @@ export class Program {
    * left behind.
    */
   get mayRevoke(): boolean {
-    return !this.#parts.isCalm()
+    return !this.#deps.isCalm()
   }
 
   /** Calls that have no response yet. */
@@ -109,22 +109,22 @@ export class Program {
   /** Terminates the process as SIGKILL does. */
   end(): void {
     this.party.end()
-    this.#parts.wires.ended(this.party)
+    this.#deps.network.ended(this.party)
     this.#open.clear()
   }
 
-  #exchanges(): { readonly exchange: Exchange; readonly exchanges: Exchanges } {
-    const { wires, party, proxy, isOld } = this.#parts
-    const parts = wires.partsFor(party, proxy)
-    const { addresses } = parts
-    const exchanges = new Exchanges(parts)
-    const alone: Exchange = (request) => exchangeAlone(request, addresses.of(request.endpoint), parts)
-    const exchange: Exchange = isOld ? alone : (request) => exchanges.exchange(request)
+  #exchanges(): { readonly exchange: Exchange; readonly exchanges: Transports } {
+    const { network, party, proxy, isUnmultiplexed } = this.#deps
+    const deps = network.depsFor(party, proxy)
+    const { addresses } = deps
+    const exchanges = new Transports(deps)
+    const alone: Exchange = (request) => exchangeOverHttp(request, addresses.of(request.endpoint), deps)
+    const exchange: Exchange = isUnmultiplexed ? alone : (request) => exchanges.exchange(request)
     return { exchange: (request) => this.#watch(request, exchange), exchanges }
   }
 
-  async #watch(request: ExchangeRequest, exchange: Exchange): Promise<ExchangeAnswer> {
-    const { party, broken, trace, endpoints, isCalm } = this.#parts
+  async #watch(request: ExchangeRequest, exchange: Exchange): Promise<ExchangeResponse> {
+    const { party, broken, trace, endpoints, isCalm } = this.#deps
     const hasReason = !isCalm() || request.timeoutMs < quickMs
     const call = `${party.name} n${endpoints.indexOf(request.endpoint) + 1} ${request.method} ${request.path}`
     trace.note(call)
@@ -133,7 +133,7 @@ export class Program {
     try {
       const answer = await exchange(request)
       trace.note(`${call}: ${answer.status} ${codeIn(answer)}`)
-      const contradiction = contradictionIn(request, answer)
+      const contradiction = findMismatch(request, answer)
       if (contradiction !== null) broken(new Error(`an answer to another call: ${contradiction}`))
       return answer
     } catch (error) {
@@ -153,18 +153,18 @@ export class Program {
 
   /** Checks that every call ends within its timeout or, if the process was paused, as soon as it resumes. */
   check(): void {
-    const { party, wires } = this.#parts
+    const { party, network } = this.#deps
     if (!party.isRunning || party.now() === party.resumedAt) return
     for (const [{ endpoint, method, path, timeoutMs }, since] of this.#open) {
       const passedMs = party.now() - since
       const call = `${party.name}: ${method} ${path}`
       assert(passedMs <= timeoutMs + lateMs, () => `${call} has no end after ${passedMs} of ${timeoutMs} ms`)
-      assert(wires.has(party, endpoint), () => `${call} waits, although its connection has ended`)
+      assert(network.has(party, endpoint), () => `${call} waits, although its connection has ended`)
     }
   }
 }
 
-function codeIn({ body }: ExchangeAnswer): string {
+function codeIn({ body }: ExchangeResponse): string {
   if (typeof body !== 'object' || body === null) return ''
   if ('code' in body) return String(body.code)
   return 'token' in body ? `token ${String(body.token)}` : ''

@@ -2,8 +2,8 @@
 import type { Random } from '../engine/random.ts'
 import { callsFaultKinds } from './faults.ts'
 import type { CallsFault } from './faults.ts'
-import type { LaneStyle } from './lane.ts'
-import type { ProxyManner } from './wire.ts'
+import type { StreamOptions } from './lane.ts'
+import type { ProxyBehavior } from './wire.ts'
 
 export interface CallsScenario {
   readonly clients: number
@@ -11,9 +11,9 @@ export interface CallsScenario {
   readonly tasks: number
   readonly locks: readonly string[]
   /** The fraction of clients that do not multiplex their calls. */
-  readonly oldClients: number
-  readonly proxies: readonly ProxyManner[]
-  readonly style: LaneStyle
+  readonly unmultiplexedShare: number
+  readonly proxies: readonly ProxyBehavior[]
+  readonly style: StreamOptions
   readonly breaksAtGrant: number
   readonly faults: readonly CallsFault[]
   readonly faultPauseMs: number
@@ -26,7 +26,7 @@ export function drawCallsScenario(random: Random): CallsScenario {
     clients: random.whole(2, 3),
     tasks: random.pick([1, 2, 2, 4, 10]),
     locks: Array.from({ length: random.pick([1, 3, 3, 8, 20]) }, (_, number) => `lock ${number}`),
-    oldClients: random.pick([0, 0.3]),
+    unmultiplexedShare: random.pick([0, 0.3]),
     proxies: random.pick([['transparent'], ['transparent'], ['transparent', 'drops', 'refuses', 'keepsBack']]),
     style: {
       delayMs: random.pick([0, 1, 5, 30]),

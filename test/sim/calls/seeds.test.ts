@@ -2,7 +2,7 @@
 // the same trace. Together they must cover every rare event.
 import t from 'tap'
 import { callsEventKinds, noCallsEvents } from './events.ts'
-import { playCalls } from './play.ts'
+import { runCallsSeed } from './play.ts'
 import { SharedServers } from './servers.ts'
 
 const seeds = [41, 46, 47, 61, 62, 69, 70, 87, 88, 500141]
@@ -15,7 +15,7 @@ t.teardown(() => servers.close())
 
 t.test('S1 S2 multiplexed calls keep every guarantee, however their connections break', async (t) => {
   for (const seed of seeds) {
-    const run = await playCalls(seed, servers, { twice: true })
+    const run = await runCallsSeed(seed, servers, { twice: true })
     t.ok(run.grants > 0, `seed ${seed}: ${run.calls} calls, ${run.grants} grants`)
     for (const kind of callsEventKinds) events[kind] += run.events[kind]
   }

@@ -5,9 +5,9 @@ import type { HoldfastNode } from '../../../src/node/node.ts'
 import type { ServedNode } from '../../../src/node/served-node.ts'
 import type { HttpServers } from '../../../src/testing/member.ts'
 
-class Place implements ServedNode {
+class NodeSlot implements ServedNode {
   #node: HoldfastNode
-  #isLeft = false
+  #isVacant = false
 
   constructor(node: HoldfastNode) {
     this.#node = node
@@ -15,15 +15,15 @@ class Place implements ServedNode {
 
   enter(node: HoldfastNode): void {
     this.#node = node
-    this.#isLeft = false
+    this.#isVacant = false
   }
 
   leave(): void {
-    this.#isLeft = true
+    this.#isVacant = true
   }
 
   get replica(): ServedNode['replica'] {
-    return this.#isLeft ? null : this.#node.replica
+    return this.#isVacant ? null : this.#node.replica
   }
 
   get setup(): ServedNode['setup'] {
@@ -52,27 +52,27 @@ class Place implements ServedNode {
 }
 
 export class SharedServers implements HttpServers {
-  readonly #places = new Map<App, Place>()
+  readonly #slots = new Map<App, NodeSlot>()
   readonly #free: App[] = []
 
   async take(node: HoldfastNode, build: (node: ServedNode) => Promise<App>): Promise<App> {
     const free = this.#free.pop()
     if (free !== undefined) {
-      this.#places.get(free)?.enter(node)
+      this.#slots.get(free)?.enter(node)
       return free
     }
-    const place = new Place(node)
+    const place = new NodeSlot(node)
     const app = await build(place)
-    this.#places.set(app, place)
+    this.#slots.set(app, place)
     return app
   }
 
   async giveBack(app: App): Promise<void> {
-    this.#places.get(app)?.leave()
+    this.#slots.get(app)?.leave()
     this.#free.push(app)
   }
 
   async close(): Promise<void> {
-    for (const app of this.#places.keys()) await app.close()
+    for (const app of this.#slots.keys()) await app.close()
   }
 }

@@ -1,21 +1,21 @@
 // A simulated TCP connection from a client to a node, optionally through a proxy. It consists of two sockets, which
 // Node.js's HTTP client and server use like real ones, and one byte stream for each direction.
 import { Duplex } from 'node:stream'
-import type { Lane } from './lane.ts'
+import type { ByteStream } from './lane.ts'
 
-export class WireEnd extends Duplex {
+export class SimSocket extends Duplex {
   /** Part of the `net.Socket` interface. */
   readonly timeout = 0
   /** The stream to the peer socket. */
-  #out: Lane | null = null
-  #in: Lane | null = null
+  #out: ByteStream | null = null
+  #in: ByteStream | null = null
   #wantsMore = false
 
   constructor(options: { readonly allowHalfOpen: boolean; readonly highWaterMark: number }) {
     super(options)
   }
 
-  join(lanes: { readonly out: Lane; readonly in: Lane }): void {
+  join(lanes: { readonly out: ByteStream; readonly in: ByteStream }): void {
     this.#out = lanes.out
     this.#in = lanes.in
   }
@@ -36,7 +36,7 @@ export class WireEnd extends Duplex {
 
   override _read(): void {
     this.#wantsMore = true
-    this.#in?.move()
+    this.#in?.scheduleDelivery()
   }
 
   override _write(chunk: Buffer, _encoding: BufferEncoding, done: (error?: Error | null) => void): void {

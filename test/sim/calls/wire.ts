@@ -1,24 +1,24 @@
 import type { Random } from '../engine/random.ts'
 import type { CallsEvents } from './events.ts'
-import { Lane } from './lane.ts'
-import type { LaneStyle } from './lane.ts'
-import type { Party } from './party.ts'
-import { WireEnd } from './wire-end.ts'
+import { ByteStream } from './lane.ts'
+import type { StreamOptions } from './lane.ts'
+import type { VirtualProcess } from './party.ts'
+import { SimSocket } from './wire-end.ts'
 
 /**
  * How a proxy treats an HTTP Upgrade request. `drops` strips the upgrade headers, as most proxies do by default.
  * `refuses` responds with an error. `keepsBack` forwards the upgrade and then withholds all of the node's output.
  */
-export type ProxyManner = 'transparent' | 'drops' | 'refuses' | 'keepsBack'
+export type ProxyBehavior = 'transparent' | 'drops' | 'refuses' | 'keepsBack'
 
-export interface WireParts {
-  readonly time: Party
+export interface ConnectionDeps {
+  readonly time: VirtualProcess
   readonly random: Random
-  readonly style: LaneStyle
+  readonly style: StreamOptions
   readonly events: CallsEvents
-  readonly client: Party
-  readonly server: Party
-  readonly manner: ProxyManner
+  readonly client: VirtualProcess
+  readonly server: VirtualProcess
+  readonly proxy: ProxyBehavior
   isCut(): boolean
   broken(error: unknown): void
 }
@@ -27,53 +27,53 @@ export interface WireParts {
 const highWaterMark = 4096
 
 /** Joins the two sockets, applies the behavior of the proxy, and counts rare events. */
-export class Wire {
-  readonly near: NearEnd
-  readonly far: FarEnd
-  readonly client: Party
-  readonly server: Party
-  readonly #parts: WireParts
-  readonly #toServer: Lane
-  readonly #toClient: Lane
+export class SimConnection {
+  readonly clientSocket: ClientSocket
+  readonly serverSocket: ServerSocket
+  readonly client: VirtualProcess
+  readonly server: VirtualProcess
+  readonly #deps: ConnectionDeps
+  readonly #toServer: ByteStream
+  readonly #toClient: ByteStream
   /** Whether the connection has been upgraded to the multiplexed protocol. */
-  #isShared = false
+  #isMultiplexed = false
 
-  constructor(parts: WireParts) {
-    const { time, random, style, client, server, events } = parts
-    this.#parts = parts
+  constructor(deps: ConnectionDeps) {
+    const { time, random, style, client, server, events } = deps
+    this.#deps = deps
     this.client = client
     this.server = server
-    this.near = new NearEnd({ allowHalfOpen: false, highWaterMark }, (text) => this.#asks(text))
-    this.far = new FarEnd(
+    this.clientSocket = new ClientSocket({ allowHalfOpen: false, highWaterMark }, (text) => this.#filterRequest(text))
+    this.serverSocket = new ServerSocket(
       { allowHalfOpen: true, highWaterMark },
       {
-        answers: (text) => this.#answers(text),
-        answered: (text) => this.#answered(text),
+        filterResponse: (text) => this.#filterResponse(text),
+        afterResponse: (text) => this.#afterResponse(text),
       },
     )
-    const lane = (name: string, end: WireEnd, party: Party, lost: (text: string, begun: string) => void): Lane =>
-      new Lane({ style, random: random.fork(name), to: { end, party }, time, isCut: () => parts.isCut(), lost })
-    this.#toServer = lane('to server', this.far, server, (text, begun) => {
-      if (this.#isShared && text !== '' && begun !== '') events.count('calls cut off in the middle of a line')
+    const lane = (name: string, end: SimSocket, party: VirtualProcess, lost: (text: string, begun: string) => void): ByteStream =>
+      new ByteStream({ style, random: random.fork(name), to: { end, party }, time, isCut: () => deps.isCut(), lost })
+    this.#toServer = lane('to server', this.serverSocket, server, (text, begun) => {
+      if (this.#isMultiplexed && text !== '' && begun !== '') events.count('calls cut off in the middle of a line')
     })
-    this.#toClient = lane('to client', this.near, client, (text, begun) => this.#lost(text, begun))
-    this.near.join({ out: this.#toServer, in: this.#toClient })
-    this.far.join({ out: this.#toClient, in: this.#toServer })
+    this.#toClient = lane('to client', this.clientSocket, client, (text, begun) => this.#lost(text, begun))
+    this.clientSocket.join({ out: this.#toServer, in: this.#toClient })
+    this.serverSocket.join({ out: this.#toClient, in: this.#toServer })
   }
 
-  get isShared(): boolean {
-    return this.#isShared
+  get isMultiplexed(): boolean {
+    return this.#isMultiplexed
   }
 
   open(): void {
-    this.near.emit('connect')
+    this.clientSocket.emit('connect')
     this.#toServer.open()
     this.#toClient.open()
   }
 
   move(): void {
-    this.#toServer.move()
-    this.#toClient.move()
+    this.#toServer.scheduleDelivery()
+    this.#toClient.scheduleDelivery()
   }
 
   /** Ends stalls in both directions. */
@@ -84,57 +84,57 @@ export class Wire {
 
   /** Breaks the connection. Only a random prefix of the bytes in flight still arrives. */
   break(): void {
-    const { random } = this.#parts
+    const { random } = this.#deps
     this.#toServer.break(random.whole(0, this.#toServer.bytes))
     this.#toClient.break(random.whole(0, this.#toClient.bytes))
   }
 
   /** Stalls one direction, chosen at random. */
   stall(ms: number): void {
-    const lane = this.#parts.random.chance(0.5) ? this.#toServer : this.#toClient
+    const lane = this.#deps.random.chance(0.5) ? this.#toServer : this.#toClient
     lane.stall(ms)
   }
 
   /** Observes what the client writes, and returns it as modified by the proxy. */
-  #asks(text: string): string {
-    const { manner, events } = this.#parts
-    if (this.#isShared) {
+  #filterRequest(text: string): string {
+    const { proxy, events } = this.#deps
+    if (this.#isMultiplexed) {
       if (!text.includes('{"cancel":')) return text
       const onItsWay = this.#toClient.text
       for (const [, id] of text.matchAll(/\{"cancel":(\d+)\}/g))
         events.count(onItsWay.includes(`{"id":${id},`) ? 'cancels that crossed their answer' : 'cancels')
       return text
     }
-    if (!text.startsWith('GET /v1/calls ') || manner === 'transparent' || manner === 'keepsBack') return text
+    if (!text.startsWith('GET /v1/calls ') || proxy === 'transparent' || proxy === 'keepsBack') return text
     events.count('offers that a proxy did not let through')
-    if (manner === 'drops') return text.replace(/^(?:connection|upgrade):.*\r\n/gim, '')
+    if (proxy === 'drops') return text.replace(/^(?:connection|upgrade):.*\r\n/gim, '')
     return text.replace(/^GET \S+/, 'GET /no/such/page')
   }
 
   /** Observes what the node writes, and returns whether the proxy forwards it. */
-  #answers(text: string): boolean {
-    const { manner, events, broken } = this.#parts
-    if (this.#isShared) {
+  #filterResponse(text: string): boolean {
+    const { proxy, events, broken } = this.#deps
+    if (this.#isMultiplexed) {
       if (text.includes('{"closed":')) broken(new Error(`a node did not understand its client: ${text}`))
-      return manner !== 'keepsBack'
+      return proxy !== 'keepsBack'
     }
     if (!text.startsWith('HTTP/1.1 101 ')) return true
-    this.#isShared = true
-    events.count(manner === 'keepsBack' ? 'connections whose lines a proxy kept back' : 'multiplexed connections')
+    this.#isMultiplexed = true
+    events.count(proxy === 'keepsBack' ? 'connections whose lines a proxy kept back' : 'multiplexed connections')
     return true
   }
 
-  #answered(text: string): void {
-    const { events, random } = this.#parts
+  #afterResponse(text: string): void {
+    const { events, random } = this.#deps
     if (isGrant(text) && random.chance(events.breaksAtGrant)) this.break()
   }
 
   #lost(text: string, begun: string): void {
-    const { events } = this.#parts
+    const { events } = this.#deps
     if (text === '') return
     if (isGrant(text) || isGrant(begun))
-      events.count(this.#isShared ? 'grants lost with a connection' : 'single grants lost')
-    if (!this.#isShared) return
+      events.count(this.#isMultiplexed ? 'grants lost with a connection' : 'single grants lost')
+    if (!this.#isMultiplexed) return
     if (begun !== '') events.count('answers cut off in the middle of a line')
     if (text.split('\n').length > 3) events.count('answers lost together')
   }
@@ -144,12 +144,12 @@ function isGrant(text: string): boolean {
   return text.includes('"requestId":') && text.includes('"validForMs":') && text.includes('"token":')
 }
 
-class NearEnd extends WireEnd {
-  readonly #asks: (text: string) => string
+class ClientSocket extends SimSocket {
+  readonly #filterRequest: (text: string) => string
 
-  constructor(options: ConstructorParameters<typeof WireEnd>[0], asks: (text: string) => string) {
+  constructor(options: ConstructorParameters<typeof SimSocket>[0], filterRequest: (text: string) => string) {
     super(options)
-    this.#asks = asks
+    this.#filterRequest = filterRequest
   }
 
   refused(): void {
@@ -157,27 +157,27 @@ class NearEnd extends WireEnd {
   }
 
   override _write(chunk: Buffer, encoding: BufferEncoding, done: (error?: Error | null) => void): void {
-    super._write(Buffer.from(this.#asks(chunk.toString('latin1')), 'latin1'), encoding, done)
+    super._write(Buffer.from(this.#filterRequest(chunk.toString('latin1')), 'latin1'), encoding, done)
   }
 }
 
-interface Answering {
-  answers(text: string): boolean
-  answered(text: string): void
+interface ResponseHooks {
+  filterResponse(text: string): boolean
+  afterResponse(text: string): void
 }
 
-class FarEnd extends WireEnd {
-  readonly #answering: Answering
+class ServerSocket extends SimSocket {
+  readonly #hooks: ResponseHooks
 
-  constructor(options: ConstructorParameters<typeof WireEnd>[0], answering: Answering) {
+  constructor(options: ConstructorParameters<typeof SimSocket>[0], hooks: ResponseHooks) {
     super(options)
-    this.#answering = answering
+    this.#hooks = hooks
   }
 
   override _write(chunk: Buffer, encoding: BufferEncoding, done: (error?: Error | null) => void): void {
     const text = chunk.toString('latin1')
-    if (!this.#answering.answers(text)) return done()
+    if (!this.#hooks.filterResponse(text)) return done()
     super._write(chunk, encoding, done)
-    this.#answering.answered(text)
+    this.#hooks.afterResponse(text)
   }
 }

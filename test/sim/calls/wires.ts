@@ -3,58 +3,58 @@
 import { Agent, request } from 'node:http'
 import type { ClientRequestArgs } from 'node:http'
 import type { Address } from '../../../src/client/calls/addresses.ts'
-import { watched } from '../../../src/client/calls/connections.ts'
-import type { ExchangeParts } from '../../../src/client/calls/exchanges.ts'
+import { trackConnection } from '../../../src/client/calls/connections.ts'
+import type { TransportDeps } from '../../../src/client/calls/exchanges.ts'
 import type { Member } from '../../../src/testing/member.ts'
 import type { Random } from '../engine/random.ts'
 import type { CallsEvents } from './events.ts'
-import type { Party } from './party.ts'
-import type { LaneStyle } from './lane.ts'
-import { Wire } from './wire.ts'
-import type { ProxyManner } from './wire.ts'
-import type { WireEnd } from './wire-end.ts'
+import type { VirtualProcess } from './party.ts'
+import type { StreamOptions } from './lane.ts'
+import { SimConnection } from './wire.ts'
+import type { ProxyBehavior } from './wire.ts'
+import type { SimSocket } from './wire-end.ts'
 import { Credentials } from '../../../src/client/shared/credentials.ts'
 
 export interface Host {
   readonly member: Member
-  readonly party: Party
+  readonly party: VirtualProcess
 }
 
-export interface WiresParts {
-  readonly time: Party
+export interface ClientNetworkDeps {
+  readonly time: VirtualProcess
   readonly random: Random
-  readonly style: LaneStyle
+  readonly style: StreamOptions
   readonly events: CallsEvents
   hostAt(endpoint: string): Host | null
-  isCut(client: Party, host: Host): boolean
+  isCut(client: VirtualProcess, host: Host): boolean
   broken(error: unknown): void
 }
 
-export class Wires {
-  readonly #parts: WiresParts
-  readonly #open = new Set<Wire>()
+export class ClientNetwork {
+  readonly #deps: ClientNetworkDeps
+  readonly #open = new Set<SimConnection>()
   #dials = 0
 
-  constructor(parts: WiresParts) {
-    this.#parts = parts
+  constructor(deps: ClientNetworkDeps) {
+    this.#deps = deps
   }
 
   /** The open connections, oldest first. */
-  get all(): readonly Wire[] {
+  get all(): readonly SimConnection[] {
     return [...this.#open]
   }
 
   /** Whether the client has a connection to the endpoint, including one that is still being established. */
-  has(client: Party, endpoint: string): boolean {
-    const server = this.#parts.hostAt(endpoint)?.party
+  has(client: VirtualProcess, endpoint: string): boolean {
+    const server = this.#deps.hostAt(endpoint)?.party
     return this.all.some((wire) => wire.client === client && wire.server === server)
   }
 
   /** Returns the dependencies that make a client send its calls over this network. */
-  partsFor(client: Party, manner: ProxyManner): ExchangeParts {
+  depsFor(client: VirtualProcess, proxy: ProxyBehavior): TransportDeps {
     const clock = { now: () => ({ monotonicMs: client.now(), sinceBootMs: null }) }
-    const setTimer: ExchangeParts['setTimer'] = (delayMs, fire) => client.setTimer(delayMs, fire)
-    const agent = new WireAgent((endpoint) => watched({ setTimer }, this.#dial(client, manner, endpoint), 'connect'))
+    const setTimer: TransportDeps['setTimer'] = (delayMs, fire) => client.setTimer(delayMs, fire)
+    const agent = new SimAgent((endpoint) => trackConnection({ setTimer }, this.#dial(client, proxy, endpoint), 'connect'))
     return {
       clock,
       setTimer,
@@ -63,8 +63,8 @@ export class Wires {
   }
 
   /** Closes the connections of a terminated process, as the kernel does. */
-  ended(party: Party): void {
-    for (const wire of this.#open) if (wire.client === party) wire.near.destroy()
+  ended(party: VirtualProcess): void {
+    for (const wire of this.#open) if (wire.client === party) wire.clientSocket.destroy()
   }
 
   /** Resumes delivery. Call it when a pause or a partition may have ended. */
@@ -73,43 +73,43 @@ export class Wires {
   }
 
   heal(): void {
-    this.#parts.events.breaksAtGrant = 0
+    this.#deps.events.breaksAtGrant = 0
     for (const wire of this.#open) wire.heal()
   }
 
-  #dial(client: Party, manner: ProxyManner, endpoint: string): WireEnd {
-    const { time, random, style, events, broken } = this.#parts
-    const host = this.#parts.hostAt(endpoint)
+  #dial(client: VirtualProcess, proxy: ProxyBehavior, endpoint: string): SimSocket {
+    const { time, random, style, events, broken } = this.#deps
+    const host = this.#deps.hostAt(endpoint)
     if (host === null) throw new Error(`${endpoint} is no node's address`)
-    const wire = new Wire({
-      ...{ time, style, events, broken, client, manner, server: host.party },
+    const wire = new SimConnection({
+      ...{ time, style, events, broken, client, proxy, server: host.party },
       random: random.fork(`wire ${++this.#dials}`),
-      isCut: () => this.#parts.isCut(client, host),
+      isCut: () => this.#deps.isCut(client, host),
     })
     this.#open.add(wire)
-    wire.near.once('close', () => this.#open.delete(wire))
+    wire.clientSocket.once('close', () => this.#open.delete(wire))
     const tryToConnect = (): void => {
-      if (wire.near.destroyed) return
+      if (wire.clientSocket.destroyed) return
       // TCP retransmits a lost SYN.
-      if (this.#parts.isCut(client, host) || !client.isRunning) return void time.setTimer(200, tryToConnect)
-      if (!host.member.isUp) return wire.near.refused()
+      if (this.#deps.isCut(client, host) || !client.isRunning) return void time.setTimer(200, tryToConnect)
+      if (!host.member.isUp) return wire.clientSocket.refused()
       wire.open()
-      host.member.connect(wire.far)
+      host.member.connect(wire.serverSocket)
     }
     time.setTimer(1 + Math.floor(random.exponential(style.delayMs)), tryToConnect)
-    return wire.near
+    return wire.clientSocket
   }
 }
 
-class WireAgent extends Agent {
-  readonly #dial: (endpoint: string) => WireEnd
+class SimAgent extends Agent {
+  readonly #dial: (endpoint: string) => SimSocket
 
-  constructor(dial: (endpoint: string) => WireEnd) {
+  constructor(dial: (endpoint: string) => SimSocket) {
     super({ keepAlive: true })
     this.#dial = dial
   }
 
-  override createConnection({ host, port }: ClientRequestArgs): WireEnd {
+  override createConnection({ host, port }: ClientRequestArgs): SimSocket {
     return this.#dial(`http://${host}:${port}`)
   }
 }

@@ -1,14 +1,14 @@
 // The worker thread that runs seeds of the multiplexed-connection simulation (see runner/workers.ts).
 import { parentPort, workerData } from 'node:worker_threads'
 import { assert } from '../../../src/base/assert.ts'
-import type { PlayOptions, Verdict } from '../runner/workers.ts'
-import { CallsSeedFailed, playCalls } from './play.ts'
+import type { SeedOptions, Verdict } from '../runner/workers.ts'
+import { CallsSeedFailed, runCallsSeed } from './play.ts'
 import type { CallsRun } from './play.ts'
 import { SharedServers } from './servers.ts'
 
 assert(parentPort !== null, 'this module runs in a worker thread')
 const port = parentPort
-const { twice }: PlayOptions = workerData
+const { twice }: SeedOptions = workerData
 const servers = new SharedServers()
 
 // Thousands of calls fail as expected, and capturing their stack traces would waste time.
@@ -18,7 +18,7 @@ port.on('message', (seed: number) => void play(seed).then((verdict) => port.post
 
 async function play(seed: number): Promise<Verdict<CallsRun>> {
   try {
-    return { kind: 'passed', seed, result: await playCalls(seed, servers, { twice }) }
+    return { kind: 'passed', seed, result: await runCallsSeed(seed, servers, { twice }) }
   } catch (error) {
     if (!(error instanceof CallsSeedFailed)) throw error
     return { kind: 'failed', seed, message: error.message }

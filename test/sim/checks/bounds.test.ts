@@ -3,7 +3,7 @@ import t from 'tap'
 import { assert } from '../../../src/base/assert.ts'
 import { asIndex } from '../../../src/base/ids.ts'
 import type { RaftState } from '../../../src/raft/state.ts'
-import { eager, scene, work } from '../histories/scene.ts'
+import { eagerCompaction, fixture, work } from '../histories/scene.ts'
 import type { Machine } from '../machines/machine.ts'
 import { BoundChecks, checkLogLength } from './bounds.ts'
 
@@ -14,36 +14,36 @@ function raftOf({ node }: Machine): RaftState {
 }
 
 t.test('32 a healthy cluster stays within its bounds', async (t) => {
-  const { script, a, b, c } = scene({ compaction: eager })
+  const { script, a, b, c } = fixture({ compaction: eagerCompaction })
   const checks = new BoundChecks()
   for (let times = 0; times < 20; times++) {
     work(script, a, 2)
-    for (const machine of [a, b, c]) checks.turned(machine, raftOf(machine))
+    for (const machine of [a, b, c]) checks.afterTurn(machine, raftOf(machine))
   }
   script.until(() => script.isSettled, 'all have applied it')
-  script.pass(1000)
-  for (const machine of [a, b, c]) checkLogLength(machine, eager)
+  script.advance(1000)
+  for (const machine of [a, b, c]) checkLogLength(machine, eagerCompaction)
   t.ok(raftOf(a).log.lastIndex > 80, `${raftOf(a).log.lastIndex} entries`)
 })
 
 t.test('32 entry payloads that stay in memory after they are needed are detected', async (t) => {
-  const { script, a } = scene()
+  const { script, a } = fixture()
   const checks = new BoundChecks()
   const raft = raftOf(a)
-  checks.turned(a, raft)
+  checks.afterTurn(a, raft)
   script.hold(a)
-  script.pass(100)
-  checks.turned(a, raft)
+  script.advance(100)
+  checks.afterTurn(a, raft)
   const { window } = raft.log
   const [first] = window
   assert(first !== undefined, 'it has entries in memory')
   window[0] = { ...first, payload: new Uint8Array(raft.options.windowBytesMax * 2) }
   raft.appliedIndex = asIndex(raft.appliedIndex + 1)
-  t.throws(() => checks.turned(a, raft), /^32: n\d keeps \d+ bytes of entries that it is done with/)
+  t.throws(() => checks.afterTurn(a, raft), /^32: n\d keeps \d+ bytes of entries that it is done with/)
 })
 
 t.test('32 too many bytes in flight to one member are detected', async (t) => {
-  const { a, b } = scene()
+  const { a, b } = fixture()
   const checks = new BoundChecks()
   const raft = raftOf(a)
   assert(raft.role.kind === 'leader', 'it leads')
@@ -51,16 +51,16 @@ t.test('32 too many bytes in flight to one member are detected', async (t) => {
   assert(inflight !== undefined, 'b follows')
   const { inflightMessagesMax, inflightBytesMax } = raft.options
   for (let count = 0; count <= inflightMessagesMax; count++) inflight.push({ lastIndex: asIndex(99 + count), bytes: 1 })
-  t.throws(() => checks.turned(a, raft), /^32: n\d has \d+ appends under way to n\d/)
+  t.throws(() => checks.afterTurn(a, raft), /^32: n\d has \d+ appends under way to n\d/)
   inflight.length = 0
   inflight.push({ lastIndex: asIndex(99), bytes: inflightBytesMax })
-  checks.turned(a, raft)
+  checks.afterTurn(a, raft)
   inflight.push({ lastIndex: asIndex(100), bytes: 1 })
-  t.throws(() => checks.turned(a, raft), /^32: n\d has \d+ bytes under way to n\d/)
+  t.throws(() => checks.afterTurn(a, raft), /^32: n\d has \d+ bytes under way to n\d/)
 })
 
 t.test('32 a log that is never trimmed is detected', async (t) => {
-  const { script, a } = scene({ compaction: { ...eager, entries: 10_000 } })
+  const { script, a } = fixture({ compaction: { ...eagerCompaction, entries: 10_000 } })
   work(script, a, 60)
-  t.throws(() => checkLogLength(a, eager), /^32: the log of n\d has \d+ entries, 74 are enough/)
+  t.throws(() => checkLogLength(a, eagerCompaction), /^32: the log of n\d has \d+ entries, 74 are enough/)
 })

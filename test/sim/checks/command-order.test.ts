@@ -50,7 +50,7 @@ t.test('H21 at a leader that is low on space, only a command that consumes space
   const opening = { ...numbered(1), command: openSession({ requestId: 'opening', submittedAt: 0 }) }
   const frame = { kind: 'forward', batch: 1, commands: [opening, numbered(2), numbered(3)].map(encodeCommand) } as const
   checks.sent(frame)
-  checks.readWhileShort(frame)
+  checks.readWhileLowOnSpace(frame)
   apply(checks, 3, 1)
   t.throws(() => apply(checks, 2), /sent command 2/)
 })

@@ -6,20 +6,20 @@ import { assert } from '../../../src/base/assert.ts'
 import { decodeCommand } from '../../../src/codec/command.ts'
 import type { Forward } from '../../../src/codec/frame.ts'
 import type { NumberedCommand, CommandId } from '../../../src/lockfsm/state/command.ts'
-import { takesRoom } from '../../../src/node/commands/submission.ts'
+import { consumesSpace } from '../../../src/node/commands/submission.ts'
 
-interface OfEpoch {
+interface EpochCommands {
   /** The command numbers that are in the log. */
   readonly applied: Set<number>
   last: number
   /** For each command number, the batches that contained it. */
   readonly batches: Map<number, Set<number>>
   /** The batch and number of each command copy that may have been rejected while the rest of its batch was accepted. */
-  readonly refusable: Set<string>
+  readonly rejectable: Set<string>
 }
 
 export class CommandOrderChecks {
-  readonly #epochs = new Map<string, OfEpoch>()
+  readonly #epochs = new Map<string, EpochCommands>()
 
   /** Called when a node forwards commands to the member that it believes is the leader. */
   sent({ batch, commands }: Forward): void {
@@ -36,9 +36,9 @@ export class CommandOrderChecks {
   }
 
   /** Called when a member that is low on space reads a frame. It may reject only the commands that consume space. */
-  readWhileShort({ batch, commands }: Forward): void {
+  readWhileLowOnSpace({ batch, commands }: Forward): void {
     for (const { commandId, command } of commands.map(decodeCommand))
-      if (takesRoom(command)) this.#ofEpoch(commandId).refusable.add(`${batch} ${commandId.number}`)
+      if (consumesSpace(command)) this.#ofEpoch(commandId).rejectable.add(`${batch} ${commandId.number}`)
   }
 
   applied(commands: readonly NumberedCommand[]): void {
@@ -52,7 +52,7 @@ export class CommandOrderChecks {
         if (!applied.has(later)) continue
         const others = batches.get(later) ?? new Set()
         const alwaysTogether =
-          others.size > 0 && [...others].every((batch) => own.has(batch) && !of.refusable.has(`${batch} ${number}`))
+          others.size > 0 && [...others].every((batch) => own.has(batch) && !of.rejectable.has(`${batch} ${number}`))
         assert(
           !alwaysTogether,
           () => `21: ${commandId.node} sent command ${number} (${command.kind}) before ${later}, the log has it behind`,
@@ -63,9 +63,9 @@ export class CommandOrderChecks {
     }
   }
 
-  #ofEpoch({ node, epoch }: CommandId): OfEpoch {
+  #ofEpoch({ node, epoch }: CommandId): EpochCommands {
     const key = `${node}/${epoch}`
-    const known = this.#epochs.get(key) ?? { applied: new Set(), last: 0, batches: new Map(), refusable: new Set() }
+    const known = this.#epochs.get(key) ?? { applied: new Set(), last: 0, batches: new Map(), rejectable: new Set() }
     this.#epochs.set(key, known)
     return known
   }

@@ -4,10 +4,10 @@ import { assert } from '../../../src/base/assert.ts'
 import { asClusterTime, asIndex, asTerm, firstClusterVersion } from '../../../src/base/ids.ts'
 import type { Index } from '../../../src/base/ids.ts'
 import type { LogBatch } from '../../../src/storage/log-store.ts'
-import { eager, scene, work } from '../histories/scene.ts'
+import { eagerCompaction, fixture, work } from '../histories/scene.ts'
 import type { Machine } from '../machines/machine.ts'
 import { CompactionChecks } from './compaction-checks.ts'
-import { everything } from './frequency.ts'
+import { everyEntry } from './frequency.ts'
 
 const nothing = {
   meta: null,
@@ -20,18 +20,18 @@ const nothing = {
 }
 
 function settled(): { checks: CompactionChecks; b: Machine; covered: Index; lastIndex: Index } {
-  const { script, a, b } = scene({ compaction: eager })
+  const { script, a, b } = fixture({ compaction: eagerCompaction })
   work(script, a)
   do {
     work(script, a, 1)
     script.until(() => script.isSettled, 'all have applied it')
-    script.pass(100)
+    script.advance(100)
   } while (b.disk.durable().state.checkpoint?.index === b.disk.durable().lastIndex)
   const { state, lastIndex } = b.disk.durable()
   assert(state.checkpoint !== null && state.checkpoint.index < lastIndex, 'the log starts at a checkpoint')
   const { raftChecks, lockChecks } = script.world
   const checks = new CompactionChecks({
-    frequency: everything,
+    frequency: everyEntry,
     committedAt: (index) => raftChecks.committedAt(index),
     isTampered: () => false,
   })

@@ -9,7 +9,7 @@ import type { Message, VoterProof } from '../../../src/raft/message.ts'
 import type { DurableDisk } from '../../../src/testing/memory-disk.ts'
 import type { Machine } from '../machines/machine.ts'
 
-interface Promised {
+interface PromiseRecord {
   /** The highest term of any message sent for this disk, across process restarts. */
   term: Term
   /** The latest acknowledgment that the disk sent as a voter. */
@@ -18,17 +18,17 @@ interface Promised {
 }
 
 /** A Raft message and the disk on whose behalf it is sent. */
-export interface Spoken {
+export interface SentMessage {
   readonly voter: VoterProof | null
   readonly message: Message
 }
 
 export class DiskPromises {
   readonly #votes = new Map<string, NodeId>()
-  readonly #of = new Map<DiskId, Promised>()
+  readonly #byDisk = new Map<DiskId, PromiseRecord>()
 
   /** A message must not promise what is not on disk, and no disk votes twice in a term. */
-  sent(from: Machine, to: NodeId, { voter, message }: Spoken): void {
+  sent(from: Machine, to: NodeId, { voter, message }: SentMessage): void {
     const disk = from.disk.durable()
     const { meta } = disk
     assert(meta !== null, () => `11: ${from.id} speaks without a name`)
@@ -54,7 +54,7 @@ export class DiskPromises {
     if (isNewer) Object.assign(promised, { ackTerm: message.term, ackIndex: message.matchIndex })
   }
 
-  termSaid(diskId: DiskId | null): Term {
+  highestTermSent(diskId: DiskId | null): Term {
     return diskId === null ? asTerm(0) : this.#promisedBy(diskId).term
   }
 
@@ -105,9 +105,9 @@ export class DiskPromises {
     assert(isStored, () => `11: ${voter.id} votes in term ${term} without having stored it`)
   }
 
-  #promisedBy(diskId: DiskId): Promised {
-    const known = this.#of.get(diskId) ?? { term: asTerm(0), ackTerm: asTerm(0), ackIndex: asIndex(0) }
-    this.#of.set(diskId, known)
+  #promisedBy(diskId: DiskId): PromiseRecord {
+    const known = this.#byDisk.get(diskId) ?? { term: asTerm(0), ackTerm: asTerm(0), ackIndex: asIndex(0) }
+    this.#byDisk.set(diskId, known)
     return known
   }
 }

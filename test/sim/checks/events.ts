@@ -3,7 +3,7 @@
 import { assert } from '../../../src/base/assert.ts'
 import type { LockEvent } from '../../../src/lockfsm/state/event.ts'
 import type { LockState } from '../../../src/lockfsm/state/state.ts'
-import type { Cursor, Item } from '../../../src/node/events/page.ts'
+import type { Cursor, PageItem } from '../../../src/node/events/page.ts'
 import { eventsOf, Mirror } from '../../lockfsm/mirror.ts'
 import { isSameData } from './same-data.ts'
 
@@ -19,7 +19,7 @@ export class EventChecks {
   }
 
   /** Checks the next item sent to a listener on `prefix`, whose previous item had the cursor `from`. */
-  sent(prefix: string, from: Cursor | null, { cursor: to, event }: Item): void {
+  sent(prefix: string, from: Cursor | null, { cursor: to, event }: PageItem): void {
     if (from === null) return
     if (to === null) return assert(event.type === 'reset', () => `C28: ${event.type} has no cursor`)
     const way = (): string => `from ${from.index}.${from.number} to ${to.index}.${to.number}`

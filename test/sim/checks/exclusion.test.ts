@@ -73,7 +73,7 @@ t.test('S1 clients may share a lock, or hold semaphore permits up to the limit',
 })
 
 t.test('S1 clients that rely on locks for too long are detected in a full simulation', async (t) => {
-  const prepare = ({ lockChecks: { beliefs } }: World): void => {
+  const prepare = ({ lockChecks: { exclusion: beliefs } }: World): void => {
     const begin = beliefs.begin.bind(beliefs)
     beliefs.begin = (held) => begin({ ...held, until: () => held.until() + 60_000 })
   }

@@ -3,15 +3,15 @@
 // the guaranteed time has passed on the client's own clock. The check uses no logs or node state.
 import { assert } from '../../../src/base/assert.ts'
 import type { LockName, Token } from '../../../src/base/ids.ts'
-import { fits } from '../../linearizability/lock-model.ts'
-import type { Share } from '../../linearizability/lock-model.ts'
+import { isCompatible } from '../../linearizability/lock-model.ts'
+import type { HoldMode } from '../../linearizability/lock-model.ts'
 
 export interface Belief {
   readonly client: string
   readonly lock: LockName
   readonly token: Token
   /** Changes when an exclusive holder downgrades to shared mode. */
-  readonly share: Share
+  readonly share: HoldMode
   /** The virtual time until which the client relies on the lock. */
   until(): number
 }
@@ -32,7 +32,7 @@ export class ExclusionChecks {
     const besides = others.filter((held) => held.token !== token)
     const [other] = besides
     assert(
-      fits(
+      isCompatible(
         belief.share,
         besides.map(({ share }) => share),
       ),

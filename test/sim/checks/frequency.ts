@@ -11,8 +11,8 @@ export interface CheckFrequency {
   readonly marks: number
 }
 
-export const everything: CheckFrequency = { entries: 1, marks: 1 }
+export const everyEntry: CheckFrequency = { entries: 1, marks: 1 }
 
 export function drawCheckFrequency(random: Random): CheckFrequency {
-  return random.chance(1 / 8) ? everything : { entries: 16, marks: 8 }
+  return random.chance(1 / 8) ? everyEntry : { entries: 16, marks: 8 }
 }

@@ -3,7 +3,7 @@
 import t from 'tap'
 import { asClusterTime, asRequestId, asToken } from '../../../src/base/ids.ts'
 import { changeRequest, changeSession } from '../../../src/lockfsm/state/changes.ts'
-import type { Granted } from '../../../src/lockfsm/state/outcome.ts'
+import type { GrantResult } from '../../../src/lockfsm/state/outcome.ts'
 import type { Request, Session } from '../../../src/lockfsm/state/state.ts'
 import { lockNamed, sessionNamed } from '../../lockfsm/table.ts'
 import { ObservedTable } from './observed-table.ts'
@@ -24,8 +24,8 @@ function sessionOf({ state }: ObservedTable, id: string): Session {
 }
 
 /** Reports a second grant in every entry that grants. */
-function tellOfAnother(table: ObservedTable, change: Partial<Granted>): void {
-  table.retell = (outcomes) =>
+function reportExtraGrant(table: ObservedTable, change: Partial<GrantResult>): void {
+  table.alterOutcomes = (outcomes) =>
     outcomes.flatMap((outcome) => {
       const { to, result } = outcome
       return result.kind === 'granted' ? [outcome, { to, result: { ...result, ...change } }] : [outcome]
@@ -48,7 +48,7 @@ t.test('S1 a lock may have one holder after the other', async (t) => {
 
 t.test('S1 two holders at once are detected', async (t) => {
   const table = new ObservedTable()
-  tellOfAnother(table, { token: asToken(2), requestId: another })
+  reportExtraGrant(table, { token: asToken(2), requestId: another })
   t.throws(() => table.hold(), /^S1: token 2 was given for x, which 1 holds/)
 })
 
@@ -57,7 +57,7 @@ t.test('S1 a renewal after the end is detected', async (t) => {
   const { token, lock } = table.hold()
   t.equal(table.renewGrant(token).kind, 'grantRenewed')
   table.release(token)
-  table.retellResults(() => ({ kind: 'grantRenewed', lock, token, ttlMs: 1000, validForMs: 0 }))
+  table.alterResults(() => ({ kind: 'grantRenewed', lock, token, ttlMs: 1000, validForMs: 0 }))
   t.throws(() => table.renewGrant(token), /^S1: token 1 was renewed after its end/)
 })
 
@@ -97,7 +97,7 @@ t.test('S4 a request that is granted twice is detected', async (t) => {
   const table = new ObservedTable()
   const requestId = 'the-same-00000000'
   table.release(table.hold({ requestId }).token)
-  tellOfAnother(table, { token: asToken(9), lock: lockNamed('z'), requestId: asRequestId(requestId) })
+  reportExtraGrant(table, { token: asToken(9), lock: lockNamed('z'), requestId: asRequestId(requestId) })
   t.throws(() => table.hold({ lock: 'y' }), /^S4: request null the-same-00000000 was granted tokens 1 and 9/)
 })
 
@@ -143,7 +143,7 @@ t.test('S5 a session that ends before its deadline is detected', async (t) => {
 
 t.test('S5 a response that guarantees time beyond the deadline is detected', async (t) => {
   const table = new ObservedTable()
-  table.retellResults((result) => ('validForMs' in result ? { ...result, validForMs: result.ttlMs } : result))
+  table.alterResults((result) => ('validForMs' in result ? { ...result, validForMs: result.ttlMs } : result))
   t.throws(() => table.hold(), /^S5: 30000 ms assured, 29925 ms are left/)
   t.throws(() => table.open(), /^S5: 30000 ms assured, 29925 ms are left/)
 })
@@ -153,7 +153,7 @@ t.test('S5 a response to a waiter whose guaranteed time counts from the grant is
   const { token } = table.hold({ ttlMs: 60_000 })
   table.acquire({ waitMs: 50_000, ttlMs: 30_000 })
   table.entry(20_000, [])
-  table.retellResults((result) => (result.kind === 'granted' ? { ...result, validForMs: 60_000 } : result))
+  table.alterResults((result) => (result.kind === 'granted' ? { ...result, validForMs: 60_000 } : result))
   t.throws(() => table.release(token), /^S5: 60000 ms assured/)
 })
 
@@ -162,7 +162,7 @@ t.test('26 a renewal of an ended session is detected', async (t) => {
   const id = table.open()
   table.close(id)
   const renewed = { session: sessionNamed(id), ttlMs: 1000, validForMs: 0, requests: 0 }
-  table.retellResults(() => ({ kind: 'sessionsRenewed', renewals: [renewed] }))
+  table.alterResults(() => ({ kind: 'sessionsRenewed', renewals: [renewed] }))
   t.throws(() => table.renew(id), /^26: session s-1 was renewed after its end/)
 })
 
@@ -171,7 +171,7 @@ t.test('26 a grant to an ended session is detected', async (t) => {
   const session = sessionNamed(table.open())
   table.close(session)
   table.at(5)
-  tellOfAnother(table, { token: asToken(2), lock: lockNamed('y'), session, requestId: another })
+  reportExtraGrant(table, { token: asToken(2), lock: lockNamed('y'), session, requestId: another })
   t.throws(() => table.hold(), /^26: token 2 was granted to session s-1, which is over/)
 })
 
@@ -214,7 +214,7 @@ t.test('L2 a waiter that is overtaken is detected', async (t) => {
   const { lock } = holderOf(table)
   const skipped = lock.queue.first(1)
   lock.queue.remove(0)
-  table.retell = (outcomes) => {
+  table.alterOutcomes = (outcomes) => {
     for (const wait of skipped) lock.queue.push(wait)
     return outcomes
   }

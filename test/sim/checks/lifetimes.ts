@@ -7,15 +7,15 @@ import { assert } from '../../../src/base/assert.ts'
 import type { ClusterTime, Index, LockName, RequestId, SessionId, Token } from '../../../src/base/ids.ts'
 import type { NumberedCommand } from '../../../src/lockfsm/state/command.ts'
 import type { Outcome, Result } from '../../../src/lockfsm/state/outcome.ts'
-import { isRequestOver, isSessionOver } from '../../../src/lockfsm/state/due.ts'
+import { hasRequestEnded, hasSessionEnded } from '../../../src/lockfsm/state/due.ts'
 import type { LockState } from '../../../src/lockfsm/state/state.ts'
 import { checkToken, viewLock } from '../../../src/lockfsm/views.ts'
-import { holdersIn, isRest } from '../../../src/lockfsm/rules/sharing.ts'
-import { fits } from '../../linearizability/lock-model.ts'
-import type { Share } from '../../linearizability/lock-model.ts'
-import { isFurtherPart } from '../../../src/lockfsm/rules/several.ts'
-import { checkAllOrNone, isPartOf, lockByLock } from './several.ts'
-import { isRightful } from './owners.ts'
+import { holdersIn, isCooldown } from '../../../src/lockfsm/rules/sharing.ts'
+import { isCompatible } from '../../linearizability/lock-model.ts'
+import type { HoldMode } from '../../linearizability/lock-model.ts'
+import { isExtraPart } from '../../../src/lockfsm/rules/several.ts'
+import { checkAllOrNone, isPartOf, splitByLock } from './several.ts'
+import { isAuthorized } from './owners.ts'
 
 /** When a grant or session ended, in virtual time and in cluster time, and whether a client requested it. */
 export interface End {
@@ -39,7 +39,7 @@ export interface Grant {
   /** The grant was renewed by its token, so it is never released as unclaimed. */
   claimed: boolean
   /** Changes when an exclusive holder downgrades to shared mode. */
-  share: Share
+  share: HoldMode
   ended: End | null
 }
 
@@ -74,22 +74,22 @@ export class LifetimeChecks {
   readonly #byRequest = new Map<string, Grant>()
   /** For every request, the latest time at which a node accepted one of its logged attempts. */
   readonly #submittedAt = new Map<string, ClusterTime>()
-  readonly #carriedAt = new Map<string, ClusterTime>()
+  readonly #loggedAt = new Map<string, ClusterTime>()
   #lastToken = 0
 
   applied(whole: AppliedEntry): void {
     const entry = {
       ...whole,
-      commands: whole.commands.filter(isRightful),
-      outcomes: whole.outcomes.flatMap(lockByLock),
+      commands: whole.commands.filter(isAuthorized),
+      outcomes: whole.outcomes.flatMap(splitByLock),
     }
     this.#endedNow = []
     this.#sessionsEndedNow = []
-    this.#passTime(entry)
+    this.#expire(entry)
     for (const { commandId, command } of entry.commands) {
       const name = `${commandId.node}/${commandId.epoch}/${commandId.number}`
       // A command that was sent again appears twice; only the first one counts.
-      if (!this.#carriedAt.has(name)) this.#carriedAt.set(name, entry.time)
+      if (!this.#loggedAt.has(name)) this.#loggedAt.set(name, entry.time)
       if (command.kind !== 'acquire') continue
       const key = keyOf(command)
       const before = this.#submittedAt.get(key) ?? command.submittedAt
@@ -109,7 +109,7 @@ export class LifetimeChecks {
   }
 
   /** Ends all expired sessions and grants. Expiry precedes the entry's commands (DESIGN 4). */
-  #passTime(entry: AppliedEntry): void {
+  #expire(entry: AppliedEntry): void {
     const end: End = { at: entry.at, time: entry.time, wasRequested: false }
     for (const [session, life] of this.#liveSessions) {
       if (life.deadline <= entry.time) this.#endSession(session, life, end)
@@ -224,8 +224,8 @@ export class LifetimeChecks {
     const common = { index, grantedAt: time, claimed: false }
     for (const holder of [...state.locks.values()].flatMap(holdersIn)) {
       // A grant that has ended keeps its record until the backlog reaches it.
-      if (holder.token === null || isRequestOver(holder, time)) continue
-      const { token, id: requestId, sequence, ttlMs, terms: share } = holder
+      if (holder.token === null || hasRequestEnded(holder, time)) continue
+      const { token, id: requestId, sequence, ttlMs, options: share } = holder
       const lock = holder.lock.name
       const session = holder.session?.id ?? null
       const known = this.grants.get(token)
@@ -236,7 +236,7 @@ export class LifetimeChecks {
       begun.set(token, { ...common, lock, session, requestId, token, deadline, lastAt, share, ended: null })
       const [next] = viewLock(state, lock).queue
       assert(
-        next === undefined || next.sequence > sequence || isRest(holder) || isFurtherPart(holder),
+        next === undefined || next.sequence > sequence || isCooldown(holder) || isExtraPart(holder),
         () => `L2: sequence ${sequence} was served before ${next?.sequence}`,
       )
     }
@@ -273,7 +273,7 @@ export class LifetimeChecks {
     assert(token > this.#lastToken, () => `S2: token ${token} was given after ${this.#lastToken}`)
     this.#lastToken = token
     const others = [...this.#live].filter((other) => other.lock === lock)
-    const isFitting = fits(
+    const isFitting = isCompatible(
       grant.share,
       others.map(({ share }) => share),
     )
@@ -306,26 +306,26 @@ export class LifetimeChecks {
   /** H3: no response guarantees more than the remaining time, counted from the attempt's entry, less 1/400. */
   #checkValidity(commandId: string, result: Result, { time }: AppliedEntry): void {
     if (result.kind === 'sessionOpened')
-      this.#checkAssured(result.validForMs, this.sessions.get(result.session)?.deadline, time)
+      this.#checkGuaranteedTime(result.validForMs, this.sessions.get(result.session)?.deadline, time)
     if (result.kind === 'sessionsRenewed') {
       for (const renewed of result.renewals) {
         if ('refusal' in renewed) continue
-        this.#checkAssured(renewed.validForMs, this.sessions.get(renewed.session)?.deadline, time)
+        this.#checkGuaranteedTime(renewed.validForMs, this.sessions.get(renewed.session)?.deadline, time)
       }
     }
     if (result.kind === 'grantRenewed') {
       const { deadline, lastAt = Infinity } = this.grants.get(result.token) ?? {}
-      this.#checkAssured(result.validForMs, Math.min(deadline ?? Infinity, lastAt), time)
+      this.#checkGuaranteedTime(result.validForMs, Math.min(deadline ?? Infinity, lastAt), time)
     }
     if (result.kind !== 'granted') return
     const grant = this.grants.get(result.token)
     if (grant === undefined || grant.ended !== null) return
     const deadline = grant.session === null ? grant.deadline : this.sessions.get(grant.session)?.deadline
-    const carriedAt = this.#carriedAt.get(commandId) ?? time
-    this.#checkAssured(result.validForMs, Math.min(deadline ?? Infinity, grant.lastAt), carriedAt)
+    const carriedAt = this.#loggedAt.get(commandId) ?? time
+    this.#checkGuaranteedTime(result.validForMs, Math.min(deadline ?? Infinity, grant.lastAt), carriedAt)
   }
 
-  #checkAssured(validForMs: number, deadline: number | null | undefined, since: ClusterTime): void {
+  #checkGuaranteedTime(validForMs: number, deadline: number | null | undefined, since: ClusterTime): void {
     if (deadline === null || deadline === undefined) return
     const left = (deadline - since) * (1 - 1 / 400)
     assert(validForMs <= left || validForMs === 0, () => `S5: ${validForMs} ms assured, ${left} ms are left`)
@@ -347,7 +347,7 @@ export class LifetimeChecks {
 
 function isLive(state: LockState, session: SessionId): boolean {
   const record = state.sessions.get(session)
-  return record !== undefined && !isSessionOver(record, state.time)
+  return record !== undefined && !hasSessionEnded(record, state.time)
 }
 
 function holds(state: LockState, grant: Grant): boolean {

@@ -17,7 +17,7 @@ export class LogChecks {
     const { start, lastIndex, lastTime, spans, window, windowBytes } = log
     const [first, last] = [window[0], window.at(-1)]
     const sums = [start.index, start.term, lastIndex, lastTime, spans.length, window.length, windowBytes]
-    const isAsBefore = this.#first === first && this.#last === last && isSame(this.#sums, sums)
+    const isAsBefore = this.#first === first && this.#last === last && isSameTotals(this.#sums, sums)
     if (isAsBefore) return
     checkLog(log)
     this.#first = first
@@ -26,6 +26,6 @@ export class LogChecks {
   }
 }
 
-function isSame(a: readonly number[], b: readonly number[]): boolean {
+function isSameTotals(a: readonly number[], b: readonly number[]): boolean {
   return a.length === b.length && a.every((number, place) => number === b[place])
 }

@@ -9,11 +9,11 @@ import { LifetimeChecks } from './lifetimes.ts'
 import type { AppliedEntry } from './lifetimes.ts'
 
 export class ObservedTable extends Table {
-  readonly lives = new LifetimeChecks()
+  readonly lifetimes = new LifetimeChecks()
   /** All entries so far, as the checks saw them. */
   readonly entries: AppliedEntry[] = []
   /** Transforms the outcomes of later entries before the checks see them. */
-  retell: (outcomes: readonly Outcome[]) => readonly Outcome[] = (outcomes) => outcomes
+  alterOutcomes: (outcomes: readonly Outcome[]) => readonly Outcome[] = (outcomes) => outcomes
   /** Called for every entry. */
   watch: (entry: AppliedEntry) => void = () => {}
 
@@ -21,15 +21,15 @@ export class ObservedTable extends Table {
     const { state } = this
     const outcomes = apply(state, { time: asClusterTime(time ?? state.time), commands })
     const index = asIndex(this.entries.length + 1)
-    const shown = { state, index, time: state.time, commands, outcomes: this.retell(outcomes), at: state.time }
+    const shown = { state, index, time: state.time, commands, outcomes: this.alterOutcomes(outcomes), at: state.time }
     this.entries.push(shown)
-    this.lives.applied(shown)
+    this.lifetimes.applied(shown)
     this.watch(shown)
     return outcomes
   }
 
   /** Transforms every later result with `change` before the checks see it. */
-  retellResults(change: (result: Result) => Result): void {
-    this.retell = (outcomes) => outcomes.map(({ to, result }) => ({ to, result: change(result) }))
+  alterResults(change: (result: Result) => Result): void {
+    this.alterOutcomes = (outcomes) => outcomes.map(({ to, result }) => ({ to, result: change(result) }))
   }
 }

@@ -7,6 +7,6 @@ export const intruders = {
   nameless: { identity: null, mayOperate: false, limit: 0 },
 } as const satisfies Record<string, Actor>
 
-export function isRightful({ command }: NumberedCommand): boolean {
+export function isAuthorized({ command }: NumberedCommand): boolean {
   return command.by?.limit !== 0
 }

@@ -16,7 +16,7 @@ import { Script } from '../world/script.ts'
 import { RaftChecks } from './raft-checks.ts'
 import { updateMembers } from '../../../src/raft/members.ts'
 
-interface Scene {
+interface Fixture {
   readonly script: Script
   readonly checks: RaftChecks
   /** The leader and the two others. */
@@ -27,14 +27,14 @@ interface Scene {
 }
 
 /** Creates a settled cluster, and checks that have seen each member once. */
-function scene(): Scene {
-  const script = new Script().found()
+function fixture(): Fixture {
+  const script = new Script().bootstrap()
   script.hold(script.leader)
   script.until(() => script.isSettled, 'all have applied it')
   const committed: Entry[] = []
   const { machines } = script.world
   const checks = new RaftChecks(machines, (entry) => committed.push(entry))
-  for (const machine of machines) checks.turned(machine)
+  for (const machine of machines) checks.afterTurn(machine)
   const [b, c] = script.followers
   assert(b !== undefined && c !== undefined, 'two follow')
   return { script, checks, a: script.leader, b, c, committed }
@@ -47,7 +47,7 @@ function raftOf({ node }: Machine): RaftState {
 }
 
 /** Forces `machine` to become the leader of `term` with an empty log. */
-function leadFromNothing(machine: Machine, term: number): void {
+function leadWithEmptyLog(machine: Machine, term: number): void {
   const raft = raftOf(machine)
   const { self, options, random, now, diskId, configuration } = raft
   const hardState = { currentTerm: asTerm(term), votedFor: self }
@@ -66,12 +66,12 @@ function proposeAlone(machine: Machine): RaftState {
   return raft
 }
 
-function nameOf({ disk }: Machine): VoterProof | null {
+function proofOf({ disk }: Machine): VoterProof | null {
   const { meta } = disk.durable()
   return meta === null ? null : { disk: meta.diskId, since: asIndex(0) }
 }
 
-function says(from: Machine, to: NodeId, checks: RaftChecks, message: Message, voter = nameOf(from)): () => void {
+function sends(from: Machine, to: NodeId, checks: RaftChecks, message: Message, voter = proofOf(from)): () => void {
   return () => checks.sent(from, to, { voter, message })
 }
 
@@ -80,8 +80,8 @@ function freshDisk(): MemoryDisk {
 }
 
 t.test('a settled cluster passes, and each committed entry is reported once and in order', async (t) => {
-  const { checks, committed, script } = scene()
-  for (const machine of script.world.machines) checks.turned(machine)
+  const { checks, committed, script } = fixture()
+  for (const machine of script.world.machines) checks.afterTurn(machine)
   t.strictSame(
     committed.map(({ index }) => index),
     committed.map((_, position) => position + 1),
@@ -90,15 +90,15 @@ t.test('a settled cluster passes, and each committed entry is reported once and 
 })
 
 t.test('1 two leaders of one term are detected', async (t) => {
-  const { checks, a, b } = scene()
-  leadFromNothing(b, raftOf(a).currentTerm)
-  t.throws(() => checks.turned(b), new RegExp(`^1: ${a.id} and ${b.id} lead term`))
+  const { checks, a, b } = fixture()
+  leadWithEmptyLog(b, raftOf(a).currentTerm)
+  t.throws(() => checks.afterTurn(b), new RegExp(`^1: ${a.id} and ${b.id} lead term`))
 })
 
 t.test('2 a leader that drops an entry of its own log is detected', async (t) => {
-  const { checks, a } = scene()
+  const { checks, a } = fixture()
   const { log, durability, role } = proposeAlone(a)
-  checks.turned(a)
+  checks.afterTurn(a)
   const last = log.window.pop()
   const before = log.window.at(-1)
   assert(last !== undefined && before !== undefined && role.kind === 'leader', 'it leads, with entries in memory')
@@ -106,11 +106,11 @@ t.test('2 a leader that drops an entry of its own log is detected', async (t) =>
   log.windowBytes -= role.uncommittedBytes
   role.uncommittedBytes = 0
   durability.unsynced.length = 0
-  t.throws(() => checks.turned(a), /^2: n\d leads term \d+ and drops entry \d+ of its own log/)
+  t.throws(() => checks.afterTurn(a), /^2: n\d leads term \d+ and drops entry \d+ of its own log/)
 })
 
 t.test('3 two different entries with the same index and term are detected', async (t) => {
-  const { checks, a, b, committed } = scene()
+  const { checks, a, b, committed } = fixture()
   const entry = committed[0]
   assert(entry !== undefined, 'there is an entry')
   const batch = { meta: null, hardState: null, truncateFrom: null, trimTo: null, installed: null, peers: null }
@@ -121,7 +121,7 @@ t.test('3 two different entries with the same index and term are detected', asyn
 })
 
 t.test('3 an entry after a gap, or after another term than on other disks, is detected', async (t) => {
-  const { checks, a, b, committed } = scene()
+  const { checks, a, b, committed } = fixture()
   const entry = committed.at(-1)
   assert(entry !== undefined, 'there is an entry')
   const batch = { meta: null, hardState: null, truncateFrom: null, trimTo: null, installed: null, peers: null }
@@ -136,7 +136,7 @@ t.test('3 an entry after a gap, or after another term than on other disks, is de
 })
 
 t.test('3 an entry whose predecessors were replaced by a snapshot needs none', async (t) => {
-  const { checks, b, committed } = scene()
+  const { checks, b, committed } = fixture()
   const entry = committed.at(-1)
   assert(entry !== undefined, 'there is an entry')
   startAt(raftOf(b).log, entry.index)
@@ -145,49 +145,49 @@ t.test('3 an entry whose predecessors were replaced by a snapshot needs none', a
 })
 
 t.test('4 a leader that lacks a committed entry is detected', async (t) => {
-  const { checks, a, b } = scene()
-  leadFromNothing(b, raftOf(a).currentTerm + 1)
-  t.throws(() => checks.turned(b), new RegExp(`^4: ${b.id} leads term \\d+ without committed entry`))
+  const { checks, a, b } = fixture()
+  leadWithEmptyLog(b, raftOf(a).currentTerm + 1)
+  t.throws(() => checks.afterTurn(b), new RegExp(`^4: ${b.id} leads term \\d+ without committed entry`))
 })
 
 t.test('5 an entry that is applied but not in the log is detected', async (t) => {
-  const { script, a } = scene()
+  const { script, a } = fixture()
   const raft = raftOf(a)
   const fresh = new RaftChecks(script.world.machines, () => {})
   a.disk = freshDisk()
   raft.log.window.splice(0)
   raft.log.windowBytes = 0
-  t.throws(() => fresh.turned(a), /^5: n\d applied entry 1, which it does not have/)
+  t.throws(() => fresh.afterTurn(a), /^5: n\d applied entry 1, which it does not have/)
 })
 
 t.test('5 an entry that is applied before its predecessor is detected', async (t) => {
-  const { script, a } = scene()
+  const { script, a } = fixture()
   const fresh = new RaftChecks(script.world.machines, () => {})
   Object.assign(raftOf(a).log, { start: { index: asIndex(1), term: raftOf(a).currentTerm } })
   raftOf(a).log.spans.splice(0, 1, { term: raftOf(a).currentTerm, firstIndex: asIndex(2) })
   raftOf(a).log.window.splice(0)
   raftOf(a).log.windowBytes = 0
   updateMembers(raftOf(a))
-  t.throws(() => fresh.turned(a), /^5: n\d applied entry 2 with a gap/)
+  t.throws(() => fresh.afterTurn(a), /^5: n\d applied entry 2 with a gap/)
 })
 
 t.test('6 an entry that is committed on a minority of disks is detected', async (t) => {
-  const { checks, a } = scene()
+  const { checks, a } = fixture()
   const raft = proposeAlone(a)
-  checks.turned(a)
+  checks.afterTurn(a)
   raft.commitIndex = raft.log.lastIndex
   if (raft.role.kind === 'leader') raft.role.uncommittedBytes = 0
-  t.throws(() => checks.turned(a), /^6: entry \d+ is committed on 0 disks/)
+  t.throws(() => checks.afterTurn(a), /^6: entry \d+ is committed on 0 disks/)
 })
 
 t.test(
   'H28, 6 an acknowledgment is accepted only from the current disk, and only while that disk is a voter',
   async (t) => {
-    const { script, checks, a, b, c } = scene()
+    const { script, checks, a, b, c } = fixture()
     for (const other of [b, c]) script.world.network.cut(other.id, a.id)
     const raft = proposeAlone(a)
-    script.pass(100)
-    checks.turned(a)
+    script.advance(100)
+    checks.afterTurn(a)
     const message: Message = {
       kind: 'appendAccepted',
       term: raft.currentTerm,
@@ -195,157 +195,157 @@ t.test(
       matchIndex: raft.log.lastIndex,
     }
     t.throws(
-      says(b, a.id, checks, message, { disk: asDiskId('another'), since: asIndex(0) }),
+      sends(b, a.id, checks, message, { disk: asDiskId('another'), since: asIndex(0) }),
       /^H28: n\d speaks as another/,
     )
     const { meta } = b.disk.durable()
     assert(meta !== null, 'it has a name')
     Object.assign(meta, { voterSince: null })
-    t.throws(says(b, a.id, checks, message), /^H28: n\d speaks as \S+, its disk is \S+, counted: null/)
+    t.throws(sends(b, a.id, checks, message), /^H28: n\d speaks as \S+, its disk is \S+, counted: null/)
     const vote: Message = { kind: 'requestVoteResponse', term: raft.currentTerm, granted: true }
-    t.throws(says(b, a.id, checks, vote, null), /^H28: n\d votes in term \d+, but does not count/)
+    t.throws(sends(b, a.id, checks, vote, null), /^H28: n\d votes in term \d+, but does not count/)
     checks.sent(b, a.id, { voter: null, message })
     t.equal(b.disk.durable().lastIndex, raft.log.lastIndex, 'it has the entry all the same')
     c.disk = freshDisk()
     raft.commitIndex = raft.log.lastIndex
     if (raft.role.kind === 'leader') raft.role.uncommittedBytes = 0
-    t.throws(() => checks.turned(a), /^6: entry \d+ is committed on 1 disks/)
+    t.throws(() => checks.afterTurn(a), /^6: entry \d+ is committed on 1 disks/)
   },
 )
 
 t.test('7 an entry that replaces a committed one is detected', async (t) => {
-  const { script, b, a } = scene()
+  const { script, b, a } = fixture()
   const fresh = new RaftChecks(script.world.machines, () => {})
-  fresh.turned(a)
+  fresh.afterTurn(a)
   const { window } = raftOf(b).log
   const last = window.at(-1)
   assert(last !== undefined, 'it has the last entry in memory')
   window[window.length - 1] = { ...last, payload: last.payload.map((byte) => byte ^ 1) }
-  t.throws(() => fresh.turned(b), new RegExp(`^7: committed entry ${last.index} is another at ${b.id}`))
+  t.throws(() => fresh.afterTurn(b), new RegExp(`^7: committed entry ${last.index} is another at ${b.id}`))
 })
 
 t.test('8 an entry of an earlier term that is committed by counting is detected', async (t) => {
-  const { checks, a } = scene()
+  const { checks, a } = fixture()
   const raft = proposeAlone(a)
   raft.currentTerm = asTerm(raft.currentTerm + 1)
   raft.commitIndex = raft.log.lastIndex
   if (raft.role.kind === 'leader') raft.role.uncommittedBytes = 0
-  t.throws(() => checks.turned(a), /^8: n\d commits entry \d+ of an earlier term by counting/)
+  t.throws(() => checks.afterTurn(a), /^8: n\d commits entry \d+ of an earlier term by counting/)
 })
 
 t.test('9 a commit index that decreases is detected', async (t) => {
-  const { checks, b } = scene()
+  const { checks, b } = fixture()
   const raft = raftOf(b)
   raft.commitIndex = asIndex(raft.commitIndex - 1)
   raft.appliedIndex = raft.commitIndex
-  t.throws(() => checks.turned(b), /^9: the commit index of n\d went back/)
+  t.throws(() => checks.afterTurn(b), /^9: the commit index of n\d went back/)
 })
 
 t.test('9 a member that restarts with a lower term than it has sent is detected', async (t) => {
-  const { script, a } = scene()
+  const { script, a } = fixture()
   const fresh = new RaftChecks(script.world.machines, () => {})
   const { currentTerm } = raftOf(a)
   const later = asTerm(currentTerm + 1)
-  fresh.sent(a, a.id, { voter: nameOf(a), message: { kind: 'requestVoteResponse', term: currentTerm, granted: false } })
-  fresh.turned(a)
+  fresh.sent(a, a.id, { voter: proofOf(a), message: { kind: 'requestVoteResponse', term: currentTerm, granted: false } })
+  fresh.afterTurn(a)
   const stored = a.disk.durable().hardState
   Object.assign(stored, { currentTerm: later })
   fresh.processEnded(a)
-  fresh.sent(a, a.id, { voter: nameOf(a), message: { kind: 'requestVoteResponse', term: later, granted: false } })
-  t.throws(() => fresh.turned(a), /^9: the term of n\d went back/)
+  fresh.sent(a, a.id, { voter: proofOf(a), message: { kind: 'requestVoteResponse', term: later, granted: false } })
+  t.throws(() => fresh.afterTurn(a), /^9: the term of n\d went back/)
 })
 
 t.test('10 two votes in one term are detected', async (t) => {
-  const { checks, a, b, c } = scene()
+  const { checks, a, b, c } = fixture()
   const { currentTerm: term, votedFor } = raftOf(b).votedFor === null ? raftOf(c) : raftOf(b)
   const voter = raftOf(b).votedFor === null ? c : b
   const other = voter === b ? c : b
   t.equal(votedFor, a.id)
-  checks.sent(voter, a.id, { voter: nameOf(voter), message: { kind: 'requestVoteResponse', term, granted: true } })
-  const again = says(voter, other.id, checks, { kind: 'requestVoteResponse', term, granted: true })
+  checks.sent(voter, a.id, { voter: proofOf(voter), message: { kind: 'requestVoteResponse', term, granted: true } })
+  const again = sends(voter, other.id, checks, { kind: 'requestVoteResponse', term, granted: true })
   t.throws(again, /^10: n\d votes in term \d+ for n\d and for n\d/)
 })
 
 t.test('11 a vote that is sent but not stored is detected', async (t) => {
-  const { checks, b, c } = scene()
+  const { checks, b, c } = fixture()
   const term = raftOf(b).currentTerm
-  const vote = says(b, c.id, checks, { kind: 'requestVoteResponse', term, granted: true })
+  const vote = sends(b, c.id, checks, { kind: 'requestVoteResponse', term, granted: true })
   t.throws(vote, /^11: n\d votes in term \d+ without having stored it/)
 })
 
 t.test('11 a message in a term that is not stored is detected, unless it is about a pre-vote', async (t) => {
-  const { checks, b, c } = scene()
+  const { checks, b, c } = fixture()
   const term = asTerm(raftOf(b).currentTerm + 1)
-  checks.sent(b, c.id, { voter: nameOf(b), message: { kind: 'preVoteResponse', term, preVoteRound: 1, granted: true } })
-  const word = says(b, c.id, checks, { kind: 'requestVoteResponse', term, granted: false })
+  checks.sent(b, c.id, { voter: proofOf(b), message: { kind: 'preVoteResponse', term, preVoteRound: 1, granted: true } })
+  const word = sends(b, c.id, checks, { kind: 'requestVoteResponse', term, granted: false })
   t.throws(word, /^11: n\d speaks in a term it has not stored/)
 })
 
 t.test('11 an acknowledgment of an entry that is not on disk is detected', async (t) => {
-  const { checks, a, b } = scene()
+  const { checks, a, b } = fixture()
   const { currentTerm: term, log } = raftOf(b)
   checks.sent(b, a.id, {
-    voter: nameOf(b),
+    voter: proofOf(b),
     message: { kind: 'appendAccepted', term, round: 1, matchIndex: log.lastIndex },
   })
   const matchIndex = asIndex(log.lastIndex + 1)
-  const lie = says(b, a.id, checks, { kind: 'appendAccepted', term, round: 1, matchIndex })
+  const lie = sends(b, a.id, checks, { kind: 'appendAccepted', term, round: 1, matchIndex })
   t.throws(lie, /^11: n\d acknowledges entry \d+, which is not on its disk/)
 })
 
 t.test('11 an acknowledgment of an entry that differs from the one on disk is detected', async (t) => {
-  const { checks, a, b } = scene()
+  const { checks, a, b } = fixture()
   const { currentTerm: term, log } = raftOf(b)
   log.spans.push({ term: asTerm(term + 1), firstIndex: log.lastIndex })
-  const lie = says(b, a.id, checks, { kind: 'appendAccepted', term, round: 1, matchIndex: log.lastIndex })
+  const lie = sends(b, a.id, checks, { kind: 'appendAccepted', term, round: 1, matchIndex: log.lastIndex })
   t.throws(lie, /^11: n\d acknowledges another entry/)
 })
 
 t.test('14 an entry that an older leader commits and a later one lacks is detected', async (t) => {
-  const { script, checks, a, b, c } = scene()
+  const { script, checks, a, b, c } = fixture()
   // The followers receive and store the leader's entries, but their responses do not reach it.
   for (const other of [b, c]) script.world.network.cut(other.id, a.id)
   proposeAlone(a)
-  script.pass(100)
+  script.advance(100)
   const raft = raftOf(a)
-  checks.turned(a)
-  leadFromNothing(c, raft.currentTerm + 1)
+  checks.afterTurn(a)
+  leadWithEmptyLog(c, raft.currentTerm + 1)
   raft.commitIndex = raft.log.lastIndex
   if (raft.role.kind === 'leader') raft.role.uncommittedBytes = 0
-  t.throws(() => checks.turned(a), /^14: n\d commits entry \d+ in term \d+, n\d leads \d+ without it/)
+  t.throws(() => checks.afterTurn(a), /^14: n\d commits entry \d+ in term \d+, n\d leads \d+ without it/)
 })
 
 t.test('17 an entry that counts as durable but is not on disk is detected', async (t) => {
-  const { checks, b } = scene()
+  const { checks, b } = fixture()
   b.disk = freshDisk()
-  t.throws(() => checks.turned(b), /^17: n\d lost entry \d+/)
+  t.throws(() => checks.afterTurn(b), /^17: n\d lost entry \d+/)
 })
 
 t.test('17 a log tail or a term that is missing from the disk is detected', async (t) => {
-  const tail = scene()
+  const tail = fixture()
   const { log, durability } = raftOf(tail.b)
   const last = log.window.at(-1)
   assert(last !== undefined, 'it has the last entry in memory')
   append(log, [{ ...last, index: asIndex(last.index + 1) }])
   durability.unsynced.push({ firstIndex: log.lastIndex, writeNumber: asWriteNumber(durability.lastWrite + 1) })
-  t.throws(() => tail.checks.turned(tail.b), /^17: the disk of n\d ends at \d+, its log at \d+/)
+  t.throws(() => tail.checks.afterTurn(tail.b), /^17: the disk of n\d ends at \d+, its log at \d+/)
 
-  const { checks, b } = scene()
+  const { checks, b } = fixture()
   const raft = raftOf(b)
   raft.currentTerm = asTerm(raft.currentTerm + 1)
-  t.throws(() => checks.turned(b), /^17: the disk of n\d is in another term/)
+  t.throws(() => checks.afterTurn(b), /^17: the disk of n\d is in another term/)
 })
 
 t.test('17 a vote that is missing from the disk is detected', async (t) => {
-  const { checks, b } = scene()
+  const { checks, b } = fixture()
   const raft = raftOf(b)
   raft.votedFor = b.id
-  t.throws(() => checks.turned(b), /^17: the disk of n\d has another vote/)
+  t.throws(() => checks.afterTurn(b), /^17: the disk of n\d has another vote/)
 })
 
 t.test('12, 13, 15 the state of every member is checked after each of its turns', async (t) => {
-  const { checks, b } = scene()
+  const { checks, b } = fixture()
   const raft = raftOf(b)
   raft.durability.durableIndex = asIndex(raft.log.lastIndex + 1)
-  t.throws(() => checks.turned(b), /only entries of the log are durable/)
+  t.throws(() => checks.afterTurn(b), /only entries of the log are durable/)
 })

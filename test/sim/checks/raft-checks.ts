@@ -6,7 +6,7 @@ import { assert } from '../../../src/base/assert.ts'
 import { asIndex } from '../../../src/base/ids.ts'
 import type { DiskId, Index, NodeId, Term } from '../../../src/base/ids.ts'
 import type { Entry } from '../../../src/raft/entry.ts'
-import { checkBesideLog } from '../../../src/raft/invariants.ts'
+import { checkStateExceptLog } from '../../../src/raft/invariants.ts'
 import { lastTerm, termAt } from '../../../src/raft/log.ts'
 import type { RaftState } from '../../../src/raft/state.ts'
 import type { LogBatch } from '../../../src/storage/log-store.ts'
@@ -14,7 +14,7 @@ import type { DurableDisk } from '../../../src/testing/memory-disk.ts'
 import type { Machine } from '../machines/machine.ts'
 import { EntryMap } from './entry-map.ts'
 import { DiskPromises } from './disk-promises.ts'
-import type { Spoken } from './disk-promises.ts'
+import type { SentMessage } from './disk-promises.ts'
 import { VoterDisks, entryOf } from './voter-disks.ts'
 import { LogChecks } from './log-checks.ts'
 import { isSameBytes, isSameData } from './same-data.ts'
@@ -25,7 +25,7 @@ interface SeenEntry {
 }
 
 /** A member's state at its last check. It is discarded when the member's process ends. */
-interface Seen {
+interface MemberState {
   readonly raft: RaftState
   readonly log: LogChecks
   commitIndex: Index
@@ -46,8 +46,8 @@ export class RaftChecks {
   readonly #entries = new EntryMap<SeenEntry>()
   /** The committed log, starting at index 1. Its entries must never change (7). */
   readonly #committed: Entry[] = []
-  readonly #seen = new Map<NodeId, Seen>()
-  readonly #currentDisk = new VoterDisks()
+  readonly #seen = new Map<NodeId, MemberState>()
+  readonly #voterDisks = new VoterDisks()
 
   /** `committed` is called once for every entry, in order, when the first member has applied it. */
   constructor(machines: readonly Machine[], committed: (entry: Entry) => void) {
@@ -66,7 +66,7 @@ export class RaftChecks {
 
   /** Whether the machine has the disk that the committed configuration names for it. */
   hasVoterDisk(machine: Machine): boolean {
-    return this.#currentDisk.isCommitted(machine)
+    return this.#voterDisks.isCommitted(machine)
   }
 
   /** 3 (log matching): on every disk, the same index and term mean the same entry and the same prefix. */
@@ -87,20 +87,20 @@ export class RaftChecks {
     }
   }
 
-  sent(from: Machine, to: NodeId, spoken: Spoken): void {
-    this.promises.sent(from, to, spoken)
+  sent(from: Machine, to: NodeId, sent: SentMessage): void {
+    this.promises.sent(from, to, sent)
   }
 
-  turned(machine: Machine): void {
+  afterTurn(machine: Machine): void {
     const replica = machine.node?.replica
     if (replica === null || replica === undefined) return
     const { raft } = replica.core
     const seen = this.#seenOf(machine, raft)
-    checkBesideLog(raft)
+    checkStateExceptLog(raft)
     seen.log.check(raft.log)
     const ledBefore = seen.role === 'leader' && seen.term === raft.currentTerm
     if (ledBefore) checkAppendOnly(machine, raft, seen)
-    if (ledBefore) this.#currentDisk.checkAppended(machine, raft, seen.lastIndex)
+    if (ledBefore) this.#voterDisks.checkAppended(machine, raft, seen.lastIndex)
     this.#checkLeader(machine, raft, seen)
     this.#checkCommit(machine, raft, seen, ledBefore)
     seen.lastIndex = raft.log.lastIndex
@@ -116,21 +116,21 @@ export class RaftChecks {
     this.#seen.delete(machine.id)
   }
 
-  #seenOf(machine: Machine, raft: RaftState): Seen {
+  #seenOf(machine: Machine, raft: RaftState): MemberState {
     const known = this.#seen.get(machine.id)
     if (known?.raft === raft) return known
     // 9: a restarted process must not fall below the term that its disk has sent. Entries before its checkpoint were
     // applied by an earlier process.
     const begin = raft.log.start.index
-    const term = this.promises.termSaid(machine.disk.durable().meta?.diskId ?? null)
+    const term = this.promises.highestTermSent(machine.disk.durable().meta?.diskId ?? null)
     const end = { lastIndex: raft.log.lastIndex, lastTerm: lastTerm(raft.log) }
     const log = new LogChecks()
-    const fresh: Seen = { raft, log, commitIndex: begin, appliedIndex: begin, role: 'follower', term, ...end }
+    const fresh: MemberState = { raft, log, commitIndex: begin, appliedIndex: begin, role: 'follower', term, ...end }
     this.#seen.set(machine.id, fresh)
     return fresh
   }
 
-  #checkLeader(machine: Machine, raft: RaftState, seen: Seen): void {
+  #checkLeader(machine: Machine, raft: RaftState, seen: MemberState): void {
     const { currentTerm, role } = raft
     assert(currentTerm >= seen.term, () => `9: the term of ${machine.id} went back`)
     if (role.kind === 'leader' && (seen.role !== 'leader' || seen.term !== currentTerm)) {
@@ -146,7 +146,7 @@ export class RaftChecks {
   }
 
   /** 6, 8: a leader commits only an entry of its own term that is on a majority of disks. */
-  #checkCommit(machine: Machine, raft: RaftState, seen: Seen, ledBefore: boolean): void {
+  #checkCommit(machine: Machine, raft: RaftState, seen: MemberState, ledBefore: boolean): void {
     const { commitIndex } = raft
     assert(commitIndex >= seen.commitIndex, () => `9: the commit index of ${machine.id} went back`)
     // A commit index that a new leader learned as a follower in the same turn was decided by the previous leader.
@@ -160,7 +160,7 @@ export class RaftChecks {
       // The leader may have changed the membership in this turn, before or after the commit, so try both
       // configurations.
       const counted = [...new Set([raft.log.lastIndex, Math.max(commitIndex, seen.lastIndex)])].map((end) => {
-        const voters = this.#currentDisk.for(machine, raft, end)
+        const voters = this.#voterDisks.for(machine, raft, end)
         return {
           of: voters.size,
           on: this.#machines.filter((holder) => this.#holds(holder, voters.get(holder.id), raft)).length,
@@ -201,7 +201,7 @@ export class RaftChecks {
   /**
    * 5, 7: every member applies the same entries. An entry is reported as committed when the first member applies it.
    */
-  #checkApplied(machine: Machine, raft: RaftState, seen: Seen): void {
+  #checkApplied(machine: Machine, raft: RaftState, seen: MemberState): void {
     // Entries covered by a snapshot are skipped here. compaction-checks.ts and replicas.ts compare the states.
     if (raft.log.start.index > seen.appliedIndex) seen.appliedIndex = raft.log.start.index
     for (let index = asIndex(seen.appliedIndex + 1); index <= raft.appliedIndex; index = asIndex(index + 1)) {
@@ -211,7 +211,7 @@ export class RaftChecks {
       if (committed === undefined) {
         assert(index === this.#committed.length + 1, () => `5: ${machine.id} applied entry ${index} with a gap`)
         this.#committed.push(entry)
-        this.#currentDisk.committed(entry)
+        this.#voterDisks.committed(entry)
         this.#committedSink(entry)
       } else {
         assert(isSame(committed, entry), () => `7: committed entry ${index} is another at ${machine.id}`)
@@ -231,7 +231,7 @@ function termOnDisk(disk: DurableDisk, index: Index): Term | null {
 }
 
 /** 2: a leader never removes entries from its own log during its term. */
-function checkAppendOnly({ id }: Machine, { log, currentTerm }: RaftState, seen: Seen): void {
+function checkAppendOnly({ id }: Machine, { log, currentTerm }: RaftState, seen: MemberState): void {
   const isKept = seen.lastIndex < log.start.index || termAt(log, seen.lastIndex) === seen.lastTerm
   assert(isKept, () => `2: ${id} leads term ${currentTerm} and drops entry ${seen.lastIndex} of its own log`)
 }
@@ -241,7 +241,7 @@ function checkAppendOnly({ id }: Machine, { log, currentTerm }: RaftState, seen:
  */
 function checkMemoryIsDisk(machine: Machine, { durability, log, currentTerm, votedFor }: RaftState): void {
   const disk = machine.disk.durable()
-  const { durableIndex, underWay } = durability
+  const { durableIndex, inFlight: underWay } = durability
   const stored = disk.entryAt(durableIndex)?.term ?? null
   // Until a snapshot is installed, the disk has the old log.
   const isBefore = durableIndex < log.start.index || durableIndex < disk.firstIndex

@@ -8,7 +8,7 @@ type RequestName = Pick<Grant, 'session' | 'requestId'>
 /**
  * Splits a multi-lock outcome into one outcome per lock, so that the other checks can treat each as an ordinary grant.
  */
-export function lockByLock({ to, result }: Outcome): readonly Outcome[] {
+export function splitByLock({ to, result }: Outcome): readonly Outcome[] {
   if (result.kind === 'releasedAll') return result.released.map((each) => ({ to, result: each }))
   const others = result.kind === 'granted' ? (result.others ?? []) : []
   return [result, ...others].map((each) => ({ to, result: each }))
@@ -24,11 +24,11 @@ export function isPartOf(grant: RequestName, { session, requestId }: RequestName
  */
 export function checkAllOrNone({ state, index }: AppliedEntry, grants: ReadonlyMap<Token, Grant>): void {
   for (const { holder } of state.locks.values()) {
-    if (holder === null || holder.token === null || holder.terms.others === null) continue
+    if (holder === null || holder.token === null || holder.options.others === null) continue
     const first = grants.get(holder.token)
     if (first?.index !== index) continue
     const parts = [...grants.values()].filter((grant) => grant.index === index && isPartOf(grant, first))
-    for (const name of holder.terms.others) {
+    for (const name of holder.options.others) {
       assert(
         parts.some(({ lock }) => lock === name),
         () => `H56: request ${holder.id} got ${first.lock} without ${name}`,

@@ -18,7 +18,7 @@ const aheadMs = 2000
 const silentMsMax = 1500
 
 /** The state of a leading machine: when its leadership began, and its cluster time at the last check. */
-interface Led {
+interface Leadership {
   readonly raft: RaftState
   readonly term: number
   readonly since: number
@@ -28,9 +28,9 @@ interface Led {
 export class TimeChecks {
   readonly #now: () => number
   readonly #isGood: boolean
-  readonly #led = new Map<NodeId, Led>()
+  readonly #leaderships = new Map<NodeId, Leadership>()
   /** For each entry, the minimum of (timestamp - real time) over the log up to that entry. */
-  readonly #lead = new EntryMap<number>()
+  readonly #minOffsets = new EntryMap<number>()
 
   /** `isGood`: clock drift is within its bound, so cluster time can be compared with real time. */
   constructor(now: () => number, isGood: boolean) {
@@ -39,19 +39,19 @@ export class TimeChecks {
   }
 
   /** Called after each event loop turn of a machine. */
-  turned(machine: Machine, raft: RaftState): void {
+  afterTurn(machine: Machine, raft: RaftState): void {
     const { role } = raft
     if (role.kind !== 'leader' || machine.process === null) {
-      this.#led.delete(machine.id)
+      this.#leaderships.delete(machine.id)
       return
     }
     this.#noteEntries(machine.id, raft)
     const { process } = machine
-    const known = this.#led.get(machine.id)
+    const known = this.#leaderships.get(machine.id)
     const clock = role.clock.time
     if (known?.raft !== raft || known.term !== raft.currentTerm) {
       const since = process.now()
-      this.#led.set(machine.id, { raft, term: raft.currentTerm, since, clock })
+      this.#leaderships.set(machine.id, { raft, term: raft.currentTerm, since, clock })
       return
     }
     const advancedMs = clock - known.clock
@@ -82,7 +82,7 @@ export class TimeChecks {
     let least: number | undefined
     for (; position > 0; position--) {
       const before = window[position - 1]
-      least = before === undefined ? undefined : this.#lead.get(before)
+      least = before === undefined ? undefined : this.#minOffsets.get(before)
       if (least !== undefined) break
     }
     for (; position < window.length; position++) {
@@ -94,7 +94,7 @@ export class TimeChecks {
         () => `S5: ${id} makes cluster time run ${lead - (least ?? 0)} ms fast`,
       )
       least = Math.min(lead, least ?? Infinity)
-      this.#lead.set(entry, least)
+      this.#minOffsets.set(entry, least)
     }
   }
 }

@@ -10,7 +10,7 @@ import { VoterDisks } from './voter-disks.ts'
  * the check.
  */
 function shrunkTo(counts: readonly number[], isTakingOver = false): () => void {
-  const script = new Script({ members: 5 }).found()
+  const script = new Script({ members: 5 }).bootstrap()
   const { leader } = script
   const { raft } = script.replicaOf(leader).core
   const {

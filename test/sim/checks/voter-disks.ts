@@ -25,7 +25,7 @@ export class VoterDisks {
    * accepted again still has the record from its first time as a voter, which does not count.
    */
   isCommitted(machine: Machine): boolean {
-    const named = membersAfter(this.#changes, foundersAt(machine)).find(({ id }) => id === machine.id)
+    const named = membersAfter(this.#changes, initialMembersAt(machine)).find(({ id }) => id === machine.id)
     const naming = namingIn({ entries: this.#changes }, machine.id)
     const { meta, start } = machine.disk.durable()
     if (meta === null || meta.diskId !== named?.diskId) return false
@@ -34,7 +34,7 @@ export class VoterDisks {
 
   /** Returns each voter's disk according to the leader's log up to index `end`. */
   for(machine: Machine, raft: RaftState, end: number): ReadonlyMap<NodeId, DiskId> {
-    const voters = votersAfter(this.#changesUpTo(machine, raft, end), foundersAt(machine))
+    const voters = votersAfter(this.#changesUpTo(machine, raft, end), initialMembersAt(machine))
     return new Map(voters.map(({ id, diskId }) => [id, diskId]))
   }
 
@@ -71,7 +71,7 @@ function isChange({ note }: Entry): boolean {
   return note?.kind === 'memberReplaced' || note?.kind === 'membersChanged'
 }
 
-function foundersAt({ node }: Machine): Configuration {
+function initialMembersAt({ node }: Machine): Configuration {
   return (node?.founding?.members ?? []).map((founder) => ({ address: null, isLearner: false, ...founder }))
 }
 

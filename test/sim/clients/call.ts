@@ -11,11 +11,11 @@ import type { Actor } from '../../../src/lockfsm/state/command.ts'
 import type { HistoryRecorder } from '../../linearizability/recorder.ts'
 import type { EventSchedule } from '../scenario/events.ts'
 import type { LockChecks } from '../checks/lock-checks.ts'
-import type { ClientStyle } from '../scenario/scenario.ts'
-import type { IntruderParts } from './intruder.ts'
+import type { ClientBehavior } from '../scenario/scenario.ts'
+import type { IntruderDeps } from './intruder.ts'
 
 /** State that all clients of a simulation share. */
-export interface SharedFacts {
+export interface SharedClientState {
   /** The highest log index that any client has seen in a response. */
   ackedIndex: number
   operations: number
@@ -32,11 +32,11 @@ export interface SharedFacts {
 }
 
 /** A client's preferred node. */
-export interface Home {
+export interface PreferredNode {
   node: NodeId
 }
 
-export interface ClientParts extends Pick<IntruderParts, 'leaderTable'> {
+export interface ClientDeps extends Pick<IntruderDeps, 'leaderTable'> {
   readonly name: string
   /** Undefined for a client without an identity. */
   readonly actor: Actor | undefined
@@ -47,25 +47,25 @@ export interface ClientParts extends Pick<IntruderParts, 'leaderTable'> {
   readonly checks: LockChecks
   readonly nodes: readonly NodeId[]
   readonly locks: readonly LockName[]
-  readonly style: ClientStyle
+  readonly style: ClientBehavior
   /**
    * The rate of the client's clock relative to virtual time; null if drift is unbounded, in which case S5 is not
    * checked.
    */
   readonly clockRate: number | null
-  readonly shared: SharedFacts
+  readonly shared: SharedClientState
   readonly history: HistoryRecorder
   /**
    * Checks a response's validity guarantee, now and when it ends. Returns the virtual time until which the client
    * relies on it.
    */
-  assured(promise: { token: Token | null; session: SessionId | null; sentAt: number; validForMs: number }): number
+  trackGuarantee(promise: { token: Token | null; session: SessionId | null; sentAt: number; validForMs: number }): number
 }
 
-export interface CallParts {
+export interface CallOptions {
   readonly build: Parameters<Frontend['send']>[1]['build']
   readonly waitMs: number
-  readonly patienceMs: number
+  readonly timeoutMs: number
   /** Defaults to the preferred node or a random one. */
   readonly node?: NodeId
 }
@@ -75,26 +75,26 @@ export class Caller {
   readonly #random: Random
   readonly #frontend: Frontend
   readonly #nodes: readonly NodeId[]
-  readonly #shared: SharedFacts
-  readonly #home: Home
+  readonly #shared: SharedClientState
+  readonly #home: PreferredNode
   readonly #actor: Actor | undefined
 
-  constructor(parts: {
+  constructor(deps: {
     timeline: Timeline
     random: Random
     frontend: Frontend
     nodes: readonly NodeId[]
-    shared: SharedFacts
-    home: Home
+    shared: SharedClientState
+    home: PreferredNode
     actor: Actor | undefined
   }) {
-    this.#timeline = parts.timeline
-    this.#random = parts.random
-    this.#frontend = parts.frontend
-    this.#nodes = parts.nodes
-    this.#shared = parts.shared
-    this.#home = parts.home
-    this.#actor = parts.actor
+    this.#timeline = deps.timeline
+    this.#random = deps.random
+    this.#frontend = deps.frontend
+    this.#nodes = deps.nodes
+    this.#shared = deps.shared
+    this.#home = deps.home
+    this.#actor = deps.actor
   }
 
   /** Picks the node for the next call: the preferred one or a random one. */
@@ -102,13 +102,13 @@ export class Caller {
     return this.#random.chance(0.5) ? this.#home.node : this.#random.pick(this.#nodes)
   }
 
-  *call({ build, waitMs, patienceMs, node = this.pickNode() }: CallParts): Task<Reply> {
+  *call({ build, waitMs, timeoutMs, node = this.pickNode() }: CallOptions): Task<Reply> {
     const shared = this.#shared
     shared.operations++
     const after = shared.ackedIndex
     const reply = yield* wait<Reply>((settle) => {
       const exchange = this.#frontend.send(node, { build, by: this.#actor, waitMs, reply: settle })
-      this.#timeline.after(patienceMs, () => {
+      this.#timeline.after(timeoutMs, () => {
         exchange.hangUp()
         settle({ kind: 'broken' })
       })

@@ -6,13 +6,13 @@ import { assert } from '../../../src/base/assert.ts'
 import type { ClusterTime, NodeId } from '../../../src/base/ids.ts'
 import type { Action, Actor } from '../../../src/lockfsm/state/command.ts'
 import type { LockState, Request } from '../../../src/lockfsm/state/state.ts'
-import { defaultTerms } from '../../../src/lockfsm/state/terms.ts'
+import { defaultLockOptions } from '../../../src/lockfsm/state/terms.ts'
 import type { FinalResult } from '../../../src/node/commands/submission.ts'
 import { intruders } from '../checks/owners.ts'
 import type { Random } from '../engine/random.ts'
 import type { Frontend } from '../machines/frontend.ts'
 
-export interface IntruderParts {
+export interface IntruderDeps {
   readonly random: Random
   readonly frontend: Frontend
   readonly nodes: readonly NodeId[]
@@ -20,9 +20,9 @@ export interface IntruderParts {
   readonly leaderTable: () => LockState | null
 }
 
-export function intrude({ random, frontend, nodes, leaderTable }: IntruderParts): void {
+export function intrude({ random, frontend, nodes, leaderTable }: IntruderDeps): void {
   const state = leaderTable()
-  const victims = state === null ? [] : ownedForGood(state)
+  const victims = state === null ? [] : ownedRequests(state)
   if (state === null || victims.length === 0) return
   const action = random.pick(attacksOn(random.pick(victims), state.time))
   // Cancel anonymously, because a named identity's cancellation of an ended request would leave a tombstone.
@@ -41,22 +41,22 @@ export function intrude({ random, frontend, nodes, leaderTable }: IntruderParts)
  * Lists the requests that always have an owner. A waiter without a session is excluded: it may end and be retried
  * through a node that does not support owners yet.
  */
-function ownedForGood({ sessions, sessionless }: LockState): readonly Request[] {
+function ownedRequests({ sessions, sessionless }: LockState): readonly Request[] {
   const inSessions = [...sessions.values()].flatMap(({ identity, requests }) =>
     identity === null ? [] : [...requests.values()],
   )
-  const grants = [...sessionless.values()].filter(({ token, terms }) => token !== null && terms.identity !== null)
+  const grants = [...sessionless.values()].filter(({ token, options }) => token !== null && options.identity !== null)
   return [...inSessions, ...grants].sort((a, b) => a.sequence - b.sequence)
 }
 
 function attacksOn(victim: Request, submittedAt: ClusterTime): readonly Action[] {
-  const { id: requestId, token, askedTtlMs: ttlMs, terms } = victim
+  const { id: requestId, token, askedTtlMs: ttlMs, options } = victim
   const [lock, session] = [victim.lock.name, victim.session?.id ?? null]
   const call = { waitMs: 0, pollMs: 0, owner: null, metadata: null, submittedAt }
   const attacks: Action[] = [
-    { kind: 'acquire', lock, session, requestId, ttlMs, ...call, ...defaultTerms },
+    { kind: 'acquire', lock, session, requestId, ttlMs, ...call, ...defaultLockOptions },
     { kind: 'cancelRequest', lock, session, requestId },
-    { kind: 'endWaits', identity: terms.identity ?? '' },
+    { kind: 'endWaits', identity: options.identity ?? '' },
   ]
   if (session !== null)
     attacks.push(

@@ -7,23 +7,23 @@ import type { Replica } from '../../../src/node/replica.ts'
 import { Mirror } from '../../lockfsm/mirror.ts'
 import { sleep } from '../engine/task.ts'
 import type { Task } from '../engine/task.ts'
-import type { ClientParts } from './call.ts'
+import type { ClientDeps } from './call.ts'
 
-type ObserverParts = Pick<ClientParts, 'timeline' | 'random' | 'frontend' | 'checks' | 'nodes' | 'shared'>
+type ObserverDeps = Pick<ClientDeps, 'timeline' | 'random' | 'frontend' | 'checks' | 'nodes' | 'shared'>
 
 export class Observer {
-  readonly #parts: ObserverParts
+  readonly #deps: ObserverDeps
   readonly #prefix: string
   readonly #mirror = new Mirror()
   #cursor: Cursor | null = null
 
-  constructor(parts: ObserverParts, prefix: string) {
-    this.#parts = parts
+  constructor(deps: ObserverDeps, prefix: string) {
+    this.#deps = deps
     this.#prefix = prefix
   }
 
   *run(): Task {
-    const { timeline, random, frontend, nodes, shared } = this.#parts
+    const { timeline, random, frontend, nodes, shared } = this.#deps
     while (!shared.closing) {
       const stay = { isOver: false, leave: (): void => {} }
       const evaluate = (replica: Replica): void => {
@@ -37,9 +37,9 @@ export class Observer {
   }
 
   #listen(replica: Replica): () => void {
-    const { timeline, random } = this.#parts
+    const { timeline, random } = this.#deps
     const after = this.#cursor
-    assert(after === null || replica.events.isPossible(after), 'C28: a member refuses the cursor of another')
+    assert(after === null || replica.events.isValidCursor(after), 'C28: a member refuses the cursor of another')
     let readsAt = 0
     return replica.events.listen(
       { selection: { prefix: this.#prefix }, after, withState: true },
@@ -58,7 +58,7 @@ export class Observer {
   }
 
   #take(page: Page, { lock }: Replica): void {
-    const { timeline, checks } = this.#parts
+    const { timeline, checks } = this.#deps
     for (const item of page) {
       const from = this.#cursor
       this.#cursor = item.cursor

@@ -6,9 +6,9 @@
 import { assert } from '../../../src/base/assert.ts'
 import { asRequestId } from '../../../src/base/ids.ts'
 import type { SessionId, Token } from '../../../src/base/ids.ts'
-import type { Revoked } from '../../../src/lockfsm/state/outcome.ts'
+import type { RevocationFields } from '../../../src/lockfsm/state/outcome.ts'
 import { Caller } from './call.ts'
-import type { ClientParts, Home } from './call.ts'
+import type { ClientDeps, PreferredNode } from './call.ts'
 import { isDefinitelyNotDone } from '../machines/frontend.ts'
 import type { Random } from '../engine/random.ts'
 import { sleep, start } from '../engine/task.ts'
@@ -21,9 +21,9 @@ export interface SessionHandle {
   until: number
   /** The virtual time until which the client relies on each lock; null if the session does not support revocation. */
   readonly locksUntil: Map<Token, number> | null
-  isOver: boolean
+  hasEnded: boolean
   /** When the client closed the session, or learned that it had ended. */
-  overAt: number
+  endedAt: number
   /** The session's own random source, so that its choices depend on its name only. */
   readonly random: Random
   readonly caller: Caller
@@ -32,22 +32,22 @@ export interface SessionHandle {
 /**
  * Records a grant in the session. Returns a function that gives the time until which the client relies on that grant.
  */
-export function countOn(session: SessionHandle, token: Token, until: number): () => number {
+export function trackGrant(session: SessionHandle, token: Token, until: number): () => number {
   session.until = Math.max(session.until, until)
   session.locksUntil?.set(token, until)
   return () => session.locksUntil?.get(token) ?? session.until
 }
 
 export class ClientSession {
-  readonly #parts: ClientParts
-  readonly #home: Home
+  readonly #deps: ClientDeps
+  readonly #home: PreferredNode
   #current: SessionHandle | null = null
   #isOpening = false
   #opened = 0
   #renewals = 0
 
-  constructor(parts: ClientParts, home: Home) {
-    this.#parts = parts
+  constructor(deps: ClientDeps, home: PreferredNode) {
+    this.#deps = deps
     this.#home = home
   }
 
@@ -67,22 +67,22 @@ export class ClientSession {
   }
 
   /** Records that the session has ended. If it was revoked, the client relies on its locks until their deadline. */
-  over(session: SessionHandle, { revoked }: Revoked = {}): void {
+  markEnded(session: SessionHandle, { revoked }: RevocationFields = {}): void {
     if (this.#current === session) this.#current = null
     if (revoked === true) return
-    session.isOver = true
-    session.overAt = Math.min(session.overAt, this.#parts.timeline.now)
+    session.hasEnded = true
+    session.endedAt = Math.min(session.endedAt, this.#deps.timeline.now)
   }
 
   /** Abandons the session as a dead client would: it is neither renewed nor closed. */
-  forget(): void {
+  abandon(): void {
     this.#current = null
   }
 
   *close(): Task {
     const session = this.#current
     if (session === null) return
-    this.over(session)
+    this.markEnded(session)
     const { id, caller } = session
     // TTLs are random, so one session in three is revoked instead of closed.
     const kind = session.ttlMs % 3 === 0 ? 'revokeSession' : 'closeSession'
@@ -90,23 +90,23 @@ export class ClientSession {
       const reply = yield* caller.call({
         build: () => ({ kind, session: id }),
         waitMs: 0,
-        patienceMs: 8000,
+        timeoutMs: 8000,
       })
       if (reply.kind !== 'outcome') continue
-      this.#parts.checks.promises.sessionClosed(id)
+      this.#deps.checks.guarantees.sessionClosed(id)
       return
     }
   }
 
   *#open(): Task<SessionHandle | null> {
-    const { timeline, checks, name, style } = this.#parts
-    const random = this.#parts.random.fork(`session ${++this.#opened}`)
-    const caller = new Caller({ ...this.#parts, random, home: this.#home })
+    const { timeline, checks, name, style } = this.#deps
+    const random = this.#deps.random.fork(`session ${++this.#opened}`)
+    const caller = new Caller({ ...this.#deps, random, home: this.#home })
     const requestId = asRequestId(`${name}-session-${this.#opened}-0000000000`)
     const ttlMs = random.whole(...style.ttlMs)
     const supportsRevoke = random.fork('revoke').chance(0.5)
     for (let attempt = 0; attempt < 4; attempt++) {
-      const mark = `${name} opens ${this.#opened}.${attempt}`
+      const tag = `${name} opens ${this.#opened}.${attempt}`
       const sentAt = timeline.now
       const reply = yield* caller.call({
         build: (submittedAt) => ({
@@ -114,41 +114,41 @@ export class ClientSession {
           supportsRevoke,
           requestId,
           ttlMs,
-          name: mark,
+          name: tag,
           metadata: null,
           submittedAt,
         }),
         waitMs: 0,
-        patienceMs: random.pick(style.patienceMs),
+        timeoutMs: random.pick(style.timeoutMs),
       })
-      if (isDefinitelyNotDone(reply)) checks.answers.definitelyNotDone(mark, reply.code)
+      if (isDefinitelyNotDone(reply)) checks.responses.definitelyNotDone(tag, reply.code)
       if (reply.kind !== 'outcome') continue
-      checks.answers.answered(mark, reply.result)
+      checks.responses.answered(tag, reply.result)
       if (reply.result.kind !== 'sessionOpened') return null
       const { session: id, validForMs } = reply.result
-      const until = this.#parts.assured({ token: null, session: id, sentAt, validForMs })
-      this.#parts.shared.lastSession = id
+      const until = this.#deps.trackGuarantee({ token: null, session: id, sentAt, validForMs })
+      this.#deps.shared.lastSession = id
       const locksUntil = supportsRevoke ? new Map<Token, number>() : null
-      return { id, ttlMs, until, locksUntil, isOver: false, overAt: Infinity, random, caller }
+      return { id, ttlMs, until, locksUntil, hasEnded: false, endedAt: Infinity, random, caller }
     }
     return null
   }
 
   /** Renews the session for as long as the client uses it. */
   *#renew(session: SessionHandle): Task {
-    const { timeline, style } = this.#parts
+    const { timeline, style } = this.#deps
     const { random } = session
     const isOurs = () => this.#current === session
     while (isOurs()) {
       yield* sleep(timeline, (session.ttlMs / 3) * random.between(0.5, 1.2))
       if (!isOurs()) return
-      if (random.chance(style.twin)) start(this.#renewOnce(session))
+      if (random.chance(style.duplicateChance)) start(this.#renewOnce(session))
       yield* this.#renewOnce(session)
     }
   }
 
   *#renewOnce(session: SessionHandle): Task {
-    const { timeline } = this.#parts
+    const { timeline } = this.#deps
     const { random, caller } = session
     yield* sleep(timeline, random.between(0, 100))
     // A unique TTL shows whether the response belongs to this renewal (H1).
@@ -157,23 +157,23 @@ export class ClientSession {
     const reply = yield* caller.call({
       build: () => ({ kind: 'renewSessions', renewals: [{ session: session.id, ttlMs }] }),
       waitMs: 0,
-      patienceMs: session.ttlMs,
+      timeoutMs: session.ttlMs,
     })
     if (reply.kind !== 'outcome' || reply.result.kind !== 'sessionsRenewed') return
     const [renewed] = reply.result.renewals
     assert(renewed?.session === session.id, () => `H1: a renewal of ${session.id} was answered for ${renewed?.session}`)
-    if ('revoked' in renewed) return this.over(session, renewed)
+    if ('revoked' in renewed) return this.markEnded(session, renewed)
     if ('refusal' in renewed) {
-      const isBroken = timeline.now < session.until && !session.isOver && this.#parts.clockRate !== null
+      const isBroken = timeline.now < session.until && !session.hasEnded && this.#deps.clockRate !== null
       assert(!isBroken, () => `S5: ${session.id} is refused as ${renewed.refusal} before its time`)
-      this.over(session)
+      this.markEnded(session)
       return
     }
     assert(
       ttlMs === null || renewed.ttlMs === ttlMs,
       () => `H1: a renewal to ${ttlMs} ms was answered with ${renewed.ttlMs} ms`,
     )
-    const until = this.#parts.assured({ token: null, session: session.id, sentAt, validForMs: renewed.validForMs })
+    const until = this.#deps.trackGuarantee({ token: null, session: session.id, sentAt, validForMs: renewed.validForMs })
     session.until = Math.max(session.until, until)
     for (const [token, before] of session.locksUntil ?? []) {
       const isCovered = timeline.now < before && renewed.taken?.some((each) => each.token === token) !== true

@@ -26,11 +26,11 @@ const kinds: readonly MessageKind[] = [
   'readIndexResponse',
   'timeoutNow',
 ]
-const saidByLeaders = new Set<MessageKind>(['appendEntries', 'readIndexResponse', 'timeoutNow'])
+const sentByLeaders = new Set<MessageKind>(['appendEntries', 'readIndexResponse', 'timeoutNow'])
 
 /** The reason why this situation cannot occur; null if it can. */
 export function whyImpossible(role: Role['kind'], kind: MessageKind, mode: Mode): string | null {
-  if (!saidByLeaders.has(kind)) {
+  if (!sentByLeaders.has(kind)) {
     if (role === 'leader') return mode === 'none' ? 'a leader tracks the progress of every other member' : null
     return mode === 'none' ? null : 'only a leader tracks the progress of others'
   }
@@ -57,11 +57,11 @@ export class MessageCounter {
   }
 
   /** `senderMode` is the sender's replication mode for the receiver when it sent the message. */
-  received(by: Machine, { from, kind, toldBy }: { from: NodeId; kind: MessageKind; toldBy: Mode }): void {
+  received(by: Machine, { from, kind, senderMode }: { from: NodeId; kind: MessageKind; senderMode: Mode }): void {
     const role = by.node?.replica?.core.raft.role.kind
     // The receiver is not a member yet, or no longer one.
     if (role === undefined) return
-    const mode = saidByLeaders.has(kind) ? toldBy : modeOf(by, from)
+    const mode = sentByLeaders.has(kind) ? senderMode : modeOf(by, from)
     // A leader does not track non-members, and a removed leader steps down while it transfers leadership.
     const members = by.node?.replica?.core.raft.configuration ?? []
     const haveChanged = members.some(({ address }) => address !== null)

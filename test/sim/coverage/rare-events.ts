@@ -30,7 +30,7 @@ export type RareEvent = (typeof rareEventKinds)[number]
 export type RareEventCounts = Readonly<Record<RareEvent, number>>
 
 /** Patterns that match the start of the nodes' log messages. */
-const said: readonly (readonly [RegExp, RareEvent])[] = [
+const logPatterns: readonly (readonly [RegExp, RareEvent])[] = [
   [/^sending a snapshot/, 'snapshots begun'],
   [/^stopped receiving a snapshot/, 'snapshots cut off'],
   [/^finished installing a snapshot/, 'installs finished at a start'],
@@ -53,7 +53,7 @@ export class RareEventCounter {
    * moment.
    */
   reported({ message, details }: Report, unanswered: number): void {
-    for (const [pattern, what] of said) if (pattern.test(message)) this.count(what)
+    for (const [pattern, what] of logPatterns) if (pattern.test(message)) this.count(what)
     const begins = message.startsWith('member of cluster') ? (details?.['applied'] ?? 0) : 0
     if (begins !== 0) this.count('restarts from a checkpoint')
     if (message.startsWith('installed a snapshot') && unanswered > 0)
@@ -73,6 +73,6 @@ export function noRareEvents(): Record<RareEvent, number> {
 
 /** The events that occurred, with their counts. */
 export function describeRareEvents(rareEvents: RareEventCounts): string {
-  const told = rareEventKinds.filter((kind) => rareEvents[kind] > 0).map((kind) => `${rareEvents[kind]} ${kind}`)
-  return told.join(', ') || 'no checkpoints'
+  const counted = rareEventKinds.filter((kind) => rareEvents[kind] > 0).map((kind) => `${rareEvents[kind]} ${kind}`)
+  return counted.join(', ') || 'no checkpoints'
 }

@@ -40,9 +40,9 @@ t.test('18 the trace depends on turns, writes and responses', async (t) => {
     hashAfter((trace) => trace.turn(n2)),
     hashAfter((trace) => trace.write(n1, batch)),
     hashAfter((trace) => trace.write(n1, { ...batch, trimTo: asIndex(7) })),
-    hashAfter((trace) => trace.answer(n1, 'outcome', 7)),
-    hashAfter((trace) => trace.answer(n1, 'outcome', 8)),
-    hashAfter((trace) => trace.answer(n1, 'noLeader', 7)),
+    hashAfter((trace) => trace.response(n1, 'outcome', 7)),
+    hashAfter((trace) => trace.response(n1, 'outcome', 8)),
+    hashAfter((trace) => trace.response(n1, 'noLeader', 7)),
   ]
   t.equal(new Set(hashes).size, hashes.length)
 })
@@ -55,12 +55,12 @@ t.test('18 two traces show in which second their runs diverge', async (t) => {
     while (timeline.step(10_000));
     return trace
   }
-  const partsFrom = (...notes: string[]) => traceOf(['a', 'b', 'c']).partsFrom(traceOf(notes))
-  t.equal(partsFrom('a', 'b', 'c'), null)
-  t.equal(partsFrom('x', 'b', 'c'), 0)
-  t.equal(partsFrom('a', 'x', 'c'), 2)
-  t.equal(partsFrom('a', 'b', 'x'), 4)
-  t.equal(partsFrom('a', 'b'), 2, 'the second in which the shorter run ended')
+  const divergesAt = (...notes: string[]) => traceOf(['a', 'b', 'c']).divergesAt(traceOf(notes))
+  t.equal(divergesAt('a', 'b', 'c'), null)
+  t.equal(divergesAt('x', 'b', 'c'), 0)
+  t.equal(divergesAt('a', 'x', 'c'), 2)
+  t.equal(divergesAt('a', 'b', 'x'), 4)
+  t.equal(divergesAt('a', 'b'), 2, 'the second in which the shorter run ended')
 })
 
 t.test('18 equal runs have equal traces, and any difference changes the trace', async (t) => {

@@ -46,7 +46,7 @@ export class Trace {
   }
 
   /** Records that a client received a response from node `from`, with the log index of its outcome. */
-  answer(from: NodeId, kind: string, index: number): void {
+  response(from: NodeId, kind: string, index: number): void {
     this.#mixTime()
     this.#mix(answered * 256 + numberOf(from))
     this.#mixText(kind)
@@ -56,11 +56,11 @@ export class Trace {
   note(text: string): void {
     this.#mixTime()
     this.#mixText(text)
-    this.tell(text)
+    this.log(text)
   }
 
   /** Logs a line without adding it to the hash. */
-  tell(text: string): void {
+  log(text: string): void {
     this.#log(`${(this.#timeline.now / 1000).toFixed(4).padStart(9)} ${text}`)
   }
 
@@ -70,7 +70,7 @@ export class Trace {
   }
 
   /** The first second in which another run differs from this one; null if they are equal. */
-  partsFrom(other: Trace): number | null {
+  divergesAt(other: Trace): number | null {
     if (this.hash === other.hash) return null
     const common = Math.min(this.#seconds.length, other.#seconds.length)
     for (let place = 0; place < common; place++) {

@@ -26,7 +26,7 @@ export type DiskFault = Extract<
 >
 
 /** Within this time the leader must detect that a member restarted with fewer entries than it had acknowledged. */
-const witnessMs = 5000
+const detectionMs = 5000
 
 export class DiskFaults {
   readonly #world: World
@@ -42,7 +42,7 @@ export class DiskFaults {
   inject(kind: DiskFault, victim: Machine): void {
     const { dataLosses, operator, timeline, machines } = this.#world
     const random = this.#random
-    const mayHurt = dataLosses.mayLoseData(victim) && this.#world.memberChanges.isMember(victim)
+    const mayLoseData = dataLosses.mayLoseData(victim) && this.#world.memberChanges.isMember(victim)
     switch (kind) {
       case 'slowDisk':
         return this.#stall([victim])
@@ -57,20 +57,20 @@ export class DiskFaults {
         victim.fill()
         return timeline.after(this.#durationMs(), () => victim.free())
       case 'wipe':
-        return this.#wipeForEver()
+        return this.#wipePermanently()
       case 'loseDisk':
-        if (!mayHurt) return
+        if (!mayLoseData) return
         dataLosses.add(victim, 'lost')
         return operator.exchangeDisk(victim)
       case 'rotLog':
       case 'rotState':
-        if (mayHurt) this.#rot(victim, kind)
+        if (mayLoseData) this.#corrupt(victim, kind)
         return
       case 'loseTail':
-        if (mayHurt) start(random.chance(0.3) ? this.#loseStateTail(victim) : this.#loseLogTail(victim))
+        if (mayLoseData) start(random.chance(0.3) ? this.#loseStateTail(victim) : this.#loseLogTail(victim))
         return
       case 'revert':
-        if (mayHurt) start(this.#loseLogTail(victim, goBack))
+        if (mayLoseData) start(this.#loseLogTail(victim, revertToSnapshot))
         return
       default:
         return unreachable(kind)
@@ -85,10 +85,10 @@ export class DiskFaults {
   }
 
   /** Replaces one or two disks by empty ones that are never accepted. At least one member keeps its disk (H27). */
-  #wipeForEver(): void {
+  #wipePermanently(): void {
     const { machines, wiped, dataLosses } = this.#world
     const count = this.#random.whole(1, 2)
-    if (wiped.size > 0 || dataLosses.left.length > 0) return
+    if (wiped.size > 0 || dataLosses.unrecovered.length > 0) return
     const victims = machines.filter(() => this.#random.chance(0.6)).slice(0, count)
     for (const machine of victims) {
       wiped.add(machine.id)
@@ -100,7 +100,7 @@ export class DiskFaults {
    * Flips a bit in synced data. Unless it is overwritten, the node detects it on reading, at the next start at the
    * latest.
    */
-  #rot(victim: Machine, kind: 'rotLog' | 'rotState'): void {
+  #corrupt(victim: Machine, kind: 'rotLog' | 'rotState'): void {
     const { dataLosses, timeline } = this.#world
     const bit = kind === 'rotLog' ? this.#bitOfLog(victim) : this.#bitOfState()
     if (!victim.disk.flipBit(bit)) return
@@ -169,7 +169,7 @@ export class DiskFaults {
       const hasForgotten =
         raftChecks.promises.hasForgotten({ meta, hardState, lastIndex: durable.lastIndex }) ||
         meta?.epoch !== announced?.epoch ||
-        meta?.founded !== announced?.founded ||
+        meta?.bootstrapped !== announced?.bootstrapped ||
         lastIndex < committed
       const isSelfEvident = hasLostItsTerm || (state.checkpoint?.index ?? 0) > lastIndex
       const isWitnessed =
@@ -178,7 +178,7 @@ export class DiskFaults {
       if (isWitnessed || hasForgotten || isSelfEvident) dataLosses.add(victim, 'lostTail')
       if (isWitnessed) {
         raftChecks.promises.excuse(disk.durable())
-        yield* this.#meetWitness(victim, leader, start)
+        yield* this.#awaitDetection(victim, leader, start)
       } else if (hasForgotten && !isSelfEvident) {
         operator.replaceDisk(victim)
       }
@@ -187,14 +187,14 @@ export class DiskFaults {
     yield* sleep(timeline, 0)
   }
 
-  *#meetWitness(victim: Machine, leader: Machine, start: (machine: Machine) => void): Task {
+  *#awaitDetection(victim: Machine, leader: Machine, start: (machine: Machine) => void): Task {
     const { operator, network, timeline, failures } = this.#world
     const { process } = leader
     const { disk } = victim
     this.#world.note(`fault: ${victim.id} has lost its tail, and ${leader.id} knows`)
     network.confine(victim.id, leader.id)
     start(victim)
-    const until = timeline.now + witnessMs
+    const until = timeline.now + detectionMs
     const isFound = (): boolean => victim.disk !== disk || failures.has(victim.id)
     let haveMet = false
     while (timeline.now < until && !isFound() && leader.isUp && leader.process === process) {
@@ -208,7 +208,7 @@ export class DiskFaults {
 }
 
 /** Resumes the process as from a VM snapshot. If the disk has no process epoch yet, it starts a new process. */
-function goBack(machine: Machine): void {
+function revertToSnapshot(machine: Machine): void {
   if (machine.disk.durable().meta === null) machine.start()
   else machine.resume()
 }

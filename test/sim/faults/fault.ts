@@ -6,23 +6,23 @@ import type { Machine } from '../machines/machine.ts'
 import type { Random } from '../engine/random.ts'
 import type { FaultKind } from '../scenario/scenario.ts'
 import type { World } from '../world/world.ts'
-import { runShort } from './shortage.ts'
+import { injectShortage } from './shortage.ts'
 
 type Direction = readonly [from: NodeId, to: NodeId]
 
 /**
  * A pending fault that hits the next machines to reach a critical moment, such as an election or a snapshot install.
  */
-export interface Ambush {
+export interface FaultTrigger {
   readonly random: Random
   /** How many more machines the fault will hit. */
   left: number
 }
 
-export interface Ambushes {
-  leaders: Ambush
-  installs: Ambush
-  heirs: Ambush
+export interface FaultTriggers {
+  leaders: FaultTrigger
+  installs: FaultTrigger
+  snapshotReceivers: FaultTrigger
 }
 
 export class Fault {
@@ -51,20 +51,20 @@ export class Fault {
   hitInstall(machine: Machine): void {
     const { timeline, scenario } = this.#world
     const [, writeMs] = scenario.writeMs
-    const isDark = this.#random.chance(0.5)
-    timeline.after(this.#random.between(0, this.#random.pick([1, 2, 5]) * writeMs), () => machine.crash(isDark))
+    const isPowerLoss = this.#random.chance(0.5)
+    timeline.after(this.#random.between(0, this.#random.pick([1, 2, 5]) * writeMs), () => machine.crash(isPowerLoss))
   }
 
   /** Transfers leadership to a member that has only just received a snapshot. */
-  hitHeir(machine: Machine): void {
+  hitSnapshotReceiver(machine: Machine): void {
     const { timeline, scenario, network, leader } = this.#world
     const [, writeMs] = scenario.writeMs
     // After the reset, the leader may learn that the member has all entries before it learns that the snapshot arrived.
     if (leader !== null && this.#random.chance(0.5)) network.reset(machine.id, leader.id)
-    timeline.after(this.#random.between(0, 2 * writeMs), () => this.#leadNext(machine))
+    timeline.after(this.#random.between(0, 2 * writeMs), () => this.#transferTo(machine))
   }
 
-  strike(kind: FaultKind, ambushes: Ambushes): void {
+  inject(kind: FaultKind, triggers: FaultTriggers): void {
     const { machines } = this.#world
     const victim = this.#random.pick(machines)
     switch (kind) {
@@ -82,9 +82,9 @@ export class Fault {
       case 'clockJump':
       case 'away':
       case 'hitInstalls':
-        return this.#disturbProcess(kind, victim, ambushes)
+        return this.#disturbProcess(kind, victim, triggers)
       case 'shortage':
-        return runShort(this.#world, this.#random, this.#durationMs())
+        return injectShortage(this.#world, this.#random, this.#durationMs())
       case 'changeMembers':
         return this.#world.memberChanges.change(this.#leaderOr(victim), this.#random)
       case 'slowDisk':
@@ -111,13 +111,13 @@ export class Fault {
       case 'slowLink':
       case 'reset':
       case 'breakOff':
-        return this.#disturbNetwork(kind, victim, ambushes)
+        return this.#disturbNetwork(kind, victim, triggers)
       default:
         return unreachable(kind)
     }
   }
 
-  #disturbProcess(kind: FaultKind, victim: Machine, ambushes: Ambushes): void {
+  #disturbProcess(kind: FaultKind, victim: Machine, triggers: FaultTriggers): void {
     const { machines, leader } = this.#world
     const random = this.#random
     switch (kind) {
@@ -126,7 +126,7 @@ export class Fault {
       case 'powerLoss':
         return this.#leaderOr(victim).crash(true)
       case 'crashBetweenEffects':
-        if (victim.process !== null) victim.process.fuse = random.whole(0, 300)
+        if (victim.process !== null) victim.process.crashCountdown = random.whole(0, 300)
         return
       case 'crashAll':
         for (const machine of machines) machine.crash(random.chance(0.5))
@@ -142,21 +142,21 @@ export class Fault {
       case 'pauseAll':
         return this.#pause(machines)
       case 'transfer':
-        return askToLead(victim, random.chance(0.5) ? random.pick(machines) : null)
+        return requestTransfer(victim, random.chance(0.5) ? random.pick(machines) : null)
       case 'handOver':
-        ambushes.heirs = { random, left: random.whole(2, 6) }
-        return this.#handOver(victim)
+        triggers.snapshotReceivers = { random, left: random.whole(2, 6) }
+        return this.#transferAfterReconnect(victim)
       case 'hitInstalls':
-        ambushes.installs = { random, left: random.whole(2, 6) }
-        return this.#takeAway(victim)
+        triggers.installs = { random, left: random.whole(2, 6) }
+        return this.#keepDown(victim)
       case 'away':
-        return this.#takeAway(victim)
+        return this.#keepDown(victim)
       default:
         victim.clock.offset += random.exponential(5000)
     }
   }
 
-  #disturbNetwork(kind: FaultKind, victim: Machine, ambushes: Ambushes): void {
+  #disturbNetwork(kind: FaultKind, victim: Machine, triggers: FaultTriggers): void {
     const { machines, leader, network } = this.#world
     const random = this.#random
     const others = machines.filter((machine) => machine !== victim)
@@ -197,7 +197,7 @@ export class Fault {
         return this.#cut(leader === null ? [] : cutOff.flatMap((machine) => both(leader, machine)))
       }
       case 'hitNewLeaders':
-        ambushes.leaders = { random, left: random.whole(2, 6) }
+        triggers.leaders = { random, left: random.whole(2, 6) }
         return this.#leaderOr(victim).crash(false)
       case 'slowLink':
         return this.#slow(random.chance(0.5) && leader !== null ? leader : other, victim, {
@@ -213,17 +213,17 @@ export class Fault {
   }
 
   /** Transfers leadership to a member that has only just reconnected, before the leader knows which entries it has. */
-  #handOver(victim: Machine): void {
+  #transferAfterReconnect(victim: Machine): void {
     const { network, timeline, leader } = this.#world
     if (leader === null || leader === victim) return
     network.reset(leader.id, victim.id)
     const { delayMinMs, delayMeanMs } = network.faults
-    timeline.after(this.#random.between(2, 12) * (delayMinMs + delayMeanMs), () => this.#leadNext(victim))
+    timeline.after(this.#random.between(2, 12) * (delayMinMs + delayMeanMs), () => this.#transferTo(victim))
   }
 
-  #leadNext(machine: Machine): void {
+  #transferTo(machine: Machine): void {
     const { leader } = this.#world
-    if (leader !== null) askToLead(leader, machine)
+    if (leader !== null) requestTransfer(leader, machine)
   }
 
   /** Process faults hit the leader more often than pure chance would. */
@@ -251,7 +251,7 @@ export class Fault {
   }
 
   /** Stops a machine for so long that the others may have trimmed the entries that it needs. */
-  #takeAway(machine: Machine): void {
+  #keepDown(machine: Machine): void {
     const { operator, timeline } = this.#world
     if (!machine.isUp) return
     operator.hold(machine)
@@ -283,7 +283,7 @@ export class Fault {
 }
 
 /** Requests a leadership transfer. If `to` is null, the leader chooses the target. */
-function askToLead({ process, node }: Machine, to: Machine | null): void {
+function requestTransfer({ process, node }: Machine, to: Machine | null): void {
   process?.arrive(() => node?.replica?.transfer({ to: to?.id ?? null, done: () => {} }))
 }
 

@@ -2,17 +2,17 @@
 import { assert } from '../../../src/base/assert.ts'
 import type { NextEvent } from '../scenario/events.ts'
 import { Fault } from './fault.ts'
-import type { Ambush, Ambushes } from './fault.ts'
+import type { FaultTrigger, FaultTriggers } from './fault.ts'
 import type { Machine } from '../machines/machine.ts'
 import type { Random } from '../engine/random.ts'
 import { faultKinds } from '../scenario/scenario.ts'
 import { start } from '../engine/task.ts'
 import type { World } from '../world/world.ts'
 
-export class Faults {
+export class FaultScheduler {
   readonly #world: World
   readonly #random: Random
-  readonly #ambushes: Ambushes
+  readonly #triggers: FaultTriggers
   #active = true
   #lastLeader: Machine | null = null
   #deposed = 0
@@ -21,8 +21,8 @@ export class Faults {
   constructor(world: World) {
     this.#world = world
     this.#random = world.random.fork('faults')
-    const nobody: Ambush = { random: this.#random, left: 0 }
-    this.#ambushes = { leaders: nobody, installs: nobody, heirs: nobody }
+    const inactive: FaultTrigger = { random: this.#random, left: 0 }
+    this.#triggers = { leaders: inactive, installs: inactive, snapshotReceivers: inactive }
   }
 
   start(): void {
@@ -35,7 +35,7 @@ export class Faults {
       what: `${count++} ${random.pick(faults)}`,
     })
     if (faults.includes('changeMembers')) this.#changeMembers()
-    if (faults.length > 0) start(schedule.follow({ name: 'fault', draw }, (fault) => this.#strike(fault)))
+    if (faults.length > 0) start(schedule.follow({ name: 'fault', draw }, (fault) => this.#inject(fault)))
   }
 
   /** Schedules membership changes independently of the other faults, so that those can occur during a change. */
@@ -44,7 +44,7 @@ export class Faults {
     const pauseMs = random.pick([300, 1000, 3000])
     let count = 0
     const draw = (): NextEvent => ({ afterMs: random.exponential(pauseMs), what: `m${count++} changeMembers` })
-    start(this.#world.schedule.follow({ name: 'change', draw }, (fault) => this.#strike(fault)))
+    start(this.#world.schedule.follow({ name: 'change', draw }, (fault) => this.#inject(fault)))
   }
 
   /** Sometimes injects a fault while the leader writes a membership change, which is too brief to be hit by chance. */
@@ -59,24 +59,24 @@ export class Faults {
     this.#world.timeline.after(0, () => {
       const kind = random.pick(scenario.faults)
       this.#world.note(`fault: ${kind} ${name}`)
-      fault.strike(kind, this.#ambushes)
+      fault.inject(kind, this.#triggers)
     })
   }
 
   newLeader(machine: Machine): void {
     if (!this.#active) return
-    this.#askDeposed(machine)
-    this.#ambush(this.#ambushes.leaders)?.hitLeader(machine)
+    this.#readAtDeposed(machine)
+    this.#fire(this.#triggers.leaders)?.hitLeader(machine)
   }
 
   takesSnapshot(machine: Machine): void {
     if (!this.#active) return
-    this.#ambush(this.#ambushes.installs)?.hitInstall(machine)
-    this.#ambush(this.#ambushes.heirs)?.hitHeir(machine)
+    this.#fire(this.#triggers.installs)?.hitInstall(machine)
+    this.#fire(this.#triggers.snapshotReceivers)?.hitSnapshotReceiver(machine)
   }
 
   /** Sends reads to the deposed leader, which may not know yet that there is a new one (B54, S6). */
-  #askDeposed(machine: Machine): void {
+  #readAtDeposed(machine: Machine): void {
     const deposed = this.#lastLeader
     this.#lastLeader = machine
     if (deposed === null || deposed === machine) return
@@ -85,7 +85,7 @@ export class Faults {
     if (!schedule.happens(name)) return
     const random = this.#random.fork(name)
     for (let read = 0; read < 12; read++) {
-      timeline.after(random.between(0, 700), () => random.pick(clients).look(deposed.id))
+      timeline.after(random.between(0, 700), () => random.pick(clients).readAt(deposed.id))
     }
   }
 
@@ -101,28 +101,28 @@ export class Faults {
       machine.disk.resume()
       machine.disk.slow(1)
       machine.free()
-      machine.relieve()
+      machine.endShortage()
       machine.faults.stallChance = 0
-      if (machine.process !== null) machine.process.fuse = null
+      if (machine.process !== null) machine.process.crashCountdown = null
       machine.process?.resume()
-      if (!wiped.has(machine.id) && !failures.has(machine.id)) this.#world.operator.visit(machine)
+      if (!wiped.has(machine.id) && !failures.has(machine.id)) this.#world.operator.startIfAllowed(machine)
     }
     this.#world.note('healed')
   }
 
-  #strike(fault: string): boolean {
+  #inject(fault: string): boolean {
     if (!this.#active) return false
     const [number, name] = fault.split(' ')
     const kind = faultKinds.find((known) => known === name)
     assert(kind !== undefined, () => `${fault} is a fault`)
     this.#world.faults++
     this.#world.note(`fault: ${fault}`)
-    new Fault(this.#world, this.#random.fork(`fault ${number}`)).strike(kind, this.#ambushes)
+    new Fault(this.#world, this.#random.fork(`fault ${number}`)).inject(kind, this.#triggers)
     return true
   }
 
-  #ambush(ambush: Ambush): Fault | null {
-    if (ambush.left === 0) return null
-    return new Fault(this.#world, ambush.random.fork(`${ambush.left--}`))
+  #fire(trigger: FaultTrigger): Fault | null {
+    if (trigger.left === 0) return null
+    return new Fault(this.#world, trigger.random.fork(`${trigger.left--}`))
   }
 }

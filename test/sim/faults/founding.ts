@@ -6,15 +6,15 @@ import type { Machine } from '../machines/machine.ts'
 import type { World } from '../world/world.ts'
 
 /** Bootstraps the cluster. Returns whether it succeeded. */
-export function found(world: World): boolean {
+export function bootstrap(world: World): boolean {
   const { scenario, machines, network, timeline } = world
   const random = world.random.fork('founding')
   // Disable frame loss: members report bootstrap progress only once per link, because TCP loses nothing (seed 100166).
   const { faults } = network
   network.faults = { ...faults, loss: 0, duplicate: 0, reorder: 0 }
   for (const [number, machine] of machines.entries()) {
-    const fuse = number < scenario.foundingCrashes ? random.whole(0, 60) : null
-    timeline.after(random.exponential(200), () => machine.start(fuse))
+    const crashCountdown = number < scenario.bootstrapCrashes ? random.whole(0, 60) : null
+    timeline.after(random.exponential(200), () => machine.start(crashCountdown))
   }
   for (let lookAt = 1000; lookAt < 30_000; lookAt += 1000) {
     timeline.at(lookAt + random.between(0, 500), () => {
@@ -23,8 +23,8 @@ export function found(world: World): boolean {
   }
   let isOver = false
   crashAtAnyMoment(world)
-  if (scenario.foundingTrouble) disturb(world)
-  for (let wipe = 0; wipe < scenario.foundingWipes; wipe++) {
+  if (scenario.bootstrapNetworkFaults) disturb(world)
+  for (let wipe = 0; wipe < scenario.bootstrapWipes; wipe++) {
     timeline.at(random.exponential(300), () => {
       const machine = random.pick(machines)
       // After the bootstrap the machine is a member, and its new disk must be rejected.
@@ -33,24 +33,24 @@ export function found(world: World): boolean {
     })
   }
   const serves = () => world.leader !== null && world.lockChecks.index > 0
-  const isFounded = world.run(
+  const isBootstrapped = world.run(
     60_000,
     () => serves() && machines.every(({ id, isUp }) => isUp || world.failures.has(id)),
   )
-  assert(isFounded || scenario.foundingWipes > 0, 'L3: the members did not found a cluster')
+  assert(isBootstrapped || scenario.bootstrapWipes > 0, 'L3: the members did not found a cluster')
   isOver = true
   network.faults = faults
   for (const machine of machines) if (!isMember(world, machine)) world.wiped.add(machine.id)
-  return isFounded
+  return isBootstrapped
 }
 
 /** Crashes machines at random times, including during a write. A crash countdown only triggers at I/O calls. */
 function crashAtAnyMoment({ scenario, machines, timeline, random: ofWorld }: World): void {
   const random = ofWorld.fork('crashes while founding')
-  for (let crash = 0; crash < scenario.foundingCrashes; crash++) {
+  for (let crash = 0; crash < scenario.bootstrapCrashes; crash++) {
     const machine = random.pick(machines)
-    const isDark = random.chance(0.5)
-    timeline.at(random.exponential(200), () => machine.crash(isDark))
+    const isPowerLoss = random.chance(0.5)
+    timeline.at(random.exponential(200), () => machine.crash(isPowerLoss))
   }
 }
 

@@ -2,7 +2,7 @@
 import t from 'tap'
 import type { Machine } from '../machines/machine.ts'
 import { addressOf } from '../machines/network.ts'
-import { said, scene } from './scene.ts'
+import { countLogLines, fixture } from './scene.ts'
 
 /** Starts the machine with `--join` and without `--members`. */
 function startJoining(machine: Machine, contacts: readonly Machine[]): void {
@@ -12,34 +12,34 @@ function startJoining(machine: Machine, contacts: readonly Machine[]): void {
 }
 
 t.test('initial members that know each other only by --join find one that starts later', async (t) => {
-  const { script, a, b, c } = scene()
+  const { script, a, b, c } = fixture()
   for (const machine of [a, b, c]) machine.crash(false)
   for (const machine of [a, b]) startJoining(machine, [a, b, c])
-  script.pass(10_000)
+  script.advance(10_000)
   startJoining(c, [a, b, c])
-  script.pass(10_000)
+  script.advance(10_000)
   a.crash(false)
-  script.pass(5000)
+  script.advance(5000)
   t.ok(script.hold(c))
 })
 
 t.test('an initial member without --members warns about the members whose address is not in its log', async (t) => {
-  const { script, a, b, c } = scene()
+  const { script, a, b, c } = fixture()
   c.crash(false)
   startJoining(c, [a])
-  script.pass(5000)
+  script.advance(5000)
   const others = [a.id, b.id].sort().join(', ')
-  t.equal(said(script, new RegExp(`${c.id} .*finds ${others} only while a member in --join answers`)), 1)
-  t.equal(said(script, /Give it --members/), 1)
+  t.equal(countLogLines(script, new RegExp(`${c.id} .*finds ${others} only while a member in --join answers`)), 1)
+  t.equal(countLogLines(script, /Give it --members/), 1)
 })
 
 t.test('a node at an address that the others do not know logs the command that updates it', async (t) => {
-  const { script, c } = scene()
+  const { script, c } = fixture()
   const address = addressOf(c.id, 2)
   c.crash(false)
   c.flags = { ...c.flags, addresses: new Map([...c.flags.addresses, [c.id, address]]) }
   c.start()
-  script.pass(10_000)
-  t.equal(said(script, new RegExp(`${c.id} .* do not reach this node.*holdfast members move ${c.id} ${address}`)), 1)
-  t.equal(said(script, /majority/), 0)
+  script.advance(10_000)
+  t.equal(countLogLines(script, new RegExp(`${c.id} .* do not reach this node.*holdfast members move ${c.id} ${address}`)), 1)
+  t.equal(countLogLines(script, /majority/), 0)
 })

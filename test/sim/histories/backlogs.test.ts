@@ -2,14 +2,14 @@
 import t from 'tap'
 import { asLockName } from '../../../src/base/ids.ts'
 import { hasBacklog } from '../../../src/lockfsm/rules/work.ts'
-import { answerOf, grantOf, someLock } from '../world/script.ts'
-import { eager, scene } from './scene.ts'
+import { outcomeOf, grantOf, someLock } from '../world/script.ts'
+import { eagerCompaction, fixture } from './scene.ts'
 
 const ttlMs = 600_000
 const names = (prefix: string, count: number) => Array.from({ length: count }, (_, n) => asLockName(`${prefix}${n}`))
 
 t.test('H74 the cleanup of a closed session survives a snapshot and the loss of the leader', async (t) => {
-  const { script, a, b, c } = scene({ phaseWorkMax: 1, compaction: eager })
+  const { script, a, b, c } = fixture({ phaseWorkMax: 1, compaction: eagerCompaction })
   const { state } = script.world.lockChecks
   const { session } = script.openSession(a, ttlMs)
   for (const prefix of ['p', 'q', 'r', 's'])
@@ -34,18 +34,18 @@ t.test('H74 the cleanup of a closed session survives a snapshot and the loss of 
 })
 
 t.test('H74 an acquire that is blocked by holders of a broken lock is resubmitted until it is granted', async (t) => {
-  const { script, a, b } = scene({ phaseWorkMax: 1, compaction: eager })
+  const { script, a, b } = fixture({ phaseWorkMax: 1, compaction: eagerCompaction })
   for (let count = 0; count < 10; count++) script.hold(a, { mode: 'shared', ttlMs })
   script.ask(a, { kind: 'breakLock', lock: someLock, token: null, reason: null })
-  const told = script.acquire(b, { requestId: script.requestId(), waitMs: 0 })
-  script.until(() => told.reply !== null, 'an answer')
-  t.equal(answerOf(told), 'granted')
+  const call = script.acquire(b, { requestId: script.requestId(), waitMs: 0 })
+  script.until(() => call.reply !== null, 'an answer')
+  t.equal(outcomeOf(call), 'granted')
   t.ok(script.committed('acquire').length > 11, 'it was deferred')
   t.ok(script.world.rareEvents.counts['unfinished breaks'] > 1)
 })
 
 t.test('multi-lock requests that become free together are granted one entry after the other', async (t) => {
-  const { script, a, b } = scene({ phaseWorkMax: 1, compaction: eager })
+  const { script, a, b } = fixture({ phaseWorkMax: 1, compaction: eagerCompaction })
   const firsts = names('first', 8)
   const { token, lock, others = [] } = script.hold(a, { others: firsts })
   const waiters = firsts.map((first) =>
@@ -55,6 +55,6 @@ t.test('multi-lock requests that become free together are granted one entry afte
   const grants = [{ lock, token }, ...others.map((each) => ({ lock: each.lock, token: each.token }))]
   script.ask(a, { kind: 'releaseAll', grants, session: null })
   script.until(() => waiters.every(({ reply }) => reply !== null), 'all have their answers')
-  t.same(new Set(waiters.map(answerOf)), new Set(['granted']))
+  t.same(new Set(waiters.map(outcomeOf)), new Set(['granted']))
   t.ok(script.world.rareEvents.counts['unserved multi-locks'] > 1)
 })

@@ -4,61 +4,61 @@
 import t from 'tap'
 import { createRandom } from '../engine/random.ts'
 import { ClientProcess } from '../renewal/client-process.ts'
-import { scene } from './scene.ts'
-import type { Scene } from './scene.ts'
+import { fixture } from './scene.ts'
+import type { Fixture } from './scene.ts'
 import type { LeaseHandle } from '../../../src/client/renewal/lease-manager.ts'
 
 const ttlMs = 6000
 
-interface Twin {
+interface ClientClone {
   readonly process: ClientProcess
   readonly held: LeaseHandle
 }
 
 /** Creates a holder, its clone, and a waiter for the lock. */
-function holderTwice({ script, a }: Scene) {
+function clonedHolder({ script, a }: Fixture) {
   const { lock, token, validForMs } = script.hold(a, { ttlMs })
-  const twins = [1, 2].map((number): Twin => {
-    const process = new ClientProcess(script.world, createRandom(`twin ${number}`), { farMs: 0 })
+  const clones = [1, 2].map((number): ClientClone => {
+    const process = new ClientProcess(script.world, createRandom(`twin ${number}`), { baseDelayMs: 0 })
     const what = { kind: 'lock', lock, token } as const
     const lease = { what, ttlMs, validForMs, sentAt: process.clock.now(), onLost: 'abort', lost: () => {} } as const
     return { process, held: process.leaseManager.hold(lease) }
   })
   const next = script.acquire(a, { requestId: script.requestId(), waitMs: 200_000 })
-  return { lock, token, twins, next }
+  return { lock, token, clones, next }
 }
 
-const isHeld = ({ held }: Twin): boolean => held.remainingMs() > 0
+const isHeld = ({ held }: ClientClone): boolean => held.remainingMs() > 0
 
 t.test("S5 a lock is not granted while its holder or the holder's clone relies on it", async (t) => {
-  const all = scene()
+  const all = fixture()
   const { script } = all
-  const { twins, next } = holderTwice(all)
-  const [one, other] = twins
-  const cutOff = (twin: Twin | undefined): void => {
+  const { clones, next } = clonedHolder(all)
+  const [one, other] = clones
+  const cutOff = (twin: ClientClone | undefined): void => {
     for (const { id } of script.world.machines) twin?.process.network.cut.add(id)
   }
-  script.pass(3 * ttlMs)
-  t.same(twins.map(isHeld), [true, true])
+  script.advance(3 * ttlMs)
+  t.same(clones.map(isHeld), [true, true])
   cutOff(other)
-  script.pass(3 * ttlMs)
-  t.same(twins.map(isHeld), [true, false], 'each knows only its own renewals')
+  script.advance(3 * ttlMs)
+  t.same(clones.map(isHeld), [true, false], 'each knows only its own renewals')
   t.equal(next.reply, null)
   cutOff(one)
   let heldAtGrant = true
   script.until(() => {
-    heldAtGrant = twins.some(isHeld)
+    heldAtGrant = clones.some(isHeld)
     return next.reply !== null
   }, 'the next in line gets the lock')
   t.notOk(heldAtGrant)
 })
 
 t.test('if one clone releases the lock, the other learns of it at its next renewal', async (t) => {
-  const all = scene()
+  const all = fixture()
   const { script, b } = all
-  const { lock, token, twins, next } = holderTwice(all)
-  const [one, other] = twins
-  script.pass(ttlMs)
+  const { lock, token, clones, next } = clonedHolder(all)
+  const [one, other] = clones
+  script.advance(ttlMs)
   one?.held.forget()
   script.release(b, { lock, token })
   script.until(() => next.reply !== null, 'the next in line gets the lock')

@@ -4,14 +4,14 @@ import t from 'tap'
 import { asLockName } from '../../../src/base/ids.ts'
 import type { CommandResult } from '../../../src/node/commands/submission.ts'
 import { createRandom } from '../engine/random.ts'
-import { runTwice } from '../machines/clone.ts'
+import { startClone } from '../machines/clone.ts'
 import { Script } from '../world/script.ts'
-import { leads, scene, work } from './scene.ts'
-import { defaultTerms } from '../../../src/lockfsm/state/terms.ts'
+import { isLeader, fixture, work } from './scene.ts'
+import { defaultLockOptions } from '../../../src/lockfsm/state/terms.ts'
 
 const acquire = {
   kind: 'acquire',
-  ...defaultTerms,
+  ...defaultLockOptions,
   lock: asLockName('cloned'),
   session: null,
   ttlMs: 30_000,
@@ -22,10 +22,10 @@ const acquire = {
 } as const
 
 t.test('H38 the clone of a follower exits once its peers have seen the original get ahead of it', async (t) => {
-  const { script, a, b, c } = scene()
+  const { script, a, b, c } = fixture()
   work(script, a, 3)
   script.until(() => script.isSettled, 'all is acknowledged')
-  const clone = runTwice(b, script.world.timeline)
+  const clone = startClone(b, script.world.timeline)
   script.until(() => {
     work(script, a, 1)
     return clone.failure !== null
@@ -41,12 +41,12 @@ t.test('H38 the clone of a follower exits once its peers have seen the original 
 })
 
 t.test('H38 the clone of a leader exits, and the original or another member leads', async (t) => {
-  const { script, a, b, c } = scene()
+  const { script, a, b, c } = fixture()
   work(script, a, 3)
   script.until(() => script.isSettled, 'all is acknowledged')
-  const clone = runTwice(a, script.world.timeline)
+  const clone = startClone(a, script.world.timeline)
   script.until(() => {
-    const leader = [a, b, c].find(leads)
+    const leader = [a, b, c].find(isLeader)
     if (leader !== undefined) work(script, leader, 1)
     return clone.failure !== null
   }, 'the clone ends')
@@ -60,11 +60,11 @@ t.test(
   async (t) => {
     for (let seed = 0; seed < 12; seed++) {
       const random = createRandom(`clone ${seed}`)
-      const script = new Script({}, `clone ${seed}`).found()
+      const script = new Script({}, `clone ${seed}`).bootstrap()
       const { machines, timeline, failures } = script.world
       work(script, script.leader, random.whole(0, 3))
       const original = random.pick(machines)
-      const clone = runTwice(original, timeline)
+      const clone = startClone(original, timeline)
       let granted = 0
       const askClone = (): void => {
         const command = { ...acquire, requestId: script.requestId() }
@@ -72,7 +72,7 @@ t.test(
           if (result.kind === 'outcome' && result.result.kind === 'granted') granted++
           return true
         }
-        clone.machine.node?.replica?.call({ command, waitMs: 100, answer })
+        clone.machine.node?.replica?.call({ command, waitMs: 100, respond: answer })
       }
       const victim = random.pick(machines)
       timeline.after(random.between(0, 3000), () => victim.crash(random.chance(0.5)))
@@ -80,7 +80,7 @@ t.test(
         if (clone.failure === null) askClone()
         const node = random.pick(machines)
         if (node.isUp) script.acquire(node, { requestId: script.requestId(), waitMs: 100, ttlMs: 1000 })
-        script.pass(random.exponential(100))
+        script.advance(random.exponential(100))
       }
       victim.start()
       script.until(() => script.isSettled, 'all goes on')

@@ -8,7 +8,7 @@ import { apply } from '../../../src/lockfsm/apply.ts'
 import type { FlippedBit } from '../../../src/testing/memory-disk.ts'
 import type { Machine } from '../machines/machine.ts'
 import type { Script } from '../world/script.ts'
-import { doesCount, eager, leads, said, scene, takeIn, wipe, work } from './scene.ts'
+import { isServingVoter, eagerCompaction, isLeader, countLogLines, fixture, acceptDisk, wipe, work } from './scene.ts'
 
 const bitsOfLog: readonly FlippedBit[] = [
   { kind: 'hardState' },
@@ -23,7 +23,7 @@ for (const bit of bitsOfLog) {
   t.test(
     `a flipped bit in the log, ${what}: the node exits before it sends anything, and rejoins with a new disk`,
     async (t) => {
-      const { script, a, b } = scene()
+      const { script, a, b } = fixture()
       const grant = script.hold(a, { ttlMs: 600_000 })
       work(script, a, 3)
       b.crash(true)
@@ -34,7 +34,7 @@ for (const bit of bitsOfLog) {
       t.equal(script.world.network.sent, sent)
       script.world.failures.delete(b.id)
       wipe(script, b)
-      takeIn(script, b, a)
+      acceptDisk(script, b, a)
       script.until(() => script.isSettled, 'it has caught up')
       t.equal(script.read(b), grant.token)
     },
@@ -47,7 +47,7 @@ for (const bit of bitsOfState) {
   t.test(
     `a flipped bit in the state, ${bit.kind}: the node keeps voting, serves no clients, and gets a snapshot`,
     async (t) => {
-      const { script, a, b, c } = scene({ compaction: eager })
+      const { script, a, b, c } = fixture({ compaction: eagerCompaction })
       const grant = script.hold(a, { ttlMs: 600_000 })
       work(script, a)
       b.crash(true)
@@ -58,8 +58,8 @@ for (const bit of bitsOfState) {
       script.until(() => b.node?.replica !== null && b.node?.replica !== undefined, 'it is a member')
       t.equal(script.replicaOf(b).readiness().ready, false)
       t.equal(script.read(b), 'failed', 'it shows nothing that never was')
-      t.equal(said(script, new RegExp(`${b.id} the state on disk is damaged`)), 1)
-      script.until(() => doesCount(b), 'it has a state again')
+      t.equal(countLogLines(script, new RegExp(`${b.id} the state on disk is damaged`)), 1)
+      script.until(() => isServingVoter(b), 'it has a state again')
       script.until(() => script.isSettled, 'and has caught up')
       t.equal(script.read(b), grant.token)
       t.equal(script.world.failures.size, 0, 'nobody ended')
@@ -68,7 +68,7 @@ for (const bit of bitsOfState) {
 }
 
 t.test('when a minority has lost its state, the others continue, and members without a state never lead', async (t) => {
-  const { script, a, b, c } = scene({ members: 5, compaction: eager })
+  const { script, a, b, c } = fixture({ members: 5, compaction: eagerCompaction })
   const grant = script.hold(a, { ttlMs: 600_000 })
   work(script, a)
   for (const machine of [b, c]) {
@@ -79,12 +79,12 @@ t.test('when a minority has lost its state, the others continue, and members wit
   }
   a.crash(true)
   for (let looks = 0; looks < 60; looks++) {
-    script.pass(50)
+    script.advance(50)
     for (const machine of [b, c])
-      assert(!leads(machine) || script.replicaOf(machine).hasState, 'it has no state to lead with')
+      assert(!isLeader(machine) || script.replicaOf(machine).hasState, 'it has no state to lead with')
   }
   script.heal()
-  script.until(() => [b, c].every(doesCount), 'both have a state again')
+  script.until(() => [b, c].every(isServingVoter), 'both have a state again')
   script.until(() => script.isSettled, 'and have caught up')
   t.equal(script.read(c), grant.token)
 })
@@ -92,21 +92,21 @@ t.test('when a minority has lost its state, the others continue, and members wit
 t.test(
   'a lost state is restored even in an idle cluster whose leader skipped the last checkpoint marker',
   async (t) => {
-    const { script, a, b, c } = scene({ compaction: eager })
+    const { script, a, b, c } = fixture({ compaction: eagerCompaction })
     work(script, a)
     script.until(() => script.isSettled, 'all have it')
     // The leader is still writing one checkpoint when it applies the marker for the next.
     a.disk.stall()
     work(script, b)
-    script.pass(500)
+    script.advance(500)
     a.disk.resume()
     script.until(() => script.isSettled, 'it has caught up')
     const { checkpoint } = a.disk.durable().state
-    t.ok(leads(a) && checkpoint !== null && checkpoint.index < c.disk.durable().start.index, 'c needs a later one')
+    t.ok(isLeader(a) && checkpoint !== null && checkpoint.index < c.disk.durable().start.index, 'c needs a later one')
     c.crash(true)
     t.ok(c.disk.flipBit({ kind: 'checkpoint' }))
     c.start()
-    script.until(() => doesCount(c), 'it has a state again')
+    script.until(() => isServingVoter(c), 'it has a state again')
     t.ok(script.hold(c))
   },
 )
@@ -114,7 +114,7 @@ t.test(
 t.test(
   'the leader detects that a node lost acknowledged entries before any other member hears from that node',
   async (t) => {
-    const { script, a, b } = scene()
+    const { script, a, b } = fixture()
     work(script, a, 3)
     script.until(() => script.isSettled, 'all is acknowledged')
     b.crash(true)
@@ -130,7 +130,7 @@ t.test(
 )
 
 t.test('lost entries are noticed even if the leader and the witness restart meanwhile', async (t) => {
-  const { script, a, b } = scene()
+  const { script, a, b } = fixture()
   work(script, a, 3)
   // The leader persists what it knows of b's progress with its own next write.
   script.until(() => script.isSettled, 'all is acknowledged')
@@ -138,7 +138,7 @@ t.test('lost entries are noticed even if the leader and the witness restart mean
   b.crash(true)
   b.disk.loseTail('log', 12)
   script.world.raftChecks.promises.excuse(b.disk.durable())
-  script.pass(100)
+  script.advance(100)
   a.crash(true)
   a.start()
   b.start()
@@ -147,7 +147,7 @@ t.test('lost entries are noticed even if the leader and the witness restart mean
 })
 
 t.test('lost entries are detected even if the disk also lost its latest process epoch', async (t) => {
-  const { script, a, b, c } = scene()
+  const { script, a, b, c } = fixture()
   b.crash(true)
   const { epoch } = b.disk.durable().meta ?? { epoch: 0 }
   b.start()
@@ -164,14 +164,14 @@ t.test('lost entries are detected even if the disk also lost its latest process 
 })
 
 t.test('losing a write whose acknowledgment no peer received is not an error', async (t) => {
-  const { script, a, b } = scene()
+  const { script, a, b } = fixture()
   work(script, a, 3)
   script.until(() => script.isSettled, 'all is acknowledged')
   // b stores the next entry, but its acknowledgment is lost.
   const others = script.world.machines.filter((machine) => machine !== b)
   for (const other of others) script.world.network.cut(b.id, other.id)
   work(script, a, 1)
-  script.pass(50)
+  script.advance(50)
   b.crash(true)
   for (const other of others) script.world.network.reset(b.id, other.id)
   const before = b.disk.durable().lastIndex
@@ -186,20 +186,20 @@ t.test('losing a write whose acknowledgment no peer received is not an error', a
 t.test(
   'H31 a member that correctly truncated its log is not reported as damaged, though the old leader has its acknowledgment',
   async (t) => {
-    const { script, a, b, c } = scene({ members: 5 })
+    const { script, a, b, c } = fixture({ members: 5 })
     const others = script.followers.filter((machine) => machine !== b && machine !== c)
     script.until(() => script.isSettled, 'all agree')
     // Only b receives what a appends now, and acknowledges it.
     for (const other of [c, ...others]) script.world.network.cut(a.id, other.id)
     for (let count = 0; count < 5; count++) {
       script.acquire(a, { requestId: script.requestId(), lock: asLockName(`lost ${count}`) })
-      script.pass(5)
+      script.advance(5)
     }
     const acknowledged = b.disk.durable().lastIndex
     t.ok(acknowledged > c.disk.durable().lastIndex)
     a.process?.pauseUntil(script.now + 20_000)
     b.process?.pauseUntil(script.now + 3000)
-    script.until(() => [c, ...others].some(leads), 'another leads')
+    script.until(() => [c, ...others].some(isLeader), 'another leads')
     script.until(
       () => b.disk.durable().lastIndex < acknowledged || b.disk.durable().hardState.currentTerm > 1,
       'b follows it',
@@ -231,7 +231,7 @@ function tamper(script: Script, machine: Machine, ttlMs: number): void {
 }
 
 t.test("S7 a member whose lock table differs from the majority's stops, and the others continue", async (t) => {
-  const { script, a, b } = scene({ compaction: eager })
+  const { script, a, b } = fixture({ compaction: eagerCompaction })
   script.openSession(a, 600_000)
   script.until(() => script.isSettled, 'all have it')
   tamper(script, b, 700_000)
@@ -246,7 +246,7 @@ t.test("S7 a member whose lock table differs from the majority's stops, and the 
 })
 
 t.test('S7 a member that restarts with a different lock table stops as soon as it meets the others', async (t) => {
-  const { script, a, b } = scene({ compaction: eager })
+  const { script, a, b } = fixture({ compaction: eagerCompaction })
   const { failures } = script.world
   script.openSession(a, 600_000)
   script.until(() => script.isSettled, 'all have it')
@@ -262,7 +262,7 @@ t.test('S7 a member that restarts with a different lock table stops as soon as i
 })
 
 t.test('S7 when no two lock tables agree, all members stop 10 s later', async (t) => {
-  const { script, a, b, c } = scene({ compaction: eager })
+  const { script, a, b, c } = fixture({ compaction: eagerCompaction })
   script.openSession(a, 600_000)
   script.until(() => script.isSettled, 'all have it')
   tamper(script, b, 700_000)

@@ -2,7 +2,7 @@
 import t from 'tap'
 import type { NodeId } from '../../../src/base/ids.ts'
 import { Script } from '../world/script.ts'
-import { scene } from './scene.ts'
+import { fixture } from './scene.ts'
 
 const seconds = 20
 
@@ -18,11 +18,11 @@ function countTurns({ world: { trace } }: Script): ReadonlyMap<NodeId, number> {
 }
 
 t.test('idle nodes wake up for heartbeats and link keep-alives, and for little else', async (t) => {
-  const script = new Script().found()
+  const script = new Script().bootstrap()
   const { network } = script.world
   const turns = countTurns(script)
   const sentBefore = network.sent
-  script.pass(seconds * 1000)
+  script.advance(seconds * 1000)
   const heartbeats = 1000 / 75
   const ticksOfLinks = 2
   for (const { id } of script.followers) {
@@ -34,14 +34,14 @@ t.test('idle nodes wake up for heartbeats and link keep-alives, and for little e
 })
 
 t.test('a renewal that cannot be forwarded does not keep its node awake', async (t) => {
-  const { script, a, b } = scene()
+  const { script, a, b } = fixture()
   const { session } = script.openSession(b, 60_000)
   script.world.network.reset(a.id, b.id)
-  script.pass(2)
+  script.advance(2)
   script.isolate(b)
   script.renew(b, session)
   const turns = countTurns(script)
-  script.pass(200)
+  script.advance(200)
   t.equal(script.replicaOf(b).leader, a.id, 'the leader is still known')
   t.equal(b.node?.peers.isConnected(a.id), false, 'but there is no link to it')
   t.ok((turns.get(b.id) ?? 0) <= 10, `${turns.get(b.id)} turns`)

@@ -6,15 +6,15 @@ import type { MemberRequest, MemberResult } from '../../../src/node/operators/me
 import type { Machine } from '../machines/machine.ts'
 import { addressOf } from '../machines/network.ts'
 import type { Scenario } from '../scenario/scenario.ts'
-import { answerOf, grantOf, Script } from '../world/script.ts'
-import { eager, said, takeIn, work } from './scene.ts'
+import { outcomeOf, grantOf, Script } from '../world/script.ts'
+import { eagerCompaction, countLogLines, acceptDisk, work } from './scene.ts'
 
 /** Five machines, some of which have bootstrapped a cluster. The others wait to be added. */
-class Site {
+class TestCluster {
   readonly script: Script
 
-  constructor(founders: number, change: Partial<Scenario> = {}) {
-    this.script = new Script({ members: 5, spares: 5 - founders, faults: ['changeMembers'], ...change }).found()
+  constructor(initialMembers: number, change: Partial<Scenario> = {}) {
+    this.script = new Script({ members: 5, spares: 5 - initialMembers, faults: ['changeMembers'], ...change }).bootstrap()
   }
 
   /** The leader, the other initial members, and then the remaining machines. */
@@ -48,7 +48,7 @@ class Site {
   }
 
   /** Waits until the machine's process exits, and returns its failure code. */
-  endOf({ id }: Machine): string | undefined {
+  exitCodeOf({ id }: Machine): string | undefined {
     const { failures } = this.script.world
     this.script.until(() => failures.has(id), `${id} ends`)
     const code = failures.get(id)?.code
@@ -59,7 +59,7 @@ class Site {
   /** Starts the machine with an empty disk, with `--join` or the given flags. */
   startEmpty(machine: Machine, flags: Partial<Machine['flags']> = {}): void {
     machine.wipe()
-    this.script.world.memberChanges.letJoin(machine)
+    this.script.world.memberChanges.configureJoin(machine)
     machine.flags = { ...machine.flags, ...flags }
     machine.start()
   }
@@ -75,34 +75,34 @@ const done = { kind: 'done', isChanged: true }
 t.test(
   'a lock stays held and its waiter stays queued while the cluster grows from one member to five and shrinks to another one',
   async (t) => {
-    const site = new Site(1, { compaction: eager })
-    const { script } = site
-    const [a, b, c, d, e] = site.machines
+    const cluster = new TestCluster(1, { compaction: eagerCompaction })
+    const { script } = cluster
+    const [a, b, c, d, e] = cluster.machines
     const held = script.hold(a, { ttlMs: 600_000 })
     work(script, a)
-    for (const machine of [b, c, d, e]) site.add(machine)
-    t.equal(said(script, /installed a snapshot/), 4)
+    for (const machine of [b, c, d, e]) cluster.add(machine)
+    t.equal(countLogLines(script, /installed a snapshot/), 4)
     const waiting = script.acquire(e, { requestId: script.requestId() })
     for (const machine of [a, b, c, d]) {
-      t.same(site.ask(removing(machine), machine), done, 'it is asked to remove itself')
-      t.equal(site.endOf(machine), 'removed')
+      t.same(cluster.ask(removing(machine), machine), done, 'it is asked to remove itself')
+      t.equal(cluster.exitCodeOf(machine), 'removed')
     }
-    t.same([site.voters, script.read(e)], [[e.id], held.token])
+    t.same([cluster.voters, script.read(e)], [[e.id], held.token])
     script.release(e, held)
-    script.pass(10)
+    script.advance(10)
     const { token } = grantOf(waiting)
     work(script, e)
     e.crash(true)
     e.start()
-    script.pass(1500)
+    script.advance(1500)
     t.equal(script.read(e), token, 'its checkpoint says that it is alone')
   },
 )
 
 t.test('B95 removing the leader delays no grant for longer than a few round trips', async (t) => {
-  const site = new Site(3)
-  const { script } = site
-  const [a, b] = site.machines
+  const cluster = new TestCluster(3)
+  const { script } = cluster
+  const [a, b] = cluster.machines
   script.world.memberChanges.ask(b, removing(a))
   let longestMs = 0
   while (a.isUp) {
@@ -116,23 +116,23 @@ t.test('B95 removing the leader delays no grant for longer than a few round trip
 t.test(
   'H64 adding a member while another is dead is rejected with advice to remove first, and succeeds if forced',
   async (t) => {
-    const site = new Site(3)
-    const [a, , c, d] = site.machines
+    const cluster = new TestCluster(3)
+    const [a, , c, d] = cluster.machines
     c.crash(true)
-    site.script.pass(600)
-    t.same(site.ask(adding(d)), { kind: 'removeFirst', silent: [c.id] })
-    site.add(d, true)
-    t.ok(site.script.hold(a))
+    cluster.script.advance(600)
+    t.same(cluster.ask(adding(d)), { kind: 'removeFirst', silent: [c.id] })
+    cluster.add(d, true)
+    t.ok(cluster.script.hold(a))
   },
 )
 
 t.test('H65 a member responds to an unknown candidate at the address in its handshake', async (t) => {
-  const site = new Site(3)
-  const { script } = site
-  const [a, b, c, d] = site.machines
+  const cluster = new TestCluster(3)
+  const { script } = cluster
+  const [a, b, c, d] = cluster.machines
   b.crash(false)
-  site.add(d, true)
-  t.same(site.ask(removing(c)), done)
+  cluster.add(d, true)
+  t.same(cluster.ask(removing(c)), done)
   const { token } = script.hold(d)
   for (const machine of [a, c]) machine.crash(true)
   b.start()
@@ -143,21 +143,21 @@ t.test('H65 a member responds to an unknown candidate at the address in its hand
 t.test(
   'H69 the attempts of a removed node end with its removal, and a new node of that name reuses no command ID',
   async (t) => {
-    const site = new Site(3)
-    const { script } = site
-    const [a, , c] = site.machines
+    const cluster = new TestCluster(3)
+    const { script } = cluster
+    const [a, , c] = cluster.machines
     const epoch = () => script.world.lockChecks.state.epochs.get(c.id)?.epoch ?? 0
     const held = script.hold(a)
     script.acquire(c, { requestId: script.requestId() })
-    script.pass(50)
+    script.advance(50)
     const before = epoch()
     c.crash(true)
-    t.same(site.ask(removing(c)), done)
-    script.pass(2500)
+    t.same(cluster.ask(removing(c)), done)
+    script.advance(2500)
     script.release(a, held)
     t.equal(script.holder(), null, 'nothing is granted to nobody')
-    site.startEmpty(c)
-    site.add(c)
+    cluster.startEmpty(c)
+    cluster.add(c)
     t.ok(script.hold(c))
     t.ok(epoch() > before + 2 ** 39)
   },
@@ -166,86 +166,86 @@ t.test(
 t.test(
   'H70 B91 a removed member that restarts with its disk learns of its removal, and causes no election',
   async (t) => {
-    const site = new Site(3, { compaction: eager })
-    const { script } = site
-    const [a, , c, d] = site.machines
-    site.add(d)
+    const cluster = new TestCluster(3, { compaction: eagerCompaction })
+    const { script } = cluster
+    const [a, , c, d] = cluster.machines
+    cluster.add(d)
     for (const machine of [c, d]) {
       machine.crash(false)
-      t.same(site.ask(removing(machine)), done)
+      t.same(cluster.ask(removing(machine)), done)
       work(script, a)
       machine.start()
-      t.equal(site.endOf(machine), 'removed')
+      t.equal(cluster.exitCodeOf(machine), 'removed')
     }
     t.equal(script.world.raftChecks.leaders.size, 1)
   },
 )
 
 t.test('H70 a new member stays when it replays the removal of an earlier member with the same name', async (t) => {
-  const site = new Site(3, { appendBytesMax: 50, compaction: { ...eager, tailBytes: 1_000_000 } })
-  const [a, , c] = site.machines
-  site.ask(removing(c))
-  site.endOf(c)
-  const removedAt = site.script.world.raftChecks.lastCommitted
-  work(site.script, a, 40)
-  site.startEmpty(c)
-  site.ask(adding(c))
-  site.script.until(() => (c.disk.durable().state.checkpoint?.index ?? 0) >= removedAt, 'it has read so far')
+  const cluster = new TestCluster(3, { appendBytesMax: 50, compaction: { ...eagerCompaction, tailBytes: 1_000_000 } })
+  const [a, , c] = cluster.machines
+  cluster.ask(removing(c))
+  cluster.exitCodeOf(c)
+  const removedAt = cluster.script.world.raftChecks.lastCommitted
+  work(cluster.script, a, 40)
+  cluster.startEmpty(c)
+  cluster.ask(adding(c))
+  cluster.script.until(() => (c.disk.durable().state.checkpoint?.index ?? 0) >= removedAt, 'it has read so far')
   c.crash(true)
   c.start()
-  site.script.until(() => site.voters.includes(c.id), 'it votes')
-  t.same([said(site.script, /installed a snapshot/), c.isUp], [0, true])
+  cluster.script.until(() => cluster.voters.includes(c.id), 'it votes')
+  t.same([countLogLines(cluster.script, /installed a snapshot/), c.isUp], [0, true])
 })
 
 t.test(
   'H70 a node that was removed before it had joined, and is added again, stays when it replays the removal',
   async (t) => {
-    const site = new Site(3, { appendBytesMax: 50 })
-    const [a, , , d] = site.machines
-    site.ask(adding(d))
+    const cluster = new TestCluster(3, { appendBytesMax: 50 })
+    const [a, , , d] = cluster.machines
+    cluster.ask(adding(d))
     d.crash(false)
-    work(site.script, a, 6)
-    site.ask(removing(d))
-    work(site.script, a, 6)
+    work(cluster.script, a, 6)
+    cluster.ask(removing(d))
+    work(cluster.script, a, 6)
     d.start()
-    site.add(d)
-    t.same([said(site.script, /installed a snapshot/), d.isUp], [0, true])
+    cluster.add(d)
+    t.same([countLogLines(cluster.script, /installed a snapshot/), d.isUp], [0, true])
   },
 )
 
 t.test('B96 a learner that lags, or keeps disconnecting, is not promoted until it keeps up', async (t) => {
-  const site = new Site(3)
-  const { script } = site
-  const [a, , , d] = site.machines
-  site.ask(adding(d))
+  const cluster = new TestCluster(3)
+  const { script } = cluster
+  const [a, , , d] = cluster.machines
+  cluster.ask(adding(d))
   script.until(() => d.node?.replica?.readiness().ready === true, 'it has caught up')
   d.disk.stall('log')
   work(script, a, 1)
-  script.pass(5000)
-  t.equal(site.voters.length, 3, 'it answers, but stores nothing')
+  script.advance(5000)
+  t.equal(cluster.voters.length, 3, 'it answers, but stores nothing')
   d.disk.resume()
   for (let count = 0; count < 5; count++) {
-    script.pass(300)
+    script.advance(300)
     script.isolate(d)
-    script.pass(800)
+    script.advance(800)
     script.heal()
   }
-  t.equal(site.voters.length, 3)
-  script.pass(1500)
-  t.equal(site.voters.length, 4)
+  t.equal(cluster.voters.length, 3)
+  script.advance(1500)
+  t.equal(cluster.voters.length, 4)
 })
 
 t.test('H71 B92 a member that has moved is found, even by one that was down during the move', async (t) => {
-  const site = new Site(5)
-  const { script } = site
-  const [a, b, c] = site.machines
+  const cluster = new TestCluster(5)
+  const { script } = cluster
+  const [a, b, c] = cluster.machines
   const move: MemberRequest = { kind: 'move', member: c.id, address: addressOf(c.id, 2), isForced: false }
-  t.match(site.ask(move), { kind: 'unfit', why: /nothing listens there/ })
+  t.match(cluster.ask(move), { kind: 'unfit', why: /nothing listens there/ })
   for (const machine of [b, c]) machine.crash(false)
-  script.world.memberChanges.letJoin(c, move.address)
+  script.world.memberChanges.configureJoin(c, move.address)
   c.start()
-  t.same(site.ask(move), done)
-  script.pass(2500)
+  t.same(cluster.ask(move), done)
+  script.advance(2500)
   script.replicaOf(a).transfer({ to: c.id, done: () => {} })
   script.until(() => script.world.leader === c, 'it leads')
   b.start()
@@ -257,37 +257,37 @@ t.test('H71 B92 a member that has moved is found, even by one that was down duri
 })
 
 t.test('H71 a new member is found by one that joined before it and has no log entries yet', async (t) => {
-  const site = new Site(5)
-  const { script } = site
-  const [a, b, c, d, e] = site.machines
+  const cluster = new TestCluster(5)
+  const { script } = cluster
+  const [a, b, c, d, e] = cluster.machines
   // They reuse the names of initial members, so they dial each other before any entry has given them an address.
   for (const machine of [d, e]) {
-    site.ask(removing(machine))
-    site.endOf(machine)
-    site.startEmpty(machine)
+    cluster.ask(removing(machine))
+    cluster.exitCodeOf(machine)
+    cluster.startEmpty(machine)
   }
-  site.ask(adding(d))
+  cluster.ask(adding(d))
   script.until(() => (d.node?.replica ?? null) !== null, 'the first has joined')
   script.isolate(d, [a, b, c])
-  site.add(e, true)
+  cluster.add(e, true)
   script.replicaOf(a).transfer({ to: e.id, done: () => {} })
   script.until(() => script.world.leader === e, 'the second leads')
   t.equal(d.disk.durable().lastIndex, 0)
   script.heal()
-  script.until(() => site.voters.includes(d.id), 'the first votes', 10_000)
+  script.until(() => cluster.voters.includes(d.id), 'the first votes', 10_000)
 })
 
 t.test('a member whose move is uncommitted is still found at its old address, even after a restart', async (t) => {
-  const site = new Site(1)
-  const { script } = site
-  const [a, b] = site.machines
-  site.add(b)
+  const cluster = new TestCluster(1)
+  const { script } = cluster
+  const [a, b] = cluster.machines
+  cluster.add(b)
   const address = addressOf(b.id, 2)
   script.world.memberChanges.ask(a, { kind: 'move', member: b.id, address, isForced: true })
   const hasMove = () => script.replicaOf(b).core.raft.configuration.some((member) => member.address === address)
   script.until(hasMove, 'both have the entry')
   script.isolate(a)
-  script.pass(100)
+  script.advance(100)
   for (const machine of [a, b]) machine.crash(false)
   script.heal()
   a.flags = { ...a.flags, join: [a.address] }
@@ -297,103 +297,103 @@ t.test('a member whose move is uncommitted is still found at its old address, ev
 })
 
 t.test('when all addresses change at once, flags bring the members together again', async (t) => {
-  const site = new Site(2)
-  const [a, b, c] = site.machines
-  site.add(c)
+  const cluster = new TestCluster(2)
+  const [a, b, c] = cluster.machines
+  cluster.add(c)
   const addresses = new Map([a, b, c].map(({ id }) => [id, addressOf(id, 2)]))
   for (const machine of [a, b, c]) {
     machine.crash(false)
     machine.flags = { members: [], addresses, join: [...addresses.values()] }
     machine.start()
   }
-  site.script.pass(3000)
-  for (const [member, address] of addresses) t.same(site.ask({ kind: 'move', member, address, isForced: false }), done)
+  cluster.script.advance(3000)
+  for (const [member, address] of addresses) t.same(cluster.ask({ kind: 'move', member, address, isForced: false }), done)
 })
 
 t.test(
   'a member that joined later and lost its disk waits until it is replaced, as an initial member does',
   async (t) => {
-    const site = new Site(2)
-    const [a, , c] = site.machines
-    site.add(c)
-    site.startEmpty(c)
-    t.match(site.ask(adding(c)), { kind: 'alreadyMember' })
-    site.script.pass(500)
-    t.equal(said(site.script, /is a member with another disk than this one.*holdfast replace n3 [0-9a-f]{32}/), 1)
-    takeIn(site.script, c, a)
-    t.ok(site.script.hold(c))
+    const cluster = new TestCluster(2)
+    const [a, , c] = cluster.machines
+    cluster.add(c)
+    cluster.startEmpty(c)
+    t.match(cluster.ask(adding(c)), { kind: 'alreadyMember' })
+    cluster.script.advance(500)
+    t.equal(countLogLines(cluster.script, /is a member with another disk than this one.*holdfast replace n3 [0-9a-f]{32}/), 1)
+    acceptDisk(cluster.script, c, a)
+    t.ok(cluster.script.hold(c))
   },
 )
 
 t.test('a node that is added twice, under a wrong name or at a wrong address changes nothing', async (t) => {
-  const site = new Site(3)
-  const [, b, , d, e] = site.machines
-  t.match(site.ask(adding(d, { address: addressOf(d.id, 9) })), { why: /no node answers at n4:9: nothing listens/ })
-  t.match(site.ask(adding(d, { address: e.address })), { why: /is n5, not n4/ })
-  t.same(site.ask(adding(d, { address: b.address })), { kind: 'addressTaken', by: b.id })
-  site.startEmpty(e, { members: site.machines.map(({ id }) => id), join: [] })
-  t.match(site.ask(adding(e)), { why: /waits to found a cluster of its own/ })
-  site.startEmpty(e, { join: [addressOf(b.id, 9)] })
-  t.match(site.ask(adding(e)), { why: /reaches no member/ })
+  const cluster = new TestCluster(3)
+  const [, b, , d, e] = cluster.machines
+  t.match(cluster.ask(adding(d, { address: addressOf(d.id, 9) })), { why: /no node answers at n4:9: nothing listens/ })
+  t.match(cluster.ask(adding(d, { address: e.address })), { why: /is n5, not n4/ })
+  t.same(cluster.ask(adding(d, { address: b.address })), { kind: 'addressTaken', by: b.id })
+  cluster.startEmpty(e, { members: cluster.machines.map(({ id }) => id), join: [] })
+  t.match(cluster.ask(adding(e)), { why: /waits to found a cluster of its own/ })
+  cluster.startEmpty(e, { join: [addressOf(b.id, 9)] })
+  t.match(cluster.ask(adding(e)), { why: /reaches no member/ })
   e.crash(true)
-  t.match(site.ask(adding(e)), { why: /no node answers/ })
-  t.same(site.ask(removing(e)), { kind: 'unknownMember' })
-  site.add(d)
-  t.same(site.ask(adding(d)), { kind: 'done', isChanged: false })
-  t.same(site.ask(adding(d, { address: e.address })), { kind: 'alreadyMember' })
+  t.match(cluster.ask(adding(e)), { why: /no node answers/ })
+  t.same(cluster.ask(removing(e)), { kind: 'unknownMember' })
+  cluster.add(d)
+  t.same(cluster.ask(adding(d)), { kind: 'done', isChanged: false })
+  t.same(cluster.ask(adding(d, { address: e.address })), { kind: 'alreadyMember' })
   d.crash(false)
-  t.match(site.ask(adding(d)), { why: /no node answers at n4:1/ })
-  t.equal(site.script.entries.filter(({ note }) => note?.kind === 'membersChanged').length, 2)
+  t.match(cluster.ask(adding(d)), { why: /no node answers at n4:1/ })
+  t.equal(cluster.script.entries.filter(({ note }) => note?.kind === 'membersChanged').length, 2)
 })
 
 t.test(
   'B94 concurrent membership requests are served in turn, each checked against the result of the previous one',
   async (t) => {
-    const site = new Site(3)
-    const [a, b, c, d, e] = site.machines
-    t.match(site.askAll([b, adding(d)], [c, adding(e)], [a, adding(e)]), [
+    const cluster = new TestCluster(3)
+    const [a, b, c, d, e] = cluster.machines
+    t.match(cluster.askAll([b, adding(d)], [c, adding(e)], [a, adding(e)]), [
       { kind: 'done' },
       { kind: 'done' },
       { kind: 'done' },
     ])
-    site.script.until(() => site.voters.length === 5, 'both vote')
+    cluster.script.until(() => cluster.voters.length === 5, 'both vote')
     t.same(
-      site.askAll([b, removing(e)], [c, removing(e)]).map(({ kind }) => kind),
+      cluster.askAll([b, removing(e)], [c, removing(e)]).map(({ kind }) => kind),
       ['done', 'done'],
     )
     d.crash(false)
-    t.match(site.askAll([a, removing(b)], [a, removing(c)]), [done, { kind: 'noMajority' }])
+    t.match(cluster.askAll([a, removing(b)], [a, removing(c)]), [done, { kind: 'noMajority' }])
   },
 )
 
 t.test(
   'a removal that leaves no quorum is rejected; if forced, nothing is granted until the missing member is back',
   async (t) => {
-    const site = new Site(3)
-    const { script } = site
-    const [a, b, c] = site.machines
+    const cluster = new TestCluster(3)
+    const { script } = cluster
+    const [a, b, c] = cluster.machines
     c.crash(true)
     t.same(
-      site.ask(removing(b)),
+      cluster.ask(removing(b)),
       { kind: 'noMajority', silent: [c.id] },
       'even in the moment after its power has failed',
     )
-    t.same(site.ask(removing(b, true)), { kind: 'unknown' })
-    const told = script.acquire(a, { requestId: script.requestId(), waitMs: 0 })
-    script.pass(5000)
-    t.equal(answerOf(told), 'no_leader')
+    t.same(cluster.ask(removing(b, true)), { kind: 'unknown' })
+    const call = script.acquire(a, { requestId: script.requestId(), waitMs: 0 })
+    script.advance(5000)
+    t.equal(outcomeOf(call), 'no_leader')
     c.start()
-    script.pass(4000)
+    script.advance(4000)
     t.ok(script.hold(a))
   },
 )
 
 t.test('a node with too little memory for the lock table is not added', async (t) => {
-  const site = new Site(3)
-  const [a, , , d] = site.machines
-  work(site.script, a, 10)
+  const cluster = new TestCluster(3)
+  const [a, , , d] = cluster.machines
+  work(cluster.script, a, 10)
   d.memory = { ...d.memory, tableBytes: 1000 }
-  t.match(site.ask(adding(d)), { kind: 'unfit', why: /nothing new would be granted: give it more memory/ })
+  t.match(cluster.ask(adding(d)), { kind: 'unfit', why: /nothing new would be granted: give it more memory/ })
   d.memory = { ...d.memory, tableBytes: 1e9 }
-  t.same(site.ask(adding(d)), done)
+  t.same(cluster.ask(adding(d)), done)
 })

@@ -3,93 +3,93 @@
 import t from 'tap'
 import { asLockName } from '../../../src/base/ids.ts'
 import type { Token } from '../../../src/base/ids.ts'
-import { answerOf, grantOf, someLock } from '../world/script.ts'
-import { scene } from './scene.ts'
-import type { Scene } from './scene.ts'
+import { outcomeOf, grantOf, someLock } from '../world/script.ts'
+import { fixture } from './scene.ts'
+import type { Fixture } from './scene.ts'
 
 /** Grants the lock to another client, so that X must wait. */
-function occupied({ script, a }: Scene): Token {
+function occupied({ script, a }: Fixture): Token {
   return script.hold(a, { ttlMs: 600_000 }).token
 }
 
 const lock = someLock
 
 t.test('H10 a late withdrawal does not end the wait of a retry', async (t) => {
-  const s = scene()
+  const s = fixture()
   const { script, a, b, c } = s
   const token = occupied(s)
   const requestId = script.requestId()
   const first = script.acquire(b, { requestId })
-  script.pass(50)
+  script.advance(50)
   // b learns that its client is gone, but its withdrawal is held up by the partition.
   script.world.network.cut(b.id, a.id)
   first.hangUp()
-  script.pass(50)
+  script.advance(50)
   const retry = script.acquire(c, { requestId })
-  script.pass(50)
+  script.advance(50)
   script.heal()
   script.until(() => script.committed('withdraw').length >= 1, 'the withdrawal is applied')
-  script.pass(5000)
-  t.equal(answerOf(retry), 'waiting')
+  script.advance(5000)
+  t.equal(outcomeOf(retry), 'waiting')
   script.release(a, { lock, token })
   script.until(() => retry.reply !== null, 'it is its turn')
-  t.equal(answerOf(retry), 'granted')
+  t.equal(outcomeOf(retry), 'granted')
 })
 
 t.test('H10 a late withdrawal does not release the lock that a retry has obtained', async (t) => {
-  const s = scene()
+  const s = fixture()
   const { script, a, b, c } = s
   const token = occupied(s)
   const requestId = script.requestId()
   const first = script.acquire(b, { requestId })
-  script.pass(50)
+  script.advance(50)
   script.world.network.cut(b.id, a.id)
   first.hangUp()
   const retry = script.acquire(c, { requestId })
-  script.pass(50)
+  script.advance(50)
   script.release(a, { lock, token })
   script.until(() => retry.reply !== null, 'it is its turn')
   const granted = grantOf(retry)
   script.heal()
   script.until(() => script.committed('withdraw').length >= 1, 'the withdrawal is applied')
-  script.pass(10_000)
+  script.advance(10_000)
   t.equal(script.holder(), granted.token)
 })
 
 t.test('H11 a late copy whose client is gone does not end the grant of the retry that overtook it', async (t) => {
-  const { script, a, b, c } = scene()
+  const { script, a, b, c } = fixture()
   const requestId = script.requestId()
   script.world.network.cut(b.id, a.id)
   const straggler = script.acquire(b, { requestId })
-  script.pass(50)
+  script.advance(50)
   straggler.hangUp()
   const granted = script.hold(c, { requestId })
   script.heal()
   script.until(() => script.committed('withdraw').length >= 1, 'the straggler was applied and is withdrawn')
-  script.pass(10_000)
+  script.advance(10_000)
   t.equal(script.holder(), granted.token)
 })
 
 t.test('H12 an attempt that was removed from its request does not receive the grant', async (t) => {
-  const s = scene()
+  const s = fixture()
   const { script, a, b, c } = s
   const token = occupied(s)
   const { session } = script.openSession(c, 100_000)
   const requestId = script.requestId()
   const waiting = script.acquire(b, { requestId, session, pollMs: 60_000 })
   const alone = script.acquire(b, { requestId: script.requestId() })
-  script.pass(50)
+  script.advance(50)
   script.isolate(b, [a])
   script.until(() => script.committed('nodeLost').length === 1, 'b is lost to the leader')
   // The first request is granted only now, when it has no attempts left.
   script.release(a, { lock, token })
-  script.pass(200)
+  script.advance(200)
   t.not(script.holder(), null, 'it was granted')
-  t.same([answerOf(waiting), answerOf(alone)], ['waiting', 'waiting'])
+  t.same([outcomeOf(waiting), outcomeOf(alone)], ['waiting', 'waiting'])
   script.heal()
   script.until(() => waiting.reply !== null && alone.reply !== null, 'b has caught up')
-  t.equal(answerOf(waiting), 'stillWaiting', '202: the place in the queue is kept')
-  t.equal(answerOf(alone), 'detached', 'outcome_unknown: this attempt will not learn what becomes of the request')
+  t.equal(outcomeOf(waiting), 'stillWaiting', '202: the place in the queue is kept')
+  t.equal(outcomeOf(alone), 'detached', 'outcome_unknown: this attempt will not learn what becomes of the request')
   const repeat = script.hold(c, { requestId, session })
   t.equal(repeat.token, script.holder(), 'a repeat within 30 s fetches it')
 })
@@ -97,47 +97,47 @@ t.test('H12 an attempt that was removed from its request does not receive the gr
 t.test(
   'H12 a ninth retry of a granted request keeps the lock, though the first eight calls disconnected',
   async (t) => {
-    const { script, a } = scene()
+    const { script, a } = fixture()
     const request = { requestId: script.requestId(), ttlMs: 8000 }
     const calls = Array.from({ length: 8 }, () => script.acquire(a, request))
-    script.pass(2)
+    script.advance(2)
     for (const call of calls) call.hangUp()
     const last = script.acquire(a, request)
     script.until(() => last.reply !== null, 'the last is answered')
-    t.equal(answerOf(last), 'granted')
-    script.pass(7000)
+    t.equal(outcomeOf(last), 'granted')
+    script.advance(7000)
     t.not(script.holder(), null, 'nobody took it away')
   },
 )
 
 t.test('H12 a lost node is announced after 10 s, once per absence', async (t) => {
-  const { script, a, b } = scene()
+  const { script, a, b } = fixture()
   script.isolate(b)
   const since = script.now
   script.until(() => script.committed('nodeLost').length === 1, 'b is lost')
   const after = script.now - since
   t.ok(after > 9900 && after < 11_000, `after ${after} ms`)
-  script.pass(30_000)
+  script.advance(30_000)
   t.equal(script.committed('nodeLost').length, 1)
   script.heal()
   script.until(() => script.isSettled && b.node?.peers.isConnected(a.id) === true, 'b is back')
-  script.pass(200)
+  script.advance(200)
   script.isolate(b, [a])
-  script.pass(12_000)
+  script.advance(12_000)
   t.equal(script.committed('nodeLost').length, 2, 'and again for the next absence')
 })
 
 t.test('H13 an attempt whose outcome was reported as unknown does not keep the grant that it gets later', async (t) => {
-  const s = scene()
+  const s = fixture()
   const { script, a, b, c } = s
   const token = occupied(s)
   const { session } = script.openSession(c, 200_000)
-  const told = script.acquire(b, { requestId: script.requestId(), session, waitMs: 3000, pollMs: 1000 })
-  script.pass(50)
+  const call = script.acquire(b, { requestId: script.requestId(), session, waitMs: 3000, pollMs: 1000 })
+  script.advance(50)
   script.isolate(b, [a])
   script.release(a, { lock, token })
-  script.until(() => told.reply !== null, 'b gives up')
-  t.equal(answerOf(told), 'unknown')
+  script.until(() => call.reply !== null, 'b gives up')
+  t.equal(outcomeOf(call), 'unknown')
   t.not(script.holder(), null, 'it was granted meanwhile')
   script.heal()
   script.until(() => script.committed('withdraw').length >= 1, 'b sees it and withdraws')
@@ -149,77 +149,77 @@ t.test('H13 an attempt whose outcome was reported as unknown does not keep the g
 t.test(
   'H14 a grant is released if its client disconnected at that moment, although its session stays open',
   async (t) => {
-    const s = scene()
+    const s = fixture()
     const { script, a, b, c } = s
     const token = occupied(s)
     const { session } = script.openSession(c, 200_000)
-    const told = script.acquire(b, { requestId: script.requestId(), session })
-    script.pass(50)
+    const call = script.acquire(b, { requestId: script.requestId(), session })
+    script.advance(50)
     script.send(a, { kind: 'release', lock, token, session: null })
-    told.hangUp()
+    call.hangUp()
     script.until(() => script.committed('withdraw').length >= 1, 'the attempt is withdrawn')
     t.not(script.holder(), null)
     script.until(() => script.holder() === null, 'it is given back', 40_000)
-    t.equal(script.world.lockChecks.lives.sessions.get(session)?.ended, null)
+    t.equal(script.world.lockChecks.lifetimes.sessions.get(session)?.ended, null)
   },
 )
 
 t.test('H14 without a session, an abandoned wait ends after 2 s, and an abandoned grant is released', async (t) => {
-  const s = scene()
+  const s = fixture()
   const { script, a, b } = s
   const token = occupied(s)
-  const told = script.acquire(b, { requestId: script.requestId() })
-  script.pass(50)
-  told.hangUp()
-  script.pass(3000)
+  const call = script.acquire(b, { requestId: script.requestId() })
+  script.advance(50)
+  call.hangUp()
+  script.advance(3000)
   t.equal(script.world.lockChecks.state.waiting, 0)
   script.release(a, { lock, token })
-  script.pass(100)
+  script.advance(100)
   t.equal(script.holder(), null)
 })
 
 t.test("H15 a copy that arrives after its request's tombstone expired creates no orphaned grant", async (t) => {
-  const { script, a, b, c } = scene()
+  const { script, a, b, c } = fixture()
   // Another client's session keeps cluster time moving.
   script.openSession(c, 3_600_000)
   const requestId = script.requestId()
   // b's frames arrive 75 s late. A partition would not work: a silent link is closed, and its frames never arrive.
   script.world.network.slow(b.id, a.id, 75_000)
-  script.pass(80_000)
+  script.advance(80_000)
   const copy = script.acquire(b, { requestId })
-  script.pass(100)
+  script.advance(100)
   copy.hangUp()
   const granted = script.hold(c, { requestId })
   script.release(c, granted)
-  script.pass(70_000)
+  script.advance(70_000)
   t.equal(script.committed('acquire').length, 1)
   script.until(() => script.committed('acquire').length === 2, 'the copy has arrived')
-  script.pass(2000)
+  script.advance(2000)
   t.equal(script.holder(), null)
-  t.equal(script.world.lockChecks.lives.grants.size, 1, 'one grant, ever')
+  t.equal(script.world.lockChecks.lifetimes.grants.size, 1, 'one grant, ever')
 })
 
 t.test('H15 calls that a node accepted while it lagged far behind fail and are never granted', async (t) => {
-  const { script, a, b, c } = scene()
+  const { script, a, b, c } = fixture()
   script.openSession(c, 3_600_000)
   // b receives all frames 25 s late, while its own frames arrive promptly.
   script.world.network.slow(a.id, b.id, 25_000)
-  script.pass(40_000)
-  const told = script.acquire(b, { requestId: script.requestId(), waitMs: 0 })
-  script.until(() => told.reply !== null, 'an answer', 60_000)
-  t.match(answerOf(told), /unknown|noLeader/)
-  script.pass(10_000)
-  t.equal(script.world.lockChecks.lives.grants.size, 0)
+  script.advance(40_000)
+  const call = script.acquire(b, { requestId: script.requestId(), waitMs: 0 })
+  script.until(() => call.reply !== null, 'an answer', 60_000)
+  t.match(outcomeOf(call), /unknown|noLeader/)
+  script.advance(10_000)
+  t.equal(script.world.lockChecks.lifetimes.grants.size, 0)
 })
 
 t.test('H16 the announcement of a restarted node is never too old', async (t) => {
-  const s = scene()
+  const s = fixture()
   const { script, a, b, c } = s
   occupied(s)
   const { session } = script.openSession(c, 3_600_000)
-  script.pass(60_000)
+  script.advance(60_000)
   script.acquire(b, { requestId: script.requestId(), session })
-  script.pass(50)
+  script.advance(50)
   const attended = () =>
     [...script.world.lockChecks.state.sessions.values()].some(({ requests }) =>
       [...requests.values()].some(({ attempts }) => attempts.length > 0),
@@ -233,52 +233,52 @@ t.test('H16 the announcement of a restarted node is never too old', async (t) =>
 })
 
 t.test('H17 a wait ends by a log entry, not by a local timer', async (t) => {
-  const s = scene()
+  const s = fixture()
   const { script, a, b, c } = s
   const token = occupied(s)
   const { session } = script.openSession(c, 100_000)
   const refusedLater = script.acquire(b, { requestId: script.requestId(), waitMs: 1000 })
   const stillLater = script.acquire(b, { requestId: script.requestId(), session, waitMs: 60_000, pollMs: 1000 })
-  script.pass(900)
+  script.advance(900)
   script.isolate(b, [a])
   // By now each request has timed out or been granted, and b cannot know which.
   script.release(a, { lock, token })
-  script.pass(3000)
-  t.same([answerOf(refusedLater), answerOf(stillLater)], ['waiting', 'waiting'])
+  script.advance(3000)
+  t.same([outcomeOf(refusedLater), outcomeOf(stillLater)], ['waiting', 'waiting'])
   script.heal()
   script.until(() => refusedLater.reply !== null && stillLater.reply !== null, 'b has caught up')
-  t.equal(answerOf(refusedLater), 'granted', 'the release arrived in time')
-  t.equal(answerOf(stillLater), 'stillWaiting')
+  t.equal(outcomeOf(refusedLater), 'granted', 'the release arrived in time')
+  t.equal(outcomeOf(stillLater), 'stillWaiting')
 })
 
 t.test('H18 a command whose resend was rejected may have taken effect when it was first sent', async (t) => {
-  const { script, a, b } = scene()
+  const { script, a, b } = fixture()
   // The leader appends the first copy but cannot commit it, and loses leadership. The second copy is rejected.
   script.isolate(
     a,
     [...script.followers].filter((machine) => machine !== b),
   )
   script.world.network.cut(a.id, b.id)
-  const told = script.acquire(b, { requestId: script.requestId(), waitMs: 0 })
-  script.pass(20)
+  const call = script.acquire(b, { requestId: script.requestId(), waitMs: 0 })
+  script.advance(20)
   script.world.network.reset(a.id, b.id)
   script.heal()
-  script.until(() => told.reply !== null, 'an answer')
-  t.equal(answerOf(told), 'granted')
-  t.equal(script.world.lockChecks.lives.grants.size, 1)
+  script.until(() => call.reply !== null, 'an answer')
+  t.equal(outcomeOf(call), 'granted')
+  t.equal(script.world.lockChecks.lifetimes.grants.size, 1)
 })
 
 t.test('H20 commands lost when a link to the leader was reset are sent again before any new ones', async (t) => {
-  const { script, a, b } = scene()
+  const { script, a, b } = fixture()
   const locks = [1, 2, 3, 4].map((number) => asLockName(`lock ${number}`))
-  const told = locks.slice(0, 3).map((name) => script.acquire(b, { requestId: script.requestId(), lock: name }))
+  const call = locks.slice(0, 3).map((name) => script.acquire(b, { requestId: script.requestId(), lock: name }))
   // The commands have left b, but have not reached the leader.
   script.until(() => script.replicaOf(b).calls.open === 3, 'b has taken them in')
   script.world.network.reset(a.id, b.id)
-  script.pass(3)
-  told.push(script.acquire(b, { requestId: script.requestId(), lock: asLockName('lock 4') }))
-  script.until(() => told.every(({ reply }) => reply !== null), 'all are answered')
-  for (const one of told) grantOf(one)
+  script.advance(3)
+  call.push(script.acquire(b, { requestId: script.requestId(), lock: asLockName('lock 4') }))
+  script.until(() => call.every(({ reply }) => reply !== null), 'all are answered')
+  for (const one of call) grantOf(one)
   t.equal(script.leader, a)
   const numbers = script.committed('acquire').map(({ commandId }) => commandId.number)
   t.equal(numbers.length, 4, 'each under its first number: none was passed over')
@@ -289,20 +289,20 @@ t.test('H20 commands lost when a link to the leader was reset are sent again bef
 })
 
 t.test('H21 renewals do not overtake acquires of the same node', async (t) => {
-  const { script, b } = scene()
+  const { script, b } = fixture()
   const { session } = script.openSession(b, 10_000)
   for (let count = 0; count < 20; count++) {
     const renewal = script.renew(b, session)
-    const told = script.acquire(b, { requestId: script.requestId(), lock: asLockName(`lock ${count}`) })
+    const call = script.acquire(b, { requestId: script.requestId(), lock: asLockName(`lock ${count}`) })
     const again = script.renew(b, session)
-    script.until(() => [renewal, told, again].every(({ reply }) => reply !== null), 'all are answered')
-    grantOf(told)
+    script.until(() => [renewal, call, again].every(({ reply }) => reply !== null), 'all are answered')
+    grantOf(call)
   }
   t.equal(script.committed('acquire').length, 20, 'each was applied under its first number')
 })
 
 t.test('each release wakes exactly one of many waiters', async (t) => {
-  const s = scene()
+  const s = fixture()
   const { script, a } = s
   let token: Token = occupied(s)
   const nodes = script.world.machines
@@ -313,12 +313,12 @@ t.test('each release wakes exactly one of many waiters', async (t) => {
   for (let served = 1; served <= 10; served++) {
     const before = script.entries.length
     script.release(a, { lock, token })
-    script.pass(20)
+    script.advance(20)
     const answered = herd.filter(({ reply }) => reply !== null)
     t.equal(answered.length, served, 'one more')
     t.ok(script.entries.length - before <= 2, 'by the entry that released it')
     token = script.holder() ?? token
   }
-  const sequences = herd.filter(({ reply }) => reply !== null).map((told) => grantOf(told).sequence)
+  const sequences = herd.filter(({ reply }) => reply !== null).map((call) => grantOf(call).sequence)
   t.equal(new Set(sequences).size, 10)
 })

@@ -6,8 +6,8 @@ import { decodeFrame, encodeFrame } from '../../../src/codec/frame.ts'
 import { asLockName } from '../../../src/base/ids.ts'
 import type { Machine } from '../machines/machine.ts'
 import { Script } from '../world/script.ts'
-import { leads, scene, work } from './scene.ts'
-import type { Scene } from './scene.ts'
+import { isLeader, fixture, work } from './scene.ts'
+import type { Fixture } from './scene.ts'
 
 /** Reverts the machine by the given number of log writes. */
 function revert(script: Script, machine: Machine, writes: number): void {
@@ -18,8 +18,8 @@ function revert(script: Script, machine: Machine, writes: number): void {
 }
 
 /** Creates a cluster in which all members have acknowledged a few entries. */
-function settled(members?: 5): Scene {
-  const made = scene(members === undefined ? {} : { members })
+function settled(members?: 5): Fixture {
+  const made = fixture(members === undefined ? {} : { members })
   work(made.script, made.a, 3)
   made.script.until(() => made.script.isSettled, 'all is acknowledged')
   return made
@@ -41,10 +41,10 @@ t.test('H38 a reverted follower exits, and no acknowledged grant is issued again
   ends(t, script, b)
   a.crash(false)
   c.start()
-  script.pass(20_000)
-  t.notOk(leads(c), 'the grant was on a and b only')
+  script.advance(20_000)
+  t.notOk(isLeader(c), 'the grant was on a and b only')
   a.start()
-  script.until(() => leads(a) || leads(c), 'somebody leads')
+  script.until(() => isLeader(a) || isLeader(c), 'somebody leads')
   t.equal(script.read(a, lock), token)
 })
 
@@ -52,15 +52,15 @@ t.test('a reverted leader is rejected by its followers, which elect another', as
   const { script, a, b, c } = settled()
   revert(script, a, 3)
   ends(t, script, a)
-  script.until(() => leads(b) || leads(c), 'another leads')
+  script.until(() => isLeader(b) || isLeader(c), 'another leads')
   t.ok(script.hold(b))
 })
 
 t.test('a voter that was reverted to before its vote exits before it can vote again', async (t) => {
   const { script, a, b } = settled(5)
   a.crash(true)
-  script.until(() => script.world.machines.some((machine) => leads(machine) && machine !== a), 'another leads')
-  const voter = leads(b) ? script.followers.find((machine) => machine !== a && machine !== b) : b
+  script.until(() => script.world.machines.some((machine) => isLeader(machine) && machine !== a), 'another leads')
+  const voter = isLeader(b) ? script.followers.find((machine) => machine !== a && machine !== b) : b
   if (voter === undefined) throw new Error('nobody else')
   const { currentTerm } = voter.disk.durable().hardState
   voter.crash(true)
@@ -79,7 +79,7 @@ t.test(
       if (frame.kind !== 'hello' && frame.kind !== 'welcome') return [bytes]
       return [encodeFrame({ ...frame, from: { ...frame.from, now: null } })]
     }
-    const [b, c] = script.found().followers
+    const [b, c] = script.bootstrap().followers
     if (b === undefined || c === undefined) throw new Error('two followers')
     work(script, c, 3)
     script.until(() => script.isSettled, 'all is acknowledged')

@@ -7,11 +7,11 @@ import type { LinkFrame } from '../../../src/codec/frame.ts'
 import { asClusterId, asDigest, asIndex, asLockName } from '../../../src/base/ids.ts'
 import type { Machine } from '../machines/machine.ts'
 import type { Script } from '../world/script.ts'
-import { answerOf, grantOf } from '../world/script.ts'
-import { eager, said, scene, work } from './scene.ts'
+import { outcomeOf, grantOf } from '../world/script.ts'
+import { eagerCompaction, countLogLines, fixture, work } from './scene.ts'
 
 /** Keeps `machine` down until the others have trimmed the entries that it lacks. */
-function takeAway({ script, from }: { script: Script; from: Machine }, machine: Machine): void {
+function keepDown({ script, from }: { script: Script; from: Machine }, machine: Machine): void {
   machine.crash(true)
   work(script, from, 20)
   const trimmed = script.replicaOf(from).core.raft.log.start.index
@@ -19,7 +19,7 @@ function takeAway({ script, from }: { script: Script; from: Machine }, machine: 
 }
 
 t.test('a member restarts from its checkpoint, and replays the entries after it', async (t) => {
-  const { script, a, b } = scene({ compaction: eager })
+  const { script, a, b } = fixture({ compaction: eagerCompaction })
   const grant = script.hold(a, { lock: asLockName('kept'), ttlMs: 600_000 })
   work(script, a)
   b.crash(true)
@@ -27,9 +27,9 @@ t.test('a member restarts from its checkpoint, and replays the entries after it'
   t.ok(index > 0, 'it has one')
   b.start()
   script.until(() => script.isSettled, 'it is back')
-  t.equal(said(script, new RegExp(`${b.id} member of .*"applied":${index},`)), 1)
+  t.equal(countLogLines(script, new RegExp(`${b.id} member of .*"applied":${index},`)), 1)
   t.equal(script.read(b, asLockName('kept')), grant.token)
-  t.equal(said(script, /sending a snapshot/), 0)
+  t.equal(countLogLines(script, /sending a snapshot/), 0)
 })
 
 t.test(
@@ -37,13 +37,13 @@ t.test(
   async (t) => {
     let restartsFromCheckpoints = 0
     for (let delayMs = 0; delayMs < 40; delayMs++) {
-      const { script, a, b } = scene({ compaction: { ...eager, entries: 3 } })
+      const { script, a, b } = fixture({ compaction: { ...eagerCompaction, entries: 3 } })
       const grants = [1, 2, 3, 4].map((number) =>
         script.hold(a, { lock: asLockName(`lock ${number}`), ttlMs: 600_000 }),
       )
       // Start a write to every disk.
       for (let count = 0; count < 4; count++) script.acquire(b, { requestId: script.requestId(), waitMs: 0 })
-      script.pass(delayMs / 4)
+      script.advance(delayMs / 4)
       for (const machine of script.world.machines) machine.crash(true)
       for (const machine of script.world.machines) machine.start()
       script.until(() => script.world.leader !== null && script.isSettled, 'they are back')
@@ -53,14 +53,14 @@ t.test(
         grants.every(({ token }) => token < next.token),
         'tokens grow',
       )
-      restartsFromCheckpoints += said(script, /member of .*"applied":[1-9]/)
+      restartsFromCheckpoints += countLogLines(script, /member of .*"applied":[1-9]/)
     }
     t.ok(restartsFromCheckpoints > 60, `${restartsFromCheckpoints} restarts from a checkpoint`)
   },
 )
 
 t.test('a member that makes a checkpoint while its disk still trims keeps no more log than the others', async (t) => {
-  const { script, a, b } = scene({ compaction: { ...eager, tailBytes: 300 } })
+  const { script, a, b } = fixture({ compaction: { ...eagerCompaction, tailBytes: 300 } })
   const acquire = () => script.acquire(a, { requestId: script.requestId(), waitMs: 0 })
   /** Writes entries until B has a checkpoint marker on disk that it has not applied yet. */
   const untilNextCheckpointEntry = (): void => {
@@ -77,60 +77,60 @@ t.test('a member that makes a checkpoint while its disk still trims keeps no mor
   for (let count = 0; count < 12; count++) script.release(a, script.hold(a, { lock }))
   untilNextCheckpointEntry()
   b.disk.stall('state')
-  script.pass(200)
+  script.advance(200)
   untilNextCheckpointEntry()
   // B finishes the first checkpoint and begins a slow trim, during which it makes the second.
   script.isolate(b)
   const [checkpoints, firstIndex] = [b.checkpoints.length, b.disk.durable().firstIndex]
   b.disk.slow(400)
   b.disk.resume()
-  script.pass(20)
+  script.advance(20)
   b.disk.slow(1)
   script.heal()
   script.until(() => b.checkpoints.length === checkpoints + 2, 'both checkpoints are made')
   t.equal(b.disk.durable().firstIndex, firstIndex, 'the trim is still pending')
-  script.pass(400)
+  script.advance(400)
   untilNextCheckpointEntry()
-  script.pass(200)
+  script.advance(200)
   t.equal(b.disk.durable().firstIndex, a.disk.durable().firstIndex)
 })
 
 t.test('a member that was down gets a snapshot while the others continue, and serves afterwards', async (t) => {
-  const { script, a, b } = scene({ compaction: eager })
+  const { script, a, b } = fixture({ compaction: eagerCompaction })
   const grant = script.hold(b, { lock: asLockName('kept'), ttlMs: 600_000 })
-  takeAway({ script, from: a }, b)
+  keepDown({ script, from: a }, b)
   b.start()
   const waiting = script.acquire(a, { requestId: script.requestId() })
-  script.until(() => said(script, /installed a snapshot/) === 1, 'a snapshot is installed')
-  t.equal(answerOf(waiting), 'granted')
+  script.until(() => countLogLines(script, /installed a snapshot/) === 1, 'a snapshot is installed')
+  t.equal(outcomeOf(waiting), 'granted')
   script.until(() => script.isSettled, 'it has caught up')
   t.equal(script.read(b, asLockName('kept')), grant.token)
   t.equal(script.release(b, grant).kind, 'outcome')
 })
 
 t.test('H36 a snapshot that takes longer than the next checkpoints is not followed by another', async (t) => {
-  const { script, a, b } = scene({ compaction: eager })
-  takeAway({ script, from: a }, b)
+  const { script, a, b } = fixture({ compaction: eagerCompaction })
+  keepDown({ script, from: a }, b)
   b.disk.slow(400)
   b.start()
-  script.until(() => said(script, /receiving a snapshot/) === 1, 'it begins')
+  script.until(() => countLogLines(script, /receiving a snapshot/) === 1, 'it begins')
   const before = script.world.rareEvents.counts.checkpoints
-  while (said(script, /installed a snapshot/) === 0) work(script, a, 1)
+  while (countLogLines(script, /installed a snapshot/) === 0) work(script, a, 1)
   t.ok(script.world.rareEvents.counts.checkpoints > before + 6, 'others made several checkpoints meanwhile')
   b.disk.slow(1)
   script.until(() => script.isSettled, 'it has caught up')
-  t.equal(said(script, /receiving a snapshot/), 1)
+  t.equal(countLogLines(script, /receiving a snapshot/), 1)
 })
 
 t.test(
   'H36 after a snapshot, a member gets the later entries from the log, however slowly it takes them',
   async (t) => {
-    const { script, a, b } = scene({ compaction: eager })
-    takeAway({ script, from: a }, b)
+    const { script, a, b } = fixture({ compaction: eagerCompaction })
+    keepDown({ script, from: a }, b)
     b.disk.slow(50)
     b.start()
     work(script, a, 150)
-    t.equal(said(script, /installed a snapshot/), 1, 'it never needs another snapshot')
+    t.equal(countLogLines(script, /installed a snapshot/), 1, 'it never needs another snapshot')
     const { start } = script.replicaOf(a).core.raft.log
     script.until(() => script.isSettled, 'it has caught up')
     work(script, a, 20)
@@ -141,7 +141,7 @@ t.test(
 t.test(
   'H19 after a snapshot, attempts that are in an attempt set continue, and all others get an unknown outcome',
   async (t) => {
-    const { script, a, b, c } = scene({ compaction: eager })
+    const { script, a, b, c } = fixture({ compaction: eagerCompaction })
     const held = script.hold(c, { ttlMs: 600_000 })
     const other = script.hold(b, { lock: asLockName('other'), ttlMs: 600_000 })
     // b can send but not receive, so it will not see the entries with the outcomes of its commands.
@@ -154,16 +154,16 @@ t.test(
     work(script, c, 20)
     for (const from of [a, c]) script.world.network.reset(from.id, b.id)
     script.heal()
-    script.until(() => said(script, /installed a snapshot/) === 1, 'b jumps over them')
-    script.pass(100)
+    script.until(() => countLogLines(script, /installed a snapshot/) === 1, 'b jumps over them')
+    script.advance(100)
     t.same(
-      [answerOf(waits), answerOf(granted), answerOf(refused), answerOf(released)],
+      [outcomeOf(waits), outcomeOf(granted), outcomeOf(refused), outcomeOf(released)],
       ['waiting', 'granted', 'unknown', 'unknown'],
     )
     t.equal(grantOf(granted).token, script.holder(asLockName('free')))
     script.release(c, held)
     script.until(() => waits.reply !== null, 'its turn comes')
-    t.equal(answerOf(waits), 'granted')
+    t.equal(outcomeOf(waits), 'granted')
   },
 )
 
@@ -180,7 +180,7 @@ function alter(script: Script, change: (frame: LinkFrame) => readonly LinkFrame[
   }
 }
 
-const lies: Readonly<Record<string, (frame: LinkFrame) => readonly LinkFrame[] | null>> = {
+const corruptions: Readonly<Record<string, (frame: LinkFrame) => readonly LinkFrame[] | null>> = {
   'a chunk twice': (frame) => (frame.kind === 'snapshotChunk' ? [frame, frame] : null),
   'a chunk less': (frame) => (frame.kind === 'snapshotChunk' ? [] : null),
   'more chunks at its end than it has': (frame) =>
@@ -205,14 +205,14 @@ const lies: Readonly<Record<string, (frame: LinkFrame) => readonly LinkFrame[] |
     frame.kind === 'snapshotEnd' ? [frame, frame, { ...frame, transfer: frame.transfer + 1 }] : null,
 }
 
-for (const [what, change] of Object.entries(lies)) {
+for (const [what, change] of Object.entries(corruptions)) {
   t.test(`a snapshot stream with ${what} does no harm, and the next one is installed`, async (t) => {
-    const { script, a, b } = scene({ compaction: eager })
+    const { script, a, b } = fixture({ compaction: eagerCompaction })
     const grant = script.hold(a, { lock: asLockName('kept'), ttlMs: 600_000 })
-    takeAway({ script, from: a }, b)
+    keepDown({ script, from: a }, b)
     alter(script, change)
     b.start()
-    script.until(() => said(script, /installed a snapshot/) === 1, 'a sound one is installed', 60_000)
+    script.until(() => countLogLines(script, /installed a snapshot/) === 1, 'a sound one is installed', 60_000)
     script.until(() => script.isSettled, 'it has caught up')
     t.equal(script.read(b, asLockName('kept')), grant.token)
     t.equal(script.world.failures.size, 0, 'nobody ended')
@@ -220,25 +220,25 @@ for (const [what, change] of Object.entries(lies)) {
 }
 
 t.test('a snapshot of another cluster is rejected', async (t) => {
-  const { script, a, b } = scene({ compaction: eager })
-  takeAway({ script, from: a }, b)
+  const { script, a, b } = fixture({ compaction: eagerCompaction })
+  keepDown({ script, from: a }, b)
   alter(script, (frame) => (frame.kind === 'snapshotOffer' ? [{ ...frame, clusterId: otherCluster }] : null))
   b.start()
   script.until(() => script.isSettled && b.isUp, 'it has caught up')
-  t.equal(said(script, /receiving a snapshot/), 1, 'the first was not installed')
+  t.equal(countLogLines(script, /receiving a snapshot/), 1, 'the first was not installed')
 })
 
 t.test('a snapshot that is interrupted at any frame, by its link or by either end, starts again', async (t) => {
   let cutOff = 0
   for (const how of ['reset', 'receiver', 'sender'] as const) {
     for (let frames = 0; frames < 12; frames++) {
-      const { script, a, b } = scene({ compaction: eager })
+      const { script, a, b } = fixture({ compaction: eagerCompaction })
       const grant = script.hold(a, { lock: asLockName('kept'), ttlMs: 600_000 })
-      takeAway({ script, from: a }, b)
+      keepDown({ script, from: a }, b)
       b.start()
-      script.until(() => said(script, /receiving a snapshot/) === 1, 'it begins')
-      script.pass(frames)
-      if (said(script, /installed a snapshot/) === 0) cutOff++
+      script.until(() => countLogLines(script, /receiving a snapshot/) === 1, 'it begins')
+      script.advance(frames)
+      if (countLogLines(script, /installed a snapshot/) === 0) cutOff++
       if (how === 'reset') script.world.network.reset(a.id, b.id)
       else (how === 'receiver' ? b : a).crash(frames % 2 === 0)
       for (const machine of script.world.machines) machine.start()
@@ -251,15 +251,15 @@ t.test('a snapshot that is interrupted at any frame, by its link or by either en
 
 t.test('a crash between any two I/O calls of a snapshot install leaves a usable disk', async (t) => {
   let crashed = 0
-  for (let fuse = 0; fuse < 32; fuse++) {
-    const { script, a, b } = scene({ compaction: eager })
-    takeAway({ script, from: a }, b)
-    b.start(fuse)
-    script.pass(300)
+  for (let crashCountdown = 0; crashCountdown < 32; crashCountdown++) {
+    const { script, a, b } = fixture({ compaction: eagerCompaction })
+    keepDown({ script, from: a }, b)
+    b.start(crashCountdown)
+    script.advance(300)
     if (!b.isUp) crashed++
-    if (b.process !== null) b.process.fuse = null
+    if (b.process !== null) b.process.crashCountdown = null
     b.start()
-    script.until(() => script.isSettled && b.isUp, `with a crash at step ${fuse}`)
+    script.until(() => script.isSettled && b.isUp, `with a crash at step ${crashCountdown}`)
     assert(script.world.failures.size === 0, 'nobody is damaged')
     assert(b.disk.durable().start.index >= asIndex(1), 'its log starts later')
   }

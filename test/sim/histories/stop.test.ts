@@ -1,45 +1,45 @@
 // Tests waiting clients during a node's graceful shutdown, and acquires at a node that is not ready yet.
 import t from 'tap'
 import { assert } from '../../../src/base/assert.ts'
-import { answerOf, Script, someLock } from '../world/script.ts'
+import { outcomeOf, Script, someLock } from '../world/script.ts'
 
 t.test('a graceful shutdown responds 202 to waiters with a session, and unknown outcome to all others', async (t) => {
-  const script = new Script().found()
+  const script = new Script().bootstrap()
   const node = script.follower
   const { token } = script.hold(script.leader, { ttlMs: 600_000 })
   const { session } = script.openSession(script.leader, 100_000)
   const withSession = script.acquire(node, { requestId: script.requestId(), session })
   const without = script.acquire(node, { requestId: script.requestId() })
-  script.pass(100)
+  script.advance(100)
   node.stop()
   script.until(() => !node.isUp, 'it ends', 3000)
-  script.pass(100)
-  t.equal(answerOf(withSession), 'stillWaiting')
-  t.equal(answerOf(without), 'unknown')
+  script.advance(100)
+  t.equal(outcomeOf(withSession), 'stillWaiting')
+  t.equal(outcomeOf(without), 'unknown')
   t.equal(script.holder(), token)
 })
 
 t.test('H13 a client that got 202 from a stopping node and never retries does not keep the lock', async (t) => {
-  const script = new Script().found()
+  const script = new Script().bootstrap()
   const node = script.follower
   const { token } = script.hold(script.leader, { ttlMs: 600_000 })
   const { session } = script.openSession(script.leader, 600_000)
-  const told = script.acquire(node, { requestId: script.requestId(), session })
-  script.pass(100)
+  const call = script.acquire(node, { requestId: script.requestId(), session })
+  script.advance(100)
   node.stop()
-  script.until(() => told.reply !== null, 'it is answered')
-  t.equal(answerOf(told), 'stillWaiting')
+  script.until(() => call.reply !== null, 'it is answered')
+  t.equal(outcomeOf(call), 'stillWaiting')
   script.until(() => !node.isUp, 'it ends', 3000)
   // The client never retries the request.
   script.release(script.leader, { lock: someLock, token })
-  script.pass(200)
+  script.advance(200)
   t.not(script.holder(), null, 'the place was kept, so it is its turn')
   script.until(() => script.holder() === null, 'unclaimed for 30 s', 35_000)
-  t.equal(script.world.lockChecks.lives.sessions.get(session)?.ended, null)
+  t.equal(script.world.lockChecks.lifetimes.sessions.get(session)?.ended, null)
 })
 
 t.test('a stopping leader transfers leadership first, so the cluster is only briefly without a leader', async (t) => {
-  const script = new Script().found()
+  const script = new Script().bootstrap()
   const old = script.leader
   old.stop()
   const since = script.now
@@ -53,35 +53,35 @@ t.test('a stopping leader transfers leadership first, so the cluster is only bri
 })
 
 t.test('a node under load, with a slow disk and no member to transfer leadership to, still stops', async (t) => {
-  const script = new Script({ writeMs: [5, 40] }).found()
+  const script = new Script({ writeMs: [5, 40] }).bootstrap()
   const node = script.leader
   for (const other of script.followers) other.crash(true)
-  const told = Array.from({ length: 20 }, () => script.acquire(node, { requestId: script.requestId() }))
-  script.pass(30)
+  const call = Array.from({ length: 20 }, () => script.acquire(node, { requestId: script.requestId() }))
+  script.advance(30)
   node.stop()
   const since = script.now
   script.until(() => !node.isUp, 'it ends')
   t.ok(script.now - since < 4000, `after ${script.now - since} ms`)
-  script.pass(100)
-  t.equal(told.filter(({ reply }) => reply === null).length, 0, 'everybody was answered')
+  script.advance(100)
+  t.equal(call.filter(({ reply }) => reply === null).length, 0, 'everybody was answered')
   for (const machine of script.world.machines) machine.start()
   script.until(() => script.world.leader !== null && script.isSettled, 'all are back')
 })
 
 t.test('new calls at a stopping node are rejected as if there were no leader', async (t) => {
-  const script = new Script().found()
+  const script = new Script().bootstrap()
   const node = script.leader
   // No follower can take over, so the shutdown takes some time.
   for (const other of script.followers) other.process?.pauseUntil(script.now + 5000)
   node.stop()
-  script.pass(10)
-  const told = script.acquire(node, { requestId: script.requestId() })
-  script.until(() => told.reply !== null, 'an answer', 1000)
-  t.equal(answerOf(told), 'no_leader')
+  script.advance(10)
+  const call = script.acquire(node, { requestId: script.requestId() })
+  script.until(() => call.reply !== null, 'an answer', 1000)
+  t.equal(outcomeOf(call), 'no_leader')
 })
 
 t.test('a node that is catching up holds acquires back until it is ready', async (t) => {
-  const script = new Script({ appendBytesMax: 300 }).found()
+  const script = new Script({ appendBytesMax: 300 }).bootstrap()
   const node = script.follower
   script.isolate(node)
   for (let count = 0; count < 600; count++) script.release(script.leader, script.hold(script.leader))
@@ -89,29 +89,29 @@ t.test('a node that is catching up holds acquires back until it is ready', async
   const readiness = () => node.node?.replica?.readiness()
   script.until(() => readiness()?.ready === false && node.node?.replica?.leader !== null, 'it knows a leader and lags')
   t.match(readiness(), { ready: false, reason: 'catching up' })
-  const told = script.acquire(node, { requestId: script.requestId(), waitMs: 0 })
+  const call = script.acquire(node, { requestId: script.requestId(), waitMs: 0 })
   const release = script.send(node, { kind: 'closeSession', session: script.openSession(script.leader, 5000).session })
   let wasReady = false
   const isAsked = () => script.committed('acquire').some(({ commandId }) => commandId.node === node.id)
   script.until(() => {
     wasReady ||= readiness()?.ready === true
     assert(wasReady || !isAsked(), 'an acquire left a node that is not ready')
-    return told.reply !== null && release.reply !== null
+    return call.reply !== null && release.reply !== null
   }, 'both are answered')
-  t.equal(answerOf(told), 'granted')
-  t.equal(answerOf(release), 'done')
+  t.equal(outcomeOf(call), 'granted')
+  t.equal(outcomeOf(release), 'done')
 })
 
 t.test('a node that is not ready within 3 s rejects acquires as if there were no leader', async (t) => {
-  const script = new Script().found()
+  const script = new Script().bootstrap()
   const node = script.follower
   // The node learns the commit index, but cannot apply entries that are not on its own disk.
   node.disk.stall()
   for (let count = 0; count < 600; count++) script.release(script.leader, script.hold(script.leader))
   t.match(script.replicaOf(node).readiness(), { ready: false, reason: 'catching up' })
-  const told = script.acquire(node, { requestId: script.requestId() })
-  script.until(() => told.reply !== null, 'an answer')
-  t.equal(answerOf(told), 'no_leader')
-  t.ok(told.repliedAt - told.sentAt > 2990 && told.repliedAt - told.sentAt < 3200)
+  const call = script.acquire(node, { requestId: script.requestId() })
+  script.until(() => call.reply !== null, 'an answer')
+  t.equal(outcomeOf(call), 'no_leader')
+  t.ok(call.repliedAt - call.sentAt > 2990 && call.repliedAt - call.sentAt < 3200)
   t.equal(script.committed('acquire').filter(({ commandId }) => commandId.node === node.id).length, 0)
 })

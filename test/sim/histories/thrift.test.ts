@@ -4,12 +4,12 @@ import t from 'tap'
 import { defaultCompaction } from '../../../src/node/checkpoints/compaction.ts'
 import type { Machine } from '../machines/machine.ts'
 import type { Script } from '../world/script.ts'
-import { scene, work } from './scene.ts'
+import { fixture, work } from './scene.ts'
 
 /** Creates a cluster in which A leads and has a busy client. C has a slightly higher latency than B. */
 function busy() {
   const network = { delayMinMs: 0.1, delayMeanMs: 0, loss: 0, duplicate: 0, reorder: 0, backoff: false }
-  const cluster = scene({ network, writeMs: [0.3, 0.3], compaction: defaultCompaction })
+  const cluster = fixture({ network, writeMs: [0.3, 0.3], compaction: defaultCompaction })
   const { script, a, c } = cluster
   script.world.network.slow(a.id, c.id, 0.2)
   work(script, a, 50)
@@ -35,7 +35,7 @@ t.test('a member that the quorum does not need writes entries in batches, and so
   const [ofB = 0, ofC = 0] = writesOf(script, [b, c], () => work(script, a, 50))
   t.equal(ofB, 100)
   t.ok(ofC < 40, `${ofC} writes`)
-  script.pass(6)
+  script.advance(6)
   t.equal(script.replicaOf(c).core.raft.log.lastIndex, script.replicaOf(a).core.raft.log.lastIndex)
 })
 
@@ -62,13 +62,13 @@ t.test('a member that has become the faster one is used for the quorum again', a
 t.test('a member with clients of its own gets every entry at once', async (t) => {
   const { script, a, c } = busy()
   work(script, c, 1)
-  script.pass(1)
+  script.advance(1)
   const [ofC = 0] = writesOf(script, [c], () => work(script, a, 20))
   t.ok(ofC >= 39, `${ofC} writes`)
 })
 
 t.test('renewals that wait to be sent as a batch do not wake their node one by one', async (t) => {
-  const { script, b } = scene()
+  const { script, b } = fixture()
   const { session } = script.openSession(b, 10_000)
   const { trace } = script.world
   const turn = trace.turn.bind(trace)
@@ -78,10 +78,10 @@ t.test('renewals that wait to be sent as a batch do not wake their node one by o
     turn(machine)
   }
   const calls = Array.from({ length: 200 }, () => {
-    script.pass(1)
+    script.advance(1)
     return script.send(b, { kind: 'renewSessions', renewals: [{ session, ttlMs: null }] })
   })
-  script.pass(60)
+  script.advance(60)
   t.ok(calls.every(({ reply }) => reply?.kind === 'outcome'))
   t.ok(turns < 50, `${turns} turns`)
 })

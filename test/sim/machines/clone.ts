@@ -16,7 +16,7 @@ export interface Clone {
 }
 
 /** Starts a clone of a machine whose log is untrimmed. Virtual time advances while the disk is copied. */
-export function runTwice(original: Machine, timeline: Timeline): Clone {
+export function startClone(original: Machine, timeline: Timeline): Clone {
   const clone: Clone = {
     machine: original.clone((failure) => (clone.failure = failure)),
     failure: null,
@@ -27,7 +27,7 @@ export function runTwice(original: Machine, timeline: Timeline): Clone {
 }
 
 function copy(from: MemoryDisk, to: MemoryDisk, timeline: Timeline): void {
-  const { meta, hardState, founding, firstIndex, lastIndex, entryAt } = from.durable()
+  const { meta, hardState, bootstrap: founding, firstIndex, lastIndex, entryAt } = from.durable()
   assert(meta !== null && founding !== null && firstIndex === 1, 'a founded member with all of its log')
   const entries: Entry[] = []
   for (let index = firstIndex; index <= lastIndex; index = asIndex(index + 1)) {
@@ -43,7 +43,7 @@ function copy(from: MemoryDisk, to: MemoryDisk, timeline: Timeline): void {
   const log = to.openLog()
   const nothing = { truncateFrom: null, trimTo: null, installed: null, peers: null }
   log.write({ meta, hardState, entries, ...nothing }, done)
-  to.openFounding().write(founding, done)
+  to.openBootstrap().write(founding, done)
   while (writing > 0) timeline.step(Infinity)
   to.crash()
 }

@@ -20,12 +20,12 @@ export function crashingLog(
       return store.version
     },
     write: (batch, done) => {
-      process.burn()
+      process.crashPoint()
       events.writes(batch)
       store.write(batch, done)
     },
-    read: burns(process, (range, done) => store.read(range, done)),
-    chainAt: burns(process, (index, done) => store.chainAt(index, done)),
+    read: withCrashPoint(process, (range, done) => store.read(range, done)),
+    chainAt: withCrashPoint(process, (index, done) => store.chainAt(index, done)),
     close: () => {
       events.closed()
       return store.close()
@@ -35,22 +35,22 @@ export function crashingLog(
 
 /** `stored` is called when a checkpoint, or the records of a snapshot, have become the durable state. */
 export function crashingState(store: StateStore, process: SimProcess, stored: () => void): StateStore {
-  const told = (done: (error: Error | null) => void) => (error: Error | null) => {
+  const notifying = (done: (error: Error | null) => void) => (error: Error | null) => {
     if (error === null) stored()
     done(error)
   }
   const writer = (made: CheckpointWriter): CheckpointWriter => ({
     put: (record) => made.put(record),
     delete: (key) => made.delete(key),
-    commit: burns(process, (checkpoint, done) => made.commit(checkpoint, told(done))),
+    commit: withCrashPoint(process, (checkpoint, done) => made.commit(checkpoint, notifying(done))),
     abandon: () => made.abandon(),
   })
   const install = (made: StateInstall): StateInstall => ({
     generation: made.generation,
-    put: burns(process, (records, done) => made.put(records, done)),
-    finish: burns(process, (checkpoint, done) => made.finish(checkpoint, done)),
-    flip: burns(process, (done) => made.flip(told(done))),
-    discard: burns(process, (done) => made.discard(done)),
+    put: withCrashPoint(process, (records, done) => made.put(records, done)),
+    finish: withCrashPoint(process, (checkpoint, done) => made.finish(checkpoint, done)),
+    flip: withCrashPoint(process, (done) => made.flip(notifying(done))),
+    discard: withCrashPoint(process, (done) => made.discard(done)),
   })
   return {
     get stored() {
@@ -59,7 +59,7 @@ export function crashingState(store: StateStore, process: SimProcess, stored: ()
     get nextGeneration() {
       return store.nextGeneration
     },
-    load: burns(process, (take, done) => store.load(take, done)),
+    load: withCrashPoint(process, (take, done) => store.load(take, done)),
     begin: () => writer(store.begin()),
     openView: () => store.openView(),
     install: (generation) => install(store.install(generation)),
@@ -67,12 +67,12 @@ export function crashingState(store: StateStore, process: SimProcess, stored: ()
   }
 }
 
-function burns<Args extends readonly unknown[], Result>(
+function withCrashPoint<Args extends readonly unknown[], Result>(
   process: SimProcess,
   call: (...args: Args) => Result,
 ): (...args: Args) => Result {
   return (...args) => {
-    process.burn()
+    process.crashPoint()
     return call(...args)
   }
 }

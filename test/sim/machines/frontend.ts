@@ -32,7 +32,7 @@ interface Connection {
   readonly machine: Machine
   readonly process: SimProcess
   /** The tag of the attempt that this connection carries. */
-  mark: string | null
+  tag: string | null
   clientGone: boolean
   serverSawClose: boolean
   answered: boolean
@@ -46,19 +46,19 @@ export class Frontend {
   readonly #random: Random
   readonly #connections = new Set<Connection>()
   /** Hooks for every command that reaches a node (null for a read), and every response that reaches its client. */
-  asked: (node: NodeId, command: Command | null) => void = () => {}
-  heard: (from: NodeId, answer: CommandResult) => void = () => {}
+  onRequest: (node: NodeId, command: Command | null) => void = () => {}
+  onResponse: (from: NodeId, answer: CommandResult) => void = () => {}
   /** The probability that a response is delayed, and the maximum delay. */
-  slowAnswers = { chance: 0, msMax: 0 }
+  slowResponses = { chance: 0, msMax: 0 }
   /** The probability that a node learns late of a client's disconnect, and the maximum delay. */
   slowHangUps = { chance: 0, msMax: 0 }
   /** The tags of attempts to which a node sent a grant, whether or not the client received it. */
-  readonly grantsBegun = new Set<string>()
+  readonly grantsSent = new Set<string>()
 
-  constructor(parts: { machines: readonly Machine[]; timeline: Timeline; random: Random }) {
-    this.#machines = new Map(parts.machines.map((machine) => [machine.id, machine]))
-    this.#timeline = parts.timeline
-    this.#random = parts.random
+  constructor(deps: { machines: readonly Machine[]; timeline: Timeline; random: Random }) {
+    this.#machines = new Map(deps.machines.map((machine) => [machine.id, machine]))
+    this.#timeline = deps.timeline
+    this.#random = deps.random
   }
 
   /** Sends a command. `build` receives the node's applied cluster time at the moment it accepts the request. */
@@ -72,17 +72,17 @@ export class Frontend {
     },
   ): Exchange {
     return this.#exchange(node, request.reply, (replica, connection) => {
-      const built = inVersion(request.build(replica?.clusterTime ?? asClusterTime(0)), replica?.lock.version)
+      const built = adaptToVersion(request.build(replica?.clusterTime ?? asClusterTime(0)), replica?.lock.version)
       const by = replica !== null && replica.lock.version >= firstWith.owners ? request.by : undefined
       const command = by === undefined ? built : { by, ...built }
-      connection.mark = markOf(command)
-      this.asked(node, command)
+      connection.tag = attemptTagOf(command)
+      this.onRequest(node, command)
       if (replica === null || replica.lock.version < versionFor(command))
-        return this.#answer(connection, request.reply, { kind: 'notDone', code: 'no_leader' })
+        return this.#respond(connection, request.reply, { kind: 'notDone', code: 'no_leader' })
       connection.abandon = replica.call({
         command,
         waitMs: request.waitMs,
-        answer: (answer) => this.#answer(connection, request.reply, answer),
+        respond: (answer) => this.#respond(connection, request.reply, answer),
       })
       return true
     })
@@ -92,15 +92,15 @@ export class Frontend {
   read(node: NodeId, request: { evaluate(replica: Replica): void; reply(reply: 'done' | 'failed'): void }): Exchange {
     const reply = (answer: Reply) => request.reply(answer.kind === 'outcome' ? 'done' : 'failed')
     return this.#exchange(node, reply, (replica, connection) => {
-      this.asked(node, null)
-      if (replica === null) return this.#answer(connection, reply, { kind: 'notDone', code: 'no_leader' })
+      this.onRequest(node, null)
+      if (replica === null) return this.#respond(connection, reply, { kind: 'notDone', code: 'no_leader' })
       replica.read({
         ready: () => {
           request.evaluate(replica)
           const index = replica.appliedIndex
-          this.#answer(connection, reply, { kind: 'outcome', index, result: { kind: 'done' } })
+          this.#respond(connection, reply, { kind: 'outcome', index, result: { kind: 'done' } })
         },
-        noLeader: () => this.#answer(connection, reply, { kind: 'notDone', code: 'no_leader' }),
+        noLeader: () => this.#respond(connection, reply, { kind: 'notDone', code: 'no_leader' }),
       })
       return true
     })
@@ -159,24 +159,24 @@ export class Frontend {
     const machine = this.#machines.get(node)
     const process = machine?.process
     if (machine === undefined || process?.alive !== true) return null
-    const state = { mark: null, clientGone: false, serverSawClose: false, answered: false }
+    const state = { tag: null, clientGone: false, serverSawClose: false, answered: false }
     return { machine, process, ...state, abandon: () => {}, broken: () => {} }
   }
 
   /** Sends the node's response. Returns whether it was sent, regardless of whether the client receives it. */
-  #answer(connection: Connection, reply: (reply: Reply) => void, answer: CommandResult): boolean {
+  #respond(connection: Connection, reply: (reply: Reply) => void, answer: CommandResult): boolean {
     if (connection.serverSawClose || !connection.process.alive) return false
     connection.answered = true
     this.#connections.delete(connection)
     const isGrant = answer.kind === 'outcome' && answer.result.kind === 'granted'
-    if (isGrant && connection.mark !== null) this.grantsBegun.add(connection.mark)
+    if (isGrant && connection.tag !== null) this.grantsSent.add(connection.tag)
     const { isStopping, node } = connection.machine
-    const said = isStopping || node?.isLeaving === true ? { ...answer, atStop: true } : answer
-    const slow = this.#random.chance(this.slowAnswers.chance) ? this.#random.between(0, this.slowAnswers.msMax) : 0
+    const response = isStopping || node?.isLeaving === true ? { ...answer, atStop: true } : answer
+    const slow = this.#random.chance(this.slowResponses.chance) ? this.#random.between(0, this.slowResponses.msMax) : 0
     this.#timeline.after(this.#delay() + slow, () => {
       if (connection.clientGone) return
-      this.heard(connection.machine.id, said)
-      reply(said)
+      this.onResponse(connection.machine.id, response)
+      reply(response)
     })
     return true
   }
@@ -187,7 +187,7 @@ export class Frontend {
 }
 
 /** Returns the unique tag that identifies an attempt in the log. Clients put it in a text field of the command. */
-export function markOf(command: Command): string | null {
+export function attemptTagOf(command: Command): string | null {
   if (command.kind === 'acquire') return command.owner
   return command.kind === 'openSession' ? command.name : null
 }
@@ -196,7 +196,7 @@ export function markOf(command: Command): string | null {
  * Adapts a command to an older cluster version as the API does: it drops `supportsRevoke`, and turns a session
  * revocation into a close.
  */
-function inVersion(command: Command, version = firstClusterVersion): Command {
+function adaptToVersion(command: Command, version = firstClusterVersion): Command {
   if (command.kind === 'openSession' && version < firstWith.revoke) return { ...command, supportsRevoke: false }
   return command.kind === 'revokeSession' && version < firstWith.holdingRules
     ? { ...command, kind: 'closeSession' }
@@ -211,12 +211,12 @@ function versionFor(command: Command): ClusterVersion {
   if (command.by !== undefined) return firstWith.owners
   if (command.kind === 'downgrade') return firstWith.modes
   if (command.kind === 'breakLock') return firstWith.holdingRules
-  if (command.kind === 'releaseAll') return firstWith.several
+  if (command.kind === 'releaseAll') return firstWith.multiLock
   if (command.kind === 'releaseFailed' || command.kind === 'forgetRuns') return firstWith.once
   if (command.kind === 'proclaim') return firstWith.proclaim
   if (command.kind !== 'acquire') return firstClusterVersion
   if (command.once !== null) return firstWith.once
-  if (command.others !== null) return firstWith.several
+  if (command.others !== null) return firstWith.multiLock
   if (command.maxHoldMs > 0 || command.lockDelayMs > 0) return firstWith.holdingRules
   if (command.mode !== 'exclusive') return firstWith.modes
   return command.minHoldMs > 0 ? firstWith.minHold : firstClusterVersion

@@ -12,11 +12,11 @@ const frameBytesMax = 16 * 1024 * 1024
 const heldBytesMax = 64 * 1024 * 1024
 
 /** The node and the process that own one end of a link. */
-export interface Place {
+export interface Endpoint {
   readonly node: NodeId
   readonly process: SimProcess
   /** The checks do not observe frames sent from this end. Used for clones. */
-  readonly isUnseen?: boolean
+  readonly isUnobserved?: boolean
 }
 
 export interface NetworkFaults {
@@ -32,7 +32,7 @@ export interface NetworkFaults {
 }
 
 /** What a link needs from its network. */
-export interface Medium {
+export interface LinkNetwork {
   readonly timeline: Timeline
   readonly random: Random
   readonly faults: NetworkFaults
@@ -49,25 +49,25 @@ export interface Medium {
 }
 
 /** A frame in flight. */
-interface Parcel {
+interface FrameInFlight {
   readonly bytes: Buffer
   readonly read: () => void
 }
 
 /** A link between two processes: two ends, two streams. */
 export class Connection {
-  readonly #network: Medium
+  readonly #network: LinkNetwork
   readonly #from: End
   #to: End | null = null
   readonly #toNode: NodeId
 
-  constructor(network: Medium, from: Place, toNode: NodeId, handlers: LinkHandlers) {
+  constructor(network: LinkNetwork, from: Endpoint, toNode: NodeId, handlers: LinkHandlers) {
     this.#network = network
     this.#toNode = toNode
     this.#from = new End(network, from, toNode, handlers)
   }
 
-  get dialler(): Link {
+  get dialer(): Link {
     return this.#from
   }
 
@@ -82,7 +82,7 @@ export class Connection {
     this.#network.forget(this)
   }
 
-  accepted(listener: Place, accept: (link: Link) => LinkHandlers): void {
+  accepted(listener: Endpoint, accept: (link: Link) => LinkHandlers): void {
     const network = this.#network
     if (this.#from.isClosed) return network.forget(this)
     const to = new End(network, listener, this.#from.place.node, null)
@@ -121,8 +121,8 @@ export class Connection {
     for (const end of [this.#from, this.#to]) if (end?.place.node === from) end.backOff(until)
   }
 
-  hurry(from: NodeId): void {
-    for (const end of [this.#from, this.#to]) if (end?.place.node === from) end.hurry()
+  endDelay(from: NodeId): void {
+    for (const end of [this.#from, this.#to]) if (end?.place.node === from) end.endDelay()
   }
 
   /** Sends the frames in both kernel buffers. Called when a partition heals or an end dies. */
@@ -134,8 +134,8 @@ export class Connection {
 }
 
 class End implements Link {
-  readonly place: Place
-  readonly #network: Medium
+  readonly place: Endpoint
+  readonly #network: LinkNetwork
   readonly #toward: NodeId
   other: End | null = null
   isClosed = false
@@ -143,22 +143,22 @@ class End implements Link {
   #handlers: LinkHandlers | null
   #isDead = false
   /** If true, frames that have arrived but were not read yet are discarded. */
-  #isVoid = false
-  #held: Parcel[] = []
+  #discardsInput = false
+  #held: FrameInFlight[] = []
   #heldBytes = 0
   /** The delivery callbacks of the frames in flight, in send order. */
-  readonly #underWay = new Set<() => void>()
+  readonly #inFlight = new Set<() => void>()
   #lastArrival = 0
   /** The time at which the kernel retransmits its buffered frames. */
   #retransmitsAt = 0
   #closeSent = false
   /** The process has aborted the link, so its kernel responds to every further frame with a reset. */
   #isAborted = false
-  #breaksOff = false
+  #corruptsNext = false
   /** After a corrupted frame, parses all further input as a raw byte stream. */
   #broken: FrameReader | null = null
 
-  constructor(network: Medium, place: Place, toward: NodeId, handlers: LinkHandlers | null) {
+  constructor(network: LinkNetwork, place: Endpoint, toward: NodeId, handlers: LinkHandlers | null) {
     this.#network = network
     this.place = place
     this.#toward = toward
@@ -182,10 +182,10 @@ class End implements Link {
   }
 
   send(frame: Uint8Array): void {
-    this.place.process.burn()
+    this.place.process.crashPoint()
     if (this.isClosed) return
     const { node } = this.place
-    const read = this.place.isUnseen === true ? () => {} : this.#network.observe(node, this.#toward, frame)
+    const read = this.place.isUnobserved === true ? () => {} : this.#network.observe(node, this.#toward, frame)
     // Copied, as a kernel does, because the sender may reuse the buffer.
     for (const sent of this.#network.altered(node, this.#toward, frame)) this.#hold({ bytes: Buffer.from(sent), read })
     this.flushHeld()
@@ -194,14 +194,14 @@ class End implements Link {
 
   close(): void {
     if (this.isClosed) return
-    this.#tellClosed()
+    this.#sendClose()
     this.closedBy('local')
   }
 
   abort({ why }: LinkClosed): void {
     if (this.isClosed) return
     this.#isAborted = true
-    this.#tellClosed()
+    this.#sendClose()
     this.closedBy(why)
   }
 
@@ -212,24 +212,24 @@ class End implements Link {
   closedBy(why: LinkClosed['why'], inOrder = false): void {
     if (this.isClosed) return
     this.isClosed = true
-    if (!inOrder) this.#isVoid = true
+    if (!inOrder) this.#discardsInput = true
     this.place.process.arrive(() => {
-      this.#isVoid = true
+      this.#discardsInput = true
       this.#handlers?.onClose({ why, detail: `${why} (simulated)` })
     })
   }
 
   /** Truncates or corrupts the next frame. */
   breakOff(): void {
-    this.#breaksOff = true
+    this.#corruptsNext = true
   }
 
   /** The process is gone without closing the link. Its kernel resets the link when it can. */
   die(): void {
     this.isClosed = true
-    this.#isVoid = true
+    this.#discardsInput = true
     this.#isDead = true
-    this.#tellClosed()
+    this.#sendClose()
   }
 
   /**
@@ -258,19 +258,19 @@ class End implements Link {
     }
   }
 
-  #tellClosed(): void {
+  #sendClose(): void {
     this.#closeSent = true
     if (!this.#isDead) this.flushHeld()
   }
 
-  #hold(frame: Parcel): void {
+  #hold(frame: FrameInFlight): void {
     this.#held.push(frame)
     this.#heldBytes += frame.bytes.length
   }
 
-  #transmit(frame: Parcel): void {
+  #transmit(frame: FrameInFlight): void {
     const { faults, random, timeline } = this.#network
-    if (this.#breaksOff) return this.#transmitPart(frame.bytes)
+    if (this.#corruptsNext) return this.#transmitPart(frame.bytes)
     if (random.chance(faults.loss)) return
     const copies = random.chance(faults.duplicate) && mayArriveTwice(frame.bytes) ? 2 : 1
     for (let copy = 0; copy < copies; copy++) {
@@ -282,7 +282,7 @@ class End implements Link {
   }
 
   #transmitPart(frame: Uint8Array): void {
-    this.#breaksOff = false
+    this.#corruptsNext = false
     const { random } = this.#network
     const bytes = framed(frame)
     const place = random.whole(1, bytes.length - 1)
@@ -300,16 +300,16 @@ class End implements Link {
   #deliverAt(at: number, run: () => void): void {
     const arrival = () => {
       // `endDelay` may have delivered the frame already.
-      if (this.#underWay.delete(arrival)) run()
+      if (this.#inFlight.delete(arrival)) run()
     }
-    this.#underWay.add(arrival)
+    this.#inFlight.add(arrival)
     this.#network.timeline.at(at, arrival)
   }
 
   /** Ends a slow period: all frames in flight arrive soon. */
-  hurry(): void {
+  endDelay(): void {
     this.#lastArrival = 0
-    for (const arrival of this.#underWay) this.#network.timeline.at(this.#arrivalTime(), arrival)
+    for (const arrival of this.#inFlight) this.#network.timeline.at(this.#arrivalTime(), arrival)
   }
 
   receivePart(bytes: Buffer): void {
@@ -320,11 +320,11 @@ class End implements Link {
       return true
     })
     if (problem === null || this.isClosed) return
-    this.#tellClosed()
+    this.#sendClose()
     this.closedBy('garbage')
   }
 
-  receive({ bytes, read }: Parcel): void {
+  receive({ bytes, read }: FrameInFlight): void {
     if (this.isClosed) return this.#reset()
     if (this.#broken !== null) return this.receivePart(framed(bytes))
     this.#network.arrived++
@@ -344,7 +344,7 @@ class End implements Link {
 
   #deliver(run: () => void): void {
     this.place.process.arrive(() => {
-      if (!this.#isVoid) run()
+      if (!this.#discardsInput) run()
     })
   }
 }

@@ -4,8 +4,8 @@ import { asProcessEpoch } from '../../../src/base/ids.ts'
 import type { Index, NodeId } from '../../../src/base/ids.ts'
 import type { Failure, Report } from '../../../src/node/host/host.ts'
 import { HoldfastNode } from '../../../src/node/node.ts'
-import type { NodeParts, NodeSetup } from '../../../src/node/node.ts'
-import { hashRecord, voidKeys } from '../../../src/codec/record.ts'
+import type { NodeDeps, NodeOptions } from '../../../src/node/node.ts'
+import { hashRecord, expiredKeyRanges } from '../../../src/codec/record.ts'
 import { DamagedError } from '../../../src/storage/log-store.ts'
 import type { LogBatch, LogStore } from '../../../src/storage/log-store.ts'
 import { DamagedStateError } from '../../../src/storage/state-store.ts'
@@ -15,18 +15,18 @@ import { crashingLog, crashingState } from './crashing-stores.ts'
 import { addressOf } from './network.ts'
 import type { Attachment } from './network.ts'
 import { ProcessEnd, SimProcess } from './process.ts'
-import type { ClockFault, ProcessFaults } from './process.ts'
+import type { ClockSkew, ProcessFaults } from './process.ts'
 import type { Random } from '../engine/random.ts'
 import type { Timeline } from '../engine/timeline.ts'
-import type { Programs } from './programs.ts'
+import type { ReleasePicker } from './programs.ts'
 
-export interface MachineParts {
-  readonly setup: Omit<NodeSetup, 'program' | 'finalizeAfterMs'>
-  readonly programs: Programs
+export interface MachineDeps {
+  readonly setup: Omit<NodeOptions, 'program' | 'finalizeAfterMs'>
+  readonly programs: ReleasePicker
   readonly timeline: Timeline
   readonly network: Attachment
   readonly random: Random
-  readonly clock: ClockFault
+  readonly clock: ClockSkew
   readonly faults: ProcessFaults
   readonly writeMs: readonly [number, number]
   readonly events: MachineEvents
@@ -36,7 +36,7 @@ export interface MachineParts {
 
 export interface MachineEvents {
   /** The node has finished an event loop turn, so its state is consistent and may be checked. */
-  turned(machine: Machine): void
+  afterTurn(machine: Machine): void
   /** A log write begins. */
   writes(machine: Machine, batch: LogBatch): void
   /** A checkpoint or a snapshot has become the machine's durable state. */
@@ -50,12 +50,12 @@ const ampleMemory = { freeBytes: 1e9, tableBytes: 1e9 }
 
 export class Machine {
   readonly id: NodeId
-  readonly clock: ClockFault
+  readonly clock: ClockSkew
   readonly faults: ProcessFaults
   /**
    * The flags of the machine's next process. Scripts can also choose the release, which is otherwise drawn at random.
    */
-  flags: Pick<NodeSetup, 'members' | 'addresses' | 'join'> & Partial<Pick<NodeSetup, 'program' | 'finalizeAfterMs'>>
+  flags: Pick<NodeOptions, 'members' | 'addresses' | 'join'> & Partial<Pick<NodeOptions, 'program' | 'finalizeAfterMs'>>
   disk: MemoryDisk
   process: SimProcess | null = null
   node: HoldfastNode | null = null
@@ -74,16 +74,16 @@ export class Machine {
   starts = 0
   /** The log indexes of all checkpoints and snapshots that the machine has stored. */
   readonly checkpoints: Index[] = []
-  readonly #parts: MachineParts
+  readonly #deps: MachineDeps
   readonly #random: Random
 
-  constructor(parts: MachineParts) {
-    this.id = parts.setup.self
-    this.flags = parts.setup
-    this.clock = parts.clock
-    this.faults = parts.faults
-    this.#parts = parts
-    this.#random = parts.random.fork(this.id)
+  constructor(deps: MachineDeps) {
+    this.id = deps.setup.self
+    this.flags = deps.setup
+    this.clock = deps.clock
+    this.faults = deps.faults
+    this.#deps = deps
+    this.#random = deps.random.fork(this.id)
     this.disk = this.#newDisk()
   }
 
@@ -97,8 +97,8 @@ export class Machine {
   }
 
   /** Starts a process on the current disk. With `crashCountdown`, it crashes after that many I/O calls. */
-  start(fuse: number | null = null): void {
-    this.#start(fuse, false)
+  start(crashCountdown: number | null = null): void {
+    this.#start(crashCountdown, false)
   }
 
   /**
@@ -113,20 +113,20 @@ export class Machine {
    * Creates a second machine for the same member, with an empty disk, an address unknown to its peers, and no checks.
    */
   clone(ended: (failure: Failure | null) => void): Machine {
-    const { network } = this.#parts
-    const events = { turned: () => {}, writes: () => {}, stateStored: () => {}, report: () => {} }
+    const { network } = this.#deps
+    const events = { afterTurn: () => {}, writes: () => {}, stateStored: () => {}, report: () => {} }
     return new Machine({
-      ...this.#parts,
-      network: network.besides(),
+      ...this.#deps,
+      network: network.forClone(),
       random: this.#random.fork('clone'),
       clock: { ...this.clock },
       events: { ...events, ended: (_, failure) => ended(failure) },
     })
   }
 
-  #start(fuse: number | null, isResumed: boolean): void {
+  #start(crashCountdown: number | null, isResumed: boolean): void {
     if (this.isUp) return
-    const { timeline, network, events } = this.#parts
+    const { timeline, network, events } = this.#deps
     network.powered(this.id)
     const process: SimProcess = new SimProcess({
       timeline,
@@ -135,14 +135,14 @@ export class Machine {
       faults: this.faults,
       events: {
         ended: (failure) => this.#processEnded(process, failure, false),
-        turned: () => events.turned(this),
+        afterTurn: () => events.afterTurn(this),
         report: (report) => events.report(this, report),
       },
       // The first random number sets the extra increase of the process epoch, which must be 0 for a resumed process.
       drawn: isResumed ? [0] : [],
-      wallClock: this.#parts.wallClock,
+      wallClock: this.#deps.wallClock,
     })
-    process.fuse = fuse
+    process.crashCountdown = crashCountdown
     this.process = process
     this.isStopping = false
     this.mayFailToWrite = this.#isFull
@@ -153,34 +153,34 @@ export class Machine {
   #stateStored(): void {
     const { checkpoint } = this.disk.durable().state
     if (checkpoint !== null) this.checkpoints.push(checkpoint.index)
-    this.#parts.events.stateStored(this)
+    this.#deps.events.stateStored(this)
   }
 
   /** Starts the node as src/main.ts does: a damaged state is discarded, and any other damage ends the process. */
   #boot(process: SimProcess, isResumed: boolean): void {
-    const { timeline, network, events, programs } = this.#parts
+    const { timeline, network, events, programs } = this.#deps
     try {
       const log = this.disk.openLog()
       const { finalizeAfterMs } = programs
-      const setup = { ...this.#parts.setup, program: programs.next(this, log.version), finalizeAfterMs, ...this.flags }
+      const setup = { ...this.#deps.setup, program: programs.next(this, log.version), finalizeAfterMs, ...this.flags }
       let state = this.#openState()
       const opened = (): StateStore => crashingState(state, process, () => this.#stateStored())
-      const parts: NodeParts = {
+      const deps: NodeDeps = {
         host: process,
         wire: network.wireOf(this.id, process, this.address),
-        store: crashingLog(isResumed ? beforeItsRun(log) : log, process, {
+        store: crashingLog(isResumed ? withPreviousEpoch(log) : log, process, {
           writes: (batch) => events.writes(this, batch),
           closed: () => this.#closed(process),
         }),
         state: opened(),
         resetState: (done) => {
-          process.burn()
+          process.crashPoint()
           void state.close()
           this.disk.wipeState()
           state = this.disk.openState()
           done(null, opened())
         },
-        foundingStore: this.disk.openFounding(),
+        foundingStore: this.disk.openBootstrap(),
         memory: {
           tableBytes: () => this.memory.tableBytes,
           freeBytes: (done) => timeline.after(0.1, () => process.arrive(() => done(null, this.memory.freeBytes))),
@@ -189,7 +189,7 @@ export class Machine {
           freeBytes: (done) => timeline.after(0.1, () => process.arrive(() => done(null, this.freeBytes))),
         },
       }
-      this.node = new HoldfastNode(setup, parts)
+      this.node = new HoldfastNode(setup, deps)
       this.node.start()
     } catch (error) {
       if (!(error instanceof DamagedError)) throw error
@@ -202,7 +202,7 @@ export class Machine {
       return this.disk.openState()
     } catch (error) {
       if (!(error instanceof DamagedStateError)) throw error
-      this.#parts.events.report(this, { level: 'error', message: `the state on disk is damaged: ${error.message}` })
+      this.#deps.events.report(this, { level: 'error', message: `the state on disk is damaged: ${error.message}` })
       this.disk.wipeState()
       return this.disk.openState()
     }
@@ -245,17 +245,17 @@ export class Machine {
   }
 
   /** Ends any shortage of disk space or memory. */
-  relieve(): void {
+  endShortage(): void {
     this.freeBytes = 1e9
     this.memory = ampleMemory
   }
 
   /** Kills the process, as SIGKILL does. With `isPowerLoss`, its peers get no TCP resets. */
-  crash(dark: boolean): void {
+  crash(isPowerLoss: boolean): void {
     const { process } = this
     if (process === null || !process.alive) return
     process.alive = false
-    this.#processEnded(process, null, dark)
+    this.#processEnded(process, null, isPowerLoss)
   }
 
   /** Replaces the current disk with one that was removed earlier. */
@@ -276,22 +276,22 @@ export class Machine {
    * Closing the log is the last step of a shutdown. The process exits 20 ms later, once its responses have been sent.
    */
   #closed(process: SimProcess): void {
-    this.#parts.timeline.after(20, () => {
+    this.#deps.timeline.after(20, () => {
       if (process.alive) this.crash(false)
     })
   }
 
-  #processEnded(process: SimProcess, failure: Failure | null, dark: boolean): void {
+  #processEnded(process: SimProcess, failure: Failure | null, isPowerLoss: boolean): void {
     if (this.process !== process) return
     process.kill()
     this.disk.crash()
-    this.#parts.network.processEnded(this.id, dark)
-    this.#parts.events.ended(this, failure)
+    this.#deps.network.processEnded(this.id, isPowerLoss)
+    this.#deps.events.ended(this, failure)
     this.node = null
   }
 
   #newDisk(): MemoryDisk {
-    const { timeline, writeMs } = this.#parts
+    const { timeline, writeMs } = this.#deps
     const random = this.#random.fork(`disk ${this.starts}`)
     return new MemoryDisk({
       schedule: (delayMs, run) => {
@@ -305,7 +305,7 @@ export class Machine {
       writeMs,
       // A read may take longer than the writes after it, so that its result is out of date when it arrives.
       readMs: [0, random.pick([0, 1, 10, 50])],
-      rules: { hashRecord, voidKeys },
+      rules: { hashRecord, expiredKeyRanges },
     })
   }
 }
@@ -313,7 +313,7 @@ export class Machine {
 /**
  * Wraps the log so that it reports the previous process epoch. The starting node then derives the stored epoch again.
  */
-function beforeItsRun(log: LogStore): LogStore {
+function withPreviousEpoch(log: LogStore): LogStore {
   const { meta } = log.stored
   assert(meta !== null, 'a disk with a run')
   const stored = { ...log.stored, meta: { ...meta, epoch: asProcessEpoch(meta.epoch - 1) } }

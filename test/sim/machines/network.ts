@@ -10,7 +10,7 @@ import { asNodeId } from '../../../src/base/ids.ts'
 import type { NodeId } from '../../../src/base/ids.ts'
 import type { Link, LinkHandlers, Wire } from '../../../src/node/links/wire.ts'
 import { Connection } from './link.ts'
-import type { Medium, NetworkFaults, Place } from './link.ts'
+import type { LinkNetwork, NetworkFaults, Endpoint } from './link.ts'
 import type { SimProcess } from './process.ts'
 import type { Random } from '../engine/random.ts'
 import type { Timeline } from '../engine/timeline.ts'
@@ -19,7 +19,7 @@ import type { Timeline } from '../engine/timeline.ts'
 export type FrameObserver = (from: NodeId, to: NodeId, bytes: Uint8Array) => () => void
 
 const unreachableAfterMs = 2000
-const knockAgainAfterMs = 1000
+const synRetryMs = 1000
 
 /** The host of an address is the name of its machine. A node moves by listening at another port. */
 export function addressOf(node: NodeId, port = 1): string {
@@ -31,17 +31,17 @@ export interface Attachment {
   wireOf(node: NodeId, process: SimProcess, listensAt: string): Wire
   powered(node: NodeId): void
   /** The kernel resets the links of the ended process, unless the machine lost power. */
-  processEnded(node: NodeId, dark: boolean): void
+  processEnded(node: NodeId, isPowerLoss: boolean): void
   /** Returns the attachment for a cloned machine, which can dial all others but cannot be dialed. */
-  besides(): Attachment
+  forClone(): Attachment
 }
 
-interface Listener extends Place {
+interface Listener extends Endpoint {
   readonly address: string
   readonly accept: (link: Link) => LinkHandlers
 }
 
-export class SimNetwork implements Medium, Attachment {
+export class SimNetwork implements LinkNetwork, Attachment {
   readonly timeline: Timeline
   readonly random: Random
   faults: NetworkFaults
@@ -60,39 +60,39 @@ export class SimNetwork implements Medium, Attachment {
   /** Machines that can reach only one other, and which one. */
   readonly #confined = new Map<NodeId, NodeId>()
   /** Machines without power. They send nothing, not even a reset. */
-  readonly #dark = new Set<NodeId>()
+  readonly #poweredOff = new Set<NodeId>()
 
-  constructor(parts: { timeline: Timeline; random: Random; faults: NetworkFaults; observer: FrameObserver }) {
-    this.timeline = parts.timeline
-    this.random = parts.random
-    this.faults = parts.faults
-    this.#observer = parts.observer
+  constructor(deps: { timeline: Timeline; random: Random; faults: NetworkFaults; observer: FrameObserver }) {
+    this.timeline = deps.timeline
+    this.random = deps.random
+    this.faults = deps.faults
+    this.#observer = deps.observer
   }
 
   wireOf(node: NodeId, process: SimProcess, listensAt: string): Wire {
     return {
       listen: (accept) => {
-        process.burn()
+        process.crashPoint()
         this.#listeners.set(node, { node, process, address: listensAt, accept })
       },
       dial: ({ address }, handlers) => {
-        process.burn()
+        process.crashPoint()
         return this.#dial({ node, process }, address, handlers)
       },
       flush: () => {},
     }
   }
 
-  besides(): Attachment {
+  forClone(): Attachment {
     const attachment: Attachment = {
       wireOf: (node, process) => ({
         listen: () => {},
         flush: () => {},
-        dial: ({ address }, handlers) => this.#dial({ node, process, isUnseen: true }, address, handlers),
+        dial: ({ address }, handlers) => this.#dial({ node, process, isUnobserved: true }, address, handlers),
       }),
       powered: () => {},
       processEnded: (node) => this.#endLinksOf(node),
-      besides: () => attachment,
+      forClone: () => attachment,
     }
     return attachment
   }
@@ -100,7 +100,7 @@ export class SimNetwork implements Medium, Attachment {
   isCut(from: NodeId, to: NodeId): boolean {
     // Called for every frame, and nearly always nothing is cut.
     if (this.#cuts.size > 0 && this.#cuts.has(`${from}>${to}`)) return true
-    if (this.#dark.size > 0 && (this.#dark.has(from) || this.#dark.has(to))) return true
+    if (this.#poweredOff.size > 0 && (this.#poweredOff.has(from) || this.#poweredOff.has(to))) return true
     if (this.#confined.size === 0) return false
     return (this.#confined.get(from) ?? to) !== to || (this.#confined.get(to) ?? from) !== from
   }
@@ -130,18 +130,18 @@ export class SimNetwork implements Medium, Attachment {
    * it, and frames in flight arrive soon.
    */
   slow(from: NodeId, to: NodeId, extraMs: number): void {
-    if (extraMs === 0) return this.#hurry(from, to)
+    if (extraMs === 0) return this.#endDelay(from, to)
     this.#slow.set(`${from}>${to}`, { extraMs, since: this.timeline.now })
   }
 
   healAll(): void {
-    for (const direction of this.#slow.keys()) this.#hurry(...endsOf(direction))
+    for (const direction of this.#slow.keys()) this.#endDelay(...endsOf(direction))
     for (const direction of this.#cuts.keys()) this.heal(...endsOf(direction))
   }
 
-  #hurry(from: NodeId, to: NodeId): void {
+  #endDelay(from: NodeId, to: NodeId): void {
     if (!this.#slow.delete(`${from}>${to}`)) return
-    for (const connection of this.#connections) if (connection.joins(from, to)) connection.hurry(from)
+    for (const connection of this.#connections) if (connection.joins(from, to)) connection.endDelay(from)
   }
 
   /** From now on, `node` can reach only `only`, whatever else is cut or healed; null lifts the restriction. */
@@ -161,9 +161,9 @@ export class SimNetwork implements Medium, Attachment {
     for (const connection of this.#connections) if (connection.joins(from, to)) connection.breakOff(from)
   }
 
-  processEnded(node: NodeId, dark: boolean): void {
+  processEnded(node: NodeId, isPowerLoss: boolean): void {
     this.#listeners.delete(node)
-    if (dark) this.#dark.add(node)
+    if (isPowerLoss) this.#poweredOff.add(node)
     this.#endLinksOf(node)
   }
 
@@ -173,7 +173,7 @@ export class SimNetwork implements Medium, Attachment {
 
   /** Restores power. The machine then sends a reset to peers that still send to its dead process. */
   powered(node: NodeId): void {
-    this.#dark.delete(node)
+    this.#poweredOff.delete(node)
     for (const connection of this.#connections) connection.flushHeld()
   }
 
@@ -196,24 +196,24 @@ export class SimNetwork implements Medium, Attachment {
     return this.faults.delayMinMs + this.random.exponential(this.faults.delayMeanMs) + extraMs
   }
 
-  #dial(from: Place, address: string, handlers: LinkHandlers): Link {
+  #dial(from: Endpoint, address: string, handlers: LinkHandlers): Link {
     const to = asNodeId(address.slice(0, address.indexOf(':')))
     const connection = new Connection(this, from, to, handlers)
     this.#connections.add(connection)
     const isCut = () => this.isCut(from.node, to) || this.isCut(to, from.node)
-    const knock = () => {
+    const connect = () => {
       if (isCut()) return
       const listener = this.#listeners.get(to)
       if (listener?.address !== address) connection.failed('refused')
       else connection.accepted(listener, listener.accept)
     }
     this.timeline.after(this.delay(from.node, to), () => {
-      if (!isCut()) return knock()
+      if (!isCut()) return connect()
       // Kernels retransmit the SYN.
-      this.timeline.after(knockAgainAfterMs, knock)
+      this.timeline.after(synRetryMs, connect)
       this.timeline.after(unreachableAfterMs, () => connection.failed('unreachable'))
     })
-    return connection.dialler
+    return connection.dialer
   }
 }
 

@@ -12,7 +12,7 @@ function wakeAfter(stop: (process: SimProcess) => void): readonly { readonly clo
     random: createRandom('process'),
     clock: { rate: 1, offset: 1000 },
     faults: { stallChance: 0, stallMsMax: 0 },
-    events: { ended: () => {}, turned: () => {}, report: () => {} },
+    events: { ended: () => {}, afterTurn: () => {}, report: () => {} },
   })
   const fired: { clock: number; at: number }[] = []
   process.begin(() => process.setTimer(300, () => fired.push({ clock: process.now(), at: timeline.now })))

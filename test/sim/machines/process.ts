@@ -7,7 +7,7 @@ import type { Random } from '../engine/random.ts'
 import type { Timeline } from '../engine/timeline.ts'
 
 /** How a process's monotonic clock differs from virtual time. */
-export interface ClockFault {
+export interface ClockSkew {
   rate: number
   offset: number
 }
@@ -41,15 +41,15 @@ const phases = 3
 export class SimProcess implements Host {
   alive = true
   /** The number of I/O calls until a planned crash; null if none is planned. */
-  fuse: number | null = null
+  crashCountdown: number | null = null
   /** Preset values that `random` returns first. */
-  readonly #drawn: number[]
+  readonly #presetRandoms: number[]
   readonly #wallClock: (() => number) | null
   readonly #timeline: Timeline
   readonly #random: Random
-  readonly #clock: ClockFault
+  readonly #clock: ClockSkew
   readonly #faults: ProcessFaults
-  readonly #events: { ended(failure: Failure | null): void; turned(): void; report(report: Report): void }
+  readonly #events: { ended(failure: Failure | null): void; afterTurn(): void; report(report: Report): void }
   #timers: LoopTimer[] = []
   #arrived: (() => void)[] = []
   #deferred: (() => void)[] = []
@@ -63,22 +63,22 @@ export class SimProcess implements Host {
   /** One closure for all wake-ups, because a simulation has millions of them. */
   readonly #awake: () => void
 
-  constructor(parts: {
+  constructor(deps: {
     timeline: Timeline
     random: Random
-    clock: ClockFault
+    clock: ClockSkew
     faults: ProcessFaults
-    events: { ended(failure: Failure | null): void; turned(): void; report(report: Report): void }
+    events: { ended(failure: Failure | null): void; afterTurn(): void; report(report: Report): void }
     drawn?: readonly number[]
     wallClock?: (() => number) | null
   }) {
-    this.#wallClock = parts.wallClock ?? null
-    this.#drawn = [...(parts.drawn ?? [])]
-    this.#timeline = parts.timeline
-    this.#random = parts.random
-    this.#clock = parts.clock
-    this.#faults = parts.faults
-    this.#events = parts.events
+    this.#wallClock = deps.wallClock ?? null
+    this.#presetRandoms = [...(deps.drawn ?? [])]
+    this.#timeline = deps.timeline
+    this.#random = deps.random
+    this.#clock = deps.clock
+    this.#faults = deps.faults
+    this.#events = deps.events
     this.#awake = () => {
       if (this.#armedAt === this.#timeline.now) this.#armedAt = Infinity
       // This wake-up may have been replaced by an earlier one.
@@ -109,7 +109,7 @@ export class SimProcess implements Host {
   }
 
   random(): number {
-    return this.#drawn.shift() ?? this.#random.next()
+    return this.#presetRandoms.shift() ?? this.#random.next()
   }
 
   newDiskId(): string {
@@ -138,9 +138,9 @@ export class SimProcess implements Host {
   }
 
   /** Every simulated I/O call must call this first. It crashes the process when the crash countdown reaches zero. */
-  burn(): void {
-    if (this.fuse === null) return
-    if (this.fuse-- <= 0) throw new ProcessEnd(null)
+  crashPoint(): void {
+    if (this.crashCountdown === null) return
+    if (this.crashCountdown-- <= 0) throw new ProcessEnd(null)
   }
 
   /** Pauses the process, as SIGSTOP does. Nothing runs before `until`, and incoming events are queued. */
@@ -204,28 +204,28 @@ export class SimProcess implements Host {
     if (!this.alive) return
     if (this.isPaused) return this.#schedule()
     this.#phase = 'running'
-    this.#goThrough(0)
+    this.#runPhases(0)
   }
 
   /** Runs the phases of the loop from the given one on, with an occasional stall after one of them. */
-  #goThrough(first: number): void {
+  #runPhases(first: number): void {
     const { stallChance, stallMsMax } = this.#faults
     for (let phase = first; phase < phases && this.alive; phase++) {
       this.#guarded(phase)
       if (this.alive && stallChance > 0 && this.#random.chance(stallChance)) {
         this.pauseUntil(this.#timeline.now + Math.min(stallMsMax, this.#random.exponential(stallMsMax / 4)))
       }
-      if (this.isPaused && this.alive) return this.#goOnLater(phase + 1)
+      if (this.isPaused && this.alive) return this.#resumeLater(phase + 1)
     }
     this.#phase = 'idle'
     this.#schedule()
   }
 
   /** Resumes the loop after the pause, which may be prolonged meanwhile. */
-  #goOnLater(phase: number): void {
+  #resumeLater(phase: number): void {
     this.#timeline.at(this.#pausedUntil, () => {
-      if (this.isPaused && this.alive) this.#goOnLater(phase)
-      else this.#goThrough(phase)
+      if (this.isPaused && this.alive) this.#resumeLater(phase)
+      else this.#runPhases(phase)
     })
   }
 
@@ -268,7 +268,7 @@ export class SimProcess implements Host {
     if (deferred.length === 0) return
     this.#deferred = []
     for (const run of deferred) run()
-    this.#events.turned()
+    this.#events.afterTurn()
   }
 
   #guard(run: () => void): void {

@@ -5,8 +5,8 @@ import { asIndex, asRequestId } from '../../../src/base/ids.ts'
 import type { SessionId, Token } from '../../../src/base/ids.ts'
 import type { Machine } from '../machines/machine.ts'
 import { someLock } from '../world/script.ts'
-import type { Script, Told } from '../world/script.ts'
-import type { Call, Spoken } from './judge.ts'
+import type { Script, TrackedCall } from '../world/script.ts'
+import type { Call, CallTiming } from './judge.ts'
 import { clientNames } from './schedule.ts'
 import type { ClientName } from './schedule.ts'
 
@@ -20,7 +20,7 @@ const pollMs = 2000
 interface Attempt {
   /** The attempt's variable name in the printed script. */
   readonly name: string
-  readonly told: Told
+  readonly tracked: TrackedCall
 }
 
 interface Grant {
@@ -29,7 +29,7 @@ interface Grant {
   readonly token: Token
 }
 
-interface Actor {
+interface ClientState {
   readonly name: ClientName
   session: SessionId | null
   /** The client's current request, or null. All its attempts use the same request ID. */
@@ -40,19 +40,19 @@ interface Actor {
   attempts: number
 }
 
-export class Actors {
+export class ScheduleClients {
   readonly calls: Call[] = []
   readonly #script: Script
   readonly #print: (line: string) => void
-  readonly #actors: ReadonlyMap<ClientName, Actor>
+  readonly #clients: ReadonlyMap<ClientName, ClientState>
   /** Calls whose clients have disconnected. */
-  readonly #hungUp = new Set<Spoken>()
+  readonly #hungUp = new Set<CallTiming>()
 
   constructor(script: Script, print: (line: string) => void) {
     this.#script = script
     this.#print = print
     const fresh = { session: null, request: null, released: null, requests: 0, attempts: 0 }
-    this.#actors = new Map(clientNames.map((name) => [name, { name, ...fresh }]))
+    this.#clients = new Map(clientNames.map((name) => [name, { name, ...fresh }]))
   }
 
   openSession(client: ClientName): void {
@@ -60,23 +60,23 @@ export class Actors {
     this.#print(`const ${client} = script.openSession(script.leader, ${sessionTtlMs})`)
     const sentAt = script.now
     const result = script.openSession(script.leader, sessionTtlMs)
-    this.#actor(client).session = result.session
+    this.#stateOf(client).session = result.session
     const reply = { kind: 'outcome', index: asIndex(script.world.lockChecks.index), result } as const
-    this.calls.push({ kind: 'openSession', client, told: { reply, sentAt, repliedAt: script.now } })
+    this.calls.push({ kind: 'openSession', client, tracked: { reply, sentAt, repliedAt: script.now } })
   }
 
   /** Sends a new request, or retries the client's current one with the same ID. */
   ask(client: ClientName, at: Machine): void {
-    const actor = this.#actor(client)
-    const { session } = actor
-    actor.request ??= this.#newRequest(actor)
-    const { id, attempts } = actor.request
-    const name = `${client}${++actor.attempts}`
-    this.#print(`const ${name} = script.acquire(${at.id}, ${client}Request${actor.requests})`)
+    const state = this.#stateOf(client)
+    const { session } = state
+    state.request ??= this.#newRequest(state)
+    const { id, attempts } = state.request
+    const name = `${client}${++state.attempts}`
+    this.#print(`const ${name} = script.acquire(${at.id}, ${client}Request${state.requests})`)
     const times = session === null ? { ttlMs: grantTtlMs } : { session, pollMs }
-    const told = this.#script.acquire(at, { requestId: asRequestId(id), waitMs, ...times })
-    attempts.push({ name, told })
-    this.calls.push({ kind: 'ask', client, request: id, told })
+    const tracked = this.#script.acquire(at, { requestId: asRequestId(id), waitMs, ...times })
+    attempts.push({ name, tracked })
+    this.calls.push({ kind: 'ask', client, request: id, tracked })
   }
 
   /** Disconnects the client's oldest pending call. */
@@ -94,93 +94,93 @@ export class Actors {
   /** Abandons the client's request, so that its next call is a new request. */
   giveUp(client: ClientName): void {
     for (const attempt of this.#openAttempts(client)) this.#hangUpOne(attempt)
-    this.#actor(client).request = null
+    this.#stateOf(client).request = null
   }
 
   /** Releases the client's grant or, if it has none, releases its previous grant again. */
   release(client: ClientName, at: Machine): void {
-    const actor = this.#actor(client)
-    const grant = grantOf(actor) ?? actor.released
+    const state = this.#stateOf(client)
+    const grant = grantOf(state) ?? state.released
     if (grant === null) return
     const { name, token } = grant
     this.#print(`script.send(${at.id}, {`)
     this.#print(`  kind: 'release', lock: someLock, token: grantOf(${name}).token, session: null,`)
     this.#print('})')
-    const told = this.#script.send(at, { kind: 'release', lock: someLock, token, session: null })
-    this.calls.push({ kind: 'release', client, token, told })
-    if (actor.released === grant) return
-    actor.released = grant
-    actor.request = null
+    const tracked = this.#script.send(at, { kind: 'release', lock: someLock, token, session: null })
+    this.calls.push({ kind: 'release', client, token, tracked })
+    if (state.released === grant) return
+    state.released = grant
+    state.request = null
   }
 
   renew(client: ClientName, at: Machine): void {
-    const actor = this.#actor(client)
-    if (actor.session !== null) {
+    const state = this.#stateOf(client)
+    if (state.session !== null) {
       this.#print(`script.renew(${at.id}, ${client}.session)`)
-      this.calls.push({ kind: 'renewSession', client, told: this.#script.renew(at, actor.session) })
+      this.calls.push({ kind: 'renewSession', client, tracked: this.#script.renew(at, state.session) })
       return
     }
-    const grant = grantOf(actor)
+    const grant = grantOf(state)
     if (grant === null) return
     const { name, token } = grant
     this.#print(`script.send(${at.id}, {`)
     this.#print(`  kind: 'renewGrant', lock: someLock, token: grantOf(${name}).token, ttlMs: null,`)
     this.#print('})')
-    const told = this.#script.send(at, { kind: 'renewGrant', lock: someLock, token, ttlMs: null })
-    this.calls.push({ kind: 'renewGrant', client, token, told })
+    const tracked = this.#script.send(at, { kind: 'renewGrant', lock: someLock, token, ttlMs: null })
+    this.calls.push({ kind: 'renewGrant', client, token, tracked })
   }
 
   read(at: Machine): void {
     this.#print(`script.beginRead(${at.id})`)
-    this.calls.push({ kind: 'read', told: this.#script.beginRead(at) })
+    this.calls.push({ kind: 'read', tracked: this.#script.beginRead(at) })
   }
 
   /** All holders release their locks. */
-  letGo(at: Machine): void {
-    for (const [client, actor] of this.#actors) if (grantOf(actor) !== null) this.release(client, at)
+  releaseAll(at: Machine): void {
+    for (const [client, state] of this.#clients) if (grantOf(state) !== null) this.release(client, at)
   }
 
   /** Calls that have no response although their client is still connected. */
   get unanswered(): readonly Call[] {
     return this.calls.filter((call) => {
-      if (call.kind === 'read') return call.told.token === 'waiting'
-      return call.told.reply === null && !this.#hungUp.has(call.told)
+      if (call.kind === 'read') return call.tracked.token === 'waiting'
+      return call.tracked.reply === null && !this.#hungUp.has(call.tracked)
     })
   }
 
   /** Creates a request whose ID is long enough for the API and easy to recognize. */
-  #newRequest(actor: Actor): NonNullable<Actor['request']> {
-    const { name, session } = actor
-    const id = `${name}-${++actor.requests}-0000000000000000`
+  #newRequest(state: ClientState): NonNullable<ClientState['request']> {
+    const { name, session } = state
+    const id = `${name}-${++state.requests}-0000000000000000`
     const own = session === null ? `ttlMs: ${grantTtlMs}` : `session: ${name}.session, pollMs: ${pollMs}`
-    this.#print(`const ${name}Request${actor.requests} = {`)
+    this.#print(`const ${name}Request${state.requests} = {`)
     this.#print(`  requestId: asRequestId('${id}'), waitMs: ${waitMs}, ${own},`)
     this.#print('}')
     return { id, attempts: [] }
   }
 
   #openAttempts(client: ClientName): readonly Attempt[] {
-    const attempts = this.#actor(client).request?.attempts ?? []
-    return attempts.filter(({ told }) => told.reply === null && !this.#hungUp.has(told))
+    const attempts = this.#stateOf(client).request?.attempts ?? []
+    return attempts.filter(({ tracked }) => tracked.reply === null && !this.#hungUp.has(tracked))
   }
 
-  #hangUpOne({ name, told }: Attempt): void {
+  #hangUpOne({ name, tracked }: Attempt): void {
     this.#print(`${name}.hangUp()`)
-    told.hangUp()
-    this.#hungUp.add(told)
+    tracked.hangUp()
+    this.#hungUp.add(tracked)
   }
 
-  #actor(name: ClientName): Actor {
-    const actor = this.#actors.get(name)
-    assert(actor !== undefined, () => `there is ${name}`)
-    return actor
+  #stateOf(name: ClientName): ClientState {
+    const state = this.#clients.get(name)
+    assert(state !== undefined, () => `there is ${name}`)
+    return state
   }
 }
 
 /** The grant that the client has received for its current request, if any. */
-function grantOf({ request }: Actor): Grant | null {
-  for (const { name, told } of request?.attempts ?? []) {
-    const { reply } = told
+function grantOf({ request }: ClientState): Grant | null {
+  for (const { name, tracked } of request?.attempts ?? []) {
+    const { reply } = tracked
     if (reply?.kind === 'outcome' && reply.result.kind === 'granted') return { name, token: reply.result.token }
   }
   return null

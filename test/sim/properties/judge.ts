@@ -1,20 +1,20 @@
 // Checks a history using only the clients' calls, responses and their times, without logs or node state. A client
 // relies on the lock from a response that grants or renews it until the guaranteed time has passed on its own clock, or
 // until it sends a release. These intervals alone show which histories are impossible.
-import type { Shown, Told } from '../world/script.ts'
+import type { TrackedRead, TrackedCall } from '../world/script.ts'
 import type { Token } from '../../../src/base/ids.ts'
 import type { ClientName } from './schedule.ts'
 
 /** One call of a client. `tracked` holds its response and timestamps. */
 export type Call =
-  | { readonly kind: 'ask'; readonly client: ClientName; readonly request: string; readonly told: Spoken }
-  | { readonly kind: 'renewGrant'; readonly client: ClientName; readonly token: Token; readonly told: Spoken }
-  | { readonly kind: 'release'; readonly client: ClientName; readonly token: Token; readonly told: Spoken }
-  | { readonly kind: 'openSession'; readonly client: ClientName; readonly told: Spoken }
-  | { readonly kind: 'renewSession'; readonly client: ClientName; readonly told: Spoken }
-  | { readonly kind: 'read'; readonly told: Shown }
+  | { readonly kind: 'ask'; readonly client: ClientName; readonly request: string; readonly tracked: CallTiming }
+  | { readonly kind: 'renewGrant'; readonly client: ClientName; readonly token: Token; readonly tracked: CallTiming }
+  | { readonly kind: 'release'; readonly client: ClientName; readonly token: Token; readonly tracked: CallTiming }
+  | { readonly kind: 'openSession'; readonly client: ClientName; readonly tracked: CallTiming }
+  | { readonly kind: 'renewSession'; readonly client: ClientName; readonly tracked: CallTiming }
+  | { readonly kind: 'read'; readonly tracked: TrackedRead }
 
-export type Spoken = Pick<Told, 'reply' | 'sentAt' | 'repliedAt'>
+export type CallTiming = Pick<TrackedCall, 'reply' | 'sentAt' | 'repliedAt'>
 
 /** A period in which a client relies on the lock. */
 export interface Belief {
@@ -24,7 +24,7 @@ export interface Belief {
   readonly until: number
 }
 
-interface Granting {
+interface GrantResponse {
   readonly client: ClientName
   readonly request: string
   readonly token: Token
@@ -58,10 +58,10 @@ function overlaps(beliefs: readonly Belief[]): string[] {
 }
 
 /** S2: a request that was first sent after a token was known gets a greater token. */
-function tokensOutOfOrder(calls: readonly Call[], grants: readonly Granting[]): string[] {
+function tokensOutOfOrder(calls: readonly Call[], grants: readonly GrantResponse[]): string[] {
   const firstAsked = new Map<string, number>()
   for (const call of calls) {
-    if (call.kind === 'ask' && !firstAsked.has(call.request)) firstAsked.set(call.request, call.told.sentAt)
+    if (call.kind === 'ask' && !firstAsked.has(call.request)) firstAsked.set(call.request, call.tracked.sentAt)
   }
   return grants.flatMap((later) =>
     grants
@@ -74,7 +74,7 @@ function tokensOutOfOrder(calls: readonly Call[], grants: readonly Granting[]): 
 }
 
 /** S2: when a client starts to rely on a token, no client has received a greater one. */
-function lateTokens(beliefs: readonly Belief[], grants: readonly Granting[]): string[] {
+function lateTokens(beliefs: readonly Belief[], grants: readonly GrantResponse[]): string[] {
   return beliefs.flatMap((belief) =>
     grants
       .filter(({ repliedAt, token }) => repliedAt <= belief.from && token > belief.token)
@@ -87,19 +87,19 @@ function lostHolds(calls: readonly Call[], beliefs: readonly Belief[]): string[]
   const found: string[] = []
   for (const call of calls) {
     if (call.kind !== 'read') continue
-    const { sentAt, repliedAt, token } = call.told
+    const { sentAt, repliedAt, token } = call.tracked
     if (token === 'failed' || token === 'waiting') continue
     const shown = `at ${text(repliedAt)} a read showed ${token === null ? 'no holder' : `token ${token}`}`
     const lost = beliefs.find(({ from, until, ...held }) => from <= sentAt && repliedAt < until && held.token !== token)
     if (lost !== undefined) found.push(`S3: ${textOf(lost)}, but ${shown}`)
-    if (calls.some((other) => other.kind === 'release' && other.token === token && isReleasedBy(other.told, sentAt)))
+    if (calls.some((other) => other.kind === 'release' && other.token === token && isReleasedBy(other.tracked, sentAt)))
       found.push(`S6: token ${token} was released, but ${shown}`)
   }
   return found
 }
 
-function isReleasedBy(told: Spoken, at: number): boolean {
-  return told.repliedAt <= at && resultOf(told)?.kind === 'released'
+function isReleasedBy(tracked: CallTiming, at: number): boolean {
+  return tracked.repliedAt <= at && resultOf(tracked)?.kind === 'released'
 }
 
 /** S5: no client learns that its grant has ended before the guaranteed time, unless it released the grant. */
@@ -109,23 +109,23 @@ function earlyEnds(calls: readonly Call[]): string[] {
   const assured = beliefsOf(calls.filter(({ kind }) => kind !== 'release'))
   for (const call of calls) {
     if (call.kind === 'read' || call.kind === 'ask' || call.kind === 'openSession') continue
-    const reason = endIn(call.told)
+    const reason = endIn(call.tracked)
     const belief = assured.find(
       ({ client, token, from, until }) =>
         client === call.client &&
         (call.kind === 'renewSession' || token === call.token) &&
-        from <= call.told.sentAt &&
-        call.told.repliedAt < until,
+        from <= call.tracked.sentAt &&
+        call.tracked.repliedAt < until,
     )
     if (reason !== null && belief !== undefined)
-      found.push(`S5: ${textOf(belief)}, but at ${text(call.told.repliedAt)} heard ${reason}`)
+      found.push(`S5: ${textOf(belief)}, but at ${text(call.tracked.repliedAt)} heard ${reason}`)
   }
   return found
 }
 
 /** The reason that a response gives for the end of a grant or session; null if it is alive or its client ended it. */
-function endIn(told: Spoken): string | null {
-  const result = resultOf(told)
+function endIn(tracked: CallTiming): string | null {
+  const result = resultOf(tracked)
   if (result?.kind === 'refused' && result.code === 'token_stale') {
     return result.endedBy === 'released' ? null : `token_stale, ${result.endedBy}`
   }
@@ -139,10 +139,10 @@ export function beliefsOf(calls: readonly Call[]): readonly Belief[] {
   const beliefs: Belief[] = []
   for (const { client, token, repliedAt } of firstAnswers(grantsOf(calls))) {
     const isOurs = (call: Call) => 'client' in call && call.client === client
-    const released = calls.find((call) => call.kind === 'release' && call.token === token)?.told.sentAt ?? Infinity
+    const released = calls.find((call) => call.kind === 'release' && call.token === token)?.tracked.sentAt ?? Infinity
     const assurances = calls
       .filter(isOurs)
-      .flatMap((call) => assuranceOf(call, token) ?? [])
+      .flatMap((call) => guaranteeOf(call, token) ?? [])
       .map(({ from, until }) => ({ from: Math.max(from, repliedAt), until: Math.min(until, released) }))
     beliefs.push(...joined(assurances).map((time) => ({ client, token, ...time })))
   }
@@ -150,10 +150,10 @@ export function beliefsOf(calls: readonly Call[]): readonly Belief[] {
 }
 
 /** The period for which a response guarantees `token` to its client; null if it does not concern that token. */
-function assuranceOf(call: Call, token: Token): { from: number; until: number } | null {
-  const result = call.kind === 'read' ? null : resultOf(call.told)
+function guaranteeOf(call: Call, token: Token): { from: number; until: number } | null {
+  const result = call.kind === 'read' ? null : resultOf(call.tracked)
   if (result === null) return null
-  const { sentAt, repliedAt } = call.told
+  const { sentAt, repliedAt } = call.tracked
   const assured = (validForMs: number) => ({ from: repliedAt, until: sentAt + validForMs })
   if (result.kind === 'granted' || result.kind === 'grantRenewed') {
     return result.token === token ? assured(result.validForMs) : null
@@ -177,7 +177,7 @@ function joined(times: readonly { from: number; until: number }[]): readonly { f
   return result
 }
 
-function firstAnswers(grants: readonly Granting[]): readonly Granting[] {
+function firstAnswers(grants: readonly GrantResponse[]): readonly GrantResponse[] {
   const inOrder = grants.toSorted((a, b) => a.repliedAt - b.repliedAt)
   return inOrder.filter(
     (grant, position) =>
@@ -185,17 +185,17 @@ function firstAnswers(grants: readonly Granting[]): readonly Granting[] {
   )
 }
 
-function grantsOf(calls: readonly Call[]): readonly Granting[] {
+function grantsOf(calls: readonly Call[]): readonly GrantResponse[] {
   return calls.flatMap((call) => {
     if (call.kind !== 'ask') return []
-    const { client, request, told } = call
-    const result = resultOf(told)
+    const { client, request, tracked } = call
+    const result = resultOf(tracked)
     if (result?.kind !== 'granted') return []
-    return [{ client, request, token: result.token, sentAt: told.sentAt, repliedAt: told.repliedAt }]
+    return [{ client, request, token: result.token, sentAt: tracked.sentAt, repliedAt: tracked.repliedAt }]
   })
 }
 
-function resultOf({ reply }: Spoken) {
+function resultOf({ reply }: CallTiming) {
   return reply?.kind === 'outcome' ? reply.result : null
 }
 

@@ -3,7 +3,7 @@
 // again. PARTITIONS=5000 runs more schedules than the default; PARTITIONS_SEED replays those of a failure.
 import { fc } from '../../support/fast-check.ts'
 import t from 'tap'
-import { play, ScheduleFailed } from './play.ts'
+import { runSchedule, ScheduleFailed } from './play.ts'
 import { describe, schedules } from './schedule.ts'
 import type { Schedule, Step } from './schedule.ts'
 
@@ -16,16 +16,16 @@ t.test(`S1 S2 S3 L3: ${count} schedules of partitions violate no guarantee, and 
   const drawn = new Map<Step['kind'], number>()
   let [leaders, grants, answers] = [0, 0, 0]
   const property = fc.property(schedules, (schedule) => {
-    const played = play(schedule)
+    const result = runSchedule(schedule)
     for (const { kind } of schedule.steps) drawn.set(kind, (drawn.get(kind) ?? 0) + 1)
-    leaders += played.leaders
-    grants += played.grants
-    answers += played.calls.filter(({ told }) => told.repliedAt < Infinity).length
+    leaders += result.leaders
+    grants += result.grants
+    answers += result.calls.filter(({ tracked }) => tracked.repliedAt < Infinity).length
   })
   const details = fc.check(property, { numRuns: count, ...(given === undefined ? {} : { seed: Number(given) }) })
   if (details.failed) {
-    const { message, story } = storyOf(details)
-    t.fail(message, story)
+    const { message, report } = failureReportOf(details)
+    t.fail(message, report)
     return
   }
   t.comment(`${leaders} leaders, ${grants} grants, ${answers} answers; ${JSON.stringify(Object.fromEntries(drawn))}`)
@@ -36,9 +36,9 @@ t.test(`S1 S2 S3 L3: ${count} schedules of partitions violate no guarantee, and 
 /**
  * Builds a failure report: the violation, how to reproduce it, the steps in words, and a script for test/sim/histories.
  */
-function storyOf({ seed, numRuns, numShrinks, counterexample, errorInstance }: fc.RunDetails<[Schedule]>) {
+function failureReportOf({ seed, numRuns, numShrinks, counterexample, errorInstance }: fc.RunDetails<[Schedule]>) {
   if (!(errorInstance instanceof ScheduleFailed)) throw errorInstance
   const { message, script } = errorInstance
   const steps = counterexample?.[0].steps.map(describe) ?? []
-  return { message, story: { again: `PARTITIONS_SEED=${seed}`, numRuns, numShrinks, steps, script } }
+  return { message, report: { again: `PARTITIONS_SEED=${seed}`, numRuns, numShrinks, steps, script } }
 }

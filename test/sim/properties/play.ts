@@ -4,12 +4,12 @@
 import { assert, unreachable } from '../../../src/base/assert.ts'
 import type { Machine } from '../machines/machine.ts'
 import { Script } from '../world/script.ts'
-import { Actors, waitMs } from './actors.ts'
+import { ScheduleClients, waitMs } from './actors.ts'
 import { beliefsOf, violationsIn } from './judge.ts'
 import type { Call } from './judge.ts'
-import type { Schedule, Step, Where } from './schedule.ts'
+import type { Schedule, Step, NodeSelector } from './schedule.ts'
 
-export interface Played {
+export interface ScheduleResult {
   readonly calls: readonly Call[]
   readonly leaders: number
   /** The number of grants that the schedule's clients received. */
@@ -29,41 +29,41 @@ export class ScheduleFailed extends Error {
 }
 
 /** Runs the schedule and checks its history. */
-export function play(schedule: Schedule): Played {
-  const player = new Player(schedule)
+export function runSchedule(schedule: Schedule): ScheduleResult {
+  const runner = new ScheduleRunner(schedule)
   try {
-    return player.play()
+    return runner.play()
   } catch (cause) {
     const reason = cause instanceof Error ? (cause.message.split('\n')[0] ?? '') : String(cause)
-    throw new ScheduleFailed(reason, [...player.lines, `// ${reason}`].join('\n'), cause)
+    throw new ScheduleFailed(reason, [...runner.lines, `// ${reason}`].join('\n'), cause)
   }
 }
 
-class Player {
+class ScheduleRunner {
   readonly lines: string[] = []
   readonly #schedule: Schedule
   readonly #script: Script
-  readonly #actors: Actors
+  readonly #clients: ScheduleClients
 
   constructor(schedule: Schedule) {
     this.#schedule = schedule
     this.#script = new Script({ members: schedule.members })
-    this.#actors = new Actors(this.#script, (line) => this.lines.push(line))
+    this.#clients = new ScheduleClients(this.#script, (line) => this.lines.push(line))
   }
 
-  play(): Played {
+  play(): ScheduleResult {
     const script = this.#script
     const { members, withSession, steps } = this.#schedule
     this.lines.push(`const script = new Script(${members === 3 ? '' : '{ members: 5 }'}).bootstrap()`)
     this.lines.push(`const [${script.world.machines.map(({ id }) => id).join(', ')}] = script.world.machines`)
-    script.found()
-    for (const name of withSession) this.#actors.openSession(name)
+    script.bootstrap()
+    for (const name of withSession) this.#clients.openSession(name)
     for (const step of steps) this.#step(step)
     this.#heal()
-    this.#judge()
-    this.#askAll()
-    this.#judge()
-    const { calls } = this.#actors
+    this.#checkHistory()
+    this.#acquireAtEveryNode()
+    this.#checkHistory()
+    const { calls } = this.#clients
     const grants = new Set(beliefsOf(calls).map(({ token }) => token))
     return {
       calls,
@@ -78,7 +78,7 @@ class Player {
   #step(step: Step): void {
     switch (step.kind) {
       case 'pass':
-        return this.#pass(step.ms)
+        return this.#advance(step.ms)
       case 'isolate':
       case 'cutLink':
       case 'cutOneWay':
@@ -102,9 +102,9 @@ class Player {
     }
   }
 
-  #pass(ms: number): void {
+  #advance(ms: number): void {
     this.lines.push(`script.advance(${ms})`)
-    this.#script.pass(ms)
+    this.#script.advance(ms)
   }
 
   #network(step: Extract<Step, { kind: 'isolate' | 'cutLink' | 'cutOneWay' | 'reset' | 'heal' }>): void {
@@ -151,16 +151,16 @@ class Player {
   }
 
   #client(step: Extract<Step, { kind: 'read' | 'ask' | 'retry' | 'release' | 'renew' | 'hangUp' | 'giveUp' }>): void {
-    const actors = this.#actors
-    if (step.kind === 'hangUp') return actors.hangUp(step.client)
-    if (step.kind === 'giveUp') return actors.giveUp(step.client)
+    const clients = this.#clients
+    if (step.kind === 'hangUp') return clients.hangUp(step.client)
+    if (step.kind === 'giveUp') return clients.giveUp(step.client)
     const at = this.#at(step.at)
     if (at?.isUp !== true) return
-    if (step.kind === 'read') actors.read(at)
-    else if (step.kind === 'ask') actors.ask(step.client, at)
-    else if (step.kind === 'retry') actors.retry(step.client, at)
-    else if (step.kind === 'release') actors.release(step.client, at)
-    else actors.renew(step.client, at)
+    if (step.kind === 'read') clients.read(at)
+    else if (step.kind === 'ask') clients.ask(step.client, at)
+    else if (step.kind === 'retry') clients.retry(step.client, at)
+    else if (step.kind === 'release') clients.release(step.client, at)
+    else clients.renew(step.client, at)
   }
 
   // ---- recovery
@@ -194,28 +194,28 @@ class Player {
   /** S3: reads the holder at every node. The checker then requires it to be the client that relies on the lock. */
   #readAll(): void {
     const { machines } = this.#script.world
-    for (const machine of machines) this.#actors.read(machine)
-    this.#pass(2500)
-    const asked = this.#actors.calls.slice(-machines.length)
+    for (const machine of machines) this.#clients.read(machine)
+    this.#advance(2500)
+    const asked = this.#clients.calls.slice(-machines.length)
     const answered = asked.every(
-      ({ kind, told }) => kind === 'read' && told.token !== 'failed' && told.repliedAt < Infinity,
+      ({ kind, tracked }) => kind === 'read' && tracked.token !== 'failed' && tracked.repliedAt < Infinity,
     )
     assert(answered, 'L3: reads are answered within 2.5 s')
   }
 
   /** L1, L3: once every holder has released the lock or expired, a new client must get it through every node. */
-  #askAll(): void {
+  #acquireAtEveryNode(): void {
     const script = this.#script
     const { machines } = script.world
-    this.#actors.letGo(script.leader)
+    this.#clients.releaseAll(script.leader)
     // Nothing is renewed any more, so waiting calls time out, or are granted and then expire.
-    this.#pass(waitMs + 7000)
-    const [silent] = this.#actors.unanswered
+    this.#advance(waitMs + 7000)
+    const [silent] = this.#clients.unanswered
     assert(silent === undefined, () => `L3: a call to ${silent?.kind} was never answered`)
     for (const machine of machines) {
       this.lines.push(`script.release(${machine.id}, script.hold(${machine.id}, { ttlMs: 600_000 }))`)
       const granted = script.hold(machine, { ttlMs: 600_000 })
-      const others = [...script.world.lockChecks.lives.grants.keys()]
+      const others = [...script.world.lockChecks.lifetimes.grants.keys()]
       assert(
         others.every((token) => token <= granted.token),
         () => `S2: token ${granted.token} is not the greatest`,
@@ -226,12 +226,12 @@ class Player {
     this.#readAll()
   }
 
-  #judge(): void {
-    const [violation] = violationsIn(this.#actors.calls)
+  #checkHistory(): void {
+    const [violation] = violationsIn(this.#clients.calls)
     assert(violation === undefined, violation ?? '')
   }
 
-  #at(where: Where): Machine | null {
+  #at(where: NodeSelector): Machine | null {
     const { machines, leader } = this.#script.world
     return where === 'leader' ? leader : (machines[where % machines.length] ?? null)
   }

@@ -3,7 +3,7 @@
 // the clock drift of 1/1000 that S5 allows. RENEWALS=2000 runs more seeds than the default; RENEWALS_FROM sets the
 // first seed.
 import t from 'tap'
-import { play } from '../renewal/renewal-world.ts'
+import { runRenewalSeed } from '../renewal/renewal-world.ts'
 
 const count = Number(process.env['RENEWALS'] ?? 24)
 // The default seeds include holders that are blocked while partitioned, which most seeds lack.
@@ -18,7 +18,7 @@ t.test(
     const failed: string[] = []
     for (let seed = from; seed < from + count; seed++) {
       try {
-        const { grants, lost, blocked, killed } = play(seed)
+        const { grants, lost, blocked, killed } = runRenewalSeed(seed)
         sums.grants += grants
         sums.lost += lost
         sums.blocked += blocked

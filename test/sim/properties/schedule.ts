@@ -5,7 +5,7 @@ import { fc } from '../../support/fast-check.ts'
 import { unreachable } from '../../../src/base/assert.ts'
 
 /** Selects a machine by its index (modulo the number of machines), or the current leader. */
-export type Where = number | 'leader'
+export type NodeSelector = number | 'leader'
 
 export const clientNames = ['x', 'y', 'z'] as const
 export type ClientName = (typeof clientNames)[number]
@@ -13,20 +13,20 @@ export type ClientName = (typeof clientNames)[number]
 export type Step =
   | { readonly kind: 'pass'; readonly ms: number }
   // Network and machine faults.
-  | { readonly kind: 'isolate'; readonly at: Where }
-  | { readonly kind: 'cutLink'; readonly from: Where; readonly to: Where }
-  | { readonly kind: 'cutOneWay'; readonly from: Where; readonly to: Where }
-  | { readonly kind: 'reset'; readonly from: Where; readonly to: Where }
+  | { readonly kind: 'isolate'; readonly at: NodeSelector }
+  | { readonly kind: 'cutLink'; readonly from: NodeSelector; readonly to: NodeSelector }
+  | { readonly kind: 'cutOneWay'; readonly from: NodeSelector; readonly to: NodeSelector }
+  | { readonly kind: 'reset'; readonly from: NodeSelector; readonly to: NodeSelector }
   | { readonly kind: 'heal' }
-  | { readonly kind: 'crash'; readonly at: Where; readonly dark: boolean }
-  | { readonly kind: 'restart'; readonly at: Where }
-  | { readonly kind: 'pause'; readonly at: Where; readonly ms: number }
-  | { readonly kind: 'read'; readonly at: Where }
+  | { readonly kind: 'crash'; readonly at: NodeSelector; readonly dark: boolean }
+  | { readonly kind: 'restart'; readonly at: NodeSelector }
+  | { readonly kind: 'pause'; readonly at: NodeSelector; readonly ms: number }
+  | { readonly kind: 'read'; readonly at: NodeSelector }
   // Client steps. A client that asks again while its request is open reuses the request ID.
-  | { readonly kind: 'ask'; readonly client: ClientName; readonly at: Where }
-  | { readonly kind: 'retry'; readonly client: ClientName; readonly at: Where }
-  | { readonly kind: 'release'; readonly client: ClientName; readonly at: Where }
-  | { readonly kind: 'renew'; readonly client: ClientName; readonly at: Where }
+  | { readonly kind: 'ask'; readonly client: ClientName; readonly at: NodeSelector }
+  | { readonly kind: 'retry'; readonly client: ClientName; readonly at: NodeSelector }
+  | { readonly kind: 'release'; readonly client: ClientName; readonly at: NodeSelector }
+  | { readonly kind: 'renew'; readonly client: ClientName; readonly at: NodeSelector }
   | { readonly kind: 'hangUp'; readonly client: ClientName }
   | { readonly kind: 'giveUp'; readonly client: ClientName }
 
@@ -39,7 +39,7 @@ export interface Schedule {
 
 /** Durations from 2 ms to more than the time after which the leader declares a node lost (H12). */
 const ms = fc.constantFrom(2, 10, 50, 300, 1500, 4000, 12_000)
-const where: fc.Arbitrary<Where> = fc.oneof(
+const where: fc.Arbitrary<NodeSelector> = fc.oneof(
   { withCrossShrink: true },
   { weight: 2, arbitrary: fc.constant('leader') },
   { weight: 3, arbitrary: fc.nat(4) },
@@ -114,6 +114,6 @@ export function describe(step: Step): string {
   }
 }
 
-function nameOf(where: Where): string {
+function nameOf(where: NodeSelector): string {
   return where === 'leader' ? 'the leader' : `n${where + 1}`
 }

@@ -7,11 +7,11 @@ import type { FromRenewer, ToRenewer } from '../../../src/client/renewal/renewer
 import { RenewingLeaseManager } from '../../../src/client/renewal/lease-manager.ts'
 import type { LinkEvents, RenewerLink } from '../../../src/client/renewal/lease-manager.ts'
 import { Renewer } from '../../../src/client/renewal/renewer.ts'
-import type { RenewalCall, RenewalEnds } from '../../../src/client/renewal/renewer.ts'
+import type { RenewalCall, RenewalCallbacks } from '../../../src/client/renewal/renewer.ts'
 import type { Reply } from '../machines/frontend.ts'
 import type { Command } from '../../../src/lockfsm/state/command.ts'
 import type { ClusterTime, LockName, NodeId } from '../../../src/base/ids.ts'
-import { answerTo, commandOf } from './renewal-calls.ts'
+import { toHttpResponse, commandOf } from './renewal-calls.ts'
 import { SimProcess } from '../machines/process.ts'
 import type { Random } from '../engine/random.ts'
 import type { World } from '../world/world.ts'
@@ -19,10 +19,10 @@ import type { World } from '../world/world.ts'
 export interface ClientNetwork {
   /** The probabilities that a request and a response are lost. */
   lostRequests: number
-  lostAnswers: number
+  lostResponses: number
   /** The mean one-way delay: normally `baseDelayMs`, and more during a fault. */
   delayMs: number
-  readonly farMs: number
+  readonly baseDelayMs: number
   /** Nodes that the client cannot reach, and that cannot reach the client. */
   readonly cut: Set<NodeId>
   /** Renewals of this lock never arrive at any node, while all others do. */
@@ -57,10 +57,10 @@ export class ClientProcess {
   readonly #toRenewer: ToRenewer[] = []
   readonly #fromRenewer: FromRenewer[] = []
 
-  constructor(world: World, random: Random, { farMs }: { readonly farMs: number }) {
+  constructor(world: World, random: Random, { baseDelayMs }: { readonly baseDelayMs: number }) {
     this.#world = world
     this.#random = random
-    this.network = { lostRequests: 0, lostAnswers: 0, delayMs: farMs, farMs, cut: new Set(), swallowed: null }
+    this.network = { lostRequests: 0, lostResponses: 0, delayMs: baseDelayMs, baseDelayMs, cut: new Set(), swallowed: null }
     const rate = random.between(0.999, 1.001)
     const bootOffset = random.between(0, 1e7)
     this.#clockFault = { rate, offset: random.between(0, 1e7) }
@@ -133,7 +133,7 @@ export class ClientProcess {
       random: this.#random.fork(name),
       clock: this.#clockFault,
       faults: { stallChance: 0, stallMsMax: 0 },
-      events: { ended: () => {}, turned: () => {}, report: () => {} },
+      events: { ended: () => {}, afterTurn: () => {}, report: () => {} },
     })
   }
 
@@ -167,7 +167,7 @@ export class ClientProcess {
     }
   }
 
-  #sendRenewal({ endpoint, timeoutMs, ...call }: RenewalCall, ends: RenewalEnds): { cancel(): void } {
+  #sendRenewal({ endpoint, timeoutMs, ...call }: RenewalCall, ends: RenewalCallbacks): { cancel(): void } {
     const command = commandOf(call)
     const isSwallowed = command.kind === 'renewGrant' && command.lock === this.network.swallowed
     const node = this.#world.machines.find(({ id }) => endpoint === `http://${id}`)
@@ -179,7 +179,7 @@ export class ClientProcess {
       timeoutMs,
       isSwallowed,
       onReply: (reply) => {
-        const answer = answerTo(command, reply)
+        const answer = toHttpResponse(command, reply)
         if (answer === null) ends.failed({ why: reply.kind, wasStale: false })
         else ends.answered({ ...answer, cluster: null, leader: this.#leaderUrl })
       },
@@ -196,7 +196,7 @@ export class ClientProcess {
     const { node, build, waitMs, timeoutMs, isSwallowed = false, onReply } = call
     const { timeline, frontend } = this.#world
     const random = this.#random
-    const { lostRequests, lostAnswers, delayMs, cut } = this.network
+    const { lostRequests, lostResponses, delayMs, cut } = this.network
     let isOver = false
     let hangUp = (): void => {}
     const settle = (reply: Reply): void => {
@@ -210,7 +210,7 @@ export class ClientProcess {
       settle({ kind: 'broken' })
     })
     const arrives = (reply: Reply): void => {
-      if (reply.kind !== 'broken' && (random.chance(lostAnswers) || cut.has(node))) return
+      if (reply.kind !== 'broken' && (random.chance(lostResponses) || cut.has(node))) return
       timeline.after(delayMs === 0 ? 0 : random.exponential(delayMs), () => loop.arrive(() => settle(reply)))
     }
     if (!random.chance(lostRequests) && !cut.has(node) && !isSwallowed) {

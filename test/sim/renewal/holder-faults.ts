@@ -6,13 +6,13 @@ import { sleep } from '../engine/task.ts'
 import type { Task } from '../engine/task.ts'
 import type { World } from '../world/world.ts'
 
-export function* disturb(parts: {
+export function* injectHolderFaults(deps: {
   world: World
   random: Random
   clients: readonly LeaseHolder[]
   counts: HolderCounts
 }): Task {
-  const { world, random, clients, counts } = parts
+  const { world, random, clients, counts } = deps
   const { timeline } = world
   const lengthMs = (): number => Math.min(15_000, random.exponential(1500))
   for (;;) {
@@ -49,16 +49,16 @@ export function* disturb(parts: {
       }
       case 'lose':
         network.lostRequests = random.between(0, 0.7)
-        network.lostAnswers = random.between(0, 0.7)
-        timeline.after(2 * lengthMs(), () => Object.assign(network, { lostRequests: 0, lostAnswers: 0 }))
+        network.lostResponses = random.between(0, 0.7)
+        timeline.after(2 * lengthMs(), () => Object.assign(network, { lostRequests: 0, lostResponses: 0 }))
         break
       case 'swallow':
         network.swallowed = random.pick(world.locks)
         timeline.after(4 * lengthMs(), () => (network.swallowed = null))
         break
       case 'delay':
-        network.delayMs = network.farMs + random.pick([30, 300, 1500])
-        timeline.after(2 * lengthMs(), () => (network.delayMs = network.farMs))
+        network.delayMs = network.baseDelayMs + random.pick([30, 300, 1500])
+        timeline.after(2 * lengthMs(), () => (network.delayMs = network.baseDelayMs))
         break
       case 'kill':
         if (random.chance(0.3)) process.kill()

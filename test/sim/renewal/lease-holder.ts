@@ -5,7 +5,7 @@
 import { assert } from '../../../src/base/assert.ts'
 import { asRequestId } from '../../../src/base/ids.ts'
 import type { LockName, SessionId, Token } from '../../../src/base/ids.ts'
-import { lookEveryMs } from '../../../src/client/shared/clock.ts'
+import { suspensionCheckMs } from '../../../src/client/shared/clock.ts'
 import type { LeaseHandle } from '../../../src/client/renewal/lease-manager.ts'
 import type { OnLost } from '../../../src/client/shared/types.ts'
 import type { Result } from '../../../src/lockfsm/state/outcome.ts'
@@ -16,16 +16,16 @@ import type { Random } from '../engine/random.ts'
 import { start, wait } from '../engine/task.ts'
 import type { Task } from '../engine/task.ts'
 import type { World } from '../world/world.ts'
-import { defaultTerms } from '../../../src/lockfsm/state/terms.ts'
+import { defaultLockOptions } from '../../../src/lockfsm/state/terms.ts'
 
-export interface HolderStyle {
+export interface HolderOptions {
   readonly ttlMs: number
   readonly holdMs: number
   readonly waitMs: number
   readonly onLost: OnLost
   readonly withSession: number
   /** Mean one-way delay between the client and every node. */
-  readonly farMs: number
+  readonly baseDelayMs: number
 }
 
 export interface HolderCounts {
@@ -37,16 +37,16 @@ export interface HolderCounts {
 }
 
 /** A lease that is kept alive, and the grants that depend on it. */
-interface Held {
-  readonly kept: LeaseHandle
+interface HeldLease {
+  readonly handle: LeaseHandle
   readonly onLost: OnLost
   readonly tokens: Set<Token>
   isLost: boolean
 }
 
-interface KeptSession {
+interface OpenSession {
   readonly id: SessionId
-  readonly held: Held
+  readonly held: HeldLease
 }
 
 type OutcomeOf<Kind extends Result['kind']> = Extract<Result, { kind: Kind }>
@@ -56,19 +56,19 @@ export class LeaseHolder {
   process: ClientProcess
   readonly #world: World
   readonly #random: Random
-  readonly #style: HolderStyle
+  readonly #style: HolderOptions
   readonly #counts: HolderCounts
-  readonly #held = new Set<Held>()
-  #session: KeptSession | null = null
+  readonly #held = new Set<HeldLease>()
+  #session: OpenSession | null = null
   #isOpening = false
   #count = 0
 
-  constructor(parts: { name: string; world: World; random: Random; style: HolderStyle; counts: HolderCounts }) {
-    this.name = parts.name
-    this.#world = parts.world
-    this.#random = parts.random
-    this.#style = parts.style
-    this.#counts = parts.counts
+  constructor(deps: { name: string; world: World; random: Random; style: HolderOptions; counts: HolderCounts }) {
+    this.name = deps.name
+    this.#world = deps.world
+    this.#random = deps.random
+    this.#style = deps.style
+    this.#counts = deps.counts
     this.process = this.#newProcess()
   }
 
@@ -79,7 +79,7 @@ export class LeaseHolder {
     this.#isOpening = false
     this.process = this.#newProcess()
     // Two tasks hold grants independently of each other.
-    for (let task = 0; task < 2; task++) start(this.#live(this.process))
+    for (let task = 0; task < 2; task++) start(this.#runWorkload(this.process))
   }
 
   // ---- checks
@@ -89,14 +89,14 @@ export class LeaseHolder {
     const { main, worker, isAlive, resumedAt } = this.process
     // No timer fires when a suspension ends. A client that queries the lease manager sees the loss at once; otherwise
     // it is notified at the lease manager's next clock check.
-    if (this.#world.timeline.now - resumedAt < 1.1 * lookEveryMs) return
+    if (this.#world.timeline.now - resumedAt < 1.1 * suspensionCheckMs) return
     for (const held of this.#held) {
       if (!isAlive) return
       for (const token of held.tokens) {
         if (!this.#hasEnded(token)) continue
-        if (held.onLost === 'kill' && !worker.isPaused) this.#broken(token, 'and its process lives')
+        if (held.onLost === 'kill' && !worker.isPaused) this.#fail(token, 'and its process lives')
         if (held.isLost) continue
-        if (!main.isPaused) this.#broken(token, 'and was not told')
+        if (!main.isPaused) this.#fail(token, 'and was not told')
         this.#counts.blocked++
       }
     }
@@ -106,25 +106,25 @@ export class LeaseHolder {
   #beginTurn(): void {
     for (const held of this.#held) {
       for (const token of held.tokens) {
-        if (this.#hasEnded(token) && held.kept.remainingMs() > 0)
-          this.#broken(token, 'and still counts on it when it resumes')
+        if (this.#hasEnded(token) && held.handle.remainingMs() > 0)
+          this.#fail(token, 'and still counts on it when it resumes')
       }
     }
   }
 
   #hasEnded(token: Token): boolean {
-    const grant = this.#world.lockChecks.lives.grants.get(token)
+    const grant = this.#world.lockChecks.lifetimes.grants.get(token)
     return grant !== undefined && grant.ended !== null
   }
 
-  #broken(token: Token, what: string): void {
-    const grant = this.#world.lockChecks.lives.grants.get(token)
+  #fail(token: Token, what: string): void {
+    const grant = this.#world.lockChecks.lifetimes.grants.get(token)
     assert(false, () => `S5: ${this.name} counts on token ${token} of ${grant?.lock}, which has ended, ${what}`)
   }
 
   // ---- workload
 
-  *#live(process: ClientProcess): Task {
+  *#runWorkload(process: ClientProcess): Task {
     const random = this.#random
     while (process.isAlive) {
       yield* this.#pause(random.exponential(200))
@@ -135,7 +135,7 @@ export class LeaseHolder {
     }
   }
 
-  *#work(lock: LockName, session: KeptSession | null): Task {
+  *#work(lock: LockName, session: OpenSession | null): Task {
     const requestId = asRequestId(`${this.name}-request-${++this.#count}-0000000000`)
     const { ttlMs, waitMs } = this.#style
     for (let attempt = 0; attempt < 6; attempt++) {
@@ -143,7 +143,7 @@ export class LeaseHolder {
       const reply = yield* this.#call({
         build: (submittedAt) => ({
           kind: 'acquire',
-          ...defaultTerms,
+          ...defaultLockOptions,
           lock,
           session: session?.id ?? null,
           requestId,
@@ -170,10 +170,10 @@ export class LeaseHolder {
       }
       if (reply.kind === 'outcome' && reply.result.kind === 'refused') return
     }
-    yield* this.#insist({ build: () => ({ kind: 'cancelRequest', lock, session: session?.id ?? null, requestId }) })
+    yield* this.#sendWithRetries({ build: () => ({ kind: 'cancelRequest', lock, session: session?.id ?? null, requestId }) })
   }
 
-  *#use(lock: LockName, token: Token, held: Held): Task {
+  *#use(lock: LockName, token: Token, held: HeldLease): Task {
     const end = this.process.main.now() + this.#random.exponential(this.#style.holdMs)
     // `onLost: 'kill'` is meant for holders that do not react, so such a holder ignores the loss.
     const listens = held.onLost !== 'kill'
@@ -187,10 +187,10 @@ export class LeaseHolder {
   }
 
   *#release(lock: LockName, token: Token): Task {
-    yield* this.#insist({ build: () => ({ kind: 'release', lock, token, session: null }) })
+    yield* this.#sendWithRetries({ build: () => ({ kind: 'release', lock, token, session: null }) })
   }
 
-  *#openSession(): Task<KeptSession | null> {
+  *#openSession(): Task<OpenSession | null> {
     if (this.#session?.held.isLost === true) yield* this.#closeSession()
     if (this.#session !== null || this.#isOpening) return this.#session
     this.#isOpening = true
@@ -199,7 +199,7 @@ export class LeaseHolder {
     return this.#session
   }
 
-  *#open(): Task<KeptSession | null> {
+  *#open(): Task<OpenSession | null> {
     const requestId = asRequestId(`${this.name}-session-${++this.#count}-0000000000`)
     const { ttlMs } = this.#style
     for (let attempt = 0; attempt < 4; attempt++) {
@@ -232,21 +232,21 @@ export class LeaseHolder {
     if (session === null) return
     this.#session = null
     this.#forget(session.held)
-    yield* this.#insist({ build: () => ({ kind: 'closeSession', session: session.id }) })
+    yield* this.#sendWithRetries({ build: () => ({ kind: 'closeSession', session: session.id }) })
   }
 
   /** Stops renewing the lease. The client no longer relies on its grants. */
-  #forget(held: Held): void {
-    held.kept.forget()
+  #forget(held: HeldLease): void {
+    held.handle.forget()
     this.#held.delete(held)
   }
 
   #hold(
     lease: Pick<Parameters<ClientProcess['leaseManager']['hold']>[0], 'what' | 'ttlMs' | 'sentAt' | 'validForMs'>,
-  ): Held {
+  ): HeldLease {
     const { onLost } = this.#style
-    const held: Held = {
-      kept: this.process.leaseManager.hold({
+    const held: HeldLease = {
+      handle: this.process.leaseManager.hold({
         ...lease,
         onLost,
         lost: () => {
@@ -264,7 +264,7 @@ export class LeaseHolder {
 
   // ---- calls, on the event loop of the user
 
-  *#insist(call: Pick<ClientCall, 'build'>): Task {
+  *#sendWithRetries(call: Pick<ClientCall, 'build'>): Task {
     for (let attempt = 0; attempt < 4; attempt++) {
       const reply = yield* this.#call({ ...call, waitMs: 0, timeoutMs: 2000 })
       if (reply.kind === 'outcome') return

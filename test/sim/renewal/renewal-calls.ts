@@ -20,7 +20,7 @@ export function commandOf({ path, body }: { readonly path: string; readonly body
 }
 
 /** Translates a node's reply to an HTTP status and body, as src/http does. Returns null if there was no response. */
-export function answerTo(command: Command, reply: Reply): { readonly status: number; readonly body: unknown } | null {
+export function toHttpResponse(command: Command, reply: Reply): { readonly status: number; readonly body: unknown } | null {
   if (reply.kind === 'broken') return null
   if (reply.kind === 'outcome') return ofResult(command, reply.result)
   return { status: 503, body: { code: reply.kind === 'unknown' ? 'outcome_unknown' : 'no_leader' } }

@@ -1,10 +1,10 @@
 // Runs one seed of the renewal property: a cluster and several lease holders, both under faults. After every log entry
 // it checks the locks that the holders still rely on.
-import { Faults } from '../faults/faults.ts'
-import { found } from '../faults/founding.ts'
+import { FaultScheduler } from '../faults/faults.ts'
+import { bootstrap } from '../faults/founding.ts'
 import { LeaseHolder } from './lease-holder.ts'
-import type { HolderCounts, HolderStyle } from './lease-holder.ts'
-import { disturb } from './holder-faults.ts'
+import type { HolderCounts, HolderOptions } from './lease-holder.ts'
+import { injectHolderFaults } from './holder-faults.ts'
 import { createRandom } from '../engine/random.ts'
 import type { Random } from '../engine/random.ts'
 import { describe, drawScenario } from '../scenario/scenario.ts'
@@ -15,7 +15,7 @@ import { World } from '../world/world.ts'
 const runMs = 15_000
 
 /** Throws if a guarantee is violated. */
-export function play(seed: number, log: (line: string) => void = () => {}): HolderCounts {
+export function runRenewalSeed(seed: number, log: (line: string) => void = () => {}): HolderCounts {
   const random = createRandom(`renewal ${seed}`)
   const scenario = scenarioOf(random)
   const world = new World(`renewal ${seed}`, scenario, log)
@@ -30,7 +30,7 @@ export function play(seed: number, log: (line: string) => void = () => {}): Hold
 }
 
 function run(world: World, random: Random, counts: HolderCounts): void {
-  if (!found(world)) return
+  if (!bootstrap(world)) return
   const clients = Array.from({ length: random.whole(3, 6) }, (_, number) => {
     const name = `keeping-${number}`
     return new LeaseHolder({
@@ -41,7 +41,7 @@ function run(world: World, random: Random, counts: HolderCounts): void {
       counts,
     })
   })
-  const faults = new Faults(world)
+  const faults = new FaultScheduler(world)
   for (const client of world.clients) client.start()
   for (const client of clients) client.restart()
   world.onProcessEnd = (machine) => {
@@ -54,7 +54,7 @@ function run(world: World, random: Random, counts: HolderCounts): void {
     for (const client of clients) client.check()
   }
   faults.start()
-  start(disturb({ world, random: random.fork('disturb'), clients, counts }))
+  start(injectHolderFaults({ world, random: random.fork('disturb'), clients, counts }))
   world.run(world.timeline.now + runMs)
 }
 
@@ -67,17 +67,17 @@ function scenarioOf(random: Random): Scenario {
     clients: 1,
     locks: random.whole(1, 3),
     clocks: 'good',
-    faults: drawn.faults.filter((kind) => !diskTrouble.has(kind)),
+    faults: drawn.faults.filter((kind) => !excludedFaults.has(kind)),
     faultPauseMs: random.pick([2000, 6000, 30_000]),
     faultMs: Math.min(drawn.faultMs, 4000),
-    foundingCrashes: 0,
-    foundingWipes: 0,
-    foundingTrouble: false,
+    bootstrapCrashes: 0,
+    bootstrapWipes: 0,
+    bootstrapNetworkFaults: false,
     restores: 0,
   }
 }
 
-const diskTrouble = new Set<string>([
+const excludedFaults = new Set<string>([
   'wipe',
   'loseDisk',
   'rotLog',
@@ -88,13 +88,13 @@ const diskTrouble = new Set<string>([
   'clockJump',
 ])
 
-function drawStyle(random: Random): HolderStyle {
+function drawStyle(random: Random): HolderOptions {
   return {
     ttlMs: random.whole(1000, 6000),
     holdMs: random.pick([300, 1000, 6000]),
     waitMs: random.pick([0, 2000, 8000]),
     onLost: random.pick(['abort', 'abort', 'exit', 'kill']),
     withSession: random.pick([0, 0.5, 1]),
-    farMs: random.pick([0, 0, 20, 200]),
+    baseDelayMs: random.pick([0, 0, 20, 200]),
   }
 }

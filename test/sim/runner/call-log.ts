@@ -4,21 +4,21 @@ import type { World } from '../world/world.ts'
 
 /** Logs every later call that reaches a node and every response that reaches a client. Meant for small simulations. */
 export function logCalls({ frontend, trace }: World): void {
-  const { heard } = frontend
-  frontend.asked = (node, command) => trace.tell(`${node} is asked: ${wordsOf(command)}`)
-  frontend.heard = (from, answer) => {
+  const { onResponse: heard } = frontend
+  frontend.onRequest = (node, command) => trace.log(`${node} is asked: ${describeCommand(command)}`)
+  frontend.onResponse = (from, answer) => {
     heard(from, answer)
-    trace.tell(`${from} answers: ${answerOf(answer)}`)
+    trace.log(`${from} answers: ${describeResponse(answer)}`)
   }
 }
 
-function wordsOf(command: Command | null): string {
+function describeCommand(command: Command | null): string {
   if (command === null) return 'who holds a lock'
   const { kind, ...fields } = command
   return `${kind} ${fieldsOf(fields)}`
 }
 
-function answerOf(answer: CommandResult): string {
+function describeResponse(answer: CommandResult): string {
   if (answer.kind === 'notDone') return answer.code
   if (answer.kind !== 'outcome') return answer.kind
   const { kind, ...fields } = answer.result
@@ -26,6 +26,6 @@ function answerOf(answer: CommandResult): string {
 }
 
 function fieldsOf(fields: Readonly<Record<string, unknown>>): string {
-  const said = Object.entries(fields).filter(([, value]) => value !== null)
-  return said.map(([name, value]) => `${name} ${JSON.stringify(value)}`).join(', ')
+  const present = Object.entries(fields).filter(([, value]) => value !== null)
+  return present.map(([name, value]) => `${name} ${JSON.stringify(value)}`).join(', ')
 }

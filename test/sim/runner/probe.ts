@@ -5,7 +5,7 @@ import type { Reply } from '../machines/frontend.ts'
 import { start, wait } from '../engine/task.ts'
 import type { Task } from '../engine/task.ts'
 import type { World } from '../world/world.ts'
-import { defaultTerms } from '../../../src/lockfsm/state/terms.ts'
+import { defaultLockOptions } from '../../../src/lockfsm/state/terms.ts'
 
 /**
  * Acquires and releases every lock through each of `nodes`, then calls `finished` (C30, C31). Sometimes the node's
@@ -25,7 +25,7 @@ function* takeOne(world: World, node: NodeId, lock: LockName): Task {
   const times = { ttlMs: 30_000, waitMs: 20_000, pollMs: 20_000 }
   const granted = yield* ask(world, node, (submittedAt) => {
     const shown = { owner: null, metadata: null, submittedAt }
-    return { kind: 'acquire', ...defaultTerms, lock, session: null, requestId, ...times, ...shown }
+    return { kind: 'acquire', ...defaultLockOptions, lock, session: null, requestId, ...times, ...shown }
   })
   assert(
     granted.kind === 'outcome' && granted.result.kind === 'granted',

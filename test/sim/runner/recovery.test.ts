@@ -1,18 +1,18 @@
 // Tests the recovery checks with one healthy cluster and several that each fail to recover in one way.
 import t from 'tap'
-import { scene } from '../histories/scene.ts'
+import { fixture } from '../histories/scene.ts'
 import { probe } from './probe.ts'
 import { checkRecovery } from './recovery.ts'
 
 t.test('29-32 a healthy cluster passes the recovery checks', async (t) => {
-  const { script, a } = scene()
+  const { script, a } = fixture()
   script.release(a, script.hold(a))
   checkRecovery(script.world, script.world.machines)
   t.ok(script.committed('acquire').length > 3, 'and the lock was taken through every node')
 })
 
 t.test('S7 after recovery all members have applied the same entries, so that all can be compared', async (t) => {
-  const { script, b } = scene()
+  const { script, b } = fixture()
   // This follower lags a little behind the others.
   const { world, leader } = script
   world.network.slow(leader.id, b.id, 300)
@@ -22,20 +22,20 @@ t.test('S7 after recovery all members have applied the same entries, so that all
 })
 
 t.test('29 a cluster without a leader is detected', async (t) => {
-  const { script, a, b } = scene()
+  const { script, a, b } = fixture()
   for (const machine of [a, b]) machine.crash(true)
   t.throws(() => checkRecovery(script.world, script.world.machines), /^L3: the world did not come to rest/)
 })
 
 t.test('29 a member that does not catch up is detected', async (t) => {
-  const { script, a, b } = scene()
+  const { script, a, b } = fixture()
   script.isolate(b)
   script.release(a, script.hold(a))
   t.throws(() => checkRecovery(script.world, script.world.machines), /^29: the members did not converge/)
 })
 
 t.test('29 a lock that is never released is detected', async (t) => {
-  const { script, a } = scene()
+  const { script, a } = fixture()
   script.hold(a, { ttlMs: 600_000 })
   t.throws(
     () => checkRecovery(script.world, script.world.machines),
@@ -44,20 +44,20 @@ t.test('29 a lock that is never released is detected', async (t) => {
 })
 
 t.test('30 a lock that is not granted is detected', async (t) => {
-  const { script, a } = scene()
+  const { script, a } = fixture()
   script.hold(a, { ttlMs: 600_000 })
   probe(script.world, [a.id], () => {})
-  t.throws(() => script.pass(60_000), new RegExp(`^30: lock 0 is not granted through ${a.id}`))
+  t.throws(() => script.advance(60_000), new RegExp(`^30: lock 0 is not granted through ${a.id}`))
 })
 
 t.test('31 a call that never gets a response is detected', async (t) => {
-  const { script } = scene()
+  const { script } = fixture()
   Object.assign(script.world.frontend, { send: () => ({ hangUp: () => {} }) })
   t.throws(() => checkRecovery(script.world, script.world.machines), /^31: a call was never answered/)
 })
 
 t.test('32 commands that are kept forever are detected', async (t) => {
-  const { script, b } = scene()
+  const { script, b } = fixture()
   Object.defineProperty(script.replicaOf(b), 'unanswered', { value: 1 })
   t.throws(
     () => checkRecovery(script.world, script.world.machines),

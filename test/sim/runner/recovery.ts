@@ -9,7 +9,7 @@ import type { World } from '../world/world.ts'
 
 /** Stops the workload and checks the recovery. `members` must be a healed and connected majority. */
 export function checkRecovery(world: World, members: readonly Machine[]): void {
-  const { timeline, clients, facts, lockChecks } = world
+  const { timeline, clients, clientState: facts, lockChecks } = world
   facts.closing = true
   const idle = () => clients.every((client) => !client.busy)
   // A node that is shutting down serves no clients until it has exited and restarted.
@@ -19,11 +19,11 @@ export function checkRecovery(world: World, members: readonly Machine[]): void {
     'L3: the world did not come to rest',
   )
   assert(
-    world.run(timeline.now + 120_000, () => world.dataLosses.left.length === 0),
-    () => `H28: ${world.dataLosses.left.join(', ')} did not become members again`,
+    world.run(timeline.now + 120_000, () => world.dataLosses.unrecovered.length === 0),
+    () => `H28: ${world.dataLosses.unrecovered.join(', ')} did not become members again`,
   )
-  attendNothing(world)
-  for (const client of clients) client.dismiss()
+  checkNoOrphanedGrants(world)
+  for (const client of clients) client.closeSession()
   facts.dismissed = true
   const free = () => idle() && lockChecks.state.locks.size === 0
   assert(world.run(timeline.now + 40_000, free), 'L1: locks are still held after all clients have left')
@@ -41,7 +41,7 @@ export function checkRecovery(world: World, members: readonly Machine[]): void {
     '31: a call was never answered',
   )
   // Every node has sent a command by now, so the log has skipped any that the node had abandoned or lost.
-  const isSettled = ({ node }: Machine) => node?.replica?.unanswered === 0 && node.replica.calls.open === 0
+  const isSettled = ({ node }: Machine) => node?.replica?.pendingCommands === 0 && node.replica.calls.open === 0
   assert(
     world.run(timeline.now + 10_000, () => members.every(isSettled)),
     '32: a member keeps commands whose fate is unknown',
@@ -62,10 +62,10 @@ function converge(world: World, members: readonly Machine[]): void {
  * With all calls finished and sessions still open, no attempt may keep a grant that its client never received (H13,
  * H14).
  */
-function attendNothing(world: World): void {
+function checkNoOrphanedGrants(world: World): void {
   const { frontend, lockChecks, timeline } = world
   const epochOf = (id: NodeId) => (world.machine(id).isUp ? (lockChecks.state.epochs.get(id)?.epoch ?? null) : null)
-  const ghosts = () => lockChecks.ghosts({ epochOf, grantsBegun: frontend.grantsBegun })
-  const settled = world.run(timeline.now + 40_000, () => lockChecks.state.waiting === 0 && ghosts().length === 0)
-  assert(settled, () => `H13: attempts keep grants of which no client knows: ${ghosts().join(', ')}`)
+  const orphans = () => lockChecks.orphanedGrants({ epochOf, grantsSent: frontend.grantsSent })
+  const settled = world.run(timeline.now + 40_000, () => lockChecks.state.waiting === 0 && orphans().length === 0)
+  assert(settled, () => `H13: attempts keep grants of which no client knows: ${orphans().join(', ')}`)
 }

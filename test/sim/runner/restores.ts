@@ -7,39 +7,39 @@ import type { FirstCounters } from '../../../src/lockfsm/state/state.ts'
 import { toRestorable } from '../../../src/node/membership/restore.ts'
 import type { Restorable } from '../../../src/node/membership/restore.ts'
 import type { Random } from '../engine/random.ts'
-import { Faults } from '../faults/faults.ts'
-import { found } from '../faults/founding.ts'
+import { FaultScheduler } from '../faults/faults.ts'
+import { bootstrap } from '../faults/founding.ts'
 import { World } from '../world/world.ts'
 import { checkRecovery } from './recovery.ts'
 
 /** State shared by all clusters: the wall clock, the backups, and the highest counters that any of them has issued. */
-interface Earth {
+interface GlobalState {
   now: number
   readonly backups: Restorable[]
-  given: FirstCounters
+  issued: FirstCounters
 }
 
 /** Runs as many restores as the scenario specifies, which is usually none. */
 export function restoreRepeatedly(lost: World): void {
   const { restores } = lost.scenario
   if (restores === 0 || lost.leader === null) return
-  const earth: Earth = { now: Date.UTC(2026, 11), backups: [], given: countersOf(lost) }
-  backUp(lost, earth)
+  const globals: GlobalState = { now: Date.UTC(2026, 11), backups: [], issued: countersOf(lost) }
+  backUp(lost, globals)
   const random = lost.random.fork('restores')
-  for (let number = 1; number <= restores; number++) restore(lost, earth, random.fork(`${number}`), `${number}`)
+  for (let number = 1; number <= restores; number++) restore(lost, globals, random.fork(`${number}`), `${number}`)
 }
 
-function restore(lost: World, earth: Earth, random: Random, name: string): void {
-  earth.now += random.between(10_000, 3_600_000)
-  let beganAt = earth.now
+function restore(lost: World, globals: GlobalState, random: Random, name: string): void {
+  globals.now += random.between(10_000, 3_600_000)
+  let beganAt = globals.now
   const site: World = new World(
     `${lost.random.fork(name).next()}`,
-    { ...lost.scenario, clients: 0, faults: [], foundingWipes: 0, restores: 0 },
+    { ...lost.scenario, clients: 0, faults: [], bootstrapWipes: 0, restores: 0 },
     (line) => lost.note(`site ${name}: ${line}`),
     {
       events: null,
       noise: 0,
-      restored: { backup: random.pick(earth.backups), wallClock: () => beganAt + site.timeline.now },
+      restored: { backup: random.pick(globals.backups), wallClock: () => beganAt + site.timeline.now },
     },
   )
   let isWarned = false
@@ -51,36 +51,36 @@ function restore(lost: World, earth: Earth, random: Random, name: string): void 
     for (const { id } of cutOff) for (const other of site.machines) cut(site, id, other.id)
     site.timeline.at(random.between(1000, 15_000), () => {
       // Other bootstrap faults may have healed the partition. An operator would not restore beside a running cluster.
-      if (site.machines.some(({ disk }) => disk.durable().meta?.founded === true)) return site.network.healAll()
-      earth.now = beganAt + site.timeline.now
-      restore(lost, earth, random.fork('elsewhere'), `${name}, elsewhere`)
+      if (site.machines.some(({ disk }) => disk.durable().meta?.bootstrapped === true)) return site.network.healAll()
+      globals.now = beganAt + site.timeline.now
+      restore(lost, globals, random.fork('elsewhere'), `${name}, elsewhere`)
       // Restoring, using and losing a cluster takes longer than the threshold of the slow-bootstrap warning.
-      earth.now += random.between(60_000, 3_600_000)
-      beganAt = earth.now - site.timeline.now
+      globals.now += random.between(60_000, 3_600_000)
+      beganAt = globals.now - site.timeline.now
       site.network.healAll()
     })
   }
-  assert(found(site), 'L3: no cluster was founded from a backup')
+  assert(bootstrap(site), 'L3: no cluster was founded from a backup')
   const first = site.machines.find(({ node }) => node?.founding !== null)?.node?.founding?.restored
   const isAbove =
     first !== null &&
     first !== undefined &&
-    first.firstToken >= earth.given.token &&
-    first.firstSequence >= earth.given.sequence
+    first.firstToken >= globals.issued.token &&
+    first.firstSequence >= globals.issued.sequence
   if (!isAbove && isWarned) {
-    earth.now = beganAt + site.timeline.now
+    globals.now = beganAt + site.timeline.now
     return
   }
-  assert(isAbove, () => `S2: a restored cluster begins at token ${first?.firstToken}, after ${earth.given.token}`)
-  backUp(site, earth)
+  assert(isAbove, () => `S2: a restored cluster begins at token ${first?.firstToken}, after ${globals.issued.token}`)
+  backUp(site, globals)
   // A restarted node must recover the first counters from the bootstrap record or its log.
   random.pick(site.machines).crash(false)
   // Heal the bootstrap faults, and start the machines that are down.
-  new Faults(site).stop()
+  new FaultScheduler(site).stop()
   checkRecovery(site, site.machines)
-  backUp(site, earth)
-  earth.given = countersOf(site)
-  earth.now = beganAt + site.timeline.now
+  backUp(site, globals)
+  globals.issued = countersOf(site)
+  globals.now = beganAt + site.timeline.now
 }
 
 function cut({ network }: World, a: World['machines'][number]['id'], b: World['machines'][number]['id']): void {
@@ -90,7 +90,7 @@ function cut({ network }: World, a: World['machines'][number]['id'], b: World['m
 }
 
 /** Records a backup. No file is written, because only the backup's counters matter here. */
-function backUp(world: World, { backups }: Earth): void {
+function backUp(world: World, { backups }: GlobalState): void {
   const founding = world.leader?.node?.founding ?? null
   assert(founding !== null, 'a cluster with a leader was founded')
   const sha256 = backups.length.toString(16).padStart(64, '0')

@@ -4,8 +4,8 @@ import { assert } from '../../../src/base/assert.ts'
 import type { Events } from '../scenario/events.ts'
 import { Observer } from '../clients/observer.ts'
 import { start } from '../engine/task.ts'
-import { Faults } from '../faults/faults.ts'
-import { found } from '../faults/founding.ts'
+import { FaultScheduler } from '../faults/faults.ts'
+import { bootstrap } from '../faults/founding.ts'
 import { describeRareEvents } from '../coverage/rare-events.ts'
 import type { RareEventCounts } from '../coverage/rare-events.ts'
 import type { Machine } from '../machines/machine.ts'
@@ -17,13 +17,13 @@ import { checkRecovery } from './recovery.ts'
 import { restoreRepeatedly } from './restores.ts'
 import { describe, drawScenario } from '../scenario/scenario.ts'
 import { World } from '../world/world.ts'
-import type { Judgement } from '../../linearizability/recorder.ts'
+import type { CheckResult } from '../../linearizability/recorder.ts'
 
 /** The state limit of the linearizability search. A lock that needs more states is counted as undecided. */
 const historyStatesMax = 20_000
 
 /** How many lock histories were checked for linearizability, and how many of them were undecided. */
-export type Histories = Pick<Judgement, 'checked' | 'undecided'>
+export type HistoryCounts = Pick<CheckResult, 'checked' | 'undecided'>
 
 export interface RunResult {
   readonly seed: number | string
@@ -38,7 +38,7 @@ export interface RunResult {
   readonly messageCounts: MessageCounts
   /** The kinds of commands that were applied. */
   readonly commandKinds: readonly string[]
-  readonly histories: Histories
+  readonly histories: HistoryCounts
   readonly trace: string
 }
 
@@ -75,39 +75,39 @@ export interface RunOptions extends Plan {
   /** Receives the world before the simulation starts, to observe it or to inject a bug. */
   readonly prepare?: (world: World) => void
   /** Skips the recovery checks, to speed up the search for a failure that occurs before them. */
-  readonly isLeftHealed?: boolean
+  readonly skipsRecovery?: boolean
 }
 
 /** Runs a seed; throws SeedFailed. */
 export function runSeed(seed: number | string, options: RunOptions = {}): RunResult {
-  return play(seed, options).result
+  return runOnce(seed, options).result
 }
 
 /** 18: runs a seed twice, and fails if the runs differ. Only the first one is logged. */
 export function runTwice(seed: number | string, options: RunOptions = {}): RunResult {
-  const first = play(seed, options)
-  const again = play(seed, { ...options, log: () => {} })
-  const second = first.world.trace.partsFrom(again.world.trace)
+  const first = runOnce(seed, options)
+  const again = runOnce(seed, { ...options, log: () => {} })
+  const second = first.world.trace.divergesAt(again.world.trace)
   if (second === null) return first.result
   const cause = new Error('18: played a second time, it diverged from this second on')
   throw new SeedFailed({ seed, plan: first.plan, world: first.world, at: second * 1000, cause })
 }
 
-interface Played {
+interface CompletedRun {
   readonly result: RunResult
   readonly world: World
   readonly plan: Plan
 }
 
-function play(seed: number | string, options: RunOptions): Played {
-  const { log = () => {}, prepare, isLeftHealed = false, ...plan } = options
+function runOnce(seed: number | string, options: RunOptions): CompletedRun {
+  const { log = () => {}, prepare, skipsRecovery: isLeftHealed = false, ...plan } = options
   const { only = null, change, events = null, noise = 0 } = plan
   const scenario = { ...drawScenario(createRandom(seed).fork('scenario'), only), ...change }
   const world = new World(seed, scenario, log, { events, noise })
   prepare?.(world)
-  let histories: Histories
+  let histories: HistoryCounts
   try {
-    histories = live(world, isLeftHealed)
+    histories = simulate(world, isLeftHealed)
   } catch (cause) {
     // Planned events that did not happen before the failure had no part in it.
     const happened = events === null ? plan : { ...plan, events: world.schedule.happened }
@@ -117,14 +117,14 @@ function play(seed: number | string, options: RunOptions): Played {
     seed,
     scenario: describe(scenario, events),
     simulatedMs: world.timeline.now,
-    operations: world.facts.operations,
-    grants: world.facts.grants,
+    operations: world.clientState.operations,
+    grants: world.clientState.grants,
     faults: world.faults,
     leaderChanges: world.raftChecks.leaders.size,
     frames: world.network.arrived,
     rareEvents: world.rareEvents.counts,
     messageCounts: world.messageCounts.counts,
-    commandKinds: [...world.lockChecks.answers.commandKinds],
+    commandKinds: [...world.lockChecks.responses.commandKinds],
     histories,
     trace: world.trace.hash,
   }
@@ -140,15 +140,15 @@ export function summary(result: RunResult): string {
   )
 }
 
-function live(world: World, isLeftHealed: boolean): Histories {
+function simulate(world: World, isLeftHealed: boolean): HistoryCounts {
   const none = { checked: 0, undecided: 0 }
-  if (!found(world)) return none
-  const faults = new Faults(world)
+  if (!bootstrap(world)) return none
+  const faults = new FaultScheduler(world)
   for (const client of world.clients) client.start()
   startObservers(world)
   world.onProcessEnd = (machine) => {
     const failure = world.failures.get(machine.id) ?? null
-    judgeEnd(world, machine)
+    checkExit(world, machine)
     world.operator.ended(machine, failure)
   }
   world.onNewLeader = (machine) => faults.newLeader(machine)
@@ -160,37 +160,37 @@ function live(world: World, isLeftHealed: boolean): Histories {
   faults.stop()
   checkStability(world)
   if (isLeftHealed) return none
-  if (world.scenario.faults.includes('changeMembers')) world.memberChanges.addEverybody()
+  if (world.scenario.faults.includes('changeMembers')) world.memberChanges.addAllMachines()
   const members = world.machines.filter(({ id }) => !world.wiped.has(id))
   // If too many disks were wiped, there is no quorum, and the other members must wait forever without doing harm.
   if (members.length * 2 > world.machines.length) checkRecovery(world, members)
   compareReplicas(world)
   restoreRepeatedly(world)
-  return judgeHistory(world)
+  return checkHistory(world)
 }
 
 /** Starts two event listeners: one for all locks, and one for the first lock. */
-function startObservers({ timeline, random, frontend, lockChecks, machines, facts, locks }: World): void {
-  const parts = { timeline, frontend, checks: lockChecks, nodes: machines.map(({ id }) => id), shared: facts }
+function startObservers({ timeline, random, frontend, lockChecks, machines, clientState: facts, locks }: World): void {
+  const deps = { timeline, frontend, checks: lockChecks, nodes: machines.map(({ id }) => id), shared: facts }
   for (const prefix of ['', ...locks.slice(0, 1)])
-    start(new Observer({ ...parts, random: random.fork(`observer of ${prefix}`) }, prefix).run())
+    start(new Observer({ ...deps, random: random.fork(`observer of ${prefix}`) }, prefix).run())
 }
 
 /** S1, S2, S3, S6 as clients see them: the history of their calls must be linearizable. */
-function judgeHistory({ history }: World): Histories {
-  const { broken, checked, undecided } = history.judge(historyStatesMax)
+function checkHistory({ history }: World): HistoryCounts {
+  const { broken, checked, undecided } = history.check(historyStatesMax)
   assert(broken.length === 0, () => `linearizability: ${broken.join('\n')}`)
   return { checked, undecided }
 }
 
 /** L3, H34: if link resets are the only faults, the leader must not change. */
 function checkStability({ scenario, raftChecks, machines }: World): void {
-  const { faults, network, faultPauseMs, stallChance, clocks, foundingCrashes, foundingTrouble } = scenario
+  const { faults, network, faultPauseMs, stallChance, clocks, bootstrapCrashes, bootstrapNetworkFaults } = scenario
   const wereUpgraded = machines.some(({ starts }) => starts > 1)
   const isCalm =
     !wereUpgraded &&
-    foundingCrashes === 0 &&
-    !foundingTrouble &&
+    bootstrapCrashes === 0 &&
+    !bootstrapNetworkFaults &&
     clocks === 'good' &&
     stallChance === 0 &&
     faultPauseMs >= 1500 &&
@@ -204,7 +204,7 @@ function checkStability({ scenario, raftChecks, machines }: World): void {
  * A node may exit on its own only if a fault justifies it. It may then be restarted, unless its disk is unknown to the
  * cluster.
  */
-function judgeEnd({ failures, wiped, dataLosses, memberChanges }: World, machine: Machine): void {
+function checkExit({ failures, wiped, dataLosses, memberChanges }: World, machine: Machine): void {
   const failure = failures.get(machine.id)
   if (failure === undefined) return
   const loss = dataLosses.of(machine)

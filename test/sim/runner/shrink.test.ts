@@ -8,7 +8,7 @@ import type { World } from '../world/world.ts'
 // The tests run dozens of simulations, on a machine that may be busy.
 t.setTimeout(600_000)
 
-const short: Plan = { change: { faultsMs: 6000, faultPauseMs: 500, foundingWipes: 0 } }
+const short: Plan = { change: { faultsMs: 6000, faultPauseMs: 500, bootstrapWipes: 0 } }
 
 function failureOf(play: () => void): SeedFailed {
   try {

@@ -12,7 +12,7 @@ import type { Scenario } from '../scenario/scenario.ts'
 import type { World } from '../world/world.ts'
 
 /** How often a candidate is run before it is discarded. */
-const playsMax = 3
+const runsMax = 3
 
 /** The adverse conditions that a scenario can have, each with the change that removes it. */
 const troubles: Readonly<Record<string, (scenario: Scenario) => Partial<Scenario>>> = {
@@ -24,41 +24,41 @@ const troubles: Readonly<Record<string, (scenario: Scenario) => Partial<Scenario
   'loss of frames': ({ network }) => ({ network: { ...network, loss: 0, duplicate: 0, reorder: 0 } }),
   'silence after cuts': ({ network }) => ({ network: { ...network, backoff: false } }),
   checkpoints: ({ compaction }) => ({ compaction: { ...compaction, entries: 1e6, logBytes: 1e9, records: 1e6 } }),
-  'slow answers': () => ({ slowAnswerChance: 0 }),
+  'slow answers': () => ({ slowResponseChance: 0 }),
   'slow hang-ups': () => ({ slowHangUpChance: 0 }),
   restores: () => ({ restores: 0 }),
-  'trouble at the founding': () => ({ foundingCrashes: 0, foundingWipes: 0, foundingTrouble: false }),
+  'trouble at the founding': () => ({ bootstrapCrashes: 0, bootstrapWipes: 0, bootstrapNetworkFaults: false }),
 }
 
-export interface Shrunk {
+export interface ShrinkResult {
   /** The same failure with the smallest plan found. */
   readonly failed: SeedFailed
-  readonly plays: number
+  readonly runs: number
 }
 
 /** Stops when nothing more can be left out, or after `budgetMs`. `prepare` must be the one with which `failed` ran. */
-export function shrink(failed: SeedFailed, budgetMs: number, prepare: RunOptions['prepare'] = () => {}): Shrunk {
+export function shrink(failed: SeedFailed, budgetMs: number, prepare: RunOptions['prepare'] = () => {}): ShrinkResult {
   const shrinker = new Shrinker(failed, performance.now() + budgetMs, prepare)
   shrinker.run()
   return shrinker
 }
 
 /** A reduced version of the failing simulation. */
-interface Attempt {
+interface Candidate {
   readonly events: Events
   readonly troubles: readonly string[]
   readonly faultsMs: number
 }
 
-class Shrinker implements Shrunk {
+class Shrinker implements ShrinkResult {
   failed: SeedFailed
-  plays = 0
+  runs = 0
   readonly #until: number
   readonly #prepare: (world: World) => void
   readonly #drawn: Scenario
   /** The changes that the failing plan already had. */
   readonly #given: Partial<Scenario>
-  #smallest: Attempt
+  #smallest: Candidate
 
   constructor(failed: SeedFailed, until: number, prepare: (world: World) => void) {
     const { seed, plan, events } = failed
@@ -104,25 +104,25 @@ class Shrinker implements Shrunk {
     if (events.length + left.length < this.#size) this.#try({ events: Object.fromEntries(events), troubles: left })
   }
 
-  #try(change: Partial<Attempt>): void {
-    const attempt = { ...this.#smallest, ...change }
+  #try(change: Partial<Candidate>): void {
+    const candidate = { ...this.#smallest, ...change }
     const { seed, plan, leftMs } = this.failed
-    for (let play = 0; play < playsMax && performance.now() < this.#until; play++) {
+    for (let play = 0; play < runsMax && performance.now() < this.#until; play++) {
       const noise = (plan.noise ?? 0) + play
-      const smaller: Plan = { ...plan, change: this.#changeFor(attempt), events: attempt.events, noise }
-      this.plays++
-      const failed = playToFail(seed, { ...smaller, prepare: this.#prepare, isLeftHealed: leftMs > 0 })
-      if (failed === null || promiseOf(failed) !== promiseOf(this.failed)) continue
+      const smaller: Plan = { ...plan, change: this.#changeFor(candidate), events: candidate.events, noise }
+      this.runs++
+      const failed = runToFailure(seed, { ...smaller, prepare: this.#prepare, skipsRecovery: leftMs > 0 })
+      if (failed === null || guaranteeOf(failed) !== guaranteeOf(this.failed)) continue
       this.failed = failed
       // Drop the time after the failure, except for a margin of 1 s, because a smaller plan may fail later.
-      const faultsMs = Math.min(attempt.faultsMs, attempt.faultsMs - failed.leftMs + 1000)
-      this.#smallest = { ...attempt, events: failed.events, faultsMs }
+      const faultsMs = Math.min(candidate.faultsMs, candidate.faultsMs - failed.leftMs + 1000)
+      this.#smallest = { ...candidate, events: failed.events, faultsMs }
       return
     }
   }
 
   /** The fields in which the candidate's scenario differs from the one that the seed draws. */
-  #changeFor({ troubles: left, faultsMs }: Attempt): Partial<Scenario> {
+  #changeFor({ troubles: left, faultsMs }: Candidate): Partial<Scenario> {
     let scenario: Scenario = { ...this.#drawn, ...this.#given, faultsMs }
     for (const [trouble, without] of Object.entries(troubles)) {
       if (!left.includes(trouble)) scenario = { ...scenario, ...without(scenario) }
@@ -132,7 +132,7 @@ class Shrinker implements Shrunk {
   }
 }
 
-function playToFail(seed: number | string, options: RunOptions): SeedFailed | null {
+function runToFailure(seed: number | string, options: RunOptions): SeedFailed | null {
   try {
     runSeed(seed, options)
     return null
@@ -153,7 +153,7 @@ function groupsOf(events: Events): readonly (readonly string[])[] {
 }
 
 /** The tag of the violated guarantee or, without a tag, the whole message with its numbers removed. */
-function promiseOf({ reason }: SeedFailed): string {
+function guaranteeOf({ reason }: SeedFailed): string {
   const [tag] = /^([A-Z]?\d+|linearizability)(?=:)/.exec(reason) ?? []
   return tag ?? reason.replace(/\d+/g, '')
 }

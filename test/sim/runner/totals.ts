@@ -4,7 +4,7 @@ import { describeMessageCases } from '../coverage/message-cases.ts'
 import type { MessageCounts } from '../coverage/message-cases.ts'
 import type { RunResult } from './run.ts'
 
-export interface Effort {
+export interface ResourceUsage {
   readonly elapsedMs: number
   /** User and system time of all threads. */
   readonly cpuMs: number
@@ -23,10 +23,10 @@ export class Totals {
   #grants = 0
   #frames = 0
   /** How often each seed is run. The reported speed accounts for it. */
-  readonly #plays: number
+  readonly #runsPerSeed: number
 
   constructor(plays: number) {
-    this.#plays = plays
+    this.#runsPerSeed = plays
   }
 
   add({ simulatedMs, operations, grants, frames, rareEvents, messageCounts, histories }: RunResult): void {
@@ -42,11 +42,11 @@ export class Totals {
   }
 
   /** The last lines of a run. The totals leave out the work of failed seeds. */
-  lines({ elapsedMs, cpuMs, jobs }: Effort): readonly string[] {
+  lines({ elapsedMs, cpuMs, jobs }: ResourceUsage): readonly string[] {
     const seconds = this.#simulatedMs / 1000
     const perSecond = (count: number): string => (count / (seconds || 1)).toFixed(1)
     return [
-      `${this.#passed + this.failed.length} seeds${this.#plays > 1 ? ', each twice' : ''}: ` +
+      `${this.#passed + this.failed.length} seeds${this.#runsPerSeed > 1 ? ', each twice' : ''}: ` +
         `${(seconds / 3600).toFixed(2)} h simulated, ${this.#operations} operations, ${this.#grants} grants, ` +
         `${this.failed.length} failed`,
       `${(elapsedMs / 1000).toFixed(1)} s with ${jobs} at once, ${(cpuMs / 1000).toFixed(1)} s of processor time: ` +
@@ -59,6 +59,6 @@ export class Totals {
   }
 
   #speed(cpuMs: number): string {
-    return ((this.#simulatedMs * this.#plays) / (cpuMs || 1)).toFixed(0)
+    return ((this.#simulatedMs * this.#runsPerSeed) / (cpuMs || 1)).toFixed(0)
   }
 }

@@ -1,12 +1,12 @@
 // The worker thread of the simulator: it receives seeds, runs them and posts a verdict for each.
 import { parentPort, workerData } from 'node:worker_threads'
 import { assert } from '../../../src/base/assert.ts'
-import type { PlayOptions, Verdict } from './workers.ts'
+import type { SeedOptions, Verdict } from './workers.ts'
 import { runSeed, runTwice, SeedFailed } from './run.ts'
 
 assert(parentPort !== null, 'this module runs in a worker thread')
 const port = parentPort
-const { only, twice }: PlayOptions = workerData
+const { only, twice }: SeedOptions = workerData
 
 port.on('message', (seed: number) => port.postMessage(play(seed)))
 

@@ -1,6 +1,6 @@
 // Tests that seeds give the same results in the same order on several threads as on one, and tests their totals.
 import t from 'tap'
-import { playSeeds } from './workers.ts'
+import { runSeeds } from './workers.ts'
 import type { Verdict } from './workers.ts'
 import { runSeed } from './run.ts'
 import { Totals } from './totals.ts'
@@ -12,7 +12,7 @@ const alone = runSeed(9)
 
 t.test('threads produce the same runs as a single one, and report them in the order of the seeds', async (t) => {
   const manner = { only: null, twice: false } as const
-  await playSeeds({ from: 9, count: 3, jobs: 2, manner, onVerdict: (verdict) => verdicts.push(verdict) })
+  await runSeeds({ from: 9, count: 3, jobs: 2, manner, onVerdict: (verdict) => verdicts.push(verdict) })
   t.same(
     verdicts.map(({ kind, seed }) => `${seed} ${kind}`),
     ['9 passed', '10 passed', '11 passed'],
@@ -36,5 +36,5 @@ t.test('an error in the callback that reports results ends the whole run and its
   const onVerdict = () => {
     throw new Error('nobody listens')
   }
-  await t.rejects(playSeeds({ from: 9, count: 1, jobs: 1, manner, onVerdict }), /nobody listens/)
+  await t.rejects(runSeeds({ from: 9, count: 1, jobs: 1, manner, onVerdict }), /nobody listens/)
 })

@@ -3,11 +3,11 @@
 import { Worker } from 'node:worker_threads'
 import { compiled } from '../../support/compiled.ts'
 import type { RunResult } from './run.ts'
-import type { Only } from '../scenario/scenario.ts'
+import type { Profile } from '../scenario/scenario.ts'
 
 /** Options that apply to all seeds of a command. */
-export interface PlayOptions {
-  readonly only: Only | null
+export interface SeedOptions {
+  readonly only: Profile | null
   /** 18: runs every seed twice and requires identical traces. */
   readonly twice: boolean
 }
@@ -20,14 +20,14 @@ export interface Failure {
 /** The result of one seed. */
 export type Verdict<Result = RunResult> =
   | { readonly kind: 'passed'; readonly seed: number; readonly result: Result }
-  | Failed
-type Failed = Failure & { readonly kind: 'failed' }
+  | FailedVerdict
+type FailedVerdict = Failure & { readonly kind: 'failed' }
 
 export interface WorkerPlan<Result> {
   readonly from: number
   readonly count: number
   readonly jobs: number
-  readonly manner: PlayOptions
+  readonly manner: SeedOptions
   /** The module that each thread runs: it receives seeds and posts verdicts. Defaults to the cluster simulation. */
   readonly program?: string
   /** Called once for every seed, in the order of the seeds. */
@@ -35,34 +35,34 @@ export interface WorkerPlan<Result> {
 }
 
 /** Runs all seeds. Rejects if a thread fails without a verdict, or if `onVerdict` throws. */
-export async function playSeeds<Result = RunResult>(parts: WorkerPlan<Result>): Promise<void> {
-  const queue = new Queue(parts)
-  await Promise.all(Array.from({ length: Math.min(parts.jobs, parts.count) }, () => work(queue, parts)))
+export async function runSeeds<Result = RunResult>(deps: WorkerPlan<Result>): Promise<void> {
+  const queue = new Queue(deps)
+  await Promise.all(Array.from({ length: Math.min(deps.jobs, deps.count) }, () => work(queue, deps)))
 }
 
 class Queue<Result> {
-  readonly #parts: WorkerPlan<Result>
+  readonly #deps: WorkerPlan<Result>
   #next: number
-  #toTell: number
+  #nextToReport: number
   readonly #early = new Map<number, Verdict<Result>>()
 
-  constructor(parts: WorkerPlan<Result>) {
-    this.#parts = parts
-    this.#next = parts.from
-    this.#toTell = parts.from
+  constructor(deps: WorkerPlan<Result>) {
+    this.#deps = deps
+    this.#next = deps.from
+    this.#nextToReport = deps.from
   }
 
   take(): number | null {
-    return this.#next < this.#parts.from + this.#parts.count ? this.#next++ : null
+    return this.#next < this.#deps.from + this.#deps.count ? this.#next++ : null
   }
 
-  judged(verdict: Verdict<Result>): void {
+  completed(verdict: Verdict<Result>): void {
     this.#early.set(verdict.seed, verdict)
     for (;;) {
-      const next = this.#early.get(this.#toTell)
+      const next = this.#early.get(this.#nextToReport)
       if (next === undefined) return
-      this.#early.delete(this.#toTell++)
-      this.#parts.onVerdict(next)
+      this.#early.delete(this.#nextToReport++)
+      this.#deps.onVerdict(next)
     }
   }
 }
@@ -76,7 +76,7 @@ async function work<Result>(
 ): Promise<void> {
   const worker = new Worker(compiled(program), { workerData: manner, resourceLimits })
   try {
-    for (let seed = queue.take(); seed !== null; seed = queue.take()) queue.judged(await ask(worker, seed))
+    for (let seed = queue.take(); seed !== null; seed = queue.take()) queue.completed(await ask(worker, seed))
   } finally {
     await worker.terminate()
   }

@@ -1,10 +1,10 @@
 // A plan overrides parts of what a seed draws. It is plain data, so a seed and its plan give the same run on the
 // command line and in a test.
 import type { Events } from './events.ts'
-import type { Only, Scenario } from './scenario.ts'
+import type { Profile, Scenario } from './scenario.ts'
 
 export interface Plan {
-  readonly only?: Only | null
+  readonly only?: Profile | null
   readonly change?: Partial<Scenario>
   /** The only faults and client jobs that happen. */
   readonly events?: Events

@@ -38,7 +38,7 @@ const commonKinds = [
 ] as const
 
 /** Fault kinds that are drawn separately and less often, because they would mask the others. */
-const kindsDrawnApart = [
+const rareKinds = [
   'wipe',
   'slowedDisk',
   'fullDisk',
@@ -54,7 +54,7 @@ const kindsDrawnApart = [
   'changeMembers',
 ] as const
 
-export const faultKinds = [...commonKinds, ...kindsDrawnApart] as const
+export const faultKinds = [...commonKinds, ...rareKinds] as const
 
 export type FaultKind = (typeof faultKinds)[number]
 
@@ -74,7 +74,7 @@ export const diskFaultKinds = [
 const crashKinds = ['crash', 'crashBetweenEffects', 'crashAll', 'powerLoss', 'stop', 'away', 'hitInstalls'] as const
 
 /** The parameters from which the clients draw each of their choices. Times are in milliseconds. */
-export interface ClientStyle {
+export interface ClientBehavior {
   /** Concurrent tasks of one client, which share its session. */
   readonly tasks: number
   readonly thinkMs: number
@@ -86,11 +86,11 @@ export interface ClientStyle {
   /** The probability that a request has a session. */
   readonly withSession: number
   /** The probability that a request or a renewal is sent twice at once. */
-  readonly twin: number
+  readonly duplicateChance: number
   /** The probability that a client that gives up does not cancel its request. */
-  readonly walkAway: number
+  readonly abandonChance: number
   /** Client timeouts for calls that should return immediately. */
-  readonly patienceMs: readonly number[]
+  readonly timeoutMs: readonly number[]
 }
 
 export interface Scenario {
@@ -99,7 +99,7 @@ export interface Scenario {
   readonly spares?: number
   readonly clients: number
   readonly locks: number
-  readonly style: ClientStyle
+  readonly style: ClientBehavior
   /** For how long faults occur, and the mean pause between them. */
   readonly faultsMs: number
   readonly faultPauseMs: number
@@ -120,14 +120,14 @@ export interface Scenario {
   readonly stallChance: number
   readonly stallMsMax: number
   /** The probabilities that a response, or the notice of a client's disconnect, is delayed by up to 10 s. */
-  readonly slowAnswerChance: number
+  readonly slowResponseChance: number
   readonly slowHangUpChance: number
   /** The number of processes that crash during their first steps of the bootstrap. */
-  readonly foundingCrashes: number
+  readonly bootstrapCrashes: number
   /** The number of disks that are replaced with empty ones during the bootstrap. */
-  readonly foundingWipes: number
+  readonly bootstrapWipes: number
   /** Whether links are cut and reset during the bootstrap. */
-  readonly foundingTrouble: boolean
+  readonly bootstrapNetworkFaults: boolean
   /** How many clusters are restored from backups after this one is lost, each after the previous one was lost. */
   readonly restores: number
   /**
@@ -141,21 +141,21 @@ export interface Scenario {
  * clients, as in most real clusters, with the usual faults; these run much faster, so `--plan` can make them last for
  * hours. `members`: any faults, plus membership changes.
  */
-export type Only = 'disk' | 'calm' | 'members'
+export type Profile = 'disk' | 'calm' | 'members'
 
-export function onlyNamed(name: string | undefined): Only | null {
+export function profileNamed(name: string | undefined): Profile | null {
   return name === 'disk' || name === 'calm' || name === 'members' ? name : null
 }
 
 /** Draws the scenario of a seed, optionally restricted to one profile. */
-export function drawScenario(random: Random, only: Only | null = null): Scenario {
+export function drawScenario(random: Random, only: Profile | null = null): Scenario {
   const drawn = drawAll(random)
   const ofMembers = random.fork('member changes')
   // Scenarios with few fault kinds get no membership changes, so that they stay simple.
   const hasChanges = drawn.faults.length > 2 && ofMembers.chance(0.4)
   if (only === 'members' || (only === null && hasChanges)) return withMemberChanges(drawn, ofMembers)
   if (only === null) return drawn
-  return only === 'disk' ? withDisksOnly(drawn, random.fork('only disks')) : calmed(drawn, random.fork('calm'))
+  return only === 'disk' ? withDisksOnly(drawn, random.fork('only disks')) : withCalmProfile(drawn, random.fork('calm'))
 }
 
 /**
@@ -164,11 +164,11 @@ export function drawScenario(random: Random, only: Only | null = null): Scenario
 function withMemberChanges(drawn: Scenario, random: Random): Scenario {
   const members = random.chance(0.7) ? 5 : 3
   const faults = [...drawn.faults.filter((kind) => kind !== 'wipe'), 'changeMembers' as const]
-  return { ...drawn, members, spares: random.pick([0, 1, 2, 2, members - 1]), faults, foundingWipes: 0 }
+  return { ...drawn, members, spares: random.pick([0, 1, 2, 2, members - 1]), faults, bootstrapWipes: 0 }
 }
 
 /** The number of initial members. */
-export function foundersIn({ members, spares = 0, faults }: Scenario): number {
+export function initialMemberCount({ members, spares = 0, faults }: Scenario): number {
   return faults.includes('changeMembers') ? Math.max(1, members - spares) : members
 }
 
@@ -178,12 +178,12 @@ function withDisksOnly(drawn: Scenario, ofDisks: Random): Scenario {
     ...drawn,
     faults: ofDisks.chance(0.3) ? [ofDisks.pick(diskFaultKinds), 'crashBetweenEffects'] : drawnKinds,
     network: { ...drawn.network, loss: 0, duplicate: 0, reorder: 0 },
-    foundingWipes: 0,
-    foundingTrouble: false,
+    bootstrapWipes: 0,
+    bootstrapNetworkFaults: false,
   }
 }
 
-function calmed(drawn: Scenario, random: Random): Scenario {
+function withCalmProfile(drawn: Scenario, random: Random): Scenario {
   return {
     ...drawn,
     members: 3,
@@ -203,10 +203,10 @@ function drawAll(random: Random): Scenario {
     members: random.chance(0.65) ? 3 : 5,
     clients: isLong ? random.whole(3, 5) : random.whole(4, 9),
     locks: random.whole(1, 4),
-    style: drawStyle(random, isLong),
+    style: drawClientBehavior(random, isLong),
     faultsMs: isLong ? random.between(100_000, 200_000) : random.between(15_000, 40_000),
     faultPauseMs: isLong ? random.pick([5000, 20_000]) : random.pick([500, 1500, 4000]),
-    faults: withHandOvers(random, [
+    faults: withTransfers(random, [
       ...drawFaults(random, clocks, isLong),
       ...withReverts(random.fork('reverts'), drawDiskFaults(random.fork('disk faults'))),
     ]),
@@ -229,11 +229,11 @@ function drawAll(random: Random): Scenario {
     ]),
     clocks,
     ...drawStalls(random),
-    slowAnswerChance: random.chance(0.3) ? 0.05 : 0,
+    slowResponseChance: random.chance(0.3) ? 0.05 : 0,
     slowHangUpChance: random.chance(0.4) ? 0.2 : 0,
-    foundingCrashes: random.chance(0.15) ? random.whole(1, 3) : 0,
-    foundingWipes: random.chance(0.03) ? random.whole(1, 2) : 0,
-    foundingTrouble: random.chance(0.1),
+    bootstrapCrashes: random.chance(0.15) ? random.whole(1, 3) : 0,
+    bootstrapWipes: random.chance(0.03) ? random.whole(1, 2) : 0,
+    bootstrapNetworkFaults: random.chance(0.1),
     restores: random.fork('restores').chance(0.15) ? random.fork('number of restores').whole(2, 4) : 0,
     ...(random.fork('backlogs').chance(0.4) && { phaseWorkMax: random.fork('budget').pick([1, 1, 2, 4]) }),
   }
@@ -268,7 +268,7 @@ function withReverts(random: Random, faults: readonly FaultKind[]): readonly Fau
 }
 
 /** Adds leadership transfers, on request or through a shortage, to scenarios that have more than two fault kinds. */
-function withHandOvers(random: Random, faults: readonly FaultKind[]): readonly FaultKind[] {
+function withTransfers(random: Random, faults: readonly FaultKind[]): readonly FaultKind[] {
   if (faults.length <= 2) return faults
   return [
     ...faults,
@@ -284,7 +284,7 @@ function drawStalls(random: Random): Pick<Scenario, 'stallChance' | 'stallMsMax'
   return { stallChance: random.pick([0.0005, 0.002]), stallMsMax: random.pick([300, 3000, 8000]) }
 }
 
-function drawStyle(random: Random, isLong: boolean): ClientStyle {
+function drawClientBehavior(random: Random, isLong: boolean): ClientBehavior {
   return {
     tasks: random.whole(1, 3),
     thinkMs: isLong ? 1500 : random.pick([50, 200, 600]),
@@ -300,9 +300,9 @@ function drawStyle(random: Random, isLong: boolean): ClientStyle {
     ]),
     reads: random.fork('readers').chance(0.15) ? 0.8 : random.pick([0.1, 0.4]),
     withSession: random.pick([0.1, 0.5, 0.9]),
-    twin: random.pick([0, 0.15, 0.4]),
-    walkAway: random.pick([0.1, 0.5]),
-    patienceMs: random.pick([
+    duplicateChance: random.pick([0, 0.15, 0.4]),
+    abandonChance: random.pick([0.1, 0.5]),
+    timeoutMs: random.pick([
       [100, 1500, 9000],
       [300, 2000],
     ]),
@@ -327,14 +327,14 @@ export function isTcp({ loss, duplicate, reorder }: Scenario['network']): boolea
 
 /** Describes the scenario in one line. With a plan, it lists the planned events instead of the fault kinds. */
 export function describe(scenario: Scenario, events: Events | null): string {
-  const { network, writeMs, style, foundingWipes, foundingCrashes, compaction } = scenario
+  const { network, writeMs, style, bootstrapWipes, bootstrapCrashes, compaction } = scenario
   const founding = [
-    foundingCrashes > 0 ? `${foundingCrashes} crashes` : '',
-    foundingWipes > 0 ? `${foundingWipes} wipes` : '',
-    scenario.foundingTrouble ? 'a bad network' : '',
+    bootstrapCrashes > 0 ? `${bootstrapCrashes} crashes` : '',
+    bootstrapWipes > 0 ? `${bootstrapWipes} wipes` : '',
+    scenario.bootstrapNetworkFaults ? 'a bad network' : '',
   ].filter((trouble) => trouble !== '')
   return [
-    `${foundersIn(scenario)} members, ${scenario.clients} clients of ${style.tasks} tasks, ${scenario.locks} locks`,
+    `${initialMemberCount(scenario)} members, ${scenario.clients} clients of ${style.tasks} tasks, ${scenario.locks} locks`,
     `${scenario.clocks} clocks`,
     `network ${(network.delayMinMs + network.delayMeanMs).toFixed(1)} ms${isTcp(network) ? '' : ' with loss'}${network.backoff ? ' and backoff' : ''}`,
     `disk ${writeMs.join('-')} ms`,

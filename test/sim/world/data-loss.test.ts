@@ -1,7 +1,7 @@
 // Tests the limit of the fault model: at any time, only a minority of the disks may have lost synced data.
 import t from 'tap'
 import type { NodeId } from '../../../src/base/ids.ts'
-import { askToTakeIn, remount, scene, takeIn, wipe } from '../histories/scene.ts'
+import { requestDiskReplacement, remount, fixture, acceptDisk, wipe } from '../histories/scene.ts'
 import { DataLosses } from './data-loss.ts'
 
 t.test('at most one disk of three and two of five may lose data, including permanently lost disks', async (t) => {
@@ -9,10 +9,10 @@ t.test('at most one disk of three and two of five may lose data, including perma
     [3, 1],
     [5, 2],
   ] as const) {
-    const { machines, wiped } = scene({ members }).script.world
+    const { machines, wiped } = fixture({ members }).script.world
     const dataLosses = new DataLosses(() => machines.map(({ id }) => id), wiped)
     for (const machine of machines) if (dataLosses.mayLoseData(machine)) dataLosses.add(machine, 'rottenLog')
-    t.equal(dataLosses.left.length, most)
+    t.equal(dataLosses.unrecovered.length, most)
     const others = new DataLosses(
       () => machines.map(({ id }) => id),
       new Set<NodeId>(machines.slice(0, most).map(({ id }) => id)),
@@ -22,19 +22,19 @@ t.test('at most one disk of three and two of five may lose data, including perma
 })
 
 t.test('a lost disk counts as lost data until its replacement is a member', async (t) => {
-  const { script, a, b } = scene()
+  const { script, a, b } = fixture()
   const { dataLosses } = script.world
   dataLosses.add(b, 'lost')
   t.notOk(dataLosses.mayLoseData(a))
   wipe(script, b)
   t.notOk(dataLosses.mayLoseData(a), 'the new disk is not a member yet')
-  takeIn(script, b, a)
+  acceptDisk(script, b, a)
   t.ok(dataLosses.mayLoseData(a))
-  t.same(dataLosses.left, [])
+  t.same(dataLosses.unrecovered, [])
 })
 
 t.test('a damaged state counts as lost data until the disk has a valid state again', async (t) => {
-  const { script, a, b } = scene()
+  const { script, a, b } = fixture()
   const { dataLosses } = script.world
   dataLosses.add(b, 'rottenState')
   t.notOk(dataLosses.mayLoseData(a), 'the node has not read it yet')
@@ -46,21 +46,21 @@ t.test('a damaged state counts as lost data until the disk has a valid state aga
 })
 
 t.test('a former disk that is accepted again counts as lost data until it has learned of that', async (t) => {
-  const { script, a, b: w, c } = scene()
+  const { script, a, b: w, c } = fixture()
   const { dataLosses, network } = script.world
   const former = w.disk
   wipe(script, w)
-  takeIn(script, w, a)
+  acceptDisk(script, w, a)
   remount(w, former)
   dataLosses.add(w, 'lost')
-  t.equal(askToTakeIn(script, w, a), 'done')
+  t.equal(requestDiskReplacement(script, w, a), 'done')
   network.cut(a.id, w.id)
   network.cut(c.id, w.id)
   w.start()
-  script.pass(300)
+  script.advance(300)
   t.notOk(dataLosses.mayLoseData(a))
   script.heal()
   script.until(() => script.isSettled, 'it has learned that it counts')
-  script.pass(1000)
+  script.advance(1000)
   t.ok(dataLosses.mayLoseData(a))
 })

@@ -8,7 +8,7 @@ import type { Machine } from '../machines/machine.ts'
 
 export type DataLoss = 'lost' | 'rottenLog' | 'rottenState' | 'lostTail'
 
-interface Hurt {
+interface LossRecord {
   readonly machine: Machine
   readonly loss: DataLoss
   readonly disk: MemoryDisk
@@ -21,7 +21,7 @@ export class DataLosses {
   /** Machines whose disk is permanently lost. */
   readonly #wiped: ReadonlySet<NodeId>
   readonly #hasVoterDisk: (machine: Machine) => boolean
-  readonly #hurt = new Map<NodeId, Hurt>()
+  readonly #losses = new Map<NodeId, LossRecord>()
 
   /**
    * `voters` returns the voters that are not being removed. `hasVoterDisk` returns whether a machine has the disk that
@@ -40,35 +40,35 @@ export class DataLosses {
   /** Whether the disk of `machine` may lose data while the affected disks remain a minority. */
   mayLoseData(machine: Machine): boolean {
     this.#forgetHealed()
-    const { size } = new Set([...this.#wiped, ...this.#hurt.keys(), machine.id])
-    return (machine.node?.replica ?? null) !== null && !this.#hurt.has(machine.id) && size * 2 < this.#voters().length
+    const { size } = new Set([...this.#wiped, ...this.#losses.keys(), machine.id])
+    return (machine.node?.replica ?? null) !== null && !this.#losses.has(machine.id) && size * 2 < this.#voters().length
   }
 
   add(machine: Machine, loss: DataLoss): void {
-    this.#hurt.set(machine.id, { machine, loss, disk: machine.disk, starts: machine.starts })
+    this.#losses.set(machine.id, { machine, loss, disk: machine.disk, starts: machine.starts })
   }
 
   /** Clears the loss of a machine that was removed from the cluster and whose disk was discarded. */
   forget(machine: Machine): void {
-    this.#hurt.delete(machine.id)
+    this.#losses.delete(machine.id)
   }
 
   of(machine: Machine): DataLoss | null {
-    return this.#hurt.get(machine.id)?.loss ?? null
+    return this.#losses.get(machine.id)?.loss ?? null
   }
 
   /** The machines that have not yet recovered from a data loss. */
-  get left(): readonly NodeId[] {
+  get unrecovered(): readonly NodeId[] {
     this.#forgetHealed()
-    return [...this.#hurt.keys()]
+    return [...this.#losses.keys()]
   }
 
   #forgetHealed(): void {
-    for (const [id, hurt] of this.#hurt) if (isWhole(hurt) && this.#hasVoterDisk(hurt.machine)) this.#hurt.delete(id)
+    for (const [id, record] of this.#losses) if (hasRecovered(record) && this.#hasVoterDisk(record.machine)) this.#losses.delete(id)
   }
 }
 
-function isWhole({ machine, loss, disk, starts }: Hurt): boolean {
+function hasRecovered({ machine, loss, disk, starts }: LossRecord): boolean {
   // A disk that lost its log tail looks healthy until it meets a peer that knows better. Only replacing it ends the
   // loss.
   if (loss === 'lostTail' && machine.disk === disk) return false

@@ -11,7 +11,7 @@ import type { Random } from '../engine/random.ts'
 import type { Machine } from '../machines/machine.ts'
 import { addressOf } from '../machines/network.ts'
 import type { SimProcess } from '../machines/process.ts'
-import { foundersIn } from '../scenario/scenario.ts'
+import { initialMemberCount } from '../scenario/scenario.ts'
 import type { World } from './world.ts'
 
 const rareEvents = {
@@ -30,17 +30,17 @@ export class MemberChanges {
   readonly #removals = new Set<MemberRequest>()
   readonly #removed = new Set<Machine>()
   /** Machines that may learn of a removal that no member has applied yet, or that was undone immediately. */
-  readonly #dismissed = new Set<Machine>()
+  readonly #mayLearnOfRemoval = new Set<Machine>()
   /** Requests without a response. A stalled process still executes them, however old they are. */
   readonly #unanswered = new Set<{ readonly by: SimProcess }>()
   #lastPort = 1
   /** Whether this class wipes removed machines and restarts moved ones. Scripted histories do that themselves. */
-  #isAttended = false
+  #managesMachines = false
 
   constructor(world: World) {
     this.#world = world
     this.#random = world.random.fork('member changes')
-    this.#members = world.machines.slice(0, foundersIn(world.scenario)).map(({ id }) => ({ id, isLearner: false }))
+    this.#members = world.machines.slice(0, initialMemberCount(world.scenario)).map(({ id }) => ({ id, isLearner: false }))
   }
 
   get voters(): readonly NodeId[] {
@@ -48,7 +48,7 @@ export class MemberChanges {
   }
 
   /** The voters that have no pending removal. */
-  get lastingVoters(): readonly NodeId[] {
+  get remainingVoters(): readonly NodeId[] {
     return this.voters.filter((id) => ![...this.#removals].some(({ member }) => member === id))
   }
 
@@ -63,21 +63,21 @@ export class MemberChanges {
 
   /** Whether the machine may exit as removed. A removal that was undone justifies only one such exit. */
   mayEndAsRemoved(machine: Machine): boolean {
-    return this.hasRemovedDisk(machine) || this.#dismissed.delete(machine)
+    return this.hasRemovedDisk(machine) || this.#mayLearnOfRemoval.delete(machine)
   }
 
   /** Asks some member to add a machine, or to move or remove `victim`. */
   change(victim: Machine, random: Random): void {
     const { machines, dataLosses } = this.#world
-    this.#isAttended = true
+    this.#managesMachines = true
     const asked = this.#world.machine(random.pick(this.#members).id)
     const spares = machines.filter((machine) => !this.isMember(machine))
     const [member, isForced] = [victim.id, random.chance(0.5)]
     if (spares.length > 0 && random.chance(0.65)) return this.#add(asked, random.pick(spares), isForced)
     if (random.chance(0.25))
       return this.ask(asked, { kind: 'move', member, address: addressOf(member, ++this.#lastPort), isForced: true })
-    const hurt = dataLosses.left.length
-    if (hurt > 0 && hurt * 2 >= this.lastingVoters.filter((id) => id !== member).length) return
+    const hurt = dataLosses.unrecovered.length
+    if (hurt > 0 && hurt * 2 >= this.remainingVoters.filter((id) => id !== member).length) return
     const request: MemberRequest = { kind: 'remove', member, isForced }
     this.#removals.add(request)
     this.ask(asked, request, ({ kind }) => {
@@ -100,7 +100,7 @@ export class MemberChanges {
   }
 
   /** L3: once the faults are over, every machine can be made a voter. */
-  addEverybody(): void {
+  addAllMachines(): void {
     const world = this.#world
     const { machines, timeline } = world
     const until = timeline.now + 120_000
@@ -124,12 +124,12 @@ export class MemberChanges {
    * Tracks changes that a node has committed but not applied, since other nodes can learn of them while it still reads
    * older entries from disk.
    */
-  turned(raft: RaftState): void {
+  afterTurn(raft: RaftState): void {
     const { operator, raftChecks } = this.#world
     if (raft.commitIndex <= raftChecks.lastCommitted) return
     const members = committedConfiguration(raft)
-    for (const { diskId } of members) operator.asked.add(diskId)
-    for (const { id } of this.#members) if (memberIn(members, id) === null) this.#dismissed.add(this.#world.machine(id))
+    for (const { diskId } of members) operator.submittedDisks.add(diskId)
+    for (const { id } of this.#members) if (memberIn(members, id) === null) this.#mayLearnOfRemoval.add(this.#world.machine(id))
   }
 
   committed({ change, member, configuration }: MembersChanged): void {
@@ -138,30 +138,30 @@ export class MemberChanges {
     const named = configuration.find(({ id }) => id === member)
     this.#members = configuration
     this.#world.rareEvents.count(rareEvents[change])
-    if (named !== undefined) operator.asked.add(named.diskId)
+    if (named !== undefined) operator.submittedDisks.add(named.diskId)
     // As docs/members.md warns, a sole initial member would bootstrap a second cluster after losing its disk.
-    for (const each of machines) if (each.flags.members.length === 1) this.letJoin(each)
-    if (!this.#isAttended) return
+    for (const each of machines) if (each.flags.members.length === 1) this.configureJoin(each)
+    if (!this.#managesMachines) return
     const later = (act: () => void): void => timeline.after(this.#random.exponential(1500), act)
     if (change === 'move') {
-      this.letJoin(machine, named?.address ?? machine.address)
+      this.configureJoin(machine, named?.address ?? machine.address)
       later(() => this.#restartMoved(machine))
     }
     if (change !== 'remove') return
     for (const request of this.#removals) if (request.member === member) this.#removals.delete(request)
     this.#removed.add(machine)
-    this.letJoin(machine)
+    this.configureJoin(machine)
     later(() => {
       // A machine that was removed before it had joined can be added again without a wipe.
       if (!this.#removed.delete(machine)) return
-      if (this.isMember(machine)) return void this.#dismissed.add(machine)
-      this.#dismissed.delete(machine)
-      operator.clearOut(machine)
+      if (this.isMember(machine)) return void this.#mayLearnOfRemoval.add(machine)
+      this.#mayLearnOfRemoval.delete(machine)
+      operator.discardDisks(machine)
     })
   }
 
   /** Configures the machine to use `--join` and listen at `address` from its next start. */
-  letJoin(machine: Machine, address = machine.address): void {
+  configureJoin(machine: Machine, address = machine.address): void {
     const { machines } = this.#world
     machine.flags = { members: [], addresses: new Map([[machine.id, address]]), join: [] }
     const join = machines.map((each) => each.address)

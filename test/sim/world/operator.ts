@@ -12,11 +12,11 @@ import type { Task } from '../engine/task.ts'
 import type { World } from './world.ts'
 
 /** The operator's timeout. It is longer than a node takes to report an unknown outcome. */
-const answerMs = 8000
+const timeoutMs = 8000
 
 export class Operator {
   /** Disks that members were asked to accept. */
-  readonly asked = new Set<DiskId>()
+  readonly submittedDisks = new Set<DiskId>()
   readonly #replaced = new Set<DiskId>()
   /** Healthy disks that were removed from their machines. */
   readonly #takenOut = new Map<Machine, MemoryDisk>()
@@ -25,7 +25,7 @@ export class Operator {
   readonly #random: Random
   /** Machines that the operator must not start. */
   readonly #held = new Set<Machine>()
-  readonly #bringing = new Set<Machine>()
+  readonly #readmitting = new Set<Machine>()
   /** Mean time until the operator restarts a machine. */
   pauseMs = 2500
 
@@ -46,7 +46,7 @@ export class Operator {
   }
 
   /** Starts a machine, unless it is held or has failed. */
-  visit(machine: Machine): void {
+  startIfAllowed(machine: Machine): void {
     if (!this.#held.has(machine) && !this.#world.failures.has(machine.id)) machine.start()
   }
 
@@ -68,7 +68,7 @@ export class Operator {
         rareEvents.count('tails found missing')
         return this.replaceDisk(machine)
       case 'stranger':
-        if (!wiped.has(machine.id)) start(this.#bringBack(machine))
+        if (!wiped.has(machine.id)) start(this.#readmit(machine))
         return
       case 'removed':
         // A process supervisor may restart a removed node, which then exits again.
@@ -80,11 +80,11 @@ export class Operator {
 
   /** Handles a node with `--join` and an unknown disk, which logs that it is waiting instead of exiting. */
   waitsWithNewDisk(machine: Machine): void {
-    if (this.#world.dataLosses.of(machine) !== null) start(this.#bringBack(machine))
+    if (this.#world.dataLosses.of(machine) !== null) start(this.#readmit(machine))
   }
 
   /** Discards all disks of a machine that was removed. */
-  clearOut(machine: Machine): void {
+  discardDisks(machine: Machine): void {
     this.#takenOut.delete(machine)
     this.#world.failures.delete(machine.id)
     this.#world.dataLosses.forget(machine)
@@ -99,8 +99,8 @@ export class Operator {
   }
 
   /** Whether members are being asked to accept the machine's current disk, which must stay in place until then. */
-  isBringing(machine: Machine): boolean {
-    return this.#bringing.has(machine)
+  isReadmitting(machine: Machine): boolean {
+    return this.#readmitting.has(machine)
   }
 
   /**
@@ -117,7 +117,7 @@ export class Operator {
       this.#world.rareEvents.count('disks named again')
       machine.mount(former)
       // The operator asks members to accept the disk either now, or only after it has been rejected.
-      if (this.#exchanges.chance(0.7)) start(this.#bringBack(machine))
+      if (this.#exchanges.chance(0.7)) start(this.#readmit(machine))
       this.#startLater(machine)
     }
     // Temporary faults of the old disk end when it is taken out.
@@ -127,13 +127,13 @@ export class Operator {
   }
 
   #startLater(machine: Machine): void {
-    this.#world.timeline.after(this.#random.exponential(this.pauseMs), () => this.visit(machine))
+    this.#world.timeline.after(this.#random.exponential(this.pauseMs), () => this.startIfAllowed(machine))
   }
 
   /** Asks random members to accept the machine's disk until one confirms it. */
-  *#bringBack(machine: Machine): Task {
-    if (this.#bringing.has(machine)) return
-    this.#bringing.add(machine)
+  *#readmit(machine: Machine): Task {
+    if (this.#readmitting.has(machine)) return
+    this.#readmitting.add(machine)
     const diskId = machine.disk.durable().meta?.diskId ?? null
     assert(diskId !== null, () => `${machine.id} was refused with a disk without a name`)
     const { timeline, machines, failures, rareEvents } = this.#world
@@ -141,13 +141,13 @@ export class Operator {
     for (let isDone = false; !isDone;) {
       yield* sleep(timeline, 100 + this.#random.exponential(this.pauseMs / 4))
       if (machine.disk !== disk && this.#world.dataLosses.of(machine) === null)
-        return void this.#bringing.delete(machine)
+        return void this.#readmitting.delete(machine)
       const member = this.#random.pick(machines.filter((other) => other !== machine))
       isDone = (yield* this.#ask(member, machine, diskId)) === 'done'
     }
     if (!this.#replaced.has(diskId)) rareEvents.count('members replaced')
     this.#replaced.add(diskId)
-    this.#bringing.delete(machine)
+    this.#readmitting.delete(machine)
     failures.delete(machine.id)
     machine.start()
   }
@@ -156,10 +156,10 @@ export class Operator {
     const { timeline } = this.#world
     return yield* wait<string>((settle) => {
       const replica = member.node?.replica ?? null
-      timeline.after(replica === null ? 1 : answerMs, () => settle('unknown'))
+      timeline.after(replica === null ? 1 : timeoutMs, () => settle('unknown'))
       if (replica === null) return
       // From here on the disk may be accepted, whatever the response is.
-      this.asked.add(diskId)
+      this.submittedDisks.add(diskId)
       member.process?.arrive(() =>
         replica.replace({ member: id, diskId, done: (result) => timeline.after(1, () => settle(result)) }),
       )

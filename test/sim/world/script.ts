@@ -5,17 +5,17 @@ import { asLockName, asRequestId } from '../../../src/base/ids.ts'
 import type { LockName, RequestId, SessionId, Token } from '../../../src/base/ids.ts'
 import { decodePayload } from '../../../src/codec/command.ts'
 import type { Acquire, Command, NumberedCommand } from '../../../src/lockfsm/state/command.ts'
-import type { Granted, Result, SessionOpened } from '../../../src/lockfsm/state/outcome.ts'
+import type { GrantResult, Result, SessionOpened } from '../../../src/lockfsm/state/outcome.ts'
 import type { Entry } from '../../../src/raft/entry.ts'
 import type { Replica } from '../../../src/node/replica.ts'
-import { factsOf } from '../checks/reads.ts'
-import { isDefinitelyNotDone, markOf } from '../machines/frontend.ts'
+import { summaryOf } from '../checks/reads.ts'
+import { isDefinitelyNotDone, attemptTagOf } from '../machines/frontend.ts'
 import type { Exchange, Reply } from '../machines/frontend.ts'
 import type { Machine } from '../machines/machine.ts'
 import type { Scenario } from '../scenario/scenario.ts'
 import { World } from './world.ts'
 import { newestClusterVersion } from '../../../src/lockfsm/state/version.ts'
-import { defaultTerms } from '../../../src/lockfsm/state/terms.ts'
+import { defaultLockOptions } from '../../../src/lockfsm/state/terms.ts'
 
 const quiet: Scenario = {
   members: 3,
@@ -29,9 +29,9 @@ const quiet: Scenario = {
     ttlMs: [1000, 1000],
     reads: 0,
     withSession: 0,
-    twin: 0,
-    walkAway: 0,
-    patienceMs: [0],
+    duplicateChance: 0,
+    abandonChance: 0,
+    timeoutMs: [0],
   },
   faultsMs: 0,
   faultPauseMs: 0,
@@ -44,16 +44,16 @@ const quiet: Scenario = {
   clocks: 'good',
   stallChance: 0,
   stallMsMax: 0,
-  slowAnswerChance: 0,
+  slowResponseChance: 0,
   slowHangUpChance: 0,
-  foundingCrashes: 0,
-  foundingWipes: 0,
-  foundingTrouble: false,
+  bootstrapCrashes: 0,
+  bootstrapWipes: 0,
+  bootstrapNetworkFaults: false,
   restores: 0,
 }
 
 /** A call and its response. */
-export interface Told extends Exchange {
+export interface TrackedCall extends Exchange {
   /** Null until the response arrives. */
   readonly reply: Reply | null
   readonly sentAt: number
@@ -62,7 +62,7 @@ export interface Told extends Exchange {
 }
 
 /** A read and its response. */
-export interface Shown {
+export interface TrackedRead {
   /** The token of the holder; null if there is none. */
   readonly token: Token | null | 'failed' | 'waiting'
   readonly sentAt: number
@@ -83,7 +83,7 @@ export class Script {
   }
 
   /** Starts all members, and waits until they have bootstrapped the cluster and follow one leader. */
-  found(): this {
+  bootstrap(): this {
     for (const machine of this.world.machines) machine.start()
     this.until(
       () => this.isSettled && this.world.lockChecks.state.version === newestClusterVersion,
@@ -100,7 +100,7 @@ export class Script {
       return (
         !isUp ||
         (node?.founding === null && node.setup.join.length > 0) ||
-        (replica?.leader === leader?.id && replica?.appliedIndex === lockChecks.index && replica.unanswered === 0)
+        (replica?.leader === leader?.id && replica?.appliedIndex === lockChecks.index && replica.pendingCommands === 0)
       )
     })
   }
@@ -109,7 +109,7 @@ export class Script {
     return this.world.timeline.now
   }
 
-  pass(ms: number): void {
+  advance(ms: number): void {
     this.world.run(this.now + ms)
   }
 
@@ -163,73 +163,73 @@ export class Script {
   // ---- clients
 
   /** Sends a command to a node as a new client. The returned object is updated when the response arrives. */
-  send(node: Machine, command: Command | ((submittedAt: Acquire['submittedAt']) => Command), waitMs = 0): Told {
-    const told = { reply: null as Reply | null, sentAt: this.now, repliedAt: Infinity }
-    let mark: string | null = null
+  send(node: Machine, command: Command | ((submittedAt: Acquire['submittedAt']) => Command), waitMs = 0): TrackedCall {
+    const call = { reply: null as Reply | null, sentAt: this.now, repliedAt: Infinity }
+    let tag: string | null = null
     const exchange = this.world.frontend.send(node.id, {
       build: (submittedAt) => {
         const built = typeof command === 'function' ? command(submittedAt) : command
-        mark = markOf(built)
+        tag = attemptTagOf(built)
         return built
       },
       waitMs,
       reply: (reply) => {
-        told.reply = reply
-        told.repliedAt = this.now
-        if (mark !== null) this.#judgeAnswer(mark, reply)
-        if (reply.kind === 'outcome') this.#judgeResult(reply.result, told.sentAt)
+        call.reply = reply
+        call.repliedAt = this.now
+        if (tag !== null) this.#checkResponse(tag, reply)
+        if (reply.kind === 'outcome') this.#checkResult(reply.result, call.sentAt)
       },
     })
-    return Object.assign(told, exchange)
+    return Object.assign(call, exchange)
   }
 
   /** S4: an attempt's response matches its outcome in the log, and after "not done" the attempt never takes effect. */
-  #judgeAnswer(mark: string, reply: Reply): void {
-    const { answers } = this.world.lockChecks
-    if (isDefinitelyNotDone(reply)) answers.definitelyNotDone(mark, reply.code)
+  #checkResponse(tag: string, reply: Reply): void {
+    const { responses: answers } = this.world.lockChecks
+    if (isDefinitelyNotDone(reply)) answers.definitelyNotDone(tag, reply.code)
     if (reply.kind !== 'outcome') return
-    if (reply.atStop !== true || reply.result.kind !== 'stillWaiting') answers.answered(mark, reply.result)
+    if (reply.atStop !== true || reply.result.kind !== 'stillWaiting') answers.answered(tag, reply.result)
   }
 
   /** S3, S5: an acknowledged release has happened, and a grant or session lasts for its guaranteed time. */
-  #judgeResult(result: Result, sentAt: number): void {
-    const { promises } = this.world.lockChecks
+  #checkResult(result: Result, sentAt: number): void {
+    const { guarantees: promises } = this.world.lockChecks
     if (result.kind === 'released') promises.released(result.token)
     if (result.kind === 'granted' || result.kind === 'grantRenewed' || result.kind === 'sessionOpened') {
       const token = result.kind === 'sessionOpened' ? null : result.token
       const session = result.kind === 'grantRenewed' ? null : result.session
-      this.#assure({ token, session, until: sentAt + result.validForMs })
+      this.#trackGuarantee({ token, session, until: sentAt + result.validForMs })
     }
     if (result.kind !== 'sessionsRenewed') return
     for (const renewed of result.renewals) {
       if ('refusal' in renewed) continue
-      this.#assure({ token: null, session: renewed.session, until: sentAt + renewed.validForMs })
+      this.#trackGuarantee({ token: null, session: renewed.session, until: sentAt + renewed.validForMs })
     }
   }
 
-  #assure(promise: { token: Token | null; session: SessionId | null; until: number }): void {
-    const check = () => this.world.lockChecks.promises.assured(promise)
+  #trackGuarantee(promise: { token: Token | null; session: SessionId | null; until: number }): void {
+    const check = () => this.world.lockChecks.guarantees.checkValidUntil(promise)
     check()
     this.world.timeline.at(promise.until, check)
   }
 
   /** Sends a command and waits for its response. */
   ask(node: Machine, command: Parameters<Script['send']>[1], waitMs = 0): Reply {
-    const told = this.send(node, command, waitMs)
-    this.until(() => told.reply !== null, 'an answer')
-    assert(told.reply !== null, 'it is answered')
-    return told.reply
+    const call = this.send(node, command, waitMs)
+    this.until(() => call.reply !== null, 'an answer')
+    assert(call.reply !== null, 'it is answered')
+    return call.reply
   }
 
   /** Sends an acquire without waiting for the response. Each attempt has a unique tag for the checks. */
-  acquire(node: Machine, request: Partial<Acquire> & { readonly requestId: RequestId }): Told {
+  acquire(node: Machine, request: Partial<Acquire> & { readonly requestId: RequestId }): TrackedCall {
     const waitMs = request.waitMs ?? 60_000
     const pollMs = request.pollMs ?? waitMs
     return this.send(
       node,
       (submittedAt) => ({
         kind: 'acquire',
-        ...defaultTerms,
+        ...defaultLockOptions,
         lock: someLock,
         session: null,
         ttlMs: request.session === undefined || request.session === null ? 30_000 : null,
@@ -245,10 +245,10 @@ export class Script {
   }
 
   /** Acquires a lock and waits for the grant. */
-  hold(node: Machine, request: Partial<Acquire> = {}): Granted {
-    const told = this.acquire(node, { requestId: this.requestId(), ...request })
-    this.until(() => told.reply !== null, 'the lock is granted')
-    return grantOf(told)
+  hold(node: Machine, request: Partial<Acquire> = {}): GrantResult {
+    const call = this.acquire(node, { requestId: this.requestId(), ...request })
+    this.until(() => call.reply !== null, 'the lock is granted')
+    return grantOf(call)
   }
 
   release(node: Machine, { lock, token }: { lock: LockName; token: Token }): Reply {
@@ -271,18 +271,18 @@ export class Script {
     return reply.result
   }
 
-  renew(node: Machine, session: SessionId, ttlMs: number | null = null): Told {
+  renew(node: Machine, session: SessionId, ttlMs: number | null = null): TrackedCall {
     return this.send(node, { kind: 'renewSessions', renewals: [{ session, ttlMs }] })
   }
 
   /** Reads the holder of `lock`, without waiting for the response. */
-  beginRead(node: Machine, lock = someLock): Shown {
-    const read = { token: 'waiting' as Shown['token'], sentAt: this.now, repliedAt: Infinity }
-    const after = this.world.facts.ackedIndex
+  beginRead(node: Machine, lock = someLock): TrackedRead {
+    const read = { token: 'waiting' as TrackedRead['token'], sentAt: this.now, repliedAt: Infinity }
+    const after = this.world.clientState.ackedIndex
     let token: Token | null = null
     this.world.frontend.read(node.id, {
       evaluate: (replica) => {
-        const facts = factsOf(replica.lock, lock)
+        const facts = summaryOf(replica.lock, lock)
         token = facts.token
         const index = replica.appliedIndex
         this.world.timeline.after(0, () => this.world.lockChecks.reads.checkRead({ lock, index, after, facts }))
@@ -327,22 +327,22 @@ export class Script {
 
   /** The token that holds `lock` according to the committed log. */
   holder(lock = someLock): Token | null {
-    return factsOf(this.world.lockChecks.state, lock).token
+    return summaryOf(this.world.lockChecks.state, lock).token
   }
 }
 
 export const someLock = asLockName('lock 0')
 
 /** Summarizes a reply in one word: its error code, or else the kind of its outcome or of the reply itself. */
-export function answerOf({ reply }: Pick<Told, 'reply'>): string {
+export function outcomeOf({ reply }: Pick<TrackedCall, 'reply'>): string {
   if (reply === null) return 'waiting'
   if (reply.kind === 'notDone') return reply.code
   if (reply.kind !== 'outcome') return reply.kind
   return reply.result.kind === 'refused' ? reply.result.code : reply.result.kind
 }
 
-export function grantOf(told: Told): Granted {
-  const { reply } = told
-  assert(reply?.kind === 'outcome' && reply.result.kind === 'granted', () => `granted, not ${answerOf(told)}`)
+export function grantOf(call: TrackedCall): GrantResult {
+  const { reply } = call
+  assert(reply?.kind === 'outcome' && reply.result.kind === 'granted', () => `granted, not ${outcomeOf(call)}`)
   return reply.result
 }

@@ -23,7 +23,7 @@ import { isSameBytes } from '../checks/same-data.ts'
 import { drawCheckFrequency } from '../checks/frequency.ts'
 import { TimeChecks } from '../checks/time-checks.ts'
 import { RaftChecks } from '../checks/raft-checks.ts'
-import type { SharedFacts } from '../clients/call.ts'
+import type { SharedClientState } from '../clients/call.ts'
 import { HistoryRecorder } from '../../linearizability/recorder.ts'
 import { Client } from '../clients/clients.ts'
 import { Frontend } from '../machines/frontend.ts'
@@ -36,17 +36,17 @@ import { MemberChanges } from './member-changes.ts'
 import { Operator } from './operator.ts'
 import { createRandom } from '../engine/random.ts'
 import type { Random } from '../engine/random.ts'
-import { foundersIn, isTcp } from '../scenario/scenario.ts'
+import { initialMemberCount, isTcp } from '../scenario/scenario.ts'
 import type { Scenario } from '../scenario/scenario.ts'
 import { Timeline } from '../engine/timeline.ts'
 import { Trace } from '../engine/trace.ts'
-import { Programs } from '../machines/programs.ts'
+import { ReleasePicker } from '../machines/programs.ts'
 
 /** Small windows, so that nodes often read old entries back from disk. */
 const raftOptions = { ...defaultRaftOptions, windowBytesMax: 4096, inflightMessagesMax: 8 }
 
 /** Overrides for what the seed would draw. */
-export interface Course {
+export interface WorldOverrides {
   /** The planned faults and client jobs; null draws them from the seed. */
   readonly events: Events | null
   /** Selects different random delays for frames, writes and turns. 0 gives the seed's own delays. */
@@ -57,7 +57,7 @@ export interface Course {
   readonly restored?: { readonly backup: Restorable; readonly wallClock: () => number } | null
 }
 
-const drawn: Course = { events: null, noise: 0 }
+const drawn: WorldOverrides = { events: null, noise: 0 }
 
 export class World {
   readonly scenario: Scenario
@@ -72,14 +72,14 @@ export class World {
   readonly frontend: Frontend
   readonly raftChecks: RaftChecks
   readonly lockChecks: LockChecks
-  readonly #keepingChecks: CompactionChecks
+  readonly #compactionChecks: CompactionChecks
   readonly #timeChecks: TimeChecks
   readonly #boundChecks = new BoundChecks()
   readonly clients: readonly Client[]
   readonly locks: readonly LockName[]
   /** The clients' calls and responses, for the linearizability check at the end. */
   readonly history = new HistoryRecorder(() => this.timeline.now)
-  readonly facts: SharedFacts = {
+  readonly clientState: SharedClientState = {
     ackedIndex: 0,
     operations: 0,
     grants: 0,
@@ -114,26 +114,26 @@ export class World {
   /** Called for every entry when the first member has applied it. */
   onEntry: (entry: Entry) => void = () => {}
   onReport: (report: Report) => void = () => {}
-  #termLed = 0
+  #latestLeaderTerm = 0
   #lastSent: { readonly bytes: Uint8Array; readonly frame: LinkFrame } | null = null
 
-  constructor(seed: number | string, scenario: Scenario, log: (line: string) => void, course: Course = drawn) {
+  constructor(seed: number | string, scenario: Scenario, log: (line: string) => void, overrides: WorldOverrides = drawn) {
     this.scenario = scenario
     this.random = createRandom(seed)
-    this.#noise = course.noise === 0 ? this.random : this.random.fork(`noise ${course.noise}`)
+    this.#noise = overrides.noise === 0 ? this.random : this.random.fork(`noise ${overrides.noise}`)
     this.trace = new Trace(this.timeline, log)
-    this.schedule = new EventSchedule(this.timeline, course.events)
+    this.schedule = new EventSchedule(this.timeline, overrides.events)
     this.network = new SimNetwork({
       timeline: this.timeline,
       random: this.#noise.fork('network'),
       faults: scenario.network,
       observer: (from, to, bytes) => this.#sent(from, to, bytes),
     })
-    this.machines = this.#createMachines(course.restored ?? null)
+    this.machines = this.#createMachines(overrides.restored ?? null)
     this.#machineById = new Map(this.machines.map((machine) => [machine.id, machine]))
     this.memberChanges = new MemberChanges(this)
     this.dataLosses = new DataLosses(
-      () => this.memberChanges.lastingVoters,
+      () => this.memberChanges.remainingVoters,
       this.wiped,
       (machine) => this.raftChecks.hasVoterDisk(machine),
     )
@@ -146,7 +146,7 @@ export class World {
       random: this.random.fork('checks'),
     })
     this.raftChecks = new RaftChecks(this.machines, (entry) => this.#committed(entry))
-    this.#keepingChecks = new CompactionChecks({
+    this.#compactionChecks = new CompactionChecks({
       frequency,
       committedAt: (index) => this.raftChecks.committedAt(index),
       isTampered: ({ id }) => this.tampered.has(id),
@@ -157,9 +157,9 @@ export class World {
       timeline: this.timeline,
       random: this.#noise.fork('frontend'),
     })
-    this.frontend.heard = (from, answer) =>
-      this.trace.answer(from, answer.kind, answer.kind === 'outcome' ? answer.index : 0)
-    this.frontend.slowAnswers = { chance: scenario.slowAnswerChance, msMax: 10_000 }
+    this.frontend.onResponse = (from, answer) =>
+      this.trace.response(from, answer.kind, answer.kind === 'outcome' ? answer.index : 0)
+    this.frontend.slowResponses = { chance: scenario.slowResponseChance, msMax: 10_000 }
     this.frontend.slowHangUps = { chance: scenario.slowHangUpChance, msMax: 10_000 }
     this.locks = Array.from({ length: scenario.locks }, (_, number) => asLockName(`lock ${number}`))
     this.clients = Array.from({ length: scenario.clients }, (_, number) => this.createClient(`client-${number}`))
@@ -211,9 +211,9 @@ export class World {
       locks: this.locks,
       style: this.scenario.style,
       clockRate,
-      shared: this.facts,
+      shared: this.clientState,
       history: this.history,
-      assured: (promise) => this.#assured(promise, clockRate),
+      trackGuarantee: (promise) => this.#trackGuarantee(promise, clockRate),
     })
   }
 
@@ -221,34 +221,34 @@ export class World {
    * S5: checks that a grant or session lasts for its guaranteed time. Returns that time, or 0 if clock drift is
    * unbounded.
    */
-  #assured(
+  #trackGuarantee(
     promise: { token: Token | null; session: SessionId | null; sentAt: number; validForMs: number },
     clockRate: number | null,
   ): number {
     const { token, session, sentAt, validForMs } = promise
     const until = clockRate === null ? 0 : sentAt + validForMs / clockRate
-    const check = () => this.lockChecks.promises.assured({ token, session, until })
+    const check = () => this.lockChecks.guarantees.checkValidUntil({ token, session, until })
     check()
     if (until > this.timeline.now) this.timeline.at(until, check)
     return until
   }
 
-  #createMachines(restored: Course['restored']): readonly Machine[] {
+  #createMachines(restored: WorldOverrides['restored']): readonly Machine[] {
     const { members, clocks, stallChance, stallMsMax, writeMs, network } = this.scenario
     const ids = Array.from({ length: members }, (_, number) => asNodeId(`n${number + 1}`))
-    const founders = ids.slice(0, foundersIn(this.scenario))
+    const initialMembers = ids.slice(0, initialMemberCount(this.scenario))
     const random = this.random.fork('programs')
     const faultsMs = restored === null ? this.scenario.faultsMs : 0
-    const programs = new Programs({ timeline: this.timeline, random, faultsMs, isTcp: isTcp(network) })
+    const programs = new ReleasePicker({ timeline: this.timeline, random, faultsMs, isTcp: isTcp(network) })
     return ids.map((self) => {
       const random = this.#noise.fork(`machine ${self}`)
       const rate = clocks === 'good' ? random.between(0.999, 1.001) : random.between(0.5, 2)
       return new Machine({
         setup: {
           self,
-          members: founders.includes(self) ? founders : [],
-          addresses: new Map((founders.includes(self) ? founders : [self]).map((id) => [id, addressOf(id)])),
-          join: founders.includes(self) ? [] : ids.map((id) => addressOf(id)),
+          members: initialMembers.includes(self) ? initialMembers : [],
+          addresses: new Map((initialMembers.includes(self) ? initialMembers : [self]).map((id) => [id, addressOf(id)])),
+          join: initialMembers.includes(self) ? [] : ids.map((id) => addressOf(id)),
           httpUrl: `http://${self}`,
           limits: limitsOf(this.scenario),
           diskLowBytes: 1,
@@ -265,11 +265,11 @@ export class World {
         writeMs,
         wallClock: restored?.wallClock ?? null,
         events: {
-          turned: (machine) => this.#turned(machine),
+          afterTurn: (machine) => this.#afterTurn(machine),
           writes: (machine, batch) => this.#writes(machine, batch),
           stateStored: (machine) => {
             this.rareEvents.count('checkpoints')
-            this.#keepingChecks.stored(machine)
+            this.#compactionChecks.stored(machine)
           },
           ended: (machine, failure) => this.#ended(machine, failure),
           report: (machine, report) => this.#report(machine, report),
@@ -280,10 +280,10 @@ export class World {
 
   #committed(entry: Entry): void {
     const founding = this.machines.find(({ node }) => (node?.founding ?? null) !== null)?.node?.founding ?? null
-    if (entry.index === 1 && founding !== null) this.lockChecks.begins(firstCounters(founding))
+    if (entry.index === 1 && founding !== null) this.lockChecks.setFirstCounters(firstCounters(founding))
     this.lockChecks.committed(entry)
     for (const kind of backlogsOf(this.lockChecks.state)) this.rareEvents.count(kind)
-    this.#keepingChecks.applied(entry, this.lockChecks.state)
+    this.#compactionChecks.applied(entry, this.lockChecks.state)
     if (entry.note?.kind === 'membersChanged') this.memberChanges.committed(entry.note)
     this.onEntry(entry)
   }
@@ -291,7 +291,7 @@ export class World {
   #writes(machine: Machine, batch: LogBatch): void {
     this.trace.write(machine.id, batch)
     this.raftChecks.written(machine, batch)
-    this.#keepingChecks.written(machine, batch)
+    this.#compactionChecks.written(machine, batch)
     this.rareEvents.written(batch)
     if (batch.entries.some(({ note }) => note?.kind === 'membersChanged')) this.onChange(machine)
   }
@@ -301,19 +301,19 @@ export class World {
     this.trace.frame(from, to, bytes)
     const frame = this.#decoded(bytes)
     const [sender, receiver] = [this.machine(from), this.machine(to)]
-    if (frame.kind === 'forward') this.lockChecks.numbers.sent(frame)
+    if (frame.kind === 'forward') this.lockChecks.commandOrder.sent(frame)
     if (frame.kind !== 'raft') {
       return () => {
         receiver.heard(from)
-        if (frame.kind === 'forward' && receiver.node?.space.shortage) this.lockChecks.numbers.readWhileShort(frame)
+        if (frame.kind === 'forward' && receiver.node?.space.shortage) this.lockChecks.commandOrder.readWhileLowOnSpace(frame)
       }
     }
     this.raftChecks.sent(sender, to, frame)
     const { kind } = frame.message
-    const toldBy = modeOf(sender, to)
+    const senderMode = modeOf(sender, to)
     return () => {
       receiver.heard(from)
-      this.messageCounts.received(receiver, { from, kind, toldBy })
+      this.messageCounts.received(receiver, { from, kind, senderMode })
     }
   }
 
@@ -326,18 +326,18 @@ export class World {
     return frame
   }
 
-  #turned(machine: Machine): void {
+  #afterTurn(machine: Machine): void {
     this.trace.turn(machine.id)
     const replica = machine.node?.replica
     if (replica === null || replica === undefined) return
-    this.raftChecks.turned(machine)
-    this.#timeChecks.turned(machine, replica.core.raft)
-    this.#boundChecks.turned(machine, replica.core.raft)
+    this.raftChecks.afterTurn(machine)
+    this.#timeChecks.afterTurn(machine, replica.core.raft)
+    this.#boundChecks.afterTurn(machine, replica.core.raft)
     this.#checkMember(machine)
-    this.memberChanges.turned(replica.core.raft)
+    this.memberChanges.afterTurn(replica.core.raft)
     const { role, currentTerm } = replica.core.raft
-    if (role.kind === 'leader' && currentTerm > this.#termLed) {
-      this.#termLed = currentTerm
+    if (role.kind === 'leader' && currentTerm > this.#latestLeaderTerm) {
+      this.#latestLeaderTerm = currentTerm
       this.onNewLeader(machine)
     }
     if (!replica.hasState || this.tampered.has(machine.id)) return
@@ -354,9 +354,9 @@ export class World {
       () => `H27: ${id} serves in cluster ${clusterId}, others in ${this.#clusterId}`,
     )
     const { meta } = disk.durable()
-    const isFounder = members.some((member) => member.id === id && member.diskId === meta?.diskId)
+    const isInitialMember = members.some((member) => member.id === id && member.diskId === meta?.diskId)
     assert(
-      isFounder || (meta !== null && this.operator.asked.has(meta.diskId)),
+      isInitialMember || (meta !== null && this.operator.submittedDisks.has(meta.diskId)),
       () => `H27: ${id} serves with a disk that nobody accepted`,
     )
   }
@@ -373,8 +373,8 @@ export class World {
     const { message, details } = report
     this.onReport(report)
     if (message.includes('is a member with another disk than this one')) this.operator.waitsWithNewDisk(machine)
-    this.rareEvents.reported(report, machine.node?.replica?.unanswered ?? 0)
-    if (message === 'installed a snapshot') this.lockChecks.answers.hasJumped = true
+    this.rareEvents.reported(report, machine.node?.replica?.pendingCommands ?? 0)
+    if (message === 'installed a snapshot') this.lockChecks.responses.hasInstalledSnapshot = true
     if (/^(receiving|installed) a snapshot/.test(message)) this.onSnapshot(machine)
     this.note(`${machine.id} ${message} ${details === undefined ? '' : JSON.stringify(details)}`)
   }

@@ -5,8 +5,8 @@ import type { Test } from 'tap'
 import { elapsedMs } from '../../../src/client/shared/clock.ts'
 import type { Clock } from '../../../src/client/shared/clock.ts'
 import { HoldfastError } from '../../../src/client/shared/errors.ts'
-import { ExchangeError, knownWords } from '../../../src/client/calls/exchange.ts'
-import type { ExchangeAnswer, ExchangeRequest } from '../../../src/client/calls/exchange.ts'
+import { ExchangeError, clientApiVersion } from '../../../src/client/calls/exchange.ts'
+import type { ExchangeResponse, ExchangeRequest } from '../../../src/client/calls/exchange.ts'
 import type { LeaseManager, LeaseHandle, RenewalOptions, Lease } from '../../../src/client/renewal/lease-manager.ts'
 import { LockClient } from '../../../src/client/lock-client.ts'
 import type { Environment } from '../../../src/client/renewal/environment.ts'
@@ -17,7 +17,7 @@ import type { OneMember } from '../../http/one-member.ts'
 import { VirtualEnvironment } from './virtual-environment.ts'
 
 /** Intercepts an exchange. `go` forwards the request to the node and returns its response. */
-export type Meddling = (request: ExchangeRequest, go: () => Promise<ExchangeAnswer>) => Promise<ExchangeAnswer>
+export type Interceptor = (request: ExchangeRequest, go: () => Promise<ExchangeResponse>) => Promise<ExchangeResponse>
 
 export interface WatchedLease extends Lease {
   isForgotten: boolean
@@ -76,7 +76,7 @@ export class ManualLeaseManager implements LeaseManager {
       forget: () => {
         watched.isForgotten = true
       },
-      letRunOut: () => {
+      letExpire: () => {
         watched.isRunningOut = true
       },
     }
@@ -101,7 +101,7 @@ export interface World {
   readonly client: LockClient
   /** Another client of the same node, with a lease manager of its own. */
   other(options?: Partial<ClientOptions>, leases?: ManualLeaseManager): LockClient
-  meddle(meddling: Meddling | null): void
+  intercept(meddling: Interceptor | null): void
   holders(lock: string): Promise<readonly string[]>
   /** Waits until `count` requests are queued for the lock. */
   queued(lock: string, count: number): Promise<true>
@@ -114,15 +114,15 @@ export async function startWorld(t: Test, options: Partial<ClientOptions> = {}):
   const { app } = member
   const leases = new ManualLeaseManager()
   const sent: string[] = []
-  let meddling: Meddling | null = null
+  let meddling: Interceptor | null = null
   const clients: LockClient[] = []
 
   const time = new ClientTime()
 
-  const exchange = (request: ExchangeRequest): Promise<ExchangeAnswer> => {
+  const exchange = (request: ExchangeRequest): Promise<ExchangeResponse> => {
     sent.push(`${request.method} ${request.path}`)
     const go = () => time.stopFor(request, inject(member, request))
-    return untilGivenUp(time, meddling === null ? go() : meddling(request, go), request)
+    return untilAbandoned(time, meddling === null ? go() : meddling(request, go), request)
   }
   const create = (given: Partial<ClientOptions>, ofClient: ManualLeaseManager): LockClient => {
     const setup = { endpoints: ['http://node.invalid:7101'], owner: 'tester', ...options, ...given }
@@ -149,7 +149,7 @@ export async function startWorld(t: Test, options: Partial<ClientOptions> = {}):
     sent,
     client: create({}, leases),
     other: (given = {}, ofOther = new ManualLeaseManager()) => create(given, ofOther),
-    meddle: (next) => {
+    intercept: (next) => {
       meddling = next
     },
     holders,
@@ -173,7 +173,7 @@ class ClientTime extends VirtualEnvironment {
     super(() => 'silence')
   }
 
-  stopFor({ body }: ExchangeRequest, response: Promise<ExchangeAnswer>): Promise<ExchangeAnswer> {
+  stopFor({ body }: ExchangeRequest, response: Promise<ExchangeResponse>): Promise<ExchangeResponse> {
     if (Object(body).waitMs > 1000) return response
     this.#requests++
     return response.finally(() => {
@@ -205,8 +205,8 @@ function environment(time: ClientTime, exchange: Environment['exchange'], leases
   }
 }
 
-async function inject({ app }: OneMember, { method, path, body }: ExchangeRequest): Promise<ExchangeAnswer> {
-  const headers = { 'holdfast-api': knownWords }
+async function inject({ app }: OneMember, { method, path, body }: ExchangeRequest): Promise<ExchangeResponse> {
+  const headers = { 'holdfast-api': clientApiVersion }
   const answer = await ask(app, { method, url: path, headers, ...(body === undefined ? {} : { body }) })
   const leader = answer.headers['holdfast-leader']
   return {
@@ -219,11 +219,11 @@ async function inject({ app }: OneMember, { method, path, body }: ExchangeReques
 }
 
 /** Rejects when the exchange is aborted or times out, even if the response is still pending. */
-function untilGivenUp(
+function untilAbandoned(
   time: ClientTime,
-  answer: Promise<ExchangeAnswer>,
+  answer: Promise<ExchangeResponse>,
   request: ExchangeRequest,
-): Promise<ExchangeAnswer> {
+): Promise<ExchangeResponse> {
   const { signal, timeoutMs } = request
   return new Promise((resolve, reject) => {
     const onAbort = (): void => reject(new ExchangeError('aborted', 'given up', { mayBeDone: true }))
@@ -239,7 +239,7 @@ function untilGivenUp(
 }
 
 /** Drops the exchange, so that the client cannot know whether the request arrived. */
-export const lost: Meddling = ({ endpoint }) =>
+export const lost: Interceptor = ({ endpoint }) =>
   Promise.reject(new ExchangeError('lost', `${endpoint}: the test cut the connection`, { mayBeDone: true }))
 
 /** A promise and the function that resolves it. */

@@ -5,7 +5,7 @@ import type { Socket } from 'node:net'
 import type { Test } from 'tap'
 
 /** Responds to one request. `count` is the number of earlier requests on all connections. */
-export type Manners = (socket: Socket, count: number) => void
+export type Responder = (socket: Socket, count: number) => void
 
 export interface HostileServer {
   readonly url: string
@@ -16,7 +16,7 @@ export interface HostileServer {
   readonly requests: readonly string[]
 }
 
-export async function startHostileServer(t: Test, manners: Manners): Promise<HostileServer> {
+export async function startHostileServer(t: Test, respond: Responder): Promise<HostileServer> {
   const sockets = new Set<Socket>()
   const requests: string[] = []
   let connections = 0
@@ -32,7 +32,7 @@ export async function startHostileServer(t: Test, manners: Manners): Promise<Hos
       if (request === null) return
       text = text.slice(request.length)
       requests.push(request)
-      manners(socket, requests.length - 1)
+      respond(socket, requests.length - 1)
     })
   })
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
@@ -52,7 +52,7 @@ function firstRequestIn(text: string): string | null {
   return text.length < end + 4 + length ? null : text.slice(0, end + 4 + length)
 }
 
-export interface Spoken {
+export interface RawResponse {
   readonly status?: string
   readonly type?: string
   readonly body?: string
@@ -62,7 +62,7 @@ export interface Spoken {
 }
 
 /** An HTTP response as text. */
-export function http({ status = '200 OK', type = 'application/json', body = '{}', headers = [], length }: Spoken = {}) {
+export function http({ status = '200 OK', type = 'application/json', body = '{}', headers = [], length }: RawResponse = {}) {
   const lines = [`HTTP/1.1 ${status}`, `content-type: ${type}`, `content-length: ${length ?? Buffer.byteLength(body)}`]
   return `${[...lines, ...headers].join('\r\n')}\r\n\r\n${body}`
 }

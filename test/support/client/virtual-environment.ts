@@ -1,13 +1,13 @@
 // A client environment with virtual time and scripted responses. Time stands still while any work can proceed, and then
 // jumps to the next timer, so a wait of minutes takes no real time.
 import { ExchangeError } from '../../../src/client/calls/exchange.ts'
-import type { ExchangeAnswer, ExchangeFailure, ExchangeRequest } from '../../../src/client/calls/exchange.ts'
+import type { ExchangeResponse, ExchangeFailure, ExchangeRequest } from '../../../src/client/calls/exchange.ts'
 import type { LeaseManager } from '../../../src/client/renewal/lease-manager.ts'
 import type { Environment } from '../../../src/client/renewal/environment.ts'
 import type { Timer } from '../../../src/client/shared/clock.ts'
 
 /** What happens to an exchange `afterMs` (default 1) after it was sent. */
-export type Scripted =
+export type ScriptedResult =
   | {
       readonly status: number
       readonly body?: unknown
@@ -20,7 +20,7 @@ export type Scripted =
   /** No response arrives, and the connection stays open. */
   | 'silence'
 
-export interface Sent extends ExchangeRequest {
+export interface SentRequest extends ExchangeRequest {
   readonly atMs: number
   /** The parsed body. */
   readonly fields: Readonly<Record<string, unknown>>
@@ -28,19 +28,19 @@ export interface Sent extends ExchangeRequest {
 
 export class VirtualEnvironment implements Environment {
   nowMs = 0
-  readonly sent: Sent[] = []
+  readonly sent: SentRequest[] = []
   readonly clock = { now: () => ({ monotonicMs: this.nowMs, sinceBootMs: null }) }
   /** Random numbers, used in a cycle. */
-  chances: readonly number[] = [0.5]
-  readonly #answer: (request: Sent, count: number) => Scripted
+  randomValues: readonly number[] = [0.5]
+  readonly #respond: (request: SentRequest, count: number) => ScriptedResult
   readonly #timers = new Map<number, { readonly atMs: number; readonly fire: () => void }>()
   #lastTimer = 0
   #draws = 0
   #ids = 0
 
   /** The callback scripts the response to every request. `count` starts at 0. */
-  constructor(answer: (request: Sent, count: number) => Scripted) {
-    this.#answer = answer
+  constructor(answer: (request: SentRequest, count: number) => ScriptedResult) {
+    this.#respond = answer
   }
 
   get pendingTimers(): number {
@@ -58,19 +58,19 @@ export class VirtualEnvironment implements Environment {
   }
 
   random(): number {
-    return this.chances[this.#draws++ % this.chances.length] ?? 0
+    return this.randomValues[this.#draws++ % this.randomValues.length] ?? 0
   }
 
   randomId(): string {
     return `request-id-number-${++this.#ids}`
   }
 
-  exchange(request: ExchangeRequest): Promise<ExchangeAnswer> {
+  exchange(request: ExchangeRequest): Promise<ExchangeResponse> {
     const body: unknown = request.body === undefined ? null : JSON.parse(JSON.stringify(request.body))
     const fields = isFields(body) ? body : {}
-    const sent: Sent = { ...request, atMs: this.nowMs, fields }
+    const sent: SentRequest = { ...request, atMs: this.nowMs, fields }
     this.sent.push(sent)
-    const scripted = this.#answer(sent, this.sent.length - 1)
+    const scripted = this.#respond(sent, this.sent.length - 1)
     return new Promise((resolve, reject) => {
       const { signal, timeoutMs } = request
       const afterMs = scripted === 'silence' ? Infinity : (scripted.afterMs ?? 1)
@@ -88,7 +88,7 @@ export class VirtualEnvironment implements Environment {
       const timer = this.setTimer(Math.min(afterMs, timeoutMs), () => {
         if (scripted === 'silence' || afterMs >= timeoutMs) fail('silent')
         else if ('fails' in scripted) fail(scripted.fails, scripted.wasStale)
-        else end(() => resolve(answerOf(scripted)))
+        else end(() => resolve(responseOf(scripted)))
       })
     })
   }
@@ -152,9 +152,9 @@ function quiet(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve))
 }
 
-type ScriptedAnswer = Extract<Scripted, { status: number }>
+type ScriptedResponse = Extract<ScriptedResult, { status: number }>
 
-function answerOf(scripted: ScriptedAnswer): ExchangeAnswer {
+function responseOf(scripted: ScriptedResponse): ExchangeResponse {
   const { status, body = null, cluster = null, leader = null, retryAfterMs = null } = scripted
   return { status, body, cluster, leader, retryAfterMs }
 }
@@ -165,14 +165,14 @@ function isFields(body: unknown): body is Readonly<Record<string, unknown>> {
 
 // Builders for typical responses of a node.
 
-export function granted(request: Sent, token = 1): ScriptedAnswer {
+export function granted(request: SentRequest, token = 1): ScriptedResponse {
   const { requestId, session = null, ttlMs = 30_000 } = request.fields
   const lock = decodeURIComponent(request.path.split('/')[3] ?? '')
   const body = { lock, token, session, requestId, mode: 'exclusive', sequence: 7, ttlMs, validForMs: 29_900 }
   return { status: 200, body }
 }
 
-export function stillWaiting(request: Sent): ScriptedAnswer {
+export function stillWaiting(request: SentRequest): ScriptedResponse {
   const { requestId, session, pollMs } = request.fields
   const lock = decodeURIComponent(request.path.split('/')[3] ?? '')
   return {
@@ -182,7 +182,7 @@ export function stillWaiting(request: Sent): ScriptedAnswer {
   }
 }
 
-export function problem(status: number, code: string, more: Readonly<Record<string, unknown>> = {}): ScriptedAnswer {
+export function problem(status: number, code: string, more: Readonly<Record<string, unknown>> = {}): ScriptedResponse {
   const retry = ['no_leader', 'overloaded', 'disk_low'].includes(code) ? { retryAfterMs: 1000 } : {}
   return {
     status,

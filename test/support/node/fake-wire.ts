@@ -13,7 +13,7 @@ export class FakeLink implements Link {
   readonly sent: LinkFrame[] = []
   isClosed = false
   aborted: LinkClosed['why'] | null = null
-  objectionTo?: (member: NodeId) => string | null
+  checkCertificate?: (member: NodeId) => string | null
   #handlers: LinkHandlers | null = null
 
   attach(handlers: LinkHandlers): void {
@@ -67,7 +67,7 @@ export function addressesOf(members: readonly string[]): ReadonlyMap<NodeId, str
 
 export class FakeWire implements Wire {
   /** Links that the node dialed, by peer, the newest last. */
-  readonly dialled = new Map<NodeId, FakeLink[]>()
+  readonly dialed = new Map<NodeId, FakeLink[]>()
   /** All addresses that were dialed, in order. */
   readonly addresses: string[] = []
   #accept: ((link: Link) => LinkHandlers) | null = null
@@ -81,7 +81,7 @@ export class FakeWire implements Wire {
     this.addresses.push(address)
     const link = new FakeLink()
     link.attach(handlers)
-    this.dialled.set(peer, [...(this.dialled.get(peer) ?? []), link])
+    this.dialed.set(peer, [...(this.dialed.get(peer) ?? []), link])
     return link
   }
 
@@ -89,13 +89,13 @@ export class FakeWire implements Wire {
 
   /** The newest link that the node dialed to `peer`. */
   newest(peer: NodeId): FakeLink {
-    const link = this.dialled.get(peer)?.at(-1)
+    const link = this.dialed.get(peer)?.at(-1)
     if (link === undefined) throw new Error(`${peer} was never dialled`)
     return link
   }
 
   /** Simulates an inbound connection to the node. */
-  arrive(): FakeLink {
+  connectInbound(): FakeLink {
     const link = new FakeLink()
     const handlers = this.#accept?.(link)
     if (handlers === undefined) throw new Error('nobody listens')

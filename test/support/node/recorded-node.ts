@@ -13,7 +13,7 @@ import type { FirstCounters, LockState } from '../../../src/lockfsm/state/state.
 import { Backups } from '../../../src/node/checkpoints/backup.ts'
 import type { Backup } from '../../../src/node/checkpoints/backup.ts'
 import type { Entry } from '../../../src/raft/entry.ts'
-import type { FoundingRecord } from '../../../src/storage/founding-store.ts'
+import type { BootstrapRecord } from '../../../src/storage/founding-store.ts'
 import { chainOf, chainStart, encodeEntry } from '../../../src/storage/log-record.ts'
 import { DamagedError } from '../../../src/storage/log-store.ts'
 import type { ChainHash } from '../../../src/storage/log-store.ts'
@@ -35,11 +35,11 @@ export class RecordedNode {
   readonly #chains: ChainHash[] = [chainStart]
   #checkpoint: { readonly checkpoint: Checkpoint; readonly records: readonly RecordBytes[] } | null = null
 
-  constructor(founding: FoundingRecord, first?: FirstCounters) {
+  constructor(founding: BootstrapRecord, first?: FirstCounters) {
     this.state = createState(defaultLimits, first)
     this.backups = new Backups({
       host: this.host,
-      founding,
+      bootstrapRecord: founding,
       store: {
         read: ({ from, to, bytesMax }, done) => this.#read(from, to, bytesMax, done),
         chainAt: (index, done) => this.#chainAt(index, done),
@@ -83,19 +83,19 @@ export class RecordedNode {
   /** Trims the log as far as the last checkpoint covers it and no backup needs it. */
   trim(): void {
     const covered = this.#checkpoint?.checkpoint.index ?? 0
-    const held = this.backups.holdsLogFrom ?? Infinity
+    const held = this.backups.retainsLogFrom ?? Infinity
     this.start = asIndex(Math.max(this.start, Math.min(covered, held - 1)))
   }
 
   /** Reads the next piece of the backup, completing its pending reads. Returns null after the last piece. */
   pull(backup: Backup): Buffer | null {
-    const told: { error: Error | null; piece: Uint8Array | null }[] = []
-    backup.read((error, piece) => told.push({ error, piece }))
+    const results: { error: Error | null; piece: Uint8Array | null }[] = []
+    backup.read((error, piece) => results.push({ error, piece }))
     this.host.settle()
-    const [said] = told
-    if (said === undefined) throw new Error('nothing was said')
-    if (said.error !== null) throw said.error
-    return said.piece === null ? null : Buffer.from(said.piece)
+    const [result] = results
+    if (result === undefined) throw new Error('nothing was said')
+    if (result.error !== null) throw result.error
+    return result.piece === null ? null : Buffer.from(result.piece)
   }
 
   /** Reads the whole backup. */

@@ -9,7 +9,7 @@ function watch() {
     now = at
     schedstat = `${ranMs * 1e6} ${waitedMs * 1e6} 12\n`
     stat = `7 (a name) S) ${state} 1 7 7`
-    return wait.lastlyMs()
+    return wait.recentMs()
   }
 }
 
@@ -33,6 +33,6 @@ t.test('an ongoing wait counts from the moment at which it was first seen', asyn
 })
 
 t.test('a process that has ended has no waiting time', (t) => {
-  t.equal(new CpuWait(0).lastlyMs(), 0)
+  t.equal(new CpuWait(0).recentMs(), 0)
   t.end()
 })

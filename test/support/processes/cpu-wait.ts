@@ -3,9 +3,9 @@
 import { readFileSync } from 'node:fs'
 
 /** Only waits within this window can explain a delay. */
-const rememberedMs = 10_000
+const windowMs = 10_000
 
-interface Look {
+interface Sample {
   readonly at: number
   /** Total time spent running, and waiting for a CPU, in milliseconds. */
   readonly ranMs: number
@@ -25,38 +25,38 @@ export class CpuWait {
   readonly #pid: number
   readonly #system: System
   /** Recent samples. The first is a zero sample for the start of the process. */
-  #looks: readonly Look[]
+  #samples: readonly Sample[]
   /** The start of the current uninterrupted wait; null if the process is not waiting. */
   #since: number | null = null
 
   constructor(pid: number, system = realSystem) {
     this.#pid = pid
     this.#system = system
-    this.#looks = [{ at: system.now(), ranMs: 0, waitedMs: 0, wantsToRun: false }]
+    this.#samples = [{ at: system.now(), ranMs: 0, waitedMs: 0, wantsToRun: false }]
   }
 
   /**
    * Returns the CPU wait of the last ten seconds. Call it often, because an ongoing wait is detected only by comparing
    * samples.
    */
-  lastlyMs(): number {
-    const look = lookAt(this.#pid, this.#system)
-    if (look === null) return 0
-    const last = this.#looks.at(-1)
-    const isKept = last?.wantsToRun === true && look.wantsToRun && look.ranMs === last.ranMs
-    this.#since = isKept ? (this.#since ?? last.at) : null
-    this.#looks = [...this.#looks.filter(({ at }) => at > look.at - rememberedMs), look]
-    const before = this.#looks[0] ?? look
-    return look.waitedMs - before.waitedMs + (this.#since === null ? 0 : look.at - this.#since)
+  recentMs(): number {
+    const sample = sampleOf(this.#pid, this.#system)
+    if (sample === null) return 0
+    const last = this.#samples.at(-1)
+    const isStillWaiting = last?.wantsToRun === true && sample.wantsToRun && sample.ranMs === last.ranMs
+    this.#since = isStillWaiting ? (this.#since ?? last.at) : null
+    this.#samples = [...this.#samples.filter(({ at }) => at > sample.at - windowMs), sample]
+    const before = this.#samples[0] ?? sample
+    return sample.waitedMs - before.waitedMs + (this.#since === null ? 0 : sample.at - this.#since)
   }
 }
 
 /** How long this process has waited for a CPU since its start, in milliseconds. */
 export function cpuWaitMs(): number {
-  return lookAt(process.pid, realSystem)?.waitedMs ?? 0
+  return sampleOf(process.pid, realSystem)?.waitedMs ?? 0
 }
 
-function lookAt(pid: number, system: System): Look | null {
+function sampleOf(pid: number, system: System): Sample | null {
   try {
     const at = system.now()
     const [ran = 0, waited = 0] = system.read(`/proc/${pid}/schedstat`).split(' ').map(Number)

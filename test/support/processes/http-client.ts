@@ -3,7 +3,7 @@
 import * as http from 'node:http'
 import * as https from 'node:https'
 
-export interface HttpAnswer {
+export interface HttpResponse {
   readonly status: number
   /** The body as bytes, as text, and as parsed JSON (an empty object if it is not JSON). */
   readonly bytes: Buffer
@@ -31,7 +31,7 @@ const secure = { request: https.request, agent: new https.Agent({ keepAlive: fal
 export function call(
   url: string,
   { method = 'POST', body, headers: given, ca, timeoutMs = 60_000, signal }: HttpCall = {},
-): Promise<HttpAnswer> {
+): Promise<HttpResponse> {
   const sentText = body === undefined ? '' : JSON.stringify(body)
   const { request, agent } = url.startsWith('https:') ? secure : plain
   const content =
@@ -76,7 +76,7 @@ export function lockUrl(base: string, lock: string, verb: string): string {
 }
 
 /** Returns the token of a grant. Throws for any other response. */
-export function tokenIn({ status, body }: HttpAnswer): number {
+export function tokenIn({ status, body }: HttpResponse): number {
   const { token } = body as { readonly token?: unknown }
   if (status !== 200 || typeof token !== 'number') throw new Error(`not granted: ${status} ${JSON.stringify(body)}`)
   return token

@@ -14,9 +14,9 @@ import { cpuWaitMs } from './cpu-wait.ts'
 const main = compiled('src/main.js')
 const loopback = '127.0.0.1'
 /** The timeout of `until`, excluding time that this process waited for a CPU. */
-const patienceMs = 60_000
+const timeoutMs = 60_000
 
-export interface Place {
+export interface NodeAddress {
   readonly id: string
   /** The address to listen on; loopback by default. */
   readonly host?: string
@@ -37,23 +37,23 @@ export interface Installation {
 export class ClusterNode {
   readonly id: string
   readonly url: string
-  readonly place: Place
-  readonly folder: string
+  readonly place: NodeAddress
+  readonly directory: string
   readonly #flags: Readonly<Record<string, string>>
   readonly #command: readonly string[]
   readonly #logPath: string
   #process: ChildProcess | null = null
   #exit: Promise<number | null> = Promise.resolve(null)
 
-  constructor(place: Place, members: string, folder: string, installation: Installation = {}) {
+  constructor(place: NodeAddress, members: string, folder: string, installation: Installation = {}) {
     const { name = place.id, program = main, through = [] } = installation
     const http = `${place.host ?? loopback}:${place.httpPort}`
     this.place = place
     this.id = place.id
     this.url = `http://${http}`
-    this.folder = join(folder, name)
+    this.directory = join(folder, name)
     this.#logPath = join(folder, `${name}.log`)
-    this.#flags = { id: place.id, members, http, data: this.folder }
+    this.#flags = { id: place.id, members, http, data: this.directory }
     this.#command = [...through, process.execPath, program]
   }
 
@@ -129,12 +129,12 @@ export class ProcessCluster {
   readonly nodes: readonly ClusterNode[]
   /** The member list in the format of --members. */
   readonly members: string
-  readonly folder: string
+  readonly directory: string
 
-  private constructor(places: readonly Place[], folder: string) {
+  private constructor(places: readonly NodeAddress[], folder: string) {
     this.members = places.map(({ id, peerPort }) => `${id}=${loopback}:${peerPort}`).join(',')
     this.nodes = places.map((place) => new ClusterNode(place, this.members, folder))
-    this.folder = folder
+    this.directory = folder
   }
 
   /** Starts a cluster and waits until all nodes are ready. Everything is removed when the test ends. */
@@ -148,7 +148,7 @@ export class ProcessCluster {
   /** Creates a cluster without starting its nodes. */
   static async prepare(t: Test, size: number): Promise<ProcessCluster> {
     const folder = mkdtempSync(join(tmpdir(), 'holdfast-test-'))
-    const places: Place[] = []
+    const places: NodeAddress[] = []
     for (let n = 1; n <= size; n++) places.push({ id: `n${n}`, httpPort: await freePort(), peerPort: await freePort() })
     const cluster = new ProcessCluster(places, folder)
     const kill = (): void => {
@@ -191,22 +191,22 @@ export class ProcessCluster {
 /** Polls until the callback returns something other than null or false. Errors count as null. */
 export async function until<Value>(
   what: string,
-  look: () => Promise<Value | null | false>,
+  poll: () => Promise<Value | null | false>,
   everyMs = 20,
 ): Promise<Value> {
   const passedMs = (): number => performance.now() - cpuWaitMs()
-  const givenUpAt = passedMs() + patienceMs
+  const givenUpAt = passedMs() + timeoutMs
   let lastError: unknown = null
   while (passedMs() < givenUpAt) {
     try {
-      const found = await look()
+      const found = await poll()
       if (found !== null && found !== false) return found
     } catch (error) {
       lastError = error
     }
     await new Promise((resolve) => setTimeout(resolve, everyMs))
   }
-  throw new Error(`timed out after ${patienceMs} ms, waiting until ${what}`, { cause: lastError })
+  throw new Error(`timed out after ${timeoutMs} ms, waiting until ${what}`, { cause: lastError })
 }
 
 const given = new Set<number>()

@@ -4,13 +4,13 @@ import { connect, createServer } from 'node:net'
 import type { Server, Socket } from 'node:net'
 
 /** How the proxy treats the bytes of one direction. */
-export type Manner =
+export type ProxyMode =
   | { readonly kind: 'pass' }
   | { readonly kind: 'cut' }
   | { readonly kind: 'delay'; readonly ms: number }
   | { readonly kind: 'drip'; readonly bytesPerSecond: number }
 
-export const pass: Manner = { kind: 'pass' }
+export const pass: ProxyMode = { kind: 'pass' }
 
 export interface Address {
   readonly host: string
@@ -27,14 +27,14 @@ export class FaultProxy implements AsyncDisposable {
   readonly #server: Server
   readonly #connections = new Set<Connection>()
   /** The mode of the direction from the connecting side to the target. */
-  #forth: Manner = pass
-  #back: Manner = pass
+  #forth: ProxyMode = pass
+  #back: ProxyMode = pass
   #port = 0
 
   private constructor(target: Address) {
     this.#target = target
     // Allow half-open connections, so that each direction ends separately.
-    this.#server = createServer({ allowHalfOpen: true, noDelay: true }, (near) => this.#carry(near))
+    this.#server = createServer({ allowHalfOpen: true, noDelay: true }, (near) => this.#forward(near))
   }
 
   static async to(target: Address): Promise<FaultProxy> {
@@ -54,14 +54,14 @@ export class FaultProxy implements AsyncDisposable {
     return `http://${loopback}:${this.#port}`
   }
 
-  set forth(manner: Manner) {
-    this.#forth = manner
-    for (const { forth } of this.#connections) forth.manner = manner
+  set forth(mode: ProxyMode) {
+    this.#forth = mode
+    for (const { forth } of this.#connections) forth.mode = mode
   }
 
-  set back(manner: Manner) {
-    this.#back = manner
-    for (const { back } of this.#connections) back.manner = manner
+  set back(mode: ProxyMode) {
+    this.#back = mode
+    for (const { back } of this.#connections) back.mode = mode
   }
 
   /** Resets all connections at both ends. */
@@ -95,7 +95,7 @@ export class FaultProxy implements AsyncDisposable {
     return this.close()
   }
 
-  #carry(near: Socket): void {
+  #forward(near: Socket): void {
     const far = connect({ ...this.#target, allowHalfOpen: true, noDelay: true })
     const connection: Connection = {
       near,
@@ -119,26 +119,26 @@ interface Connection {
   readonly back: Direction
 }
 
-interface Piece {
+interface Chunk {
   readonly bytes: Buffer
-  readonly cameAt: number
+  readonly arrivedAt: number
 }
 
 /** Forwards the bytes and the end of one direction of a connection. */
 class Direction {
   readonly #from: Socket
   readonly #to: Socket
-  #manner: Manner
-  #waiting: Piece[] = []
+  #mode: ProxyMode
+  #waiting: Chunk[] = []
   #waitingBytes = 0
   #hasEnded = false
   #isLost = false
   #timer: NodeJS.Timeout | null = null
 
-  constructor({ from, to }: { from: Socket; to: Socket }, manner: Manner) {
+  constructor({ from, to }: { from: Socket; to: Socket }, mode: ProxyMode) {
     this.#from = from
     this.#to = to
-    this.#manner = manner
+    this.#mode = mode
     from.on('data', (bytes) => this.#take(bytes))
     // Treat a reset like an end of stream: the other side sees it after the buffered data.
     const end = (): void => {
@@ -151,8 +151,8 @@ class Direction {
     to.on('drain', () => this.#flow())
   }
 
-  set manner(manner: Manner) {
-    this.#manner = manner
+  set mode(mode: ProxyMode) {
+    this.#mode = mode
     this.#flow()
   }
 
@@ -164,7 +164,7 @@ class Direction {
 
   #take(bytes: Buffer): void {
     if (this.#isLost) return
-    this.#waiting.push({ bytes, cameAt: performance.now() })
+    this.#waiting.push({ bytes, arrivedAt: performance.now() })
     this.#waitingBytes += bytes.length
     if (this.#waitingBytes > waitingBytesMax) this.#from.pause()
     this.#flow()
@@ -174,26 +174,26 @@ class Direction {
   #flow(): void {
     if (this.#timer !== null) clearTimeout(this.#timer)
     this.#timer = null
-    if (this.#isLost || this.#manner.kind === 'cut') return
+    if (this.#isLost || this.#mode.kind === 'cut') return
     // The receiver has closed, so close the sender's socket too, as a TCP reset would.
     if (this.#to.destroyed) return void this.#from.destroy()
-    const againMs = this.#send(this.#manner)
+    const againMs = this.#send(this.#mode)
     if (againMs !== null) this.#timer = setTimeout(() => this.#flow(), againMs)
     if (this.#waitingBytes <= waitingBytesMax) this.#from.resume()
     if (this.#hasEnded && this.#waiting.length === 0) this.#to.end()
   }
 
   /** Sends the data that is due. Returns the delay until the next send, or null to wait for more data. */
-  #send(manner: Exclude<Manner, { kind: 'cut' }>): number | null {
-    if (manner.kind === 'drip') {
-      this.#write(Math.ceil((manner.bytesPerSecond * dripEveryMs) / 1000))
+  #send(mode: Exclude<ProxyMode, { kind: 'cut' }>): number | null {
+    if (mode.kind === 'drip') {
+      this.#write(Math.ceil((mode.bytesPerSecond * dripEveryMs) / 1000))
       return this.#waiting.length === 0 ? null : dripEveryMs
     }
-    const lateMs = manner.kind === 'delay' ? manner.ms : 0
+    const lateMs = mode.kind === 'delay' ? mode.ms : 0
     for (let first = this.#waiting[0]; first !== undefined; first = this.#waiting[0]) {
       // Stop while the receiver is not reading; `drain` resumes the flow.
       if (this.#to.writableLength > waitingBytesMax) return null
-      const leftMs = first.cameAt + lateMs - performance.now()
+      const leftMs = first.arrivedAt + lateMs - performance.now()
       if (leftMs > 0) return leftMs
       this.#write(first.bytes.length)
     }

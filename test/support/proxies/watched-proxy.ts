@@ -21,7 +21,7 @@ export class WatchedProxy {
   /** Forwards to `port` on this machine. Everything is closed when the test ends. */
   static async start(t: Test, port: number): Promise<WatchedProxy> {
     const proxy = new WatchedProxy(port)
-    const server = createServer((client) => proxy.#carry(client))
+    const server = createServer((client) => proxy.#forward(client))
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
     t.teardown(async () => {
       proxy.cut()
@@ -46,7 +46,7 @@ export class WatchedProxy {
     for (const socket of this.#sockets) socket.destroy()
   }
 
-  #carry(client: Socket): void {
+  #forward(client: Socket): void {
     this.#keep(client)
     if (this.#isCut) return
     const node = this.#keep(connect(this.#port, '127.0.0.1'))

@@ -38,17 +38,17 @@ export interface History {
 }
 
 /** The part of a member that the checks need. */
-export interface Observed {
+export interface ObservedMember {
   readonly id: NodeId
   readonly state: RaftState
   /** The log in memory and the state of the disk. */
   readonly log: LogImage
   readonly disk: Disk
   /** An independently computed upper bound for a leader's cluster time; null if the member is not a leader. */
-  reckoned: Reckoning | null
+  timeBound: TimeBound | null
 }
 
-interface Reckoning {
+interface TimeBound {
   readonly term: Term
   time: number
   at: number
@@ -84,15 +84,15 @@ export function checkLogMatching(history: History, log: LogImage, entry: Entry):
 }
 
 /** Called before a step at the member's time `now`. A leader's time advances by at most 200 ms per step. */
-export function reckonTime(member: Observed, now: number): void {
-  const { reckoned } = member
-  if (reckoned === null) return
-  reckoned.time += Math.min(200, Math.max(0, now - reckoned.at))
-  reckoned.at = now
+export function advanceTimeBound(member: ObservedMember, now: number): void {
+  const { timeBound } = member
+  if (timeBound === null) return
+  timeBound.time += Math.min(200, Math.max(0, now - timeBound.at))
+  timeBound.at = now
 }
 
 /** Checks a write that a step requested; `member.log` already includes it. `at` is real time. */
-export function checkPersist(history: History, member: Observed, write: Persist, at: number): void {
+export function checkPersist(history: History, member: ObservedMember, write: Persist, at: number): void {
   const { state } = member
   const leads = state.role.kind === 'leader'
   assert(!leads || write.truncateFrom === null, `${member.id} leads term ${state.currentTerm} and drops entries`)
@@ -104,12 +104,12 @@ export function checkPersist(history: History, member: Observed, write: Persist,
 }
 
 /** S5 and H5, for an entry that a leader has just created. */
-function checkStamp(history: History, member: Observed, entry: Entry, at: number): void {
+function checkStamp(history: History, member: ObservedMember, entry: Entry, at: number): void {
   const { state, log } = member
   const before = log.entries[entry.index - 2]
   const timeBefore = before?.time ?? 0
-  member.reckoned = member.reckoned?.term === state.currentTerm ? member.reckoned : beginReckoning(state, timeBefore)
-  const { time, committed } = member.reckoned
+  member.timeBound = member.timeBound?.term === state.currentTerm ? member.timeBound : initialTimeBound(state, timeBefore)
+  const { time, committed } = member.timeBound
   assert(entry.time <= Math.max(timeBefore, time), 'cluster time moves by at most 200 ms a step')
   assert(
     entry.time <= Math.max(timeBefore, (committed ?? -Infinity) + 2000),
@@ -122,12 +122,12 @@ function checkStamp(history: History, member: Observed, entry: Entry, at: number
   history.madeAt.set(prefixAt(log, entry.index) ?? emptyPrefix, at)
 }
 
-function beginReckoning(state: RaftState, time: number): Reckoning {
+function initialTimeBound(state: RaftState, time: number): TimeBound {
   return { term: state.currentTerm, time, at: state.now, committed: null }
 }
 
 /** Called after every step. */
-export function checkMember(history: History, member: Observed, all: readonly Observed[], commitBefore: Index): void {
+export function checkMember(history: History, member: ObservedMember, all: readonly ObservedMember[], commitBefore: Index): void {
   const { state, log } = member
   assert(log.start === state.log.start.index, 'every trim is written')
   assert(log.entries.length === state.log.lastIndex, 'every change of the log is written')
@@ -140,11 +140,11 @@ export function checkMember(history: History, member: Observed, all: readonly Ob
     `${member.id} believes that more is durable than its disk has`,
   )
   if (state.role.kind === 'leader') checkLeader(history, member)
-  else member.reckoned = null
+  else member.timeBound = null
   if (state.commitIndex > commitBefore) checkCommit(history, member, all)
 }
 
-function checkLeader(history: History, member: Observed): void {
+function checkLeader(history: History, member: ObservedMember): void {
   const { state } = member
   const known = history.leaderOf.get(state.currentTerm)
   assert(
@@ -159,7 +159,7 @@ function checkLeader(history: History, member: Observed): void {
   assert(same, `leader completeness: ${member.id} leads term ${state.currentTerm} without committed entry ${committed}`)
 }
 
-function checkCommit(history: History, member: Observed, all: readonly Observed[]): void {
+function checkCommit(history: History, member: ObservedMember, all: readonly ObservedMember[]): void {
   const { state, log } = member
   const known = asIndex(Math.min(state.commitIndex, history.committed.length))
   const same = known === 0 || prefixAt(log, known) === history.committed[known - 1]
@@ -167,7 +167,7 @@ function checkCommit(history: History, member: Observed, all: readonly Observed[
   if (state.role.kind === 'leader') {
     const last = log.entries[state.commitIndex - 1]
     assert(last?.term === state.currentTerm, 'a leader commits by counting only entries of its own term')
-    if (member.reckoned !== null) member.reckoned.committed = last.time
+    if (member.timeBound !== null) member.timeBound.committed = last.time
   }
   if (state.commitIndex <= history.committed.length) return
   assert(state.role.kind === 'leader', `${member.id} commits ${state.commitIndex} before any leader does`)
@@ -178,9 +178,9 @@ function checkCommit(history: History, member: Observed, all: readonly Observed[
     const voterSince = voters.find((voter) => voter.id === id)?.diskId
     const naming = namingIn(log, id)
     if (disk.diskId === voterSince)
-      return knowsThatItCounts(disk, naming) && prefixAt(disk.log, state.commitIndex) === prefix
+      return isConfirmedVoter(disk, naming) && prefixAt(disk.log, state.commitIndex) === prefix
     const former = disk.lost.find(({ diskId }) => diskId === voterSince)
-    return former !== undefined && knowsThatItCounts(former, naming) && former.everDurable.has(prefix ?? 0)
+    return former !== undefined && isConfirmedVoter(former, naming) && former.everDurable.has(prefix ?? 0)
   }).length
   assert(
     durableOn >= majority(voters.length),
@@ -197,12 +197,12 @@ function checkCommit(history: History, member: Observed, all: readonly Observed[
  * Whether the disk has confirmed its voter status as of the entry `naming`. Trimmed entries are committed, so a log
  * that starts at or after that entry also counts.
  */
-function knowsThatItCounts({ voterSince, log }: Pick<Disk, 'voterSince' | 'log'>, naming: Index): boolean {
+function isConfirmedVoter({ voterSince, log }: Pick<Disk, 'voterSince' | 'log'>, naming: Index): boolean {
   return voterSince !== null && (voterSince >= naming || log.start >= naming)
 }
 
 /** Checks that a peer's disk has every entry up to the leader's match index, unless the peer has a later term (C15). */
-export function checkMatch(leader: Observed, peer: NodeId, disk: Disk): void {
+export function checkMatch(leader: ObservedMember, peer: NodeId, disk: Disk): void {
   const { currentTerm, role } = leader.state
   if (role.kind !== 'leader' || disk.hardState.currentTerm > currentTerm) return
   const progress = role.progress.get(peer)
@@ -218,7 +218,7 @@ export function checkMatch(leader: Observed, peer: NodeId, disk: Disk): void {
  * Called after a write that dropped entries. Everything ever committed is durable on a disk of every majority of the
  * voters (C06). Of an even number that may be half of them, while a change of members is under way.
  */
-export function checkStillDurable(history: History, members: readonly Pick<Observed, 'id' | 'disk'>[]): void {
+export function checkStillDurable(history: History, members: readonly Pick<ObservedMember, 'id' | 'disk'>[]): void {
   const committed = asIndex(history.committed.length)
   const prefix = history.committed.at(-1) ?? emptyPrefix
   const voters = votersAfter(history.committedLog.entries, history.founders)
@@ -226,13 +226,13 @@ export function checkStillDurable(history: History, members: readonly Pick<Obser
   const durableOn = members.filter(({ id, disk }) => {
     const named = voters.find((voter) => voter.id === id)?.diskId
     if (named === undefined) return false
-    const isDurableVoter = disk.diskId === named && knowsThatItCounts(disk, namingIn(history.committedLog, id))
+    const isDurableVoter = disk.diskId === named && isConfirmedVoter(disk, namingIn(history.committedLog, id))
     return !isDurableVoter || prefixAt(disk.log, committed) === prefix
   }).length
   assert(durableOn * 2 >= voters.length, `committed entry ${committed} is durable on ${durableOn} disks only`)
 }
 
-export function checkApply(member: Observed, effect: Apply, applied: number): void {
+export function checkApply(member: ObservedMember, effect: Apply, applied: number): void {
   let next = applied + 1
   for (const entry of effect.entries) {
     assert(entry.index === next++, 'entries are applied once, in order, without gaps')
@@ -275,7 +275,7 @@ export function checkSent(
 ): void {
   const { from, voter, message, promised } = sent
   assert(
-    voter === null || (voter.disk === disk.diskId && knowsThatItCounts(disk, namingIn(disk.log, from))),
+    voter === null || (voter.disk === disk.diskId && isConfirmedVoter(disk, namingIn(disk.log, from))),
     `${from} speaks as ${voter?.disk}, but is ${disk.diskId}`,
   )
   const { currentTerm, votedFor } = disk.hardState

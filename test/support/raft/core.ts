@@ -22,10 +22,10 @@ import { defaultRaftOptions } from '../../../src/raft/options.ts'
 import type { RaftState } from '../../../src/raft/state.ts'
 import type { RaftOptions } from '../../../src/raft/options.ts'
 import { step } from '../../../src/raft/step.ts'
-import { foundedWith } from './founding.ts'
+import { bootstrappedWith } from './founding.ts'
 import { printEffect, printMessage } from './print.ts'
 import { createImage, storedLogOf } from './log-image.ts'
-import type { Happening } from './world.ts'
+import type { UntimedInput } from './world.ts'
 
 export interface Core {
   readonly state: RaftState
@@ -80,7 +80,7 @@ export function startCore({
     stored,
     applied: image.start,
     diskId: asDiskId(disk),
-    configuration: foundedWith(ids, currentDisk),
+    configuration: bootstrappedWith(ids, currentDisk),
     voterSince,
     hasState,
   }
@@ -96,7 +96,7 @@ export function entriesFrom(index: number, terms: readonly number[], payload = '
 }
 
 /** One input at the core's current time. */
-export function give(core: Core, happening: Happening): readonly Effect[] {
+export function give(core: Core, happening: UntimedInput): readonly Effect[] {
   const effects = step(core.state, { ...happening, now: core.now } as Input)
   checkState(core.state)
   for (const effect of effects) if ('writeNumber' in effect) core.lastWrite = effect.writeNumber
@@ -128,7 +128,7 @@ export function receiveSnapshot(
   given: { senderTerm?: number; configuration?: Configuration; currentDisk?: Readonly<Record<string, string>> } = {},
 ): readonly Effect[] {
   const { currentDisk = {}, senderTerm = core.state.currentTerm } = given
-  const { configuration = foundedWith(core.state.members, currentDisk) } = given
+  const { configuration = bootstrappedWith(core.state.members, currentDisk) } = given
   const snapshot = { index: asIndex(index), term: asTerm(term), time: asClusterTime(0), configuration }
   return give(core, { kind: 'snapshotReceived', snapshot, senderTerm: asTerm(senderTerm) })
 }

@@ -14,15 +14,15 @@ export function mayLose(world: World, member: Member): boolean {
   return world.members.every(({ state, log }) =>
     [state.commitIndex, state.log.lastIndex].every((end) => {
       const voters = votersAfter(log.entries.slice(0, end), world.history.founders).map(({ id }) => id)
-      return isBearable(world, voters, member)
+      return keepsQuorum(world, voters, member)
     }),
   )
 }
 
 /** Whether these voters are a majority without the disks that are lost, and without that of `also`. */
-export function isBearable(world: World, voters: readonly NodeId[], also: Member | null): boolean {
+export function keepsQuorum(world: World, voters: readonly NodeId[], also: Member | null): boolean {
   const lost = world.members.filter(
-    (each) => voters.includes(each.id) && (each === also || !isWhole(world, each) || each.disk.checkpoint === null),
+    (each) => voters.includes(each.id) && (each === also || !isHealthyVoter(world, each) || each.disk.checkpoint === null),
   )
   return lost.length <= (voters.length - 1) / 2
 }
@@ -31,18 +31,18 @@ export function isBearable(world: World, voters: readonly NodeId[], also: Member
  * Whether every member accepts this one as a voter, no replacement of its disk is pending, and it could lead. Being
  * named in the logs is not enough: a reinstated disk is not a voter until it has stored the reinstating entry.
  */
-export function isWhole(world: World, { id, state, disk }: Member): boolean {
+export function isHealthyVoter(world: World, { id, state, disk }: Member): boolean {
   const isAccepted = world.members.every(
     (each) => !each.state.members.includes(id) || isFromVoter(each.state, id, state.voterProof),
   )
-  return isAccepted && state.hasState && !isGivenUp(world, id, disk.diskId)
+  return isAccepted && state.hasState && !hasPendingReplacement(world, id, disk.diskId)
 }
 
 /**
  * Whether a stalled leader has a queued request to replace this disk. Such a request declares the disk lost for good
  * (DESIGN 6), so it counts against the number of disks that the cluster may lose.
  */
-function isGivenUp(world: World, member: NodeId, diskId: DiskId): boolean {
+function hasPendingReplacement(world: World, member: NodeId, diskId: DiskId): boolean {
   return world.members.some(({ inbox }) =>
     inbox.some((each) => each.kind === 'replaceMember' && each.member === member && each.diskId !== diskId),
   )

@@ -44,13 +44,13 @@ export interface Disk {
 /** An install takes its entries from the committed log. */
 export type Write = Persist | { readonly install: InstallSnapshot; readonly committed: LogImage }
 
-export interface StoredAtFirst {
+export interface InitialContents {
   readonly term: Term
   readonly votedFor: NodeId | null
   readonly entries: readonly Entry[]
 }
 
-export function createDisk(names: PrefixNames, diskId: DiskId, stored: StoredAtFirst, latencyMs: number | null): Disk {
+export function createDisk(names: PrefixNames, diskId: DiskId, stored: InitialContents, latencyMs: number | null): Disk {
   const log = createImage(names, stored.entries)
   return {
     diskId,

@@ -2,9 +2,9 @@
 // checkpoint.
 import { asDiskId, asIndex } from '../../../src/base/ids.ts'
 import type { DiskId, NodeId } from '../../../src/base/ids.ts'
-import { firstConfiguration } from '../../../src/raft/configuration.ts'
+import { initialConfiguration } from '../../../src/raft/configuration.ts'
 import type { Configuration } from '../../../src/raft/entry.ts'
-import type { RaftSetup } from '../../../src/raft/start.ts'
+import type { RaftStartOptions } from '../../../src/raft/start.ts'
 
 /** The disk that `member` had at bootstrap. */
 export function firstDiskOf(member: NodeId): DiskId {
@@ -12,19 +12,19 @@ export function firstDiskOf(member: NodeId): DiskId {
 }
 
 /** Builds a configuration of voters. `disks` overrides the initial disks of some members. */
-export function foundedWith(members: readonly NodeId[], disks: Readonly<Record<string, string>> = {}): Configuration {
-  return firstConfiguration(members.map((id) => ({ id, diskId: asDiskId(disks[id] ?? firstDiskOf(id)) })))
+export function bootstrappedWith(members: readonly NodeId[], disks: Readonly<Record<string, string>> = {}): Configuration {
+  return initialConfiguration(members.map((id) => ({ id, diskId: asDiskId(disks[id] ?? firstDiskOf(id)) })))
 }
 
 /** The startup options of `self` when it restarts with its original disk. */
-export function foundedSetup(
+export function bootstrappedOptions(
   self: NodeId,
   members: readonly NodeId[],
-): Pick<RaftSetup, 'applied' | 'diskId' | 'configuration' | 'voterSince' | 'hasState'> {
+): Pick<RaftStartOptions, 'applied' | 'diskId' | 'configuration' | 'voterSince' | 'hasState'> {
   return {
     applied: asIndex(0),
     diskId: firstDiskOf(self),
-    configuration: foundedWith(members),
+    configuration: bootstrappedWith(members),
     voterSince: asIndex(0),
     hasState: true,
   }

@@ -111,8 +111,8 @@ export function startAt(image: LogImage, index: Index): LogStart {
 }
 
 /** The snapshot metadata after the entry at `index`, given the cluster's initial configuration. */
-export function snapshotAt(image: LogImage, index: Index, founded: Configuration): SnapshotMeta {
-  return { ...startAt(image, index), configuration: membersAfter(image.entries.slice(0, index), founded) }
+export function snapshotAt(image: LogImage, index: Index, initial: Configuration): SnapshotMeta {
+  return { ...startAt(image, index), configuration: membersAfter(image.entries.slice(0, index), initial) }
 }
 
 /** The configuration after these entries, computed independently of the core. */

@@ -1,7 +1,7 @@
 import type { MemberChange } from '../../../src/raft/input.ts'
 import { currentDisk } from '../../../src/raft/members.ts'
 import { give } from './world.ts'
-import { isBearable } from './disk-losses.ts'
+import { keepsQuorum } from './disk-losses.ts'
 import type { Member, World } from './world.ts'
 
 /** Asks `leader` for a change of `member`. An added member joins with its present disk, empty or not. */
@@ -21,5 +21,5 @@ export function changeIfAllowed(world: World, leader: Member, member: Member): v
   if (!members.includes(member.id)) return askForChange(world, leader, 'add', member)
   const votes = voters.includes(member.id)
   const after = votes ? voters.filter((id) => id !== member.id) : [...voters, member.id]
-  if (isBearable(world, after, null)) askForChange(world, leader, votes ? 'remove' : 'promote', member)
+  if (keepsQuorum(world, after, null)) askForChange(world, leader, votes ? 'remove' : 'promote', member)
 }

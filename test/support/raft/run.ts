@@ -11,9 +11,9 @@ import type { Member, World } from './world.ts'
 const tickMs = 50
 
 /** Runs the world until `end`, or until `isDone` holds after a turn. Returns whether it held. */
-export function run(world: World, end: number, isEnough: () => boolean = () => false): boolean {
+export function run(world: World, end: number, isDone: () => boolean = () => false): boolean {
   for (;;) {
-    if (isEnough()) return true
+    if (isDone()) return true
     const at = nextAt(world)
     if (at > end) {
       world.now = end
@@ -47,7 +47,7 @@ function turn(world: World): void {
     }
   }
   for (const member of world.members) {
-    for (const transfer of member.transfers.filter(({ isThere, dueAt }) => !isThere && dueAt <= world.now)) {
+    for (const transfer of member.transfers.filter(({ isDelivered: isThere, dueAt }) => !isThere && dueAt <= world.now)) {
       completeTransfer(world, member, transfer)
       busy.add(member)
       for (const other of world.members) if (other.id === transfer.to) busy.add(other)
@@ -67,7 +67,7 @@ function nextAt(world: World): number {
   let at = Math.min(nextArrivalAt(world.network), world.timer?.dueAt ?? Infinity)
   for (const member of world.members) {
     at = Math.min(at, member.disk.writing?.dueAt ?? Infinity, member.loads[0]?.dueAt ?? Infinity)
-    for (const { isThere, dueAt } of member.transfers) if (!isThere) at = Math.min(at, dueAt)
+    for (const { isDelivered: isThere, dueAt } of member.transfers) if (!isThere) at = Math.min(at, dueAt)
     if (runs(member)) at = Math.min(at, tickAt(member))
   }
   return at

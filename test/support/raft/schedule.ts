@@ -6,7 +6,7 @@ import { assert, unreachable } from '../../../src/base/assert.ts'
 import { asNodeId, asTerm } from '../../../src/base/ids.ts'
 import { isVoter } from '../../../src/raft/members.ts'
 import { wakeAt } from '../../../src/raft/step.ts'
-import { isWhole, mayLose, replaceWiped } from './disk-losses.ts'
+import { isHealthyVoter, mayLose, replaceWiped } from './disk-losses.ts'
 import { startWriting } from './disk.ts'
 import { changeIfAllowed } from './member-changes.ts'
 import { cutLink, take } from './network.ts'
@@ -235,7 +235,7 @@ function play(world: World, { kind, pick, other, amount }: Action, position: num
       return
     case 'snapshot': {
       const transfer = choose(
-        member.transfers.filter(({ isThere }) => !isThere),
+        member.transfers.filter(({ isDelivered: isThere }) => !isThere),
         other,
       )
       return transfer === undefined ? undefined : completeTransfer(world, member, transfer)
@@ -320,13 +320,13 @@ function heal(world: World): void {
   }
   const before = world.history.committed.length
   // Proposes repeatedly, as clients would, because a leader that is about to be deposed loses proposals.
-  world.timer = { everyMs: 100, dueAt: world.now, act: () => careFor(world) }
+  world.timer = { everyMs: 100, dueAt: world.now, act: () => maintain(world) }
   const isServed = run(
     world,
     world.now + healMs,
     () =>
       appliedEverywhere(world) > before &&
-      world.members.every((each) => isWhole(world, each) && each.state.voters.length === world.members.length),
+      world.members.every((each) => isHealthyVoter(world, each) && each.state.voters.length === world.members.length),
   )
   assert(
     isServed,
@@ -340,11 +340,11 @@ function heal(world: World): void {
   for (const { log } of world.members)
     assert(log.prefixes.at(-1) === world.history.committed.at(-1), 'all logs are equal')
   checkNothingLeft(leader)
-  for (const { state } of world.members) assert(state.durability.underWay.length === 0, 'no write is under way')
+  for (const { state } of world.members) assert(state.durability.inFlight.length === 0, 'no write is under way')
 }
 
 /** The routine work of operators and shells: checkpoints, promotions, replacements, snapshots and a proposal. */
-function careFor(world: World): void {
+function maintain(world: World): void {
   const leader = newestLeader(world)
   if (leader === null) return
   if (makeCheckpoint(world, leader)) trim(world, leader, 5)

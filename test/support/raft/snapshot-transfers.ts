@@ -12,20 +12,20 @@ export interface SnapshotTransfer {
   readonly snapshot: SnapshotMeta
   readonly senderTerm: Term
   readonly dueAt: number
-  isThere: boolean
+  isDelivered: boolean
 }
 
 /** Sends the last checkpoint, whether or not the core asked for it. */
 export function beginTransfer(world: World, member: Member, to: NodeId, latencyMs: number): void {
-  forget(member, (each) => each.to === to)
+  dropTransfers(member, (each) => each.to === to)
   const index = member.disk.checkpoint
   if (index === null || index === 0 || !member.isUp) return
   const { currentTerm: senderTerm } = member.state
   const dueAt = world.now + latencyMs
-  member.transfers.push({ to, snapshot: snapshotOf(world, index), senderTerm, dueAt, isThere: false })
+  member.transfers.push({ to, snapshot: snapshotOf(world, index), senderTerm, dueAt, isDelivered: false })
 }
 
-export function forget(member: Member, isForgotten: (transfer: SnapshotTransfer) => boolean): void {
+export function dropTransfers(member: Member, isForgotten: (transfer: SnapshotTransfer) => boolean): void {
   const kept = member.transfers.filter((transfer) => !isForgotten(transfer))
   member.transfers.splice(0, member.transfers.length, ...kept)
 }

@@ -31,7 +31,7 @@ export function completeTransfer(world: World, member: Member, transfer: Snapsho
   const receiver = memberOf(world, transfer.to)
   const isLost = world.network.cut.has(linkName({ from: member.id, to: transfer.to })) || !receiver.isUp
   if (isLost) return endTransfer(world, transfer, null)
-  transfer.isThere = true
+  transfer.isDelivered = true
   receiver.received.set(transfer.snapshot, transfer)
   const { snapshot, senderTerm } = transfer
   give(world, receiver, { kind: 'snapshotReceived', snapshot, senderTerm })

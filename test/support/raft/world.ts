@@ -24,23 +24,23 @@ import {
   checkStillDurable,
   createHistory,
   promisedPrefix,
-  reckonTime,
+  advanceTimeBound,
 } from './checks.ts'
-import type { History, Observed } from './checks.ts'
+import type { History, ObservedMember } from './checks.ts'
 import { completeWrites, createDisk, loadCore, remountDisk, startWriting, wipeDisk } from './disk.ts'
-import type { Disk, StoredAtFirst } from './disk.ts'
-import { firstDiskOf, foundedWith } from './founding.ts'
+import type { Disk, InitialContents } from './disk.ts'
+import { firstDiskOf, bootstrappedWith } from './founding.ts'
 import { copyImage, installedImage, writeImage } from './log-image.ts'
 import type { LogImage, PrefixNames } from './log-image.ts'
 import { createNetwork, linkName, loseAll, post, take } from './network.ts'
 import type { Flight, Network } from './network.ts'
-import { beginTransfer, forget } from './snapshot-transfers.ts'
+import { beginTransfer, dropTransfers } from './snapshot-transfers.ts'
 import type { SnapshotTransfer } from './snapshot-transfers.ts'
 
 /** An input without its time, which the world adds. */
-export type Happening = Input extends infer Each ? (Each extends Input ? Omit<Each, 'now'> : never) : never
+export type UntimedInput = Input extends infer Each ? (Each extends Input ? Omit<Each, 'now'> : never) : never
 
-export interface Member extends Observed {
+export interface Member extends ObservedMember {
   readonly id: NodeId
   isUp: boolean
   /** Its disk was wiped, and it has not been started since. */
@@ -56,7 +56,7 @@ export interface Member extends Observed {
   /** The transfer that brought each snapshot. */
   readonly received: Map<SnapshotMeta, SnapshotTransfer>
   /** Events that its process has not seen because it is stalled. */
-  readonly inbox: Happening[]
+  readonly inbox: UntimedInput[]
   isStalled: boolean
   readonly random: () => number
   /** How far its clock is ahead of the world's. It jumps when a test lets only this member's timeout pass. */
@@ -66,7 +66,7 @@ export interface Member extends Observed {
 }
 
 export type WorldEvent =
-  | { readonly kind: 'given'; readonly member: Member; readonly happening: Happening }
+  | { readonly kind: 'given'; readonly member: Member; readonly happening: UntimedInput }
   | { readonly kind: 'effect'; readonly member: Member; readonly effect: Effect }
   | {
       readonly kind: 'sent'
@@ -91,8 +91,8 @@ export interface World {
   readonly watch: (event: WorldEvent) => void
 }
 
-export interface WorldSetup {
-  readonly members: readonly { readonly id: NodeId; readonly random: () => number; readonly stored: StoredAtFirst }[]
+export interface WorldOptions {
+  readonly members: readonly { readonly id: NodeId; readonly random: () => number; readonly stored: InitialContents }[]
   readonly options?: Partial<RaftOptions>
   /** The number of initial members; by default all. The others have empty disks and can be added. */
   readonly founders?: number | undefined
@@ -101,16 +101,16 @@ export interface WorldSetup {
   readonly watch?: (event: WorldEvent) => void
 }
 
-export function createWorld(setup: WorldSetup): World {
+export function createWorld(setup: WorldOptions): World {
   const names: PrefixNames = new Map()
   const options: RaftOptions = { ...defaultRaftOptions, notifyCommit: 'always', ...setup.options }
-  const founders = foundedWith(setup.members.slice(0, setup.founders).map(({ id }) => id))
+  const founders = bootstrappedWith(setup.members.slice(0, setup.founders).map(({ id }) => id))
   const members = setup.members.map(({ id, random, stored }): Member => {
     const disk = createDisk(names, firstDiskOf(id), stored, setup.diskMs)
     if (!founders.some((founder) => founder.id === id)) disk.voterSince = null
     const state = loadCore({ id, random, disk }, { founders, options, now: 0 })
     const queues = { outbox: [], loads: [], inbox: [], transfers: [], received: new Map() }
-    const clock = { isStalled: false, clockAhead: 0, lastTickAt: 0, reckoned: null }
+    const clock = { isStalled: false, clockAhead: 0, lastTickAt: 0, timeBound: null }
     return {
       ...queues,
       ...clock,
@@ -153,7 +153,7 @@ export function newestLeader(world: World): Member | null {
 }
 
 /** Gives a member an input. A stalled process sees it later, a stopped one never. */
-export function give(world: World, member: Member, happening: Happening): void {
+export function give(world: World, member: Member, happening: UntimedInput): void {
   if (!member.isUp) return
   if (member.isStalled) {
     if (happening.kind !== 'tick') member.inbox.push(happening)
@@ -164,8 +164,8 @@ export function give(world: World, member: Member, happening: Happening): void {
   const now = world.now + member.clockAhead
   if (happening.kind === 'tick') member.lastTickAt = now
   if (happening.kind === 'read') world.history.readsAt.set(happening.id, world.history.committed.length)
-  if (happening.kind === 'peerConnected') forget(member, ({ to }) => to === happening.peer)
-  reckonTime(member, now)
+  if (happening.kind === 'peerConnected') dropTransfers(member, ({ to }) => to === happening.peer)
+  advanceTimeBound(member, now)
   const commitBefore = member.state.commitIndex
   const effects = step(member.state, { ...happening, now } as Input)
   checkState(member.state)
@@ -252,7 +252,7 @@ function send(world: World, member: Member, { to, voter, message }: Send, promis
 export function endTransfer(world: World, transfer: SnapshotTransfer, index: Index | null): void {
   for (const member of world.members) {
     if (!member.transfers.includes(transfer)) continue
-    forget(member, (each) => each === transfer)
+    dropTransfers(member, (each) => each === transfer)
     give(world, member, { kind: 'snapshotEnded', to: transfer.to, index })
   }
 }
@@ -260,7 +260,7 @@ export function endTransfer(world: World, transfer: SnapshotTransfer, index: Ind
 /** The connection to `peer` is lost, with all transfers on it. */
 export function loseTransfers(world: World, peer: NodeId): void {
   for (const { transfers } of world.members) {
-    for (const transfer of transfers) if (transfer.to === peer && transfer.isThere) endTransfer(world, transfer, null)
+    for (const transfer of transfers) if (transfer.to === peer && transfer.isDelivered) endTransfer(world, transfer, null)
   }
 }
 
@@ -340,7 +340,7 @@ export function crash(world: World, member: Member, durable = 0): void {
   for (const queue of [member.disk.queue, member.outbox, member.loads, member.inbox, member.transfers]) queue.length = 0
   member.isUp = false
   member.isStalled = false
-  member.reckoned = null
+  member.timeBound = null
   member.received.clear()
   loseTransfers(world, member.id)
 }

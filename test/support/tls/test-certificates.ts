@@ -4,8 +4,8 @@ import { join } from 'node:path'
 import type { Test } from 'tap'
 import type { CredentialFiles } from '../../../src/tls/flags.ts'
 import { createAuthority, createCertificate } from '../../../src/tls/issue.ts'
-import type { Issued, Wanted } from '../../../src/tls/issue.ts'
-import { KeptCredentials } from '../../../src/tls/kept-credentials.ts'
+import type { CertificateWithKey, CertificateRequest } from '../../../src/tls/issue.ts'
+import { ReloadingCredentials } from '../../../src/tls/kept-credentials.ts'
 import { TlsPort } from '../../../src/tls/tls-port.ts'
 
 export const dayMs = 86_400_000
@@ -15,18 +15,18 @@ export function days(from: number, until: number): { from: Date; until: Date } {
   return { from: new Date(Date.now() + from * dayMs), until: new Date(Date.now() + until * dayMs) }
 }
 
-export const authority = (name = 'test'): Promise<Issued> => createAuthority(name, days(-100, 1000))
+export const authority = (name = 'test'): Promise<CertificateWithKey> => createAuthority(name, days(-100, 1000))
 
 /** Issues a certificate for these member IDs or host names, valid for a year by default. */
-export function certificate(by: Issued, names: readonly string[], other: Partial<Wanted> = {}): Promise<Issued> {
+export function certificate(by: CertificateWithKey, names: readonly string[], other: Partial<CertificateRequest> = {}): Promise<CertificateWithKey> {
   return createCertificate(by, { names, uses: ['server', 'client'], ...days(-1, 365), ...other })
 }
 
 /** Writes or overwrites the certificate, key and CA files. */
-export function writeCredentials(t: Test, name: string, own: Issued, ca?: string): CredentialFiles {
-  const folder = t.testdirName === undefined ? '' : t.testdirName
+export function writeCredentials(t: Test, name: string, own: CertificateWithKey, ca?: string): CredentialFiles {
+  const directory = t.testdirName === undefined ? '' : t.testdirName
   const write = (kind: string, text: string): string => {
-    const file = join(folder, `${name}.${kind}`)
+    const file = join(directory, `${name}.${kind}`)
     writeFileSync(file, text)
     return file
   }
@@ -37,27 +37,27 @@ export function writeCredentials(t: Test, name: string, own: Issued, ca?: string
   }
 }
 
-export interface Reported {
+export interface Report {
   readonly level: string
   readonly message: string
 }
 
-export async function keep(
+export async function openCredentials(
   files: CredentialFiles,
   member: string | null,
-  { now = Date.now, reports = [] }: { now?: () => number; reports?: Reported[] } = {},
-): Promise<KeptCredentials> {
+  { now = Date.now, reports = [] }: { now?: () => number; reports?: Report[] } = {},
+): Promise<ReloadingCredentials> {
   const report = (level: string, message: string): void => void reports.push({ level, message })
-  return KeptCredentials.open({ files, member, now, report })
+  return ReloadingCredentials.open({ files, member, now, report })
 }
 
 export async function tlsPort(files: CredentialFiles, member: string | null, isRequired = true): Promise<TlsPort> {
-  const credentials = await keep(files, member)
+  const credentials = await openCredentials(files, member)
   return new TlsPort({
     name: member === null ? 'http' : 'peer',
     credentials,
     isRequired,
-    silentMs: 2000,
-    strangersMax: 16,
+    firstByteTimeoutMs: 2000,
+    pendingMax: 16,
   })
 }
