@@ -3,7 +3,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { createKey } from '../src/access/keys.ts'
+import { createKey } from '../src/access/access-keys.ts'
 import { LockClient } from '../src/client/index.ts'
 import { until } from '../test/support/processes/process-cluster.ts'
 import { authority, certificate } from '../test/support/tls/test-certificates.ts'

@@ -10,7 +10,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { Connection } from './connection.ts'
 import type { Address } from './connection.ts'
-import { metricIn } from './observed.ts'
+import { metricIn } from './node-stats.ts'
 
 export interface Node {
   readonly id: string

@@ -1,7 +1,7 @@
 // Measures how long a follower with an empty disk takes to install the leader's snapshot, and how that affects client
 // latency under a fixed load.
 import type { BenchCluster } from './cluster.ts'
-import { metric, probe } from './observed.ts'
+import { metric, probe } from './node-stats.ts'
 import { PacedLoad } from './paced-load.ts'
 import { seconds } from './pairs.ts'
 import type { Collector } from './report.ts'

@@ -1,7 +1,7 @@
 // Formats a node's JSON log lines from stdin for a terminal, with level names and readable times. Other lines pass
 // through unchanged.
 import { createInterface } from 'node:readline'
-import { printable } from '../build/src/cli/table.js'
+import { printable } from '../build/src/cli/output/table.js'
 import { formatLine } from '../build/src/telemetry/log-lines.js'
 
 for await (const line of createInterface({ input: process.stdin })) console.log(printable(readable(line)))

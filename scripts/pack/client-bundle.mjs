@@ -37,7 +37,7 @@ async function bundleModules(outdir) {
   const entries = {
     ...Object.fromEntries(libraries.map((name) => [name, `${name}/index.js`])),
     cli: 'cli/main.js',
-    watchdog: 'cli/watchdog.js',
+    watchdog: 'cli/supervise/watchdog.js',
     'renewal-worker': renewalWorker,
   }
   const { metafile } = await build({

@@ -1,8 +1,8 @@
 // Parses and validates the access file: identities with their permissions, hashed keys and JWT subjects, and the JWT
 // issuers. Operators edit this JSON by hand, so validation is strict and every error names the JSON path: a misspelled
 // `revoked` must not leave a key active. Errors never quote a value, which could be a misplaced secret.
-import type { HashedKey } from './keys.ts'
-import { allLocks } from './rights.ts'
+import type { HashedKey } from './access-keys.ts'
+import { allLocks } from './permissions.ts'
 
 export interface AccessFile {
   readonly identities: Readonly<Record<string, IdentityEntry>>

@@ -4,12 +4,12 @@
 import type { AccessFile } from './access-file.ts'
 import type { AccessMode } from './flags.ts'
 import type { AccessDeps } from './issuer-keys.ts'
-import { hashKey, keyPrefix } from './keys.ts'
-import type { HashedKey } from './keys.ts'
+import { hashKey, keyPrefix } from './access-keys.ts'
+import type { HashedKey } from './access-keys.ts'
 import { Policy } from './policy.ts'
 import type { Identity } from './policy.ts'
-import { JwtVerifier } from './tokens.ts'
-import type { VerifiedJwt, CredentialFailure } from './tokens.ts'
+import { JwtVerifier } from './jwt.ts'
+import type { VerifiedJwt, CredentialFailure } from './jwt.ts'
 
 export type Credential = { readonly kind: 'none' } | KeyCredential | VerifiedJwt | CredentialFailure
 

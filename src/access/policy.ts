@@ -3,8 +3,8 @@
 import { hash, timingSafeEqual } from 'node:crypto'
 import { defaultQuota } from './access-file.ts'
 import type { AccessFile, IdentityEntry, KeyEntry } from './access-file.ts'
-import type { HashedKey } from './keys.ts'
-import { allLocks, Permissions } from './rights.ts'
+import type { HashedKey } from './access-keys.ts'
+import { allLocks, Permissions } from './permissions.ts'
 
 export interface Identity {
   readonly name: string

@@ -28,7 +28,7 @@ export function isPartOfName(text: string): boolean {
   if (text.length <= bytesMax && /^[\x20-\x7e]*$/.test(text)) return true
   // UTF-8 needs at most three bytes per UTF-16 unit.
   if (text.length * 3 > bytesMax && Buffer.byteLength(text) > bytesMax) return false
-  // A byte order mark at the start does not survive decoding (codec/packr.ts): after a restart it would be another
+  // A byte order mark at the start does not survive decoding (codec/msgpack.ts): after a restart it would be another
   // lock.
   return !/[\p{Cc}\p{Cs}\ufeff]/u.test(text)
 }

@@ -1,7 +1,7 @@
 // Schemas for the operations on locks and on the requests for them.
 import type { Static } from 'typebox'
 import { lockKinds, modes, endedByValues } from '../base/enums.ts'
-import { locksScannedMax } from '../lockfsm/search-views.ts'
+import { locksScannedMax } from '../lockfsm/views/queries.ts'
 import {
   ActualEndedBy,
   AppliedIndex,

@@ -2,13 +2,13 @@
 // The entry point of the `holdfast` CLI: parses the command line, runs one command, and exits with the matching code
 // (common/exit-codes.ts). A failure is reported as one line on stderr.
 import { CommanderError } from 'commander'
-import { exitCodes } from './exit-codes.ts'
-import { Failure, failureAsJson, failureOf } from './failures.ts'
-import { exitOnSignalsAsPid1 } from './first-process.ts'
-import { writeErr } from './output.ts'
-import { exitWithNpx } from './parents.ts'
-import { isServe, serve } from './serve.ts'
-import { printable } from './table.ts'
+import { exitCodes } from './common/exit-codes.ts'
+import { Failure, failureAsJson, failureOf } from './common/failures.ts'
+import { exitOnSignalsAsPid1 } from './supervise/pid1.ts'
+import { writeErr } from './output/output.ts'
+import { exitWithNpx } from './supervise/parent-exit.ts'
+import { isServe, serve } from './commands/serve.ts'
+import { printable } from './output/table.ts'
 
 exitOnSignalsAsPid1()
 exitWithNpx()

@@ -5,7 +5,7 @@ import type { Member, MembersChanged } from '../raft/entry.ts'
 import { disk, flag, node } from './fields.ts'
 import { addedLater, layoutOf, orNull, rowsOf, enumAsNumber } from './layout.ts'
 import type { Field, Fields } from './layout.ts'
-import { FormatError } from './packr.ts'
+import { FormatError } from './msgpack.ts'
 
 /** A peer address is validated on decoding, because the node will dial it. */
 export const address: Field<string> = {

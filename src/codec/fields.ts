@@ -1,11 +1,10 @@
 // Field codecs shared by many layouts. Decoding checks the type and range of every value.
-import { asClusterTime, asDigest, asIndex, asLockName, asProcessEpoch, asRequestId } from '../base/ids.ts'
-import { asClusterVersion, asSequence, asSessionId, asTerm, asToken } from '../base/ids.ts'
-import type { ClusterTime, Digest, DiskId, Index, LockName, NodeId, ProcessEpoch } from '../base/ids.ts'
-import type { ClusterId, ClusterVersion, RequestId, Sequence, SessionId, Term, Token } from '../base/ids.ts'
+import { asClusterId, asClusterTime, asClusterVersion, asDigest, asDiskId, asIndex, asLockName, asNodeId, asProcessEpoch, asRequestId, asSequence, asSessionId, asTerm, asToken } from '../base/ids.ts'
+import type { ClusterId, ClusterTime, ClusterVersion, Digest, DiskId, Index, LockName, NodeId, ProcessEpoch, RequestId, Sequence, SessionId, Term, Token } from '../base/ids.ts'
+import { FormatError } from './msgpack.ts'
+import type { Reader } from './msgpack.ts'
 import type { Actor, CommandId } from '../lockfsm/state/command.ts'
-import type { RunOptions } from '../lockfsm/state/terms.ts'
-import { takeClusterId, takeDiskId, takeNodeId } from './identities.ts'
+import type { RunOptions } from '../lockfsm/state/lock-options.ts'
 import { layoutOf, listOf, noneOrOne, orNull, takeWhole } from './layout.ts'
 import type { Field } from './layout.ts'
 
@@ -47,3 +46,39 @@ export const metadata = text(4096)
 export const commandId = layoutOf<CommandId>({ node, epoch, number: count })
 export const actor = layoutOf<Actor>({ identity: orNull(identity), mayOperate: flag, limit: orNull(count) })
 export const once = noneOrOne(layoutOf<RunOptions>({ run: label, maxAttempts: count, attempt: count, at: count }))
+
+
+const nodeIdMax = 32
+/**
+ * Node IDs are interned, because millions of records contain one. This limit exceeds any cluster size, and keeps a peer
+ * from exhausting memory with new IDs.
+ */
+const internedMax = 32
+const internedIds = new Map<string, NodeId>()
+const hexDigits = 32
+
+/** IDs are validated here because they get stored on disk, where a malformed one would later look like damage. */
+export function takeNodeId(reader: Reader): NodeId {
+  const text = reader.text(nodeIdMax)
+  const interned = internedIds.get(text)
+  if (interned !== undefined) return interned
+  if (!/^[A-Za-z0-9._-]+$/.test(text)) throw new FormatError('not a node id')
+  const id = asNodeId(text)
+  if (internedIds.size < internedMax) internedIds.set(text, id)
+  return id
+}
+
+export function takeDiskId(reader: Reader): DiskId {
+  return asDiskId(takeHex(reader))
+}
+
+export function takeClusterId(reader: Reader): ClusterId {
+  return asClusterId(takeHex(reader))
+}
+
+/** Decodes 32 hexadecimal digits: a random ID or a log's chain hash. */
+export function takeHex(reader: Reader): string {
+  const text = reader.text(hexDigits)
+  if (!/^[0-9a-f]{32}$/.test(text)) throw new FormatError('not 32 hexadecimal digits')
+  return text
+}

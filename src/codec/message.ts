@@ -7,7 +7,7 @@ import { membersChanged } from './configuration.ts'
 import { clusterVersion, count, disk, flag, index, node, term } from './fields.ts'
 import { layoutOfKinds, orNull, rowOf } from './layout.ts'
 import type { DependentField } from './layout.ts'
-import type { Reader } from './packr.ts'
+import type { Reader } from './msgpack.ts'
 
 /** More entries than any leader puts into one append. */
 const entriesMax = 1_000_000

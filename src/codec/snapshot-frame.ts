@@ -4,11 +4,10 @@
 import type { ClusterId, Term } from '../base/ids.ts'
 import type { Checkpoint, RecordBytes } from '../storage/state-store.ts'
 import { configuration } from './configuration.ts'
-import { clusterId, count, digest, index, term, time } from './fields.ts'
-import { takeHex } from './identities.ts'
+import { clusterId, count, digest, index, takeHex, term, time } from './fields.ts'
 import { layoutOf, rowOf, enumAsNumber } from './layout.ts'
 import type { Field, Kinds } from './layout.ts'
-import { FormatError } from './packr.ts'
+import { FormatError } from './msgpack.ts'
 
 export type SnapshotFrame = SnapshotOffer | SnapshotChunk | SnapshotEnd | SnapshotReply | SnapshotWanted
 

@@ -12,9 +12,9 @@ import { checkFenceOptions, checkOptions, invalidOption } from './arguments.ts'
 import { staleToken } from './errors.ts'
 import { checkFence, checkToken } from './fence.ts'
 import type { HighestTokens, Verdict } from './fence.ts'
-import { highestMark, replace, recordToken } from './fence-folder.ts'
-import type { WriteOutcome } from './fence-folder.ts'
-import { permissionsOf, isFileError, makeDirectory, realFileSystem } from './folder.ts'
+import { highestMark, replace, recordToken } from './fence-directory.ts'
+import type { WriteOutcome } from './fence-directory.ts'
+import { permissionsOf, isFileError, makeDirectory, realFileSystem } from './file-system.ts'
 
 export interface GuardedFile {
   readonly path: string

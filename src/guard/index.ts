@@ -16,12 +16,12 @@ export type { GuardedFile } from './files.ts'
 export { memoryTokens } from './memory-tokens.ts'
 export type { MemoryTokens } from './memory-tokens.ts'
 export { guardErrorOf, installPostgresGuard, postgresTokens } from './postgres.ts'
-export type { PostgresQueries } from './postgres-session.ts'
+export type { PostgresQueries } from './postgres-connection.ts'
 export { invalidTokenState, postgresGuardSql, staleTokenState } from './postgres-sql.ts'
 export { guardOpenTransaction, guardedTransaction } from './postgres-transaction.ts'
 export type { GuardedTransaction } from './postgres-transaction.ts'
-export { readingToken } from './reading.ts'
-export type { ReadingLock } from './reading.ts'
+export { readingToken } from './fence.ts'
+export type { ReadingLock } from './fence.ts'
 export { guardKey, guardedCommands, guardedSet, hashTag, redisTokens } from './redis.ts'
 export type { GuardedCommands, GuardedSet } from './redis.ts'
 export type {
@@ -30,5 +30,5 @@ export type {
   RedisScriptOptions,
   RedisScripts,
   RedisWord,
-} from './redis-connection.ts'
-export type { RedisCommands, RedisKey } from './redis-words.ts'
+} from './redis-script.ts'
+export type { RedisCommands, RedisKey } from './redis-script.ts'

@@ -18,8 +18,8 @@ import {
   isMarkedOpen,
   markConnection,
   markTransaction,
-} from './postgres-session.ts'
-import type { PostgresQueries } from './postgres-session.ts'
+} from './postgres-connection.ts'
+import type { PostgresQueries } from './postgres-connection.ts'
 
 export interface GuardedTransaction extends Fence {
   /**

@@ -4,8 +4,8 @@
 import { GuardError, isGuardError, staleToken } from './errors.ts'
 import { checkFence } from './fence.ts'
 import type { Fence, HighestTokens } from './fence.ts'
-import { checkQueries, errorWithState } from './postgres-session.ts'
-import type { PostgresQueries } from './postgres-session.ts'
+import { checkQueries, errorWithState } from './postgres-connection.ts'
+import type { PostgresQueries } from './postgres-connection.ts'
 import { invalidTokenState, postgresGuardSql, staleTokenState } from './postgres-sql.ts'
 
 /** Creates the guard's table and functions in the first schema of the search path. It is idempotent. */

@@ -7,10 +7,8 @@ import { checkFenceOptions, invalidOption } from './arguments.ts'
 import { GuardError, staleToken } from './errors.ts'
 import { checkFence } from './fence.ts'
 import type { Fence, HighestTokens, Verdict } from './fence.ts'
-import { checkConnection, isReply, runScript } from './redis-connection.ts'
-import type { RedisConnection, RedisScriptOptions, RedisWord } from './redis-connection.ts'
-import { keyOf, encodeCommands, wordOf } from './redis-words.ts'
-import type { RedisCommands } from './redis-words.ts'
+import { checkConnection, encodeCommands, isReply, keyOf, runScript, wordOf } from './redis-script.ts'
+import type { RedisCommands, RedisConnection, RedisScriptOptions, RedisWord } from './redis-script.ts'
 
 export interface GuardedSet extends Fence {
   readonly key: string

@@ -2,7 +2,7 @@
 // is encoded once per transport, however many listeners there are.
 import type { FastifyReply, FastifyRequest } from 'fastify'
 import type { EventSink } from '../node/events/feed.ts'
-import { memoize } from '../node/events/memo.ts'
+import { memoize } from '../node/events/memoize.ts'
 import type { PageItem, Page } from '../node/events/page.ts'
 import { eventId, showEvent } from '../service/operations/views.ts'
 

@@ -7,7 +7,7 @@ import { ownEntryCommitted } from './cluster-time.ts'
 import type { Effect } from './effect.ts'
 import type { Entry } from './entry.ts'
 import { entryBytes, shrinkWindow, termAt, windowFirst, windowSlice } from './log.ts'
-import { loadOldEntries } from './old-entries.ts'
+import { loadOldEntries } from './entry-loading.ts'
 import { reachedByVoters } from './quorum.ts'
 import type { Leader, RaftState } from './state.ts'
 

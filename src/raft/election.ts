@@ -7,7 +7,7 @@ import { isEligible } from './configuration.ts'
 import { persistHardState, send, oldestWriteAgeMs } from './durability.ts'
 import type { Effect } from './effect.ts'
 import { lastTerm } from './log.ts'
-import { isFromVoter, isVoter } from './members.ts'
+import { isFromVoter, isVoter } from './voter-disks.ts'
 import type { Message, PreVote, PreVoteResponse, RequestVote, RequestVoteResponse, Sender } from './message.ts'
 import { isQuorum, reachedByVoters } from './quorum.ts'
 import {

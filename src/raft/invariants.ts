@@ -6,7 +6,7 @@ import type { Index, NodeId, Term } from '../base/ids.ts'
 import { configurationAt, votersOf } from './configuration.ts'
 import { entryBytes, lastTerm, termAt, windowFirst } from './log.ts'
 import type { Log } from './log.ts'
-import { isVoter, proofOf } from './members.ts'
+import { isVoter, proofOf } from './voter-disks.ts'
 import type { Follower, Leader, RaftState, Role } from './state.ts'
 
 /** The fields that `checkTransition` compares before and after a step. */

@@ -5,7 +5,7 @@ import { persistEntries } from './durability.ts'
 import type { Effect } from './effect.ts'
 import type { Entry, EntryNote } from './entry.ts'
 import { append, entryBytes } from './log.ts'
-import { updateMembers } from './members.ts'
+import { updateMembers } from './voter-disks.ts'
 import type { Leader, RaftState } from './state.ts'
 
 /** Bytes that can still be proposed before proposals are rejected as `overloaded`; negative when over the limit. */

@@ -19,7 +19,7 @@ import {
   onVoteStored,
   tickElection,
 } from './election.ts'
-import { acknowledgeStored, onAppendEntries } from './following.ts'
+import { acknowledgeStored, onAppendEntries } from './follower.ts'
 import type { EntriesLoaded, Input, Persisted, Received } from './input.ts'
 import { checkTransition, summarize } from './invariants.ts'
 import { changeMembers } from './member-changes.ts'
@@ -34,7 +34,7 @@ import {
   onPeerConnected,
   replicate,
 } from './replication.ts'
-import { onVoterSinceStored, replaceMember, storeVoterSince } from './replacement.ts'
+import { onVoterSinceStored, replaceMember, storeVoterSince } from './disk-replacement.ts'
 import { enterTerm } from './roles.ts'
 import { onSnapshotEnded, onSnapshotReceived, trimLog } from './snapshot.ts'
 import type { RaftState } from './state.ts'

@@ -2,7 +2,7 @@
 // and applies its entries. `holdfast verify-backup` imports this module.
 import { defaultLimits } from '../lockfsm/state/state.ts'
 import { restore, restoreJump } from '../node/membership/restore.ts'
-import { hashBackup, readBackup } from '../storage/backup-file.ts'
+import { hashBackup, readBackup } from '../storage/backup-reader.ts'
 import type { BackupPart } from '../storage/backup-format.ts'
 
 export interface VerifiedBackup {

@@ -7,8 +7,8 @@
 import { createHash } from 'node:crypto'
 import { unreachable } from '../base/assert.ts'
 import { configuration } from '../codec/configuration.ts'
-import { FormatError, pack, unpack } from '../codec/packr.ts'
-import type { Reader } from '../codec/packr.ts'
+import { FormatError, pack, unpack } from '../codec/msgpack.ts'
+import type { Reader } from '../codec/msgpack.ts'
 import {
   asClusterId,
   asClusterTime,
@@ -24,7 +24,7 @@ import {
 } from '../base/ids.ts'
 import type { ClusterVersion, Index } from '../base/ids.ts'
 import type { Entry } from '../raft/entry.ts'
-import type { BootstrapRecord, RestoreOrigin } from './founding-store.ts'
+import type { BootstrapRecord, RestoreOrigin } from './bootstrap-store.ts'
 import { chainOf, chainStart, encodeEntry, formatVersion, upgradedFormatVersion } from './log-record.ts'
 import type { ChainHash } from './log-store.ts'
 import type { Checkpoint, RecordBytes } from './state-store.ts'

@@ -8,8 +8,8 @@ import { resolve } from 'node:path'
 import { asError, assert } from '../base/assert.ts'
 import { asIndex, type ClusterVersion, type Index } from '../base/ids.ts'
 import type { Entry } from '../raft/entry.ts'
-import { assertEntryFollows, assertInstalls, assertKeepsTail, assertTrims } from './batch-rules.ts'
-import { entryKey } from './log-keys.ts'
+import { assertEntryFollows, assertInstalls, assertKeepsTail, assertTrims } from './write-assertions.ts'
+import { chainOf, encodeEntry, entryKey } from './log-record.ts'
 import {
   type Batch,
   claimDirectory,
@@ -19,12 +19,11 @@ import {
   DirectorySyncer,
   openDatabase,
   releaseDirectory,
-} from './level-folder.ts'
+} from './level-directory.ts'
 import { LogBytes } from './log-bytes.ts'
-import { chainOf, encodeEntry } from './log-record.ts'
 import type { ChainHash, LogBatch, LogStore, StoredLog } from './log-store.ts'
 import { type EntryRange, readEntries, type Tip } from './read-log.ts'
-import { nextRecords, putRecords, type SingletonRecords } from './single-records.ts'
+import { nextRecords, putRecords, type SingletonRecords } from './singleton-records.ts'
 import { toStoredLog, type VerifiedLog, verifyLog } from './verify-log.ts'
 import { checkWriteCounter, noWrites, readWriteCounter, storeWriteCounter } from './write-counter.ts'
 

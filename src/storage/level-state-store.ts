@@ -20,7 +20,7 @@ import {
   DirectorySyncer,
   openDatabase,
   releaseDirectory,
-} from './level-folder.ts'
+} from './level-directory.ts'
 import { loadRecords } from './load-records.ts'
 import {
   pointerKey,

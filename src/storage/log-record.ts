@@ -4,15 +4,14 @@
 // Entries form a hash chain: each stores the previous entry's hash, and its own hash covers that hash, index, term,
 // time, note and payload. One hash therefore identifies a whole log, and checkpoints use it to name their position. The
 // hash excludes the format version, so equal logs have equal hashes on every node, whichever release wrote them.
+import { asClusterTime, asIndex, asNodeId, asTerm, type Index } from '../base/ids.ts'
 import { hash } from 'node:crypto'
 import { crc32 } from 'node:zlib'
-import { asClusterTime, asIndex, asNodeId, asTerm, type Index } from '../base/ids.ts'
 import type { Entry, HardState } from '../raft/entry.ts'
-import { type JsonObject, parseObject } from './checked-json.ts'
+import { type JsonObject, parseObject } from './checksummed-json.ts'
 import { damaged, FormatVersionError } from './damage.ts'
 import type { ChainHash } from './log-store.ts'
 import { decodeNote, encodeNote } from './note-record.ts'
-import { readUint64, writeUint64 } from './uint64.ts'
 
 /** The hash before the first entry of a cluster. */
 export const chainStart: ChainHash = '0'.repeat(32)
@@ -166,4 +165,44 @@ function readNumber(where: string, what: string, value: Buffer, offset: number):
   const number = readUint64(value, offset)
   if (Number.isNaN(number)) throw damaged(where, `${what} holds a number above 2^53`)
   return number
+}
+
+// A key is one byte for the kind and, for entries, the index as a big-endian u64, so LevelDB's byte order is log order.
+// Entries sort before the singleton records.
+
+const entryKind = 0x65 // e
+const entryKeyBytes = 9
+
+export const hardStateKey = Buffer.from('h')
+export const metaKey = Buffer.from('m')
+export const peersKey = Buffer.from('p')
+
+export function entryKey(index: Index): Buffer {
+  const key = Buffer.allocUnsafe(entryKeyBytes)
+  key[0] = entryKind
+  writeUint64(key, index, 1)
+  return key
+}
+
+/** The index in the key of an entry; null for any other key. */
+export function entryIndex(key: Buffer): Index | null {
+  if (key.length !== entryKeyBytes || key[0] !== entryKind) return null
+  const index = readUint64(key, 1)
+  return Number.isNaN(index) ? null : asIndex(index)
+}
+
+// Safe integers are stored as eight big-endian bytes, so that keys sort numerically. They are written as two 32-bit
+// halves, because a BigInt per number would cost more than the rest of the record.
+
+const half = 2 ** 32
+
+export function writeUint64(bytes: Buffer, value: number, offset: number): void {
+  bytes.writeUInt32BE(Math.floor(value / half), offset)
+  bytes.writeUInt32BE(value % half, offset + 4)
+}
+
+/** NaN if the number is not a safe integer, which we never write. */
+export function readUint64(bytes: Buffer, offset: number): number {
+  const value = bytes.readUInt32BE(offset) * half + bytes.readUInt32BE(offset + 4)
+  return Number.isSafeInteger(value) ? value : Number.NaN
 }

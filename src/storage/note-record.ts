@@ -3,10 +3,10 @@
 // encoding, with a two-byte length prefix.
 import { membersChanged } from '../codec/configuration.ts'
 import { layoutOfKinds, takeWhole } from '../codec/layout.ts'
-import { FormatError, pack, unpack } from '../codec/packr.ts'
+import { FormatError, pack, unpack } from '../codec/msgpack.ts'
 import type { EntryNote, MembersChanged } from '../raft/entry.ts'
 import { unreachable } from '../base/assert.ts'
-import { toDiskId, toNodeId } from './checked-json.ts'
+import { toDiskId, toNodeId } from './checksummed-json.ts'
 import { asClusterVersion } from '../base/ids.ts'
 
 /** These tags stay on disk: a tag is never reused for another kind. */

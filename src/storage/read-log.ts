@@ -3,9 +3,8 @@
 import { asIndex, type ClusterTime, type Index, type Term } from '../base/ids.ts'
 import type { Entry } from '../raft/entry.ts'
 import { damaged, classifyDatabaseError } from './damage.ts'
-import { entryIndex, entryKey } from './log-keys.ts'
-import type { Database } from './level-folder.ts'
-import { chainOf, decodeEntry } from './log-record.ts'
+import { chainOf, decodeEntry, entryIndex, entryKey } from './log-record.ts'
+import type { Database } from './level-directory.ts'
 import type { ChainHash } from './log-store.ts'
 
 /** The position and chain hash of a log's last entry, which the next entry must continue. */

@@ -4,11 +4,11 @@
 import { crc32 } from 'node:zlib'
 import { asDigest } from '../base/ids.ts'
 import type { Configuration, Member } from '../raft/entry.ts'
-import { isCount, isObject, toDiskId, toNodeId } from './checked-json.ts'
-import type { JsonObject } from './checked-json.ts'
+import { isCount, isObject, toDiskId, toNodeId } from './checksummed-json.ts'
+import type { JsonObject } from './checksummed-json.ts'
 import { damaged, FormatVersionError } from './damage.ts'
 import { formatVersion, recordHeaderBytes, sealJson, unsealJson } from './log-record.ts'
-import { tipFields, toTip } from './meta-record.ts'
+import { tipFields, toTip } from './singleton-records.ts'
 import type { Checkpoint, KeyRange, StoredState } from './state-store.ts'
 
 export const pointerKey = Buffer.from('c')

@@ -3,7 +3,7 @@
 // event loop, and keeps the iterator open in between.
 import { asError, assert } from '../base/assert.ts'
 import { classifyDatabaseError, classifyStateError } from './damage.ts'
-import type { Database } from './level-folder.ts'
+import type { Database } from './level-directory.ts'
 import { decodeRecordValue, innerKey, keysOf } from './state-record.ts'
 import type { Checkpoint, KeyRange, RecordBytes, RecordRules, StateView } from './state-store.ts'
 

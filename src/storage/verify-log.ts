@@ -4,14 +4,13 @@
 import { asClusterTime, asIndex, asTerm, firstClusterVersion, type Index } from '../base/ids.ts'
 import type { TermSpan } from '../raft/log.ts'
 import { damaged, classifyDatabaseError } from './damage.ts'
-import { entryIndex, entryKey, hardStateKey, metaKey, peersKey } from './log-keys.ts'
-import type { Database } from './level-folder.ts'
+import { chainStart, crcOf, decodeHardState, entryIndex, entryKey, hardStateKey, metaKey, peersKey, type StoredHardState } from './log-record.ts'
+import type { Database } from './level-directory.ts'
 import { LogBytes } from './log-bytes.ts'
-import { chainStart, crcOf, decodeHardState, type StoredHardState } from './log-record.ts'
 import type { NotedEntry, StoredLog } from './log-store.ts'
-import { decodeMeta, decodePeers } from './meta-record.ts'
+import { decodeMeta, decodePeers } from './singleton-records.ts'
 import { chunkBytes, chunkEntries, verifyNextEntry, type Tip } from './read-log.ts'
-import type { EncodedRecords, SingletonRecords } from './single-records.ts'
+import type { EncodedRecords, SingletonRecords } from './singleton-records.ts'
 
 export interface VerifiedLog {
   readonly records: SingletonRecords

@@ -6,7 +6,7 @@
 // If a crash loses writes made since the last open, only the other members can detect it (DESIGN 6).
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { formatChecksummed, isCount, parseChecksummed } from './checked-json.ts'
+import { formatChecksummed, isCount, parseChecksummed } from './checksummed-json.ts'
 import { damaged, FormatVersionError, classifyFileError } from './damage.ts'
 import { writeDurably } from './durable-file.ts'
 

@@ -1,6 +1,6 @@
 // The metrics that are a single number in the state of the replica.
-import { countOwnerless } from '../lockfsm/state/accounts.ts'
-import { counts } from '../lockfsm/views.ts'
+import { countOwnerless } from '../lockfsm/state/usage.ts'
+import { counts } from '../lockfsm/views/queries.ts'
 import type { ServedReplica } from '../node/served-node.ts'
 
 export interface ReplicaMetric {

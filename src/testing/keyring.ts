@@ -2,7 +2,7 @@
 import { checkAccessFile } from '../access/access-file.ts'
 import type { AccessFile, IdentityEntry } from '../access/access-file.ts'
 import { Access } from '../access/access.ts'
-import { createKey } from '../access/keys.ts'
+import { createKey } from '../access/access-keys.ts'
 import type { TestIdentity } from './test-identity.ts'
 
 /** The administrator identity that `TestCluster` uses for its own requests. */

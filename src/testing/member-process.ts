@@ -2,7 +2,7 @@
 // timers or callbacks run.
 import type { NodeId } from '../base/ids.ts'
 import type { Failure, Host, Timer } from '../node/host/host.ts'
-import type { RandomSource } from './chance.ts'
+import type { RandomSource } from './random.ts'
 import type { Time } from './time.ts'
 
 export class MemberProcess implements Host {

@@ -9,7 +9,7 @@ import {
   assertInstalls,
   assertKeepsTail,
   assertTrims,
-} from '../storage/batch-rules.ts'
+} from '../storage/write-assertions.ts'
 import { damaged } from '../storage/damage.ts'
 import type { ChainHash, LogBatch, LogStore, StoredLog } from '../storage/log-store.ts'
 import type { Device } from './memory-device.ts'

@@ -4,7 +4,7 @@
 import { createServer } from 'node:tls'
 import type { Server, TLSSocket } from 'node:tls'
 import type { Socket } from 'node:net'
-import type { ReloadingCredentials } from './kept-credentials.ts'
+import type { ReloadingCredentials } from './reloading-credentials.ts'
 import type { TlsPortName } from './flags.ts'
 
 const handshakeByte = 22

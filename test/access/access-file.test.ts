@@ -3,12 +3,11 @@ import { rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fc } from '../support/fast-check.ts'
 import { AccessFileError, parseAccessFile } from '../../src/access/access-file.ts'
-import { ReloadingAccess } from '../../src/access/kept-access.ts'
-import { createKey } from '../../src/access/keys.ts'
+import { ReloadingAccess } from '../../src/access/reloading-access.ts'
+import { createKey } from '../../src/access/access-keys.ts'
 import { Policy } from '../../src/access/policy.ts'
-import { Permissions } from '../../src/access/rights.ts'
-import { readConfig } from '../../src/server/config.ts'
-import { exposureWarning } from '../../src/server/exposure.ts'
+import { Permissions } from '../../src/access/permissions.ts'
+import { exposureWarning, readConfig } from '../../src/server/config.ts'
 
 const { key, ...hashed } = createKey()
 const withAnn = (ann: unknown, more = {}): string => JSON.stringify({ identities: { ann }, ...more })

@@ -1,7 +1,7 @@
 import { chmodSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { findCommand } from '../../src/cli/find-command.ts'
+import { findCommand } from '../../src/cli/supervise/find-command.ts'
 import { temporaryDirectory } from './command-line.ts'
 
 const folder = temporaryDirectory(t)

@@ -4,8 +4,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
 import type { Test } from 'tap'
-import { ProcFs } from '../../src/cli/processes.ts'
-import { ProcessTree } from '../../src/cli/process-tree.ts'
+import { ProcFs } from '../../src/cli/supervise/procfs.ts'
+import { ProcessTree } from '../../src/cli/supervise/process-tree.ts'
 
 const mark = 'a'.repeat(32)
 const leader = 100

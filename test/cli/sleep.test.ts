@@ -1,5 +1,5 @@
 import t from 'tap'
-import { sleep } from '../../src/cli/sleep.ts'
+import { sleep } from '../../src/cli/commands/top.ts'
 
 t.test('a sleep may last longer than a timer of Node.js', async (t) => {
   const dayMs = 86_400_000

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { truncate, printable, tableLines, widthOf } from '../../src/cli/table.ts'
+import { truncate, printable, tableLines, widthOf } from '../../src/cli/output/table.ts'
 
 t.test('columns are as wide as their widest cell, and lines have no trailing blanks', async (t) => {
   t.same(

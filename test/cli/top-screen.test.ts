@@ -1,11 +1,11 @@
 // Tests how `holdfast top` renders snapshots.
 import t from 'tap'
-import type { ClusterStatus } from '../../src/client/calls/answers.ts'
-import type { LockSummary } from '../../src/cli/waiting.ts'
-import type { NodeStatus } from '../../src/cli/node-status.ts'
-import { widthOf } from '../../src/cli/table.ts'
-import { screenOf } from '../../src/cli/top-screen.ts'
-import type { Size, Snapshot } from '../../src/cli/top-screen.ts'
+import type { ClusterStatus } from '../../src/client/calls/responses.ts'
+import type { LockSummary } from '../../src/cli/output/lock-tables.ts'
+import type { NodeStatus } from '../../src/cli/output/node-status.ts'
+import { widthOf } from '../../src/cli/output/table.ts'
+import { screenOf } from '../../src/cli/output/top-screen.ts'
+import type { Size, Snapshot } from '../../src/cli/output/top-screen.ts'
 
 const ids = ['n1', 'n2', 'n3']
 const defaultSize = { columns: 100, rows: 30 }

@@ -5,14 +5,14 @@ import { once } from 'node:events'
 import t from 'tap'
 import type { Test } from 'tap'
 import { systemClock } from '../../src/client/shared/clock.ts'
-import { markVariable } from '../../src/cli/process-tree.ts'
-import { writeMessage } from '../../src/cli/watchdog-messages.ts'
-import type { WatchdogMessage } from '../../src/cli/watchdog-messages.ts'
+import { markVariable } from '../../src/cli/supervise/process-tree.ts'
+import { writeMessage } from '../../src/cli/supervise/watchdog-messages.ts'
+import type { WatchdogMessage } from '../../src/cli/supervise/watchdog-messages.ts'
 import { compiled } from '../support/compiled.ts'
 import { spawnForTest } from '../support/processes/end-with-test.ts'
 
 async function startWatchdog(t: Test, words: readonly WatchdogMessage[]): Promise<ChildProcess> {
-  const watchdog = spawnForTest(process.execPath, [compiled('src/cli/watchdog.js')])
+  const watchdog = spawnForTest(process.execPath, [compiled('src/cli/supervise/watchdog.js')])
   t.teardown(() => watchdog.kill('SIGKILL'))
   await once(watchdog.stdout, 'data')
   for (const word of words) watchdog.stdin.write(writeMessage(word))

@@ -5,11 +5,11 @@ import { compiled } from '../support/compiled.ts'
 
 /** The files outside src/client that the client imports. */
 export const clientDependencies = [
-  'base/lookup.js',
+  'base/dns-lookup.js',
   'base/unique-id.js',
-  'base/lines.js',
+  'base/line-reader.js',
   'base/transient.js',
-  'tls/why-untrusted.js',
+  'tls/certificate-errors.js',
 ]
 
 export function copyClient(directory: string) {

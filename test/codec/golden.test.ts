@@ -3,7 +3,7 @@
 import t from 'tap'
 import { decodeCommand, encodeCommand } from '../../src/codec/command.ts'
 import { decodeFrame, encodeFrame } from '../../src/codec/frame.ts'
-import { protocolVersion } from '../../src/codec/introduction.ts'
+import { protocolVersion } from '../../src/codec/handshake.ts'
 import { frames, numberedCommands } from './samples.ts'
 
 const commandBytes: Readonly<Record<string, string>> = {

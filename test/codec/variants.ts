@@ -1,7 +1,7 @@
 // Sample values that differ from samples.ts and records.ts in every optional field, and that cover every enum value
 // encoded as a number. A missing kind is a compile error.
 import type { LinkFrame } from '../../src/codec/frame.ts'
-import { firstRelease, protocolVersion } from '../../src/codec/introduction.ts'
+import { firstRelease, protocolVersion } from '../../src/codec/handshake.ts'
 import {
   asClusterId,
   asClusterTime,
@@ -20,7 +20,7 @@ import {
 } from '../../src/base/ids.ts'
 import type { Command } from '../../src/lockfsm/state/command.ts'
 import type { StateRecord } from '../../src/lockfsm/state/record-types.ts'
-import { defaultLockOptions, defaultStoredOptions } from '../../src/lockfsm/state/terms.ts'
+import { defaultLockOptions, defaultStoredOptions } from '../../src/lockfsm/state/lock-options.ts'
 import type { Message } from '../../src/raft/message.ts'
 
 type Variants<Of extends { readonly kind: string }> = {

@@ -1,7 +1,7 @@
 // Starts a real node that requires access keys, with keys for three console users.
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { createKey } from '../../src/access/keys.ts'
+import { createKey } from '../../src/access/access-keys.ts'
 import { ClusterNode, freePort } from '../support/processes/process-cluster.ts'
 
 const permissions = {

@@ -4,7 +4,7 @@ import t from 'tap'
 import { call } from '../support/processes/http-client.ts'
 import { ProcessCluster, until } from '../support/processes/process-cluster.ts'
 import { column, launch, open, visit } from './browser.ts'
-import { openSession, pages, post, take } from './contents.ts'
+import { openSession, pages, post, take } from './sample-data.ts'
 
 t.setTimeout(600_000)
 

@@ -3,7 +3,7 @@ import t from 'tap'
 import { TestCluster } from '../../src/testing/index.ts'
 import { findings } from './accessibility.ts'
 import { column, launch, open, sizes, visit } from './browser.ts'
-import { fill, openSession, pages, post, take } from './contents.ts'
+import { fill, openSession, pages, post, take } from './sample-data.ts'
 
 t.setTimeout(600_000)
 

@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { Page } from 'playwright-core'
 import { TestCluster } from '../../src/testing/index.ts'
 import { launch, sizes, visit } from './browser.ts'
-import { fill, pages } from './contents.ts'
+import { fill, pages } from './sample-data.ts'
 import { startKeyedNode } from './keyed-node.ts'
 
 const directory = 'build/screenshots'

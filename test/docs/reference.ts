@@ -1,7 +1,7 @@
 // Generates docs/reference.md from the server's OpenAPI document, the server and client errors, the CLI's commands and
 // exit codes, and the node's settings and exit codes.
 import { readFileSync } from 'node:fs'
-import { exitCodes } from '../../src/cli/exit-codes.ts'
+import { exitCodes } from '../../src/cli/common/exit-codes.ts'
 import { createProgram } from '../../src/cli/program.ts'
 import { options } from '../../src/server/flags.ts'
 import { exitCodes as nodeExitCodes } from '../../src/server/exit-codes.ts'

@@ -1,6 +1,6 @@
 // Runs the examples, each of which asserts its own result. The PostgreSQL example runs in test/guards-real.
 import t from 'tap'
-import { runExample } from './play.ts'
+import { runExample } from './run-example.ts'
 
 // Each example starts a cluster and several processes, and the machine may be busy.
 t.setTimeout(600_000)

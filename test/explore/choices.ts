@@ -1,12 +1,12 @@
 // Enumerates the transitions that are enabled in a cluster state. A choice is encoded as 3 × the move's number
 // (moves.ts) + the position of the affected member. Choices that depend on only one slot are cached per slot.
-import type { Ring } from './circle.ts'
+import type { Ring } from './ring.ts'
 import { Interned } from './interned.ts'
 import type { Budget } from './ledger.ts'
 import { moveBy, movesOf, ownEvents } from './moves.ts'
 import type { Move, RaftBounds } from './moves.ts'
-import { diskEvents, viewOf } from './other-disks.ts'
-import type { DiskView } from './other-disks.ts'
+import { diskEvents, viewOf } from './disk-moves.ts'
+import type { DiskView } from './disk-moves.ts'
 import type { Row } from './rows.ts'
 
 export class Choices {

@@ -1,10 +1,10 @@
 // Formats one transition for a counterexample trace, using the members' absolute IDs n1, n2 and n3.
 import { unreachable } from '../../src/base/assert.ts'
 import { printEntries, printMessage } from '../support/raft/print.ts'
-import type { Ring } from './circle.ts'
+import type { Ring } from './ring.ts'
 import type { Member, Write } from './member.ts'
 import type { Move } from './moves.ts'
-import { renamed, self, rotatedBy } from './names.ts'
+import { renamed, self, rotatedBy } from './symmetry.ts'
 import type { Delivery, MemberEvent } from './turn.ts'
 
 /** Describes a move of the given member: a local event, or the delivery or loss of a message to it. */

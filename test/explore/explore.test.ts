@@ -12,7 +12,7 @@ import type { RaftBounds } from './moves.ts'
 import { RaftSpace } from './raft-space.ts'
 import { explore } from './search.ts'
 import type { Core } from './turn.ts'
-import { smallest, spaceOf, models } from './worlds.ts'
+import { smallest, spaceOf, models } from './models.ts'
 
 t.test('every interleaving of the first election, with one lost message, satisfies all invariants', async (t) => {
   const { violation, isComplete, states } = explore(

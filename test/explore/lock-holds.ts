@@ -1,10 +1,10 @@
 // Checks the effect of one entry on lock holders, regardless of responses: a multi-lock request gets both locks, no
 // grant outlives its maximum hold time, and a lock that was not released is in cooldown for its lock delay.
 import { assert } from '../../src/base/assert.ts'
-import { tokenOf } from '../../src/lockfsm/rules/answers.ts'
-import { holdersIn, isCooldown } from '../../src/lockfsm/rules/sharing.ts'
-import { hasBacklog } from '../../src/lockfsm/rules/work.ts'
-import { hasRequestEnded } from '../../src/lockfsm/state/due.ts'
+import { tokenOf } from '../../src/lockfsm/rules/results.ts'
+import { holdersIn, isCooldown } from '../../src/lockfsm/rules/holders.ts'
+import { hasBacklog } from '../../src/lockfsm/rules/budget.ts'
+import { hasRequestEnded } from '../../src/lockfsm/state/deadlines.ts'
 import type { LockState, Request } from '../../src/lockfsm/state/state.ts'
 
 const endsWithDelay: ReadonlySet<string | undefined> = new Set(['expired', 'revoked', 'broken', 'max_hold'])

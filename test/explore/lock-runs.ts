@@ -3,7 +3,7 @@
 import { assert } from '../../src/base/assert.ts'
 import type { Command } from '../../src/lockfsm/state/command.ts'
 import type { Outcome } from '../../src/lockfsm/state/outcome.ts'
-import type { RunOptions } from '../../src/lockfsm/state/terms.ts'
+import type { RunOptions } from '../../src/lockfsm/state/lock-options.ts'
 
 export const theRun: RunOptions = { run: 'monday', maxAttempts: 2, attempt: 0, at: 1 }
 

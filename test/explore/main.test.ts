@@ -5,7 +5,7 @@ import { once } from 'node:events'
 import { spawnForTest } from '../support/processes/end-with-test.ts'
 import { compiled } from '../support/compiled.ts'
 import { startExploration } from './walk.ts'
-import { smallest } from './worlds.ts'
+import { smallest } from './models.ts'
 
 const main = compiled('test/explore/main.js')
 

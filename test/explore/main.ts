@@ -6,8 +6,8 @@ import { availableParallelism } from 'node:os'
 import { whenInterrupted } from '../support/commands/interrupted.ts'
 import type { Report } from './search.ts'
 import { startExploration } from './walk.ts'
-import { boundNames, bounded, models } from './worlds.ts'
-import type { Model } from './worlds.ts'
+import { boundNames, bounded, models } from './models.ts'
+import type { Model } from './models.ts'
 import { checkFlag, readFlags } from '../support/commands/flags.ts'
 
 const { values } = readFlags(import.meta.url, {

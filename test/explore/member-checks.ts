@@ -7,7 +7,7 @@ import type { Entry } from '../../src/raft/entry.ts'
 import { termAt } from '../../src/raft/log.ts'
 import type { RaftState } from '../../src/raft/state.ts'
 import type { Disk, Envelope } from './member.ts'
-import { self } from './names.ts'
+import { self } from './symmetry.ts'
 
 /**
  * Checks that the in-memory log equals the disk after all pending writes, and that `durableIndex` is really on disk.

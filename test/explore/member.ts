@@ -11,11 +11,11 @@ import { createRaft } from '../../src/raft/start.ts'
 import { defaultRaftOptions } from '../../src/raft/options.ts'
 import type { RaftState, Role } from '../../src/raft/state.ts'
 import type { RaftOptions } from '../../src/raft/options.ts'
-import { bootstrappedWith } from '../support/raft/founding.ts'
+import { bootstrappedWith } from '../support/raft/bootstrap.ts'
 import { snapshotAt, storedLogOf } from '../support/raft/log-image.ts'
 import type { LogImage } from '../support/raft/log-image.ts'
 import type { UntimedInput } from '../support/raft/world.ts'
-import { allMembers, self } from './names.ts'
+import { allMembers, self } from './symmetry.ts'
 
 export interface Member {
   readonly state: RaftState

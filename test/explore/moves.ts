@@ -3,11 +3,11 @@
 import type { NodeId } from '../../src/base/ids.ts'
 import type { MemberChange } from '../../src/raft/input.ts'
 import { whyNotChange } from '../../src/raft/member-changes.ts'
-import { firstDiskOf } from '../support/raft/founding.ts'
-import type { Ring } from './circle.ts'
+import { firstDiskOf } from '../support/raft/bootstrap.ts'
+import type { Ring } from './ring.ts'
 import type { Budget, Expense } from './ledger.ts'
 import type { Member } from './member.ts'
-import { allMembers, last, next, self } from './names.ts'
+import { allMembers, last, next, self } from './symmetry.ts'
 import type { MemberEvent } from './turn.ts'
 
 export interface RaftBounds extends Budget {

@@ -8,13 +8,13 @@ import type { Entry } from '../../src/raft/entry.ts'
 import type { Input, MemberChange } from '../../src/raft/input.ts'
 import { checkState, checkTransition, summarize } from '../../src/raft/invariants.ts'
 import type { RaftState } from '../../src/raft/state.ts'
-import { bootstrappedWith } from '../support/raft/founding.ts'
+import { bootstrappedWith } from '../support/raft/bootstrap.ts'
 import { snapshotAt } from '../support/raft/log-image.ts'
 import type { UntimedInput } from '../support/raft/world.ts'
 import { checkApplied, checkMemory, checkSent, checkStored } from './member-checks.ts'
 import { drawnTimeoutMs, emptyDisk, imageOf, logOf, options, normalized, started, written } from './member.ts'
 import type { Disk, Member, HeldEnvelope, Envelope, Write } from './member.ts'
-import { allMembers, renamed, self, unchanged } from './names.ts'
+import { allMembers, renamed, self, unchanged } from './symmetry.ts'
 
 /** `step`, or a broken version of it in tests. */
 export type Core = (state: RaftState, input: Input) => readonly Effect[]

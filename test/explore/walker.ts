@@ -3,8 +3,8 @@ import { setImmediate } from 'node:timers/promises'
 import { assert } from '../../src/base/assert.ts'
 import { exploreInSteps } from './search.ts'
 import type { Report } from './search.ts'
-import { spaceOf } from './worlds.ts'
-import type { Model } from './worlds.ts'
+import { spaceOf } from './models.ts'
+import type { Model } from './models.ts'
 
 export interface ExplorationRequest {
   readonly world: Model

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { runExample } from '../examples/play.ts'
+import { runExample } from '../examples/run-example.ts'
 import { startPostgres } from './postgres-server.ts'
 
 t.test('the example guarded-row does what it claims', async (t) => {

@@ -3,7 +3,7 @@
 import t from 'tap'
 import type { Test } from 'tap'
 import { Access } from '../../src/access/access.ts'
-import { createKey } from '../../src/access/keys.ts'
+import { createKey } from '../../src/access/access-keys.ts'
 import { createState, defaultLimits } from '../../src/lockfsm/state/state.ts'
 import type { LockState } from '../../src/lockfsm/state/state.ts'
 import { newestClusterVersion } from '../../src/lockfsm/state/version.ts'

@@ -1,7 +1,7 @@
 // The sequential model of one lock with fencing tokens (S1, S2, S6). The lock can have several holders if all use
 // shared mode, or if it is a semaphore with enough permits. The outcome of a call may be unknown: a grant whose
 // response was lost has an unknown token until a read reveals it.
-import type { LockOptions } from '../../src/lockfsm/state/terms.ts'
+import type { LockOptions } from '../../src/lockfsm/state/lock-options.ts'
 import type { Model, Operation, Verdict } from './checker.ts'
 import { linearize } from './checker.ts'
 

@@ -1,6 +1,6 @@
 // Classifies the work that an entry can leave for the next one. Tests count each kind, to show that their random
 // histories actually produce backlogs.
-import { firstDue } from '../../src/lockfsm/collections/deadlines.ts'
+import { firstDue } from '../../src/lockfsm/collections/deadline-heap.ts'
 import type { LockState } from '../../src/lockfsm/state/state.ts'
 
 const tests = {

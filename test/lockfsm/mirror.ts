@@ -1,7 +1,7 @@
 // A watcher's copy of the holders and waiters, built only from events. It throws on an event that is impossible after
 // the earlier ones, and can be compared with the lock table.
 import { eventOf } from '../../src/lockfsm/rules/events.ts'
-import { holdersIn } from '../../src/lockfsm/rules/sharing.ts'
+import { holdersIn } from '../../src/lockfsm/rules/holders.ts'
 import type { LockEvent } from '../../src/lockfsm/state/event.ts'
 import type { LockState } from '../../src/lockfsm/state/state.ts'
 import type { Notice } from '../../src/node/events/page.ts'

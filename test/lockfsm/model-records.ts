@@ -3,7 +3,7 @@
 
 import type { Mode } from '../../src/base/enums.ts'
 import type { CommandId } from '../../src/lockfsm/state/command.ts'
-import type { LockOptions } from '../../src/lockfsm/state/terms.ts'
+import type { LockOptions } from '../../src/lockfsm/state/lock-options.ts'
 
 /** The part of an outcome that the model predicts. Fields that do not apply are left out. */
 export type ExpectedResult = Readonly<Record<string, unknown>>

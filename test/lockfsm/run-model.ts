@@ -1,7 +1,7 @@
 // The part of the reference model (model.ts) for job runs: one list of all attempts ever made. No test history is long
 // enough for a run to be evicted.
 import type { ForgetRuns } from '../../src/lockfsm/state/command.ts'
-import type { LockOptions } from '../../src/lockfsm/state/terms.ts'
+import type { LockOptions } from '../../src/lockfsm/state/lock-options.ts'
 import type { ModelRequest, ExpectedResult } from './model-records.ts'
 
 interface RunAttempt {

@@ -1,7 +1,7 @@
 // Mutants of the per-entry work limit: unbounded work, forgotten deferred work, and ended records that still count.
 import type { Mutant } from './mutant.ts'
 
-const tests = ['lockfsm/rules/work', 'lockfsm/backlog']
+const tests = ['lockfsm/rules/budget', 'lockfsm/backlog']
 
 function mutant(name: string, breaks: string, file: string, find: string, put: string): Mutant {
   return { name: `backlog: ${name}`, breaks, edits: [{ file: `src/${file}.ts`, find, put }], tests }
@@ -29,11 +29,11 @@ export const backlogMutants: readonly Mutant[] = [
     'closure: record.closure',
     'closure: null',
   ),
-  mutant('a forced close has no lock delay', 'H74', 'lockfsm/rules/ending', 'closure.isForced ||', ''),
+  mutant('a forced close has no lock delay', 'H74', 'lockfsm/rules/end-request', 'closure.isForced ||', ''),
   mutant(
     'a cleanup stays ahead of all other expiries',
     'L1',
-    'lockfsm/state/due',
+    'lockfsm/state/deadlines',
     'session.cleanupAt ?? sessionEnd(session)',
     'earlier(session.cleanupAt, sessionEnd(session))',
   ),
@@ -88,11 +88,11 @@ export const backlogMutants: readonly Mutant[] = [
     'markBroken(state, broken);',
     ';',
   ),
-  mutant('a break also ends later grants', 'S5', 'lockfsm/state/due', ' && token < broken.below', ''),
+  mutant('a break also ends later grants', 'S5', 'lockfsm/state/deadlines', ' && token < broken.below', ''),
   mutant(
     'the work limit also applies to older cluster versions',
     'H39',
-    'lockfsm/rules/work',
+    'lockfsm/rules/budget',
     'version >= since.boundedWork',
     'true',
   ),

@@ -5,31 +5,31 @@ export const capacityMutants: readonly Mutant[] = [
   {
     name: 'the member with the most memory sets the limit',
     breaks: 'the memory limit',
-    tests: ['lockfsm/rules/capacity'],
-    edits: [{ file: 'src/lockfsm/rules/capacity.ts', find: 'Math.min(...announced)', put: 'Math.max(...announced)' }],
+    tests: ['lockfsm/rules/memory-limit'],
+    edits: [{ file: 'src/lockfsm/rules/memory-limit.ts', find: 'Math.min(...announced)', put: 'Math.max(...announced)' }],
   },
   {
     name: 'loaded sessions do not count towards the memory limit',
     breaks: 'H25',
-    tests: ['lockfsm/rules/capacity'],
+    tests: ['lockfsm/rules/memory-limit'],
     edits: [{ file: 'src/lockfsm/checkpoint/load.ts', find: 'state.livingBytes += bytesOf(session)', put: '' }],
   },
   {
     name: 'a loaded table has no memory limit',
     breaks: 'H25',
-    tests: ['lockfsm/rules/capacity'],
+    tests: ['lockfsm/rules/memory-limit'],
     edits: [{ file: 'src/lockfsm/checkpoint/load.ts', find: 'state.memoryLimit = leastMemory(state)', put: '' }],
   },
   {
     name: 'a departed machine still sets the memory limit',
     breaks: 'the memory limit',
-    tests: ['lockfsm/rules/capacity'],
+    tests: ['lockfsm/rules/memory-limit'],
     edits: [{ file: 'src/lockfsm/rules/admission.ts', find: 'commandId.number === 0', put: 'false' }],
   },
   {
     name: 'cluster time stops in a table at its memory limit',
     breaks: 'the memory limit',
-    tests: ['lockfsm/rules/capacity'],
+    tests: ['lockfsm/rules/memory-limit'],
     edits: [{ file: 'src/lockfsm/rules/expiry.ts', find: '?? nextRelief(state)', put: '?? null' }],
   },
   {
@@ -37,13 +37,13 @@ export const capacityMutants: readonly Mutant[] = [
     breaks: 'L3',
     tests: ['sim/histories/disk-space'],
     edits: [
-      { file: 'src/node/commands/capacities.ts', find: ' && lock.epochs.get(member)?.shortage === null', put: '' },
+      { file: 'src/node/commands/capacity-reporter.ts', find: ' && lock.epochs.get(member)?.shortage === null', put: '' },
     ],
   },
   {
     name: 'a leader low on resources transfers to a member whose disk hangs',
     breaks: 'L3',
     tests: ['sim/histories/disk-space'],
-    edits: [{ file: 'src/node/commands/capacities.ts', find: ' && voterMatchIndex >= commitIndex', put: '' }],
+    edits: [{ file: 'src/node/commands/capacity-reporter.ts', find: ' && voterMatchIndex >= commitIndex', put: '' }],
   },
 ]

@@ -12,7 +12,7 @@ export const commandMutants: readonly Mutant[] = [
         put: '',
       },
     ],
-    tests: ['sim/histories/sending', 'sim/histories/requests'],
+    tests: ['sim/histories/forwarding', 'sim/histories/requests'],
   },
   {
     name: 'the rejection of one copy of a command counts for all copies',
@@ -106,7 +106,7 @@ export const commandMutants: readonly Mutant[] = [
   {
     name: 'an ignored withdrawal is not retried',
     breaks: 'H13',
-    edits: [{ file: 'src/node/commands/withdrawals.ts', find: 'this.#pending.push(...attempts);', put: ';' }],
+    edits: [{ file: 'src/node/commands/withdrawal-batcher.ts', find: 'this.#pending.push(...attempts);', put: ';' }],
   },
   {
     name: 'the attempts of an unreachable node are kept',

@@ -40,22 +40,22 @@ export const diskMutants: readonly Mutant[] = [
     breaks: 'H28, B90',
     edits: [
       {
-        file: 'src/node/membership/founding.ts',
+        file: 'src/node/membership/bootstrap.ts',
         find: "currentDisk === diskId ? null : 'stranger'",
         put: "currentDisk !== undefined ? null : 'stranger'",
       },
       {
-        file: 'src/raft/members.ts',
+        file: 'src/raft/voter-disks.ts',
         find: 'return voter !== null && voter.disk === currentDisk(state, member) && voter.since >= currentDiskSince(state, member);',
         put: 'return voter !== null;',
       },
       {
-        file: 'src/raft/members.ts',
+        file: 'src/raft/voter-disks.ts',
         find: 'return voterSince !== null && isCurrent && voterSince >= currentDiskSince(state, self);',
         put: 'return voterSince !== null;',
       },
       {
-        file: 'src/raft/replacement.ts',
+        file: 'src/raft/disk-replacement.ts',
         find: 'if (state.storingVoterSince !== null || currentDisk(state, state.self) !== state.diskId || isVoter(state))',
         put: 'if (state.storingVoterSince !== null || state.commitIndex === 0 || isVoter(state))',
       },
@@ -68,7 +68,7 @@ export const diskMutants: readonly Mutant[] = [
     breaks: 'H28',
     edits: [
       {
-        file: 'src/raft/replacement.ts',
+        file: 'src/raft/disk-replacement.ts',
         find: 'if (since > state.commitIndex || since > state.durability.durableIndex)\n        return;',
         put: '',
       },
@@ -80,7 +80,7 @@ export const diskMutants: readonly Mutant[] = [
     breaks: 'H28, B21',
     edits: [
       {
-        file: 'src/raft/members.ts',
+        file: 'src/raft/voter-disks.ts',
         find: 'return voter !== null && voter.disk === currentDisk(state, member) && voter.since >= currentDiskSince(state, member);',
         put: 'return voter !== null;',
       },
@@ -92,12 +92,12 @@ export const diskMutants: readonly Mutant[] = [
     breaks: 'H28',
     edits: [
       {
-        file: 'src/raft/members.ts',
+        file: 'src/raft/voter-disks.ts',
         find: '&& voter.since >= currentDiskSince(state, member);',
         put: ';',
       },
       {
-        file: 'src/raft/members.ts',
+        file: 'src/raft/voter-disks.ts',
         find: '&& voterSince >= currentDiskSince(state, self);',
         put: ';',
       },
@@ -109,7 +109,7 @@ export const diskMutants: readonly Mutant[] = [
     breaks: 'B94',
     edits: [
       {
-        file: 'src/raft/replacement.ts',
+        file: 'src/raft/disk-replacement.ts',
         find: "isChanging(state) ? 'underWay' : null",
         put: 'null',
       },
@@ -121,7 +121,7 @@ export const diskMutants: readonly Mutant[] = [
     breaks: 'B93',
     edits: [
       {
-        file: 'src/raft/replacement.ts',
+        file: 'src/raft/disk-replacement.ts',
         find: "if (!hasCommittedInTerm(state, role))\n        return 'takingOver';",
         put: '',
       },

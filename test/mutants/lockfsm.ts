@@ -164,7 +164,7 @@ export const lockMutants: readonly Mutant[] = [
     name: 'the process epoch does not depend on the disk',
     breaks: 'H24',
     edits: [
-      { file: 'src/lockfsm/rules/epochs.ts', find: 'rangeOf(state, node) * epochsPerDisk + stored', put: 'stored' },
+      { file: 'src/lockfsm/rules/admission.ts', find: 'rangeOf(state, node) * epochsPerDisk + stored', put: 'stored' },
     ],
     faults: 'disk',
   },
@@ -194,7 +194,7 @@ export const lockMutants: readonly Mutant[] = [
     name: 'tombstones expire after 10 to 20 s',
     breaks: 'S4',
     edits: [
-      { file: 'src/lockfsm/memory/remembered.ts', find: 'const bucketsKept = 7;', put: 'const bucketsKept = 2;' },
+      { file: 'src/lockfsm/dedup/tombstones.ts', find: 'const bucketsKept = 7;', put: 'const bucketsKept = 2;' },
     ],
   },
   {
@@ -229,7 +229,7 @@ export const lockMutants: readonly Mutant[] = [
     breaks: 'B116, S1',
     edits: [
       {
-        file: 'src/lockfsm/rules/sharing.ts',
+        file: 'src/lockfsm/rules/holders.ts',
         find: 'return grant?.token === token ? grant : null;',
         put: 'return lock.holder ?? grant;',
       },

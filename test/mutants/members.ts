@@ -62,7 +62,7 @@ export const memberMutants: readonly Mutant[] = [
     put: 'true ?',
   }),
   mutant('a membership change survives the truncation of its entry', 'B94', {
-    file: 'src/raft/following.ts',
+    file: 'src/raft/follower.ts',
     find: 'replaced || log.changes',
     put: 'log.changes',
   }),
@@ -95,7 +95,7 @@ export const memberMutants: readonly Mutant[] = [
   mutant(
     'a learner is promoted however far behind it is',
     'B96',
-    { file: 'src/node/membership/promotions.ts', find: 'progress.voterMatchIndex >= round.target', put: 'true' },
+    { file: 'src/node/membership/reconfiguration.ts', find: 'progress.voterMatchIndex >= round.target', put: 'true' },
     { unseen: 'it only slows commits down' },
   ),
   mutant('a member announces its new address before the move is committed', 'H71', {

@@ -7,17 +7,17 @@ export const nodeMutants: readonly Mutant[] = [
     breaks: 'H27',
     edits: [
       {
-        file: 'src/node/membership/founding.ts',
+        file: 'src/node/membership/bootstrap.ts',
         find: 'others.every((member) => this.#heard.has(member))',
         put: 'others.filter((member) => this.#heard.has(member)).length * 2 >= others.length',
       },
       {
-        file: 'src/node/membership/founding.ts',
+        file: 'src/node/membership/bootstrap.ts',
         find: 'stored.every(Boolean)',
         put: 'stored.filter(Boolean).length * 2 >= stored.length',
       },
     ],
-    tests: ['node/membership/founding', 'sim/histories/founding'],
+    tests: ['node/membership/bootstrap', 'sim/histories/bootstrap'],
   },
   {
     name: 'a write is reported as done when it begins',
@@ -68,7 +68,7 @@ export const nodeMutants: readonly Mutant[] = [
     breaks: 'H34',
     edits: [
       {
-        file: 'src/node/links/dialled-link.ts',
+        file: 'src/node/links/outbound-link.ts',
         find: "if (closed.why === 'refused' && wasThere)",
         put: 'if (true)',
       },
@@ -168,7 +168,7 @@ export const nodeMutants: readonly Mutant[] = [
         put: 'else\n                meet();\n        })();',
       },
     ],
-    tests: ['node/starting', 'node/membership/founding'],
+    tests: ['node/startup', 'node/membership/bootstrap'],
   },
   {
     name: 'a call gets no_leader although its command was sent',
@@ -222,7 +222,7 @@ export const nodeMutants: readonly Mutant[] = [
     breaks: 'B117, S7',
     edits: [
       {
-        file: 'src/node/checkpoints/loading-state.ts',
+        file: 'src/node/checkpoints/state-loader.ts',
         find: 'if (digest !== checkpoint.digest)',
         put: 'if (false)',
       },
@@ -234,7 +234,7 @@ export const nodeMutants: readonly Mutant[] = [
     breaks: 'L3',
     edits: [
       {
-        file: 'src/node/links/link-watch.ts',
+        file: 'src/node/links/link-monitor.ts',
         find: 'const silentTicksMax = 5;',
         put: 'const silentTicksMax = Infinity;',
       },
@@ -271,7 +271,7 @@ export const nodeMutants: readonly Mutant[] = [
     breaks: 'H32',
     edits: [
       {
-        file: 'src/node/membership/founding.ts',
+        file: 'src/node/membership/bootstrap.ts',
         find: 'before === null ? founding : further(before, founding)',
         put: 'founding',
       },
@@ -282,7 +282,7 @@ export const nodeMutants: readonly Mutant[] = [
     breaks: 'H32',
     edits: [
       {
-        file: 'src/node/membership/founding.ts',
+        file: 'src/node/membership/bootstrap.ts',
         find: 'heard.view = further(heard.view, update);',
         put: 'heard.view = { ...heard.view, ...update };',
       },
@@ -292,7 +292,7 @@ export const nodeMutants: readonly Mutant[] = [
     name: 'bootstrap progress made during a handshake is never sent',
     breaks: 'H32',
     edits: [{ file: 'src/node/node.ts', find: 'this.peers.send(peer, membership.foundingUpdate());', put: '' }],
-    tests: ['sim/histories/founding'],
+    tests: ['sim/histories/bootstrap'],
   },
   {
     name: 'entries that are being trimmed count towards the retained log',

@@ -1,20 +1,20 @@
 // Mutants of the ownership checks on locks and sessions.
 import type { Mutant } from './mutant.ts'
 
-const common = { breaks: 'only the owner may release', tests: ['lockfsm/rules/owners'] }
+const common = { breaks: 'only the owner may release', tests: ['lockfsm/rules/ownership'] }
 
 export const ownerMutants: readonly Mutant[] = [
   {
     name: 'any identity that knows a request ID can retry or cancel the request',
     ...common,
-    edits: [{ file: 'src/lockfsm/rules/owners.ts', find: 'return ownerOfNamed(state, command)', put: 'return null' }],
+    edits: [{ file: 'src/lockfsm/rules/ownership.ts', find: 'return ownerOfNamed(state, command)', put: 'return null' }],
   },
   {
     name: 'any identity can close a session',
     ...common,
     edits: [
       {
-        file: 'src/lockfsm/rules/owners.ts',
+        file: 'src/lockfsm/rules/ownership.ts',
         find: 'ownerOfClosed(state, state.sessions.get(command.session), actor)',
         put: 'null',
       },

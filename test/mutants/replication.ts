@@ -21,7 +21,7 @@ export const replicationMutants: readonly Mutant[] = [
     breaks: 'B20',
     edits: [
       {
-        file: 'src/raft/following.ts',
+        file: 'src/raft/follower.ts',
         find: 'Math.min(follower.leaderCommit, follower.verifiedIndex)',
         put: 'Math.min(follower.leaderCommit, state.log.lastIndex)',
       },
@@ -33,7 +33,7 @@ export const replicationMutants: readonly Mutant[] = [
     breaks: 'B25, B26',
     edits: [
       {
-        file: 'src/raft/following.ts',
+        file: 'src/raft/follower.ts',
         find: 'entries.findIndex(({ index, term }) => !holds(state, index, term))',
         put: 'entries.findIndex(({ index }) => index > log.start.index)',
       },
@@ -69,7 +69,7 @@ export const replicationMutants: readonly Mutant[] = [
     breaks: 'S3, B11, C11',
     edits: [
       {
-        file: 'src/raft/following.ts',
+        file: 'src/raft/follower.ts',
         find: 'return asIndex(Math.min(follower.verifiedIndex, state.durability.durableIndex));',
         put: 'return follower.verifiedIndex;',
       },
@@ -141,7 +141,7 @@ export const replicationMutants: readonly Mutant[] = [
   {
     name: 'heartbeat responses wait for pending disk writes',
     breaks: 'H35, B62',
-    edits: [{ file: 'src/raft/following.ts', find: 'if (isNewRound || isRepeated ||', put: 'if (isRepeated ||' }],
+    edits: [{ file: 'src/raft/follower.ts', find: 'if (isNewRound || isRepeated ||', put: 'if (isRepeated ||' }],
   },
   {
     name: 'a delayed response counts as contact at its arrival time',

@@ -1,12 +1,12 @@
 // Mutants of lock and session revocation. Most of them let two holders overlap.
 import type { Mutant } from './mutant.ts'
 
-const revoking = 'src/lockfsm/rules/revoking.ts'
-const inTable = { tests: ['lockfsm/rules/revoking'] }
+const revoking = 'src/lockfsm/rules/revoke.ts'
+const inTable = { tests: ['lockfsm/rules/revoke'] }
 const unseen = 'simulated clients do not use this part of the client library'
 const inClient = { tests: ['testing/revoking'], unseen }
-const inRenewer = { tests: ['client/renewal/taken-leases'], unseen }
-const withLostAnswers = { tests: ['client/locks/lost-answers'], unseen }
+const inRenewer = { tests: ['client/renewal/state-machine-revocation'], unseen }
+const withLostAnswers = { tests: ['client/locks/lost-responses'], unseen }
 
 export const revokingMutants: readonly Mutant[] = [
   {
@@ -71,7 +71,7 @@ export const revokingMutants: readonly Mutant[] = [
     name: 'the client closes the session of a revoked lock at its deadline, and so skips the lock delay',
     breaks: 'a time guarantee',
     ...inClient,
-    edits: [{ file: 'src/client/locks/own-session.ts', find: "loss.details.endedBy === 'revoked'", put: 'false' }],
+    edits: [{ file: 'src/client/locks/session.ts', find: "loss.details.endedBy === 'revoked'", put: 'false' }],
   },
   {
     name: 'work that was stopped by a revocation counts as a success',
@@ -83,7 +83,7 @@ export const revokingMutants: readonly Mutant[] = [
     name: 'a revoked leader hands over although only the end of its process stops its work',
     breaks: 'S5',
     ...inClient,
-    edits: [{ file: 'src/client/locks/campaign.ts', find: "onLost === 'abort'", put: 'true' }],
+    edits: [{ file: 'src/client/locks/election.ts', find: "onLost === 'abort'", put: 'true' }],
   },
   {
     name: 'the renewer does not know the locks of a session whose loss ends the process',
@@ -96,7 +96,7 @@ export const revokingMutants: readonly Mutant[] = [
     name: 'a late response revives a session that has lost a lock',
     breaks: 'H73',
     ...inRenewer,
-    edits: [{ file: 'src/client/renewal/renewal-results.ts', find: 'facts.lost > 0', put: 'false' }],
+    edits: [{ file: 'src/client/renewal/state-machine.ts', find: 'facts.lost > 0', put: 'false' }],
   },
   {
     name: 'the client uses a grant that a renewal has already listed as taken',

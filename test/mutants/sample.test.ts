@@ -4,13 +4,13 @@ import t from 'tap'
 import { appendFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { build, root } from '../support/compiled.ts'
-import { temporaryDirectory } from '../storage/temporary-folder.ts'
-import { mutants, sample } from './catalogue.ts'
+import { temporaryDirectory } from '../storage/temporary-directory.ts'
+import { mutants, sample } from './catalog.ts'
 import type { Mutant } from './mutant.ts'
 import { row, summary, survived } from './table.ts'
 import { tryMutant } from './trial.ts'
-import { ResultStore } from './verdicts.ts'
-import { BuildCopy } from './workshop.ts'
+import { ResultStore } from './result-store.ts'
+import { BuildCopy } from './build-copy.ts'
 
 const [first] = sample
 if (first === undefined) throw new Error('there is a sample')

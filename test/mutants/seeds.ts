@@ -3,7 +3,7 @@
 import { join } from 'node:path'
 import { argv } from 'node:process'
 import { fileURLToPath } from 'node:url'
-import { runCallsSeed } from '../sim/calls/play.ts'
+import { runCallsSeed } from '../sim/calls/run.ts'
 import { SharedServers } from '../sim/calls/servers.ts'
 import { runSeed } from '../sim/runner/run.ts'
 import { profileNamed } from '../sim/scenario/scenario.ts'

@@ -69,7 +69,7 @@ export const storageMutants: readonly Mutant[] = [
   {
     name: "LevelDB's recovery report is ignored",
     breaks: 'B119',
-    edits: [{ file: 'src/storage/recovery-report.ts', find: 'if (line !== undefined)', put: 'if (false)' }],
+    edits: [{ file: 'src/storage/level-recovery.ts', find: 'if (line !== undefined)', put: 'if (false)' }],
     unseen,
   },
   {
@@ -103,7 +103,7 @@ export const storageMutants: readonly Mutant[] = [
     breaks: 'B117, H30',
     edits: [
       {
-        file: 'src/storage/identity.ts',
+        file: 'src/storage/startup-checks.ts',
         find: 'if (checkpoint.chain === chain)',
         put: 'if (checkpoint.chain !== null)',
       },
@@ -113,7 +113,7 @@ export const storageMutants: readonly Mutant[] = [
   {
     name: 'a snapshot install is finished although the log has lost its term',
     breaks: 'H30',
-    edits: [{ file: 'src/storage/identity.ts', find: 'if (term <= currentTerm)', put: 'if (true)' }],
+    edits: [{ file: 'src/storage/startup-checks.ts', find: 'if (term <= currentTerm)', put: 'if (true)' }],
     tests: ['storage/state-against-log'],
     faults: 'disk',
   },

@@ -20,7 +20,7 @@ export const timeMutants: readonly Mutant[] = [
     breaks: 'H4, S5',
     edits: [
       {
-        file: 'src/raft/following.ts',
+        file: 'src/raft/follower.ts',
         find: 'role.leaderHeardAt = state.now;',
         put: `state.heardTime = Math.max(state.heardTime ?? 0, state.log.lastTime) + state.now - role.leaderHeardAt;
         role.leaderHeardAt = state.now;`,
@@ -38,11 +38,11 @@ export const timeMutants: readonly Mutant[] = [
     breaks: 'H2, S5',
     edits: [
       {
-        file: 'src/node/turns.ts',
+        file: 'src/node/turn-scheduler.ts',
         find: 'const wokenAt = this.#host.now();',
         put: 'const wokenAt = (this.wokenAt = this.#host.now());',
       },
-      { file: 'src/node/turns.ts', find: 'const now = this.#host.now();', put: 'const now = this.wokenAt;' },
+      { file: 'src/node/turn-scheduler.ts', find: 'const now = this.#host.now();', put: 'const now = this.wokenAt;' },
     ],
     tests: ['sim/histories/time'],
   },
@@ -50,7 +50,7 @@ export const timeMutants: readonly Mutant[] = [
     name: 'after a stall, timers run before the sockets are read',
     breaks: 'H5, DESIGN 7',
     edits: [
-      { file: 'src/node/turns.ts', find: 'this.#host.now() - wokenAt < stallMs', put: 'this.#host.now() >= wokenAt' },
+      { file: 'src/node/turn-scheduler.ts', find: 'this.#host.now() - wokenAt < stallMs', put: 'this.#host.now() >= wokenAt' },
     ],
     tests: ['sim/histories/time', 'sim/histories/elections'],
   },
@@ -100,7 +100,7 @@ export const timeMutants: readonly Mutant[] = [
     breaks: 'expiry off by one',
     edits: [
       {
-        file: 'src/lockfsm/collections/deadlines.ts',
+        file: 'src/lockfsm/collections/deadline-heap.ts',
         find: 'earliest > time ? null : item',
         put: 'earliest >= time ? null : item',
       },
@@ -111,7 +111,7 @@ export const timeMutants: readonly Mutant[] = [
     breaks: 'expiry off by one',
     edits: [
       {
-        file: 'src/lockfsm/state/due.ts',
+        file: 'src/lockfsm/state/deadlines.ts',
         find: 'return sessionEnd(session) <= time;',
         put: 'return sessionEnd(session) <= time + 1;',
       },
@@ -122,7 +122,7 @@ export const timeMutants: readonly Mutant[] = [
     breaks: 'H3, S5',
     edits: [
       {
-        file: 'src/lockfsm/rules/answers.ts',
+        file: 'src/lockfsm/rules/results.ts',
         find: 'Math.floor(((deadline - carriedAt) * 399) / 400) - 1',
         put: 'deadline - carriedAt',
       },
@@ -166,7 +166,7 @@ export const timeMutants: readonly Mutant[] = [
     breaks: 'H1, S5',
     edits: [
       {
-        file: 'src/node/commands/renewals.ts',
+        file: 'src/node/commands/renewal-batcher.ts',
         find: 'this.#gathered.add(gathered);',
         put: `const [only] = gathered.renewals;
         const twin = gathered.renewals.length === 1
@@ -179,13 +179,13 @@ export const timeMutants: readonly Mutant[] = [
         }`,
       },
       {
-        file: 'src/node/commands/renewals.ts',
+        file: 'src/node/commands/renewal-batcher.ts',
         find: 'settled: (result) => distribute(group, result),\n        });',
         put: `settled: (result) => { this.underWay = undefined; distribute(group, result); },
         });
         this.underWay = group;`,
       },
     ],
-    tests: ['node/commands/renewals', 'sim/histories/requests', 'sim/histories/sending', 'sim/histories/time'],
+    tests: ['node/commands/renewal-batcher', 'sim/histories/requests', 'sim/histories/forwarding', 'sim/histories/time'],
   },
 ]

@@ -5,8 +5,8 @@ import { searchSeeds } from './seeds.ts'
 import type { SeedSearchResult, SeedRange } from './seeds.ts'
 import { runTest, testsFor } from './unit-tests.ts'
 import type { TestResult } from './unit-tests.ts'
-import type { Caught, SimulatorResult, SavedSimulatorResult, SavedTestResult, ResultStore } from './verdicts.ts'
-import type { BuildCopy } from './workshop.ts'
+import type { Caught, SimulatorResult, SavedSimulatorResult, SavedTestResult, ResultStore } from './result-store.ts'
+import type { BuildCopy } from './build-copy.ts'
 
 const firstSilenceMs = 120_000
 const slowerThanOriginal = 10

@@ -20,7 +20,7 @@ import {
   tickAfter,
 } from '../support/raft/core.ts'
 import type { Core } from '../support/raft/core.ts'
-import { bootstrappedWith } from '../support/raft/founding.ts'
+import { bootstrappedWith } from '../support/raft/bootstrap.ts'
 
 function change(core: Core, kind: MemberChange['kind'], member: string, disk = `${member}.1`): string[] {
   const asked = { kind, member: asNodeId(member), diskId: asDiskId(disk), address: 'new:1' }

@@ -5,10 +5,10 @@ import t from 'tap'
 import { openLevelLogStore } from '../../src/storage/level-log-store.ts'
 import { openLevelStateStore } from '../../src/storage/level-state-store.ts'
 import { MemoryDisk } from '../../src/testing/memory-disk.ts'
-import { copyOf, newest } from './damaging.ts'
-import { type CrashPoint, history, imageOf, type Images, newProcessState, type OpenDisk, recover } from './short-history.ts'
+import { copyOf, newest } from './corrupt-files.ts'
+import { type CrashPoint, history, imageOf, type Images, newProcessState, type OpenDisk, recover } from './write-history.ts'
 import { someRules } from './state-builders.ts'
-import { temporaryDirectory } from './temporary-folder.ts'
+import { temporaryDirectory } from './temporary-directory.ts'
 
 /** A memory disk that can hold its writes, so that they never complete. */
 class HeldDisk {

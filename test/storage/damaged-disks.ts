@@ -7,8 +7,8 @@ import { asIndex } from '../../src/base/ids.ts'
 import { openLevelLogStore } from '../../src/storage/level-log-store.ts'
 import { openLevelStateStore } from '../../src/storage/level-state-store.ts'
 import { someEntries, someEntry, someHardState, someMeta, somePeer, someReplacement, write } from './builders.ts'
-import { copyOf, fillLog } from './damaging.ts'
-import type { Probe, ProbeResult } from './probing.ts'
+import { copyOf, fillLog } from './corrupt-files.ts'
+import type { Probe, ProbeResult } from './probe-process.ts'
 import { checkpointOf, commit, installAll, someRules } from './state-builders.ts'
 
 export interface KnownDisk {

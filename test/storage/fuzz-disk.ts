@@ -7,8 +7,8 @@ import { join } from 'node:path'
 import { whenInterrupted } from '../support/commands/interrupted.ts'
 import { checkFlag, readFlags } from '../support/commands/flags.ts'
 import { type KnownDisk, outcomeOf, smallLogs, smallStates } from './damaged-disks.ts'
-import { copyOf, flip } from './damaging.ts'
-import { Probe } from './probing.ts'
+import { copyOf, flip } from './corrupt-files.ts'
+import { Probe } from './probe-process.ts'
 
 interface Damage {
   readonly name: string

@@ -4,9 +4,9 @@ import { readdirSync, rmSync, statSync, truncateSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { type KnownDisk, largeLog, largeState, outcomeOf, smallLogs, smallStates } from './damaged-disks.ts'
-import { copyOf, flip, overwrite } from './damaging.ts'
-import { Probe } from './probing.ts'
-import { temporaryDirectory } from './temporary-folder.ts'
+import { copyOf, flip, overwrite } from './corrupt-files.ts'
+import { Probe } from './probe-process.ts'
+import { temporaryDirectory } from './temporary-directory.ts'
 
 type Corruption = readonly [what: string, damage: (copy: string) => void]
 

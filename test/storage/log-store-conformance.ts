@@ -3,7 +3,7 @@
 import type { Test } from 'tap'
 import type { NewDisk } from './builders.ts'
 import { testOrderOfCalls, testReading, testRefusals } from './log-store-calls.ts'
-import { testBesideEntries, testInstalls, testStartsAgainstModel, testTrims } from './log-store-starts.ts'
+import { testBesideEntries, testInstalls, testStartsAgainstModel, testTrims } from './log-store-compaction.ts'
 import { testVersions } from './log-store-versions.ts'
 import { testAgainstModel, testExtremes, testReopening, testTruncation } from './log-store-contents.ts'
 

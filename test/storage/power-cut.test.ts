@@ -6,8 +6,8 @@ import { asIndex } from '../../src/base/ids.ts'
 import { openLevelLogStore } from '../../src/storage/level-log-store.ts'
 import { DamagedError } from '../../src/storage/log-store.ts'
 import { someEntry, someHardState, someMeta, write } from './builders.ts'
-import { copyOf, fillLog, flip, newest, overwrite } from './damaging.ts'
-import { temporaryDirectory } from './temporary-folder.ts'
+import { copyOf, fillLog, flip, newest, overwrite } from './corrupt-files.ts'
+import { temporaryDirectory } from './temporary-directory.ts'
 
 /** Where the last record of one of LevelDB's logs begins, if that has only one block. */
 function lastRecordIn(log: Buffer): number {

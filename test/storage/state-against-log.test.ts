@@ -1,7 +1,7 @@
 // Tests the startup check that the log and the state database are consistent (DESIGN 6).
 import t from 'tap'
 import { asClusterTime, asIndex, asTerm } from '../../src/base/ids.ts'
-import { checkChain, checkStateAgainstLog } from '../../src/storage/identity.ts'
+import { checkChain, checkStateAgainstLog } from '../../src/storage/startup-checks.ts'
 import { DamagedError, type InstallMarker, type StoredLog } from '../../src/storage/log-store.ts'
 import { type Checkpoint, DamagedStateError, type StoredState } from '../../src/storage/state-store.ts'
 import { someHardState, someMeta, someTip } from './builders.ts'

@@ -3,21 +3,13 @@ import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { asClusterTime, asIndex, asNodeId, asTerm, firstClusterVersion } from '../../src/base/ids.ts'
 import type { Entry } from '../../src/raft/entry.ts'
-import { entryKey, hardStateKey, metaKey, peersKey } from '../../src/storage/log-keys.ts'
-import { createDatabase, openDatabase } from '../../src/storage/level-folder.ts'
-import {
-  chainOf,
-  chainStart,
-  crcOf,
-  encodeEntry,
-  encodeHardState,
-  type StoredHardState,
-} from '../../src/storage/log-record.ts'
-import { encodeMeta, encodePeers, type StoredMeta } from '../../src/storage/meta-record.ts'
+import { chainOf, chainStart, crcOf, encodeEntry, encodeHardState, entryKey, hardStateKey, metaKey, peersKey, type StoredHardState } from '../../src/storage/log-record.ts'
+import { createDatabase, openDatabase } from '../../src/storage/level-directory.ts'
+import { encodeMeta, encodePeers, type StoredMeta } from '../../src/storage/singleton-records.ts'
 import { readEntries } from '../../src/storage/read-log.ts'
 import { toStoredLog, type VerifiedLog, verifyLog } from '../../src/storage/verify-log.ts'
 import { comparable, someEntries, someEntry, someMeta, somePeer, someTip } from './builders.ts'
-import { temporaryDirectory } from './temporary-folder.ts'
+import { temporaryDirectory } from './temporary-directory.ts'
 
 interface Contents {
   readonly entries?: readonly Entry[]

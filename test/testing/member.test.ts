@@ -3,10 +3,10 @@ import { once } from 'node:events'
 import { connect } from 'node:net'
 import { asNodeId } from '../../src/base/ids.ts'
 import { defaultRaftOptions } from '../../src/raft/options.ts'
-import { systemRandom } from '../../src/testing/chance.ts'
+import { systemRandom } from '../../src/testing/random.ts'
 import { MemoryNetwork } from '../../src/testing/memory-network.ts'
 import { Member } from '../../src/testing/member.ts'
-import { RealTime } from '../../src/testing/real-time.ts'
+import { RealTime } from '../../src/testing/time.ts'
 
 t.test('if a node cannot open its server, the error reaches the test process, not only the client', async (t) => {
   const id = asNodeId('n1')

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { readCredentials } from '../../src/tls/certificates.ts'
 import type { Credentials } from '../../src/tls/certificates.ts'
-import type { CertificateWithKey } from '../../src/tls/issue.ts'
+import type { CertificateWithKey } from '../../src/tls/generate-certificates.ts'
 import { authority, certificate, days } from '../support/tls/test-certificates.ts'
 
 const files = { certificate: 'own.pem', key: 'own.key', authorities: 'ca.pem' }

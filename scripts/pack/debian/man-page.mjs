@@ -1,5 +1,5 @@
 // Generates the man page holdfast(1) from the command and setting definitions, so that it matches `--help`.
-import { exitCodes } from '../../../build/src/cli/exit-codes.js'
+import { exitCodes } from '../../../build/src/cli/common/exit-codes.js'
 import { createProgram } from '../../../build/src/cli/program.js'
 import { options } from '../../../build/src/server/flags.js'
 import { exitCodes as nodeExitCodes } from '../../../build/src/server/exit-codes.js'

@@ -2,8 +2,7 @@
 // those with an unknown outcome, so a delayed update cannot overwrite a newer one (H59).
 import { elapsedMs } from '../shared/clock.ts'
 import type { Time } from '../shared/clock.ts'
-import { aborted } from '../shared/endings.ts'
-import { HoldfastError, isHoldfastError } from '../shared/errors.ts'
+import { aborted, HoldfastError, isHoldfastError } from '../shared/errors.ts'
 import { checkMetadata } from '../shared/options.ts'
 import { listenTo } from '../shared/stop-signal.ts'
 import type { CallOptions } from '../shared/types.ts'

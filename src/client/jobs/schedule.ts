@@ -4,15 +4,16 @@
 // by. The wall clock only decides when a process sends its request, so a late process still names the same run. A run
 // is retried only until the next is due. Outages and slow work therefore cause no backlog, and no process requests a
 // run so old that the cluster has dropped its record.
-import { isPermanent } from '../locks/campaign.ts'
-import type { ClientContext } from '../locks/client-context.ts'
-import { isHoldfastError } from '../shared/errors.ts'
-import { pause } from '../shared/pause.ts'
-import { listenTo } from '../shared/stop-signal.ts'
-import { runOnce } from './once.ts'
+import type { HeldLock } from '../locks/lock.ts'
+import { acquireLock } from '../locks/session.ts'
+import { runUnderLock } from '../locks/with-lock.ts'
+import { isHoldfastError, lockLost } from '../shared/errors.ts'
+import type { OnceOptions, OnceResult, RunWork, Schedule, ScheduledWork, ScheduleOptions, When } from '../shared/job-types.ts'
+import { isPermanent } from '../locks/election.ts'
+import type { ClientContext } from '../locks/context.ts'
+import { listenTo, pause } from '../shared/stop-signal.ts'
 import { lastDue, runNameOf, timetableOf } from './timetable.ts'
 import type { Timetable } from './timetable.ts'
-import type { RunWork, Schedule, ScheduledWork, ScheduleOptions, When } from '../shared/job-types.ts'
 
 export interface ScheduleRequest {
   readonly name: string
@@ -149,4 +150,34 @@ export class RunningSchedule implements Schedule {
 function warn(job: string, error: unknown): void {
   const why = error instanceof Error ? (error.stack ?? error.message) : String(error)
   process.emitWarning(`the scheduled job ${job} failed: ${why}`, 'HoldfastWarning')
+}
+
+
+export interface RunRequest<Result> {
+  readonly name: string
+  readonly run: string
+  readonly work: RunWork<Result>
+  readonly options: OnceOptions
+}
+
+/** Executes one run of a job, or waits as a standby until another client has. `waitSignal` aborts only the wait. */
+export async function runOnce<Result>(
+  context: ClientContext,
+  { name, run, work, options }: RunRequest<Result>,
+  waitSignal = options.signal,
+): Promise<OnceResult<Result>> {
+  const { waitMs = Infinity } = options
+  let lock: HeldLock
+  // Catch `already_done` only from the wait. If the work throws it, it concerns another job and must propagate.
+  try {
+    lock = await acquireLock(context, name, { ...options, once: run, waitMs, signal: waitSignal })
+  } catch (error) {
+    if (!isHoldfastError(error) || error.code !== 'already_done' || error.details.run === undefined) throw error
+    return { ran: false, run: error.details.run }
+  }
+  const held = lock.run ?? { name: run, attempt: 1 }
+  const result = await runUnderLock(context, lock, { name, options, work: (given) => work({ run: held, ...given }) })
+  if (lock.outcome === 'failed')
+    throw lockLost({ what: `lock ${name}`, why: 'its work released it as failed', lock: name, token: lock.token })
+  return { ran: true, result }
 }

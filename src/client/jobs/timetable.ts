@@ -1,7 +1,7 @@
 // Computes the scheduled times of a job, in Unix milliseconds, without reading a clock. A run is named after its
 // scheduled time, so every machine must compute the same times regardless of its time zone and start time.
 import { Cron } from 'croner'
-import { invalid, mustBe } from '../shared/invalid.ts'
+import { invalid, mustBe } from '../shared/errors.ts'
 import type { When } from '../shared/job-types.ts'
 
 /** Returns the first scheduled time later than `after`, or null if there is none. */

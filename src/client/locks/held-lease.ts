@@ -2,7 +2,7 @@
 // instead of relying on a timer. After the machine was suspended, the first query therefore detects the loss and aborts
 // the signal.
 import type { Period } from '../shared/clock.ts'
-import { lockLost, revoked } from '../shared/endings.ts'
+import { lockLost, revoked } from '../shared/errors.ts'
 import type { HoldfastError } from '../shared/errors.ts'
 import type { Lease, LeaseHandle } from '../renewal/lease-manager.ts'
 import { allowManyListeners } from '../shared/stop-signal.ts'

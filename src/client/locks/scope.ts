@@ -2,7 +2,7 @@
 // and prevents new ones. A call is also canceled by its caller's signal. That signal may live as long as the process,
 // so the listener is removed when the call ends.
 import { TransientSet } from '../../base/transient.ts'
-import { aborted } from '../shared/endings.ts'
+import { aborted } from '../shared/errors.ts'
 import type { HoldfastError } from '../shared/errors.ts'
 import { listenTo, Stopper } from '../shared/stop-signal.ts'
 import type { StopSignal } from '../shared/stop-signal.ts'

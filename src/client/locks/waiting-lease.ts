@@ -4,16 +4,14 @@
 import type { OperationOptions } from '../calls/operations.ts'
 import { laterOf } from '../shared/clock.ts'
 import type { Period, Timers } from '../shared/clock.ts'
-import { sessionEnded } from '../shared/endings.ts'
-import { hasSessionEnded, isHoldfastError } from '../shared/errors.ts'
+import { hasSessionEnded, isHoldfastError, sessionEnded } from '../shared/errors.ts'
 import type { HoldfastError } from '../shared/errors.ts'
 import type { LeaseHandle } from '../renewal/lease-manager.ts'
-import type { ClientContext } from './client-context.ts'
+import type { ClientContext } from './context.ts'
 import type { Validity } from './lock.ts'
-import { pause } from '../shared/pause.ts'
-import { Stopper } from '../shared/stop-signal.ts'
+import { pause, Stopper } from '../shared/stop-signal.ts'
 import type { StopSignal } from '../shared/stop-signal.ts'
-import { hasUsableValidity } from './take-lock.ts'
+import { hasUsableValidity } from './acquire.ts'
 
 export interface WaitingLeaseDeps {
   readonly environment: Timers & { random(): number }

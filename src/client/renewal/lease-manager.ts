@@ -2,12 +2,12 @@
 // lease's deadline and notifies the holder when a lease is lost. It always processes the renewer's pending messages
 // before it declares a loss, because after a blocked event loop there may be renewals that it has not seen yet.
 import { TransientMap } from '../../base/transient.ts'
-import type { RenewalHint } from '../calls/calls-connection.ts'
+import type { RenewalHint } from '../calls/mux-connection.ts'
 import { laterOf, leftMs, suspensionCheckMs, marginMs, wasSuspended } from '../shared/clock.ts'
 import type { Clock, Instant, Period } from '../shared/clock.ts'
-import { howEnded, lockLost } from '../shared/endings.ts'
+import { howEnded, lockLost } from '../shared/errors.ts'
 import type { HoldfastError } from '../shared/errors.ts'
-import type { FromRenewer, LeaseName, LeaseToRenew, LeaseRenewal, ToRenewer, LossReason } from './renewer-messages.ts'
+import type { FromRenewer, LeaseName, LeaseToRenew, LeaseRenewal, ToRenewer, LossReason } from './messages.ts'
 import type { OnLost, Trouble } from '../shared/types.ts'
 
 /** The exit code of a process that lost a lock acquired with `onLost: 'exit'`. */

@@ -1,8 +1,8 @@
 // A compact encoding of the messages to the renewal thread. They are flat arrays, because copying an object costs time
 // for each property name. Measured at the message port, a `hold` takes 5.5 us as an object and 1.6 us as an array, and
 // a `forget` 1.8 and 0.6 us.
-import type { RenewalHint } from '../calls/calls-connection.ts'
-import type { LeaseName, ToRenewer } from './renewer-messages.ts'
+import type { RenewalHint } from '../calls/mux-connection.ts'
+import type { LeaseName, ToRenewer } from './messages.ts'
 import type { OnLost } from '../shared/types.ts'
 
 export type PackedMessage =

@@ -4,14 +4,13 @@
 // While messages keep arriving, the thread polls its mailbox often enough for any renewal or deadline. After a quiet
 // period it sleeps until the user's thread wakes it.
 import { parentPort, receiveMessageOnPort, workerData } from 'node:worker_threads'
-import { Transports, systemTransportDeps } from '../calls/exchanges.ts'
+import { Transports, systemTransportDeps } from '../calls/transport.ts'
 import { unpack, wakeUp } from './packed-messages.ts'
 import type { PackedMessage } from './packed-messages.ts'
 import type { WorkerData } from './renewal-thread.ts'
 import { openMailbox } from './mailbox.ts'
-import { useNetworkSettings } from './network-settings.ts'
+import { renewingProcess, useNetworkSettings } from './process-bindings.ts'
 import { Renewer } from './renewer.ts'
-import { renewingProcess } from './renewing-process.ts'
 
 const { port, mailbox: memory, network, credentials, ...options }: WorkerData = workerData
 useNetworkSettings(network)

@@ -1,12 +1,11 @@
 // Runs the lease manager and the renewer in one thread, connected by two queues. Simulations use this, and so does a
 // process that cannot start a worker thread, although a blocked event loop then loses its leases.
-import type { FromRenewer, ToRenewer } from './renewer-messages.ts'
+import type { FromRenewer, ToRenewer } from './messages.ts'
 import { RenewingLeaseManager } from './lease-manager.ts'
 import type { LeaseManager, RenewalOptions, LinkEvents, RenewerLink } from './lease-manager.ts'
-import { Renewer } from './renewer.ts'
+import { Renewer, sendBy } from './renewer.ts'
 import type { RenewerDeps } from './renewer.ts'
-import type { Platform } from '../calls/platform.ts'
-import { sendBy } from './renewal-exchange.ts'
+import type { Platform } from '../calls/exchange.ts'
 
 export interface SameThreadDeps {
   readonly environment: Pick<Platform, 'clock' | 'setTimer' | 'random' | 'exchange'>

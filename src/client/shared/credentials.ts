@@ -3,7 +3,7 @@
 import { readFileSync, statSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { parseEndpoint } from './endpoint-list.ts'
-import { invalid } from './invalid.ts'
+import { invalid } from './errors.ts'
 import type { ClientOptions } from './types.ts'
 
 const rereadMs = 1000

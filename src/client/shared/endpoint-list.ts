@@ -1,6 +1,6 @@
 // Parses node addresses from the `endpoints` option, HOLDFAST_ENDPOINTS and `--endpoints`. The parsers return origins
 // in the form of `new URL(..).origin`, and throw an `invalid_option` that names the cause.
-import { invalid, mustBe } from './invalid.ts'
+import { invalid, mustBe } from './errors.ts'
 
 const example = 'http://10.0.0.1:7100'
 

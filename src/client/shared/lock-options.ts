@@ -2,10 +2,106 @@
 //
 // `LockOptions` in types.ts defines them. After an option is added there, the compiler requires it in `pickLockOptions`
 // and in option-table.ts, and every acquire then sends it.
-import type { LockOptions } from './types.ts'
+import { checkLockName, ttlMaxMs, ttlMinMs } from './options.ts'
+import type { HeldRun } from './errors.ts'
+import { invalid, mustBe } from './errors.ts'
+import type { HoldingOptions, LockOptions, RunOptions, ShareOptions } from './types.ts'
+import type { limits } from '../../api/limits.ts'
 
 /** Copies only the lock options from a larger object, in the order in which a request lists them. */
 export function pickLockOptions(from: LockOptions): Required<LockOptions> {
   const { owner, metadata, minHoldMs, maxHoldMs, lockDelayMs, mode, permits, limit, once, maxAttempts } = from
   return { owner, metadata, minHoldMs, maxHoldMs, lockDelayMs, mode, permits, limit, once, maxAttempts }
 }
+
+
+export const lockDelayMaxMs: typeof limits.lockDelayMaxMs = 3_600_000
+
+export function checkHolding({ maxHoldMs, lockDelayMs }: HoldingOptions): void {
+  if (maxHoldMs !== undefined && maxHoldMs !== 0) checkRange('maxHoldMs', maxHoldMs, ttlMinMs, ttlMaxMs)
+  if (lockDelayMs !== undefined) checkRange('lockDelayMs', lockDelayMs, 0, lockDelayMaxMs)
+}
+
+function checkRange(option: string, ms: number, min: number, max: number): void {
+  if (!Number.isInteger(ms) || ms < min || ms > max)
+    throw mustBe(option, `a whole number of milliseconds from ${min} to ${max}`, ms)
+}
+
+/** Fills in `maxHoldMs` and `lockDelayMs` from the defaults of a client or session. */
+export function withHoldingDefaults<Options extends HoldingOptions>(
+  options: Options,
+  defaults: HoldingOptions,
+): Options {
+  if (defaults.maxHoldMs === undefined && defaults.lockDelayMs === undefined) return options
+  const { maxHoldMs = defaults.maxHoldMs, lockDelayMs = defaults.lockDelayMs } = options
+  return { ...options, maxHoldMs, lockDelayMs }
+}
+
+/** Caps the TTL at the maximum hold time. A longer TTL would only make the safety margin too wide for that time. */
+export function ttlWithin(ttlMs: number, { maxHoldMs = 0 }: HoldingOptions): number {
+  return maxHoldMs === 0 ? ttlMs : Math.min(ttlMs, maxHoldMs)
+}
+
+// Re-exported for the CLI.
+export type { Broken, HoldingOptions, RevokeResult as Revoked } from './types.ts'
+
+
+export const runAttemptsMax: (typeof limits)['runAttemptsMax'] = 1000
+const runBytesMax = 128
+
+/** Extracts the run from a grant or holder in an API response; null if it has none. */
+export function heldRunIn({
+  run,
+  attempt,
+}: {
+  run?: string | undefined
+  attempt?: number | undefined
+}): HeldRun | null {
+  return run === undefined || attempt === undefined ? null : { name: run, attempt }
+}
+
+/** Throws `invalid_option` if `once` or `maxAttempts` is invalid or conflicts with the lock mode. */
+export function checkRun({ once, maxAttempts, mode = 'exclusive', limit }: RunOptions & ShareOptions): void {
+  if (once === undefined) {
+    if (maxAttempts !== undefined) throw invalid('maxAttempts', 'makes sense only with `once`')
+    return
+  }
+  checkRunName(once)
+  if (mode !== 'exclusive' || limit !== undefined)
+    throw invalid('once', 'needs the lock alone: a run has one holder at a time')
+  if (
+    maxAttempts !== undefined &&
+    !(Number.isInteger(maxAttempts) && maxAttempts >= 1 && maxAttempts <= runAttemptsMax)
+  )
+    throw mustBe('maxAttempts', `a whole number from 1 to ${runAttemptsMax}`, maxAttempts)
+}
+
+export function checkRunName(name: unknown): void {
+  const isText = typeof name === 'string' && name !== '' && name === name.trim()
+  if (isText && Buffer.byteLength(name) <= runBytesMax && !/[\p{Cc}\p{Cs}\ufeff]/u.test(name)) return
+  const rule = `the name of a run (1 to ${runBytesMax} bytes, no control characters, no white space at either end)`
+  throw mustBe('once', rule, name)
+}
+
+// Re-exported for the CLI.
+export type { RunInfo } from './errors.ts'
+export type { RunOptions } from './types.ts'
+
+
+const locksMax: typeof limits.locksPerRequestMax = 64
+
+/** Validates the names of a multi-lock, and splits them into the first and the others. Throws `invalid_option`. */
+export function checkLockNames(names: readonly string[]): readonly [string, readonly string[]] {
+  if (!Array.isArray(names)) throw mustBe('locks', 'an array of names', names)
+  if (names.length < 1 || names.length > locksMax)
+    throw invalid('locks', `must be 1 to ${locksMax} names, not ${names.length}`)
+  const [first = '', ...others]: readonly string[] = names
+  for (const [index, name] of [first, ...others].entries()) {
+    checkLockName(name)
+    if (names.indexOf(name) < index) throw invalid('locks', `${JSON.stringify(name)} is named twice`)
+  }
+  return [first, others]
+}
+
+// Re-exported for the CLI.
+export type { LockGroup } from './types.ts'

@@ -4,8 +4,10 @@
 // An option that a method lists takes effect. An option that only other methods list is ignored with a process warning,
 // because programs pass one object to several methods. Any other name is rejected as a typo: ignoring `ttl` or `onlost`
 // would produce a lock that behaves differently than intended.
+import { invalid, mustBe } from './errors.ts'
+import { checkFunction, checkLabel, checkLockName, checkMetadata, checkOnLost, checkShare, checkTimeout, checkToken, checkTtl, checkWait, ttlMaxMs } from './options.ts'
 import type { ObserveOptions, WatchOptions } from './event-types.ts'
-import { checkHolding } from './holding.ts'
+import { checkHolding, checkRun } from './lock-options.ts'
 import type {
   AcquireAllOptions,
   AcquireOptions,
@@ -22,21 +24,7 @@ import type {
   SessionOptions,
   TryAcquireOptions,
 } from './types.ts'
-import { invalid, mustBe } from './invalid.ts'
 import type { OnceOptions, ScheduleOptions } from './job-types.ts'
-import {
-  checkFunction,
-  checkLabel,
-  checkMetadata,
-  checkOnLost,
-  checkShare,
-  checkTimeout,
-  checkToken,
-  checkTtl,
-  checkWait,
-  ttlMaxMs,
-} from './options.ts'
-import { checkRun } from './runs.ts'
 
 /** Validates one option and throws `invalid_option`. It is not called for undefined values. */
 type Check = (value: unknown, given: { readonly name: string; readonly options: TryAcquireOptions }) => void
@@ -217,4 +205,25 @@ function checkRetry(retry: unknown): void {
   if (!(attempts >= 1)) throw mustBe('retry.attempts', 'a number, 1 or more', attempts)
   if (!(minMs >= 0)) throw mustBe('retry.minMs', 'a number of milliseconds, 0 or more', minMs)
   if (!(maxMs >= minMs)) throw mustBe('retry.maxMs', 'a number of milliseconds, minMs or more', maxMs)
+}
+
+
+/** Validates the lock name and the options of a public method. Throws `invalid_option`. */
+export function checkCall(call: CallName, name: string, options: unknown): void {
+  checkLockName(name)
+  checkOptions(call, options)
+}
+
+export function checkWork(work: unknown): void {
+  if (typeof work !== 'function') throw mustBe('work', 'a function', work)
+}
+
+/** Sorts the arguments of methods such as `withLock`, which accept work and options in either order. */
+export function workAndOptions<Held, Result, Options extends object>(
+  first: ((held: Held) => Result) | Options,
+  second: ((held: Held) => Result) | Options,
+): { readonly work: (held: Held) => Result; readonly options: Options | Record<string, never> } {
+  if (typeof first === 'function') return { work: first, options: typeof second === 'function' ? {} : second }
+  if (typeof second === 'function') return { work: second, options: first }
+  throw mustBe('work', 'a function', first)
 }

@@ -1,6 +1,8 @@
 // Cancellation signals and a cancelable delay. A user's `AbortSignal` is a `StopSignal`, but internally the client uses
 // the lighter `Stopper`: an AbortController per acquire would cost more than everything else the client does for it (30
 // us on the benchmark machine), and is almost never needed.
+import { aborted } from './errors.ts'
+import type { Timers } from './clock.ts'
 import { setMaxListeners } from 'node:events'
 
 /** The subset of `AbortSignal` that the client uses. */
@@ -81,4 +83,27 @@ function relay(signal: AbortSignal): Relay {
   signal.addEventListener('abort', stop, { once: true })
   relays.set(signal, { stopper, stop })
   return { stopper, stop }
+}
+
+
+/** Resolves after `delayMs`, or rejects with `aborted` if the signal aborts first. */
+export function pause(
+  environment: Timers,
+  { delayMs, signal }: { readonly delayMs: number; readonly signal: StopSignal | undefined },
+): Promise<void> {
+  return new Promise((resolve, reject) => {
+    if (signal?.aborted === true) {
+      reject(aborted(signal))
+      return
+    }
+    const onAbort = (): void => {
+      timer.cancel()
+      reject(aborted(signal))
+    }
+    const timer = environment.setTimer(delayMs, () => {
+      signal?.removeEventListener('abort', onAbort)
+      resolve()
+    })
+    signal?.addEventListener('abort', onAbort, { once: true })
+  })
 }

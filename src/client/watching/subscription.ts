@@ -3,16 +3,17 @@
 // cluster rejects it.
 //
 // Nodes of release 0.1.0 have no event stream. There a single lock is polled, and each change is reported as a reset.
-import type { LockStatus } from '../calls/answers.ts'
-import type { ByteStream } from '../calls/byte-stream.ts'
+import type { Holder } from '../shared/errors.ts'
+import { LineError, LineReader } from '../../base/line-reader.ts'
+import { isHolder } from '../calls/responses.ts'
+import { isCount, isRecord, isString, orAbsent, orNull, shapeOf } from '../calls/shapes.ts'
+import type { WatchEvent, WatchOptions, WatchTarget } from '../shared/event-types.ts'
+import type { LockStatus } from '../calls/responses.ts'
+import type { ByteStream, Platform } from '../calls/exchange.ts'
 import type { Operations } from '../calls/operations.ts'
-import type { Platform } from '../calls/platform.ts'
 import { HoldfastError, isHoldfastError } from '../shared/errors.ts'
-import { pause } from '../shared/pause.ts'
-import { listenTo } from '../shared/stop-signal.ts'
+import { listenTo, pause } from '../shared/stop-signal.ts'
 import type { StopSignal } from '../shared/stop-signal.ts'
-import { EventParser } from './event-parser.ts'
-import type { WatchTarget, WatchEvent, WatchOptions } from '../shared/event-types.ts'
 
 /** The idle timeout of a stream. A node sends a heartbeat every three seconds. */
 const silenceMaxMs = 10_000
@@ -165,4 +166,117 @@ function stateOf({ lock, holders, queue, queueLength }: LockStatus): Batch {
     ...holders.map((holder): WatchEvent => ({ id: null, type: 'held', lock, queueLength, holder })),
     ...queue.map((waiter): WatchEvent => ({ id: null, type: 'waiting', lock, queueLength, waiter })),
   ]
+}
+
+
+/** The limit for one line of the stream. Real events are far smaller. */
+const lineBytesMax = 1024 * 1024
+
+const ofLock = { lock: isString, queueLength: isCount }
+const holds = shapeOf({ ...ofLock, holder: isHolder })
+const ends = shapeOf({ ...ofLock, holder: isHolder, endedBy: isString, reason: orAbsent(isString) })
+const waiter = shapeOf({ sequence: isCount, session: orNull(isString), owner: orNull(isString), waitedMs: isCount })
+const waits = shapeOf({ ...ofLock, waiter })
+const shapes = new Map<unknown, (event: unknown) => boolean>(
+  Object.entries({
+    granted: holds,
+    changed: holds,
+    revoked: holds,
+    held: holds,
+    resting: holds,
+    released: ends,
+    expired: ends,
+    broken: ends,
+    rested: ends,
+    queued: waits,
+    left: waits,
+    waiting: waits,
+    reset: isRecord,
+    synced: isRecord,
+  } satisfies Record<WatchEvent['type'], unknown>),
+)
+
+/** Parses a node's server-sent events. Event types that a later version added are skipped, but advance the cursor. */
+export class EventParser {
+  /** The position from which to resume after the returned events; null to start over. */
+  cursor: string | null
+  /** Set when the stream contained malformed data. The parser then ignores all further input. */
+  isBroken = false
+  readonly #lines = new LineReader(lineBytesMax)
+  #id = ''
+  #data = ''
+
+  constructor(cursor: string | null) {
+    this.cursor = cursor
+  }
+
+  /** Consumes a chunk and returns the events that it completes. */
+  take(chunk: Uint8Array): readonly WatchEvent[] {
+    const events: WatchEvent[] = []
+    try {
+      for (const line of this.isBroken ? [] : this.#lines.take(chunk)) {
+        if (line.startsWith('id:')) this.#id = line.slice('id:'.length).trim()
+        else if (line.startsWith('data:')) this.#data = line.slice('data:'.length)
+        else if (line.trim() === '' && this.#data !== '') this.#complete(events)
+      }
+    } catch (error) {
+      if (!(error instanceof LineError || error instanceof SyntaxError)) throw error
+      this.isBroken = true
+    }
+    return events
+  }
+
+  #complete(events: WatchEvent[]): void {
+    const id = this.#id === '' ? null : this.#id
+    const event: { readonly type?: unknown } = { id, ...JSON.parse(this.#data) }
+    this.#data = ''
+    if (isEvent(event)) events.push(event)
+    else if (shapes.has(event.type) || !isString(event.type)) throw new SyntaxError('an event lacks a field')
+    this.cursor = id
+  }
+}
+
+function isEvent(event: { readonly type?: unknown }): event is WatchEvent {
+  return shapes.get(event.type)?.(event) === true
+}
+
+
+export interface FirstHolder {
+  /** The longest-standing holder; null if the lock is free. */
+  readonly holder: Holder | null
+  readonly queueLength: number
+}
+
+/**
+ * Yields a lock's first holder initially and whenever it or its metadata changes. The gap in a handover to the next
+ * waiter is not reported, because no client could have found the lock free.
+ */
+export async function* firstHolders(batches: AsyncIterable<Batch>): AsyncGenerator<FirstHolder, void> {
+  let holders = new Map<number, Holder>()
+  let queueLength = 0
+  let isSynced = false
+  let lastYielded: string | null = null
+  for await (const batch of batches) {
+    for (const [index, event] of batch.entries()) {
+      if ('lock' in event) queueLength = event.queueLength
+      if ('holder' in event) {
+        if (event.endedBy === undefined) holders.set(event.holder.token, event.holder)
+        else holders.delete(event.holder.token)
+      } else if (event.type === 'reset') {
+        holders.clear()
+        queueLength = 0
+        isSynced = false
+      } else if (event.type === 'synced') {
+        // Sort by token, because new grants may have been interleaved with the events of the initial state.
+        holders = new Map([...holders].sort(([a], [b]) => a - b))
+        isSynced = true
+      }
+      const [holder = null] = holders.values()
+      const isPassedOn = holder === null && (queueLength > 0 || batch[index + 1]?.type === 'resting')
+      const now = JSON.stringify([holder?.token, holder?.metadata])
+      if (!isSynced || isPassedOn || now === lastYielded) continue
+      lastYielded = now
+      yield { holder, queueLength }
+    }
+  }
 }

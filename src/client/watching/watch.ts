@@ -1,16 +1,14 @@
 // Implements `watch` and `observe` as async generators. A generator subscribes on its first iteration, and ends when
 // the loop is left, its signal aborts, or the client is closed.
-import { checkCall } from '../locks/arguments.ts'
-import type { ClientContext } from '../locks/client-context.ts'
+import { checkCall, checkOptions } from '../shared/option-table.ts'
+import type { ClientContext } from '../locks/context.ts'
 import type { Holder } from '../shared/errors.ts'
-import { mustBe } from '../shared/invalid.ts'
-import { checkOptions } from '../shared/option-table.ts'
+import { mustBe } from '../shared/errors.ts'
 import { checkLockName } from '../shared/options.ts'
 import { listenTo, Stopper } from '../shared/stop-signal.ts'
 import type { StopSignal } from '../shared/stop-signal.ts'
 import type { LeaderInfo } from '../shared/types.ts'
-import { firstHolders } from './first-holder.ts'
-import { Subscription } from './subscription.ts'
+import { firstHolders, Subscription } from './subscription.ts'
 import type { SubscriptionOptions } from './subscription.ts'
 import type { ObserveOptions, WatchTarget, WatchEvent, WatchOptions } from '../shared/event-types.ts'
 

@@ -4,12 +4,12 @@
 import { assert } from '../../base/assert.ts'
 import type { Changes, LockState, PendingDelta } from '../state/state.ts'
 import type { EndedTokenRecord, RecordChange } from '../state/record-types.ts'
-import { takeEndedTokensDelta } from '../memory/ended-tokens.ts'
-import type { EndedTokensDelta } from '../memory/ended-tokens.ts'
-import { firstReleases } from '../memory/releases.ts'
-import type { ReleaseBlock } from '../memory/releases.ts'
+import { takeEndedTokensDelta } from '../dedup/ended-tokens.ts'
+import type { EndedTokensDelta } from '../dedup/ended-tokens.ts'
+import { firstReleases } from '../dedup/release-blocks.ts'
+import type { ReleaseBlock } from '../dedup/release-blocks.ts'
 import { countersRecord, liveRecord, nodeEpochRecord } from '../state/records.ts'
-import { bucketNumbers, unpackTombstone, oldestBucketAt } from '../memory/remembered.ts'
+import { bucketNumbers, unpackTombstone, oldestBucketAt } from '../dedup/tombstones.ts'
 
 export interface Delta {
   /** Tombstone buckets with lower numbers have been dropped, so their stored records are obsolete. */

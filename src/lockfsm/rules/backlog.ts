@@ -1,15 +1,15 @@
 // Tracks the locks whose queues an entry had no budget to serve, and keeps new requests from being rejected because of
 // records that have ended but are not removed yet. Both depend only on the records, so a replica that loaded a
 // checkpoint agrees with the others.
-import { addOrdered, deleteOrdered } from '../collections/ordered.ts'
-import { hasRequestEnded } from '../state/due.ts'
+import { addOrdered, deleteOrdered } from '../collections/ordered-set.ts'
+import { hasRequestEnded } from '../state/deadlines.ts'
 import type { Rejection } from '../state/outcome.ts'
 import type { Lock, LockState, Request } from '../state/state.ts'
-import { rejected } from './answers.ts'
+import { rejected } from './results.ts'
 import { waitsForSettledRuns } from './runs.ts'
-import { recountBusyLocks } from './several.ts'
-import { isCompatible, holdersIn } from './sharing.ts'
-import { hasBacklog, isBounded } from './work.ts'
+import { recountBusyLocks } from './multi-lock.ts'
+import { isCompatible, holdersIn } from './holders.ts'
+import { hasBacklog, isBounded } from './budget.ts'
 
 /** The result of a command that exceeded the entry's work budget. It had no effect, and the node resubmits it. */
 export const deferred: Rejection = rejected({ code: 'deferred' })

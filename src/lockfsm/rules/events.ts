@@ -5,9 +5,9 @@ import type { GrantEndReason, HolderEventType } from '../../base/enums.ts'
 import type { RawEvent, LockEvent } from '../state/event.ts'
 import type { HolderView } from '../state/outcome.ts'
 import type { LockState, Request } from '../state/state.ts'
-import type { Revocation } from '../state/terms.ts'
-import { expiryOf, identityField, revocationFields, runFieldsOf, modeFieldsOf, tokenOf } from './answers.ts'
-import { isCooldown } from './sharing.ts'
+import type { Revocation } from '../state/lock-options.ts'
+import { expiryOf, identityField, revocationFields, runFieldsOf, modeFieldsOf, tokenOf } from './results.ts'
+import { isCooldown } from './holders.ts'
 
 const eventTypeByEndReason: Readonly<Record<GrantEndReason, HolderEventType>> = {
   released: 'released',

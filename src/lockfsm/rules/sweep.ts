@@ -2,17 +2,17 @@
 // restarted nodes, and the unattended waiters of identities that lost a permission. Both cases are too rare to justify
 // an index. A new target restarts a sweep that is in progress.
 import type { NodeId } from '../../base/ids.ts'
-import { weightOf } from '../state/accounts.ts'
+import { weightOf } from '../state/usage.ts'
 import type { CommandId, EndWaits } from '../state/command.ts'
 import type { Lock, Request } from '../state/state.ts'
 import type { Sweep } from '../state/record-types.ts'
-import { positionOf, waitsAfter } from '../state/waits.ts'
-import type { ApplyContext } from './work.ts'
+import { positionOf, waitsAfter } from '../state/waiter-index.ts'
+import type { ApplyContext } from './budget.ts'
 import { isLost, removeLostAttempts } from './attempts.ts'
-import { endWait } from './ending.ts'
+import { endWait } from './end-request.ts'
 import { serveAll } from './queue.ts'
-import { awaitedLocks } from './several.ts'
-import { scanCost, spend } from './work.ts'
+import { awaitedLocks } from './multi-lock.ts'
+import { scanCost, spend } from './budget.ts'
 
 const newSweep: Sweep = { session: 0, sequence: 0, lostNodes: [], identities: [] }
 

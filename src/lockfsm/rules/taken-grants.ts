@@ -5,11 +5,11 @@
 // A grant stays listed until the deadline that the session had when the grant was taken. By then the client has either
 // received the list in a renewal or let its own deadline pass (H73).
 import { changeSession } from '../state/changes.ts'
-import { bytesOf } from '../state/footprint.ts'
+import { bytesOf } from '../state/usage.ts'
 import type { LockState, Request, Session } from '../state/state.ts'
 import type { TakenGrant } from '../state/record-types.ts'
 import { since } from '../state/version.ts'
-import { tokenOf } from './answers.ts'
+import { tokenOf } from './results.ts'
 
 /** The maximum length of the list. A revoked grant is never evicted from it, because safety depends on its entry. */
 export const takenListedMax = 64

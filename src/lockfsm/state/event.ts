@@ -4,7 +4,7 @@
 import type { LockName, Sequence, SessionId, Token } from '../../base/ids.ts'
 import type { GrantEndReason, HolderEventType, Mode, WaiterEventType } from '../../base/enums.ts'
 import type { HolderView, IdentityField, ModeFields } from './outcome.ts'
-import type { StoredOptions } from './terms.ts'
+import type { StoredOptions } from './lock-options.ts'
 
 export type LockEvent = HolderEvent | WaiterEvent
 

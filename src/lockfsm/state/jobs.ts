@@ -6,8 +6,8 @@
 import { assert } from '../../base/assert.ts'
 import type { LockName } from '../../base/ids.ts'
 import { isPlain } from '../collections/byte-order.ts'
-import { insertSorted, removeSorted } from '../collections/sorted.ts'
-import { runBytes } from './footprint.ts'
+import { insertSorted, removeSorted } from '../collections/ordered-set.ts'
+import { runBytes } from './usage.ts'
 import type { Job, Jobs, LockState, Request } from './state.ts'
 import type { RunRecord } from './record-types.ts'
 

@@ -12,10 +12,10 @@ import type {
   Token,
 } from '../../base/ids.ts'
 import type { Actor, Capacity, CommandId } from './command.ts'
-import type { EndedToken } from '../memory/ended-tokens.ts'
-import type { Releases } from '../memory/releases.ts'
-import type { Tombstone } from '../memory/remembered.ts'
-import type { StoredOptions, Revocation } from './terms.ts'
+import type { EndedToken } from '../dedup/ended-tokens.ts'
+import type { Releases } from '../dedup/release-blocks.ts'
+import type { Tombstone } from '../dedup/tombstones.ts'
+import type { StoredOptions, Revocation } from './lock-options.ts'
 import type { GrantEndReason, TakenReason } from '../../base/enums.ts'
 
 export type StateRecord =

@@ -3,18 +3,16 @@
 // it) changes, pending commands are resent unchanged and in order, before any new ones. Results come from the entries
 // that this node applies. A command has definitely failed if a later number was applied, or if every copy was rejected
 // by the leader that received it (H18).
+import type { CommandHandle, Submission, Submitter, UnstampedCommand } from './submission.ts'
 import { assert } from '../../base/assert.ts'
 import { encodeCommand } from '../../codec/command.ts'
 import type { NotExecutedCode } from '../../codec/frame.ts'
 import type { ClusterTime, Index, NodeId, ProcessEpoch } from '../../base/ids.ts'
-import { costOf } from '../../lockfsm/rules/work.ts'
+import { costOf } from '../../lockfsm/rules/budget.ts'
 import type { Command } from '../../lockfsm/state/command.ts'
 import type { Outcome, Result } from '../../lockfsm/state/outcome.ts'
 import { createsRequest, consumesSpace } from './submission.ts'
-import type { CommandBatch } from './command-batch.ts'
-import type { CommandInfo } from './intake.ts'
-import { OutboxCommand } from './own-command.ts'
-import type { Submission, CommandHandle, Submitter, UnstampedCommand } from './submission.ts'
+import type { CommandBatch, CommandInfo } from './intake.ts'
 
 /**
  * Flow control: the most command bytes in flight on the current route. It must be far below a link's send queue limit
@@ -288,4 +286,41 @@ function stamped(command: UnstampedCommand, submittedAt: ClusterTime): Command {
   return command.kind === 'acquire' || command.kind === 'openSession'
     ? Object.assign(command, { submittedAt })
     : command
+}
+
+
+const noBytes = new Uint8Array(0)
+const noBatches: readonly number[] = []
+
+/** The state of one command in the outbox, from its submission to its result. */
+export class OutboxCommand implements CommandHandle {
+  readonly submission: Submission
+  number: number | null = null
+  /** Empty until the command is numbered. */
+  bytes: Uint8Array = noBytes
+  /** The batches containing this command that have not been rejected. The array is replaced, never mutated. */
+  batches = noBatches
+  /** The batch in which this command was sent over the current route, or null. */
+  onRoute: number | null = null
+  abandoned = false
+  isCanceled = false
+  readonly #onCancel: () => void
+
+  /** `onCancel` is called at most once. */
+  constructor(submission: Submission, onCancel: () => void) {
+    this.submission = submission
+    this.#onCancel = onCancel
+  }
+
+  tryCancel(): boolean {
+    if (this.number !== null) return false
+    if (this.isCanceled) return true
+    this.isCanceled = true
+    this.#onCancel()
+    return true
+  }
+
+  abandon(): void {
+    this.abandoned = true
+  }
 }

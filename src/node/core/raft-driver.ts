@@ -1,9 +1,10 @@
 // Drives the pure Raft core: feeds it inputs and executes its effects, which include disk writes, log reads and
 // messages that must wait for a write. All effects of one step are executed in order before the next input.
+import { LatencyBuckets } from '../host/latency.ts'
+import type { Index, NodeId, WriteNumber } from '../../base/ids.ts'
 import { unreachable } from '../../base/assert.ts'
 import type { NotExecutedCode } from '../../codec/frame.ts'
 import { asIndex, asWriteNumber } from '../../base/ids.ts'
-import type { Index, WriteNumber, NodeId } from '../../base/ids.ts'
 import type {
   Effect,
   IgnoreSnapshot,
@@ -23,8 +24,7 @@ import { commitsByOwnDisk } from '../../raft/commit.ts'
 import { isLateAcknowledgement } from '../../raft/replication.ts'
 import { step } from '../../raft/step.ts'
 import type { LogStore } from '../../storage/log-store.ts'
-import { DeferredApply } from './backlog.ts'
-import { CommitLatency } from './commit-latency.ts'
+import { DeferredApply } from './deferred-apply.ts'
 import type { DiskWriter } from './disk-writer.ts'
 import { ThriftySender } from './thrifty-sender.ts'
 import type { Host } from '../host/host.ts'
@@ -217,3 +217,26 @@ function withNow(input: WithoutNow<Input>, now: number): Input {
 
 /** Omits `now` from each member of a union. A plain `Omit` would collapse the union. */
 type WithoutNow<T> = T extends unknown ? Omit<T, 'now'> : never
+
+
+/** Measures the time from the leader's proposal of an entry to its commit. */
+export class CommitLatency {
+  readonly latency = new LatencyBuckets()
+  /** Proposed entries that are not yet committed, oldest first. */
+  readonly #uncommitted: { readonly index: Index; readonly at: number }[] = []
+
+  proposed(index: Index, now: number): void {
+    this.#uncommitted.push({ index, at: now })
+  }
+
+  /** Records the latency of all entries up to the new commit index. */
+  committed(index: Index, now: number): void {
+    while ((this.#uncommitted[0]?.index ?? Infinity) <= index)
+      this.latency.observe(now - (this.#uncommitted.shift()?.at ?? now))
+  }
+
+  /** Call when this node loses leadership. It can no longer tell when, or whether, its pending entries commit. */
+  steppedDown(): void {
+    this.#uncommitted.length = 0
+  }
+}

@@ -2,7 +2,7 @@
 // Replicas, restore and the simulator's checks all use this function, so they derive the same state from the same log.
 import { decodePayload } from '../../codec/command.ts'
 import type { TableEntry } from '../../lockfsm/apply.ts'
-import { diskReplaced } from '../../lockfsm/rules/epochs.ts'
+import { diskReplaced } from '../../lockfsm/rules/admission.ts'
 import type { LockState } from '../../lockfsm/state/state.ts'
 import type { Entry } from '../../raft/entry.ts'
 

@@ -1,16 +1,16 @@
 // An in-memory ring buffer of the latest events that this node has applied. Every listener reads from it at its own
 // cursor, so a slow listener needs no queue. It is filled even without listeners, because they fail over from other
 // nodes.
-import type { Index, LockName } from '../../base/ids.ts'
-import { isSelected } from '../../lockfsm/present.ts'
-import type { Selection } from '../../lockfsm/present.ts'
+import { asClusterTime, asLockName, asSequence } from '../../base/ids.ts'
+import type { ClusterTime, Index, LockName } from '../../base/ids.ts'
+import type { LockEvent, RawEvent } from '../../lockfsm/state/event.ts'
+import { defaultStoredOptions } from '../../lockfsm/state/lock-options.ts'
+import { eventBytes, pageBytes } from './page.ts'
+import { isSelected } from '../../lockfsm/views/current-state-events.ts'
+import type { Selection } from '../../lockfsm/views/current-state-events.ts'
 import { eventOf } from '../../lockfsm/rules/events.ts'
-import type { RawEvent, LockEvent } from '../../lockfsm/state/event.ts'
-import { memoize } from './memo.ts'
-import { pageBytes } from './page.ts'
+import { memoize } from './memoize.ts'
 import type { Cursor, PageItem, Page } from './page.ts'
-import { clearSlot, createSlot, fillSlot } from './slot.ts'
-import type { Timestamp, Slot } from './slot.ts'
 
 const eventsMax = 50_000
 const bytesMax = 16 * 1024 * 1024
@@ -153,4 +153,81 @@ function cursorOf({ index, number }: Slot): Cursor {
 
 function isBefore(a: Cursor, b: Cursor): boolean {
   return a.index < b.index || (a.index === b.index && a.number < b.number)
+}
+
+
+/** An instant as cluster time (`time`) and as whole milliseconds on this node's clock (`now`). */
+export interface Timestamp {
+  time: ClusterTime
+  now: number
+}
+
+/**
+ * A reusable slot for one event in the history's ring buffer. Slots are overwritten rather than allocated: new objects
+ * would live just long enough to be promoted to the old generation, which costs more than all other work for an event.
+ */
+export interface Slot extends RawEvent, Timestamp {
+  index: number
+  number: number
+  bytes: number
+}
+
+const noLock = asLockName('')
+
+export function createSlot(): Slot {
+  return {
+    index: 0,
+    number: 0,
+    bytes: 0,
+    time: asClusterTime(0),
+    now: 0,
+    type: 'left',
+    lock: noLock,
+    queueLength: 0,
+    sequence: asSequence(1),
+    session: null,
+    owner: null,
+    options: defaultStoredOptions,
+    ageMs: 0,
+    token: null,
+    expiresInMs: 0,
+    metadata: null,
+    endedBy: null,
+    reason: null,
+  }
+}
+
+/** Copies an event into a slot, except for the owner, which the history interns. */
+export function fillSlot(
+  slot: Slot,
+  facts: Readonly<RawEvent>,
+  index: number,
+  ordinal: number,
+  { time, now }: Timestamp,
+): void {
+  slot.index = index
+  slot.number = ordinal
+  slot.bytes = eventBytes(facts)
+  slot.time = time
+  slot.now = now
+  slot.type = facts.type
+  slot.lock = facts.lock
+  slot.queueLength = facts.queueLength
+  slot.sequence = facts.sequence
+  slot.session = facts.session
+  slot.options = facts.options
+  slot.ageMs = facts.ageMs
+  slot.token = facts.token
+  slot.expiresInMs = facts.expiresInMs
+  slot.metadata = facts.metadata
+  slot.endedBy = facts.endedBy
+  slot.reason = facts.reason
+}
+
+/** Drops the slot's references to values that may be large. */
+export function clearSlot(slot: Slot): void {
+  slot.lock = noLock
+  slot.owner = null
+  slot.options = defaultStoredOptions
+  slot.metadata = null
 }

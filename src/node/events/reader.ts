@@ -1,8 +1,8 @@
 // Builds the pages for one listener. It resumes from its cursor if the history still covers it. Otherwise, or without a
 // cursor, it gets a reset and the current state. Events that occur meanwhile are interleaved with the pages of the
 // state in chronological order, so older information never follows newer.
-import { currentStateEvents } from '../../lockfsm/present.ts'
-import type { Selection } from '../../lockfsm/present.ts'
+import { currentStateEvents } from '../../lockfsm/views/current-state-events.ts'
+import type { Selection } from '../../lockfsm/views/current-state-events.ts'
 import { eventOf } from '../../lockfsm/rules/events.ts'
 import type { RawEvent } from '../../lockfsm/state/event.ts'
 import type { LockState } from '../../lockfsm/state/state.ts'

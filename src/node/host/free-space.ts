@@ -4,10 +4,8 @@
 // compaction, which writes a new table before it deletes the old one.
 //
 // A follower cannot reject committed entries, so it keeps appending. For the leader, see commands/capacity-reporter.ts.
+import type { Host, Timer } from './host.ts'
 import type { Shortage } from '../../base/enums.ts'
-import type { Host } from './host.ts'
-import { SpaceMonitor } from './reserve.ts'
-import type { Volume } from './reserve.ts'
 
 export interface ProcessMemory extends Volume {
   /** The memory budget of the lock table, in bytes. */
@@ -49,5 +47,90 @@ export class FreeSpace {
   stop(): void {
     this.disk.stop()
     this.memory?.stop()
+  }
+}
+
+
+/** A resource that can fill up: the file system that holds the data directory, or memory. */
+export interface Volume {
+  /** Calls `done` once, asynchronously, with the number of bytes still available to this process. */
+  freeBytes(done: (error: Error | null, bytes: number) => void): void
+}
+
+const pollMs = 1000
+/** The low state ends only this far above the threshold, so that temporary LevelDB tables cause no flapping. */
+const hysteresisShare = 1 / 4
+
+export interface SpaceMonitorDeps {
+  readonly host: Host
+  /** The name of the resource in log messages. */
+  readonly name: 'disk space' | 'memory'
+  readonly volume: Volume
+  /** The resource is low when fewer bytes are free. 0 disables the check. */
+  readonly lowBytes: number
+}
+
+/** Polls the free space of a disk or of memory, and reports when it falls below a threshold. */
+export class SpaceMonitor {
+  readonly #name: string
+  readonly #host: Host
+  readonly #volume: Volume
+  readonly #lowBytes: number
+  #timer: Timer | null = null
+  #isStopped = false
+  #isUnreadable = false
+  /** The result of the last poll, or null if none has succeeded yet. */
+  freeBytes: number | null = null
+  isLow = false
+
+  constructor(deps: SpaceMonitorDeps) {
+    this.#name = deps.name
+    this.#host = deps.host
+    this.#volume = deps.volume
+    this.#lowBytes = deps.lowBytes
+  }
+
+  /** Polls now, and then once a second. */
+  start(): void {
+    this.#volume.freeBytes((error, bytes) => {
+      if (this.#isStopped) return
+      if (error === null) this.#observe(bytes)
+      else this.#onPollError(error)
+      this.#timer = this.#host.setTimer(pollMs, () => this.start())
+    })
+  }
+
+  stop(): void {
+    this.#isStopped = true
+    this.#timer?.cancel()
+  }
+
+  #observe(freeBytes: number): void {
+    this.freeBytes = freeBytes
+    this.#isUnreadable = false
+    const lowBytes = this.#lowBytes
+    const isLow = freeBytes < (this.isLow ? lowBytes * (1 + hysteresisShare) : lowBytes)
+    if (isLow === this.isLow) return
+    this.isLow = isLow
+    const details = { freeBytes, lowBytes }
+    if (isLow)
+      this.#host.report({
+        level: 'warn',
+        message: `${this.#name} is low: acquires and new sessions are refused`,
+        details,
+      })
+    else
+      this.#host.report({
+        level: 'info',
+        message: `there is enough ${this.#name} again: acquires and new sessions are accepted`,
+        details,
+      })
+  }
+
+  /** Logs a failed poll once and keeps the last known state. An error neither starts nor ends rejections. */
+  #onPollError(error: Error): void {
+    if (!this.#isUnreadable)
+      this.#host.report({ level: 'warn', message: `cannot read the free ${this.#name}: ${error.message}` })
+    this.#isUnreadable = true
   }
 }

@@ -2,7 +2,7 @@
 // of Node.js.
 import { randomBytes } from 'node:crypto'
 import { statfs } from 'node:fs'
-import type { Volume } from './reserve.ts'
+import type { Volume } from './free-space.ts'
 import type { Failure, Host, Report, Timer } from './host.ts'
 
 export function createProcessHost(reporter: { report(report: Report): void; fatal(failure: Failure): void }): Host {

@@ -3,7 +3,7 @@
 import { encodeFrame } from '../../codec/frame.ts'
 import type { Description } from '../../codec/member-frame.ts'
 import type { Host } from '../host/host.ts'
-import { readFrame } from './dialled-link.ts'
+import { readFrame } from './outbound-link.ts'
 import type { Destination, LinkClosed, Wire } from './wire.ts'
 
 const timeoutMs = 2000

@@ -1,6 +1,6 @@
 // Describes the log position that a peer's current process has reported, in order to detect that its VM was rolled back
 // to a memory snapshot.
-import type { Handshake, LogEnd } from '../../codec/introduction.ts'
+import type { Handshake, LogEnd } from '../../codec/handshake.ts'
 import { asIndex, asTerm } from '../../base/ids.ts'
 import type { DiskId, ProcessEpoch } from '../../base/ids.ts'
 

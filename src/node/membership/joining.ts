@@ -4,7 +4,7 @@
 import type { Description } from '../../codec/member-frame.ts'
 import type { ClusterId, DiskId, Index, NodeId } from '../../base/ids.ts'
 import { memberIn } from '../../raft/configuration.ts'
-import type { BootstrapRecord } from '../../storage/founding-store.ts'
+import type { BootstrapRecord } from '../../storage/bootstrap-store.ts'
 import type { Host, Report } from '../host/host.ts'
 import type { InquiryResult } from '../links/inquiry.ts'
 import type { Destination } from '../links/wire.ts'

@@ -6,7 +6,7 @@
 // So this node also tracks the log position that each peer's current process has reported. A rollback breaks all links,
 // and the position is checked at the next handshake.
 import type { RejectReason } from '../../codec/frame.ts'
-import type { Handshake } from '../../codec/introduction.ts'
+import type { Handshake } from '../../codec/handshake.ts'
 import { asIndex, asProcessEpoch, asTerm } from '../../base/ids.ts'
 import type { DiskId, Index, NodeId, ProcessEpoch, Term } from '../../base/ids.ts'
 import type { Message } from '../../raft/message.ts'

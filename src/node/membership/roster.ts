@@ -1,11 +1,11 @@
 // Provides the cluster's members and their addresses to code outside the Raft core. The log is authoritative
 // (raft/configuration.ts). Flags and `--join` responses fill in only where it has no information: before the bootstrap,
 // while this node has no state, and for addresses until the first membership change.
-import type { Handshake } from '../../codec/introduction.ts'
+import type { Handshake } from '../../codec/handshake.ts'
 import type { DiskId, Index, NodeId } from '../../base/ids.ts'
 import { committedConfiguration, isChanging, memberIn, outgoingConfiguration } from '../../raft/configuration.ts'
 import type { Configuration, Member } from '../../raft/entry.ts'
-import { diskAt } from '../../raft/members.ts'
+import { diskAt } from '../../raft/voter-disks.ts'
 import type { RaftState } from '../../raft/state.ts'
 import type { PeerRoster } from '../links/peers.ts'
 

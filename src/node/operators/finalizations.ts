@@ -2,7 +2,7 @@
 // the leader does so automatically. The request completes when this node applies the new version.
 import type { ClusterVersion, NodeId } from '../../base/ids.ts'
 import type { UpgradeRequest } from '../../codec/frame.ts'
-import type { UpgradeBlocker } from '../membership/programs.ts'
+import type { UpgradeBlocker } from '../membership/peer-versions.ts'
 import { OperatorRequests } from './requests.ts'
 import type { PendingRequest, RequestPolicy } from './requests.ts'
 

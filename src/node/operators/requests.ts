@@ -9,7 +9,7 @@ import type { LockState } from '../../lockfsm/state/state.ts'
 import type { ReadRequest } from '../calls/read-rounds.ts'
 import type { RaftDriver } from '../core/raft-driver.ts'
 import type { Host } from '../host/host.ts'
-import type { PeerVersions } from '../membership/programs.ts'
+import type { PeerVersions } from '../membership/peer-versions.ts'
 
 /** How long after the start of a request transient rejections are retried, and the pause before each retry. */
 const retryForMs = 1500

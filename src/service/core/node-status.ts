@@ -3,8 +3,8 @@ import type { ProblemDetails } from '../../api/problem.ts'
 import type { Shortage } from '../../base/enums.ts'
 import { firstClusterVersion } from '../../base/ids.ts'
 import type { ClusterVersion, NodeId } from '../../base/ids.ts'
-import { shortageCodes } from '../../node/calls/admission.ts'
-import type { UpgradeBlocker } from '../../node/membership/programs.ts'
+import { shortageCodes } from '../../node/calls/calls.ts'
+import type { UpgradeBlocker } from '../../node/membership/peer-versions.ts'
 import type { ServedNode } from '../../node/served-node.ts'
 
 /** The last entry that this node's lock table has applied. A read reflects exactly the entries up to it. */

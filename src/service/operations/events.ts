@@ -1,8 +1,8 @@
 // The operations on events: listen to changes of locks, and read the recent events of one lock.
-import type { Permissions } from '../../access/rights.ts'
+import type { Permissions } from '../../access/permissions.ts'
 import * as api from '../../api/index.ts'
 import { asLockName } from '../../base/ids.ts'
-import type { Selection } from '../../lockfsm/present.ts'
+import type { Selection } from '../../lockfsm/views/current-state-events.ts'
 import { listenersMax } from '../../node/events/feed.ts'
 import type { EventSink, EventFeed } from '../../node/events/feed.ts'
 import type { Cursor, Page } from '../../node/events/page.ts'

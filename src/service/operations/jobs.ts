@@ -1,7 +1,7 @@
 // The operations on jobs, which are locks acquired with `once`: list them, show their runs, and forget runs.
 import * as api from '../../api/index.ts'
 import { asLockName } from '../../base/ids.ts'
-import * as views from '../../lockfsm/job-views.ts'
+import * as views from '../../lockfsm/views/queries.ts'
 import { since } from '../../lockfsm/state/version.ts'
 import { addressedLock, queriedPrefix } from '../auth/permissions.ts'
 import { ok } from '../core/responder.ts'

@@ -1,8 +1,8 @@
 // The operations that read locks, tokens and requests.
 import * as api from '../../api/index.ts'
 import { asLockName, asToken } from '../../base/ids.ts'
-import * as search from '../../lockfsm/search-views.ts'
-import * as views from '../../lockfsm/views.ts'
+import * as search from '../../lockfsm/views/queries.ts'
+import * as views from '../../lockfsm/views/queries.ts'
 import { addressedLock, queriedPrefix } from '../auth/permissions.ts'
 import { ok } from '../core/responder.ts'
 import { cursorOf, pageOf, requestAddress } from './inputs.ts'

@@ -1,10 +1,10 @@
 // The operations that inspect a node: its view of the cluster, the identity of the caller, health checks and metrics.
-import { permissionNames } from '../../access/rights.ts'
+import { permissionNames } from '../../access/permissions.ts'
 import * as api from '../../api/index.ts'
 import { firstClusterVersion } from '../../base/ids.ts'
 import type { ClusterVersion, NodeId } from '../../base/ids.ts'
-import { usedBy } from '../../lockfsm/state/accounts.ts'
-import { counts } from '../../lockfsm/views.ts'
+import { usedBy } from '../../lockfsm/state/usage.ts'
+import { counts } from '../../lockfsm/views/queries.ts'
 import type { ListedMember } from '../../node/membership/roster.ts'
 import type { ServedReplica } from '../../node/served-node.ts'
 import { unauthenticated } from '../auth/permissions.ts'

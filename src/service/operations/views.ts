@@ -3,13 +3,13 @@
 // An enum value that is newer than the caller's API version is masked as the closest older value. A second field beside
 // each masked field always has the real value.
 import type { Static } from 'typebox'
-import type { Permissions } from '../../access/rights.ts'
+import type { Permissions } from '../../access/permissions.ts'
 import type { Holder } from '../../api/holders.ts'
 import type { Run } from '../../api/jobs.ts'
 import type { EndedBy, HolderMode, Mode } from '../../base/enums.ts'
 import type { LockName } from '../../base/ids.ts'
 import type { HolderView, RunView } from '../../lockfsm/state/outcome.ts'
-import type { BlockingLock, MultiLockWaiterView, WaiterView } from '../../lockfsm/waiting-views.ts'
+import type { BlockingLock, MultiLockWaiterView, WaiterView } from '../../lockfsm/views/wait-details.ts'
 import type { Cursor, PageItem } from '../../node/events/page.ts'
 import type { PageRequest } from './inputs.ts'
 import type { Call } from './operation.ts'

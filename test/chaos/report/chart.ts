@@ -6,7 +6,7 @@ import type { Span } from '../timeline.ts'
 import { element, text } from './markup.ts'
 import { bucketsOf } from './series.ts'
 import type { Bucket } from './series.ts'
-import { membersOf, secondsOf } from './wording.ts'
+import { membersOf, secondsOf } from './format.ts'
 
 const width = 1100
 const left = 92

@@ -1,7 +1,7 @@
 // The report as a self-contained page, without scripts, fonts or links.
 import { chartOf } from './chart.ts'
 import { element, text } from './markup.ts'
-import { countsOf, faultsOf, secondsOf, titleOf, verdictOf } from './wording.ts'
+import { countsOf, faultsOf, secondsOf, titleOf, verdictOf } from './format.ts'
 import type { RoundResult } from '../round.ts'
 
 const style = `

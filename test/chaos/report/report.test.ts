@@ -3,7 +3,7 @@ import t from 'tap'
 import type { TimedRecord } from '../clients/records.ts'
 import type { RoundResult } from '../round.ts'
 import type { Span } from '../timeline.ts'
-import { statsOf, shortfallsIn } from './figures.ts'
+import { statsOf, shortfallsIn } from './stats.ts'
 import { pageOf, sectionOf } from './html.ts'
 import { textOf } from './text.ts'
 

@@ -1,6 +1,6 @@
 // Splits a round into equal time buckets, with the response rate and release latencies of each.
 import type { RoundResult } from '../round.ts'
-import { isResponse } from './figures.ts'
+import { isResponse } from './stats.ts'
 
 export interface Bucket {
   readonly answersPerSecond: number

@@ -4,7 +4,7 @@ import { leaderLane } from '../leader-watch.ts'
 import type { RoundResult } from '../round.ts'
 import type { Span } from '../timeline.ts'
 import { bucketsOf } from './series.ts'
-import { countsOf, faultsOf, membersOf, titleOf, verdictOf } from './wording.ts'
+import { countsOf, faultsOf, membersOf, titleOf, verdictOf } from './format.ts'
 
 const columns = 100
 const labelWidth = 13

@@ -1,7 +1,7 @@
 import { createServer } from 'node:http'
 import t from 'tap'
 import type { Test } from 'tap'
-import { Addresses } from '../../../src/client/calls/addresses.ts'
+import { Addresses } from '../../../src/client/calls/connections.ts'
 import { exchangeOverHttp } from '../../../src/client/calls/exchange.ts'
 import type { ExchangeRequest } from '../../../src/client/calls/exchange.ts'
 import { systemTimers } from '../../../src/client/shared/clock.ts'

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { getEventListeners } from 'node:events'
-import { closed } from '../../../src/client/shared/endings.ts'
+import { closed } from '../../../src/client/shared/errors.ts'
 import { Scope } from '../../../src/client/locks/scope.ts'
 import type { StopSignal } from '../../../src/client/shared/stop-signal.ts'
 

@@ -6,7 +6,7 @@ import { compiled } from '../../support/compiled.ts'
 /** A program whose main thread is busy while a worker thread kills the process. */
 const program = `
 import { Worker } from 'node:worker_threads'
-const thread = "import('${compiled('src/client/renewal/end-process.js')}').then(({ endProcess }) => endProcess())"
+const thread = "import('${compiled('src/client/renewal/process-bindings.js')}').then(({ endProcess }) => endProcess())"
 new Worker(thread, { eval: true })
 setTimeout(() => {
   const until = Date.now() + 20_000

@@ -2,7 +2,7 @@
 import t from 'tap'
 import type { Instant } from '../../../src/client/shared/clock.ts'
 import { HoldfastError } from '../../../src/client/shared/errors.ts'
-import type { FromRenewer, ToRenewer } from '../../../src/client/renewal/renewer-messages.ts'
+import type { FromRenewer, ToRenewer } from '../../../src/client/renewal/messages.ts'
 import { RenewingLeaseManager, lostExitCode } from '../../../src/client/renewal/lease-manager.ts'
 import type { LeaseHandle, Lease, LinkEvents } from '../../../src/client/renewal/lease-manager.ts'
 import { pack, unpack } from '../../../src/client/renewal/packed-messages.ts'

@@ -2,7 +2,7 @@ import t from 'tap'
 import tls from 'node:tls'
 import { Worker } from 'node:worker_threads'
 import { compiled } from '../../support/compiled.ts'
-import { networkSettings, useNetworkSettings } from '../../../src/client/renewal/network-settings.ts'
+import { networkSettings, useNetworkSettings } from '../../../src/client/renewal/process-bindings.ts'
 
 t.test('another thread can use the TLS versions, CAs and address order that this one has set', async (t) => {
   const before = tls.DEFAULT_MIN_VERSION
@@ -13,7 +13,7 @@ t.test('another thread can use the TLS versions, CAs and address order that this
   const settings = networkSettings({ isSecure: true })
   const program = `
     const { parentPort, workerData } = require('node:worker_threads')
-    import(${JSON.stringify(compiled('src/client/renewal/network-settings.js'))}).then((module) => {
+    import(${JSON.stringify(compiled('src/client/renewal/process-bindings.js'))}).then((module) => {
       module.useNetworkSettings(workerData)
       parentPort.postMessage(module.networkSettings({ isSecure: true }))
     })`

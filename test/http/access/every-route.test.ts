@@ -1,7 +1,7 @@
 // Walks the OpenAPI document, so that a route which is added later is tried here without anybody thinking of it.
 import t from 'tap'
-import { permissionNames } from '../../../src/access/rights.ts'
-import type { Permission } from '../../../src/access/rights.ts'
+import { permissionNames } from '../../../src/access/permissions.ts'
+import type { Permission } from '../../../src/access/permissions.ts'
 import { eventually } from '../calling.ts'
 import type { Asked } from '../calling.ts'
 import { LineClient } from '../mux/line-client.ts'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { createKey } from '../../../src/access/keys.ts'
+import { createKey } from '../../../src/access/access-keys.ts'
 import { acquire, isProblem, openSession, tokenOf } from '../calling.ts'
 import { acquire as acquireLine, LineClient } from '../mux/line-client.ts'
 import { serve } from '../one-member.ts'

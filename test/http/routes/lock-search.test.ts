@@ -1,6 +1,6 @@
 // Lists of locks that are narrowed to one kind.
 import t from 'tap'
-import { locksScannedMax } from '../../../src/lockfsm/search-views.ts'
+import { locksScannedMax } from '../../../src/lockfsm/views/queries.ts'
 import { acquire, ask, get, isProblem, lockPath, openSession, post, tokenOf } from '../calling.ts'
 import { startOneMember } from '../one-member.ts'
 

@@ -5,7 +5,7 @@ import type { NumberedCommand } from '../../../src/lockfsm/state/command.ts'
 import type { Result } from '../../../src/lockfsm/state/outcome.ts'
 import { nextDeadline } from '../../../src/lockfsm/rules/expiry.ts'
 import { checkState } from '../../../src/lockfsm/invariants.ts'
-import { checkToken, viewSession } from '../../../src/lockfsm/views.ts'
+import { checkToken, viewSession } from '../../../src/lockfsm/views/queries.ts'
 import { Table, lockNamed, sessionNamed } from '../table.ts'
 
 const day = 86_400_000

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { asLockName, asToken } from '../../../src/base/ids.ts'
-import { listJobs, viewJob } from '../../../src/lockfsm/job-views.ts'
+import { listJobs, viewJob } from '../../../src/lockfsm/views/queries.ts'
 import { nextDeadline } from '../../../src/lockfsm/rules/expiry.ts'
 import { jobsMax, runsKept } from '../../../src/lockfsm/state/jobs.ts'
 import { Table } from '../table.ts'

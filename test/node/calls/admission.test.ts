@@ -1,8 +1,8 @@
 import t from 'tap'
 import { asLockName, asRequestId, asSessionId, asToken } from '../../../src/base/ids.ts'
-import { admissionError } from '../../../src/node/calls/admission.ts'
+import { admissionError } from '../../../src/node/calls/calls.ts'
 import type { UnstampedCommand } from '../../../src/node/commands/submission.ts'
-import { defaultLockOptions } from '../../../src/lockfsm/state/terms.ts'
+import { defaultLockOptions } from '../../../src/lockfsm/state/lock-options.ts'
 
 const lock = asLockName('x')
 const requestId = asRequestId('request-of-somebody')

@@ -15,7 +15,7 @@ import type { Call } from '../../../src/node/calls/calls.ts'
 import type { CommandResult, Submission, CommandHandle } from '../../../src/node/commands/submission.ts'
 import { Pacer } from '../../../src/node/host/pacer.ts'
 import { ManualHost } from '../../support/node/manual-host.ts'
-import { defaultLockOptions } from '../../../src/lockfsm/state/terms.ts'
+import { defaultLockOptions } from '../../../src/lockfsm/state/lock-options.ts'
 
 const session = asSessionId('s-1')
 const requestId = asRequestId('r-1')

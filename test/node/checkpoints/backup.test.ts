@@ -12,12 +12,12 @@ import {
   restoreJump,
 } from '../../../src/node/membership/restore.ts'
 import type { Restorable } from '../../../src/node/membership/restore.ts'
-import { hashBackup, readBackup } from '../../../src/storage/backup-file.ts'
-import type { BootstrapRecord } from '../../../src/storage/founding-store.ts'
+import { hashBackup, readBackup } from '../../../src/storage/backup-reader.ts'
+import type { BootstrapRecord } from '../../../src/storage/bootstrap-store.ts'
 import { anyWorld, World } from '../../lockfsm/world.ts'
 import type { WorldEntry } from '../../lockfsm/world.ts'
 import { someBootstrapRecord } from '../../storage/builders.ts'
-import { temporaryDirectory } from '../../storage/temporary-folder.ts'
+import { temporaryDirectory } from '../../storage/temporary-directory.ts'
 import { RecordedNode } from '../../support/node/recorded-node.ts'
 import { Ended } from '../../support/node/manual-host.ts'
 

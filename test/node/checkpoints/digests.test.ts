@@ -3,7 +3,7 @@ import { asDigest, asIndex, asNodeId } from '../../../src/base/ids.ts'
 import type { NodeId } from '../../../src/base/ids.ts'
 import { Digests } from '../../../src/node/checkpoints/digests.ts'
 import type { Divergence } from '../../../src/node/checkpoints/digests.ts'
-import { bootstrappedWith } from '../../support/raft/founding.ts'
+import { bootstrappedWith } from '../../support/raft/bootstrap.ts'
 
 const [n1, n2, n3, n4, n5] = [asNodeId('n1'), asNodeId('n2'), asNodeId('n3'), asNodeId('n4'), asNodeId('n5')]
 const settleMs = 10_000

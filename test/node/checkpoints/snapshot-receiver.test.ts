@@ -5,7 +5,7 @@ import { asClusterId, asDigest } from '../../../src/base/ids.ts'
 import { toRecords } from '../../../src/lockfsm/state/records.ts'
 import type { Checkpoint, RecordBytes } from '../../../src/storage/state-store.ts'
 import { checkpointOf, hold, lockTable, textOf } from '../lock-tables.ts'
-import { ReceiverHarness, n3, records, table, whole } from './snapshot-receiver-bench.ts'
+import { ReceiverHarness, n3, records, table, whole } from './snapshot-receiver-harness.ts'
 
 t.test('a snapshot is recorded in the log, written and verified, and then the core decides', async (t) => {
   const harness = new ReceiverHarness()

@@ -6,7 +6,7 @@ import { SnapshotSender } from '../../../src/node/checkpoints/snapshot-sender.ts
 import type { RecordBytes, StateStore, StateView } from '../../../src/storage/state-store.ts'
 import { ManualHost } from '../../support/node/manual-host.ts'
 import { MemoryDisk } from '../../../src/testing/memory-disk.ts'
-import { bootstrappedWith } from '../../support/raft/founding.ts'
+import { bootstrappedWith } from '../../support/raft/bootstrap.ts'
 
 const [n2, n3] = [asNodeId('n2'), asNodeId('n3')]
 const silenceMs = 15_000

@@ -1,7 +1,7 @@
 // Tests a snapshot transfer whose sender goes silent, reconnects or sends duplicate frames.
 import t from 'tap'
 import { ManualHost } from '../../support/node/manual-host.ts'
-import { ReceiverHarness, n2, n3, records, whole } from './snapshot-receiver-bench.ts'
+import { ReceiverHarness, n2, n3, records, whole } from './snapshot-receiver-harness.ts'
 
 const silenceMs = 30_000
 

@@ -1,15 +1,15 @@
 import t from 'tap'
 import { decodeCommand, encodeCommand } from '../../../src/codec/command.ts'
 import type { Frame } from '../../../src/codec/frame.ts'
-import { FormatError } from '../../../src/codec/packr.ts'
+import { FormatError } from '../../../src/codec/msgpack.ts'
 import { asClusterTime, asNodeId, asProcessEpoch } from '../../../src/base/ids.ts'
 import type { NodeId } from '../../../src/base/ids.ts'
 import { Forwarding } from '../../../src/node/commands/forwarding.ts'
 import { CommandOutbox } from '../../../src/node/commands/command-outbox.ts'
-import { RenewalBatcher } from '../../../src/node/commands/renewals.ts'
-import { WithdrawalBatcher } from '../../../src/node/commands/withdrawals.ts'
-import { DriverHarness } from '../core/cores.ts'
-import { acquire, release } from './command-outbox-bench.ts'
+import { RenewalBatcher } from '../../../src/node/commands/renewal-batcher.ts'
+import { WithdrawalBatcher } from '../../../src/node/commands/withdrawal-batcher.ts'
+import { DriverHarness } from '../core/driver-harness.ts'
+import { acquire, release } from './outbox-harness.ts'
 
 const [self, n2, n3] = [asNodeId('n1'), asNodeId('n2'), asNodeId('n3')]
 const epoch = asProcessEpoch(1)

@@ -1,13 +1,13 @@
 import { fc } from '../../support/fast-check.ts'
 import t from 'tap'
 import { decodePayload, encodeCommand } from '../../../src/codec/command.ts'
-import { FormatError } from '../../../src/codec/packr.ts'
+import { FormatError } from '../../../src/codec/msgpack.ts'
 import { asClusterTime, asLockName, asNodeId, asRequestId, asProcessEpoch, asToken } from '../../../src/base/ids.ts'
 import type { NodeId } from '../../../src/base/ids.ts'
 import type { Command } from '../../../src/lockfsm/state/command.ts'
 import { entryBytesMax, Intake } from '../../../src/node/commands/intake.ts'
-import { entryCostMax } from '../../../src/lockfsm/rules/work.ts'
-import { defaultLockOptions } from '../../../src/lockfsm/state/terms.ts'
+import { entryCostMax } from '../../../src/lockfsm/rules/budget.ts'
+import { defaultLockOptions } from '../../../src/lockfsm/state/lock-options.ts'
 
 const [a, b] = [asNodeId('a'), asNodeId('b')]
 const plenty = { ordinary: 1e9, exempt: 1e9, isDiskLow: false }

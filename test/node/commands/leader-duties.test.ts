@@ -29,9 +29,9 @@ import { createRaft } from '../../../src/raft/start.ts'
 import { defaultRaftOptions } from '../../../src/raft/options.ts'
 import { ManualHost } from '../../support/node/manual-host.ts'
 import { MemoryDisk } from '../../../src/testing/memory-disk.ts'
-import { firstDiskOf, bootstrappedOptions } from '../../support/raft/founding.ts'
-import { noopEvents } from '../core/silent-events.ts'
-import { defaultLockOptions } from '../../../src/lockfsm/state/terms.ts'
+import { firstDiskOf, bootstrappedOptions } from '../../support/raft/bootstrap.ts'
+import { noopEvents } from '../core/driver-harness.ts'
+import { defaultLockOptions } from '../../../src/lockfsm/state/lock-options.ts'
 
 const [self, n2, n3] = [asNodeId('n1'), asNodeId('n2'), asNodeId('n3')]
 const lock = asLockName('x')

@@ -10,8 +10,8 @@ import { createRaft } from '../../../src/raft/start.ts'
 import { defaultRaftOptions } from '../../../src/raft/options.ts'
 import { Ended, ManualHost } from '../../support/node/manual-host.ts'
 import { MemoryDisk } from '../../../src/testing/memory-disk.ts'
-import { firstDiskOf, bootstrappedOptions } from '../../support/raft/founding.ts'
-import { noopEvents } from './silent-events.ts'
+import { firstDiskOf, bootstrappedOptions } from '../../support/raft/bootstrap.ts'
+import { noopEvents } from './driver-harness.ts'
 
 const [self, n2, n3] = [asNodeId('n1'), asNodeId('n2'), asNodeId('n3')]
 const meta = { node: self, diskId: asDiskId('a'), epoch: asProcessEpoch(1), bootstrapped: true, voterSince: asIndex(0) }

@@ -4,7 +4,7 @@ import type { Page } from '../../../src/node/events/page.ts'
 import { eventsOf } from '../../lockfsm/mirror.ts'
 import { lockNamed } from '../../lockfsm/table.ts'
 import { anyWorld, World } from '../../lockfsm/world.ts'
-import { TestListener, FeedHarness } from './station.ts'
+import { TestListener, FeedHarness } from './feed-harness.ts'
 
 function holdAll(harness: FeedHarness, locks: readonly string[]): void {
   harness.entry(

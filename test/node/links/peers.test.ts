@@ -2,8 +2,8 @@ import t from 'tap'
 import type { Frame } from '../../../src/codec/frame.ts'
 import { asNodeId } from '../../../src/base/ids.ts'
 import type { FakeLink } from '../../support/node/fake-wire.ts'
-import { handshakeFrom } from '../membership/introduce.ts'
-import { PeersHarness, n2, n3, self } from './peers-bench.ts'
+import { handshakeFrom } from '../membership/handshakes.ts'
+import { PeersHarness, n2, n3, self } from './peers-harness.ts'
 
 const update: Frame = { kind: 'foundingUpdate', clusterId: null, founded: false }
 

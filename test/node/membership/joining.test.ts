@@ -1,20 +1,20 @@
 // Tests how a new disk replaces a lost one in a bootstrapped cluster: what its node stores, and in which order.
 import t from 'tap'
 import { hashRecord, expiredKeyRanges } from '../../../src/codec/record.ts'
-import { firstRelease } from '../../../src/codec/introduction.ts'
-import type { Handshake } from '../../../src/codec/introduction.ts'
+import { firstRelease } from '../../../src/codec/handshake.ts'
+import type { Handshake } from '../../../src/codec/handshake.ts'
 import { asClusterId, asDiskId, asNodeId } from '../../../src/base/ids.ts'
 import type { NodeId } from '../../../src/base/ids.ts'
 import { defaultLimits } from '../../../src/lockfsm/state/state.ts'
 import { defaultCompaction } from '../../../src/node/checkpoints/compaction.ts'
 import { HoldfastNode } from '../../../src/node/node.ts'
 import { defaultRaftOptions } from '../../../src/raft/options.ts'
-import type { BootstrapRecord } from '../../../src/storage/founding-store.ts'
+import type { BootstrapRecord } from '../../../src/storage/bootstrap-store.ts'
 import { addressesOf, FakeWire } from '../../support/node/fake-wire.ts'
 import type { FakeLink } from '../../support/node/fake-wire.ts'
 import { Ended, ManualHost } from '../../support/node/manual-host.ts'
 import { MemoryDisk } from '../../../src/testing/memory-disk.ts'
-import { handshakeFrom } from './introduce.ts'
+import { handshakeFrom } from './handshakes.ts'
 
 const [n1, self, n3] = [asNodeId('n1'), asNodeId('n2'), asNodeId('n3')]
 const members = [n1, self, n3]

@@ -1,6 +1,6 @@
 import t from 'tap'
-import type { Handshake } from '../../../src/codec/introduction.ts'
-import { firstRelease, protocolVersion } from '../../../src/codec/introduction.ts'
+import type { Handshake } from '../../../src/codec/handshake.ts'
+import { firstRelease, protocolVersion } from '../../../src/codec/handshake.ts'
 import { asDiskId, asIndex, asNodeId, asProcessEpoch, asTerm } from '../../../src/base/ids.ts'
 import { PeerHistories } from '../../../src/node/membership/peer-histories.ts'
 import type { Message } from '../../../src/raft/message.ts'

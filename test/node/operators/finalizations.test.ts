@@ -2,7 +2,7 @@ import t from 'tap'
 import { asClusterVersion, asNodeId } from '../../../src/base/ids.ts'
 import type { NodeId } from '../../../src/base/ids.ts'
 import type { FinalizeResult } from '../../../src/node/operators/finalizations.ts'
-import { handshakeFrom } from '../membership/introduce.ts'
+import { handshakeFrom } from '../membership/handshakes.ts'
 import { n2, n3, OperatorHarness, self } from './harness.ts'
 
 t.test('an upgrade is finalized by the leader, and done when this node has applied the version', async (t) => {

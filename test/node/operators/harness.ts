@@ -4,12 +4,12 @@ import type { NodeId } from '../../../src/base/ids.ts'
 import type { Frame } from '../../../src/codec/frame.ts'
 import { createState, defaultLimits } from '../../../src/lockfsm/state/state.ts'
 import type { ReadRequest } from '../../../src/node/calls/read-rounds.ts'
-import { PeerVersions } from '../../../src/node/membership/programs.ts'
+import { PeerVersions } from '../../../src/node/membership/peer-versions.ts'
 import { Finalizations } from '../../../src/node/operators/finalizations.ts'
 import { Replacements } from '../../../src/node/operators/replacements.ts'
 import type { OperatorDeps } from '../../../src/node/operators/requests.ts'
 import { Transfers } from '../../../src/node/operators/transfers.ts'
-import { DriverHarness } from '../core/cores.ts'
+import { DriverHarness } from '../core/driver-harness.ts'
 
 export const [self, n2, n3] = [asNodeId('n1'), asNodeId('n2'), asNodeId('n3')]
 export const newDisk = asDiskId('new')

@@ -3,7 +3,7 @@ import { asDiskId, asNodeId } from '../../../src/base/ids.ts'
 import type { NodeId } from '../../../src/base/ids.ts'
 import type { ReplaceRejectionReason } from '../../../src/codec/frame.ts'
 import { replaceWaitMs } from '../../../src/node/operators/replacements.ts'
-import { firstDiskOf } from '../../support/raft/founding.ts'
+import { firstDiskOf } from '../../support/raft/bootstrap.ts'
 import { n2, n3, newDisk, OperatorHarness, self } from './harness.ts'
 
 const [first, second] = [asDiskId('first'), asDiskId('second')]

@@ -1,7 +1,6 @@
 // Tests the safety checks with handwritten violations and similar valid cases.
 import t from 'tap'
-import { HolderChecks } from './beliefs.ts'
-import { findMismatch } from './own-answer.ts'
+import { findMismatch, HolderChecks } from './checks.ts'
 
 const fresh = () => new HolderChecks({ hosts: [] }, [])
 const party = { name: 'x', hasExited: false }

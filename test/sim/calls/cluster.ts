@@ -3,14 +3,13 @@
 import { asNodeId } from '../../../src/base/ids.ts'
 import type { NodeId } from '../../../src/base/ids.ts'
 import { defaultRaftOptions } from '../../../src/raft/options.ts'
-import type { RandomSource } from '../../../src/testing/chance.ts'
+import type { RandomSource } from '../../../src/testing/random.ts'
 import { Member } from '../../../src/testing/member.ts'
 import type { HttpServers } from '../../../src/testing/member.ts'
-import { MemoryNetwork } from '../../../src/testing/memory-network.ts'
-import { Partitions } from '../../../src/testing/partitions.ts'
+import { MemoryNetwork, Partitions } from '../../../src/testing/memory-network.ts'
 import type { Time } from '../../../src/testing/time.ts'
-import { VirtualProcess } from './party.ts'
-import type { Host } from './wires.ts'
+import { VirtualProcess } from './process.ts'
+import type { Host } from './network.ts'
 
 const raft = { ...defaultRaftOptions, heartbeatMs: 150, electionTimeoutMinMs: 1000, electionTimeoutMaxMs: 2000 }
 

@@ -2,9 +2,9 @@
 // log.
 import { runSeeds } from '../runner/workers.ts'
 import type { WorkerPlan } from '../runner/workers.ts'
-import { callsEventKinds, noCallsEvents } from './events.ts'
-import { CallsSeedFailed, runCallsSeed } from './play.ts'
-import type { CallsRun } from './play.ts'
+import { callsEventKinds, noCallsEvents } from './rare-events.ts'
+import { CallsSeedFailed, runCallsSeed } from './run.ts'
+import type { CallsRun } from './run.ts'
 import { SharedServers } from './servers.ts'
 
 /** Runs one seed and prints its log. Returns whether it passed. */

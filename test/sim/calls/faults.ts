@@ -2,10 +2,10 @@
 // partitioned or transfer leadership; client processes pause or die.
 import type { Random } from '../engine/random.ts'
 import type { Trace } from '../engine/trace.ts'
-import type { CallsEvents } from './events.ts'
+import type { CallsEvents } from './rare-events.ts'
 import type { Cluster } from './cluster.ts'
-import type { VirtualProcess } from './party.ts'
-import type { Host, ClientNetwork } from './wires.ts'
+import type { VirtualProcess } from './process.ts'
+import type { Host, ClientNetwork } from './network.ts'
 
 export const callsFaultKinds = [
   'break',

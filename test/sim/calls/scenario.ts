@@ -2,8 +2,7 @@
 import type { Random } from '../engine/random.ts'
 import { callsFaultKinds } from './faults.ts'
 import type { CallsFault } from './faults.ts'
-import type { StreamOptions } from './lane.ts'
-import type { ProxyBehavior } from './wire.ts'
+import type { ProxyBehavior, StreamOptions } from './connection.ts'
 
 export interface CallsScenario {
   readonly clients: number

@@ -1,8 +1,8 @@
 // The seeds of the multiplexed-connection simulation that run with every `npm test`. Each runs twice and must produce
 // the same trace. Together they must cover every rare event.
 import t from 'tap'
-import { callsEventKinds, noCallsEvents } from './events.ts'
-import { runCallsSeed } from './play.ts'
+import { callsEventKinds, noCallsEvents } from './rare-events.ts'
+import { runCallsSeed } from './run.ts'
 import { SharedServers } from './servers.ts'
 
 const seeds = [41, 46, 47, 61, 62, 69, 70, 87, 88, 500141]

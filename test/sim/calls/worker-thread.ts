@@ -2,8 +2,8 @@
 import { parentPort, workerData } from 'node:worker_threads'
 import { assert } from '../../../src/base/assert.ts'
 import type { SeedOptions, Verdict } from '../runner/workers.ts'
-import { CallsSeedFailed, runCallsSeed } from './play.ts'
-import type { CallsRun } from './play.ts'
+import { CallsSeedFailed, runCallsSeed } from './run.ts'
+import type { CallsRun } from './run.ts'
 import { SharedServers } from './servers.ts'
 
 assert(parentPort !== null, 'this module runs in a worker thread')

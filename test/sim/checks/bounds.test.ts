@@ -3,7 +3,7 @@ import t from 'tap'
 import { assert } from '../../../src/base/assert.ts'
 import { asIndex } from '../../../src/base/ids.ts'
 import type { RaftState } from '../../../src/raft/state.ts'
-import { eagerCompaction, fixture, work } from '../histories/scene.ts'
+import { eagerCompaction, fixture, work } from '../histories/fixture.ts'
 import type { Machine } from '../machines/machine.ts'
 import { BoundChecks, checkLogLength } from './bounds.ts'
 

@@ -3,19 +3,18 @@
 // request (S4), and go to the first waiter (L2), never to an ended session. A multi-lock request must get all its locks
 // in one entry. Grants and sessions must end at their deadline in cluster time, and earlier only if a client requested
 // it or they were never claimed.
-import { assert } from '../../../src/base/assert.ts'
 import type { ClusterTime, Index, LockName, RequestId, SessionId, Token } from '../../../src/base/ids.ts'
-import type { NumberedCommand } from '../../../src/lockfsm/state/command.ts'
 import type { Outcome, Result } from '../../../src/lockfsm/state/outcome.ts'
-import { hasRequestEnded, hasSessionEnded } from '../../../src/lockfsm/state/due.ts'
+import { assert } from '../../../src/base/assert.ts'
+import type { NumberedCommand } from '../../../src/lockfsm/state/command.ts'
+import { hasRequestEnded, hasSessionEnded } from '../../../src/lockfsm/state/deadlines.ts'
 import type { LockState } from '../../../src/lockfsm/state/state.ts'
-import { checkToken, viewLock } from '../../../src/lockfsm/views.ts'
-import { holdersIn, isCooldown } from '../../../src/lockfsm/rules/sharing.ts'
+import { checkToken, viewLock } from '../../../src/lockfsm/views/queries.ts'
+import { holdersIn, isCooldown } from '../../../src/lockfsm/rules/holders.ts'
 import { isCompatible } from '../../linearizability/lock-model.ts'
 import type { HoldMode } from '../../linearizability/lock-model.ts'
-import { isExtraPart } from '../../../src/lockfsm/rules/several.ts'
-import { checkAllOrNone, isPartOf, splitByLock } from './several.ts'
-import { isAuthorized } from './owners.ts'
+import { isExtraPart } from '../../../src/lockfsm/rules/multi-lock.ts'
+import { isAuthorized } from './intruders.ts'
 
 /** When a grant or session ended, in virtual time and in cluster time, and whether a client requested it. */
 export interface End {
@@ -356,4 +355,41 @@ function holds(state: LockState, grant: Grant): boolean {
 
 function keyOf({ session, requestId }: { session: SessionId | null; requestId: RequestId }): string {
   return `${session} ${requestId}`
+}
+
+
+type RequestName = Pick<Grant, 'session' | 'requestId'>
+
+/**
+ * Splits a multi-lock outcome into one outcome per lock, so that the other checks can treat each as an ordinary grant.
+ */
+export function splitByLock({ to, result }: Outcome): readonly Outcome[] {
+  if (result.kind === 'releasedAll') return result.released.map((each) => ({ to, result: each }))
+  const others = result.kind === 'granted' ? (result.others ?? []) : []
+  return [result, ...others].map((each) => ({ to, result: each }))
+}
+
+export function isPartOf(grant: RequestName, { session, requestId }: RequestName): boolean {
+  return grant.session === session && grant.requestId.split('+')[0] === requestId
+}
+
+/**
+ * Checks that a multi-lock request gets all its locks in one entry, and overtakes no earlier waiter (L2). `grants` must
+ * include all grants of this entry, even those without an outcome.
+ */
+export function checkAllOrNone({ state, index }: AppliedEntry, grants: ReadonlyMap<Token, Grant>): void {
+  for (const { holder } of state.locks.values()) {
+    if (holder === null || holder.token === null || holder.options.others === null) continue
+    const first = grants.get(holder.token)
+    if (first?.index !== index) continue
+    const parts = [...grants.values()].filter((grant) => grant.index === index && isPartOf(grant, first))
+    for (const name of holder.options.others) {
+      assert(
+        parts.some(({ lock }) => lock === name),
+        () => `H56: request ${holder.id} got ${first.lock} without ${name}`,
+      )
+      const next = state.locks.get(name)?.queue.at(0)?.sequence ?? Infinity
+      assert(next > holder.sequence, () => `L2: sequence ${holder.sequence} was served before ${next}`)
+    }
+  }
 }

@@ -14,7 +14,7 @@ import { MemoryDisk } from '../../../src/testing/memory-disk.ts'
 import type { Machine } from '../machines/machine.ts'
 import { Script } from '../world/script.ts'
 import { RaftChecks } from './raft-checks.ts'
-import { updateMembers } from '../../../src/raft/members.ts'
+import { updateMembers } from '../../../src/raft/voter-disks.ts'
 
 interface Fixture {
   readonly script: Script

@@ -2,11 +2,12 @@
 // of every node and whenever a frame is sent, against the disk contents that would survive a power loss. Numbers refer
 // to the catalog: 10 and 11 are in disk-promises.ts; 12, 13 and 15 are `checkState`; 16 is in voter-disks.ts; 18 is the
 // trace hash. The checks do their own counting, so that a bug in the core cannot weaken them.
+import { checkLog, checkStateExceptLog } from '../../../src/raft/invariants.ts'
+import type { Log } from '../../../src/raft/log.ts'
 import { assert } from '../../../src/base/assert.ts'
 import { asIndex } from '../../../src/base/ids.ts'
 import type { DiskId, Index, NodeId, Term } from '../../../src/base/ids.ts'
 import type { Entry } from '../../../src/raft/entry.ts'
-import { checkStateExceptLog } from '../../../src/raft/invariants.ts'
 import { lastTerm, termAt } from '../../../src/raft/log.ts'
 import type { RaftState } from '../../../src/raft/state.ts'
 import type { LogBatch } from '../../../src/storage/log-store.ts'
@@ -16,7 +17,6 @@ import { EntryMap } from './entry-map.ts'
 import { DiskPromises } from './disk-promises.ts'
 import type { SentMessage } from './disk-promises.ts'
 import { VoterDisks, entryOf } from './voter-disks.ts'
-import { LogChecks } from './log-checks.ts'
 import { isSameBytes, isSameData } from './same-data.ts'
 
 interface SeenEntry {
@@ -265,4 +265,33 @@ function isSame(a: Entry, b: Entry): boolean {
     isSameData(a.note, b.note) &&
     isSameBytes(a.payload, payload)
   )
+}
+
+
+/**
+ * Runs the part of `checkState` that scans one member's log, but only if the log has changed, because most turns do not
+ * touch it. Entries are never modified in place and replacements are appended, so a log with the same first and last
+ * entry and the same totals is unchanged.
+ */
+export class LogChecks {
+  #first: Entry | undefined
+  #last: Entry | undefined
+  #sums: readonly number[] = []
+
+  /** Throws if the log's fields are inconsistent. */
+  check(log: Log): void {
+    const { start, lastIndex, lastTime, spans, window, windowBytes } = log
+    const [first, last] = [window[0], window.at(-1)]
+    const sums = [start.index, start.term, lastIndex, lastTime, spans.length, window.length, windowBytes]
+    const isAsBefore = this.#first === first && this.#last === last && isSameTotals(this.#sums, sums)
+    if (isAsBefore) return
+    checkLog(log)
+    this.#first = first
+    this.#last = last
+    this.#sums = sums
+  }
+}
+
+function isSameTotals(a: readonly number[], b: readonly number[]): boolean {
+  return a.length === b.length && a.every((number, place) => number === b[place])
 }

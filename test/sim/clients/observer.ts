@@ -7,7 +7,7 @@ import type { Replica } from '../../../src/node/replica.ts'
 import { Mirror } from '../../lockfsm/mirror.ts'
 import { sleep } from '../engine/task.ts'
 import type { Task } from '../engine/task.ts'
-import type { ClientDeps } from './call.ts'
+import type { ClientDeps } from './caller.ts'
 
 type ObserverDeps = Pick<ClientDeps, 'timeline' | 'random' | 'frontend' | 'checks' | 'nodes' | 'shared'>
 

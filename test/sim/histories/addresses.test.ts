@@ -2,7 +2,7 @@
 import t from 'tap'
 import type { Machine } from '../machines/machine.ts'
 import { addressOf } from '../machines/network.ts'
-import { countLogLines, fixture } from './scene.ts'
+import { countLogLines, fixture } from './fixture.ts'
 
 /** Starts the machine with `--join` and without `--members`. */
 function startJoining(machine: Machine, contacts: readonly Machine[]): void {

@@ -1,9 +1,9 @@
 // Tests lock table backlogs on full nodes: each entry removes only one record, and members fail meanwhile.
 import t from 'tap'
 import { asLockName } from '../../../src/base/ids.ts'
-import { hasBacklog } from '../../../src/lockfsm/rules/work.ts'
+import { hasBacklog } from '../../../src/lockfsm/rules/budget.ts'
 import { outcomeOf, grantOf, someLock } from '../world/script.ts'
-import { eagerCompaction, fixture } from './scene.ts'
+import { eagerCompaction, fixture } from './fixture.ts'
 
 const ttlMs = 600_000
 const names = (prefix: string, count: number) => Array.from({ length: count }, (_, n) => asLockName(`${prefix}${n}`))

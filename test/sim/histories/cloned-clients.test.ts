@@ -4,8 +4,8 @@
 import t from 'tap'
 import { createRandom } from '../engine/random.ts'
 import { ClientProcess } from '../renewal/client-process.ts'
-import { fixture } from './scene.ts'
-import type { Fixture } from './scene.ts'
+import { fixture } from './fixture.ts'
+import type { Fixture } from './fixture.ts'
 import type { LeaseHandle } from '../../../src/client/renewal/lease-manager.ts'
 
 const ttlMs = 6000

@@ -6,8 +6,8 @@ import type { CommandResult } from '../../../src/node/commands/submission.ts'
 import { createRandom } from '../engine/random.ts'
 import { startClone } from '../machines/clone.ts'
 import { Script } from '../world/script.ts'
-import { isLeader, fixture, work } from './scene.ts'
-import { defaultLockOptions } from '../../../src/lockfsm/state/terms.ts'
+import { isLeader, fixture, work } from './fixture.ts'
+import { defaultLockOptions } from '../../../src/lockfsm/state/lock-options.ts'
 
 const acquire = {
   kind: 'acquire',

@@ -8,7 +8,7 @@ import { apply } from '../../../src/lockfsm/apply.ts'
 import type { FlippedBit } from '../../../src/testing/memory-disk.ts'
 import type { Machine } from '../machines/machine.ts'
 import type { Script } from '../world/script.ts'
-import { isServingVoter, eagerCompaction, isLeader, countLogLines, fixture, acceptDisk, wipe, work } from './scene.ts'
+import { isServingVoter, eagerCompaction, isLeader, countLogLines, fixture, acceptDisk, wipe, work } from './fixture.ts'
 
 const bitsOfLog: readonly FlippedBit[] = [
   { kind: 'hardState' },

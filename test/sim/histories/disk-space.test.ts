@@ -5,7 +5,7 @@ import { asLockName } from '../../../src/base/ids.ts'
 import { outcomeOf } from '../world/script.ts'
 import type { Script } from '../world/script.ts'
 import type { Machine } from '../machines/machine.ts'
-import { eagerCompaction, countLogLines, fixture, work } from './scene.ts'
+import { eagerCompaction, countLogLines, fixture, work } from './fixture.ts'
 
 function tryAt(script: Script, node: Machine): string {
   const requestId = script.requestId()

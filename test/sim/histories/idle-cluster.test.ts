@@ -2,7 +2,7 @@
 import t from 'tap'
 import type { NodeId } from '../../../src/base/ids.ts'
 import { Script } from '../world/script.ts'
-import { fixture } from './scene.ts'
+import { fixture } from './fixture.ts'
 
 const seconds = 20
 

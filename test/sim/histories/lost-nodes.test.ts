@@ -2,7 +2,7 @@
 import t from 'tap'
 import { asLockName } from '../../../src/base/ids.ts'
 import { outcomeOf, someLock } from '../world/script.ts'
-import { fixture } from './scene.ts'
+import { fixture } from './fixture.ts'
 
 t.test("B104 a former leader's nodeLost removes no attempts once that node is back", async (t) => {
   const { script, a, b, c } = fixture()

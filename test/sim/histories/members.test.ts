@@ -7,7 +7,7 @@ import type { Machine } from '../machines/machine.ts'
 import { addressOf } from '../machines/network.ts'
 import type { Scenario } from '../scenario/scenario.ts'
 import { outcomeOf, grantOf, Script } from '../world/script.ts'
-import { eagerCompaction, countLogLines, acceptDisk, work } from './scene.ts'
+import { eagerCompaction, countLogLines, acceptDisk, work } from './fixture.ts'
 
 /** Five machines, some of which have bootstrapped a cluster. The others wait to be added. */
 class TestCluster {

@@ -1,6 +1,6 @@
 // Tests the messages that a node logs during an outage.
 import t from 'tap'
-import { countLogLines, fixture, work } from './scene.ts'
+import { countLogLines, fixture, work } from './fixture.ts'
 
 t.test('a node logs quorum loss and recovery once each, and neither for an ordinary election', async (t) => {
   const { script, a, b, c } = fixture()

@@ -4,8 +4,8 @@ import t from 'tap'
 import { asLockName } from '../../../src/base/ids.ts'
 import type { Token } from '../../../src/base/ids.ts'
 import { outcomeOf, grantOf, someLock } from '../world/script.ts'
-import { fixture } from './scene.ts'
-import type { Fixture } from './scene.ts'
+import { fixture } from './fixture.ts'
+import type { Fixture } from './fixture.ts'
 
 /** Grants the lock to another client, so that X must wait. */
 function occupied({ script, a }: Fixture): Token {

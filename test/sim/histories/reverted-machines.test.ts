@@ -6,8 +6,8 @@ import { decodeFrame, encodeFrame } from '../../../src/codec/frame.ts'
 import { asLockName } from '../../../src/base/ids.ts'
 import type { Machine } from '../machines/machine.ts'
 import { Script } from '../world/script.ts'
-import { isLeader, fixture, work } from './scene.ts'
-import type { Fixture } from './scene.ts'
+import { isLeader, fixture, work } from './fixture.ts'
+import type { Fixture } from './fixture.ts'
 
 /** Reverts the machine by the given number of log writes. */
 function revert(script: Script, machine: Machine, writes: number): void {

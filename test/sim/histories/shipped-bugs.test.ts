@@ -5,8 +5,8 @@ import { assert } from '../../../src/base/assert.ts'
 import { asLockName } from '../../../src/base/ids.ts'
 import { outcomeOf, grantOf } from '../world/script.ts'
 import type { TrackedRead } from '../world/script.ts'
-import { eagerCompaction, isLeader, countLogLines, fixture, work } from './scene.ts'
-import type { Fixture } from './scene.ts'
+import { eagerCompaction, isLeader, countLogLines, fixture, work } from './fixture.ts'
+import type { Fixture } from './fixture.ts'
 
 /** Keeps `b` down until it needs a snapshot, and lets it install one. */
 function restoreBySnapshot({ script, a, b }: Fixture): void {

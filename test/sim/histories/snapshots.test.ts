@@ -8,7 +8,7 @@ import { asClusterId, asDigest, asIndex, asLockName } from '../../../src/base/id
 import type { Machine } from '../machines/machine.ts'
 import type { Script } from '../world/script.ts'
 import { outcomeOf, grantOf } from '../world/script.ts'
-import { eagerCompaction, countLogLines, fixture, work } from './scene.ts'
+import { eagerCompaction, countLogLines, fixture, work } from './fixture.ts'
 
 /** Keeps `machine` down until the others have trimmed the entries that it lacks. */
 function keepDown({ script, from }: { script: Script; from: Machine }, machine: Machine): void {

@@ -1,8 +1,8 @@
 // Rolling upgrades from 0.2.0, step by step: rollback, finalization, and members that are left behind.
 import t from 'tap'
-import type { ReleaseInfo } from '../../../src/codec/introduction.ts'
+import type { ReleaseInfo } from '../../../src/codec/handshake.ts'
 import type { Machine } from '../machines/machine.ts'
-import { newestRelease, previousRelease } from '../machines/programs.ts'
+import { newestRelease, previousRelease } from '../machines/releases.ts'
 import { Script } from '../world/script.ts'
 
 const finalizeAfterMs = 20_000

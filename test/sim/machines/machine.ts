@@ -18,7 +18,7 @@ import { ProcessEnd, SimProcess } from './process.ts'
 import type { ClockSkew, ProcessFaults } from './process.ts'
 import type { Random } from '../engine/random.ts'
 import type { Timeline } from '../engine/timeline.ts'
-import type { ReleasePicker } from './programs.ts'
+import type { ReleasePicker } from './releases.ts'
 
 export interface MachineDeps {
   readonly setup: Omit<NodeOptions, 'program' | 'finalizeAfterMs'>

@@ -3,7 +3,7 @@
 // again. PARTITIONS=5000 runs more schedules than the default; PARTITIONS_SEED replays those of a failure.
 import { fc } from '../../support/fast-check.ts'
 import t from 'tap'
-import { runSchedule, ScheduleFailed } from './play.ts'
+import { runSchedule, ScheduleFailed } from './run.ts'
 import { describe, schedules } from './schedule.ts'
 import type { Schedule, Step } from './schedule.ts'
 

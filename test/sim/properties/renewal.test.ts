@@ -3,7 +3,7 @@
 // the clock drift of 1/1000 that S5 allows. RENEWALS=2000 runs more seeds than the default; RENEWALS_FROM sets the
 // first seed.
 import t from 'tap'
-import { runRenewalSeed } from '../renewal/renewal-world.ts'
+import { runRenewalSeed } from '../renewal/run.ts'
 
 const count = Number(process.env['RENEWALS'] ?? 24)
 // The default seeds include holders that are blocked while partitioned, which most seeds lack.

@@ -16,7 +16,7 @@ import type { Random } from '../engine/random.ts'
 import { start, wait } from '../engine/task.ts'
 import type { Task } from '../engine/task.ts'
 import type { World } from '../world/world.ts'
-import { defaultLockOptions } from '../../../src/lockfsm/state/terms.ts'
+import { defaultLockOptions } from '../../../src/lockfsm/state/lock-options.ts'
 
 export interface HolderOptions {
   readonly ttlMs: number

@@ -1,8 +1,7 @@
 // Tests the recovery checks with one healthy cluster and several that each fail to recover in one way.
 import t from 'tap'
-import { fixture } from '../histories/scene.ts'
-import { probe } from './probe.ts'
-import { checkRecovery } from './recovery.ts'
+import { fixture } from '../histories/fixture.ts'
+import { checkRecovery, probe } from './recovery.ts'
 
 t.test('29-32 a healthy cluster passes the recovery checks', async (t) => {
   const { script, a } = fixture()

@@ -3,7 +3,7 @@ import t from 'tap'
 import { runSeeds } from './workers.ts'
 import type { Verdict } from './workers.ts'
 import { runSeed } from './run.ts'
-import { Totals } from './totals.ts'
+import { Totals } from './report.ts'
 
 t.setTimeout(600_000)
 

@@ -1,7 +1,7 @@
 // Tests the limit of the fault model: at any time, only a minority of the disks may have lost synced data.
 import t from 'tap'
 import type { NodeId } from '../../../src/base/ids.ts'
-import { requestDiskReplacement, remount, fixture, acceptDisk, wipe } from '../histories/scene.ts'
+import { requestDiskReplacement, remount, fixture, acceptDisk, wipe } from '../histories/fixture.ts'
 import { DataLosses } from './data-loss.ts'
 
 t.test('at most one disk of three and two of five may lose data, including permanently lost disks', async (t) => {

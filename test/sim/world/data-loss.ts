@@ -2,7 +2,7 @@
 // Holdfast guarantees to survive (S3). A loss ends when the machine is a full member again: it has restarted, its disk
 // may vote, and it has a valid state.
 import type { NodeId } from '../../../src/base/ids.ts'
-import { isVoter } from '../../../src/raft/members.ts'
+import { isVoter } from '../../../src/raft/voter-disks.ts'
 import type { MemoryDisk } from '../../../src/testing/memory-disk.ts'
 import type { Machine } from '../machines/machine.ts'
 

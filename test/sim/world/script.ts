@@ -15,7 +15,7 @@ import type { Machine } from '../machines/machine.ts'
 import type { Scenario } from '../scenario/scenario.ts'
 import { World } from './world.ts'
 import { newestClusterVersion } from '../../../src/lockfsm/state/version.ts'
-import { defaultLockOptions } from '../../../src/lockfsm/state/terms.ts'
+import { defaultLockOptions } from '../../../src/lockfsm/state/lock-options.ts'
 
 const quiet: Scenario = {
   members: 3,

@@ -9,7 +9,7 @@ import { ExchangeError, clientApiVersion } from '../../../src/client/calls/excha
 import type { ExchangeResponse, ExchangeRequest } from '../../../src/client/calls/exchange.ts'
 import type { LeaseManager, LeaseHandle, RenewalOptions, Lease } from '../../../src/client/renewal/lease-manager.ts'
 import { LockClient } from '../../../src/client/lock-client.ts'
-import type { Environment } from '../../../src/client/renewal/environment.ts'
+import type { Environment } from '../../../src/client/locks/context.ts'
 import type { ClientOptions } from '../../../src/client/shared/types.ts'
 import { ask, eventually, get } from '../../http/calling.ts'
 import { startOneMember } from '../../http/one-member.ts'

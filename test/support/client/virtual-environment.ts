@@ -3,7 +3,7 @@
 import { ExchangeError } from '../../../src/client/calls/exchange.ts'
 import type { ExchangeResponse, ExchangeFailure, ExchangeRequest } from '../../../src/client/calls/exchange.ts'
 import type { LeaseManager } from '../../../src/client/renewal/lease-manager.ts'
-import type { Environment } from '../../../src/client/renewal/environment.ts'
+import type { Environment } from '../../../src/client/locks/context.ts'
 import type { Timer } from '../../../src/client/shared/clock.ts'
 
 /** What happens to an exchange `afterMs` (default 1) after it was sent. */

@@ -13,7 +13,7 @@ import type { FirstCounters, LockState } from '../../../src/lockfsm/state/state.
 import { Backups } from '../../../src/node/checkpoints/backup.ts'
 import type { Backup } from '../../../src/node/checkpoints/backup.ts'
 import type { Entry } from '../../../src/raft/entry.ts'
-import type { BootstrapRecord } from '../../../src/storage/founding-store.ts'
+import type { BootstrapRecord } from '../../../src/storage/bootstrap-store.ts'
 import { chainOf, chainStart, encodeEntry } from '../../../src/storage/log-record.ts'
 import { DamagedError } from '../../../src/storage/log-store.ts'
 import type { ChainHash } from '../../../src/storage/log-store.ts'

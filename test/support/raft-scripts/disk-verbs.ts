@@ -15,9 +15,8 @@ import { asIndex } from '../../../src/base/ids.ts'
 import { writeImage } from '../raft/log-image.ts'
 import { membersOf, one, worldOf } from './scene.ts'
 import type { Verb } from './scene.ts'
-import { beginTransfer } from '../raft/snapshot-transfers.ts'
+import { beginTransfer, changeDisk, completeWrite, crash, endTransfer, give, restart, resume } from '../raft/world.ts'
 import { completeTransfer, makeCheckpoint, trim } from '../raft/snapshots.ts'
-import { changeDisk, completeWrite, crash, endTransfer, give, restart, resume } from '../raft/world.ts'
 
 export const diskVerbs: Readonly<Record<string, Verb>> = {
   // ---- processes and disks

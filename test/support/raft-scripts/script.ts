@@ -1,7 +1,7 @@
 // Golden scripts: scenarios in plain text. A line `> verb words` holds commands, separated by `;`. The indented lines
 // after it are their output; everything else is for readers. Running a script returns its text with the current output.
 // A test compares the two; UPDATE=1 writes the new text. `verbs.ts` lists the verbs.
-import { firstDiskOf } from '../raft/founding.ts'
+import { firstDiskOf } from '../raft/bootstrap.ts'
 import { printEffect, printMessage } from '../raft/print.ts'
 import { verbs } from './verbs.ts'
 import type { Scene } from './scene.ts'

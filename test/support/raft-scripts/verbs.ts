@@ -24,7 +24,7 @@ import { asClusterTime, asIndex, asNodeId, asTerm } from '../../../src/base/ids.
 import type { Entry } from '../../../src/raft/entry.ts'
 import { wakeAt } from '../../../src/raft/step.ts'
 import { startWriting } from '../raft/disk.ts'
-import { askForChange } from '../raft/member-changes.ts'
+import { askForChange } from '../raft/operator.ts'
 import { cutLink, linkName, take } from '../raft/network.ts'
 import type { Flight, Link } from '../raft/network.ts'
 import { printMember, printMessage } from '../raft/print.ts'

@@ -4,28 +4,15 @@
 import { fc } from '../fast-check.ts'
 import { assert, unreachable } from '../../../src/base/assert.ts'
 import { asNodeId, asTerm } from '../../../src/base/ids.ts'
-import { isVoter } from '../../../src/raft/members.ts'
+import { isVoter } from '../../../src/raft/voter-disks.ts'
 import { wakeAt } from '../../../src/raft/step.ts'
-import { isHealthyVoter, mayLose, replaceWiped } from './disk-losses.ts'
+import { changeIfAllowed, isHealthyVoter, mayLose, replaceWiped } from './operator.ts'
 import { startWriting } from './disk.ts'
-import { changeIfAllowed } from './member-changes.ts'
 import { cutLink, take } from './network.ts'
 import type { Flight } from './network.ts'
 import { run } from './run.ts'
-import { beginTransfer } from './snapshot-transfers.ts'
+import { beginTransfer, changeDisk, completeLoad, completeWrite, crash, createWorld, deliver, give, newestLeader, restart, resume } from './world.ts'
 import { completeTransfer, makeCheckpoint, trim } from './snapshots.ts'
-import {
-  changeDisk,
-  completeLoad,
-  completeWrite,
-  crash,
-  createWorld,
-  deliver,
-  give,
-  newestLeader,
-  restart,
-  resume,
-} from './world.ts'
 import type { Member, World, WorldEvent } from './world.ts'
 
 export interface Schedule {

@@ -4,9 +4,8 @@ import { assert } from '../../../src/base/assert.ts'
 import { asIndex } from '../../../src/base/ids.ts'
 import { prefixAt } from './log-image.ts'
 import { linkName } from './network.ts'
-import type { SnapshotTransfer } from './snapshot-transfers.ts'
+import type { Member, SnapshotTransfer, World } from './world.ts'
 import { endTransfer, give, memberOf } from './world.ts'
-import type { Member, World } from './world.ts'
 
 /** Makes the member's present state its checkpoint, if that is allowed. Returns whether it was. */
 export function makeCheckpoint(world: World, member: Member): boolean {

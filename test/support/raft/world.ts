@@ -2,10 +2,11 @@
 // executes effects as the shell does, runs the checks after every step, and uses no randomness of its own. A test
 // chooses what happens next with the operations in this file; `run.ts` lets the world run by itself.
 import { assert, unreachable } from '../../../src/base/assert.ts'
-import { asClusterTime, asIndex } from '../../../src/base/ids.ts'
-import type { Index, WriteNumber, NodeId } from '../../../src/base/ids.ts'
-import type { Effect, InstallSnapshot, LoadEntries, Send, StoreVoterSince } from '../../../src/raft/effect.ts'
+import type { Index, NodeId, Term, WriteNumber } from '../../../src/base/ids.ts'
 import type { Entry, SnapshotMeta } from '../../../src/raft/entry.ts'
+import { copyImage, installedImage, snapshotAt, writeImage } from './log-image.ts'
+import { asClusterTime, asIndex } from '../../../src/base/ids.ts'
+import type { Effect, InstallSnapshot, LoadEntries, Send, StoreVoterSince } from '../../../src/raft/effect.ts'
 import type { Input } from '../../../src/raft/input.ts'
 import { checkState } from '../../../src/raft/invariants.ts'
 import type { Message, VoterProof } from '../../../src/raft/message.ts'
@@ -29,13 +30,10 @@ import {
 import type { History, ObservedMember } from './checks.ts'
 import { completeWrites, createDisk, loadCore, remountDisk, startWriting, wipeDisk } from './disk.ts'
 import type { Disk, InitialContents } from './disk.ts'
-import { firstDiskOf, bootstrappedWith } from './founding.ts'
-import { copyImage, installedImage, writeImage } from './log-image.ts'
+import { firstDiskOf, bootstrappedWith } from './bootstrap.ts'
 import type { LogImage, PrefixNames } from './log-image.ts'
 import { createNetwork, linkName, loseAll, post, take } from './network.ts'
 import type { Flight, Network } from './network.ts'
-import { beginTransfer, dropTransfers } from './snapshot-transfers.ts'
-import type { SnapshotTransfer } from './snapshot-transfers.ts'
 
 /** An input without its time, which the world adds. */
 export type UntimedInput = Input extends infer Each ? (Each extends Input ? Omit<Each, 'now'> : never) : never
@@ -387,4 +385,37 @@ export function resume(world: World, member: Member): void {
   member.isStalled = false
   for (const happening of member.inbox.splice(0)) give(world, member, happening)
   give(world, member, { kind: 'tick' })
+}
+
+// The remaining functions model snapshot transfers. The world has no state records: a checkpoint is an index, and a
+// snapshot stands for the committed entries up to it.
+
+/** A snapshot transfer. With `isDelivered`, the receiver has the snapshot and has not reported the result yet. */
+export interface SnapshotTransfer {
+  readonly to: NodeId
+  readonly snapshot: SnapshotMeta
+  readonly senderTerm: Term
+  readonly dueAt: number
+  isDelivered: boolean
+}
+
+/** Sends the last checkpoint, whether or not the core asked for it. */
+export function beginTransfer(world: World, member: Member, to: NodeId, latencyMs: number): void {
+  dropTransfers(member, (each) => each.to === to)
+  const index = member.disk.checkpoint
+  if (index === null || index === 0 || !member.isUp) return
+  const { currentTerm: senderTerm } = member.state
+  const dueAt = world.now + latencyMs
+  member.transfers.push({ to, snapshot: snapshotOf(world, index), senderTerm, dueAt, isDelivered: false })
+}
+
+export function dropTransfers(member: Member, isForgotten: (transfer: SnapshotTransfer) => boolean): void {
+  const kept = member.transfers.filter((transfer) => !isForgotten(transfer))
+  member.transfers.splice(0, member.transfers.length, ...kept)
+}
+
+/** The description of a checkpoint of committed entries. */
+export function snapshotOf({ history }: World, index: Index): SnapshotMeta {
+  assert(index > 0 && index <= history.committed.length, `a snapshot of ${index}, which is not committed`)
+  return snapshotAt(history.committedLog, index, history.founders)
 }

@@ -3,9 +3,9 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Test } from 'tap'
 import type { CredentialFiles } from '../../../src/tls/flags.ts'
-import { createAuthority, createCertificate } from '../../../src/tls/issue.ts'
-import type { CertificateWithKey, CertificateRequest } from '../../../src/tls/issue.ts'
-import { ReloadingCredentials } from '../../../src/tls/kept-credentials.ts'
+import { createAuthority, createCertificate } from '../../../src/tls/generate-certificates.ts'
+import type { CertificateWithKey, CertificateRequest } from '../../../src/tls/generate-certificates.ts'
+import { ReloadingCredentials } from '../../../src/tls/reloading-credentials.ts'
 import { TlsPort } from '../../../src/tls/tls-port.ts'
 
 export const dayMs = 86_400_000

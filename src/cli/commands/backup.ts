@@ -1,0 +1,138 @@
+// `backup` and `verify-backup`. A backup is written to a temporary file, and renamed only after it is synced and its
+// checksum is verified, so a failed backup never overwrites the previous one.
+import { rmSync } from 'node:fs'
+import { open, rename, rm, stat } from 'node:fs/promises'
+import type { FileHandle } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
+import type { Command } from 'commander'
+import type { ByteStream } from '../../client/calls/exchange.ts'
+import { isHoldfastError } from '../../client/shared/errors.ts'
+import { verifiedChecksum } from '../../storage/backup-checksum.ts'
+import { openConnection } from '../common/connection.ts'
+import { Failure, failureOf } from '../common/failures.ts'
+import { withConnection, withExamples } from '../common/flags.ts'
+import type { ConnectionFlags } from '../common/flags.ts'
+import { requireOneCluster } from '../common/nodes.ts'
+import { Output } from '../output/output.ts'
+import { bytesText, printable } from '../output/table.ts'
+
+interface BackupFlags extends ConnectionFlags {
+  readonly stale: boolean
+}
+
+export function addBackup(program: Command): void {
+  const command = withExamples(
+    program.command('backup'),
+    'holdfast backup today.backup',
+    'holdfast backup /var/backups  # a new file in that folder',
+  )
+    .summary('saves everything that is committed to a file')
+    .description(
+      'Saves a backup, from which a new cluster can be founded. The nodes go on serving. --timeout is how long the node may send nothing.',
+    )
+    .argument('<file>', 'where to save it, or a folder')
+    .option('--stale', 'what the node has that answers, when there is no majority any more', false)
+  withConnection(command).action(async (target: string, flags: BackupFlags) => {
+    const saved = await save(target, flags).catch(rethrowAsFileFailure)
+    new Output(flags).result(saved, () => [`${printable(saved.file)}: ${bytesText(saved.bytes)}`])
+  })
+}
+
+export function addVerifyBackup(program: Command): void {
+  withExamples(program.command('verify-backup'), 'holdfast verify-backup today.backup')
+    .summary('checks that a backup can be restored')
+    .description('Reads a backup as a restore would, and changes nothing. It needs no cluster.')
+    .argument('<file>', 'the backup')
+    .option('--json', 'prints results and errors as JSON', false)
+    .action((file: string, flags: { readonly json: boolean }) => verify(file, new Output(flags)).catch(rethrowAsFileFailure))
+}
+
+async function save(target: string, flags: BackupFlags): Promise<{ file: string; bytes: number; sha256: string }> {
+  const file = await fileFor(target)
+  const unfinished = `${file}.${process.pid}.unfinished`
+  // Only the owner may read a backup, because it contains the metadata and tokens of all locks.
+  await using handle = await open(unfinished, 'wx+', 0o600)
+  removeOnSignal(unfinished)
+  try {
+    await requireOneCluster(flags)
+    await using store = openConnection(flags)
+    const stream = await store.operations.backup({ isStale: flags.stale }).catch(suggestStaleFlag)
+    const bytes = await copy(stream, handle, flags.timeout)
+    const sha256 = await verifiedChecksum(handle)
+    if (sha256 === null)
+      throw new Failure('unreachable', `the backup broke off after ${bytesText(bytes)}. Nothing was saved: try again`)
+    await handle.sync()
+    await rename(unfinished, file)
+    return { file, bytes, sha256 }
+  } finally {
+    await rm(unfinished, { force: true })
+  }
+}
+
+function suggestStaleFlag(cause: unknown): never {
+  if (!isHoldfastError(cause) || cause.code !== 'no_leader') throw cause
+  const { ending, message } = failureOf(cause)
+  throw new Failure(ending, `${message}. Without a majority, --stale saves what one node has`, { cause })
+}
+
+function removeOnSignal(file: string): void {
+  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
+    process.once(signal, () => {
+      rmSync(file, { force: true })
+      process.kill(process.pid, signal)
+    })
+  }
+}
+
+async function fileFor(target: string): Promise<string> {
+  const found = await stat(target).catch(() => null)
+  if (found?.isDirectory() === true)
+    return join(target, `holdfast-${new Date().toISOString().replaceAll(/[-:]|\.\d+/g, '')}.backup`)
+  // Reject devices and pipes: the final rename would replace them with a regular file.
+  if (target === '' || target === '-' || found?.isFile() === false)
+    throw new Failure('usage', `"${printable(target)}" is no file or folder, and a backup is only saved to one`)
+  if ((await stat(dirname(target)).catch(codeOf)) === 'ENOENT')
+    throw new Failure('bad_file', `there is no folder ${printable(dirname(target))}`)
+  return target
+}
+
+/** Copies the stream to the file until it ends or stays idle for `idleMaxMs`. Returns the number of bytes copied. */
+async function copy(stream: ByteStream, file: FileHandle, idleMaxMs: number): Promise<number> {
+  for (let bytes = 0; ;) {
+    const idleTimer = setTimeout(() => stream.close(), idleMaxMs)
+    const chunk = await stream.read()
+    clearTimeout(idleTimer)
+    if (chunk === null) return bytes
+    await file.writeFile(chunk)
+    bytes += chunk.length
+  }
+}
+
+async function verify(file: string, output: Output): Promise<void> {
+  const server = await import('../../server/verify-backup.ts').catch((error: unknown) => {
+    if (codeOf(error) === 'ERR_MODULE_NOT_FOUND') return null
+    throw error
+  })
+  if (server === null) return verifyChecksum(file, output)
+  const found = await server.verifyBackup(file)
+  output.result({ file, ...found }, () => [
+    `${printable(file)} can be restored: cluster ${found.clusterId} up to entry ${found.index}, tokens below ${found.nextToken}`,
+  ])
+}
+
+async function verifyChecksum(file: string, output: Output): Promise<void> {
+  await using handle = await open(file)
+  const sha256 = await verifiedChecksum(handle)
+  if (sha256 === null) throw new Failure('bad_file', `${printable(file)} is no backup, or was cut off or changed`)
+  output.result({ file, sha256 }, () => [`${printable(file)} is complete and unchanged`])
+  output.remark('only its checksum was verified. To read what is in it, install the package holdfast')
+}
+
+function rethrowAsFileFailure(error: unknown): never {
+  const isFileError = error instanceof Error && ('syscall' in error || codeOf(error) === 'backup_damaged')
+  throw isFileError ? new Failure('bad_file', printable(error.message), { cause: error }) : error
+}
+
+function codeOf(error: unknown): unknown {
+  return error instanceof Error && 'code' in error ? error.code : null
+}

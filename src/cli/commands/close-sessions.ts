@@ -1,0 +1,151 @@
+// `close-sessions`: closes abandoned sessions and releases their locks. All sessions are selected before any is closed,
+// so a program that replaces each closed session cannot keep the command running forever.
+import { InvalidArgumentError } from 'commander'
+import type { Command } from 'commander'
+import type { Operations } from '../../client/calls/operations.ts'
+import { isHoldfastError } from '../../client/shared/errors.ts'
+import { openConnection, readPages } from '../common/connection.ts'
+import { Failure, failureOf } from '../common/failures.ts'
+import { withConnection, withExamples } from '../common/flags.ts'
+import type { ConnectionFlags } from '../common/flags.ts'
+import { requireOneCluster } from '../common/nodes.ts'
+import { Output } from '../output/output.ts'
+import { tableLines } from '../output/table.ts'
+import type { SessionSummary } from '../output/lock-tables.ts'
+
+interface CloseFlags extends ConnectionFlags {
+  readonly owner?: string
+  readonly prefix?: string
+  readonly holding?: string
+  readonly reason?: string
+  readonly revoke: boolean
+  readonly dryRun: boolean
+}
+
+/** A session without its metadata, which could add up to gigabytes over all sessions. */
+type SelectedSession = Pick<SessionSummary, 'session' | 'name' | 'requests'>
+
+/** Concurrent requests: enough to fill batched log entries, and few enough not to starve other clients. */
+const concurrencyMax = 64
+
+export function addCloseSessions(program: Command): void {
+  const command = withExamples(
+    program.command('close-sessions'),
+    'holdfast close-sessions --prefix worker-7: --dry-run  # which it would close',
+    'holdfast close-sessions --revoke --owner billing',
+    'holdfast close-sessions s-42 s-43',
+  )
+    .summary('closes sessions, and releases their locks')
+    .description(
+      'Closes the sessions that meet all given conditions. Use --revoke unless you know that their programs have stopped. Without it, their locks pass on at once or after their lock delay, while a program may still be working under them, so the resource must check fencing tokens. Locks without a session stay until their TTL is over, or until `holdfast revoke`.',
+    )
+    .argument('[sessions...]', 'ids of sessions')
+    .option(
+      '--revoke',
+      'refuses their renewals instead: each lock passes on when it is released, or at its deadline',
+      false,
+    )
+    .option('--owner <name>', 'those with this name, or of this identity', notEmpty)
+    .option('--prefix <text>', 'those whose names begin with it', notEmpty)
+    .option('--holding <prefix>', 'those that hold or wait for a lock whose name begins with it', notEmpty)
+    .option('--reason <text>', 'for the audit log and, with --revoke, for the holders')
+    .option('--dry-run', 'only lists them', false)
+  withConnection(command).action(closeSessions)
+}
+
+/** Rejects an empty filter, so that an unset shell variable does not select every session. */
+function notEmpty(text: string): string {
+  if (text === '') throw new InvalidArgumentError('It must not be empty')
+  return text
+}
+
+async function closeSessions(ids: readonly string[], flags: CloseFlags): Promise<void> {
+  if (ids.length === 0 && (flags.owner ?? flags.prefix ?? flags.holding) === undefined)
+    throw new Failure('usage', 'say which sessions: by their ids, --owner, --prefix or --holding. Nothing was done')
+  const wrong = ids.find((id) => !/^s-\d+$/.test(id))
+  if (wrong !== undefined)
+    throw new Failure(
+      'usage',
+      `${JSON.stringify(wrong)} is not the id of a session: for a name use --owner. Nothing was done`,
+    )
+  await requireOneCluster(flags)
+  await using store = openConnection(flags)
+  const { operations } = store
+  const sessions = await selectSessions(operations, new Set(ids), flags)
+  const output = new Output(flags)
+  if (flags.dryRun) {
+    const rows = sessions.map(({ session, name, requests }) => [session, name, requests])
+    return output.result({ closed: 0, sessions }, () => tableLines(['SESSION', 'NAME', 'REQUESTS'], rows))
+  }
+  const done = flags.revoke ? 'revoked' : 'closed'
+  let count = 0
+  await forEachConcurrently(sessions, async ({ session }) => {
+    if (flags.revoke) await operations.revokeSession({ session, reason: flags.reason })
+    else await closeByForce(operations, session, flags)
+    count++
+  }).catch((cause: unknown) => {
+    const { ending, message } = failureOf(cause)
+    throw new Failure(ending, `${done} ${count} of ${sessions.length} sessions, then: ${message}`, { cause })
+  })
+  output.result({ closed: 0, [done]: count, sessions }, () => [
+    `${done} ${count} ${count === 1 ? 'session' : 'sessions'}`,
+  ])
+}
+
+async function closeByForce(operations: Operations, session: string, { reason }: CloseFlags): Promise<void> {
+  try {
+    await operations.closeSession({ session, reason, force: true })
+  } catch (error) {
+    // A 0.1.0 node rejects `force`. Its cluster has no lock delays, so retry without the field.
+    if (!isHoldfastError(error) || error.code !== 'invalid_request' || error.details.field !== 'force') throw error
+    await operations.closeSession({ session, reason })
+  }
+}
+
+async function selectSessions(
+  operations: Operations,
+  ids: ReadonlySet<string>,
+  { owner, prefix, holding }: CloseFlags,
+): Promise<readonly SelectedSession[]> {
+  const isSelected = ({ session, name, identity }: SessionSummary): boolean =>
+    (ids.size === 0 || ids.has(session)) &&
+    (owner === undefined || name === owner || identity === owner) &&
+    (prefix === undefined || name?.startsWith(prefix) === true)
+  const { items } = await readPages<SelectedSession>(Infinity, async (page) => {
+    const { sessions, cursor } = await operations.sessions(page)
+    return {
+      items: sessions.filter(isSelected).map(({ session, name, requests }) => ({ session, name, requests })),
+      cursor,
+    }
+  })
+  if (holding === undefined) return items
+  const matching = new Set<string>()
+  await forEachConcurrently(items, async ({ session, requests }) => {
+    if (requests > 0 && (await hasLock(operations, session, holding))) matching.add(session)
+  })
+  return items.filter(({ session }) => matching.has(session))
+}
+
+async function hasLock(operations: Operations, session: string, prefix: string): Promise<boolean> {
+  try {
+    const { holds, waits } = await operations.session(session)
+    return [...holds, ...waits].some(({ lock }) => lock.startsWith(prefix))
+  } catch (error) {
+    if (isHoldfastError(error) && error.code === 'session_ended') return false
+    throw error
+  }
+}
+
+/** Runs `call` concurrently for the sessions. After a failure it starts no more calls and awaits those in flight. */
+async function forEachConcurrently(sessions: readonly SelectedSession[], call: (selected: SelectedSession) => Promise<void>): Promise<void> {
+  const rest = sessions.values()
+  const failures: unknown[] = []
+  const work = async (): Promise<void> => {
+    for (const selected of rest) {
+      if (failures.length > 0) return
+      await call(selected).catch((error: unknown) => failures.push(error))
+    }
+  }
+  await Promise.all(Array.from({ length: concurrencyMax }, work))
+  if (failures.length > 0) throw failures[0]
+}

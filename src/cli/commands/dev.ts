@@ -1,0 +1,110 @@
+// `holdfast dev`: runs a single-node cluster for development in this process, and exits with its parent process. The
+// data persists, because resources that check fencing tokens would reject tokens that restart at 1.
+import { once } from 'node:events'
+import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
+import { createServer } from 'node:net'
+import { setTimeout } from 'node:timers/promises'
+import { Option } from 'commander'
+import type { Command } from 'commander'
+import { Failure } from '../common/failures.ts'
+import { count, withExamples } from '../common/flags.ts'
+import { writeOut } from '../output/output.ts'
+import { exitWithParent } from '../supervise/parent-exit.ts'
+import { startNode } from './serve.ts'
+import { printable } from '../output/table.ts'
+
+interface DevFlags {
+  readonly port: number
+  readonly data: string
+}
+
+const host = '127.0.0.1'
+/** The port that the other commands connect to by default. */
+const defaultPort = 7101
+const baseDirectory = '.holdfast'
+const defaultDataDirectory = `${baseDirectory}/dev`
+const pollMs = 250
+
+export function addDev(program: Command): void {
+  withExamples(program.command('dev'), 'holdfast dev', 'holdfast dev --port 7111 --data /tmp/holdfast')
+    .summary('runs a single node for development')
+    .description(about)
+    .addOption(
+      new Option('--port <port>', `port on ${host} to listen on`)
+        .default(defaultPort)
+        .argParser(count({ min: 1, max: 65_535 })),
+    )
+    .option('--data <folder>', 'where the node keeps its data', defaultDataDirectory)
+    .action(dev)
+}
+
+const about = `
+Runs a cluster of one node in this process and says how to take a lock. There is
+no replication: when this process ends, no locks can be taken or renewed until
+it runs again. It ends with the program that started it.`
+
+async function dev({ port, data }: DevFlags): Promise<never> {
+  exitWithParent()
+  const url = `http://${host}:${port}`
+  if ((await portIfFree(port)) === null)
+    throw new Failure(
+      'usage',
+      `port ${port} is in use, perhaps by a cluster that you can use. For another one give this node --port and --data`,
+    )
+  // A single node has no peers, so any free port will do as its peer port.
+  const peers = `${host}:${await portIfFree(0)}`
+  if (data === defaultDataDirectory) hideFromGit()
+  const node = ['--id', 'dev', '--members', `dev=${peers}`, '--peer-listen', peers, '--data', data]
+  const level = process.env['HOLDFAST_LOG_LEVEL'] || 'warn'
+  await startNode([...node, '--http', `${host}:${port}`, '--http-url', url, '--log-level', level])
+  while (!(await isReady(url))) await setTimeout(pollMs)
+  writeOut(welcome(url, data))
+  // Never resolves: the node exits the process when it shuts down.
+  return new Promise(() => {})
+}
+
+function welcome(url: string, data: string): string {
+  const endpoints = url.endsWith(`:${defaultPort}`) ? '' : `HOLDFAST_ENDPOINTS=${url} `
+  return `A node for development serves at ${url}, with its data in ${printable(data)}. Take a first lock:
+
+  ${endpoints}npx holdfast run hello -- echo "the lock is mine"
+
+or in a program:
+
+  import { LockClient } from 'holdfast'
+  const client = new LockClient({ endpoints: ['${url}'] })
+  await client.withLock('hello', async () => console.log('the lock is mine'))
+  await client.close()
+
+Control-C stops the node.
+`
+}
+
+/** Returns the port if it is free, or null if it is in use. For port 0 the operating system picks a free port. */
+async function portIfFree(port: number): Promise<number | null> {
+  const server = createServer().listen(port, host)
+  try {
+    await once(server, 'listening')
+  } catch {
+    return null
+  }
+  const address = server.address()
+  server.close()
+  await once(server, 'close')
+  return typeof address === 'object' ? (address?.port ?? null) : null
+}
+
+/** Creates the default data directory with a .gitignore that excludes all its contents. */
+function hideFromGit(): void {
+  if (existsSync(baseDirectory)) return
+  mkdirSync(baseDirectory)
+  writeFileSync(`${baseDirectory}/.gitignore`, '*\n')
+}
+
+async function isReady(url: string): Promise<boolean> {
+  try {
+    return (await fetch(`${url}/readyz`)).ok
+  } catch {
+    return false
+  }
+}

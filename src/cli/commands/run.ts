@@ -1,0 +1,283 @@
+// `holdfast run NAME -- command`: acquires the lock, runs the command, releases the lock, and exits with the command's
+// exit code. The code in supervise/ ensures that the command is dead before another client can hold the lock.
+import { isatty } from 'node:tty'
+import { Option } from 'commander'
+import type { Command } from 'commander'
+import { howEnded, isHoldfastError } from '../../client/shared/errors.ts'
+import type { LockClient } from '../../client/lock-client.ts'
+import { ttlMaxMs } from '../../client/shared/options.ts'
+import type { LockGroup, RunOptions } from '../../client/shared/lock-options.ts'
+import { closeClient, openClient } from '../common/connection.ts'
+import { durationText } from '../output/durations.ts'
+import { exitCodes } from '../common/exit-codes.ts'
+import { Failure, failureOf, isEnclosingRun, waitsForItself } from '../common/failures.ts'
+import {
+  count,
+  duration,
+  durationOrForever,
+  graceOption,
+  ownerOption,
+  ttlOption,
+  withConnection,
+  withExamples,
+} from '../common/flags.ts'
+import type { ConnectionFlags } from '../common/flags.ts'
+import type { CommandResult } from '../supervise/supervised-command.ts'
+import { alsoOption, holdLimitsOf, holdLimitOptions, onceOptions, runOf, modeOf, modeOptions } from '../common/lock-flags.ts'
+import type { HoldLimitFlags, MultiLockFlags, ModeFlags } from '../common/lock-flags.ts'
+import { Output } from '../output/output.ts'
+import { SignalHandler } from '../supervise/signals.ts'
+import { printable } from '../output/table.ts'
+import { commandAfterDashes, prepare, runUnderLock } from '../supervise/under-lock.ts'
+import type { PreparedCommand, UnderLockOptions } from '../supervise/under-lock.ts'
+import { holderState } from '../output/lock-tables.ts'
+
+export interface RunFlags extends ConnectionFlags, ModeFlags, RunOptions, HoldLimitFlags, MultiLockFlags {
+  readonly ttl: number
+  readonly wait: number
+  readonly minHold: number
+  readonly grace?: number
+  readonly owner?: string
+  readonly conflictCode: number
+}
+
+/**
+ * The default wait with `--once`. It is long, so that standby machines are still there to take over a failed run (H51).
+ */
+const standbyWaitMs = 86_400_000
+
+export function addRun(program: Command): void {
+  const command = withExamples(
+    program.command('run'),
+    'holdfast run nightly-report -- ./report.sh',
+    'holdfast run --ttl 10s --wait 5m deploy -- make deploy',
+    'holdfast run --limit 3 --wait 1h encode -- ./encode.sh   # at most three at a time, on all machines together',
+    'holdfast run --once "$(date -u +%F)" backup -- ./backup.sh   # once a day, on whichever machine',
+  )
+    .summary('runs a command while holding a lock')
+    .description(about)
+    .usage('[options] <name> -- <command> [arguments..]')
+    .argument('<name>', 'name of the lock')
+    .argument('<command...>', 'after --: the command and its arguments')
+    .addOption(ttlOption())
+    .addOption(waitOption('10s'))
+    .addOption(minHoldOption())
+    .addOption(graceOption())
+    .addOption(ownerOption())
+    .addOption(
+      new Option('--conflict-code <code>', 'exit code when somebody else holds the lock')
+        .default(exitCodes.not_acquired.code)
+        .argParser(count({ min: 0, max: 255 })),
+    )
+  for (const option of [...holdLimitOptions(), alsoOption(), ...modeOptions(), ...onceOptions()])
+    command.addOption(option)
+  withConnection(command)
+    .addHelpText('after', details)
+    .action(async (name: string, words: readonly string[], flags: RunFlags) => {
+      const standsBy = flags.once !== undefined && command.getOptionValueSource('wait') === 'default'
+      process.exitCode = await run(name, commandAfterDashes(words), standsBy ? { ...flags, wait: standbyWaitMs } : flags)
+    })
+}
+
+export function waitOption(byDefault: string): Option {
+  return new Option('--wait <duration>', 'how long to wait for the lock; 0 tries once, `forever` never gives up')
+    .default(durationOrForever(byDefault), byDefault)
+    .argParser(durationOrForever)
+}
+
+function minHoldOption(): Option {
+  return new Option('--min-hold <duration>', 'keeps the lock for at least this long, even if the command ends earlier')
+    .default(0, '0')
+    .argParser(duration({ maxMs: ttlMaxMs }))
+}
+
+const about =
+  'Takes the lock, runs the command, releases the lock, and ends with the exit code of the command ' +
+  '(128 + n when a signal ended it).'
+
+/** Commander does not wrap this help text, so its lines must fit an 80-column terminal. */
+const details = `
+Signals are passed on to the command. If the lock cannot be kept, the command
+gets SIGTERM when only --grace is left until the deadline. At the deadline, by
+the local clock, the command and everything that it started get SIGKILL. If this
+process is killed, a watchdog process sends SIGKILL at once; if it is stopped,
+the watchdog sends it at the deadline. When the command ends, processes that it
+left behind get SIGTERM, and SIGKILL after --grace; then the lock is released.
+If the lock is revoked, the command gets SIGTERM at once and SIGKILL after
+--grace, and the lock is released as soon as the command has ended.
+
+With --once, the run is done when the command exits with 0 on one machine. The
+others wait for that (--wait is 24h then), start nothing, and exit with 0. If the
+command fails or its machine is lost, the next in line makes another attempt.
+After --max-attempts the others exit with ${exitCodes.refused.code}. In a crontab, write % as \\%.
+
+The command runs in a session of its own: it may read from the terminal but is
+not stopped by it, and it has no /dev/tty. Its environment contains
+  HOLDFAST_LOCK         the name of the lock
+  HOLDFAST_TOKEN        the fencing token, to send with every write
+  HOLDFAST_TOKENS       with --also: the tokens of all locks, in their order
+  HOLDFAST_READING_TOKEN
+                        with --shared: the token to send with every read, in
+                        place of HOLDFAST_TOKEN, which shuts out other readers
+  HOLDFAST_ONCE         with --once: the name of the run
+  HOLDFAST_ATTEMPT      with --once: which attempt at it this is, from 1
+  HOLDFAST_DEADLINE_MS  when the lock expires if it is not renewed after the
+                        start of the command, in milliseconds since boot (as
+                        /proc/uptime counts them; on systems without it, on the
+                        monotonic clock)
+
+Exit codes, unless the command ran and ended by itself:
+${(
+  [
+    'usage',
+    'not_acquired',
+    'lost',
+    'unreachable',
+    'outcome_unknown',
+    'refused',
+    'cannot_run',
+    'no_such_command',
+  ] as const
+)
+  .map((ending) => `  ${exitCodes[ending].code}  ${exitCodes[ending].meaning}`)
+  .join('\n')}`
+
+export async function run(name: string, command: readonly string[], flags: RunFlags): Promise<number> {
+  const output = new Output(flags)
+  using signals = new SignalHandler()
+  const { maxHold = Infinity, grace = 0 } = flags
+  if (grace > maxHold / 2) throw new Failure('usage', '--grace may be at most half of --max-hold. Nothing was started')
+  const prepared = await prepare({ command, ttlMs: Math.min(flags.ttl, maxHold), graceMs: flags.grace })
+  const client = openClient(flags, { ttlMs: flags.ttl, owner: flags.owner })
+  try {
+    const end = await runLocked({ client, name, flags, prepared, signals, output })
+    if (end.kind === 'ended') return end.code
+    throw new Failure(
+      'lost',
+      `${printable(end.lock ?? name)} was lost${end.why === undefined ? '' : ` (${printable(end.why)})`}, and nothing runs under it any more. Run the command again if its work is not done`,
+    )
+  } catch (error) {
+    if (signals.code !== null) return signals.code
+    if (isHoldfastError(error) && error.code === 'already_done') {
+      if (isatty(2) || output.isJson) output.remark(failureOf(error).message)
+      return 0
+    }
+    const isConflict = isHoldfastError(error) && (error.code === 'lock_held' || error.code === 'wait_timeout')
+    if (isConflict && flags.conflictCode !== exitCodes.not_acquired.code) {
+      // With `--conflict-code 0` a conflict is not an error. Print nothing unless on a terminal, so that cron sends no
+      // mail.
+      if (flags.conflictCode !== 0 || isatty(2))
+        output.remark(`${printable(name)} was not free within ${durationText(flags.wait)}; nothing was started`)
+      return flags.conflictCode
+    }
+    throw error
+  } finally {
+    await closeClient(client, output)
+  }
+}
+
+/** How the command ended. After a lock loss it also has, if known, the name of the lost lock and the reason. */
+type RunResult = CommandResult & { readonly lock?: string | undefined; readonly why?: string | undefined }
+
+interface RunContext {
+  readonly client: LockClient
+  readonly name: string
+  readonly flags: RunFlags
+  readonly prepared: PreparedCommand
+  readonly signals: SignalHandler
+  readonly output: Output
+}
+
+async function runLocked({ client, name, flags, prepared, signals, output }: RunContext): Promise<RunResult> {
+  const { minHold: minHoldMs } = flags
+  const acquireOptions = { ...modeOf(flags), ...runOf(flags), ...holdLimitsOf(flags), waitMs: flags.wait, signal: signals.ended }
+  using remarks = explainWait(client, name, output, flags.also)
+  const runNow = async (lock: UnderLockOptions['lock']): Promise<RunResult> => {
+    remarks[Symbol.dispose]()
+    const grantedAt = performance.now()
+    // Clusters that support `--once` or multi-locks enforce the minimum hold themselves, so we can release right away.
+    const callerReleases = minHoldMs > 0 && flags.once === undefined && flags.also === undefined
+    const end = await runUnderLock({ lock, callerReleases, prepared, signals, output })
+    if (end.kind === 'ended') return end
+    // The command is stopped a grace period plus a margin before `--max-hold`, so it may exit before the loss is
+    // reported.
+    const isOverdue = performance.now() - grantedAt + prepared.graceMs >= 0.9 * (flags.maxHold ?? Infinity)
+    return lossOf(lock.signal.reason, isOverdue)
+  }
+  if (flags.also !== undefined)
+    return await runNow(asOneLock(await client.acquireAll([name, ...flags.also], { ...acquireOptions, minHoldMs })))
+  if (minHoldMs === 0) return await runNow(await client.acquire(name, acquireOptions))
+  const seen: { end: RunResult | null } = { end: null }
+  try {
+    await client.withLock(name, { ...acquireOptions, minHoldMs }, async ({ lock }) => {
+      seen.end = await runNow(lock)
+    })
+  } catch (error) {
+    // Ignore lock errors that occur after the command has ended: they do not change its result.
+    if (seen.end === null) throw error
+  }
+  return seen.end ?? { kind: 'lost' }
+}
+
+function lossOf(reason: unknown, isOverdue: boolean): RunResult {
+  const details = isHoldfastError(reason) && reason.code === 'lock_lost' ? reason.details : {}
+  const { lock, endedBy = isOverdue ? 'max_hold' : null } = details
+  const why = endedBy === 'max_hold' ? '--max-hold is over' : howEnded(details, '').why
+  return { kind: 'lost', lock, why: why === '' ? undefined : why }
+}
+
+/**
+ * Presents a multi-lock as one lock, with the name and token of the first. It is lost when any of its locks is lost.
+ */
+function asOneLock(group: LockGroup): UnderLockOptions['lock'] {
+  const [first] = group.locks
+  if (first === undefined) throw new Error('a group has a lock')
+  return {
+    name: first.name,
+    token: first.token,
+    tokens: group.locks.map(({ token }) => token),
+    signal: group.signal,
+    remainingMs: () => group.remainingMs(),
+    release: ({ timeoutMs } = {}) => group.release({ timeoutMs }),
+  }
+}
+
+/** How long to wait before explaining a wait. Most locks are free, and most acquires finish sooner than this. */
+const quietMs = 2000
+
+/**
+ * Tells a user at a terminal why an acquire takes long: who holds the lock, or that no node responds. Logs and cron
+ * mail get the message only for a nested `run` on the same lock. Dispose of the result when the wait ends.
+ */
+function explainWait(client: LockClient, name: string, output: Output, others: readonly string[] = []): Disposable {
+  const waitEnded = new AbortController()
+  const explain = async (): Promise<void> => {
+    const reasons = await Promise.all([name, ...others].map((each) => waitReason(client, each, waitEnded.signal)))
+    const why = reasons.find((reason) => reason !== null) ?? null
+    if (why !== null && !waitEnded.signal.aborted) output.remark(why)
+  }
+  const timer =
+    isatty(2) || [name, ...others].some((each) => process.env['HOLDFAST_LOCK'] === each)
+      ? setTimeout(() => void explain(), quietMs)
+      : undefined
+  return {
+    [Symbol.dispose]: () => {
+      clearTimeout(timer)
+      waitEnded.abort()
+    },
+  }
+}
+
+async function waitReason(client: LockClient, name: string, signal: AbortSignal): Promise<string | null> {
+  try {
+    const [holder] = (await client.inspect(name, { signal, timeoutMs: quietMs })).holders
+    if (holder === undefined) return null
+    if (isEnclosingRun(name, holder.token)) return `${printable(name)}: ${waitsForItself}`
+    const state = holderState(holder)
+    if (holder.mode === 'resting') return `waiting: ${printable(name)} ${state}`
+    return `waiting: ${printable(name)} is held by ${printable(holder.owner ?? 'somebody')} (token ${holder.token})${state === null ? '' : `: ${state}`}`
+  } catch (error) {
+    if (!isHoldfastError(error)) throw error
+    return `still trying: ${failureOf(error).message}`
+  }
+}

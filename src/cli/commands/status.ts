@@ -1,0 +1,133 @@
+// `holdfast status`: prints a table of all nodes, warns about shortages, pending upgrades and access control problems,
+// and reports in its exit code whether the cluster has a quorum.
+import { bytesText, printable, tableLines } from '../output/table.ts'
+import type { Command } from 'commander'
+import { isRecord, isString } from '../../client/calls/shapes.ts'
+import { processEnvironment } from '../../client/environment.ts'
+import type { Environment } from '../../client/locks/context.ts'
+import { durationText } from '../output/durations.ts'
+import { Failure } from '../common/failures.ts'
+import { withConnection, withExamples } from '../common/flags.ts'
+import type { ConnectionFlags } from '../common/flags.ts'
+import { leaderOf, nodeHeader, nodeRows } from '../output/node-status.ts'
+import type { NodeStatus } from '../output/node-status.ts'
+import { queryNodes, checkAdmitted, checkOneCluster } from '../common/nodes.ts'
+import { Output } from '../output/output.ts'
+
+/** The timeout for querying a node. It is short because a healthy node responds immediately. */
+const responseMaxMs = 2000
+
+export function addStatus(program: Command): void {
+  const command = withExamples(program.command('status'), 'holdfast status', 'holdfast status --json')
+    .summary('shows every node, and which one leads')
+    .description(
+      'Shows the cluster as every node sees it. The exit code is 0 when all belong to one cluster, whose leader has a majority.',
+    )
+  withConnection(command).action(async (flags: ConnectionFlags) => {
+    const environment = processEnvironment(flags)
+    const timeoutMs = Math.min(responseMaxMs, flags.timeout)
+    const nodes = await queryNodes(environment, { endpoints: flags.endpoints, timeoutMs })
+    const notJoinedReasons = await Promise.all(nodes.map((node) => whyNotJoined(environment, node, timeoutMs)))
+    environment.close()
+    const leader = leaderOf(nodes)
+    const output = new Output(flags)
+    output.result({ leader, nodes }, () => statusLines(nodes))
+    for (const remark of nodes.flatMap(shortageRemarks)) output.remark(remark)
+    const upgrade = upgradeRemark(nodes)
+    if (upgrade !== null) output.remark(upgrade)
+    for (const remark of accessRemarks(nodes)) output.remark(remark)
+    checkOneCluster(nodes)
+    if (leader !== null) return
+    checkAdmitted(nodes)
+    for (const remark of notJoinedReasons.flat()) output.remark(remark)
+    throw new Failure('unreachable', whyNoLeader(nodes))
+  })
+}
+
+function whyNoLeader(nodes: readonly NodeStatus[]): string {
+  const answered = nodes.filter((node) => node.kind === 'answered')
+  if (answered.length === 0)
+    return 'no node answers. Check --endpoints (or HOLDFAST_ENDPOINTS); `./cluster.sh up` starts a local cluster'
+  const respondingIds = answered.map(({ view }) => view.self)
+  const areAllUp =
+    answered.length === nodes.length &&
+    answered.every(({ view }) => view.members.every(({ id }) => respondingIds.includes(id)))
+  return `no leader has a majority. ${areAllUp ? 'All nodes run: their logs say more' : 'Start the nodes that are down'}`
+}
+
+/** Asks a node that has not joined a cluster for the reason, which it reports at /readyz. */
+async function whyNotJoined(environment: Environment, node: NodeStatus, timeoutMs: number): Promise<readonly string[]> {
+  if (node.kind === 'silent' || node.view.clusterId !== null) return []
+  const response = await environment
+    .exchange({ endpoint: node.url, method: 'GET', path: '/readyz', timeoutMs })
+    .catch(() => null)
+  const detail = isRecord(response?.body) ? response.body['detail'] : null
+  return isString(detail) ? [printable(`${node.view.self}: ${detail}`)] : []
+}
+
+function statusLines(nodes: readonly NodeStatus[]): readonly string[] {
+  const rows = nodeRows(nodes).map((row, index) => [...row, memoryText(nodes[index])])
+  return tableLines([...nodeHeader, 'MEMORY'], rows)
+}
+
+function memoryText(node: NodeStatus | undefined): string | null {
+  if (node?.kind !== 'answered' || node.view.memory === undefined) return null
+  const { usedBytes, limitBytes } = node.view.memory
+  return limitBytes === null ? bytesText(usedBytes) : `${bytesText(usedBytes)} of ${bytesText(limitBytes)}`
+}
+
+function shortageRemarks(node: NodeStatus): readonly string[] {
+  if (node.kind === 'silent') return []
+  const { self, leader, members } = node.view
+  const shortOf = members.find(({ id }) => id === self)?.shortOf ?? null
+  if (shortOf === null) return []
+  const where = self === leader ? 'at all nodes' : 'there'
+  return [printable(`${self} is short of ${shortOf}: acquires and new sessions are refused ${where}`)]
+}
+
+/**
+ * Describes the pending version upgrade as the node with the newest release sees it. Returns null if none is pending.
+ */
+function upgradeRemark(nodes: readonly NodeStatus[]): string | null {
+  const views = nodes.flatMap((node) => (node.kind === 'answered' ? [node.view] : []))
+  // Use the highest version, because a restarted node reports an older one until it learns the leader's commit index.
+  const reached = Math.max(...views.map(({ version = 1 }) => version))
+  const upgrades = views.flatMap(({ leader, upgrade }) =>
+    leader !== null && upgrade && upgrade.to > reached ? [upgrade] : [],
+  )
+  const [newest] = upgrades.sort((a, b) => b.to - a.to)
+  if (newest === undefined) return null
+  const { to, waitingFor, finalizedInMs } = newest
+  if (waitingFor !== null) return `an upgrade to version ${to} is not complete: ${waitingFor}`
+  const left = finalizedInMs === null ? 'soon' : `in ${durationText(finalizedInMs)}`
+  return `every node runs a program for version ${to}. The upgrade becomes final ${left}; until then nodes can go back`
+}
+
+
+/** The first cluster version in which locks and sessions have owners. */
+const ownersSince = 4
+
+export function accessRemarks(nodes: readonly NodeStatus[]): readonly string[] {
+  const views = nodes.flatMap((node) => (node.kind === 'answered' ? [node.view] : []))
+  const denials = groupByMessage(
+    nodes.flatMap((node) => (node.kind === 'silent' && node.detail ? [[node.url, node.detail]] : [])),
+  )
+  const files = groupByMessage(views.map(({ self, access }) => [self, access?.digest ?? 'none']))
+  const modes = groupByMessage(views.map(({ self, access }) => [self, access?.mode ?? 'open']))
+  const lacksOwners = views.some(
+    ({ access, leader, version = 1 }) => access?.mode === 'require' && leader !== null && version < ownersSince,
+  )
+  return [
+    ...denials,
+    ...(files.length > 1 ? [`the access files differ (${files.join('; ')})`] : []),
+    ...(modes.length > 1 ? [`the nodes differ in --access (${modes.join('; ')})`] : []),
+    ...(lacksOwners ? ['until the upgrade is final, locks have no owners, and anybody can release them'] : []),
+  ].map(printable)
+}
+
+/** Groups the nodes by message and returns one text per message: `n1, n2: message`. */
+function groupByMessage(messages: readonly (readonly [who: string, what: string])[]): readonly string[] {
+  const groups = new Map<string, Set<string>>()
+  for (const [who, what] of messages) groups.set(what, (groups.get(what) ?? new Set<string>()).add(who))
+  return [...groups].map(([what, who]) => `${[...who].join(', ')}: ${what}`)
+}

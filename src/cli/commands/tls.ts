@@ -1,0 +1,155 @@
+// `holdfast tls`: creates a certificate authority (CA), and node certificates for both the client and the peer port.
+import { createPrivateKey, X509Certificate } from 'node:crypto'
+import { existsSync } from 'node:fs'
+import { isIP } from 'node:net'
+import { join } from 'node:path'
+import { InvalidArgumentError } from 'commander'
+import type { Command } from 'commander'
+import type * as issue from '../../tls/generate-certificates.ts'
+import { Failure } from '../common/failures.ts'
+import { count, withExamples } from '../common/flags.ts'
+import { Output } from '../output/output.ts'
+import { readText, replaceFile } from '../common/files.ts'
+
+const dayMs = 86_400_000
+/** Certificates are backdated by this much, so that a machine with a slow clock accepts them. */
+const backdatedMs = 3_600_000
+
+interface TlsFlags {
+  readonly dir: string
+  readonly days: number
+  readonly json: boolean
+}
+
+export function addTls(program: Command): void {
+  const examples = ['holdfast tls ca', 'holdfast tls cert n1 --host locks1.example --host 10.0.0.1'] as const
+  const tls = withExamples(program.command('tls'), ...examples).summary(
+    'makes an authority, and certificates for nodes',
+  )
+  const subcommand = (name: string, example: string, days: number): Command =>
+    withExamples(tls.command(name), example)
+      .option('--dir <folder>', 'where the files are', 'tls')
+      .option('--days <count>', 'how long it is valid', count({ min: 1, max: 36_500 }), days)
+      .option('--json', 'prints results and errors as JSON', false)
+  subcommand('ca', examples[0], 3650)
+    .description('writes ca.pem, which members and clients trust, and ca.key, which no node needs')
+    .action(createCa)
+  subcommand('cert', examples[1], 365)
+    .description('writes ID.pem and ID.key, or renews them')
+    .argument(
+      '<id...>',
+      'the id of the member; several get one certificate together, in the files of the first',
+      appendId,
+    )
+    .option(
+      '--host <name>',
+      'a name or address under which clients reach it; can be repeated (default: those that it has, or loopback)',
+      appendHosts,
+    )
+    .action(issueCertificate)
+}
+
+async function createCa(flags: TlsFlags): Promise<void> {
+  if (Object.values(filesOf(flags, 'ca')).some((file) => existsSync(file)))
+    throw new Failure('usage', `there is an authority in ${flags.dir} already. For a new one, name another --dir`)
+  const { createAuthority } = await loadIssuer()
+  // The name includes the time, because the old and the new CA are both trusted during a rotation and must differ in
+  // name.
+  write(flags, 'ca', await createAuthority(`Holdfast authority ${new Date().toISOString()}`, validity(flags)))
+}
+
+async function issueCertificate(
+  ids: readonly [string, ...string[]],
+  flags: TlsFlags & { readonly host?: readonly string[] },
+): Promise<void> {
+  const { createCertificate } = await loadIssuer()
+  const authority = readCa(flags)
+  const hosts = flags.host ?? namesIn(filesOf(flags, ids[0]).certificate) ?? ['localhost', '127.0.0.1', '::1']
+  const wanted = { names: [...new Set([...ids, ...hosts])], uses: ['server', 'client'], ...validity(flags) } as const
+  const issued = await createCertificate(authority, wanted).catch((error: Error) => {
+    throw new Failure('usage', `no certificate was made: ${error.message}`, { cause: error })
+  })
+  write(flags, ids[0], issued)
+}
+
+function readCa(flags: TlsFlags): issue.CertificateWithKey {
+  const files = filesOf(flags, 'ca')
+  const [certificate, key] = [readText(files.certificate), readText(files.key)]
+  if (certificate === null || key === null)
+    throw new Failure(
+      'usage',
+      `there is no ${certificate === null ? files.certificate : files.key}. \`holdfast tls ca\` makes an authority`,
+    )
+  // During a CA rotation the file holds two certificates. Use the one that matches the private key.
+  const own = certificate
+    .split(/(?=-----BEGIN)/)
+    .map(parseCertificate)
+    .find((each) => each?.ca === true && isKeyOf(each, key))
+  if (!own)
+    throw new Failure('usage', `${files.key} is not the unencrypted key of an authority in ${files.certificate}`)
+  if (Date.parse(own.validTo) < Date.now())
+    throw new Failure('usage', `the authority in ${files.certificate} has expired`)
+  return { certificate: own.toString(), key }
+}
+
+/** Returns the subject alternative names of the certificate being renewed, or null if there is no certificate. */
+function namesIn(file: string): readonly string[] | null {
+  const names = parseCertificate(readText(file) ?? '')?.subjectAltName?.matchAll(/(?:DNS|IP Address):([^,]+)/g)
+  return names === undefined ? null : [...names].map(([, name = '']) => name)
+}
+
+function write(flags: TlsFlags, name: string, { certificate, key }: issue.CertificateWithKey): void {
+  const files = filesOf(flags, name)
+  replaceFile(files.key, 0o600, () => key)
+  replaceFile(files.certificate, 0o644, () => certificate)
+  const { validTo, subjectAltName = 'an authority' } = new X509Certificate(certificate)
+  const expires = new Date(validTo).toISOString()
+  new Output(flags).result({ ...files, expires }, () => [
+    `${files.certificate} and ${files.key}, until ${expires.slice(0, 10)}: ${subjectAltName}`,
+  ])
+}
+
+function filesOf({ dir }: TlsFlags, name: string): Readonly<Record<keyof issue.CertificateWithKey, string>> {
+  return { certificate: join(dir, `${name}.pem`), key: join(dir, `${name}.key`) }
+}
+
+function validity({ days }: TlsFlags): issue.Validity {
+  return { from: new Date(Date.now() - backdatedMs), until: new Date(Date.now() + days * dayMs) }
+}
+
+function parseCertificate(text: string): X509Certificate | null {
+  try {
+    return new X509Certificate(text)
+  } catch {
+    return null
+  }
+}
+
+function isKeyOf(certificate: X509Certificate, key: string): boolean {
+  try {
+    return certificate.checkPrivateKey(createPrivateKey(key))
+  } catch {
+    return false
+  }
+}
+
+function appendId(id: string, before: readonly string[] = []): readonly string[] {
+  if (!/^[\w.-]{1,32}$/.test(id) || id.toLowerCase() === 'ca')
+    throw new InvalidArgumentError('An id has 1 to 32 of A-Z a-z 0-9 . _ - and is not "ca".')
+  return [...before, id]
+}
+
+function appendHosts(text: string, before: readonly string[] = []): readonly string[] {
+  const hosts = text.split(',').map((host) => host.trim().replace(/^\[(.*)\]$/, '$1'))
+  if (hosts.some((host) => isIP(host) === 0 && !/^(\*\.)?[\w-]+(\.[\w-]+)*$/.test(host)))
+    throw new InvalidArgumentError('A host name in ASCII or an address, without https:// and without a port.')
+  return [...before, ...hosts]
+}
+
+/** Loads the certificate code lazily, so other commands start without it. The package `holdfast-client` omits it. */
+function loadIssuer(): Promise<typeof issue> {
+  return import('../../tls/generate-certificates.ts').catch((error: NodeJS.ErrnoException) => {
+    if (error.code !== 'ERR_MODULE_NOT_FOUND') throw error
+    throw new Failure('usage', 'only the client is installed here. To make certificates, install the package holdfast')
+  })
+}

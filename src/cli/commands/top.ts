@@ -1,0 +1,171 @@
+// `holdfast top`: shows a live view of the cluster, refreshed every second, until q, Control-C or the last of
+// `--frames`. On a terminal it uses the alternate screen and restores the normal one on any exit. Otherwise it prints
+// the frames one after another.
+import { setTimeout } from 'node:timers/promises'
+import { isatty } from 'node:tty'
+import { Option } from 'commander'
+import type { Command } from 'commander'
+import { isHoldfastError } from '../../client/shared/errors.ts'
+import { processEnvironment } from '../../client/environment.ts'
+import { openConnection, readPages } from '../common/connection.ts'
+import type { Connection } from '../common/connection.ts'
+import { count, everyOption, withConnection, withExamples } from '../common/flags.ts'
+import type { ConnectionFlags } from '../common/flags.ts'
+import { queryNodes } from '../common/nodes.ts'
+import { Output } from '../output/output.ts'
+import { SignalHandler } from '../supervise/signals.ts'
+import { screenOf } from '../output/top-screen.ts'
+import type { Line, Size, Snapshot } from '../output/top-screen.ts'
+
+interface TopFlags extends ConnectionFlags {
+  readonly every: number
+  readonly frames: number
+  readonly once: boolean
+}
+
+/** The maximum number of locks read per frame, which bounds the load on a cluster with millions of locks. */
+const locksMax = 5000
+/** How long a frame waits for unresponsive nodes. */
+const responseMaxMs = 2000
+/** The frame size when stdout is not a terminal. The width is unlimited, because scripts need full names. */
+const withoutTerminal: Size = { columns: Infinity, rows: 40 }
+
+export function addTop(program: Command): void {
+  const command = withExamples(program.command('top'), 'holdfast top', 'holdfast top --once')
+    .summary('shows nodes, held locks and the longest queues, live')
+    .description(
+      `Shows the cluster, the locks held for longest and the longest queues; q ends it. It reads the first ${locksMax} locks.`,
+    )
+    .addOption(everyOption())
+    .addOption(
+      new Option('--frames <count>', 'ends after this many frames')
+        .default(Infinity, 'no end')
+        .argParser(count({ min: 1 })),
+    )
+    .option('--once', 'prints one frame as text and ends', false)
+  withConnection(command).action(async (flags: TopFlags) => {
+    process.exitCode = await top(flags)
+  })
+}
+
+async function top(flags: TopFlags): Promise<number> {
+  const output = new Output(flags)
+  using signals = new SignalHandler()
+  await using store = openConnection(flags)
+  const framesMax = flags.once ? 1 : flags.frames
+  using screen = isatty(1) && !flags.once && !output.isJson ? new Screen(signals) : null
+  let before: Snapshot | null = null
+  for (let frame = 0; frame < framesMax && !signals.ended.aborted; frame++) {
+    if (frame > 0) await sleep(flags.every, signals.ended)
+    if (signals.ended.aborted) break
+    const now = await takeSnapshot(store, flags, signals.ended)
+    // Discard an interrupted snapshot, which would look like an unresponsive cluster.
+    if (signals.ended.aborted) break
+    const lines = (size: Size): readonly Line[] => screenOf(now, before, size)
+    if (screen !== null) screen.paint(lines)
+    else output.result(now, () => [...(frame === 0 ? [] : ['']), ...lines(withoutTerminal).map(({ text }) => text)])
+    before = now
+  }
+  return signals.code ?? 0
+}
+
+async function takeSnapshot(store: Connection, { endpoints }: ConnectionFlags, signal: AbortSignal): Promise<Snapshot> {
+  const environment = processEnvironment({ endpoints })
+  const [nodes, { items, isCut }] = await Promise.all([
+    queryNodes(environment, { endpoints, timeoutMs: responseMaxMs }),
+    readLocks(store, signal),
+  ])
+  environment.close()
+  return { at: new Date(), monotonicMs: performance.now(), nodes, locks: items, isCut }
+}
+
+/**
+ * Returns null items if the locks cannot be read, as without a quorum. The screen reports that and keeps refreshing.
+ */
+async function readLocks(store: Connection, signal: AbortSignal): Promise<{ items: Snapshot['locks']; isCut: boolean }> {
+  try {
+    return await readPages(locksMax, async (page) => {
+      const { locks, cursor } = await store.operations.locks(page, { signal, timeoutMs: responseMaxMs })
+      return { items: locks, cursor }
+    })
+  } catch (error) {
+    if (!isHoldfastError(error)) throw error
+    return { items: null, isCut: false }
+  }
+}
+
+/** Switches the terminal to the alternate screen and raw mode with a hidden cursor, and restores it on disposal. */
+class Screen implements Disposable {
+  readonly #isBold = process.env['NO_COLOR'] === undefined || process.env['NO_COLOR'] === ''
+  #last: ((size: Size) => readonly Line[]) | null = null
+  readonly #signals: SignalHandler
+
+  constructor(signals: SignalHandler) {
+    this.#signals = signals
+    process.stdout.write('\x1b[?1049h\x1b[?25l')
+    process.on('exit', this.#leave)
+    signals.deliverTo((signal) => {
+      if (signal === 'SIGWINCH') this.#repaint()
+      else if (signal === 'SIGTSTP') this.#pause()
+      else if (signal === 'SIGCONT') this.#resume()
+      else if (signal !== 'SIGUSR1' && signal !== 'SIGUSR2') signals.end(signal)
+    })
+    if (process.stdin.isTTY) process.stdin.setRawMode(true).on('data', this.#onKey)
+  }
+
+  paint(lines: (size: Size) => readonly Line[]): void {
+    this.#last = lines
+    this.#repaint()
+  }
+
+  [Symbol.dispose](): void {
+    process.off('exit', this.#leave)
+    this.#signals.deliverTo(null)
+    this.#leave()
+    process.stdin.off('data', this.#onKey).pause()
+  }
+
+  #repaint(): void {
+    // Some terminals do not report their size.
+    const size = { columns: process.stdout.columns || 80, rows: process.stdout.rows || 24 }
+    const lines = this.#last?.(size) ?? []
+    const painted = lines.map(({ text, isTitle }) => `${isTitle && this.#isBold ? `\x1b[1m${text}\x1b[m` : text}\x1b[K`)
+    process.stdout.write(`\x1b[H${painted.join('\r\n')}\x1b[J`)
+  }
+
+  readonly #leave = (): void => {
+    if (process.stdin.isTTY) process.stdin.setRawMode(false)
+    process.stdout.write('\x1b[?25h\x1b[?1049l')
+  }
+
+  #pause(): void {
+    this.#leave()
+    process.kill(process.pid, 'SIGSTOP')
+  }
+
+  #resume(): void {
+    if (process.stdin.isTTY) process.stdin.setRawMode(true)
+    process.stdout.write('\x1b[?1049h\x1b[?25l')
+    this.#repaint()
+  }
+
+  /** In raw mode, Control-C and Control-Z arrive as ordinary input and raise no signals. */
+  readonly #onKey = (keys: Buffer): void => {
+    const text = keys.toString()
+    if (text === 'q' || text === 'Q') this.#signals.end(null)
+    if (text === '\x03') this.#signals.end('SIGINT')
+    if (text === '\x1a') this.#pause()
+  }
+}
+
+
+/** The longest delay of a Node.js timer. A timer with a longer delay fires immediately. */
+const timerMaxMs = 2 ** 31 - 1
+
+type Timer = (ms: number, value: undefined, options: { readonly signal: AbortSignal }) => Promise<void>
+
+/** Sleeps for `ms`, which may exceed the timer limit. Resolves early if `signal` aborts. */
+export async function sleep(ms: number, signal: AbortSignal, timer: Timer = setTimeout): Promise<void> {
+  for (let leftMs = ms; leftMs > 0 && !signal.aborted; leftMs -= timerMaxMs)
+    await timer(Math.min(leftMs, timerMaxMs), undefined, { signal }).catch(() => {})
+}

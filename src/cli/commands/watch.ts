@@ -1,0 +1,101 @@
+// `holdfast watch NAME`: prints a line for every change of a lock's holder, or for every event, until it is
+// interrupted. During a cluster outage it prints a warning and keeps watching.
+import type { Command } from 'commander'
+import { checkLockName } from '../../client/shared/options.ts'
+import { firstHolders, Subscription } from '../../client/watching/subscription.ts'
+import type { Watched, WatchEvent } from '../../client/shared/event-types.ts'
+import type { Holder } from '../../client/shared/errors.ts'
+import { openConnection } from '../common/connection.ts'
+import { failureOf } from '../common/failures.ts'
+import { pollOption, withConnection, withExamples } from '../common/flags.ts'
+import type { ConnectionFlags } from '../common/flags.ts'
+import { Output } from '../output/output.ts'
+import { SignalHandler } from '../supervise/signals.ts'
+import { printable } from '../output/table.ts'
+
+interface WatchFlags extends ConnectionFlags {
+  readonly every: number
+  readonly events?: true
+  readonly prefix?: true
+  readonly state?: boolean
+}
+
+export function addWatch(program: Command): void {
+  const command = withExamples(
+    program.command('watch'),
+    'holdfast watch nightly-report',
+    'holdfast watch --prefix billing/ --no-state --json',
+  )
+    .summary('prints a line whenever a lock changes hands')
+    .description('Prints who holds the lock, and a line for every change, until it is interrupted.')
+    .argument('<name>', 'name of the lock')
+    .option('--events', 'print every event: also who waits, and how a grant ended')
+    .option('--prefix', 'print the events of all locks whose names begin with <name>')
+    .option('--no-state', 'print the events without the present state before them')
+    .addOption(pollOption())
+  withConnection(command).action(async (name: string, flags: WatchFlags) => {
+    if (flags.prefix === true) process.exitCode = await watchEvents({ prefix: name }, flags)
+    else if (flags.events === true || flags.state === false) process.exitCode = await watchEvents(name, flags)
+    else process.exitCode = await watchHolder(name, flags, { held: 'held by', free: 'free' })
+  })
+}
+
+/** Prints each change of the lock's holder until a signal arrives, then resolves to the exit code. */
+export function watchHolder(
+  lock: string,
+  flags: WatchFlags,
+  words: { readonly held: string; readonly free: string },
+): Promise<number> {
+  return subscribe(lock, flags, async (subscription, output) => {
+    for await (const { holder, queueLength } of firstHolders(subscription)) {
+      const at = new Date().toISOString()
+      const text =
+        holder === null ? words.free : holder.mode === 'resting' ? 'resting' : `${words.held} ${holderText(holder)}`
+      output.result({ at, lock, holder, queueLength }, () => [`${at}  ${text}`])
+    }
+  })
+}
+
+function watchEvents(watched: Watched, flags: WatchFlags): Promise<number> {
+  return subscribe(watched, flags, async (subscription, output) => {
+    for await (const batch of subscription) {
+      const at = new Date().toISOString()
+      for (const event of batch) output.result({ at, ...event }, () => [`${at}  ${eventText(event)}`])
+    }
+  })
+}
+
+async function subscribe(
+  watched: Watched,
+  flags: WatchFlags,
+  print: (subscription: Subscription, output: Output) => Promise<void>,
+): Promise<number> {
+  if (typeof watched === 'string') checkLockName(watched)
+  const output = new Output(flags)
+  using signals = new SignalHandler()
+  await using store = openConnection(flags)
+  const onOutage = (error: unknown): void => output.remark(`${failureOf(error).message} (still watching)`)
+  const onKeyRejected = (error: unknown): void => (error === null ? undefined : onOutage(error))
+  const options = { watched, state: flags.state, pollMs: flags.every, signal: signals.ended, onOutage, onKeyRejected }
+  await print(new Subscription(store, options), output)
+  return signals.code ?? 0
+}
+
+function eventText(event: WatchEvent): string {
+  if (!('lock' in event)) return event.type
+  const what = `${event.type.padEnd('released'.length)}  ${printable(event.lock)}`
+  if ('waiter' in event) return `${what}  ${nameOf(event.waiter)}`
+  if (event.holder.mode === 'resting') return what
+  const why = event.reason ?? event.endedBy ?? event.type
+  return `${what}  ${holderText(event.holder)}${why === event.type ? '' : `  (${printable(why)})`}`
+}
+
+function holderText(holder: Holder): string {
+  const value = holder.metadata?.['value'] ?? null
+  const valueText = value === null ? '' : `  ${printable(typeof value === 'string' ? value : JSON.stringify(value))}`
+  return `${nameOf(holder)}  token ${holder.token}${valueText}`
+}
+
+function nameOf({ owner, session }: Pick<Holder, 'owner' | 'session'>): string {
+  return printable(owner ?? session ?? 'somebody')
+}

@@ -1,0 +1,81 @@
+// Connects a command to the cluster, either with a `LockClient`, which renews its locks, or with the low-level API
+// operations. Also reads paginated lists.
+import { LockClient } from '../../client/lock-client.ts'
+import { Operations } from '../../client/calls/operations.ts'
+import type { Platform } from '../../client/calls/exchange.ts'
+import { resolveOptions } from '../../client/shared/options.ts'
+import { processEnvironment } from '../../client/environment.ts'
+import type { ClientOptions } from '../../client/shared/types.ts'
+import type { ConnectionFlags } from './flags.ts'
+import type { Output } from '../output/output.ts'
+import { printable } from '../output/table.ts'
+
+/** Silences the client's warnings: the commands report problems in their own messages. */
+const onTrouble = (): void => {}
+
+/** The caller must close the returned client with `closeClient`. */
+export function openClient(
+  { endpoints, timeout }: ConnectionFlags,
+  { ttlMs, owner }: { readonly ttlMs: number; readonly owner: string | undefined },
+): LockClient {
+  return new LockClient({ endpoints, timeoutMs: timeout, ttlMs, owner, onTrouble })
+}
+
+/** How long to wait for the cluster to confirm the final releases. It is short because it delays the process exit. */
+const closeMaxMs = 3000
+
+export async function closeClient(client: LockClient, output: Output): Promise<void> {
+  const { unconfirmed } = await client.close({ timeoutMs: closeMaxMs })
+  for (const { what, name } of unconfirmed)
+    output.remark(`the cluster did not confirm the release of the ${what} ${printable(name)}: it expires after its TTL`)
+}
+
+export interface Connection extends AsyncDisposable {
+  readonly operations: Operations
+  readonly environment: Platform
+}
+
+/** Opens the low-level API. Disposing of the result waits until abandoned acquire requests have been withdrawn. */
+export function openConnection({ endpoints, timeout }: ConnectionFlags, owner?: string): Connection {
+  const environment = processEnvironment({ endpoints })
+  const clientOptions: ClientOptions = { endpoints, timeoutMs: timeout, owner, onTrouble }
+  const operations = new Operations({ environment, options: resolveOptions(clientOptions) })
+  return {
+    operations,
+    environment,
+    [Symbol.asyncDispose]: async () => {
+      await operations.finishWithdrawals({ timeoutMs: Math.min(timeout, closeMaxMs) })
+      environment.close()
+    },
+  }
+}
+
+const pageMax = 1000
+
+export interface PageRequest {
+  readonly limit: number
+  readonly cursor?: string
+}
+
+interface Page<Item> {
+  readonly items: readonly Item[]
+  readonly cursor: string | null
+}
+
+/** Reads pages of a list until it has `limit` items. `isCut` is true if the list has more items than that. */
+export async function readPages<Item>(
+  limit: number,
+  read: (request: PageRequest) => Promise<Page<Item>>,
+): Promise<{ readonly items: readonly Item[]; readonly isCut: boolean }> {
+  const items: Item[] = []
+  let cursor: string | null = null
+  do {
+    const page: Page<Item> = await read({
+      limit: Math.min(pageMax, limit - items.length),
+      ...(cursor === null ? {} : { cursor }),
+    })
+    items.push(...page.items)
+    cursor = page.cursor
+  } while (cursor !== null && items.length < limit)
+  return { items, isCut: cursor !== null }
+}

@@ -1,0 +1,133 @@
+// Queries each node for its own view of the cluster, and checks that the nodes accept the caller and form one cluster.
+import { isClusterView, parseRejection } from '../../client/calls/responses.ts'
+import { ExchangeError } from '../../client/calls/exchange.ts'
+import type { Environment } from '../../client/locks/context.ts'
+import type { ClusterStatus } from '../../client/calls/responses.ts'
+import { processEnvironment } from '../../client/environment.ts'
+import { Failure } from './failures.ts'
+import type { ConnectionFlags } from './flags.ts'
+import type { NodeStatus } from '../output/node-status.ts'
+import { printable } from '../output/table.ts'
+
+/** How long an unresponsive endpoint may delay a command that other nodes can serve. */
+export const probeTimeoutMs = 1000
+
+/**
+ * Queries the endpoints, then the other members that they report. Returns the results in that order, failures included.
+ */
+export async function queryNodes(
+  environment: Environment,
+  options: { readonly endpoints: readonly string[]; readonly timeoutMs: number },
+): Promise<readonly NodeStatus[]> {
+  const query = (url: string): Promise<NodeStatus> => queryNode(environment, url, options.timeoutMs)
+  const first = await Promise.all(options.endpoints.map(query))
+  const answered = new Set(first.flatMap((node) => (node.kind === 'answered' ? [node.view.self] : [])))
+  const urls = new Set<string>(options.endpoints)
+  const others = first.flatMap((node) => {
+    if (node.kind === 'silent') return []
+    return node.view.members.flatMap(({ id, httpUrl }) => {
+      if (httpUrl === null || answered.has(id) || urls.has(httpUrl)) return []
+      urls.add(httpUrl)
+      return [httpUrl]
+    })
+  })
+  const second = await Promise.all(others.map(query))
+  // A down node may appear twice, as an endpoint and under its advertised URL, and cannot confirm that both are the
+  // same node. If at least as many members are down as unidentified endpoints, list only the members.
+  const known = first.flatMap((node) =>
+    node.kind === 'answered' ? node.view.members.map(({ httpUrl }) => httpUrl) : [],
+  )
+  const unidentified = first.filter((node) => isDown(node) && !known.includes(node.url))
+  const areMembers = unidentified.length <= second.filter(isDown).length
+  const views = first.flatMap((node) => (node.kind === 'answered' ? [node.view] : []))
+  return [
+    ...first.filter((node) => !areMembers || !unidentified.includes(node)),
+    ...second.map((node) => asUnreachable(node, views) ?? node),
+  ]
+}
+
+/**
+ * Inside a container or behind a port forward, the advertised URL of a running member may be unreachable or belong to
+ * another cluster. Reports that case if a responding node is connected to the member; otherwise returns null.
+ */
+function asUnreachable(node: NodeStatus, views: readonly ClusterStatus[]): NodeStatus | null {
+  const { url } = node
+  for (const { self, clusterId, members } of views) {
+    const member = members.find(({ httpUrl, reachable }) => httpUrl === url && reachable)
+    const leadsElsewhere = node.kind === 'answered' ? (node.view.clusterId ?? clusterId) !== clusterId : isDown(node)
+    if (member === undefined || clusterId === null || !leadsElsewhere) continue
+    const detail = `${member.id} is connected to ${self}, but cannot be reached at this URL. Add another one to --endpoints`
+    return { kind: 'silent', url, why: 'unreachable', detail }
+  }
+  return null
+}
+
+function isDown(node: NodeStatus): boolean {
+  return node.kind === 'silent' && (node.why === reasons.refused || node.why === reasons.silent)
+}
+
+async function queryNode(environment: Environment, url: string, timeoutMs: number): Promise<NodeStatus> {
+  try {
+    const response = await environment.exchange({ endpoint: url, method: 'GET', path: '/v1/cluster', timeoutMs })
+    const { status, body } = response
+    const { code, message: detail } = parseRejection(response, {})?.error ?? {}
+    if (detail !== undefined && (status === 401 || status === 403))
+      return { kind: 'silent', url, why: 'refused', detail }
+    if (detail !== undefined && code === 'overloaded') return { kind: 'silent', url, why: code, detail }
+    return isClusterView(body) ? { kind: 'answered', url, view: body } : { kind: 'silent', url, why: 'not Holdfast' }
+  } catch (error) {
+    if (!(error instanceof ExchangeError)) throw error
+    const detail = error.message.replace(`${url}: `, '')
+    // Include the details of a TLS error: the node is running, and a bare "down" would suggest that it has crashed.
+    if (/TLS|certificate/.test(detail)) return { kind: 'silent', url, why: 'no TLS link', detail }
+    return { kind: 'silent', url, why: reasons[error.kind] }
+  }
+}
+
+const reasons: Readonly<Record<ExchangeError['kind'], string>> = {
+  refused: 'down',
+  lost: 'disconnected',
+  silent: 'no answer',
+  bad_answer: 'not Holdfast',
+  aborted: 'not asked',
+}
+
+/** Throws a `Failure` if no node returned its view and at least one denied access or was overloaded. */
+export function checkAdmitted(nodes: readonly NodeStatus[]): void {
+  const silent = nodes.filter((node) => node.kind === 'silent')
+  if (silent.length < nodes.length) return
+  if (silent.some(({ why }) => why === 'refused'))
+    throw new Failure('refused', 'the nodes want a key that may read, in HOLDFAST_KEY or HOLDFAST_KEY_FILE')
+  const full = silent.find(({ why }) => why === 'overloaded')
+  if (full !== undefined) throw new Failure('unreachable', printable(`${full.url}: ${full.detail ?? full.why}`))
+}
+
+/** Throws a `Failure` if the nodes belong to more than one cluster. */
+export function checkOneCluster(nodes: readonly NodeStatus[]): void {
+  const views = nodes.flatMap((node) => (node.kind === 'answered' && node.view.clusterId !== null ? [node.view] : []))
+  const clusters = [...new Set(views.map(({ clusterId }) => clusterId))]
+  if (clusters.length > 1) {
+    const parts = clusters.map(
+      (id) => `${views.flatMap(({ clusterId, self }) => (clusterId === id ? [self] : [])).join(', ')} to ${id}`,
+    )
+    throw new Failure(
+      'refused',
+      `these nodes belong to ${clusters.length} clusters, each of which grants every lock: ${parts.join('; ')}. Keep the one that grants the higher tokens, and add the other nodes to it with empty data folders and --join`,
+    )
+  }
+}
+
+/** Rejects with a `Failure` if the endpoints belong to more than one cluster, since a command could act on either. */
+export async function requireOneCluster({ endpoints, timeout }: ConnectionFlags): Promise<void> {
+  if (endpoints.length === 1) return
+  const environment = processEnvironment({ endpoints })
+  const nodes = await Promise.all(endpoints.map((url) => queryNode(environment, url, Math.min(probeTimeoutMs, timeout))))
+  environment.close()
+  checkOneCluster(nodes)
+}
+
+/** Whether at least one member responded and none of the responding members knows a leader. */
+export function isLeaderless(nodes: readonly NodeStatus[]): boolean {
+  const views = nodes.flatMap((node) => (node.kind === 'answered' && node.view.clusterId !== null ? [node.view] : []))
+  return views.length > 0 && views.every(({ leader }) => leader === null)
+}

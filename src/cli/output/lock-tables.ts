@@ -1,0 +1,156 @@
+// Formats locks, holders, waiters and sessions for `ls`, `show`, `sessions` and `top`. Older clusters do not report
+// whether a holder is alive or what blocks a waiter; those cells are then empty.
+import type { Holder } from '../../client/shared/errors.ts'
+import type { SeveralWaiter, Waiter } from '../../client/shared/types.ts'
+import type { LockStatus, LockPage, SessionStatus, SessionPage } from '../../client/calls/responses.ts'
+import { durationText } from './durations.ts'
+import { cellMax, tableLines } from './table.ts'
+import type { Cell } from './table.ts'
+
+export type LockSummary = LockPage['locks'][number]
+export type SessionSummary = SessionPage['sessions'][number]
+
+const waitReasons = new Map([
+  ['holder', 'the holder'],
+  ['permits', 'free permits'],
+  ['rest', 'the end of the rest'],
+  ['queue', 'those ahead'],
+])
+
+/** Counts a lock's waiters: those in its queue plus the multi-lock waiters, which are not queued. */
+export function waiterCount({ queueLength, severalCount = 0 }: LockSummary): number {
+  return queueLength + severalCount
+}
+
+export function holderState({ mode, alive, silentMs = 0, expiresInMs, endsInMs, revoked }: Holder): string | null {
+  if (mode === 'resting') return `rests for ${durationText(expiresInMs)} more`
+  if (revoked === true) return `revoked, ends within ${durationText(expiresInMs)}`
+  if (alive === false) return `silent for ${durationText(silentMs)}, expires in ${durationText(expiresInMs)}`
+  const end = endsInMs === undefined ? null : `ends within ${durationText(endsInMs)}`
+  if (alive === undefined) return end
+  return `alive, ${end ?? `renewed ${durationText(silentMs)} ago`}`
+}
+
+function waitsForText(waiter: Waiter | SeveralWaiter): string | null {
+  if ('busy' in waiter) return waiter.busy.length === 0 ? 'another lock' : waiter.busy.join(', ')
+  const { waitsFor } = waiter
+  return waitsFor === undefined ? null : (waitReasons.get(waitsFor) ?? waitsFor)
+}
+
+function givesUpText({ waitEndsInMs, attended }: Waiter): string | null {
+  if (waitEndsInMs === undefined) return null
+  return `in ${durationText(waitEndsInMs)}${attended === false ? ' (not connected)' : ''}`
+}
+
+/** Names a holder or waiter. The authenticated identity comes first, because a client can choose any owner name. */
+function ownerText({ owner, session, identity }: Pick<Holder, 'owner' | 'session' | 'identity'>): string {
+  const name = owner ?? session
+  if (identity === undefined) return name ?? 'somebody'
+  return name === null ? identity : `${identity} (${name})`
+}
+
+/** Names the first holder of a lock and counts the others. */
+export function holderText({ holders, holderCount = holders.length }: LockSummary): string {
+  const first = ownerText(holders[0] ?? { owner: null, session: null })
+  return holderCount > 1 ? `${first} and ${holderCount - 1} more` : first
+}
+
+interface Mode {
+  readonly mode?: string | undefined
+  readonly permits?: number | undefined
+  readonly limit?: number | undefined
+}
+
+/** Describes the mode of a holder or waiter: exclusive, shared, or a number of semaphore permits. */
+function modeText({ mode = 'exclusive', permits = 0, limit = 0 }: Mode): string {
+  if (limit === 0) return mode
+  return permits === 1 ? `1 permit of ${limit}` : `${permits} permits of ${limit}`
+}
+
+export const lockHeader = ['LOCK', 'HOLDER', 'TOKEN', 'HELD', 'EXPIRES', 'IN LINE']
+
+export function lockRow(summary: LockSummary): readonly Cell[] {
+  const {
+    lock,
+    holders: [holder],
+  } = summary
+  const queueLength = waiterCount(summary)
+  if (holder === undefined) return [lock, null, null, null, null, queueLength]
+  const { token, heldMs, expiresInMs } = holder
+  return [lock, holderText(summary), token, durationText(heldMs), `in ${durationText(expiresInMs)}`, queueLength]
+}
+
+/** Renders the table of holders for a lock in shared mode or a semaphore. Returns no lines for an exclusive lock. */
+function holderLines({ holders, holderCount = holders.length }: LockStatus): readonly string[] {
+  if (holders.every(({ fence, limit }) => fence === undefined && limit === undefined)) return []
+  const rows = holders.map((holder) => [
+    ownerText(holder),
+    modeText(holder),
+    holder.token,
+    durationText(holder.heldMs),
+    `in ${durationText(holder.expiresInMs)}`,
+    holderState(holder),
+  ])
+  const rest = holderCount > holders.length ? [`and ${holderCount - holders.length} more`] : []
+  return ['', ...tableLines(['HOLDER', 'MODE', 'TOKEN', 'HELD', 'EXPIRES', 'STATE'], rows, { cellMax }), ...rest]
+}
+
+/** Renders a lock for `holdfast show`: its holders, then its waiters. */
+export function lockLines(now: LockStatus): readonly string[] {
+  const { holders } = now
+  const state = holders[0] === undefined ? null : holderState(holders[0])
+  const lines = [...tableLines([...lockHeader, 'STATE'], [[...lockRow(now), state]]), ...holderLines(now)]
+  const metadata = holders[0]?.metadata ?? null
+  if (holders.length === 0) lines.push('', 'free')
+  if (metadata !== null) lines.push('', ...tableLines(['METADATA'], [[JSON.stringify(metadata)]]))
+  return [...lines, ...waiterLines(now)]
+}
+
+/** Renders the table of waiters. Multi-lock waiters are not in the lock's queue, so they have no position. */
+function waiterLines(now: LockStatus): readonly string[] {
+  const waiters = [...now.queue, ...(now.waitingForSeveral ?? [])]
+  if (waiters.length === 0) return []
+  const rows = waiters.map((waiter) => [
+    'locks' in waiter ? null : waiter.position,
+    ownerText(waiter),
+    'locks' in waiter ? 'with others' : modeText(waiter),
+    waiter.sequence,
+    durationText(waiter.waitedMs),
+    givesUpText(waiter),
+    waitsForText(waiter),
+  ])
+  const header = ['PLACE', 'WAITER', 'MODE', 'SEQUENCE', 'WAITED', 'GIVES UP', 'WAITS FOR']
+  const more = waiterCount(now) - waiters.length
+  return ['', ...tableLines(header, rows, { cellMax }), ...(more > 0 ? [`and ${more} more`] : [])]
+}
+
+export const sessionHeader = ['SESSION', 'NAME', 'TTL', 'EXPIRES', 'REQUESTS']
+
+export function sessionRow({
+  session,
+  name,
+  identity,
+  ttlMs,
+  expiresInMs,
+  requests,
+  revoked,
+}: SessionSummary): readonly Cell[] {
+  const who = identity === undefined ? name : ownerText({ owner: name, session: null, identity })
+  return [
+    session,
+    who,
+    durationText(ttlMs),
+    `in ${durationText(expiresInMs)}${revoked === true ? ' (revoked)' : ''}`,
+    requests,
+  ]
+}
+
+export function sessionLines({ holds, waits, ...facts }: SessionStatus): readonly string[] {
+  const lines = [...tableLines(sessionHeader, [sessionRow({ ...facts, requests: holds.length + waits.length })])]
+  if (facts.metadata !== null) lines.push('', ...tableLines(['METADATA'], [[JSON.stringify(facts.metadata)]]))
+  const held = holds.map(({ lock, token }) => [lock, token])
+  if (held.length > 0) lines.push('', ...tableLines(['HOLDS', 'TOKEN'], held, { cellMax }))
+  const awaited = waits.map(({ lock, position, sequence }) => [lock, position, sequence])
+  if (awaited.length > 0) lines.push('', ...tableLines(['AWAITS', 'PLACE', 'SEQUENCE'], awaited, { cellMax }))
+  return lines
+}

@@ -1,0 +1,53 @@
+// The result of querying one node, and the functions that derive the leader and the node table from such results.
+import type { ClusterStatus } from '../../client/calls/responses.ts'
+import { bytesText } from './table.ts'
+import type { Cell } from './table.ts'
+
+export type NodeStatus =
+  | { readonly kind: 'answered'; readonly url: string; readonly view: ClusterStatus }
+  | { readonly kind: 'silent'; readonly url: string; readonly why: string; readonly detail?: string }
+
+/** Returns the leader that a quorum of its cluster's voters follows, or null if the responses show no such leader. */
+export function leaderOf(nodes: readonly NodeStatus[]): string | null {
+  for (const node of nodes) {
+    if (node.kind === 'silent' || node.view.leader === null) continue
+    const { leader, members, clusterId } = node.view
+    const followers = new Set(
+      nodes.flatMap((other) =>
+        other.kind === 'answered' && other.view.clusterId === clusterId && other.view.leader === leader
+          ? [other.view.self]
+          : [],
+      ),
+    )
+    // Members count as followers if the leader is connected to them. If the leader did not respond, use the view of a
+    // follower connected to it: a leader without a quorum steps down within an election timeout.
+    const leaderNode = nodes.find((other) => other.kind === 'answered' && other.view.self === leader)
+    const connected = (leaderNode?.kind === 'answered' ? leaderNode : node).view.members.filter(({ reachable }) => reachable)
+    if (connected.some(({ id }) => id === leader)) for (const { id } of connected) followers.add(id)
+    const voters = members.filter(({ learner }) => learner !== true)
+    if (voters.filter(({ id }) => followers.has(id)).length * 2 > voters.length) return leader
+  }
+  return null
+}
+
+export const nodeHeader = ['NODE', 'ROLE', 'TERM', 'LEADER', 'COMMIT', 'APPLIED', 'LOG', 'ADDRESS', 'PROGRAM']
+
+/**
+ * Returns one table row per node. An unresponsive node is labeled with the member id that other nodes report for it.
+ */
+export function nodeRows(nodes: readonly NodeStatus[]): readonly (readonly Cell[])[] {
+  const members = nodes.flatMap((node) => (node.kind === 'answered' ? node.view.members : []))
+  return nodes.map((node) => {
+    if (node.kind === 'answered') return viewRow(node)
+    const id = members.find(({ httpUrl }) => httpUrl === node.url)?.id ?? null
+    return [id, node.why, null, null, null, null, null, node.url, null]
+  })
+}
+
+function viewRow({ url, view }: Extract<NodeStatus, { kind: 'answered' }>): readonly Cell[] {
+  const { self, members, term, leader, commitIndex, appliedIndex, log, clusterId } = view
+  const own = members.find(({ id }) => id === self)
+  const role = clusterId === null ? 'founding' : own?.learner === true ? 'learner' : (own?.role ?? 'unknown')
+  const program = own?.program
+  return [self, role, term, leader, commitIndex, appliedIndex, bytesText(log.bytes), url, program ?? null]
+}

@@ -1,0 +1,165 @@
+// Runs a command under a lock, from the grant to the release. Both `run` and `elect` use it.
+import { randomBytes } from 'node:crypto'
+import { existsSync } from 'node:fs'
+import type { ClientLock } from '../../client/shared/types.ts'
+import { defaultGraceMs, graceMaxMs } from './deadline.ts'
+import { durationText } from '../output/durations.ts'
+import { Failure, failureOf } from '../common/failures.ts'
+import { findCommand, interpreterOf } from './find-command.ts'
+import { warnOfZombies } from './pid1.ts'
+import { startSupervised } from './supervised-command.ts'
+import type { CommandResult, CommandOptions, SupervisedCommand } from './supervised-command.ts'
+import type { Output } from '../output/output.ts'
+import type { SignalHandler } from './signals.ts'
+import { printable } from '../output/table.ts'
+import { WatchdogLink } from './watchdog-link.ts'
+
+/** A validated command and its running watchdog, prepared before the lock is acquired. */
+export interface PreparedCommand {
+  readonly command: readonly string[]
+  readonly graceMs: number
+  readonly mark: string
+  readonly watchdog: WatchdogLink
+}
+
+type HeldLock = CommandOptions['lock'] & Pick<ClientLock, 'release'>
+
+export interface UnderLockOptions {
+  readonly lock: HeldLock
+  /** If true, the caller releases the lock instead of `runUnderLock`. */
+  readonly callerReleases: boolean
+  readonly prepared: PreparedCommand
+  readonly signals: SignalHandler
+  readonly output: Output
+}
+
+/** How long to wait for the cluster to confirm the release. It is short because it delays the process exit. */
+const releaseMaxMs = 5000
+
+/**
+ * Returns the command after `--`, which is required so that the command's flags are not parsed as ours. Also detects a
+ * lock name or command that is missing because a shell variable was unset.
+ */
+export function commandAfterDashes(words: readonly string[], line: readonly string[] = process.argv): readonly string[] {
+  const dashes = line.indexOf('--')
+  if (dashes !== -1 && line.length - dashes - 1 === words.length && words.length > 0) return words
+  const why =
+    dashes === -1
+      ? 'the command must follow --, like this: holdfast run NAME -- ls -l. Yarn 1 removes the --: call node_modules/.bin/holdfast there'
+      : `${dashes === line.length - 1 ? 'the command after --' : 'the name before --'} is missing; perhaps a variable is not set`
+  throw new Failure('usage', `${why}. Nothing was started`)
+}
+
+export async function prepare(options: {
+  readonly command: readonly string[]
+  readonly ttlMs: number
+  readonly graceMs: number | undefined
+}): Promise<PreparedCommand> {
+  const { command, ttlMs, graceMs = defaultGraceMs(ttlMs) } = options
+  if (graceMs > graceMaxMs(ttlMs))
+    throw new Failure(
+      'usage',
+      `--grace may be at most half of --ttl, here ${durationText(graceMaxMs(ttlMs))}. Nothing was started`,
+    )
+  requireExecutable(command[0] ?? '')
+  const mark = randomBytes(16).toString('hex')
+  try {
+    return { command, graceMs, mark, watchdog: await WatchdogLink.start(mark) }
+  } catch (error) {
+    throw new Failure('cannot_run', `cannot start the watchdog process: ${String(error)}. The lock was not taken`)
+  }
+}
+
+/**
+ * Fails early if the command cannot run. Otherwise a lock with a minimum hold would enter cooldown with no work done.
+ */
+function requireExecutable(name: string): void {
+  const found = findCommand(name)
+  if (found.kind === 'no_such_command')
+    throw new Failure(found.kind, `command not found: ${printable(name)}. The lock was not taken`)
+  if (found.kind === 'cannot_run')
+    throw new Failure(found.kind, `${printable(name)} cannot be executed. The lock was not taken`)
+  const interpreter = interpreterOf(found.path)
+  if (interpreter === null || existsSync(interpreter)) return
+  const hint = interpreter.endsWith('\r') ? ' (the file has Windows line ends)' : ''
+  throw new Failure(
+    'no_such_command',
+    `the first line of ${printable(name)} names the program ${printable(interpreter)}, which does not exist${hint}. The lock was not taken`,
+  )
+}
+
+/** Runs the command. When this resolves, the lock has been released or lost, unless `callerReleases` is set. */
+export async function runUnderLock({ lock, callerReleases, prepared, signals, output }: UnderLockOptions): Promise<CommandResult> {
+  // A termination signal arrived together with the grant, so do not start the command.
+  if (signals.ended.aborted) {
+    await release(lock, output)
+    return { kind: 'ended', code: signals.code ?? 0 }
+  }
+  // If this process was suspended after the grant, another client may hold the lock by now. Do not start the command.
+  if (lock.remainingMs() <= 0) {
+    prepared.watchdog.done()
+    return { kind: 'lost' }
+  }
+  // From here on all signals belong to the command. Buffer those that arrive before it has started.
+  const early: NodeJS.Signals[] = []
+  signals.deliverTo((signal) => early.push(signal))
+  using _zombies = warnOfZombies((message) => output.remark(message))
+  let supervised: SupervisedCommand
+  try {
+    supervised = await startSupervised({ ...prepared, lock })
+  } catch (error) {
+    prepared.watchdog.done()
+    await release(lock, output)
+    throw startFailure(prepared.command[0] ?? '', error)
+  }
+  signals.deliverTo((signal) => supervised.deliver(signal))
+  for (const signal of early) supervised.deliver(signal)
+  const end = await supervised.end()
+  signals.deliverTo(null)
+  const isDone = end.kind === 'ended' && end.code === 0 && (lock.run ?? null) !== null
+  if (isDone) await releaseAsDone(lock, output)
+  // Also try to release a lost lock, but do not report a failure to do so.
+  else if (!callerReleases) await release(lock, end.kind === 'lost' ? null : output)
+  return end
+}
+
+/**
+ * Builds the failure for a command that was found but could not be spawned: it was removed, or is not a valid program.
+ */
+function startFailure(name: string, error: unknown): Failure {
+  const isMissing = error instanceof Error && 'code' in error && error.code === 'ENOENT'
+  const why = error instanceof Error ? error.message : String(error)
+  return new Failure(
+    isMissing ? 'no_such_command' : 'cannot_run',
+    `${printable(name)} could not be started: ${printable(why)}. The lock was released`,
+    { cause: error },
+  )
+}
+
+/**
+ * Marks the run as done, trying for all of `--timeout`, even past the lock's deadline: otherwise the job runs again.
+ */
+async function releaseAsDone(lock: HeldLock, output: Output): Promise<void> {
+  try {
+    await lock.release({ outcome: 'done' })
+  } catch (error) {
+    output.remark(`the command succeeded, but may be run again: ${failureOf(error).message}`)
+  }
+}
+
+/**
+ * Releases the lock and only warns on failure, since the command has ended. With `--once`, the next waiter retries the
+ * run.
+ */
+async function release(lock: HeldLock, output: Output | null): Promise<void> {
+  const remainingMs = lock.remainingMs()
+  if (remainingMs <= 0) return
+  try {
+    await lock.release({ outcome: 'failed', timeoutMs: Math.max(1, Math.min(releaseMaxMs, remainingMs)) })
+  } catch (error) {
+    const left = durationText(remainingMs)
+    output?.remark(
+      `${lock.name} may still be held; it expires in ${left}. The release failed: ${failureOf(error).message}`,
+    )
+  }
+}

@@ -1,0 +1,89 @@
+// Starts the watchdog process and sends it messages over a pipe. If the watchdog dies early, a new one is started and
+// the messages are replayed, so the command is unguarded only during that restart.
+import { spawn } from 'node:child_process'
+import type { ChildProcess } from 'node:child_process'
+import { fileURLToPath } from 'node:url'
+import type { Deadline } from './deadline.ts'
+import { environmentWithoutKey, markVariable } from './process-tree.ts'
+import { writeMessage } from './watchdog-messages.ts'
+import type { WatchdogMessage } from './watchdog-messages.ts'
+
+const program = fileURLToPath(new URL('watchdog.js', import.meta.url))
+/**
+ * Keeps the watchdog small: it needs about 8 MB of private memory, and shares the Node.js binary's pages with `run`.
+ */
+const flags = ['--max-old-space-size=16', '--v8-pool-size=0']
+const restartDelayMs = 200
+
+export class WatchdogLink {
+  readonly #sent = new Map<WatchdogMessage['kind'], WatchdogMessage>()
+  #process: ChildProcess
+  #isDone = false
+
+  private constructor(mark: string) {
+    this.#sent.set('mark', { kind: 'mark', mark })
+    this.#process = this.#start()
+  }
+
+  /** Resolves when the watchdog is listening. Rejects if it cannot be started. */
+  static async start(mark: string): Promise<WatchdogLink> {
+    const link = new WatchdogLink(mark)
+    const started = link.#process
+    await new Promise<void>((resolve, reject) => {
+      started.once('error', reject)
+      started.once('exit', (code) => reject(new Error(`the watchdog ended with ${code} before it was ready`)))
+      started.stdout?.once('data', () => resolve())
+    })
+    return link
+  }
+
+  get pid(): number | null {
+    return this.#process.pid ?? null
+  }
+
+  sendLeader(leader: number): void {
+    this.#send({ kind: 'leader', leader })
+  }
+
+  sendReaped(): void {
+    this.#send({ kind: 'reaped' })
+  }
+
+  sendDeadline({ at, remainingMs }: Deadline): void {
+    this.#send({ kind: 'deadline', at, remainingMs })
+  }
+
+  /** Tells the watchdog to exit, because all processes of the command are gone. */
+  done(): void {
+    this.#isDone = true
+    this.#send({ kind: 'done' })
+    this.#process.stdin?.end()
+  }
+
+  #send(message: WatchdogMessage): void {
+    this.#sent.set(message.kind, message)
+    this.#process.stdin?.write(writeMessage(message))
+  }
+
+  #start(): ChildProcess {
+    const { NODE_OPTIONS: _ours, [markVariable]: _outer, ...env } = environmentWithoutKey()
+    const started = spawn(process.execPath, [...flags, program], {
+      stdio: ['pipe', 'pipe', 'ignore'],
+      detached: true,
+      cwd: '/',
+      env,
+    })
+    const replace = (): void => {
+      if (this.#isDone) return
+      setTimeout(() => {
+        if (!this.#isDone) this.#process = this.#start()
+      }, restartDelayMs).unref()
+    }
+    started.once('error', replace)
+    started.once('exit', replace)
+    // Ignore pipe errors: the `exit` event already reports that the watchdog has died.
+    started.stdin.on('error', () => {})
+    for (const message of this.#sent.values()) started.stdin.write(writeMessage(message))
+    return started
+  }
+}

@@ -1,0 +1,40 @@
+// The line-based protocol from `run` to its watchdog. If the pipe closes without a `done` message, `run` was killed.
+import type { Instant } from '../../client/shared/clock.ts'
+import { isMark } from './process-tree.ts'
+
+export type WatchdogMessage =
+  /** The mark that every process of the command will have in its environment. */
+  | { readonly kind: 'mark'; readonly mark: string }
+  /** The command's pid, which is also its process group id and session id. */
+  | { readonly kind: 'leader'; readonly leader: number }
+  /** `run` has reaped the command's main process, so its pid may soon be reused. */
+  | { readonly kind: 'reaped' }
+  /** At the instant `at`, the lock was guaranteed for another `remainingMs`. Replaces earlier deadlines. */
+  | { readonly kind: 'deadline'; readonly at: Instant; readonly remainingMs: number }
+  /** All processes of the command have exited. */
+  | { readonly kind: 'done' }
+
+export function writeMessage(message: WatchdogMessage): string {
+  switch (message.kind) {
+    case 'mark':
+      return `mark ${message.mark}\n`
+    case 'leader':
+      return `leader ${message.leader}\n`
+    case 'deadline':
+      return `deadline ${message.at.monotonicMs} ${message.at.sinceBootMs ?? '-'} ${message.remainingMs}\n`
+    case 'reaped':
+    case 'done':
+      return `${message.kind}\n`
+  }
+}
+
+/** Parses a line without its newline. Returns null if it is not a valid message. */
+export function readMessage(line: string): WatchdogMessage | null {
+  const [kind, first = '', second = '', third = ''] = line.split(' ')
+  if (kind === 'done' || kind === 'reaped') return { kind }
+  if (kind === 'mark' && isMark(first)) return { kind, mark: first }
+  if (kind === 'leader' && Number(first) > 1) return { kind, leader: Number(first) }
+  if (kind !== 'deadline' || third === '') return null
+  const at = { monotonicMs: Number(first), sinceBootMs: second === '-' ? null : Number(second) }
+  return { kind, at, remainingMs: Number(third) }
+}

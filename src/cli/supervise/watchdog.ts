@@ -1,0 +1,110 @@
+// The watchdog process, connected to `holdfast run` by a pipe. It kills the command immediately if `run` dies without
+// sending `done`, and at the deadline if `run` is suspended or too slow to do so itself. It has its own session, so
+// signals from the terminal or to the process group of `run` do not reach it. If both processes are killed, the command
+// keeps running, and only the lock's expiry and the fencing token protect the resource.
+import { elapsedMs, systemClock } from '../../client/shared/clock.ts'
+import { dueAction, remainingOf } from './deadline.ts'
+import type { Deadline } from './deadline.ts'
+import { scanEveryMs, ProcessTree } from './process-tree.ts'
+import { readMessage } from './watchdog-messages.ts'
+import type { WatchdogMessage } from './watchdog-messages.ts'
+
+/**
+ * How long to keep sending SIGKILL. A process that survives this long is blocked in the kernel on a disk or network
+ * file system, and dies when that call returns.
+ */
+const killingMaxMs = 60_000
+/** The interval between scans for a command that may still be starting. */
+const startingScanMs = 100
+
+let tree: ProcessTree | null = null
+/** The time at which to kill the command. Null before the command starts and after it has been killed. */
+let deadline: Deadline | null = null
+/** `run` sends the first deadline, then spawns the command, then sends its pid. */
+let command: 'not started' | 'starting' | 'started' = 'not started'
+let isRunGone = false
+let isKilling = false
+let timer: NodeJS.Timeout | null = null
+let unread = ''
+
+process.title = 'holdfast watchdog'
+for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT', 'SIGUSR1', 'SIGUSR2', 'SIGPIPE', 'SIGTSTP'] as const)
+  process.on(signal, () => {})
+process.stdin.setEncoding('utf8')
+process.stdin.on('data', read)
+process.stdin.on('end', endOfPipe)
+process.stdin.on('error', endOfPipe)
+process.stdout.on('error', () => {})
+process.stdout.write('ready\n')
+
+function read(text: string | Buffer): void {
+  const lines = `${unread}${text.toString()}`.split('\n')
+  unread = lines.pop() ?? ''
+  for (const line of lines) {
+    const message = readMessage(line)
+    if (message !== null) handle(message)
+  }
+  checkDeadline()
+}
+
+function handle(message: WatchdogMessage): void {
+  switch (message.kind) {
+    case 'mark':
+      tree = new ProcessTree(message.mark)
+      return
+    case 'leader':
+      command = 'started'
+      tree?.started(message.leader)
+      return
+    case 'reaped':
+      tree?.leaderReaped()
+      return
+    case 'deadline':
+      if (command === 'not started') command = 'starting'
+      deadline = message
+      return
+    case 'done':
+      process.exit(0)
+  }
+}
+
+function endOfPipe(): void {
+  isRunGone = true
+  kill()
+}
+
+function checkDeadline(): void {
+  if (timer !== null) clearTimeout(timer)
+  if (deadline === null) return
+  const due = dueAction({ remainingMs: remainingOf(deadline, systemClock.now()), graceMs: 0, isTerminated: false })
+  if (due.kind === 'check_again') {
+    // Timers fire before I/O is polled. Use `setImmediate`, so that a later deadline waiting in the pipe is read first.
+    timer = setTimeout(() => setImmediate(checkDeadline), due.afterMs)
+    return
+  }
+  // The deadline has passed. When `run` resumes, it will find the command dead and exit.
+  deadline = null
+  kill()
+}
+
+/** Sends SIGKILL repeatedly until all processes of the command are gone. */
+function kill(): void {
+  if (isKilling) return
+  isKilling = true
+  const since = systemClock.now()
+  const again = (): void => {
+    tree?.signal('SIGKILL')
+    // Once `run` is gone, init reaps the command, and its pid may be reused.
+    if (isRunGone) tree?.leaderReaped()
+    const isTooLong = elapsedMs({ from: since, to: systemClock.now() }) > killingMaxMs
+    // A process that is still being spawned has no mark yet, and loading its binary from a slow disk can take long.
+    const isGone = tree === null || (tree.isGone && command !== 'starting')
+    if (!isGone && !isTooLong) {
+      setTimeout(again, tree?.isGone === true ? startingScanMs : scanEveryMs)
+      return
+    }
+    isKilling = false
+    if (isRunGone) process.exit(0)
+  }
+  again()
+}

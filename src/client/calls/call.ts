@@ -1,0 +1,320 @@
+// The retry loop of one API call. It sends attempts to one endpoint after another until a response settles the call or
+// the timeout expires. It chooses the next endpoint, the backoff and the final error, which says "nothing was done"
+// only if no attempt can have taken effect.
+import { elapsedMs } from '../shared/clock.ts'
+import type { Instant } from '../shared/clock.ts'
+import { ExchangeError, isByteStream } from './exchange.ts'
+import type { Endpoints, Route } from './endpoints.ts'
+import { aborted, HoldfastError } from '../shared/errors.ts'
+import type { CommonDetails } from '../shared/errors.ts'
+import type { ExchangeRequest, ExchangeResponse, Platform } from './exchange.ts'
+import { pause } from '../shared/stop-signal.ts'
+import type { Check } from './shapes.ts'
+import type { StopSignal } from '../shared/stop-signal.ts'
+import type { MonitoredExchange, NodeMonitor, OutageReporter } from './node-monitor.ts'
+import { parseRejection } from './responses.ts'
+import type { Rejection } from './responses.ts'
+
+/** The timeout of one attempt. A node without a leader reports that after three seconds, so this is longer. */
+const attemptMaxMs = 4000
+/**
+ * The timeout of an attempt at the leader, which responds without forwarding. Electing a new one takes about as long.
+ */
+const leaderMaxMs = 1000
+/**
+ * With a short timeout, each attempt gets a third of it, which leaves time for two more endpoints after a silent one.
+ */
+const attemptShare = 1 / 3
+const attemptMinMs = 250
+/** Exponential backoff with full jitter, so that clients that failed together do not retry together. */
+const backoffBaseMs = 25
+const backoffMaxMs = 1000
+/** Backoff never extends beyond this fraction of the timeout, which leaves time for a last attempt. */
+const backoffShare = 0.9
+/**
+ * The number of immediate retries after stale keep-alive connections, each of which is only detected when it is used.
+ */
+const staleMax = 3
+
+export interface CallDeps {
+  readonly environment: Platform
+  readonly endpoints: Endpoints
+  readonly health?: OutageReporter
+  readonly monitor?: NodeMonitor
+}
+
+export interface CallSettings {
+  /** The timeout of the whole call, including all attempts and backoff. */
+  readonly timeoutMs: number
+  readonly signal?: StopSignal | undefined
+  /** If set, every attempt goes to this endpoint. */
+  readonly endpoint?: string | undefined
+  /**
+   * `none` is a read. `repeatable` is an idempotent write, which is retried after an unknown outcome. `once` is a write
+   * that must not be retried if it may have taken effect.
+   */
+  readonly effect: 'none' | 'repeatable' | 'once'
+  /** Added to the `details` of the call's errors. */
+  readonly about?: CommonDetails | undefined
+  /** Called before the call rejects, if an attempt may have taken effect. */
+  readonly onUnknown?: (() => void) | undefined
+}
+
+export interface CallAttempt extends Pick<ExchangeRequest, 'method' | 'path' | 'body' | 'isStream'> {
+  /** How long the node may hold the request as a long poll; 0 or absent if it responds at once. */
+  readonly waitMs?: number
+}
+
+export type AttemptOutcome =
+  | { readonly kind: 'answered'; readonly response: ExchangeResponse; readonly sentAt: Instant }
+  /** The node rejected the request. It had no effect, and a retry would not help. */
+  | { readonly kind: 'refused'; readonly error: HoldfastError }
+  /** The attempt did not settle the call, which should be retried. */
+  | { readonly kind: 'failed' }
+  | { readonly kind: 'aborted' }
+
+export interface CallResult<Result> {
+  readonly result: Result
+  /** The time just before the successful attempt was sent. */
+  readonly sentAt: Instant
+  /** Whether an earlier attempt may have taken effect, so that this response may describe a duplicate. */
+  readonly mayBeDuplicate: boolean
+}
+
+interface Causes {
+  readonly specific?: string
+  /** A later timeout at the same endpoint. */
+  readonly timeout?: string
+}
+
+export class Call {
+  /** Whether an attempt was sent whose outcome is unknown. */
+  mayBeDone = false
+  /** Whether the last response said that the request is still queued. */
+  isPending = false
+  readonly #deps: CallDeps
+  readonly #settings: CallSettings
+  readonly #route: Route = { hops: 0, last: null, avoid: null }
+  #lastEndpoint = ''
+  #startedAt: Instant | null = null
+  #attempts = 0
+  #stale = 0
+  #isStale = false
+  /**
+   * Why each endpoint failed, for the error message. A timeout never replaces a specific cause such as an untrusted
+   * certificate, because the last attempt of a call often gets only a few milliseconds.
+   */
+  #causes: Map<string, Causes> | null = null
+  #rejection: HoldfastError | null = null
+  /** The last failure that was not a timeout, or else the first timeout. */
+  #failure: ExchangeError | null = null
+
+  constructor(deps: CallDeps, settings: CallSettings) {
+    this.#deps = deps
+    this.#settings = settings
+  }
+
+  /** The time since the first attempt. */
+  elapsedMs(): number {
+    const from = this.#startedAt
+    return from === null ? 0 : elapsedMs({ from, to: this.#deps.environment.clock.now() })
+  }
+
+  /** Makes one attempt. Rejects if the timeout has expired, or with an error that ends the call at once. */
+  async attempt(attempt: CallAttempt): Promise<AttemptOutcome> {
+    const { environment, endpoints } = this.#deps
+    const { timeoutMs, signal } = this.#settings
+    if (signal?.aborted === true) return { kind: 'aborted' }
+    const sentAt = environment.clock.now()
+    this.#startedAt ??= sentAt
+    const passedMs = this.#startedAt === sentAt ? 0 : elapsedMs({ from: this.#startedAt, to: sentAt })
+    if (passedMs >= timeoutMs) throw this.finalError()
+    // Every node can serve a stream, so keep that load off the leader.
+    if (attempt.isStream === true) this.#route.avoid ??= endpoints.leader
+    const endpoint = this.#settings.endpoint ?? endpoints.next(this.#route, sentAt.monotonicMs)
+    this.#lastEndpoint = endpoint
+    const watch = this.#monitor(endpoint, attempt, signal)
+    let isServed = false
+    // A request that cannot be retried gets the longer timeout even at the leader.
+    const responseMaxMs = endpoints.isLeader(endpoint) && this.#settings.effect !== 'once' ? leaderMaxMs : attemptMaxMs
+    try {
+      const response = await environment.exchange({
+        endpoint,
+        method: attempt.method,
+        path: attempt.path,
+        body: attempt.body,
+        isStream: attempt.isStream,
+        timeoutMs: this.#attemptMs({ waitMs: attempt.waitMs ?? 0, leftMs: timeoutMs - passedMs, responseMaxMs }),
+        signal: watch?.signal ?? signal,
+      })
+      if (endpoints.isForeign(endpoint, response)) {
+        if (isByteStream(response.body)) response.body.close()
+        return this.#onBadResponse(endpoint, 'this address belongs to another cluster now')
+      }
+      endpoints.recordResponse(endpoint, response)
+      isServed = response.status < 500
+      if (isServed) this.#deps.health?.recordSuccess()
+      this.#route.avoid = null
+      return response.status < 300 ? { kind: 'answered', response, sentAt } : this.#onProblem(endpoint, response)
+    } catch (error) {
+      if (!(error instanceof ExchangeError)) throw error
+      return this.#onFailure(endpoint, watch === null ? error : whyEnded(error, signal))
+    } finally {
+      watch?.end(isServed)
+    }
+  }
+
+  /**
+   * Backs off before the next attempt, or until the call is aborted. Rejects if no time is left for another attempt.
+   */
+  async backOff(): Promise<void> {
+    const { environment, endpoints } = this.#deps
+    const { timeoutMs, effect, endpoint, signal } = this.#settings
+    if (this.mayBeDone && effect === 'once') throw this.finalError()
+    if (this.#isStale) {
+      this.#isStale = false
+      return
+    }
+    const availableMs = timeoutMs * backoffShare - this.elapsedMs()
+    if (availableMs < backoffBaseMs) throw this.finalError()
+    const jitteredMs = environment.random() * Math.min(backoffMaxMs, backoffBaseMs * 2 ** this.#attempts++, availableMs)
+    const retryAfterMs = endpoint === undefined ? endpoints.pauseMs(environment.clock.now().monotonicMs) : 0
+    const nextMs = Math.max(jitteredMs, retryAfterMs)
+    if (this.elapsedMs() + nextMs >= timeoutMs) throw this.finalError()
+    await pause(environment, { delayMs: nextMs, signal }).catch(() => {})
+  }
+
+  /** Records that a response had a success status but an invalid body. */
+  rejectResponse({ response }: { readonly response: ExchangeResponse }): void {
+    this.#onBadResponse(this.#lastEndpoint, `status ${response.status} with an unexpected body`)
+  }
+
+  /** Builds the error for a call that no response settled. */
+  finalError(): HoldfastError {
+    const why =
+      [...(this.#causes ?? [])].map(([endpoint, causes]) => `${endpoint}: ${causesText(causes)}`).join('; ') ||
+      'the timeout left no time for an attempt'
+    const options = { details: this.#settings.about ?? {}, cause: this.#failure ?? this.#rejection ?? undefined }
+    if ((this.mayBeDone || this.isPending) && this.#settings.effect !== 'none') {
+      return new HoldfastError('outcome_unknown', `outcome_unknown: it may or may not have been done: ${why}`, options)
+    }
+    if (this.#rejection !== null) return this.#rejection
+    if (this.#failure?.kind === 'bad_answer') {
+      return new HoldfastError(
+        'bad_answer',
+        `bad_answer: nothing was done, the answer did not come from Holdfast: ${why}`,
+        options,
+      )
+    }
+    return new HoldfastError('unreachable', `unreachable: nothing was done, no endpoint answered: ${why}`, options)
+  }
+
+  /** Monitors the node during the attempt. This applies only to writes that can be retried at another node. */
+  #monitor(endpoint: string, { waitMs = 0 }: CallAttempt, signal: StopSignal | undefined): MonitoredExchange | null {
+    if (this.#settings.effect !== 'repeatable' || this.#settings.endpoint !== undefined) return null
+    return this.#deps.monitor?.watch(endpoint, { waits: waitMs > 0, signal }) ?? null
+  }
+
+  #attemptMs({ waitMs, leftMs, responseMaxMs }: { waitMs: number; leftMs: number; responseMaxMs: number }): number {
+    const { timeoutMs } = this.#settings
+    const responseMs = Math.min(responseMaxMs, Math.max(attemptMinMs, timeoutMs * attemptShare))
+    return Math.max(1, Math.floor(Math.min(leftMs, waitMs + responseMs)))
+  }
+
+  #onProblem(endpoint: string, response: ExchangeResponse): AttemptOutcome {
+    const rejection = parseRejection(response, this.#settings.about ?? {})
+    if (rejection === null) return this.#onBadResponse(endpoint, `status ${response.status} with an unexpected body`)
+    return this.#onRejection(endpoint, rejection, response)
+  }
+
+  #onRejection(endpoint: string, { meaning, error }: Rejection, { retryAfterMs }: ExchangeResponse): AttemptOutcome {
+    switch (meaning) {
+      case 'final':
+        return { kind: 'refused', error }
+      case 'broken':
+        this.mayBeDone = true
+        throw error
+      case 'unknown':
+        this.mayBeDone = true
+        break
+      case 'notDone':
+        this.#rejection = error
+        break
+    }
+    this.#causes ??= new Map()
+    this.#causes.set(endpoint, { specific: error.message })
+    this.#deps.health?.recordFailure(`${endpoint}: ${error.message}`)
+    this.#route.avoid = endpoint
+    const { endpoints, environment } = this.#deps
+    if (retryAfterMs !== null) {
+      endpoints.recordOverload(endpoint, { untilMs: environment.clock.now().monotonicMs + retryAfterMs })
+    }
+    return { kind: 'failed' }
+  }
+
+  #onBadResponse(endpoint: string, why: string): AttemptOutcome {
+    return this.#onFailure(endpoint, new ExchangeError('bad_answer', `${endpoint}: ${why}`, { mayBeDone: true }))
+  }
+
+  #onFailure(endpoint: string, failure: ExchangeError): AttemptOutcome {
+    this.mayBeDone ||= failure.mayBeDone
+    if (failure.kind === 'aborted') return { kind: 'aborted' }
+    if (this.#failure === null || !failure.isTimeout) this.#failure = failure
+    if (!failure.wasStale) this.#deps.health?.recordFailure(failure.message)
+    const why = failure.message.replace(`${endpoint}: `, '')
+    this.#causes ??= new Map()
+    this.#causes.set(endpoint, failure.isTimeout ? { ...this.#causes.get(endpoint), timeout: why } : { specific: why })
+    this.#isStale = failure.wasStale && this.#stale++ < staleMax
+    if (!this.#isStale) {
+      this.#route.avoid = endpoint
+      this.#deps.endpoints.recordFailure(endpoint, this.#deps.environment.clock.now().monotonicMs)
+    }
+    return { kind: 'failed' }
+  }
+}
+
+function causesText({ specific, timeout }: Causes): string {
+  return [specific, timeout].filter((cause) => cause !== undefined).join(', then ')
+}
+
+/** If the exchange was aborted but the caller's signal was not, the node monitor gave up on the node. */
+function whyEnded(error: ExchangeError, signal: StopSignal | undefined): ExchangeError {
+  if (error.kind !== 'aborted' || signal?.aborted === true) return error
+  return new ExchangeError('silent', 'no answer to a probe', { mayBeDone: error.mayBeDone })
+}
+
+export interface SimpleCall<Result> extends Pick<ExchangeRequest, 'method' | 'path' | 'body' | 'isStream'> {
+  readonly check: Check<Result>
+}
+
+/** Makes a call that sends the same request in every attempt. Rejects with a HoldfastError. */
+export async function makeCall<Result>(
+  deps: CallDeps,
+  request: SimpleCall<Result>,
+  settings: CallSettings,
+): Promise<CallResult<Result>> {
+  const call = new Call(deps, settings)
+  try {
+    for (;;) {
+      const outcome = await call.attempt(request)
+      switch (outcome.kind) {
+        case 'answered': {
+          const { body } = outcome.response
+          if (request.check(body)) return { result: body, sentAt: outcome.sentAt, mayBeDuplicate: call.mayBeDone }
+          call.rejectResponse(outcome)
+          break
+        }
+        case 'refused':
+          throw outcome.error
+        case 'aborted':
+          throw aborted(settings.signal)
+        case 'failed':
+          break
+      }
+      await call.backOff()
+    }
+  } catch (error) {
+    if (call.mayBeDone) settings.onUnknown?.()
+    throw error
+  }
+}

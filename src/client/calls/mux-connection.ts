@@ -1,0 +1,249 @@
+// The client side of a multiplexed connection. Each request and each response is one line of JSON, and responses may
+// arrive in any order (docs/http.md, "Many calls on one connection"). Failures are reported as for a plain HTTP
+// exchange.
+import type { Duplex } from 'node:stream'
+import { Socket } from 'node:net'
+import { TransientMap } from '../../base/transient.ts'
+import { LineError, LineReader } from '../../base/line-reader.ts'
+import { elapsedMs } from '../shared/clock.ts'
+import type { Instant, Time, Timer } from '../shared/clock.ts'
+import { ExchangeError } from './exchange.ts'
+import type { ExchangeResponse, ExchangeFailure, ExchangeRequest } from './exchange.ts'
+import { isCount, isRecord, isString, listOf, shapeOf } from './shapes.ts'
+import type { Checked } from './shapes.ts'
+
+/** The limit for one response line. Responses to write requests are far smaller. */
+const lineBytesMax = 1024 * 1024
+
+const isRenewalHint = shapeOf({ tokens: listOf(isCount), sessions: listOf(isString) })
+/** A node's notice that these grants or sessions just lost a lock. Their holder renews them at once to learn more. */
+export type RenewalHint = Checked<typeof isRenewalHint>
+
+export interface ExchangeCallbacks {
+  response(response: ExchangeResponse): void
+  fail(error: ExchangeError): void
+}
+
+export interface QueuedExchange {
+  readonly request: ExchangeRequest
+  readonly callbacks: ExchangeCallbacks
+}
+
+interface PendingCall extends QueuedExchange {
+  /** When the call began to wait for the connection to open; null if it was sent at once. */
+  readonly since: Instant | null
+  timer: Timer
+  readonly onAbort: () => void
+  /** The number of chunks that the connection had received when the call was sent. */
+  chunksBefore: number
+  /** Whether the connection was idle when the call was made. */
+  isFirst: boolean
+}
+
+export interface ConnectionEvents {
+  /** The connection did not open in time for this call, which was not sent. */
+  late(call: QueuedExchange): void
+  /** The first line has arrived, which proves that any proxy in between forwards the protocol. */
+  opened(): void
+  hint(hint: RenewalHint): void
+  /** The connection accepts no more calls. */
+  closed(): void
+}
+
+export class MuxConnection {
+  readonly #time: Time
+  readonly #events: ConnectionEvents
+  readonly #reader = new LineReader(lineBytesMax)
+  readonly #pending = new TransientMap<number, PendingCall>()
+  /** Null until the HTTP upgrade has completed. Calls are queued until the connection is open. */
+  #socket: Duplex | null = null
+  #lastId = 0
+  #writeBuffer = ''
+  /** The number of chunks received so far. */
+  #chunksReceived = 0
+  #cluster: string | null = null
+  #leader: string | null = null
+  #whyClosed = 'the connection was closed'
+  /** Set once the node has sent its first line, which names its cluster. */
+  #isOpen = false
+  #isRetired = false
+
+  constructor(time: Time, events: ConnectionEvents) {
+    this.#time = time
+    this.#events = events
+  }
+
+  /** Attaches the upgraded socket. `first` holds the bytes that arrived with the upgrade response. */
+  attach(socket: Duplex, first: Uint8Array): void {
+    this.#socket = socket
+    socket.on('data', (chunk: Uint8Array) => this.#onData(chunk))
+    socket.on('end', () => socket.destroy())
+    socket.on('error', (error) => (this.#whyClosed = error.message))
+    socket.on('close', () => this.#onClose())
+    if (first.length > 0) this.#onData(first)
+  }
+
+  send(request: ExchangeRequest, callbacks: ExchangeCallbacks): void {
+    const { timeoutMs, signal } = request
+    const id = ++this.#lastId
+    const onAbort = (): void => this.#abandon(id, 'aborted', 'aborted')
+    // If the connection does not open, the call keeps half of its timeout for the fallback to plain HTTP.
+    const timer = this.#isOpen
+      ? this.#startTimeout(id, { leftMs: timeoutMs, timeoutMs })
+      : this.#time.setTimer(timeoutMs / 2, () => this.#onHalfTime(id))
+    const isFirst = this.#pending.size === 0
+    if (isFirst) this.#setKeepsProcessAlive(true)
+    const since = this.#isOpen ? null : this.#time.clock.now()
+    const call = { request, callbacks, since, timer, onAbort, chunksBefore: this.#chunksReceived, isFirst }
+    this.#pending.set(id, call)
+    signal?.addEventListener('abort', onAbort, { once: true })
+    if (this.#isOpen) this.#write(lineOf(id, request))
+  }
+
+  /** Removes and returns all calls of a connection that never opened, each with its remaining timeout. */
+  takeUnsentCalls(): readonly QueuedExchange[] {
+    return [...this.#pending.keys()].flatMap((id) => this.#takeUnsent(id) ?? [])
+  }
+
+  /** Stops accepting calls, and closes the connection once all pending calls have ended. */
+  retire(): void {
+    if (this.#isRetired) return
+    this.#isRetired = true
+    this.#events.closed()
+    if (this.#pending.size === 0) this.#socket?.destroy()
+  }
+
+  destroy(): void {
+    this.#socket?.destroy()
+  }
+
+  #startTimeout(id: number, { leftMs, timeoutMs }: { leftMs: number; timeoutMs: number }): Timer {
+    return this.#time.setTimer(leftMs, () => this.#abandon(id, 'silent', `no answer within ${timeoutMs} ms`))
+  }
+
+  #onHalfTime(id: number): void {
+    const call = this.#pending.get(id)
+    if (call === undefined) return
+    if (this.#isOpen) {
+      call.timer = this.#startTimeout(id, { leftMs: this.#leftMs(call), timeoutMs: call.request.timeoutMs })
+      return
+    }
+    const unsent = this.#takeUnsent(id)
+    if (unsent !== null) this.#events.late(unsent)
+  }
+
+  #takeUnsent(id: number): QueuedExchange | null {
+    const call = this.#take(id)
+    return call === null ? null : { request: { ...call.request, timeoutMs: this.#leftMs(call) }, callbacks: call.callbacks }
+  }
+
+  #leftMs({ request: { timeoutMs }, since }: PendingCall): number {
+    const passedMs = since === null ? 0 : elapsedMs({ from: since, to: this.#time.clock.now() })
+    return Math.max(1, Math.ceil(timeoutMs - passedMs))
+  }
+
+  /** Buffers the line, so that all lines of one event loop turn are sent in one write. */
+  #write(line: string): void {
+    if (this.#writeBuffer === '') process.nextTick(() => this.#flush())
+    this.#writeBuffer += line
+  }
+
+  #flush(): void {
+    const out = this.#writeBuffer
+    this.#writeBuffer = ''
+    if (this.#socket?.writable === true) this.#socket.write(out)
+  }
+
+  #onData(chunk: Uint8Array): void {
+    this.#chunksReceived++
+    try {
+      for (const line of this.#reader.take(chunk)) if (line !== '') this.#onLine(JSON.parse(line))
+    } catch (error) {
+      if (!(error instanceof LineError || error instanceof SyntaxError)) throw error
+      this.#whyClosed = `an answer that no node gives: ${error.message}`
+      this.#socket?.destroy()
+    }
+  }
+
+  #onOpen(): void {
+    this.#isOpen = true
+    this.#setKeepsProcessAlive(this.#pending.size > 0)
+    for (const [id, call] of this.#pending) {
+      call.chunksBefore = this.#chunksReceived
+      this.#write(lineOf(id, call.request))
+    }
+    this.#events.opened()
+  }
+
+  #onLine(line: unknown): void {
+    if (!isRecord(line)) return
+    const { id, status, body = null, retryAfterS } = line
+    if (typeof id !== 'number' || typeof status !== 'number') return this.#onNotice(line)
+    const call = this.#take(id)
+    // The call may have timed out or been aborted.
+    if (call === null) return
+    // Reconnect: behind a proxy, a new connection may reach a node that has a leader.
+    if (isRecord(body) && body['code'] === 'no_leader') this.retire()
+    const retryAfterMs = typeof retryAfterS === 'number' ? retryAfterS * 1000 : null
+    call.callbacks.response({ status, body, cluster: this.#cluster, leader: this.#leader, retryAfterMs })
+  }
+
+  #onNotice({ cluster, leader, closed, renew }: Readonly<Record<string, unknown>>): void {
+    if (typeof closed === 'string') this.#whyClosed = closed
+    if (isRenewalHint(renew)) this.#events.hint(renew)
+    if (leader === undefined) return
+    this.#cluster = typeof cluster === 'string' ? cluster : null
+    this.#leader = typeof leader === 'string' ? leader : null
+    if (!this.#isOpen) this.#onOpen()
+  }
+
+  #abandon(id: number, kind: ExchangeFailure, why: string): void {
+    const call = this.#take(id)
+    if (call === null) return
+    const isSent = this.#isOpen
+    if (isSent) this.#write(`{"cancel":${id}}\n`)
+    // Nothing has arrived since the call was sent. The machine may be down, or the network may have dropped the
+    // connection.
+    if (kind === 'silent' && call.chunksBefore === this.#chunksReceived) this.retire()
+    call.callbacks.fail(new ExchangeError(kind, `${call.request.endpoint}: ${why}`, { mayBeDone: isSent }))
+  }
+
+  #take(id: number): PendingCall | null {
+    const call = this.#pending.get(id)
+    if (call === undefined) return null
+    this.#pending.delete(id)
+    call.timer.cancel()
+    call.request.signal?.removeEventListener('abort', call.onAbort)
+    if (this.#pending.size > 0) return call
+    this.#setKeepsProcessAlive(false)
+    if (this.#isRetired) this.#socket?.destroy()
+    return call
+  }
+
+  #onClose(): void {
+    const isSent = this.#isOpen
+    if (!this.#isRetired) {
+      this.#isRetired = true
+      this.#events.closed()
+    }
+    for (const id of this.#pending.keys()) {
+      const call = this.#take(id)
+      if (call === null) continue
+      const { request, callbacks, chunksBefore, isFirst } = call
+      // The connection had been idle, so the peer had probably closed it. This does not mean that the endpoint is down.
+      const wasStale = isFirst && chunksBefore === this.#chunksReceived && chunksBefore > 1
+      callbacks.fail(new ExchangeError('lost', `${request.endpoint}: ${this.#whyClosed}`, { mayBeDone: isSent, wasStale }))
+    }
+  }
+
+  /** References the socket only while calls are pending, so that an idle connection does not keep the process alive. */
+  #setKeepsProcessAlive(keeps: boolean): void {
+    if (!(this.#socket instanceof Socket)) return
+    if (keeps) this.#socket.ref()
+    else this.#socket.unref()
+  }
+}
+
+function lineOf(id: number, { method, path, body }: ExchangeRequest): string {
+  return `${JSON.stringify({ id, method, path, body })}\n`
+}

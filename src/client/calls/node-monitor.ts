@@ -1,0 +1,246 @@
+// Detects failed nodes and cluster outages while calls are pending.
+//
+// A dead or hung node is silent, but so is a healthy node while a request waits for a lock. A node that has been silent
+// for a moment is therefore probed, once for all its calls. If the probe fails, the calls move to another node, in time
+// for the election of a new leader. The probe interval grows while the calls wait.
+import { elapsedMs } from '../shared/clock.ts'
+import type { Clock, Instant, Timer } from '../shared/clock.ts'
+import type { Trouble } from '../shared/types.ts'
+import { pause, Stopper } from '../shared/stop-signal.ts'
+import { ExchangeError } from './exchange.ts'
+import { parseProblem } from './responses.ts'
+import { TransientSet } from '../../base/transient.ts'
+import type { StopSignal } from '../shared/stop-signal.ts'
+import type { Endpoints } from './endpoints.ts'
+import type { Platform } from './exchange.ts'
+
+const intervalMinMs = 200
+/** Requests of an unreachable node keep their queue positions for 12 s (DESIGN 5), which allows for two probes. */
+const intervalMaxMs = 5000
+const comparedMax = 2
+
+/** The monitoring of one exchange. */
+export interface MonitoredExchange {
+  /** Aborts when the caller's signal does, or when the node is considered failed. */
+  readonly signal: StopSignal
+  /** Must be called when the exchange ends. `isServed` says whether the response showed a working node. */
+  end(isServed: boolean): void
+}
+
+interface MonitoredCall {
+  /** Whether the call is a long poll, whose own timeout would expire too late to save its queue position. */
+  readonly waits: boolean
+  readonly leave: () => void
+}
+
+interface MonitoredNode {
+  readonly endpoint: string
+  readonly calls: TransientSet<MonitoredCall>
+  timer: Timer | null
+  probe: Probe | null
+  intervalMs: number
+  /** Whether the node has served a call since the last check. */
+  hasServed: boolean
+  /**
+   * Since when the node has been unready. This is tolerated briefly: during an election all nodes are, and queues are
+   * kept.
+   */
+  unreadySinceMs: number | null
+}
+
+export class NodeMonitor {
+  readonly #environment: Platform
+  readonly #endpoints: Pick<Endpoints, 'origins'>
+  readonly #nodes = new Map<string, MonitoredNode>()
+
+  constructor(environment: Platform, endpoints: Pick<Endpoints, 'origins'>) {
+    this.#environment = environment
+    this.#endpoints = endpoints
+  }
+
+  watch(endpoint: string, { waits, signal }: { waits: boolean; signal: StopSignal | undefined }): MonitoredExchange {
+    const node = this.#nodes.get(endpoint) ?? this.#addNode(endpoint)
+    const stopper = new Stopper()
+    const call = { waits, leave: (): void => stopper.stop() }
+    node.calls.add(call)
+    signal?.addEventListener('abort', call.leave, { once: true })
+    if (node.intervalMs > intervalMinMs) {
+      node.intervalMs = intervalMinMs
+      if (node.probe === null) this.#scheduleCheck(node)
+    }
+    return {
+      signal: stopper,
+      end: (isServed) => {
+        signal?.removeEventListener('abort', call.leave)
+        node.hasServed ||= isServed
+        node.calls.delete(call)
+        if (node.calls.size > 0) return
+        this.#nodes.delete(endpoint)
+        node.timer?.cancel()
+        node.probe?.stop()
+      },
+    }
+  }
+
+  #addNode(endpoint: string): MonitoredNode {
+    const node: MonitoredNode = {
+      endpoint,
+      calls: new TransientSet(),
+      timer: null,
+      probe: null,
+      intervalMs: Infinity,
+      hasServed: false,
+      unreadySinceMs: null,
+    }
+    this.#nodes.set(endpoint, node)
+    return node
+  }
+
+  #scheduleCheck(node: MonitoredNode): void {
+    node.timer?.cancel()
+    node.timer = this.#environment.setTimer(node.intervalMs, () => void this.#check(node))
+  }
+
+  async #check(node: MonitoredNode): Promise<void> {
+    const hasJustServed = node.hasServed && node.intervalMs === intervalMinMs
+    node.hasServed = false
+    const finding = hasJustServed ? 'ready' : await this.#probe(node)
+    if (node.calls.size === 0) return
+    const nowMs = this.#environment.clock.now().monotonicMs
+    node.unreadySinceMs = finding === 'unready' ? (node.unreadySinceMs ?? nowMs) : null
+    const isHopeless = finding === 'silent' || nowMs - (node.unreadySinceMs ?? nowMs) >= intervalMaxMs
+    const shouldFailOver = (finding === 'worse' || isHopeless) && !node.hasServed
+    node.hasServed = false
+    this.#scheduleCheck(node)
+    if (shouldFailOver) for (const { waits, leave } of node.calls) if (finding === 'worse' || waits) leave()
+  }
+
+  async #probe(node: MonitoredNode): Promise<ProbeResult> {
+    const others = this.#endpoints.origins.filter((origin) => origin !== node.endpoint).slice(0, comparedMax)
+    const probe = new Probe(this.#environment)
+    node.probe = probe
+    node.intervalMs = Math.min(intervalMaxMs, 2 * node.intervalMs)
+    const finding = await probe.examine(node.endpoint, others)
+    probe.stop()
+    node.probe = null
+    return finding
+  }
+}
+
+
+const probeMs = 1000
+/** How long the probed node has to respond before other nodes are probed for comparison. */
+const headStartMs = 250
+/** Extra time for the probed node: after this process was blocked, all responses arrive at once and in any order. */
+const graceMs = 50
+
+type Readiness = 'ready' | 'unready' | 'silent'
+/** `worse` means that another node responded while this one did not, or is ready while this one is not. */
+export type ProbeResult = Readiness | 'worse'
+
+/**
+ * Checks a node's `/readyz`. Latency also depends on the network and on this process, so a node that is slow or unready
+ * is compared with other nodes instead of being judged by a timeout alone.
+ */
+export class Probe {
+  readonly #environment: Platform
+  readonly #stopper = new Stopper()
+
+  constructor(environment: Platform) {
+    this.#environment = environment
+  }
+
+  async examine(endpoint: string, others: readonly string[]): Promise<ProbeResult> {
+    const own = this.#getReadiness(endpoint)
+    const early = await Promise.race([own, this.#pause(headStartMs)])
+    if (early === 'ready') return early
+    const isBetter = (other: Readiness): boolean => (early === 'unready' ? other === 'ready' : other !== 'silent')
+    const comparison = this.#isAny(others, isBetter)
+    if (early !== null) return (await comparison) ? 'worse' : early
+    const compared = async (): Promise<ProbeResult> => {
+      if (!(await comparison)) return own
+      await this.#pause(graceMs)
+      return 'worse'
+    }
+    const verdict = compared()
+    return Promise.race([verdict, own.then((late) => (late === 'silent' ? verdict : late))])
+  }
+
+  /** Aborts the probe's requests and timers. Any later result of `examine` is meaningless. */
+  stop(): void {
+    this.#stopper.stop()
+  }
+
+  /** Resolves to true as soon as one endpoint's readiness matches, or to false once none has. */
+  #isAny(endpoints: readonly string[], is: (readiness: Readiness) => boolean): Promise<boolean> {
+    return new Promise((resolve, reject) => {
+      const probes = endpoints.map(async (endpoint) => {
+        if (is(await this.#getReadiness(endpoint))) resolve(true)
+      })
+      Promise.all(probes).then(() => resolve(false), reject)
+    })
+  }
+
+  async #getReadiness(endpoint: string, { mayRepeat } = { mayRepeat: true }): Promise<Readiness> {
+    const signal: StopSignal = this.#stopper
+    if (signal.aborted) return 'silent'
+    try {
+      const response = await this.#environment.exchange({
+        endpoint,
+        method: 'GET',
+        path: '/readyz',
+        timeoutMs: probeMs,
+        signal,
+      })
+      // A node that rejects new work (`disk_low`, `overloaded`) still serves its pending calls.
+      const code = parseProblem(response)?.code
+      return response.status === 503 && code !== 'disk_low' && code !== 'overloaded' ? 'unready' : 'ready'
+    } catch (error) {
+      if (!(error instanceof ExchangeError)) throw error
+      if (error.wasStale && mayRepeat) return this.#getReadiness(endpoint, { mayRepeat: false })
+      // Even an invalid response shows that the endpoint is alive.
+      return error.kind === 'bad_answer' ? 'ready' : 'silent'
+    }
+  }
+
+  async #pause(delayMs: number): Promise<null> {
+    await pause(this.#environment, { delayMs, signal: this.#stopper }).catch(() => {})
+    return null
+  }
+}
+
+
+const reportAfterMs = 3000
+
+/**
+ * Reports to `onTrouble` that no endpoint is responding, long before any call times out. It needs no timer, because it
+ * sees every attempt and a failing call makes one every few seconds.
+ */
+export class OutageReporter {
+  readonly #clock: Clock
+  readonly #report: (trouble: Trouble) => void
+  #failingSince: Instant | null = null
+  #wasReported = false
+
+  constructor(clock: Clock, report: (trouble: Trouble) => void) {
+    this.#clock = clock
+    this.#report = report
+  }
+
+  /** Records that a node served a request. */
+  recordSuccess(): void {
+    this.#failingSince = null
+    if (!this.#wasReported) return
+    this.#wasReported = false
+    this.#report({ kind: 'recovered', message: 'the cluster answers again' })
+  }
+
+  /** Records a failed attempt. `why` names the endpoint and the failure. */
+  recordFailure(why: string): void {
+    const now = this.#clock.now()
+    this.#failingSince ??= now
+    if (this.#wasReported || elapsedMs({ from: this.#failingSince, to: now }) < reportAfterMs) return
+    this.#wasReported = true
+    this.#report({ kind: 'unreachable', message: `no node of the cluster could be used for ${reportAfterMs} ms: ${why}` })
+  }
+}

@@ -1,0 +1,364 @@
+// Validates the API's responses and converts its error responses to HoldfastErrors. Only the fields that the client
+// uses are checked.
+import type { ErrorCode as ApiErrorCode } from '../../api/errors.ts'
+import { HoldfastError } from '../shared/errors.ts'
+import type { EndedBy, Mode, RunState, TakenReason, WaitsFor } from '../../base/enums.ts'
+import type { CommonDetails, Holder, RunInfo } from '../shared/errors.ts'
+import type { ExchangeResponse } from './exchange.ts'
+import { acceptingApiType, enumOf, isBoolean, isCount, isRecord, isString, listOf, orAbsent, orNull, shapeOf } from './shapes.ts'
+import type { Static } from 'typebox'
+import type * as api from '../../api/index.ts'
+import type { Check, Checked } from './shapes.ts'
+
+const permits = { permits: orAbsent(isCount), limit: orAbsent(isCount) }
+const attempt = { run: orAbsent(isString), attempt: orAbsent(isCount) }
+const revocation = { revoked: orAbsent(isBoolean), reason: orAbsent(isString) }
+export const isHolder: Check<Holder> = shapeOf({
+  session: orNull(isString),
+  owner: orNull(isString),
+  identity: orAbsent(isString),
+  mode: enumOf<Holder['mode']>(),
+  token: isCount,
+  sequence: isCount,
+  heldMs: isCount,
+  expiresInMs: isCount,
+  silentMs: orAbsent(isCount),
+  alive: orAbsent(isBoolean),
+  endsInMs: orAbsent(isCount),
+  metadata: orNull(isRecord),
+  fence: orAbsent(isCount),
+  ...permits,
+  ...attempt,
+  ...revocation,
+})
+export const areHolders = listOf(isHolder)
+
+export const isGrant = acceptingApiType<Static<typeof api.Grant>>()(
+  shapeOf({
+    lock: isString,
+    token: isCount,
+    requestId: isString,
+    sequence: isCount,
+    ttlMs: isCount,
+    validForMs: isCount,
+    maxValidForMs: orAbsent(isCount),
+    mode: enumOf<Mode>(),
+    ...attempt,
+    fence: orAbsent(isCount),
+  }),
+)
+const namedGrant = { lock: isString, token: isCount }
+const endFields = { endedBy: orAbsent(enumOf<EndedBy>()), reason: orAbsent(isString) }
+export const isMultiLockGrant = acceptingApiType<Static<typeof api.MultiLockGrant>>()(
+  shapeOf({
+    locks: listOf(shapeOf(namedGrant)),
+    requestId: isString,
+    sequence: isCount,
+    ttlMs: isCount,
+    validForMs: isCount,
+    maxValidForMs: orAbsent(isCount),
+  }),
+)
+export const isMultiLockRelease = acceptingApiType<Static<typeof api.ReleaseAllResponse>>()(
+  shapeOf({ released: listOf(shapeOf(namedGrant)), stale: listOf(shapeOf({ ...namedGrant, ...endFields })) }),
+)
+export const isRevokeResult = acceptingApiType<Static<typeof api.RevokeResponse>>()(
+  shapeOf({
+    lock: isString,
+    revoked: isCount,
+    endsInMs: isCount,
+    holders: areHolders,
+    sessionCount: isCount,
+    sessions: listOf(shapeOf({ session: isString, requests: isCount })),
+  }),
+)
+export const isBreakResult = acceptingApiType<Static<typeof api.BreakResponse>>()(
+  shapeOf({ lock: isString, ended: isCount, holders: areHolders }),
+)
+export const isCheckResult = acceptingApiType<Static<typeof api.CheckResponse>>()(
+  shapeOf({ holders: areHolders, valid: isBoolean, ...endFields }),
+)
+export const isDowngraded = acceptingApiType<Static<typeof api.DowngradeResponse>>()(
+  shapeOf({ lock: isString, token: isCount, mode: enumOf<Mode>(), fence: isCount }),
+)
+export const isProclaimed = acceptingApiType<Static<typeof api.ProclaimResponse>>()(
+  shapeOf({ lock: isString, token: isCount, revision: isCount }),
+)
+export const isStillWaiting = acceptingApiType<Static<typeof api.QueuePosition>>()(shapeOf({ requestId: isString }))
+export const isGrantRenewed = acceptingApiType<Static<typeof api.RenewGrantResponse>>()(
+  shapeOf({ token: isCount, validForMs: isCount }),
+)
+export const isReleased = acceptingApiType<Static<typeof api.ReleaseResponse>>()(shapeOf({ lock: isString, token: isCount }))
+/** Whether a release response says that the lock had already been released. */
+export const isRepeatedRelease = (released: object): boolean => 'repeated' in released && released.repeated === true
+export const isSessionOpened = acceptingApiType<Static<typeof api.OpenSessionResponse>>()(
+  shapeOf({ session: isString, ttlMs: isCount, validForMs: isCount }),
+)
+const isTakenGrant = shapeOf({ token: isCount, endedBy: enumOf<TakenReason>(), reason: orAbsent(isString) })
+export type TakenGrant = Checked<typeof isTakenGrant>
+export const isSessionRenewed = acceptingApiType<Static<typeof api.RenewSessionResponse>>()(
+  shapeOf({
+    session: isString,
+    validForMs: isCount,
+    requests: orAbsent(isCount),
+    lost: orAbsent(isCount),
+    taken: orAbsent(listOf(isTakenGrant)),
+  }),
+)
+export const areSessionsRenewed = acceptingApiType<Static<typeof api.RenewSessionsResponse>>()(
+  shapeOf({
+    renewed: listOf(isRecord),
+    gone: listOf(isString),
+    revoked: orAbsent(listOf(shapeOf({ session: isString, reason: orAbsent(isString) }))),
+  }),
+)
+/** Any `state` means that the request is no longer queued or granted. */
+export const isRequestCanceled = acceptingApiType<Static<typeof api.CancelResponse>>()(shapeOf({ state: isString }))
+
+/** Extends `check` to require these exact field values, so that the response to another request is never accepted. */
+export function withFields<Value>(check: Check<Value>, facts: Readonly<Record<string, string | number>>): Check<Value> {
+  return (value): value is Value => {
+    if (!check(value) || !isRecord(value)) return false
+    for (const name in facts) if (value[name] !== facts[name]) return false
+    return true
+  }
+}
+
+/** Matches the empty body of a 204 response. */
+export const isEmptyBody = (value: unknown): value is null => value === null
+/** Accepts any body, for responses that are passed on unchecked. */
+export const isAnything = (_value: unknown): _value is unknown => true
+
+const lockFields = {
+  lock: isString,
+  holders: areHolders,
+  holderCount: orAbsent(isCount),
+  queueLength: isCount,
+  severalCount: orAbsent(isCount),
+}
+const waiter = {
+  sequence: isCount,
+  position: isCount,
+  session: orNull(isString),
+  owner: orNull(isString),
+  identity: orAbsent(isString),
+  waitedMs: isCount,
+  waitEndsInMs: orAbsent(isCount),
+  attended: orAbsent(isBoolean),
+  waitsFor: orAbsent(enumOf<WaitsFor>()),
+  mode: orAbsent(enumOf<Mode>()),
+  ...permits,
+}
+const isMultiLockWaiter = shapeOf({ ...waiter, locks: listOf(isString), busy: listOf(isString) })
+export const isLockView = acceptingApiType<Static<typeof api.LockView>>()(
+  shapeOf({ ...lockFields, queue: listOf(shapeOf(waiter)), waitingForSeveral: orAbsent(listOf(isMultiLockWaiter)) }),
+)
+export const isLocksView = acceptingApiType<Static<typeof api.LocksView>>()(
+  shapeOf({ locks: listOf(shapeOf(lockFields)), cursor: orNull(isString) }),
+)
+
+const sessionFields = {
+  identity: orAbsent(isString),
+  session: isString,
+  name: orNull(isString),
+  ttlMs: isCount,
+  expiresInMs: isCount,
+  metadata: orNull(isRecord),
+  ...revocation,
+}
+export const isSessionView = acceptingApiType<Static<typeof api.SessionView>>()(
+  shapeOf({
+    ...sessionFields,
+    holds: listOf(shapeOf({ lock: isString, token: isCount })),
+    waits: listOf(shapeOf({ lock: isString, sequence: isCount, position: isCount })),
+  }),
+)
+export const isSessionsView = acceptingApiType<Static<typeof api.SessionsView>>()(
+  shapeOf({ sessions: listOf(shapeOf({ ...sessionFields, requests: isCount })), cursor: orNull(isString) }),
+)
+
+export const isRun: Check<RunInfo> = shapeOf({
+  name: isString,
+  state: enumOf<RunState>(),
+  attempt: isCount,
+  maxAttempts: isCount,
+  owner: orNull(isString),
+  token: isCount,
+  startedAt: isString,
+  endedAt: orAbsent(isString),
+  endedBy: orAbsent(enumOf<EndedBy>()),
+})
+const jobFields = { job: isString, waiting: isCount }
+export const isJobView = acceptingApiType<Static<typeof api.JobView>>()(shapeOf({ ...jobFields, runs: listOf(isRun) }))
+export const isJobsView = acceptingApiType<Static<typeof api.JobsView>>()(
+  shapeOf({ jobs: listOf(shapeOf({ ...jobFields, last: orNull(isRun) })), cursor: orNull(isString) }),
+)
+export const areRunsForgotten = acceptingApiType<Static<typeof api.ForgetResponse>>()(shapeOf({ forgotten: isCount }))
+
+const isMember = shapeOf({
+  id: isString,
+  httpUrl: orNull(isString),
+  role: isString,
+  reachable: isBoolean,
+  peerUrl: isString,
+  matchIndex: orNull(isCount),
+  learner: orAbsent(isBoolean),
+  memoryBytes: orAbsent(orNull(isCount)),
+  shortOf: orAbsent(orNull(isString)),
+  // Nodes of release 0.1.0 do not send this field.
+  program: orAbsent(orNull(isString)),
+})
+export const isClusterView = acceptingApiType<Static<typeof api.ClusterView>>()(
+  shapeOf({
+    clusterId: orNull(isString),
+    self: isString,
+    leader: orNull(isString),
+    term: isCount,
+    members: listOf(isMember),
+    commitIndex: isCount,
+    appliedIndex: isCount,
+    log: shapeOf({ bytes: isCount }),
+    memory: orAbsent(shapeOf({ usedBytes: isCount, limitBytes: orNull(isCount) })),
+    version: orAbsent(isCount),
+    access: orAbsent(shapeOf({ mode: isString, digest: orNull(isString) })),
+    upgrade: orAbsent(orNull(shapeOf({ to: isCount, finalizedInMs: orNull(isCount), waitingFor: orNull(isString) }))),
+  }),
+)
+
+/** The validated responses of the read operations. */
+export type LockStatus = Checked<typeof isLockView>
+export type LockPage = Checked<typeof isLocksView>
+export type JobStatus = Checked<typeof isJobView>
+export type JobPage = Checked<typeof isJobsView>
+export type SessionStatus = Checked<typeof isSessionView>
+export type SessionPage = Checked<typeof isSessionsView>
+export type ClusterStatus = Checked<typeof isClusterView>
+
+
+/**
+ * What an error response means for retries. For a code that a later version added, the HTTP status decides.
+ *
+ * - `final`: the request had no effect, and a retry would not help;
+ * - `notDone`: it had no effect, but a retry later or at another node may succeed;
+ * - `unknown`: it may have taken effect, and a retry will reveal that;
+ * - `broken`: it may have taken effect, and a retry would not reveal that.
+ */
+export type RetryClass = 'final' | 'notDone' | 'unknown' | 'broken'
+
+const retryClasses: Readonly<Record<ApiErrorCode, RetryClass>> = {
+  invalid_request: 'final',
+  unauthenticated: 'final',
+  forbidden: 'final',
+  not_owner: 'final',
+  foreign_origin: 'final',
+  session_unknown: 'final',
+  not_found: 'final',
+  method_not_allowed: 'final',
+  already_released: 'final',
+  already_done: 'final',
+  attempts_exhausted: 'final',
+  request_cancelled: 'final',
+  held_by_session: 'final',
+  limit_mismatch: 'final',
+  not_exclusive: 'final',
+  revision_stale: 'final',
+  session_ended: 'final',
+  token_stale: 'final',
+  too_large: 'final',
+  unsupported_media_type: 'final',
+  request_mismatch: 'final',
+  lock_held: 'final',
+  wait_timeout: 'final',
+  quota_exceeded: 'final',
+  replacement_under_way: 'final',
+  member_change_refused: 'final',
+  majority_at_risk: 'final',
+  upgrade_incomplete: 'final',
+  protocol_not_switched: 'final',
+  internal: 'broken',
+  no_leader: 'notDone',
+  overloaded: 'notDone',
+  disk_low: 'notDone',
+  outcome_unknown: 'unknown',
+}
+
+const isCode = enumOf<ApiErrorCode>()
+const isEndedBy = enumOf<EndedBy>()
+
+/** The fields of an error response that are copied to `error.details`. A field that fails its check is omitted. */
+const details = {
+  field: isString,
+  requestId: isString,
+  session: isString,
+  token: isCount,
+  endedBy: isEndedBy,
+  reason: isString,
+  lock: isString,
+  holders: areHolders,
+  run: isRun,
+  queueLength: isCount,
+  limit: isString,
+  max: isCount,
+  identity: isString,
+  revision: isCount,
+} satisfies Readonly<Record<string, Check<unknown>>>
+
+type Details = { -readonly [Name in keyof typeof details]?: Checked<(typeof details)[Name]> }
+
+export interface Problem {
+  readonly code: ApiErrorCode
+  readonly endedBy: EndedBy | null
+  readonly reason?: string
+}
+
+export interface Rejection {
+  readonly meaning: RetryClass
+  readonly error: HoldfastError
+}
+
+/** Extracts the error code and how the grant ended. Returns null if the response has no error code. */
+export function parseProblem({ status, body }: Pick<ExchangeResponse, 'status' | 'body'>): Problem | null {
+  if (status < 400 || !isRecord(body)) return null
+  const { code, endedBy } = { code: body['code'], endedBy: body['endedBy'] }
+  const reason = isString(body['reason']) ? { reason: body['reason'] } : {}
+  return isCode(code) ? { code, endedBy: isEndedBy(endedBy) ? endedBy : null, ...reason } : null
+}
+
+/** Converts an error response; null if it is not a Holdfast error. `about` is added to the error's details. */
+export function parseRejection(response: ExchangeResponse, about: CommonDetails): Rejection | null {
+  const { status, body } = response
+  const code = parseProblem(response)?.code
+  if (code === undefined || !isRecord(body)) return null
+  const meaning = retryClassOf(code, response)
+  const detail = body['detail']
+  if (meaning === null || !isString(detail)) return null
+  const reported = detailsIn(body)
+  const which = about.lock === undefined ? '' : ` (lock ${reported.lock ?? about.lock}${heldBy(reported.holders)})`
+  // Redact tokens: error messages reach logs and end users, and a token is enough to release a lock.
+  const text = detail.replace(/\btoken \d+/g, 'the token')
+  const error = new HoldfastError(code, `${code}: ${text}${which}`, { details: { ...about, status, ...reported } })
+  return { meaning, error }
+}
+
+/**
+ * Returns null for an error that is not from Holdfast. Proxies send codes too, so an unknown code needs our `type` URN.
+ */
+function retryClassOf(code: ApiErrorCode, { status, body }: ExchangeResponse): RetryClass | null {
+  if (Object.hasOwn(retryClasses, code)) return retryClasses[code]
+  if (!isRecord(body) || body['type'] !== `urn:holdfast:error:${code}`) return null
+  return status < 500 ? 'final' : 'unknown'
+}
+
+function detailsIn(body: Readonly<Record<string, unknown>>): Details {
+  const found = Object.entries(details).flatMap(([name, check]) => (check(body[name]) ? [[name, body[name]]] : []))
+  return Object.fromEntries(found)
+}
+
+/**
+ * Names the holders for an error message. Holders choose their own names, so these are quoted to prevent log injection
+ * through line breaks.
+ */
+function heldBy(holders: readonly Holder[] = []): string {
+  const names = holders.map(({ owner, session }) => JSON.stringify(owner ?? session))
+  return names.length === 0 ? '' : `, held by ${names.join(' and ')}`
+}

@@ -1,0 +1,216 @@
+// Delivers exchanges to endpoints. Writes to an endpoint share one multiplexed connection, which is opened on demand
+// and reopened after it breaks. If it cannot be opened, because the node is older or a proxy blocks the upgrade, each
+// call uses plain HTTP and the upgrade is retried periodically.
+import { elapsedMs, systemClock, systemTimers } from '../shared/clock.ts'
+import type { Instant, Time } from '../shared/clock.ts'
+import { Addresses, wasEstablished } from './connections.ts'
+import type { ExchangeCallbacks, RenewalHint } from './mux-connection.ts'
+import type { ExchangeRequest, ExchangeResponse } from './exchange.ts'
+import type { CredentialSources } from '../shared/credentials.ts'
+import { Credentials } from '../shared/credentials.ts'
+import { clientApiVersion, describeNetworkError, ExchangeError, exchangeOverHttp } from './exchange.ts'
+import type { ClientRequest, IncomingMessage } from 'node:http'
+import type { Duplex } from 'node:stream'
+import type { Address } from './connections.ts'
+import { MuxConnection } from './mux-connection.ts'
+
+/**
+ * The time allowed for opening a multiplexed connection, up to its first line. Some proxies never respond to an upgrade
+ * request, or buffer the data that follows it.
+ */
+const openMs = 1500
+/** How long plain HTTP is used before the upgrade is tried again. */
+const fallbackMs = 10_000
+
+/** Sends exchanges to one endpoint, over the multiplexed connection or plain HTTP. */
+export class Transport {
+  readonly #address: Address
+  readonly #time: Time
+  readonly #onHint: (hint: RenewalHint) => void
+  /** The multiplexed connection, which is open or still opening. */
+  #connection: MuxConnection | null = null
+  /** The access key with which the connection was opened. */
+  #key: string | null = null
+  /** When an upgrade last failed; null unless the transport has fallen back to plain HTTP. */
+  #fellBackAt: Instant | null = null
+
+  constructor(address: Address, time: Time, onHint: (hint: RenewalHint) => void) {
+    this.#onHint = onHint
+    this.#address = address
+    this.#time = time
+  }
+
+  exchange(request: ExchangeRequest, callbacks: ExchangeCallbacks): void {
+    const { credentials } = this.#address
+    if (!credentials.maySendTo(request.endpoint)) return callbacks.fail(keyWithheld(request))
+    const key = credentials.key()
+    // A connection is authenticated by the key that opened it, so a new key needs a new one. Pending calls still
+    // finish.
+    if (key !== this.#key) this.#connection?.retire()
+    this.#key = key
+    this.#send(request, credentials.hasKeyFile ? retryOnKeyRotation(request, callbacks, credentials) : callbacks)
+  }
+
+  #send(request: ExchangeRequest, callbacks: ExchangeCallbacks): void {
+    if (request.signal?.aborted === true) {
+      callbacks.fail(new ExchangeError('aborted', `${request.endpoint}: aborted`, { mayBeDone: false }))
+      return
+    }
+    if (!isMultiplexed(request)) return this.#sendPlain(request, callbacks)
+    const from = this.#fellBackAt
+    const isDeclined = from !== null
+    const isDue = from === null || elapsedMs({ from, to: this.#time.clock.now() }) >= fallbackMs
+    if (this.#connection === null && isDue) this.#connection = this.#open()
+    if (isDeclined || this.#connection === null) this.#sendPlain(request, callbacks)
+    else this.#connection.send(request, callbacks)
+  }
+
+  close(): void {
+    this.#connection?.destroy()
+  }
+
+  #sendPlain(request: ExchangeRequest, callbacks: ExchangeCallbacks): void {
+    exchangeOverHttp(request, this.#address, this.#time).then(
+      (response) => callbacks.response(response),
+      (error: ExchangeError) => callbacks.fail(error),
+    )
+  }
+
+  #open(): MuxConnection {
+    let opening: ClientRequest | null = null
+    const connection = new MuxConnection(this.#time, {
+      late: ({ request, callbacks }) => this.#sendPlain(request, callbacks),
+      hint: this.#onHint,
+      opened: () => {
+        openTimer.cancel()
+        opening = null
+        this.#fellBackAt = null
+      },
+      closed: () => {
+        openTimer.cancel()
+        if (this.#connection === connection) this.#connection = null
+        decline()
+      },
+    })
+    const decline = (): void => {
+      if (opening === null) return
+      opening.destroy()
+      opening = null
+      this.#fellBackAt = this.#time.clock.now()
+      for (const { request, callbacks } of connection.takeUnsentCalls()) this.#sendPlain(request, callbacks)
+      connection.retire()
+    }
+    const openTimer = this.#time.setTimer(openMs, decline)
+    opening = this.#requestUpgrade()
+    opening.on('upgrade', (_response: IncomingMessage, socket: Duplex, first: Buffer) =>
+      connection.attach(socket, first),
+    )
+    opening.on('response', (response: IncomingMessage) => {
+      // Drain the response, so that its keep-alive connection can be reused.
+      response.resume()
+      response.once('end', decline)
+    })
+    opening.on('error', (error: Error) => {
+      if (opening === null) return
+      if (wasEstablished(opening.socket)) return decline()
+      opening = null
+      for (const { request, callbacks } of connection.takeUnsentCalls()) {
+        const message = `${request.endpoint}: ${describeNetworkError(error)}`
+        callbacks.fail(new ExchangeError('refused', message, { mayBeDone: false, cause: error }))
+      }
+      connection.retire()
+    })
+    return connection
+  }
+
+  #requestUpgrade(): ClientRequest {
+    const { send, hostname, port, agent, hostHeader } = this.#address
+    const headers = {
+      host: hostHeader,
+      connection: 'Upgrade',
+      upgrade: 'holdfast-calls',
+      'holdfast-api': clientApiVersion,
+      ...(this.#key !== null && { authorization: `Bearer ${this.#key}` }),
+    }
+    const request = send({ hostname, port, agent, path: '/v1/calls', headers })
+    request.end()
+    return request
+  }
+}
+
+/**
+ * Only writes to locks and sessions are multiplexed. The response to a read can be large and would delay all later
+ * responses, and operator calls are not served on such a connection.
+ */
+function isMultiplexed({ method, path }: ExchangeRequest): boolean {
+  return method !== 'GET' && /^\/v1\/(?:locks|sessions)(?:\/|$)/.test(path)
+}
+
+
+/** The failure for an address that is not trusted with the key. The call continues at another endpoint. */
+export function keyWithheld({ endpoint }: ExchangeRequest): ExchangeError {
+  const message = `${endpoint}: not asked, because the key goes only to endpoints and to addresses with TLS`
+  return new ExchangeError('refused', message, { mayBeDone: false })
+}
+
+/**
+ * If a node rejects the key and the key file now has another one, reports a stale connection to cause an immediate
+ * retry.
+ */
+export function retryOnKeyRotation(
+  { endpoint }: ExchangeRequest,
+  callbacks: ExchangeCallbacks,
+  credentials: Credentials,
+): ExchangeCallbacks {
+  const sent = credentials.key(Infinity)
+  return {
+    response: (response) => {
+      if (response.status !== 401 || credentials.key(0) === sent) callbacks.response(response)
+      else
+        callbacks.fail(new ExchangeError('lost', `${endpoint}: the key has changed`, { mayBeDone: false, wasStale: true }))
+    },
+    fail: (error) => callbacks.fail(error),
+  }
+}
+
+
+/** The clock, timers and connections that exchanges use. Simulations replace them. */
+export interface TransportDeps extends Time {
+  readonly addresses: Pick<Addresses, 'of' | 'close'>
+}
+
+export function systemTransportDeps(credentials?: CredentialSources): TransportDeps {
+  return { ...systemTimers, clock: systemClock, addresses: new Addresses(systemTimers, new Credentials(credentials)) }
+}
+
+/** The transports of one thread, one for each endpoint. */
+export class Transports {
+  /** Called when a node suggests renewing leases early. */
+  onHint: (hint: RenewalHint) => void = () => {}
+  readonly #deps: TransportDeps
+  readonly #transports = new Map<string, Transport>()
+
+  constructor(deps: TransportDeps = systemTransportDeps()) {
+    this.#deps = deps
+  }
+
+  /** Sends the request through its endpoint's transport. Rejects with an ExchangeError. */
+  exchange(request: ExchangeRequest): Promise<ExchangeResponse> {
+    const transport = this.#transportTo(request.endpoint)
+    return new Promise((response, fail) => transport.exchange(request, { response, fail }))
+  }
+
+  /** Closes all connections. */
+  close(): void {
+    for (const transport of this.#transports.values()) transport.close()
+    this.#deps.addresses.close()
+  }
+
+  #transportTo(endpoint: string): Transport {
+    const known = this.#transports.get(endpoint)
+    if (known !== undefined) return known
+    const transport = new Transport(this.#deps.addresses.of(endpoint), this.#deps, (hint) => this.onHint(hint))
+    this.#transports.set(endpoint, transport)
+    return transport
+  }
+}

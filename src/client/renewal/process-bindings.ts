@@ -1,0 +1,86 @@
+// Connects the renewer to the real process, in whichever thread it runs: clock, timers, HTTP, network settings, and the
+// ability to kill the process.
+import dns from 'node:dns'
+import net from 'node:net'
+import tls from 'node:tls'
+import { setFlagsFromString } from 'node:v8'
+import { Script } from 'node:vm'
+import { systemClock, systemTimers } from '../shared/clock.ts'
+import type { Transports } from '../calls/transport.ts'
+import { sendBy } from './renewer.ts'
+import type { RenewerDeps } from './renewer.ts'
+
+export function renewingProcess(exchanges: Transports): Omit<RenewerDeps, 'receive' | 'post'> {
+  return {
+    ...systemTimers,
+    clock: systemClock,
+    random: Math.random,
+    send: sendBy((request) => exchanges.exchange(request)),
+    kill: endProcess,
+  }
+}
+
+
+/**
+ * Kills this process at once, from any thread. PID 1 of a container is ended by a deliberate fault instead, because the
+ * kernel drops every signal for which it has no handler, even SIGKILL (pid_namespaces(7)). Its exit code is then 133
+ * instead of 137.
+ */
+export function endProcess(): void {
+  if (process.pid === 1) causeFault()
+  process.kill(process.pid, 'SIGKILL')
+}
+
+/** Triggers V8's breakpoint trap, which no debugger handles here. Worker threads cannot call `process.abort`. */
+function causeFault(): void {
+  setFlagsFromString('--allow-natives-syntax')
+  new Script('%SystemBreak()').runInThisContext()
+}
+
+
+/**
+ * The application's TLS and DNS settings. Node.js keeps them per thread, so the renewal thread needs a copy. Otherwise
+ * the application could acquire locks and then fail to renew them.
+ */
+export interface NetworkSettings {
+  readonly minVersion: tls.SecureVersion
+  readonly maxVersion: tls.SecureVersion
+  readonly ciphers: string
+  readonly addressOrder: ReturnType<typeof dns.getDefaultResultOrder>
+  readonly triesAllAddresses: boolean
+  /** Trusted CA certificates in PEM. Null on Node.js versions that cannot list them, where trust is process-wide. */
+  readonly caCertificates: readonly string[] | null
+}
+
+/** These functions exist since Node.js 22.19 and 24.5. */
+interface TrustFunctions {
+  getCACertificates?(kind: 'default'): string[]
+  setDefaultCACertificates?(certificates: readonly string[]): void
+}
+
+/**
+ * Captures this thread's settings. The long list of CA certificates is included only if `isSecure` says that TLS is
+ * used.
+ */
+export function networkSettings({ isSecure }: { readonly isSecure: boolean }): NetworkSettings {
+  const trust: typeof tls & TrustFunctions = tls
+  const canSet = trust.setDefaultCACertificates !== undefined
+  return {
+    minVersion: tls.DEFAULT_MIN_VERSION,
+    maxVersion: tls.DEFAULT_MAX_VERSION,
+    ciphers: tls.DEFAULT_CIPHERS,
+    addressOrder: dns.getDefaultResultOrder(),
+    triesAllAddresses: net.getDefaultAutoSelectFamily(),
+    caCertificates: isSecure && canSet ? (trust.getCACertificates?.('default') ?? null) : null,
+  }
+}
+
+export function useNetworkSettings(settings: NetworkSettings): void {
+  const trust: typeof tls & TrustFunctions = tls
+  tls.DEFAULT_MIN_VERSION = settings.minVersion
+  tls.DEFAULT_MAX_VERSION = settings.maxVersion
+  tls.DEFAULT_CIPHERS = settings.ciphers
+  dns.setDefaultResultOrder(settings.addressOrder)
+  net.setDefaultAutoSelectFamily(settings.triesAllAddresses)
+  if (settings.caCertificates !== null) trust.setDefaultCACertificates?.(settings.caCertificates)
+}

@@ -1,0 +1,97 @@
+// Bounds the work of one entry (DESIGN 12). One unit is roughly one grant or waiter that begins or ends. Work is
+// counted rather than timed, so that every replica stops at the same record.
+//
+// Each command has a fixed cost that depends only on the command, and the leader batches entries by that cost. All
+// other work, such as cleaning up a session or granting the lock after a release, is charged to the budget of the
+// entry's current phase. Work that does not fit stays in the records as a backlog, and the next entry is due at once.
+import { firstDue } from '../collections/deadline-heap.ts'
+import type { Command } from '../state/command.ts'
+import type { LockState } from '../state/state.ts'
+import { since } from '../state/version.ts'
+import type { Outcome } from '../state/outcome.ts'
+
+/** The context of applying one entry: the state, the outcomes so far and the remaining budgets. */
+export interface ApplyContext {
+  readonly state: LockState
+  readonly outcomes: Outcome[]
+  /** The remaining budget of the current phase. It is unlimited before cluster version 5. */
+  workLeft: number
+  /** Only before cluster version 5: how many more waiters this entry may add to a lock that already has holders. */
+  joinsLeft: number
+  /** Only before cluster version 5: how many more waiters for job runs this entry may end while it serves queues. */
+  dismissalsLeft: number
+}
+
+// Changing the budget or the scan cost requires a new cluster version.
+const phaseWorkMax = 500
+/** The cost of reading a record without changing it. It is a power of two, so that floating-point sums are exact. */
+export const scanCost = 1 / 32
+
+/** The maximum total cost of an entry with several commands. Only the leader applies it, so it is not versioned. */
+export const entryCostMax = 1_000
+/** The cost of looking up the 64 parts that a multi-lock request may have. */
+const partsCost = 4
+/** The cost of a command that may rewrite a list, such as the 100 runs of a job. */
+const listCost = 32
+
+export function isBounded({ version }: LockState): boolean {
+  return version >= since.boundedWork
+}
+
+/** Each phase has its own budget, so that a backlog of one kind delays no other kind of work. */
+export function beginPhase(step: ApplyContext): void {
+  const { state } = step
+  step.workLeft = isBounded(state) ? (state.limits.phaseWorkMax ?? phaseWorkMax) : Infinity
+}
+
+/** Charges the budget, or returns false if it is used up. The last charge may overdraw it, to guarantee progress. */
+export function spend(step: ApplyContext, cost: number): boolean {
+  if (step.workLeft <= 0) return false
+  step.workLeft -= cost
+  return true
+}
+
+/** Whether any work is overdue, so that another entry is needed at once. */
+export function hasBacklog(state: LockState): boolean {
+  const { unserved, multiLockWaits, sweep, breaks, deadlines, time } = state
+  if (unserved.size > 0 || multiLockWaits.ready > 0 || sweep !== null || breaks.length > 0) return true
+  return firstDue(deadlines, time) !== null
+}
+
+/** Returns the fixed cost of a command: the part of its work that is not charged to a budget. */
+export function costOf(command: Unstamped<Command>): number {
+  switch (command.kind) {
+    case 'acquire':
+      return 1 + (command.others?.length ?? 0)
+    case 'releaseAll':
+      return 1 + command.grants.length
+    case 'renewSessions':
+      return command.renewals.length
+    case 'withdraw':
+      return command.attempts.length * partsCost
+    case 'cancelRequest':
+      return partsCost
+    case 'forgetRuns':
+    case 'endWaits':
+      return listCost
+    case 'breakLock':
+      return command.token === null ? entryCostMax / 4 : 1
+    case 'revokeLock':
+      return command.token === null ? entryCostMax : 1
+    case 'nodeStarted':
+    case 'nodeLost':
+    case 'nodeCapacity':
+    case 'openSession':
+    case 'closeSession':
+    case 'revokeSession':
+    case 'revokeRenewals':
+    case 'release':
+    case 'releaseFailed':
+    case 'renewGrant':
+    case 'downgrade':
+    case 'proclaim':
+      return 1
+  }
+}
+
+type Unstamped<Each> = Each extends unknown ? Omit<Each, 'submittedAt'> : never

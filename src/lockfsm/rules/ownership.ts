@@ -1,0 +1,127 @@
+// Ownership checks: only the identity that created a session or request, or an operator, may change it. The table knows
+// no keys or permissions. The node that received the call has authorized it and attached an `Actor` to the command. The
+// owner is compared here because that node's table may lag behind the log.
+import { unreachable } from '../../base/assert.ts'
+import type { LockName, RequestId, SessionId, Token } from '../../base/ids.ts'
+import { usedBy } from '../state/usage.ts'
+import type { Actor, Command } from '../state/command.ts'
+import { hasRequestEnded, hasSessionEnded } from '../state/deadlines.ts'
+import type { Rejection } from '../state/outcome.ts'
+import { requestsOf } from '../state/state.ts'
+import type { LockState, Request, Session } from '../state/state.ts'
+import { rejected } from './results.ts'
+import type { ApplyContext } from './budget.ts'
+import { refreshLock } from './queue.ts'
+import { grantOf } from './holders.ts'
+import { ownerOfAttempt } from './runs.ts'
+import { scanCost, spend } from './budget.ts'
+
+/** Returns the identity that owns the command's target if it is not the actor, and null otherwise. */
+export function otherOwner(state: LockState, command: Command, { identity }: Actor): string | null {
+  const owner = ownerOfTarget(state, command, identity)
+  return owner === identity ? null : owner
+}
+
+/**
+ * Expires overdue holders of the named locks. Call it before comparing owners: otherwise the command itself could pass
+ * the lock to the next waiter and then act on that grant with a guessed token.
+ */
+export function expireNamedLocks(step: ApplyContext, command: Command): void {
+  if (command.kind === 'releaseAll') for (const { lock } of command.grants) refreshLock(step, lock)
+  else if ('token' in command && (command.token ?? 0) >= step.state.nextToken) refreshLock(step, command.lock)
+}
+
+/** Charges the budget for checking the owner of every request in a session. Returns false if the budget is used up. */
+export function spendOnOwnerCheck(step: ApplyContext, command: Command): boolean {
+  const { kind } = command
+  if (kind !== 'closeSession' && kind !== 'revokeSession' && kind !== 'revokeRenewals') return true
+  const session = step.state.sessions.get(command.session)
+  const cost = session?.identity === null ? Math.floor(session.requests.size * scanCost) : 0
+  return cost === 0 || spend(step, cost)
+}
+
+function ownerOfTarget(state: LockState, command: Command, actor: string | null): string | null {
+  switch (command.kind) {
+    case 'openSession':
+      return ownerOfSession(state, state.openings.get(command.requestId))
+    case 'closeSession':
+    case 'revokeSession':
+    case 'revokeRenewals':
+      return ownerOfSessionToClose(state, state.sessions.get(command.session), actor)
+    case 'acquire':
+    case 'cancelRequest':
+      return ownerOfNamedRequest(state, command)
+    case 'release':
+      return ownerOfGrant(state, command) ?? ownerOfAttempt(state, command)
+    case 'releaseFailed':
+    case 'renewGrant':
+    case 'downgrade':
+    case 'proclaim':
+      return ownerOfGrant(state, command)
+    case 'releaseAll':
+      return (
+        command.grants.map((grant) => ownerOfGrant(state, grant)).find((owner) => owner !== null && owner !== actor) ??
+        null
+      )
+    // Ownership is checked separately for each renewed session (sessions.ts).
+    case 'renewSessions':
+    // Only operators and the nodes themselves send these commands.
+    case 'revokeLock':
+    case 'breakLock':
+    case 'forgetRuns':
+    case 'endWaits':
+    case 'nodeStarted':
+    case 'nodeLost':
+    case 'nodeCapacity':
+    case 'withdraw':
+      return null
+    default:
+      return unreachable(command)
+  }
+}
+
+// A record that is past its deadline has no owner, even if it has not been removed yet.
+
+function ownerOfSession({ time }: LockState, session: Session | undefined): string | null {
+  return session === undefined || hasSessionEnded(session, time) ? null : session.identity
+}
+
+/** A session opened before authentication was enabled has no owner, but its later requests do, so check those. */
+function ownerOfSessionToClose(state: LockState, session: Session | undefined, actor: string | null): string | null {
+  if (session?.identity !== null || hasSessionEnded(session, state.time)) return ownerOfSession(state, session)
+  let first: string | null = null
+  for (const request of session.requests.values()) {
+    const owner = ownerOfRequest(state, request)
+    // Pick the smallest name, because a replica that loaded a checkpoint may iterate the requests in another order.
+    if (owner !== null && owner !== actor && (first === null || owner < first)) first = owner
+  }
+  return first
+}
+
+function ownerOfRequest({ time }: LockState, request: Request | null): string | null {
+  return request === null || hasRequestEnded(request, time) ? null : request.options.identity
+}
+
+function ownerOfGrant(state: LockState, named: { lock: LockName; token: Token }): string | null {
+  const lock = state.locks.get(named.lock)
+  return lock === undefined ? null : ownerOfRequest(state, grantOf(lock, named.token))
+}
+
+function ownerOfNamedRequest(state: LockState, named: { session: SessionId | null; requestId: RequestId }): string | null {
+  const session = named.session === null ? null : state.sessions.get(named.session)
+  if (session === undefined) return null
+  if (session !== null && session.identity !== null) return ownerOfSession(state, session)
+  return ownerOfRequest(state, requestsOf(state, session).get(named.requestId) ?? null)
+}
+
+/** Returns the owner of a new request. The session's owner takes precedence, even if an operator adds the request. */
+export function ownerOfNew(session: Session | null, by: Actor | undefined): string | null {
+  return session?.identity ?? by?.identity ?? null
+}
+
+/** Returns a rejection if `added` more sessions or requests would exceed the actor's quota. */
+export function checkIdentityQuota(state: LockState, by: Actor | undefined, added = 1): Rejection | null {
+  if (by === undefined || by.identity === null || by.limit === null) return null
+  if (usedBy(state, by.identity) + added <= by.limit) return null
+  return rejected({ code: 'quota_exceeded', limit: 'identity', max: by.limit, identity: by.identity })
+}

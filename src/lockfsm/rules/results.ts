@@ -1,0 +1,237 @@
+// Builds command results from the current state, including validity periods and queue positions. A result is addressed
+// to the id of a command, never to a request or a session.
+import type { Acquire, CommandId, OpenSession } from '../state/command.ts'
+import type { DetachedResult, GrantResult, HolderView, IdentityField, ModeFields, QueuedResult, Rejection, RejectionDetails, Result, RevocationFields, RunFields, SessionOpened, StillWaiting } from '../state/outcome.ts'
+import { earlier, hasRequestEnded, hasSessionEnded, revocationOf } from '../state/deadlines.ts'
+import { grantedAttemptsOf, requestsOf } from '../state/state.ts'
+import type { Lock, LockState, Request } from '../state/state.ts'
+import { lostPartIndex, partsOf } from './multi-lock.ts'
+import { assert } from '../../base/assert.ts'
+import { asClusterTime } from '../../base/ids.ts'
+import type { ClusterTime, RequestId, Token } from '../../base/ids.ts'
+import type { StoredOptions, Revocation } from '../state/lock-options.ts'
+import { since } from '../state/version.ts'
+import { isCooldown, visitHolders } from './holders.ts'
+import type { ApplyContext } from './budget.ts'
+
+/** A request, or an event about one. */
+interface HasOptions {
+  readonly options: StoredOptions
+}
+
+export const done: Result = { kind: 'done' }
+
+export function emitResult(step: ApplyContext, to: CommandId, result: Result): void {
+  step.outcomes.push({ to: { node: to.node, epoch: to.epoch, number: to.number }, result })
+}
+
+export function rejected(refusal: RejectionDetails): Rejection {
+  return { kind: 'refused', ...refusal }
+}
+
+export function quotaExceeded(limit: string, max: number): Rejection {
+  return rejected({ code: 'quota_exceeded', limit, max })
+}
+
+/**
+ * How long a grant is guaranteed to last, measured from just before the client sent its request (S5). Cluster time and
+ * the client's clock each drift by at most 1/1000. Subtracting 1/400 covers both, and subtracting one millisecond
+ * covers the rounding of two timestamps (H3).
+ */
+export function validForMs({ deadline, carriedAt }: { deadline: ClusterTime; carriedAt: ClusterTime }): number {
+  return Math.max(0, Math.floor(((deadline - carriedAt) * 399) / 400) - 1)
+}
+
+/**
+ * The result for a request that holds all its locks. `carriedAt` is the time of the entry that contained the attempt.
+ */
+export function grantResult(state: LockState, request: Request, carriedAt: ClusterTime): GrantResult {
+  if (request.options.others === null) return partGrantResult(request, carriedAt)
+  const [, ...parts] = partsOf(state, request.session, request.id)
+  return { others: parts.map((part) => partGrantResult(part, carriedAt)), ...partGrantResult(request, carriedAt) }
+}
+
+function partGrantResult(request: Request, carriedAt: ClusterTime): GrantResult {
+  const { mode, maxHoldMs, once } = request.options
+  const whole: GrantResult = {
+    kind: 'granted',
+    lock: request.lock.name,
+    token: tokenOf(request),
+    session: request.session?.id ?? null,
+    requestId: request.id,
+    mode,
+    sequence: request.sequence,
+    ttlMs: request.session?.ttlMs ?? ownTtlOf(request),
+    validForMs: validForMs({ deadline: expiryOf(request), carriedAt }),
+  }
+  if (mode === 'exclusive' && maxHoldMs === 0 && once === null) return whole
+  // Assign in place: copying the object to add fields would cost as much as the rest of the grant.
+  Object.assign(whole, modeFieldsOf(request), runFieldsOf(request))
+  if (maxHoldMs === 0) return whole
+  const deadline = asClusterTime(request.since + maxHoldMs)
+  return Object.assign(whole, { maxValidForMs: validForMs({ deadline, carriedAt }) })
+}
+
+/** Returns the result fields that are specific to shared mode and semaphores. */
+export function modeFieldsOf({ options: { mode, permits, limit, fence } }: HasOptions): ModeFields {
+  if (mode === 'permits') return { permits, limit }
+  return fence === null ? {} : { fence }
+}
+
+export function runFieldsOf({ options: { once } }: HasOptions): RunFields | null {
+  return once === null ? null : { run: once.run, attempt: once.attempt }
+}
+
+/** The result for an attempt whose long poll timed out. The request keeps its queue position for the next attempt. */
+export function pollTimeoutResult(state: LockState, request: Request): StillWaiting | DetachedResult {
+  return state.version < since.pollWithoutSession ? nodeLostResult(state, request) : stillWaiting(request)
+}
+
+/** The result for an attempt whose node was lost. A sessionless request is reclaimed before the client can retry. */
+export function nodeLostResult(_state: LockState, request: Request): StillWaiting | DetachedResult {
+  return request.session === null ? { kind: 'detached', requestId: request.id } : stillWaiting(request)
+}
+
+function stillWaiting(request: Request): StillWaiting {
+  return {
+    kind: 'stillWaiting',
+    lock: request.lock.name,
+    session: request.session?.id ?? null,
+    requestId: request.id,
+    sequence: request.sequence,
+    position: queueIndexOf(request.lock, request) + 1,
+    queueLength: request.lock.queue.length,
+  }
+}
+
+/** Rejects a request that timed out or would not wait, and reports the lock's current holders. */
+export function notGranted(
+  state: LockState,
+  code: 'lock_held' | 'wait_timeout',
+  lock: Lock,
+  requestId: RequestId,
+): Rejection {
+  return rejected({ code, requestId, holders: holdersOf(state, lock), queueLength: lock.queue.length })
+}
+
+/** Like `notGranted`, for a multi-lock request. It names one of the locks that were unavailable. */
+export function notAllGranted(
+  state: LockState,
+  code: 'lock_held' | 'wait_timeout',
+  lock: Lock,
+  requestId: RequestId,
+): Rejection {
+  return rejected({ code, requestId, lock: lock.name, holders: holdersOf(state, lock), queueLength: lock.queue.length })
+}
+
+/** The most holders included in a rejection or a lock summary. Each may have 4 KiB of metadata. */
+export const holdersReportedMax = 10
+
+/** The most holders that a rejection scans for live ones. During a cleanup, most of them may have ended. */
+export const holdersScannedMax = 100
+
+/** Returns up to `max` holders that have not ended, in token order, scanning at most `scannedMax`. */
+export function liveHolders(state: LockState, lock: Lock, max: number, scannedMax: number): readonly Request[] {
+  const live: Request[] = []
+  visitHolders(lock, scannedMax, (grant) => hasRequestEnded(grant, state.time) || live.push(grant) < max)
+  return live
+}
+
+function holdersOf(state: LockState, lock: Lock): readonly HolderView[] {
+  return liveHolders(state, lock, holdersReportedMax, holdersScannedMax).map((grant) => holderView(state, grant))
+}
+
+export function holderView(state: LockState, holder: Request): HolderView {
+  return {
+    session: holder.session?.id ?? null,
+    owner: holder.owner,
+    mode: isCooldown(holder) ? 'resting' : holder.options.mode,
+    token: tokenOf(holder),
+    sequence: holder.sequence,
+    heldMs: state.time - holder.since,
+    expiresInMs: expiryOf(holder) - state.time,
+    metadata: holder.metadata,
+    ...modeFieldsOf(holder),
+    ...runFieldsOf(holder),
+    ...identityField(holder.options.identity),
+    ...revocationFields(revocationOf(holder)),
+  }
+}
+
+export function revocationFields(revocation: Revocation | null): RevocationFields {
+  if (revocation === null) return {}
+  return revocation.reason === null ? { revoked: true } : { revoked: true, reason: revocation.reason }
+}
+
+export function identityField(identity: string | null): IdentityField {
+  return identity === null ? {} : { identity }
+}
+
+/** Counts the queued requests ahead of a waiter. This is its queue index, except that multi-lock waiters have none. */
+export function queueIndexOf(lock: Lock, request: Request): number {
+  const index = lock.queue.at(0) === request ? 0 : countQueuedBefore(lock, request.sequence)
+  assert(
+    lock.queue.at(index) === request || request.options.others !== null,
+    'a waiting request is in the queue of its lock',
+  )
+  return index
+}
+
+export function countQueuedBefore({ queue }: Lock, sequence: number): number {
+  let low = 0
+  let high = queue.length
+  while (low < high) {
+    const middle = (low + high) >> 1
+    const other = queue.at(middle)
+    assert(other !== undefined, 'the middle lies inside the queue')
+    if (other.sequence < sequence) low = middle + 1
+    else high = middle
+  }
+  return low
+}
+
+export function tokenOf(request: Pick<Request, 'token'>): Token {
+  assert(request.token !== null, 'a request that holds has a token')
+  return request.token
+}
+
+/** Returns when the grant expires unless it is renewed: by its session, its own TTL or its maximum hold time. */
+export function expiryOf(request: Request): ClusterTime {
+  const deadline = earlier(request.session?.deadline ?? null, request.deadline)
+  assert(deadline !== null, 'a grant has a session or a deadline of its own')
+  return deadline
+}
+
+function ownTtlOf(request: Request): number {
+  assert(request.ttlMs !== null, 'a request without a session has a TTL of its own')
+  return request.ttlMs
+}
+
+
+/**
+ * Reconstructs the result of a command whose log entry this node skipped by installing a snapshot (H19). This works
+ * only while the request or session still lists the attempt. Otherwise the records do not say whether it was withdrawn,
+ * was rejected or never arrived, and the result is null. It is also null if the session or any part of the grant has
+ * ended. `validForMs` is measured from now, because the entry's time is unknown.
+ */
+export function outcomeAfterSnapshot(
+  state: LockState,
+  commandId: CommandId,
+  command: Pick<Acquire, 'kind' | 'session' | 'requestId'> | Pick<OpenSession, 'kind' | 'requestId'>,
+): QueuedResult | GrantResult | SessionOpened | null {
+  const isOurs = ({ node, epoch, number }: CommandId): boolean =>
+    node === commandId.node && epoch === commandId.epoch && number === commandId.number
+  if (command.kind === 'openSession') {
+    const session = state.openings.get(command.requestId)
+    if (session === undefined || hasSessionEnded(session, state.time) || !session.attempts.some(isOurs)) return null
+    const { id, ttlMs, deadline } = session
+    const validFor = validForMs({ deadline, carriedAt: state.time })
+    return { kind: 'sessionOpened', session: id, ttlMs, validForMs: validFor, repeated: false }
+  }
+  const session = command.session === null ? null : state.sessions.get(command.session)
+  const request = session === undefined ? undefined : requestsOf(state, session).get(command.requestId)
+  if (request === undefined) return null
+  if (request.attempts.some(isOurs)) return { kind: 'queued' }
+  if (hasRequestEnded(request, state.time) || lostPartIndex(state, request) !== null) return null
+  return grantedAttemptsOf(request).some(isOurs) ? grantResult(state, request, state.time) : null
+}

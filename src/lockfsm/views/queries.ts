@@ -1,0 +1,459 @@
+// Read-only queries of locks, sessions, requests and jobs for the API. They do not remove expired records, but report
+// them as ended, as every command would treat them. Durations are milliseconds of cluster time as of the last applied
+// entry.
+import { countQueuedBefore, identityField, revocationFields, tokenOf } from '../rules/results.ts'
+import { firstHolder, runView } from '../rules/runs.ts'
+import type { IdentityField, RevocationFields, RunView } from '../state/outcome.ts'
+import type { Lock, LockState, Request, Session } from '../state/state.ts'
+import type { LockName, RequestId, Sequence, SessionId, Token } from '../../base/ids.ts'
+import type { EndedBy, LockKind, Mode } from '../../base/enums.ts'
+import { multiLockWaitsFor, namesOf } from '../rules/multi-lock.ts'
+import { grantEndReason, hasRequestEnded, hasSessionEnded } from '../state/deadlines.ts'
+import { blockingLocks, grantDetails, holderDetails, holdersScannedPerRead, multiLockWaiters, waiterView } from './wait-details.ts'
+import { asSequence } from '../../base/ids.ts'
+import { isNameBefore, orderedName } from '../collections/byte-order.ts'
+import type { OrderedName } from '../collections/byte-order.ts'
+import { reasonOf, findTombstoneForLock } from '../rules/end-request.ts'
+import { endDetailsOf } from '../rules/grants.ts'
+import { hasBacklog } from '../rules/budget.ts'
+import { waitsOf } from '../state/waiter-index.ts'
+import { liveSession } from '../rules/sessions.ts'
+import { grantOf, visitHolders } from '../rules/holders.ts'
+import { sortedFrom } from '../collections/ordered-set.ts'
+import { requestsOf } from '../state/state.ts'
+import { usedBytes } from '../state/usage.ts'
+import type { HolderDetails, BlockingLock, MultiLockWaiterView, WaiterView } from './wait-details.ts'
+
+export { otherOwner } from '../rules/ownership.ts'
+export { countOwnerless as ownerless, usedBy } from '../state/usage.ts'
+
+export interface LockView {
+  readonly lock: LockName
+  /** The first 100 holders. */
+  readonly holders: readonly HolderDetails[]
+  /** The number of shared or semaphore holders; absent if there are none. */
+  readonly holderCount?: number
+  /** Includes waiters past their deadline that have not been removed yet. */
+  readonly queueLength: number
+  /** The first 100 waiters. */
+  readonly queue: readonly WaiterView[]
+  /** The number of multi-lock waiters, of which `waitingForSeveral` lists the first ten; absent if there are none. */
+  readonly severalCount?: number
+  readonly waitingForSeveral?: readonly MultiLockWaiterView[]
+}
+
+interface SessionInfo extends IdentityField, RevocationFields {
+  readonly session: SessionId
+  readonly name: string | null
+  readonly ttlMs: number
+  readonly expiresInMs: number
+  /** JSON text. */
+  readonly metadata: string | null
+}
+
+/** A session in a listing. It omits the session's locks, so that the cost of a page does not depend on them. */
+export interface SessionSummary extends SessionInfo {
+  /** The number of the session's grants and waiters. */
+  readonly requests: number
+}
+
+export interface SessionView extends SessionInfo {
+  /** Sorted by token. */
+  readonly holds: readonly { readonly lock: LockName; readonly token: Token; readonly mode: Mode }[]
+  /** Sorted by sequence number. */
+  readonly waits: readonly {
+    readonly lock: LockName
+    readonly sequence: Sequence
+    readonly position: number
+    readonly requestId: RequestId
+  }[]
+}
+
+export type RequestView =
+  | {
+      readonly state: 'waiting'
+      readonly session: SessionId | null
+      readonly sequence: Sequence
+      readonly position: number
+      readonly queueLength: number
+      readonly waitedMs: number
+      readonly waitEndsInMs: number
+      readonly blockedBy: readonly BlockingLock[]
+    }
+  | {
+      readonly state: 'granted'
+      readonly session: SessionId | null
+      readonly sequence: Sequence
+      readonly token: Token
+    }
+  /**
+   * `token` and `endedBy` are null for a request that was never granted: it was canceled while it waited, or before it
+   * arrived.
+   */
+  | {
+      readonly state: 'ended'
+      readonly session: SessionId | null
+      readonly token: Token | null
+      readonly endedBy: EndedBy | null
+    }
+
+export interface LockSummary {
+  readonly lock: LockName
+  /** The first ten holders. */
+  readonly holders: readonly HolderDetails[]
+  readonly severalCount?: number
+  readonly holderCount?: number
+  readonly queueLength: number
+  /** How long the oldest waiter has waited; absent if there are no waiters. */
+  readonly waitedMs?: number
+}
+
+const holdersShown = 100
+const waitersShown = 100
+const requestsPerSlice = 10_000
+/** The most sessions that one page of a listing scans. */
+const sessionsScannedMax = 100_000
+
+/** An unknown lock is reported as free, not as an error. */
+export function viewLock(state: LockState, name: LockName): LockView {
+  const lock = state.locks.get(name)
+  if (lock === undefined) return { lock: name, holders: [], queueLength: 0, queue: [] }
+  const queue = lock.queue.first(waitersShown).map((wait) => waiterView(state, lock, wait))
+  const holders = holderDetails(state, lock, { max: holdersShown })
+  const waitingForSeveral = multiLockWaiters(state, lock)
+  const multiLock = waitingForSeveral.length === 0 ? {} : { waitingForSeveral }
+  return { lock: name, holders, ...countsOf(state, lock), queueLength: lock.queue.length, queue, ...multiLock }
+}
+
+/**
+ * Reads a session in slices, between which entries may be applied. Together the slices list exactly the session's
+ * grants and waiters as of the first slice. Only modes and queue positions can be newer.
+ */
+export function sliceSession(state: LockState, id: SessionId): Iterable<SessionView> | 'unknown' | 'ended' {
+  const session = liveSession(state, id)
+  if (session === 'session_unknown') return 'unknown'
+  return session === 'session_ended' ? 'ended' : slicesOf(state, session)
+}
+
+/** Reads a whole session in one step. */
+export function viewSession(state: LockState, id: SessionId): SessionView | 'unknown' | 'ended' {
+  const slices = sliceSession(state, id)
+  if (typeof slices === 'string') return slices
+  return [...slices].reduce((whole, { holds, waits }) => ({
+    ...whole,
+    holds: whole.holds.concat(holds),
+    waits: whole.waits.concat(waits),
+  }))
+}
+
+/**
+ * Returns null if the request is unknown, its tombstone has expired, it was for another lock (as far as
+ * `findTombstoneForLock` can tell), or its session does not exist or has ended.
+ */
+export function viewRequest(
+  state: LockState,
+  { lock, session: id, requestId }: { lock: LockName; session: SessionId | null; requestId: RequestId },
+): RequestView | null {
+  const session = id === null ? null : liveSession(state, id)
+  if (typeof session === 'string') return null
+  const request = requestsOf(state, session).get(requestId)
+  if (request !== undefined && !hasRequestEnded(request, state.time)) {
+    return request.lock.name === lock ? requestView(state, request) : null
+  }
+  const key = { session: session?.id ?? null, requestId }
+  const tombstone = findTombstoneForLock(state, key, lock)
+  if (tombstone === null || tombstone === 'otherLock') return null
+  const { token, how } = tombstone
+  return { state: 'ended', session: key.session, token, endedBy: token === null ? null : how }
+}
+
+/** Checks whether a fencing token still belongs to a current holder, on behalf of a protected resource. */
+export function checkToken(state: LockState, { lock: name, token }: { lock: LockName; token: Token }): TokenView {
+  const lock = state.locks.get(name)
+  const holders = lock === undefined ? [] : holderDetails(state, lock)
+  const grant = lock === undefined ? null : grantOf(lock, token)
+  if (grant === null) return { valid: false, ...endDetailsOf(state, name, token), holders }
+  const isOver = hasRequestEnded(grant, state.time)
+  if (isOver) {
+    const endedBy = grantEndReason(grant, state.time)
+    const reason = reasonOf(grant, endedBy)
+    return { valid: false, endedBy, ...(reason !== null && { reason }), holders }
+  }
+  const isShown = holders.some((holder) => holder.token === token)
+  return { valid: true, holders: isShown ? holders : [...holders, grantDetails(state, grant)] }
+}
+
+export interface TokenView {
+  readonly valid: boolean
+  /** Present only if the token is not valid. */
+  readonly endedBy?: EndedBy
+  readonly reason?: string
+  /** The first few holders, plus the token's holder if the token is valid. */
+  readonly holders: readonly HolderDetails[]
+}
+
+export function summaryOf(state: LockState, lock: Lock): LockSummary {
+  const since = Math.min(
+    lock.queue.at(0)?.since ?? Infinity,
+    multiLockWaitsFor(state, lock)[0]?.request.since ?? Infinity,
+  )
+  const waited = since === Infinity ? {} : { waitedMs: state.time - since }
+  const holders = holderDetails(state, lock)
+  return { lock: lock.name, holders, queueLength: lock.queue.length, ...countsOf(state, lock), ...waited }
+}
+
+/**
+ * Lists live sessions in the order in which they were opened. Pass `next` as `after` for the next page; it is null on
+ * the last. A page can be short if many sessions had to be skipped.
+ */
+export function listSessions(
+  state: LockState,
+  { after, limit, ownedBy = null }: { after: Sequence | null; limit: number; ownedBy?: string | null },
+): { sessions: readonly SessionSummary[]; next: Sequence | null } {
+  const sessions: SessionSummary[] = []
+  let [last, scanned] = [after, 0]
+  for (const session of sortedFrom(state.sessionsBySequence, ({ sequence }) => after !== null && sequence <= after)) {
+    if (++scanned > sessionsScannedMax) return { sessions, next: asSequence(session.sequence - 1) }
+    if ((ownedBy !== null && session.identity !== ownedBy) || hasSessionEnded(session, state.time)) continue
+    if (sessions.length >= limit) return { sessions, next: last }
+    sessions.push({ ...sessionInfo(state, session), requests: session.requests.size })
+    last = session.sequence
+  }
+  return { sessions, next: null }
+}
+
+/**
+ * Returns counts for metrics. An ended session is excluded once its cleanup begins; other records count until removed.
+ */
+export function counts(state: LockState): {
+  readonly sessions: number
+  readonly held: number
+  readonly waiting: number
+  readonly requests: number
+  readonly tombstones: number
+  readonly endedTokens: number
+  /** The bytes that the whole table counts toward the memory limit. */
+  readonly bytes: number
+} {
+  let { held, waiting } = state
+  let sessions = state.sessions.size
+  for (const session of state.cleanups) {
+    if (!hasSessionEnded(session, state.time)) continue
+    sessions -= 1
+    held -= session.requests.size - session.waiting
+    waiting -= session.waiting
+  }
+  return {
+    sessions,
+    held,
+    waiting,
+    requests: held + waiting,
+    tombstones: state.tombstones.count,
+    endedTokens: state.endedTokens.byToken.size,
+    bytes: usedBytes(state),
+  }
+}
+
+function countsOf(state: LockState, lock: Lock): Pick<LockSummary, 'holderCount' | 'severalCount'> {
+  const holderCount = countGroupHolders(state, lock)
+  const holders = holderCount === 0 ? {} : { holderCount }
+  const severalCount = multiLockWaitsFor(state, lock).length
+  return severalCount === 0 ? holders : { severalCount, ...holders }
+}
+
+function countGroupHolders(state: LockState, lock: Lock): number {
+  let count = lock.group?.grants.size ?? 0
+  if (count === 0 || !hasBacklog(state)) return count
+  visitHolders(lock, holdersScannedPerRead, (grant) => {
+    if (hasRequestEnded(grant, state.time)) count -= 1
+    return true
+  })
+  return count
+}
+
+/** Copies the session's request lists and yields the first slice in the same step, with no entry in between. */
+function* slicesOf(state: LockState, session: Session): Generator<SessionView, void> {
+  const { nextToken } = state
+  const facts = sessionInfo(state, session)
+  const requests = session.waiting === session.requests.size ? [] : [...session.requests.values()]
+  const waiting = [...waitsOf(state, session)]
+  for (let from = 0; from === 0 || from < Math.max(requests.length, waiting.length); from += requestsPerSlice) {
+    const holds: SessionView['holds'][number][] = []
+    for (const { lock, token, options } of requests.slice(from, from + requestsPerSlice))
+      if (token !== null && token < nextToken) holds.push({ lock: lock.name, token, mode: options.mode })
+    const waits: SessionView['waits'][number][] = []
+    for (const wait of waiting.slice(from, from + requestsPerSlice)) {
+      const { sequence, id: requestId } = wait
+      for (const name of namesOf(wait)) {
+        const lock = name === wait.lock.name ? wait.lock : state.locks.get(name)
+        const position = 1 + (lock === undefined ? 0 : countQueuedBefore(lock, sequence))
+        waits.push({ lock: name, sequence, position, requestId })
+      }
+    }
+    yield { ...facts, holds, waits }
+  }
+}
+
+function sessionInfo(
+  state: LockState,
+  { id, name, ttlMs, deadline, metadata, identity, revocation }: Session,
+): SessionInfo {
+  return {
+    session: id,
+    name,
+    ttlMs,
+    expiresInMs: deadline - state.time,
+    metadata,
+    ...identityField(identity),
+    ...revocationFields(revocation),
+  }
+}
+
+function requestView(state: LockState, request: Request): RequestView {
+  const { lock, sequence, token } = request
+  const session = request.session?.id ?? null
+  if (token !== null) return { state: 'granted', session, sequence, token }
+  const { position, waitedMs, waitEndsInMs } = waiterView(state, lock, request)
+  return {
+    state: 'waiting',
+    session,
+    sequence,
+    position,
+    queueLength: lock.queue.length,
+    waitedMs,
+    waitEndsInMs,
+    blockedBy: blockingLocks(state, request),
+  }
+}
+
+/**
+ * Returns a predicate for the names before a page. Both conditions hold for a prefix of the order, so their union does.
+ */
+export function isBeforePage(prefix: string, after: LockName | null): (lock: OrderedName) => boolean {
+  const first = orderedName(prefix)
+  const passed = after === null ? null : orderedName(after)
+  return (lock) => isNameBefore(lock, first) || (passed !== null && !isNameBefore(passed, lock))
+}
+
+
+/**
+ * Filters for lock listings. An index per filter would slow down every acquire, so a filtered page scans a bounded
+ * range of names instead. A page can therefore be short or empty without being the last.
+ */
+const isOfKind: Readonly<Record<LockKind, (state: LockState, lock: Lock) => boolean>> = {
+  contended: (state, lock) => lock.queue.length > 0 || multiLockWaitsFor(state, lock).length > 0,
+  elections: ({ time }, { holder }) =>
+    holder?.metadata?.startsWith('{"value":') === true && !hasRequestEnded(holder, time),
+}
+
+/** The most locks that one page of a filtered listing scans. */
+export const locksScannedMax = 20_000
+/** The most locks that one page skips because all their holders have ended. */
+const skippedMax = 4_000
+
+interface Page {
+  readonly prefix: string
+  readonly after: LockName | null
+  readonly limit: number
+}
+
+/** A range of lock records. `next` is the name after which the listing continues, or null at the end. */
+interface LockRange {
+  readonly rows: readonly Lock[]
+  readonly next: LockName | null
+}
+
+/** Returns a range of lock records in byte order of their names. */
+export function lockRange(state: LockState, { prefix, after, limit }: Page): LockRange {
+  const rows: Lock[] = []
+  for (const lock of sortedFrom(state.locksByName, isBeforePage(prefix, after))) {
+    if (!lock.name.startsWith(prefix)) break
+    if (rows.length >= limit) return { rows, next: rows.at(-1)?.name ?? after }
+    rows.push(lock)
+  }
+  return { rows, next: null }
+}
+
+/**
+ * Lists locks that have holders or waiters, in byte order of their names. Pass `next` as `after` for the next page; it
+ * is null on the last. With `rangeOf`, the caller can omit locks that the client may not read.
+ */
+export function listLocks(
+  state: LockState,
+  { only, ...page }: Page & { readonly only?: LockKind | undefined },
+  rangeOf = (searched: Page): LockRange => lockRange(state, searched),
+): { locks: readonly LockSummary[]; next: LockName | null } {
+  // Only during a backlog can a lock have a record although all its holders have ended.
+  const isBehind = hasBacklog(state)
+  const range = rangeOf({
+    ...page,
+    limit: only === undefined ? page.limit + (isBehind ? skippedMax : 0) : locksScannedMax,
+  })
+  const locks: LockSummary[] = []
+  let scanned = 0
+  for (const lock of range.rows) {
+    if (only !== undefined && !isOfKind[only](state, lock)) continue
+    const summary = summaryOf(state, lock)
+    if (summary.holders.length > 0 || summary.waitedMs !== undefined) {
+      if (locks.length >= page.limit) return { locks, next: locks.at(-1)?.lock ?? page.after }
+      locks.push(summary)
+    }
+    if (isBehind) scanned += lock.group?.grants.size ?? 0
+    if (scanned > holdersScannedPerRead / 2) return { locks, next: lock.name }
+  }
+  return { locks, next: range.next }
+}
+
+
+export interface JobView {
+  readonly job: LockName
+  /** The number of requests that wait for one of the job's runs. */
+  readonly waiting: number
+  /** The run in progress, if any, followed by the ended runs, most recent first. */
+  readonly runs: readonly RunView[]
+}
+
+export interface JobSummary extends Omit<JobView, 'runs'> {
+  readonly runCount: number
+  readonly last: RunView | null
+}
+
+/** An unknown job is returned with no runs, not as an error. */
+export function viewJob(state: LockState, job: LockName): JobView {
+  const { running, ended, waiting } = runsOf(state, job)
+  return { job, waiting, runs: [...running, ...ended.map(runView).reverse()] }
+}
+
+/** Lists jobs in byte order of their names. Pass `next` as `after` for the next page; it is null on the last. */
+export function listJobs(
+  state: LockState,
+  { prefix, after, limit }: { prefix: string; after: LockName | null; limit: number },
+): { jobs: readonly JobSummary[]; next: LockName | null } {
+  const jobs: JobSummary[] = []
+  for (const { name } of sortedFrom(state.jobs.inOrder, isBeforePage(prefix, after))) {
+    if (!name.startsWith(prefix)) break
+    if (jobs.length >= limit) return { jobs, next: jobs.at(-1)?.job ?? after }
+    const { running, ended, waiting } = runsOf(state, name)
+    const [last = null] = [...running, ...ended.slice(-1).map(runView)]
+    jobs.push({ job: name, waiting, runCount: running.length + ended.length, last })
+  }
+  return { jobs, next: null }
+}
+
+/** While a run is being retried, the attempt in progress replaces the record of the previous attempt. */
+function runsOf(state: LockState, name: LockName) {
+  const { runs = [], requestCount = 0 } = state.jobs.byName.get(name) ?? {}
+  const running = runInProgress(state, name)
+  // `requestCount` includes the holder, even one that has expired but has not been removed yet.
+  const waiting = requestCount - ((firstHolder(state, name)?.options.once ?? null) === null ? 0 : 1)
+  if (running === null) return { running: [], ended: runs, waiting }
+  return { running: [running], ended: runs.filter((run) => run.name !== running.name), waiting }
+}
+
+function runInProgress(state: LockState, lock: LockName): RunView | null {
+  const holder = firstHolder(state, lock)
+  if (holder === null || holder.options.once === null || hasRequestEnded(holder, state.time)) return null
+  const { run: name, attempt, maxAttempts, at: startedAt } = holder.options.once
+  const who = { owner: holder.owner, token: tokenOf(holder), ...identityField(holder.options.identity) }
+  return { name, state: 'running', attempt, maxAttempts, startedAt, ...who }
+}

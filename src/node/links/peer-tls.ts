@@ -1,0 +1,101 @@
+// Mutual TLS for peer links. Each end presents a certificate that names the member and is signed by a CA used only for
+// members. The dialed node's name is checked here, and the dialing node's name after its handshake.
+//
+// While a cluster migrates to TLS (`--peer-tls accept`), no link fails for lack of TLS. If a TLS dial fails, the reason
+// is logged and the next dial uses plaintext. The dial after that tries TLS again.
+import { X509Certificate } from 'node:crypto'
+import { connect } from 'node:net'
+import type { Socket, TcpNetConnectOpts } from 'node:net'
+import { connect as connectTls } from 'node:tls'
+import type { TLSSocket } from 'node:tls'
+import { checkMemberName } from '../../tls/certificates.ts'
+import { remoteOf } from '../../tls/tls-port.ts'
+import type { TlsPort } from '../../tls/tls-port.ts'
+import { describeCertificateError } from '../../tls/certificate-errors.ts'
+import type { Report } from '../host/host.ts'
+import type { Destination, Link, LinkClosed } from './wire.ts'
+
+export interface PeerTlsOptions {
+  readonly port: TlsPort
+  report(report: Report): void
+}
+
+/** Receives an accepted socket. `checkCertificate` is omitted for plaintext connections. */
+export type SocketHandler = (socket: Socket, checkCertificate?: Link['checkCertificate']) => void
+
+export class PeerTls {
+  readonly #options: PeerTlsOptions
+  /** Addresses for which the next dial uses plaintext. */
+  readonly #plainNext = new Set<string>()
+  /** The last warning logged for each member or remote host. */
+  readonly #reported = new Map<string, string>()
+
+  constructor(setup: PeerTlsOptions) {
+    this.#options = setup
+  }
+
+  dial(
+    { node, address }: Destination,
+    options: TcpNetConnectOpts,
+  ): { readonly socket: Socket; readonly isSecure: boolean } {
+    if (this.#plainNext.delete(address)) return { socket: connect(options), isSecure: false }
+    const { ca, cert, key } = this.#options.port.setup.credentials.current.options
+    const checkServerIdentity = (_host: string, { raw }: { raw: Buffer }): Error | undefined => {
+      const problem = node === null ? null : checkMemberName(new X509Certificate(raw), node)
+      return problem === null ? undefined : new Error(problem)
+    }
+    // Set `rejectUnauthorized` explicitly, so that NODE_TLS_REJECT_UNAUTHORIZED cannot turn verification off.
+    const socket = connectTls({ ...options, ca, cert, key, checkServerIdentity, rejectUnauthorized: true })
+    return { socket, isSecure: true }
+  }
+
+  /** Call when an outbound TLS link closes before receiving any data. Falls back to plaintext if that is allowed. */
+  failed({ node, address }: Destination, { why, detail }: LinkClosed): void {
+    if (this.#options.port.setup.isRequired || why === 'refused' || why === 'local') return
+    this.#plainNext.add(address)
+    const peer = node ?? address
+    this.#report(peer, `there is no link with TLS to ${peer}, so the next goes without`, detail)
+  }
+
+  /** Returns a connection listener that tells TLS from plaintext and passes permitted connections to `accept`. */
+  createListener(accept: SocketHandler): (socket: Socket) => void {
+    const reject = (remote: string, why: string): void =>
+      this.#report(remote.replace(/:\d+$/, ''), 'refused a link', `${remote}: ${why}`)
+    return this.#options.port.connectionHandler({
+      secure: (socket) => {
+        const why = certificateError(socket)
+        if (why === null) return accept(socket, (member) => checkMemberName(certificateOf(socket), member))
+        reject(remoteOf(socket), why)
+        socket.destroy()
+      },
+      plain: (socket) => {
+        if (!this.#options.port.setup.isRequired) return accept(socket)
+        reject(remoteOf(socket), 'it came without TLS, which --peer-tls requires')
+        socket.destroy()
+      },
+      failed: (remote, error) => reject(remote, `the TLS handshake failed: ${error.message}`),
+    })
+  }
+
+  /** Logs a warning unless it repeats the last one for this peer. Members redial several times a second. */
+  #report(source: string, message: string, detail: string): void {
+    const text = detail.replace(/:\d+/, '')
+    if (this.#reported.get(source) === text) return
+    // Bound the map, because connections can come from any number of addresses.
+    if (this.#reported.size > 100) this.#reported.clear()
+    this.#reported.set(source, text)
+    this.#options.report({ level: 'warn', message, details: { detail } })
+  }
+}
+
+function certificateError(socket: TLSSocket): string | null {
+  if (socket.authorized) return null
+  const code = String(socket.authorizationError)
+  return socket.getPeerX509Certificate() === undefined ? 'it has no certificate' : (describeCertificateError(code) ?? code)
+}
+
+function certificateOf(socket: TLSSocket): X509Certificate {
+  const certificate = socket.getPeerX509Certificate()
+  if (certificate === undefined) throw new Error('a trusted link has a certificate')
+  return certificate
+}

@@ -1,0 +1,72 @@
+// Adapts the server process to its environment: tunes V8's garbage collector, derives the connection limit from the
+// file descriptor limit, and notifies systemd of readiness.
+import { execFile } from 'node:child_process'
+import { PerformanceObserver } from 'node:perf_hooks'
+import { getHeapStatistics, setFlagsFromString } from 'node:v8'
+
+/**
+ * How much a large heap may grow before a full collection; by default V8 lets it grow fourfold. The defaults assume
+ * that objects die young or live forever. A node holds millions of objects, and serves thousands of calls per second
+ * whose objects live just long enough to be promoted.
+ */
+const growthBytes = 96 * 2 ** 20
+
+/** Makes V8 run a full collection whenever the heap has grown by `growthBytes`. Call at startup. */
+export function limitHeapGrowth(): void {
+  planNextCollection()
+  new PerformanceObserver(planNextCollection).observe({ entryTypes: ['gc'] })
+}
+
+/** V8 reads this flag after a full collection. Those are unpredictable, so every collection updates it. */
+function planNextCollection(): void {
+  const percent = Math.ceil((100 * growthBytes) / getHeapStatistics().used_heap_size)
+  setFlagsFromString(`--heap-growing-percent=${percent}`)
+}
+
+/**
+ * Turns off V8's allocation-site pretenuring. Code that allocated long-lived objects at startup (the table,
+ * connections) would otherwise keep allocating in the old generation, even for per-call objects. Dead objects there
+ * retain everything that they reference until the next full collection, which costs five times the live memory and a
+ * quarter of the CPU time. Call after the lock table, whose objects are long-lived, has been loaded.
+ */
+export function disablePretenuring(): void {
+  setFlagsFromString('--no-allocation-site-pretenuring')
+}
+
+/** File descriptors reserved for the standard streams, peer links, and the files that LevelDB always has open. */
+const reservedFiles = 64
+/** The share of file descriptors for clients. LevelDB uses a fifth of the rest for its tables. */
+const clientsShare = 3 / 4
+
+/**
+ * The most client connections to accept, or null if the file descriptor limit is unknown. If clients used up all
+ * descriptors, a LevelDB write would fail and stop the node, and the clients would then do the same to the next node.
+ * Call before any socket listens, because the process report does a DNS lookup for each socket.
+ */
+export function connectionsMax(): number | null {
+  // Node.js raises the soft limit at startup, and exposes it only in the process report.
+  const report: { readonly userLimits?: { readonly open_files?: { readonly soft?: unknown } } } =
+    process.report.getReport()
+  const filesMax = report.userLimits?.open_files?.soft
+  return typeof filesMax === 'number' ? Math.max(1, Math.floor(filesMax * clientsShare) - reservedFiles) : null
+}
+
+
+const readyPollMs = 100
+
+/**
+ * Notifies systemd when the node is ready, so that a rolling restart with `Type=notify` waits for each node. Does
+ * nothing outside such a unit, and calls `failed` if the notification cannot be sent. Node.js has no Unix datagram
+ * sockets, so this runs `systemd-notify`, which requires `NotifyAccess=all` (systemd.service(5)).
+ */
+export function notifySystemdWhenReady(isReady: () => boolean, failed: (error: Error) => void): void {
+  if (process.env['NOTIFY_SOCKET'] === undefined) return
+  const timer = setInterval(() => {
+    if (!isReady()) return
+    clearInterval(timer)
+    execFile('systemd-notify', ['--ready'], (error) => {
+      if (error !== null) failed(error)
+    })
+  }, readyPollMs)
+  timer.unref()
+}

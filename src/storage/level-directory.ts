@@ -1,0 +1,153 @@
+// Manages the directory of one LevelDB database: atomic creation, exclusive opening, and checks of its recovery.
+//
+// A database is created under a temporary name and then renamed, so a crash leaves nothing that looks like a damaged
+// database. An existing directory is never opened with `createIfMissing`, because LevelDB would treat a damaged
+// database without a CURRENT file as new and empty.
+import { statSync } from 'node:fs'
+import { type FileHandle, open, rename, rm, stat } from 'node:fs/promises'
+import { dirname } from 'node:path'
+import { Level } from 'level'
+import { classifyDatabaseError, LockedError } from './damage.ts'
+import { makeDirectory, syncDirectory } from './durable-file.ts'
+import { DamagedError } from './log-store.ts'
+import { truncateTornManifest } from './torn-write.ts'
+import { checkAfterOpening, checkBeforeOpening } from './level-recovery.ts'
+
+export type Database = Level<Buffer, Buffer>
+export type Batch = ReturnType<Database['batch']>
+
+export interface DatabaseOptions {
+  /** Size of LevelDB's memtable, which is flushed to one table at a time. */
+  readonly writeBufferBytes: number
+}
+
+/**
+ * The directories open in this process. LevelDB's file lock belongs to the process: a second open from the same process
+ * fails, but also releases the lock.
+ */
+const openDirectories = new Set<string>()
+
+export function claimDirectory(directory: string): void {
+  if (openDirectories.has(directory)) throw new LockedError(`${directory} is in use: this process has it open already`)
+  openDirectories.add(directory)
+}
+
+export function releaseDirectory(directory: string): void {
+  openDirectories.delete(directory)
+}
+
+/** Creates the database if its directory does not exist. `prepare` writes the files that must exist from the start. */
+export async function createDatabase(directory: string, prepare: (newDirectory: string) => Promise<void>): Promise<void> {
+  if (await exists(directory)) return
+  await makeDirectory(dirname(directory))
+  const unfinished = `${directory}.new`
+  try {
+    await rm(unfinished, { recursive: true, force: true })
+    const database = new Level<Buffer, Buffer>(unfinished, { createIfMissing: true, errorIfExists: true })
+    await database.open()
+    await database.close()
+    await prepare(unfinished)
+    await syncDirectory(unfinished)
+    await rename(unfinished, directory)
+    await syncDirectory(dirname(directory))
+  } catch (error) {
+    // A concurrent process may have created the database first. The file lock decides which process opens it.
+    if (!(await exists(directory))) throw classifyDatabaseError(unfinished, error)
+  }
+}
+
+/** Throws DamagedError if LevelDB's recovery failed or dropped anything. */
+export async function openDatabase(directory: string, options: DatabaseOptions): Promise<Database> {
+  const before = await checkBeforeOpening(directory)
+  const database: Database = new Level<Buffer, Buffer>(directory, {
+    keyEncoding: 'buffer',
+    valueEncoding: 'buffer',
+    createIfMissing: false,
+    // LevelDB maps its tables into memory: a million locks take 107 MiB, or 41 MiB compressed.
+    compression: true,
+    writeBufferSize: options.writeBufferBytes,
+    // Entries are read once, in order, when a follower is behind, so a larger cache would gain nothing.
+    cacheSize: 1024 * 1024,
+  })
+  try {
+    await database.open()
+  } catch (error) {
+    const classified = classifyDatabaseError(directory, error)
+    if (!(classified instanceof DamagedError) || !(await truncateTornManifest(directory))) throw classified
+    return openDatabase(directory, options)
+  }
+  try {
+    await checkAfterOpening(directory, before)
+    // LevelDB syncs neither the directory entry of its new log file nor the rename of CURRENT.
+    await syncDirectory(directory)
+    return database
+  } catch (error) {
+    await database.close()
+    throw error
+  }
+}
+
+/** In Node.js `level` is classic-level, which has more methods than the types of `level` show. */
+interface CompactableDatabase {
+  /** How many bytes the tables use for these keys. */
+  approximateSize(from: Buffer, to: Buffer): Promise<number>
+  compactRange(from: Buffer, to: Buffer): Promise<void>
+}
+
+function canCompact(database: Database): database is Database & CompactableDatabase {
+  return 'compactRange' in database
+}
+
+const garbageBytesMax = 32 * 1024 * 1024
+
+/**
+ * Deletes a key range and frees its disk space. LevelDB frees space only during compaction, which new writes trigger,
+ * so a large deletion followed by few writes would leave the disk full.
+ */
+export async function clearRange(database: Database, { gte, lt }: { gte: Buffer; lt: Buffer }): Promise<void> {
+  await database.clear({ gte, lt })
+  if (!canCompact(database) || (await database.approximateSize(gte, lt)) < garbageBytesMax) return
+  await database.compactRange(gte, lt)
+}
+
+/**
+ * Syncs the database directory when LevelDB has created a file. LevelDB starts a new log file every `writeBufferBytes`
+ * and syncs its content, but not its directory entry. We detect this from the directory's mtime, which costs 2 us.
+ */
+export class DirectorySyncer {
+  readonly #directory: string
+  readonly #handle: FileHandle
+  #changedMs: number
+
+  private constructor(directory: string, handle: FileHandle) {
+    this.#directory = directory
+    this.#handle = handle
+    this.#changedMs = statSync(directory).mtimeMs
+  }
+
+  static async watch(directory: string): Promise<DirectorySyncer> {
+    return new DirectorySyncer(directory, await open(directory, 'r'))
+  }
+
+  /** Call this after a synced write, before reporting the write as durable. */
+  async sync(): Promise<void> {
+    const changedMs = statSync(this.#directory).mtimeMs
+    if (changedMs === this.#changedMs) return
+    await this.#handle.sync()
+    this.#changedMs = changedMs
+  }
+
+  close(): Promise<void> {
+    return this.#handle.close()
+  }
+}
+
+export async function exists(path: string): Promise<boolean> {
+  try {
+    await stat(path)
+    return true
+  } catch (error) {
+    if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return false
+    throw error
+  }
+}

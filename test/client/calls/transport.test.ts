@@ -1,0 +1,194 @@
+// Tests the multiplexed connection, and the fallback to plain HTTP when a node or proxy does not support it.
+import t from 'tap'
+import type { Test } from 'tap'
+import type { Socket } from 'node:net'
+import { Transports } from '../../../src/client/calls/transport.ts'
+import type { ExchangeResponse, ExchangeRequest } from '../../../src/client/calls/exchange.ts'
+import { http, startHostileServer } from '../../support/client/hostile-server.ts'
+import type { Responder } from '../../support/client/hostile-server.ts'
+
+const name = 'ExchangeError'
+const switched = 'HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: holdfast-calls\r\n\r\n'
+const hello = '{"cluster":"0af3","leader":"http://a:7101"}\n'
+
+type Exchange = (endpoint: string, more?: Partial<ExchangeRequest>) => Promise<ExchangeResponse>
+
+function start(t: Test): Exchange {
+  const exchanges = new Transports()
+  t.teardown(() => exchanges.close())
+  return (endpoint, more = {}) =>
+    exchanges.exchange({
+      endpoint,
+      method: 'POST',
+      path: '/v1/sessions',
+      body: { ttlMs: 1000 },
+      timeoutMs: 20_000,
+      ...more,
+    })
+}
+
+/** Accepts the upgrade, and then passes each request line to `onCall`. */
+function node(onCall: (socket: Socket, id: number, line: string) => void): Responder {
+  return (socket, _count) => {
+    socket.removeAllListeners('data')
+    socket.write(switched + hello)
+    let text = ''
+    socket.on('data', (chunk: Buffer) => {
+      const lines = (text + chunk.toString()).split('\n')
+      text = lines.pop() ?? ''
+      for (const line of lines) onCall(socket, Number(/^\{"id":(\d+)/.exec(line)?.[1] ?? -1), line)
+    })
+  }
+}
+
+const say = (socket: Socket, id: number, rest = '"status":200,"body":{}'): void =>
+  void socket.write(`{"id":${id},${rest}}\n`)
+
+t.test('calls share one connection, and their responses may arrive in any order', async (t) => {
+  const waiting: number[] = []
+  const server = await startHostileServer(
+    t,
+    node((socket, id) => {
+      waiting.push(id)
+      if (waiting.length === 3)
+        for (const one of waiting.reverse()) say(socket, one, `"status":200,"index":9,"body":{"n":${one}}`)
+    }),
+  )
+  const exchange = start(t)
+  const answers = await Promise.all([exchange(server.url), exchange(server.url), exchange(server.url)])
+  t.same(
+    answers.map(({ body }) => body),
+    [{ n: 1 }, { n: 2 }, { n: 3 }],
+  )
+  t.match(answers[0], { status: 200, cluster: '0af3', leader: 'http://a:7101', retryAfterMs: null })
+  t.equal(server.connections(), 1)
+})
+
+t.test('an empty response and a retry delay are reported as they are over plain HTTP', async (t) => {
+  const server = await startHostileServer(
+    t,
+    node((socket, id) => say(socket, id, id === 1 ? '"status":204' : '"status":503,"retryAfterS":30,"body":{}')),
+  )
+  const exchange = start(t)
+  t.match(await exchange(server.url, { method: 'DELETE' }), { status: 204, body: null })
+  t.match(await exchange(server.url), { status: 503, retryAfterMs: 30_000 })
+})
+
+t.test('a read is not multiplexed, because its response may be large', async (t) => {
+  const server = await startHostileServer(t, (socket) => void socket.write(http({ body: '{"n":1}' })))
+  t.match(await start(t)(server.url, { method: 'GET', body: undefined }), { body: { n: 1 } })
+  t.match(server.requests, [/^GET \/v1\/sessions/])
+})
+
+t.test('an operator call is not multiplexed', async (t) => {
+  const server = await startHostileServer(t, (socket) => void socket.write(http({ body: '{"n":1}' })))
+  t.match(await start(t)(server.url, { path: '/v1/cluster/transfer' }), { body: { n: 1 } })
+  t.match(server.requests, [/^POST \/v1\/cluster\/transfer/])
+})
+
+t.test('if the upgrade fails, calls fall back to plain HTTP', async (t) => {
+  const ways: Readonly<Record<string, (socket: Socket) => void>> = {
+    'a node that knows no such path': (socket) => void socket.write(http({ status: '404 Not Found' })),
+    'a proxy that removes the offer': (socket) => void socket.write(http({ status: '426 Upgrade Required' })),
+    'a proxy that closes the connection': (socket) => void socket.destroy(),
+    'a proxy that never answers': () => {},
+    'a proxy that switches, and closes': (socket) => void socket.end(switched),
+    'a proxy that switches, and keeps back what follows': (socket) => void socket.write(switched),
+    'a switch to something else': (socket) => void socket.write(`${switched}<html>\n`),
+  }
+  for (const [what, refuse] of Object.entries(ways)) {
+    const server = await startHostileServer(t, (socket) => {
+      if (server.requests.at(-1)?.startsWith('GET /v1/calls') === true) refuse(socket)
+      else socket.write(http({ body: '{"n":1}' }))
+    })
+    const exchange = start(t)
+    const calls = [exchange(server.url), exchange(server.url)]
+    for (const call of calls) t.match(await call, { body: { n: 1 } }, what)
+    await exchange(server.url)
+    t.equal(
+      server.requests.filter((text) => text.startsWith('GET /v1/calls')).length,
+      1,
+      'it is not tried for every call',
+    )
+    t.equal(server.requests.filter((text) => text.startsWith('POST /v1/sessions')).length, 3)
+  }
+})
+
+t.test('a call with a short timeout falls back in time if the connection does not open', async (t) => {
+  const server = await startHostileServer(t, (socket) => {
+    if (server.requests.at(-1)?.startsWith('GET /v1/calls') !== true) socket.write(http({ body: '{"n":1}' }))
+  })
+  t.match(await start(t)(server.url, { timeoutMs: 1000 }), { body: { n: 1 } })
+})
+
+t.test('when the connection breaks, its calls have an unknown outcome, and the next call reconnects', async (t) => {
+  let calls = 0
+  const server = await startHostileServer(
+    t,
+    node((socket, id) => {
+      calls++
+      if (calls === 3) socket.destroy()
+      if (calls > 3) say(socket, id)
+    }),
+  )
+  const exchange = start(t)
+  const broken = [exchange(server.url), exchange(server.url), exchange(server.url)]
+  for (const call of broken) await t.rejects(call, { name, kind: 'lost', mayBeDone: true, wasStale: false })
+  t.match(await exchange(server.url), { status: 200 })
+  t.equal(server.connections(), 2)
+})
+
+t.test('a connection that was closed while idle is reported as stale', async (t) => {
+  let calls = 0
+  const server = await startHostileServer(
+    t,
+    node((socket, id) => {
+      if (++calls === 2) socket.destroy()
+      else say(socket, id)
+    }),
+  )
+  const exchange = start(t)
+  await exchange(server.url)
+  await t.rejects(exchange(server.url), { name, kind: 'lost', mayBeDone: true, wasStale: true })
+})
+
+t.test('a call that times out is canceled, and a completely silent connection is retired', async (t) => {
+  const lines: string[] = []
+  const server = await startHostileServer(
+    t,
+    node((socket, id, line) => {
+      lines.push(line)
+      if (server.connections() === 2) say(socket, id)
+    }),
+  )
+  const exchange = start(t)
+  const patient = exchange(server.url, { timeoutMs: 2000 })
+  await t.rejects(exchange(server.url, { timeoutMs: 100 }), { name, kind: 'silent', mayBeDone: true })
+  t.match(await exchange(server.url), { status: 200 }, 'on another connection')
+  t.equal(server.open(), 2, 'the first call still waits on the old one')
+  t.ok(lines.includes('{"cancel":2}'))
+  await t.rejects(patient, { name, kind: 'silent' })
+})
+
+t.test('a no_leader response retires the connection, so that a proxy can pick another node', async (t) => {
+  const server = await startHostileServer(
+    t,
+    node((socket, id) => {
+      if (server.connections() === 1) say(socket, id, '"status":503,"body":{"code":"no_leader"}')
+      else say(socket, id)
+    }),
+  )
+  const exchange = start(t)
+  t.match(await exchange(server.url), { status: 503 })
+  t.match(await exchange(server.url), { status: 200 })
+})
+
+t.test('a malformed response closes the connection', async (t) => {
+  for (const says of ['{"id":1\n', '\u0000\n', 'x'.repeat(2_000_000)]) {
+    const server = await startHostileServer(
+      t,
+      node((socket) => void socket.write(says)),
+    )
+    await t.rejects(start(t)(server.url), { name, kind: 'lost', mayBeDone: true })
+  }
+})

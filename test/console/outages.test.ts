@@ -1,0 +1,131 @@
+// Tests the console during outages, replication lag and behind a proxy.
+import { createServer, request } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import t from 'tap'
+import { TestCluster } from '../../src/testing/index.ts'
+import { call } from '../support/processes/http-client.ts'
+import { ProcessCluster } from '../support/processes/process-cluster.ts'
+import { column, launch, open, visit } from './browser.ts'
+import { openSession, pages, take } from './sample-data.ts'
+import { findings } from './accessibility.ts'
+
+t.setTimeout(600_000)
+
+const browser = await launch()
+t.teardown(() => browser.close())
+
+t.test('without a leader or a reachable node, a page reports the outage and shows the last known data', async (t) => {
+  const cluster = await TestCluster.start()
+  t.teardown(() => cluster.stop())
+  const [url = ''] = cluster.endpoints
+  await take(url, 'held', { session: await openSession(url, 'somebody'), owner: 'somebody' })
+  const page = await open(t, browser, `${url}/#/lock?name=held`)
+  const held = page.getByText('Held by somebody')
+  await held.waitFor()
+
+  await cluster.failover()
+  await page.goto(`${url}/#/locks`)
+  await page.getByRole('link', { name: 'held', exact: true }).waitFor()
+
+  const partition = cluster.partition(['n1'])
+  const headless = page.getByRole('heading', { name: 'There is no leader' })
+  await headless.waitFor()
+  await page.getByText('Only 1 of 3 members can be reached from n1').waitFor()
+  t.same(await findings(page), [])
+  await page.getByRole('link', { name: 'held', exact: true }).click()
+  await held.waitFor()
+  await page.getByText('somebody got it').waitFor()
+  await partition.heal()
+  await headless.waitFor({ state: 'detached' })
+
+  await cluster.stop()
+  await page.getByRole('heading', { name: 'n1 does not answer' }).waitFor()
+  await held.waitFor()
+  t.equal(await page.getByRole('link', { name: 'n2' }).getAttribute('href'), `${cluster.endpoints[1]}/#/lock?name=held`)
+  t.same(await findings(page), [])
+  for (const { place } of Object.values(pages).slice(1)) {
+    await visit(page, { place: '', heading: 'Cluster' })
+    await page.goto(`${url}/#/${place}`)
+    await t.resolves(page.getByText('This cannot be shown. There was no answer.').waitFor(), place)
+  }
+})
+
+t.test(
+  "when the leader is killed, a follower's page names it, and its own page recovers after its restart",
+  async (t) => {
+    const cluster = await ProcessCluster.start(t, 3)
+    const leader = await cluster.leader()
+    const { url } = cluster.node(leader.id === 'n1' ? 'n2' : 'n1')
+    const ofFollower = await open(t, browser, url)
+    const ofLeader = await open(t, browser, `${leader.url}/#/locks`)
+    await ofFollower.getByText('survives 1 failure').waitFor()
+    await ofLeader.getByText('· live').waitFor()
+
+    await leader.kill()
+    await ofFollower.getByRole('heading', { name: `${leader.id} cannot be reached` }).waitFor()
+    await ofFollower.getByText('the next failure stops it').waitFor()
+    t.same(await findings(ofFollower), [])
+    await ofLeader.getByText('· out of date').waitFor()
+    await take(url, 'meanwhile')
+
+    leader.start()
+    await ofLeader.getByText('· live').waitFor()
+    t.same(await column(ofLeader, 'Locks', 1), ['meanwhile'])
+  },
+)
+
+t.test('a learner does not count toward the quorum, and lag and resource shortages are shown', async (t) => {
+  const cluster = await TestCluster.start({ nodes: 1 })
+  t.teardown(() => cluster.stop())
+  const page = await open(t, browser, cluster.endpoints[0] ?? '')
+  // Fake the response, because a real learner would be promoted before the page polls.
+  const { body } = await call(`${cluster.endpoints[0]}/v1/cluster`, { method: 'GET' })
+  const [self] = body['members'] as object[]
+  const follower = { ...self, id: 'n2', role: 'follower', matchIndex: 5000, shortOf: 'disk' }
+  const learner = { ...self, id: 'n3', role: 'follower', matchIndex: 1000, learner: true }
+  await page.route('**/v1/cluster', (route) =>
+    route.fulfill({ json: { ...body, commitIndex: 5000, members: [self, follower, learner] } }),
+  )
+  await page.getByText('n2 is short of disk').waitFor()
+  t.same(await column(page, 'Members', 2), ['leader', 'follower', 'learner'])
+  t.same(await column(page, 'Members', 3), ['keeps up', 'keeps up', '4,000 entries behind'])
+  t.ok(await page.getByText('the next failure stops it').isVisible())
+})
+
+t.test('a follower that has applied its whole log but is behind the leader is shown as lagging', async (t) => {
+  const cluster = await TestCluster.start()
+  t.teardown(() => cluster.stop())
+  const url = cluster.endpoints[cluster.leader === 'n1' ? 1 : 0] ?? ''
+  const { body } = await call(`${url}/v1/cluster`, { method: 'GET' })
+  t.type(body['leaderCommitIndex'], 'number')
+  const page = await open(t, browser, url)
+  const json = { ...body, appliedIndex: 100, commitIndex: 100, leaderCommitIndex: 900 }
+  await page.route('**/v1/cluster', (route) => route.fulfill({ json }))
+  await t.resolves(page.getByText('800 entries behind').waitFor())
+})
+
+t.test("the console works under a proxy's path prefix", async (t) => {
+  const cluster = await TestCluster.start({ nodes: 1 })
+  t.teardown(() => cluster.stop())
+  const [url = ''] = cluster.endpoints
+  const proxy = createServer(({ url: path = '', method, headers }, response) => {
+    if (!path.startsWith('/tools/locks/')) return void response.writeHead(404).end()
+    const passed = request(url + path.slice('/tools/locks'.length), { method, headers }, (got) => {
+      response.writeHead(got.statusCode ?? 502, got.headers)
+      got.pipe(response)
+    })
+    passed.on('error', () => response.destroy())
+    response.on('close', () => passed.destroy())
+    passed.end()
+  })
+  await new Promise<void>((resolve) => proxy.listen(0, '127.0.0.1', resolve))
+  t.teardown(() => void proxy.close())
+  const { port } = proxy.address() as AddressInfo
+  const page = await open(t, browser, `http://127.0.0.1:${port}/tools/locks/`, { polls: false })
+  await page.getByRole('heading', { name: 'The only member is up' }).waitFor()
+  await page.getByRole('link', { name: 'Locks' }).click()
+  await page.getByText('No lock is held or waited for.').waitFor()
+  await page.getByText('· live').waitFor()
+  await take(url, 'new')
+  t.same(await column(page, 'Locks', 1), ['new'])
+})

@@ -1,0 +1,75 @@
+// Checks that every mutant still applies to the compiled code, and that all numbered bugs of other systems are covered.
+import t from 'tap'
+import { spawnSync } from 'node:child_process'
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { build, root } from '../support/compiled.ts'
+import { mutants } from './catalog.ts'
+import { byFile, compiledPath, edited } from './mutant.ts'
+import { testsFor } from './unit-tests.ts'
+
+const readme = readFileSync(join(root, 'test/mutants/README.md'), 'utf8')
+
+build()
+
+t.test('every edit of a mutant matches the compiled code exactly once and changes it', async (t) => {
+  const unfit: string[] = []
+  for (const { name, edits } of mutants) {
+    for (const [file, ofFile] of byFile(edits)) {
+      const text = readFileSync(join(root, compiledPath(file)), 'utf8')
+      try {
+        if (edited(text, ofFile) === text) unfit.push(`${name}: nothing is changed`)
+      } catch (error) {
+        unfit.push(`${name}: ${String(error)}`)
+      }
+    }
+  }
+  t.same(unfit, [])
+})
+
+t.test('no mutant is caught merely because of a syntax error or an undefined name', async (t) => {
+  const directory = mkdtempSync(join(tmpdir(), 'holdfast-test-'))
+  t.teardown(() => rmSync(directory, { recursive: true }))
+  const rules = {
+    env: { node: true, es2024: true },
+    categories: { correctness: 'off' },
+    rules: { 'no-undef': 'error' },
+  }
+  writeFileSync(join(directory, '.oxlintrc.json'), JSON.stringify(rules))
+  for (const { name, edits } of mutants) {
+    for (const [file, ofFile] of byFile(edits)) {
+      const text = edited(readFileSync(join(root, compiledPath(file)), 'utf8'), ofFile)
+      writeFileSync(join(directory, `${`${name} ${file}`.replaceAll(/\W/g, '-')}.mjs`), text)
+    }
+  }
+  const linter = join(root, 'node_modules/.bin/oxlint')
+  const { status, stdout } = spawnSync(linter, ['--format', 'unix'], { cwd: directory, encoding: 'utf8' })
+  t.equal(status, 0, stdout)
+})
+
+t.test('an edit that matches twice or not at all is rejected', async (t) => {
+  const edit = { file: 'src/x.ts', find: 'a', put: '$&' }
+  t.equal(edited('bab', [edit]), 'b$&b', 'the replacement is plain text, not a pattern')
+  t.throws(() => edited('aba', [edit]), { message: /src\/x\.ts contains 2 times: a/ })
+  t.throws(() => edited('b', [edit]), { message: /src\/x\.ts contains 0 times: a/ })
+})
+
+t.test('every numbered bug of other systems has a mutant, or the README says why not', async (t) => {
+  const explained = [...readme.matchAll(/^\| (\d+) +\|/gm)].map(([, number]) => Number(number))
+  const made = mutants.flatMap(({ number }) => number ?? [])
+  t.same(
+    [...explained, ...made].sort((a, b) => a - b),
+    Array.from({ length: 24 }, (_, position) => position + 1),
+  )
+  t.ok(mutants.length - made.length >= 24, 'there are at least as many of our own')
+})
+
+t.test('every mutant has a unique name, and the tests that are run for it exist', async (t) => {
+  t.equal(new Set(mutants.map(({ name }) => name)).size, mutants.length)
+  const tests = mutants.flatMap((mutant) => testsFor(root, mutant))
+  t.same(
+    tests.filter((test) => !existsSync(join(root, 'test', test.replace(/\.js$/, '.ts')))),
+    [],
+  )
+})

@@ -1,0 +1,56 @@
+// Lists all mutants, from one file per topic. README.md says which known bugs of other systems do not apply to
+// Holdfast.
+import { backlogMutants } from './backlogs.ts'
+import { muxMutants } from './mux.ts'
+import { capacityMutants } from './capacity.ts'
+import { commandMutants } from './commands.ts'
+import { diskMutants } from './disks.ts'
+import { electionMutants } from './elections.ts'
+import { eventMutants } from './events.ts'
+import { ownerMutants } from './owners.ts'
+import { holdTimeMutants } from './hold-times.ts'
+import { lockMutants } from './lockfsm.ts'
+import { memberMutants } from './members.ts'
+import type { Mutant } from './mutant.ts'
+import { nodeMutants } from './node.ts'
+import { replicationMutants } from './replication.ts'
+import { revokingMutants } from './revoking.ts'
+import { runMutants } from './runs.ts'
+import { multiLockMutants } from './multi-lock.ts'
+import { sharedModeMutants } from './shared-modes.ts'
+import { storageMutants } from './storage.ts'
+import { timeMutants } from './time.ts'
+
+export const mutants: readonly Mutant[] = [
+  ...electionMutants,
+  ...replicationMutants,
+  ...diskMutants,
+  ...memberMutants,
+  ...timeMutants,
+  ...lockMutants,
+  ...sharedModeMutants,
+  ...holdTimeMutants,
+  ...revokingMutants,
+  ...ownerMutants,
+  ...runMutants,
+  ...multiLockMutants,
+  ...backlogMutants,
+  ...commandMutants,
+  ...nodeMutants,
+  ...eventMutants,
+  ...muxMutants,
+  ...capacityMutants,
+  ...storageMutants,
+]
+
+const sampled = new Set([
+  'a granted vote is not stored',
+  'half of the members are a majority',
+  'everything ends a millisecond after its deadline',
+  'any token releases the lock',
+  'the rejection of one copy of a command counts for all copies',
+  'the chain of the log is not verified',
+])
+
+/** A small cross-section of the mutants, which sample.test.ts runs to test the harness itself. */
+export const sample: readonly Mutant[] = mutants.filter(({ name }) => sampled.has(name))

@@ -1,0 +1,131 @@
+// Mutants of multi-lock requests.
+import type { Mutant } from './mutant.ts'
+
+export const multiLockMutants: readonly Mutant[] = [
+  {
+    name: 'a multi-lock is granted when only its first lock is free',
+    breaks: 'S1',
+    tests: ['lockfsm/rules/multi-lock'],
+    edits: [{ file: 'src/lockfsm/rules/requests.ts', find: '? busyOther(state, terms) :', put: '? null :' }],
+  },
+  {
+    name: 'a multi-lock waiter is granted when any one lock is free',
+    breaks: 'S1',
+    tests: ['lockfsm/rules/multi-lock'],
+    edits: [
+      {
+        file: 'src/lockfsm/rules/multi-lock.ts',
+        find: 'wait.busy += sequence < now ? -1 : 1;',
+        put: 'wait.busy = sequence < now ? 0 : 1;',
+      },
+    ],
+  },
+  {
+    name: 'a multi-lock waiter reserves the locks that are free',
+    breaks: 'H55',
+    tests: ['lockfsm/rules/multi-lock'],
+    edits: [
+      {
+        file: 'src/lockfsm/rules/requests.ts',
+        find: 'lock.queue.length === 0 &&',
+        put: 'lock.queue.length === 0 && !state.severalWaits.byLock.has(lock) &&',
+      },
+    ],
+  },
+  {
+    name: 'a multi-lock waiter overtakes earlier waiters',
+    breaks: 'L2',
+    tests: ['lockfsm/rules/multi-lock'],
+    edits: [{ file: 'src/lockfsm/rules/multi-lock.ts', find: '(queue.at(0)?.sequence ?? Infinity)', put: 'Infinity' }],
+  },
+  {
+    name: 'a multi-lock waiter is not tried while the queue has waiters',
+    breaks: 'L2',
+    tests: ['lockfsm/rules/multi-lock'],
+    edits: [
+      {
+        file: 'src/lockfsm/rules/queue.ts',
+        find: 'nextForSeveral(state, lock) ?? lock.queue.at(0)',
+        put: 'lock.queue.at(0) ?? nextForSeveral(state, lock) ?? undefined',
+      },
+    ],
+  },
+  {
+    name: 'a multi-lock is granted alongside shared holders',
+    breaks: 'S1',
+    tests: ['lockfsm/rules/multi-lock'],
+    edits: [{ file: 'src/lockfsm/rules/multi-lock.ts', find: ' && sharers === null', put: '' }],
+  },
+  {
+    name: 'a timed-out multi-lock waiter leaks its lock records',
+    breaks: 'bounded memory',
+    tests: ['lockfsm/rules/multi-lock'],
+    edits: [{ file: 'src/lockfsm/rules/expiry.ts', find: 'awaitedBy(state, due)', put: '[due.lock]' }],
+  },
+  {
+    name: 'a retried multi-lock request gets only some of its locks',
+    breaks: 'H56',
+    tests: ['lockfsm/rules/multi-lock'],
+    edits: [{ file: 'src/lockfsm/rules/requests.ts', find: 'partial !== null', put: 'false' }],
+  },
+  {
+    name: 'a late multi-lock retry waits for its own remaining locks',
+    breaks: 'H56',
+    tests: ['lockfsm/rules/multi-lock'],
+    edits: [
+      { file: 'src/lockfsm/rules/requests.ts', find: 'refusedAsForgotten(state, session, command) ?? ', put: '' },
+    ],
+  },
+  {
+    name: 'a DELETE does not release the remaining locks of a multi-lock',
+    breaks: 'H56',
+    tests: ['lockfsm/rules/multi-lock'],
+    edits: [{ file: 'src/lockfsm/rules/requests.ts', find: 'left.length > 0', put: 'false' }],
+  },
+  {
+    name: 'a multi-lock retry keeps only the first lock',
+    breaks: 'S5 H10',
+    tests: ['lockfsm/rules/multi-lock'],
+    edits: [
+      {
+        file: 'src/lockfsm/rules/requests.ts',
+        find: 'join(state, part, attempt)',
+        put: 'part === request && join(state, part, attempt)',
+      },
+    ],
+  },
+  {
+    name: 'only the first lock of an undelivered multi-lock is reclaimed',
+    breaks: 'H13',
+    tests: ['lockfsm/rules/multi-lock'],
+    edits: [
+      {
+        file: 'src/lockfsm/rules/attempts.ts',
+        find: 'partsOf(state, session, withdrawn.requestId)',
+        put: 'partsOf(state, session, withdrawn.requestId).slice(0, 1)',
+      },
+    ],
+  },
+  {
+    name: 'locks that are released together are served one by one',
+    breaks: 'L2',
+    tests: ['lockfsm/rules/multi-lock'],
+    edits: [{ file: 'src/lockfsm/rules/grants.ts', find: 'touched.add(grant.lock)', put: 'serve(step, grant.lock)' }],
+  },
+  {
+    name: 'a multi-lock reports the longest lease of its locks',
+    breaks: 'S5',
+    tests: ['http/routes/several'],
+    unseen: 'its clients do not use HTTP',
+    edits: [{ file: 'src/http/routes/several.ts', find: 'Math.min(', put: 'Math.max(' }],
+  },
+  {
+    name: 'the client requests a multi-lock again without releasing its remaining locks',
+    breaks: 'H56',
+    tests: ['client/locks/lost-responses'],
+    unseen: 'simulated clients do not use this part of the client library',
+    edits: [
+      { file: 'src/client/calls/acquisition.ts', find: 'if (this.#asked.others !== undefined)', put: 'if (false)' },
+    ],
+  },
+]

@@ -1,0 +1,41 @@
+// Mutants of both ends of the multiplexed connection. The simulator has a separate mode for them.
+import type { Mutant } from './mutant.ts'
+
+const atClient = 'src/client/calls/mux-connection.ts'
+
+export const muxMutants: readonly Mutant[] = [
+  {
+    name: 'a response goes to the oldest pending call',
+    breaks: 'S1, S4',
+    edits: [
+      {
+        file: atClient,
+        find: 'const call = this.#take(id);\n        // We may',
+        put: 'const call = this.#take([...this.#open.keys()][0]);\n        // We may',
+      },
+    ],
+    tests: ['sim/calls/seeds'],
+    faults: 'calls',
+  },
+  {
+    name: 'an abandoned call is reported as not executed',
+    breaks: 'H14',
+    edits: [{ file: atClient, find: '{ mayBeDone: isSent }', put: '{ mayBeDone: false }' }],
+    tests: ['sim/calls/seeds'],
+    faults: 'calls',
+  },
+  {
+    name: 'calls do not end with their connection',
+    breaks: 'L3',
+    edits: [{ file: atClient, find: 'for (const id of this.#open.keys()) {', put: 'for (const id of []) {' }],
+    tests: ['sim/calls/seeds'],
+    faults: 'calls',
+  },
+  {
+    name: 'a line that arrives in several chunks loses its beginning',
+    breaks: 'S4',
+    edits: [{ file: 'src/base/line-reader.ts', find: 'this.#restBytes === 0 ? complete', put: 'true ? complete' }],
+    tests: ['sim/calls/seeds'],
+    faults: 'calls',
+  },
+]

@@ -1,0 +1,28 @@
+// Builds handshakes for the members of a bootstrapped three-node cluster.
+import { firstRelease, protocolVersion } from '../../../src/codec/handshake.ts'
+import type { Handshake } from '../../../src/codec/handshake.ts'
+import { asClusterId, asDiskId, asIndex, asProcessEpoch, asTerm } from '../../../src/base/ids.ts'
+import type { DiskId, NodeId } from '../../../src/base/ids.ts'
+
+export function handshakeFrom(node: NodeId, { epoch = 1, diskId = 'i' } = {}): Handshake {
+  const [clusterId, record] = [asClusterId('c'.repeat(32)), null]
+  const founding = { members: 'n1,n2,n3', limits: {}, backup: null, clusterId, founded: true, record }
+  return {
+    version: protocolVersion,
+    node,
+    diskId: diskNamed(diskId),
+    epoch: asProcessEpoch(epoch),
+    httpUrl: `http://${node}`,
+    disk: { term: asTerm(0), lastIndex: asIndex(0) },
+    founding,
+    program: firstRelease,
+    now: null,
+    address: null,
+    memberSince: asIndex(0),
+  }
+}
+
+/** Makes a disk id of the right length. */
+function diskNamed(name: string): DiskId {
+  return asDiskId(Buffer.from(name).toString('hex').padEnd(32, '0'))
+}

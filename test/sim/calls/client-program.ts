@@ -1,0 +1,171 @@
+// A simulated process that runs the real lock client on the simulation's clock and connections.
+import { assert } from '../../../src/base/assert.ts'
+import { exchangeOverHttp, ExchangeError } from '../../../src/client/calls/exchange.ts'
+import type { ExchangeResponse, ExchangeRequest } from '../../../src/client/calls/exchange.ts'
+import { Transports } from '../../../src/client/calls/transport.ts'
+import { LockClient } from '../../../src/client/lock-client.ts'
+import type { Environment } from '../../../src/client/locks/context.ts'
+import { sameThreadLeaseManager } from '../../../src/client/renewal/same-thread-renewal.ts'
+import { createSeededRandom } from '../../../src/testing/random.ts'
+import type { Random } from '../engine/random.ts'
+import type { Trace } from '../engine/trace.ts'
+import { findMismatch } from './checks.ts'
+import type { VirtualProcess } from './process.ts'
+import type { ProxyBehavior } from './connection.ts'
+import type { ClientNetwork } from './network.ts'
+
+export interface ClientProgramDeps {
+  readonly party: VirtualProcess
+  readonly random: Random
+  readonly network: ClientNetwork
+  readonly endpoints: readonly string[]
+  readonly proxy: ProxyBehavior
+  /** The client does not multiplex: it sends every call as a separate HTTP request. */
+  readonly isUnmultiplexed: boolean
+  readonly trace: Trace
+  /** Whether all faults have ended. */
+  readonly isCalm: () => boolean
+  readonly broken: (error: unknown) => void
+}
+
+type Exchange = (request: ExchangeRequest) => Promise<ExchangeResponse>
+
+/** A call with a shorter timeout than this may time out on ordinary network delay. */
+const quickMs = 500
+/** The allowed lateness of a timeout, because timers fire on whole milliseconds. */
+const lateMs = 2
+
+export class ClientProgram {
+  readonly party: VirtualProcess
+  readonly client: LockClient
+  #requests = 0
+  readonly #deps: ClientProgramDeps
+  readonly #open = new Map<ExchangeRequest, number>()
+  #isClosed = false
+
+  constructor(deps: ClientProgramDeps) {
+    this.party = deps.party
+    this.#deps = deps
+    const { party, endpoints, random } = deps
+    const chance = createSeededRandom(random.whole(0, 2 ** 31))
+    const calls = this.#exchanges()
+    // The real client renews on a separate thread, and therefore on a separate connection.
+    const renewals = this.#exchanges()
+    const common = {
+      clock: { now: () => ({ monotonicMs: party.now(), sinceBootMs: null }) },
+      setTimer: (delayMs: number, fire: () => void) => party.setTimer(delayMs, fire),
+      random: () => chance.random(),
+      randomId: () => chance.randomId(),
+    }
+    const never = (): never => {
+      throw new Error('no lock of these programs ends its process')
+    }
+    const environment: Environment = {
+      ...common,
+      exchange: calls.exchange,
+      wallClock: () => 0,
+      createLeaseManager: (options) => {
+        const renewing = { ...common, exchange: renewals.exchange }
+        const leases = sameThreadLeaseManager(options, { environment: renewing, exit: never, kill: never })
+        calls.exchanges.onHint = (hint) => leases.hint(hint)
+        return leases
+      },
+      close: () => {
+        this.#isClosed = true
+        calls.exchanges.close()
+        renewals.exchanges.close()
+      },
+    }
+    const options = {
+      ...{ endpoints, owner: party.name, ttlMs: random.whole(1000, 6000), timeoutMs: 5000 },
+      ...{ followLeader: random.chance(0.8), onTrouble: () => {} },
+    }
+    this.client = new LockClient(options, environment)
+  }
+
+  /** Returns a unique owner or session name that identifies this program in the lock table. */
+  nextOwner(): string {
+    return `${this.party.name}.${this.#deps.isCalm() ? 'calm' : 'rough'}.${++this.#requests}`
+  }
+
+  /** Whether this program created `owner` after the faults ended. */
+  createdAfterHealing(owner: string | null): boolean {
+    return owner?.startsWith(`${this.party.name}.calm.`) === true
+  }
+
+  /**
+   * Programs revoke only during the faults: a revoked lock may stay until its deadline, and afterwards nothing may be
+   * left behind.
+   */
+  get mayRevoke(): boolean {
+    return !this.#deps.isCalm()
+  }
+
+  /** Calls that have no response yet. */
+  get open(): readonly ExchangeRequest[] {
+    return [...this.#open.keys()]
+  }
+
+  /** Terminates the process as SIGKILL does. */
+  end(): void {
+    this.party.end()
+    this.#deps.network.ended(this.party)
+    this.#open.clear()
+  }
+
+  #exchanges(): { readonly exchange: Exchange; readonly exchanges: Transports } {
+    const { network, party, proxy, isUnmultiplexed } = this.#deps
+    const deps = network.depsFor(party, proxy)
+    const { addresses } = deps
+    const exchanges = new Transports(deps)
+    const alone: Exchange = (request) => exchangeOverHttp(request, addresses.of(request.endpoint), deps)
+    const exchange: Exchange = isUnmultiplexed ? alone : (request) => exchanges.exchange(request)
+    return { exchange: (request) => this.#watch(request, exchange), exchanges }
+  }
+
+  async #watch(request: ExchangeRequest, exchange: Exchange): Promise<ExchangeResponse> {
+    const { party, broken, trace, endpoints, isCalm } = this.#deps
+    const hasReason = !isCalm() || request.timeoutMs < quickMs
+    const call = `${party.name} n${endpoints.indexOf(request.endpoint) + 1} ${request.method} ${request.path}`
+    trace.note(call)
+    if (this.#isClosed) broken(new Error(`${call}, although the client is closed`))
+    this.#open.set(request, party.now())
+    try {
+      const answer = await exchange(request)
+      trace.note(`${call}: ${answer.status} ${codeIn(answer)}`)
+      const contradiction = findMismatch(request, answer)
+      if (contradiction !== null) broken(new Error(`an answer to another call: ${contradiction}`))
+      return answer
+    } catch (error) {
+      trace.note(`${call}: ${error instanceof ExchangeError ? error.kind : String(error)}`)
+      // Nodes send only valid responses, and the simulated proxies corrupt only the response to the HTTP Upgrade
+      // request.
+      if (!(error instanceof ExchangeError) || /no node gives|bad_answer/.test(`${error.kind} ${error.message}`)) {
+        broken(error)
+      } else if (!hasReason && !this.#isClosed && error.kind !== 'aborted') {
+        broken(new Error(`${call} had no answer, although nothing fails: ${error.message}`))
+      }
+      throw error
+    } finally {
+      this.#open.delete(request)
+    }
+  }
+
+  /** Checks that every call ends within its timeout or, if the process was paused, as soon as it resumes. */
+  check(): void {
+    const { party, network } = this.#deps
+    if (!party.isRunning || party.now() === party.resumedAt) return
+    for (const [{ endpoint, method, path, timeoutMs }, since] of this.#open) {
+      const passedMs = party.now() - since
+      const call = `${party.name}: ${method} ${path}`
+      assert(passedMs <= timeoutMs + lateMs, () => `${call} has no end after ${passedMs} of ${timeoutMs} ms`)
+      assert(network.has(party, endpoint), () => `${call} waits, although its connection has ended`)
+    }
+  }
+}
+
+function codeIn({ body }: ExchangeResponse): string {
+  if (typeof body !== 'object' || body === null) return ''
+  if ('code' in body) return String(body.code)
+  return 'token' in body ? `token ${String(body.token)}` : ''
+}

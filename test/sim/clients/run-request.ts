@@ -1,0 +1,78 @@
+// Extends a simulated acquire (job.ts) with a job run: it picks the run, decides how the attempt ends, and records the
+// responses in the run's history. All clients use the same run name within one period, as cron jobs do.
+import type { LockName, Token } from '../../../src/base/ids.ts'
+import type { Result } from '../../../src/lockfsm/state/outcome.ts'
+import type { RunOptions } from '../../../src/lockfsm/state/lock-options.ts'
+import type { RunId, PendingCall } from '../../linearizability/run-recorder.ts'
+import type { Task } from '../engine/task.ts'
+import type { Caller, ClientDeps } from './caller.ts'
+
+const periodMs = 8_000
+/** After this time a request's tombstone may have expired, so a retry may start a new attempt of the run. */
+const tombstoneMs = 60_000
+
+export class RunRequest {
+  readonly once: RunOptions
+  readonly releaseKind: 'release' | 'releaseFailed'
+  readonly #deps: ClientDeps
+  readonly #named: RunId
+  readonly #requestedAt: number
+  readonly #attempt: PendingCall
+  #finish: PendingCall | null = null
+
+  constructor(deps: ClientDeps, lock: LockName) {
+    this.#deps = deps
+    this.#named = currentRun(deps, lock)
+    this.#requestedAt = deps.timeline.now
+    this.#attempt = this.#mayAttempt()
+    this.once = { run: this.#named.run, maxAttempts: this.#named.maxAttempts, attempt: 0, at: 1 }
+    this.releaseKind = deps.random.chance(0.5) ? 'release' : 'releaseFailed'
+  }
+
+  /**
+   * Records the result of one call. `liveAttempts` counts the request's calls that may have obtained a grant, or still
+   * may.
+   */
+  recordResult(result: Result | null, liveAttempts: number): void {
+    const { timeline, history } = this.#deps
+    if (timeline.now - this.#requestedAt > tombstoneMs) this.#mayAttempt()
+    if (result?.kind === 'granted')
+      this.#attempt.answered({ kind: 'attempt', token: result.token, number: result.attempt ?? 0 })
+    if (result?.kind !== 'refused') return
+    if (liveAttempts === 0) this.#attempt.hadNoEffect()
+    if (!('run' in result)) return
+    const { code, run } = result
+    history.runs.call(this.#named, { kind: 'refused', code, token: run.token }, this.#requestedAt).answered()
+  }
+
+  /** Records the end of the attempt. All releases of its token count as one operation. */
+  finish(token: Token): PendingCall {
+    const outcome = this.releaseKind === 'release' ? 'done' : 'failed'
+    this.#finish ??= this.#deps.history.runs.call(this.#named, { kind: 'finish', token, outcome })
+    return this.#finish
+  }
+
+  #mayAttempt(): PendingCall {
+    return this.#deps.history.runs.call(this.#named, { kind: 'attempt', token: null, number: null }, this.#requestedAt)
+  }
+}
+
+/** Forgets a run, as an operator does to let it execute again. */
+export function* forgetRun(deps: ClientDeps, caller: Caller): Task {
+  const { random, locks, history, style } = deps
+  const lock = random.pick(locks)
+  const named = currentRun(deps, lock)
+  const called = history.runs.call(named, { kind: 'forget' })
+  const reply = yield* caller.call({
+    build: () => ({ kind: 'forgetRuns', lock, run: named.run }),
+    waitMs: 0,
+    timeoutMs: random.pick(style.timeoutMs),
+  })
+  if (reply.kind === 'outcome') called.answered()
+  else if (reply.kind === 'notDone') called.hadNoEffect()
+}
+
+function currentRun({ timeline }: ClientDeps, lock: LockName): RunId {
+  const period = Math.floor(timeline.now / periodMs)
+  return { lock, run: `period-${period}`, maxAttempts: 3 - (period % 3) }
+}

@@ -1,0 +1,50 @@
+// Chooses the release that each process runs. In some simulations the members start with earlier releases and are
+// upgraded and rolled back one by one during the faults, until the leader finalizes the upgrade. In the end all run the
+// newest. An earlier release is simulated by the current code, limited to the cluster versions of that release.
+import type { ReleaseInfo } from '../../../src/codec/handshake.ts'
+import { firstRelease } from '../../../src/codec/handshake.ts'
+import type { ClusterVersion } from '../../../src/base/ids.ts'
+import { asClusterVersion } from '../../../src/base/ids.ts'
+import { newestClusterVersion } from '../../../src/lockfsm/state/version.ts'
+import type { Random } from '../engine/random.ts'
+import type { Timeline } from '../engine/timeline.ts'
+
+export const previousRelease: ReleaseInfo = { release: '0.2.0', maxVersion: asClusterVersion(4) }
+export const newestRelease: ReleaseInfo = { release: '2.0.0', maxVersion: newestClusterVersion }
+
+/** A simulation with mixed releases uses one of these sets besides the newest release. */
+const earlierSets = [[firstRelease], [previousRelease], [firstRelease, previousRelease]]
+
+export class ReleasePicker {
+  readonly #timeline: Timeline
+  readonly #random: Random
+  readonly #earlier: readonly ReleaseInfo[]
+  /** The virtual time by which every process is upgraded. */
+  readonly #until: number
+  readonly finalizeAfterMs: number
+
+  /**
+   * `faultsMs` is the period in which processes may be stopped; 0 without faults. `isTcp` is false if the network
+   * reorders frames. Releases are then not mixed, because a delayed response from 0.1.0 looks like one from a reverted
+   * machine.
+   */
+  constructor(deps: { timeline: Timeline; random: Random; faultsMs: number; isTcp: boolean }) {
+    this.#timeline = deps.timeline
+    this.#random = deps.random
+    const isMixed = deps.random.chance(0.4) && deps.isTcp
+    this.#until = deps.faultsMs * deps.random.between(0.2, 1)
+    this.finalizeAfterMs = deps.random.pick([0, 1000, 5000])
+    this.#earlier = isMixed ? deps.random.pick(earlierSets) : []
+  }
+
+  /** Picks a release that can open a log of `version`. A process with an earlier release is stopped again soon. */
+  next(machine: { readonly starts: number; stop(): void }, version: ClusterVersion): ReleaseInfo {
+    const usable = this.#earlier.filter(({ maxVersion: knows }) => knows >= version)
+    if (usable.length === 0 || this.#timeline.now >= this.#until || this.#random.chance(0.4)) return newestRelease
+    const { starts } = machine
+    this.#timeline.at(this.#random.between(this.#timeline.now, this.#until), () => {
+      if (machine.starts === starts) machine.stop()
+    })
+    return this.#random.pick(usable)
+  }
+}

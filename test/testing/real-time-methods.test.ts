@@ -1,0 +1,4 @@
+import t from 'tap'
+import { testClusterMethods } from './cluster-methods.ts'
+
+testClusterMethods(t, 'real')

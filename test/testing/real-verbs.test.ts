@@ -1,4 +1,0 @@
-import t from 'tap'
-import { testClusterMethods } from './verbs.ts'
-
-testClusterMethods(t, 'real')
