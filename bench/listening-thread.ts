@@ -24,7 +24,10 @@ for (let opened = 0; opened < listeners; opened += addresses.length)
 
 parentPort?.postMessage('all listen')
 parentPort?.once('message', () => {
-  const heard: ListenerStats = { events: counted.events / addresses.length, resets: counted.resets / addresses.length - 1 }
+  const heard: ListenerStats = {
+    events: counted.events / addresses.length,
+    resets: counted.resets / addresses.length - 1,
+  }
   parentPort?.postMessage(heard)
 })
 

@@ -74,7 +74,6 @@ export function metricIn(text: string, name: string): number {
   return Number(new RegExp(`^${name}(?:{[^}]*})? (\\S+)$`, 'm').exec(text)?.[1] ?? NaN)
 }
 
-
 type Nodes = Pick<BenchCluster, 'nodes'>
 
 /** Resets the pause histograms of all nodes. */

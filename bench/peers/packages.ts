@@ -9,7 +9,9 @@ const installer = fileURLToPath(new URL('../../../scripts/system-packages.mjs', 
 
 /** Returns the systems that can be measured, and prints why the others are skipped. */
 export function installMissing(contenders: readonly Contender[]): readonly Contender[] {
-  const missing = new Set(contenders.flatMap(({ needs }) => (needs === null || isInstalled(needs) ? [] : [needs.package])))
+  const missing = new Set(
+    contenders.flatMap(({ needs }) => (needs === null || isInstalled(needs) ? [] : [needs.package])),
+  )
   if (missing.size > 0) spawnSync(process.execPath, [installer, ...missing], { stdio: 'inherit' })
   return contenders.filter(({ name, needs }) => {
     if (needs === null || isInstalled(needs)) return true

@@ -40,7 +40,8 @@ export function readAccessFlags(
 ): AccessFlags | null {
   const file = flagValue('access-file')
   const mode = flagValue('access') ?? 'require'
-  if (mode !== 'report' && mode !== 'require') throw usageError(`--access: ${JSON.stringify(mode)} is not report or require`)
+  if (mode !== 'report' && mode !== 'require')
+    throw usageError(`--access: ${JSON.stringify(mode)} is not report or require`)
   if (file === null) {
     if (flagValue('access') !== null) throw usageError('--access-file is missing: --access needs it')
     return null

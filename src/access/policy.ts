@@ -56,9 +56,9 @@ export class Policy {
       if (entry.revoked !== true && !isKept) names.add(identity.name)
     }
     for (const [subject, { name }] of this.#subjects) if (next.#subjects.get(subject)?.name !== name) names.add(name)
-    for (const { name, permissions: rights } of this.#identities.values()) {
+    for (const { name, permissions } of this.#identities.values()) {
       const now = next.#identities.get(name)?.permissions ?? Permissions.none
-      if (!rights.scopes('hold').every((scope) => now.on('hold', scope))) names.add(name)
+      if (!permissions.scopes('hold').every((scope) => now.on('hold', scope))) names.add(name)
     }
     return names
   }

@@ -206,7 +206,12 @@ export const QueuePosition = Type.Object(
   },
   { description: 'still waiting; the request keeps its place: repeat the call, without a session within 10 s' },
 )
-export const RenewGrantResponse = Type.Object({ lock: Type.String(), token: Token, ttlMs: TtlMs, validForMs: ValidForMs })
+export const RenewGrantResponse = Type.Object({
+  lock: Type.String(),
+  token: Token,
+  ttlMs: TtlMs,
+  validForMs: ValidForMs,
+})
 export const DowngradeResponse = Type.Object({ lock: Type.String(), token: Token, mode: Mode, fence: Fence })
 export const RevokeResponse = Type.Object({
   lock: Type.String(),

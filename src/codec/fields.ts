@@ -1,6 +1,36 @@
 // Field codecs shared by many layouts. Decoding checks the type and range of every value.
-import { asClusterId, asClusterTime, asClusterVersion, asDigest, asDiskId, asIndex, asLockName, asNodeId, asProcessEpoch, asRequestId, asSequence, asSessionId, asTerm, asToken } from '../base/ids.ts'
-import type { ClusterId, ClusterTime, ClusterVersion, Digest, DiskId, Index, LockName, NodeId, ProcessEpoch, RequestId, Sequence, SessionId, Term, Token } from '../base/ids.ts'
+import {
+  asClusterId,
+  asClusterTime,
+  asClusterVersion,
+  asDigest,
+  asDiskId,
+  asIndex,
+  asLockName,
+  asNodeId,
+  asProcessEpoch,
+  asRequestId,
+  asSequence,
+  asSessionId,
+  asTerm,
+  asToken,
+} from '../base/ids.ts'
+import type {
+  ClusterId,
+  ClusterTime,
+  ClusterVersion,
+  Digest,
+  DiskId,
+  Index,
+  LockName,
+  NodeId,
+  ProcessEpoch,
+  RequestId,
+  Sequence,
+  SessionId,
+  Term,
+  Token,
+} from '../base/ids.ts'
 import { FormatError } from './msgpack.ts'
 import type { Reader } from './msgpack.ts'
 import type { Actor, CommandId } from '../lockfsm/state/command.ts'
@@ -46,7 +76,6 @@ export const metadata = text(4096)
 export const commandId = layoutOf<CommandId>({ node, epoch, number: count })
 export const actor = layoutOf<Actor>({ identity: orNull(identity), mayOperate: flag, limit: orNull(count) })
 export const once = noneOrOne(layoutOf<RunOptions>({ run: label, maxAttempts: count, attempt: count, at: count }))
-
 
 const nodeIdMax = 32
 /**

@@ -73,7 +73,7 @@ export type RejectReason = (typeof rejectReasons)[number]
 export interface BootstrapUpdate {
   readonly kind: 'foundingUpdate'
   readonly clusterId: ClusterId | null
-  readonly founded: boolean
+  readonly bootstrapped: boolean
 }
 
 export interface RaftFrame {
@@ -167,7 +167,7 @@ const layout = layoutOfKinds<LinkFrame>('frame', {
   hello: [1, { to: node, from: handshake }],
   welcome: [2, { from: handshake }],
   rejected: [3, { reason: enumAsText(rejectReasons), detail: text(1000), absentAt: addedLater(orNull(index), null) }],
-  foundingUpdate: [4, { clusterId: orNull(clusterId), founded: flag }],
+  foundingUpdate: [4, { clusterId: orNull(clusterId), bootstrapped: flag }],
   raft: [5, { voter: voterProof, message }],
   forward: [6, { batch: count, commands: { take: (reader) => reader.bytesList(listMax) } }],
   forwardRefused: [

@@ -33,8 +33,8 @@ export interface Handshake {
   readonly disk: LogEnd
   /** The current end of the node's log; null if its release does not report it. */
   readonly now: LogEnd | null
-  readonly founding: BootstrapView
-  readonly program: ReleaseInfo
+  readonly bootstrap: BootstrapView
+  readonly releaseInfo: ReleaseInfo
   /** The node's peer address, for peers whose logs lack it so far. Null until the first membership change. */
   readonly address: string | null
   /** A committed index at which the node's disk belongs to a member; 0 for an initial member, or if not reported. */
@@ -75,7 +75,7 @@ export interface BootstrapView {
   /** The bootstrap record when the link opened. A disk that replaces a lost one copies it. */
   readonly record: BootstrapRecord | null
   /** Whether the node knows that every member has stored the bootstrap record. */
-  readonly founded: boolean
+  readonly bootstrapped: boolean
 }
 
 /** Decoded first, because another protocol version may have different fields after it. */
@@ -123,7 +123,7 @@ const restored = layoutOf<NonNullable<BootstrapRecord['restored']>>({
 })
 export const bootstrapRecord = layoutOf<BootstrapRecord>({ clusterId, members, limits, restored: noneOrOne(restored) })
 
-type WireHandshake = Omit<Handshake, 'program' | 'now'>
+type WireHandshake = Omit<Handshake, 'releaseInfo' | 'now'>
 
 const wireHandshake = rowOf(
   layoutOf<WireHandshake>({
@@ -133,12 +133,12 @@ const wireHandshake = rowOf(
     epoch,
     httpUrl: text(1000),
     disk: layoutOf<LogEnd>({ term, lastIndex: index }),
-    founding: rowOf(
+    bootstrap: rowOf(
       layoutOf<BootstrapView>({
         members: text(1000),
         limits,
         backup: orNull(sha256),
-        founded: flag,
+        bootstrapped: flag,
         clusterId: orNull(clusterId),
         record: noneOrOne(bootstrapRecord),
       }),
@@ -154,19 +154,26 @@ const wireHandshake = rowOf(
  * them into the bootstrap record. A release that supports only cluster version 1 omits its name, like 0.1.0.
  */
 export const handshake: WritingField<Handshake> = {
-  put: ({ program, now, ...rest }, row) => {
-    const { founding } = rest
-    const encoded = { ...founding.limits }
-    if (founding.founded && program.maxVersion !== firstClusterVersion)
-      encoded[`${releaseKeyPrefix}${program.release}`] = program.maxVersion
-    if (founding.founded && now !== null) encoded[`${logKeyPrefix}${now.term}`] = now.lastIndex + 1
-    wireHandshake.put({ ...rest, founding: { ...founding, limits: encoded } }, row)
+  put: ({ releaseInfo, now, ...rest }, row) => {
+    const { bootstrap } = rest
+    const encoded = { ...bootstrap.limits }
+    if (bootstrap.bootstrapped && releaseInfo.maxVersion !== firstClusterVersion)
+      encoded[`${releaseKeyPrefix}${releaseInfo.release}`] = releaseInfo.maxVersion
+    if (bootstrap.bootstrapped && now !== null) encoded[`${logKeyPrefix}${now.term}`] = now.lastIndex + 1
+    wireHandshake.put({ ...rest, bootstrap: { ...bootstrap, limits: encoded } }, row)
   },
   take: (reader) => {
-    const { founding, ...rest } = wireHandshake.take(reader)
-    const encoded = Object.entries(founding.limits)
-    const own = Object.fromEntries(encoded.filter(([name]) => !name.startsWith(releaseKeyPrefix) && !name.startsWith(logKeyPrefix)))
-    return { ...rest, founding: { ...founding, limits: own }, program: releaseInLimits(encoded), now: logEndInLimits(encoded) }
+    const { bootstrap, ...rest } = wireHandshake.take(reader)
+    const encoded = Object.entries(bootstrap.limits)
+    const own = Object.fromEntries(
+      encoded.filter(([name]) => !name.startsWith(releaseKeyPrefix) && !name.startsWith(logKeyPrefix)),
+    )
+    return {
+      ...rest,
+      bootstrap: { ...bootstrap, limits: own },
+      releaseInfo: releaseInLimits(encoded),
+      now: logEndInLimits(encoded),
+    }
   },
 }
 

@@ -175,7 +175,6 @@ function unknownEnumValue(): never {
   throw new FormatError('an unknown word')
 }
 
-
 export interface CompiledLayout<Of> {
   readonly put: (value: Of, row: unknown[]) => void
   /** `known` supplies the fields that are not stored in the row. */

@@ -6,7 +6,18 @@ import { GuardError } from './errors.ts'
  * Options that the guards ignore. They appear when a caller spreads a lock, or the result of `fencingOf`, into the
  * options.
  */
-const ignoredLockFields = ['resource', 'token', 'confirm', 'what', 'name', 'sequence', 'ttlMs', 'minHoldMs', 'mode', 'fence']
+const ignoredLockFields = [
+  'resource',
+  'token',
+  'confirm',
+  'what',
+  'name',
+  'sequence',
+  'ttlMs',
+  'minHoldMs',
+  'mode',
+  'fence',
+]
 
 /**
  * Checks the options of a guard that takes a fence plus the options in `own`. Throws `invalid_option`, also for a

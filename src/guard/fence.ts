@@ -82,7 +82,6 @@ function isResource(value: unknown): boolean {
   return !/[\p{Control}\p{Surrogate}]/u.test(value) && Buffer.byteLength(value) <= resourceBytesMax
 }
 
-
 /**
  * The fields of a lock that `readingToken` needs. All shared holders of a lock have the same `fence`, and the cluster
  * never issues `fence + 1` as a token. A read with `fence + 1` therefore fences off all earlier holders, and any write

@@ -43,7 +43,10 @@ export async function guardedReplace(file: GuardedFile, content: string | Uint8A
  */
 export async function guardedRead(file: GuardedFile): Promise<Buffer | null> {
   const path = await resolveRealPath(checkedPath(file))
-  throwIfStale(await recordToken({ fileSystem: realFileSystem, fence: await ensureFenceDirectory(path), token: file.token }), file)
+  throwIfStale(
+    await recordToken({ fileSystem: realFileSystem, fence: await ensureFenceDirectory(path), token: file.token }),
+    file,
+  )
   return await readFile(path).catch((error: unknown) => {
     if (isFileError(error, 'ENOENT')) return null
     throw error

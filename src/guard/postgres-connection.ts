@@ -16,7 +16,11 @@ export function checkQueries(name: string, queries: unknown): void {
 }
 
 /** Runs a query and returns its first row, or null. `pg` returns `{ rows }`; many other libraries return an array. */
-export async function queryRow(queries: PostgresQueries, text: string, values?: unknown[]): Promise<PostgresRow | null> {
+export async function queryRow(
+  queries: PostgresQueries,
+  text: string,
+  values?: unknown[],
+): Promise<PostgresRow | null> {
   const result = await queries.query(text, values)
   const rows: unknown = Array.isArray(result) ? result : Object(result).rows
   if (Array.isArray(rows)) return rows[0] ?? null

@@ -48,7 +48,6 @@ end
 return replies
 `
 
-
 export interface RedisKey {
   readonly key: string
 }
@@ -102,7 +101,6 @@ function isKey(word: unknown): word is { key: unknown } {
   return typeof word === 'object' && word !== null && !Buffer.isBuffer(word) && Object.keys(word).join() === 'key'
 }
 
-
 export type RedisWord = string | number | Buffer
 
 /** The subset of an `ioredis` client or `Cluster` that the guard uses. */
@@ -146,7 +144,9 @@ export async function runScript(redis: RedisConnection, given: RedisScriptOption
     )
   } catch (error) {
     if (!isReply(error, 'NOSCRIPT')) throw error
-    reply = await ('evalsha' in redis ? redis.eval(guardScript, ...flatArguments(given)) : redis.eval(guardScript, given))
+    reply = await ('evalsha' in redis
+      ? redis.eval(guardScript, ...flatArguments(given))
+      : redis.eval(guardScript, given))
   }
   if (Array.isArray(reply)) return reply
   // Inside MULTI, Redis only queues the script until EXEC, so the guard would never see its result.
@@ -154,7 +154,10 @@ export async function runScript(redis: RedisConnection, given: RedisScriptOption
   throw new GuardError('memory_damaged', 'Redis answered the guard’s script with something else than it returns')
 }
 
-function flatArguments({ keys, arguments: words }: RedisScriptOptions): [keyCount: number, ...keysAndArguments: RedisWord[]] {
+function flatArguments({
+  keys,
+  arguments: words,
+}: RedisScriptOptions): [keyCount: number, ...keysAndArguments: RedisWord[]] {
   return [keys.length, ...keys, ...words]
 }
 

@@ -82,7 +82,11 @@ interface ScriptResult {
   readonly replies: unknown[]
 }
 
-async function run(redis: RedisConnection, { resource, token }: Fence, given: RedisScriptOptions): Promise<ScriptResult> {
+async function run(
+  redis: RedisConnection,
+  { resource, token }: Fence,
+  given: RedisScriptOptions,
+): Promise<ScriptResult> {
   const scriptInput = { keys: [guardKey(resource), ...given.keys], arguments: [String(token), ...given.arguments] }
   const [first, ...replies] = await runScript(redis, scriptInput).catch((error: unknown) => {
     throw guardErrorOf(error, { resource, token })

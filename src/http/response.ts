@@ -143,7 +143,7 @@ export function writeCommonHeaders(
 ): void {
   const leader = leaderUrl(node)
   write('holdfast-index', String(index ?? appliedIndex(node)))
-  if (node.founding !== null) write('holdfast-cluster', node.founding.clusterId)
+  if (node.bootstrapRecord !== null) write('holdfast-cluster', node.bootstrapRecord.clusterId)
   if (leader !== null) write('holdfast-leader', leader)
 }
 

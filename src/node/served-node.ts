@@ -27,7 +27,10 @@ export type ServedReplica = Pick<
   | 'finalize'
 >
 
-export interface ServedNode extends Pick<HoldfastNode, 'setup' | 'founding' | 'space' | 'programs' | 'members'> {
+export interface ServedNode extends Pick<
+  HoldfastNode,
+  'setup' | 'bootstrapRecord' | 'space' | 'peerVersions' | 'members'
+> {
   /** Null until the cluster is bootstrapped. */
   readonly replica: ServedReplica | null
   readonly peers: Pick<Peers, 'isConnected' | 'httpUrlOf'>

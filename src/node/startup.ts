@@ -133,7 +133,10 @@ export interface RaftStartOptions {
 }
 
 /** Creates the Raft state from the data loaded from disk. */
-export function createRaftState(loaded: LoadedReplica, { self, raft, host, hardState, meta }: RaftStartOptions): RaftState {
+export function createRaftState(
+  loaded: LoadedReplica,
+  { self, raft, host, hardState, meta }: RaftStartOptions,
+): RaftState {
   const { log, applied, configuration, hasState } = loaded
   return createRaft({
     self,

@@ -82,7 +82,12 @@ function offer(state: RaftState, leader: Leader, effects: Effect[]): void {
   const to = mostUpToDate(state, leader)
   if (to === null || state.commitIndex <= state.durability.durableIndex) return
   leader.nextOfferAt = state.now + offerAfterMs
-  leader.transfer = { to, isRequested: false, deadline: state.now + 2 * state.options.heartbeatMs, isTimeoutNowSent: false }
+  leader.transfer = {
+    to,
+    isRequested: false,
+    deadline: state.now + 2 * state.options.heartbeatMs,
+    isTimeoutNowSent: false,
+  }
   sendTimeoutNowIfCaughtUp(state, leader, effects)
 }
 

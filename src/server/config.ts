@@ -46,7 +46,7 @@ export interface Config {
   readonly finalizeAfterMs: number
   /** The path of the backup to bootstrap the cluster from. */
   readonly restore: string | null
-  readonly neverFound: boolean
+  readonly noBootstrap: boolean
   readonly compaction: CompactionSizes
   readonly logLevel: LogLevel
   readonly logFormat: LogFormat
@@ -135,7 +135,7 @@ export function readConfig(args: readonly string[], environment: Readonly<Record
       tailBytes: count('log-tail-bytes', 4 * 1024 ** 2),
       heldBytesMax: count('log-held-bytes', 1024 ** 3),
     },
-    neverFound: parseSwitch('never-found', text('never-found', 'false')),
+    noBootstrap: parseSwitch('never-found', text('never-found', 'false')),
     logLevel: parseEnum('log-level', text('log-level', 'info'), logLevels),
     logFormat: parseEnum('log-format', text('log-format', 'json'), logFormats),
   }
@@ -245,7 +245,6 @@ function parseSwitch(flag: string, text: string): boolean {
 export function isLoopback({ host }: Address): boolean {
   return host === 'localhost' || host === '::1' || /^127(\.\d+){3}$/.test(host)
 }
-
 
 type SecurityConfig = Pick<Config, 'id' | 'http' | 'peerListen' | 'httpTls' | 'peerTls' | 'access'>
 

@@ -51,7 +51,6 @@ export function connectionsMax(): number | null {
   return typeof filesMax === 'number' ? Math.max(1, Math.floor(filesMax * clientsShare) - reservedFiles) : null
 }
 
-
 const readyPollMs = 100
 
 /**

@@ -121,7 +121,7 @@ export class Service implements Backend {
   #checkVersion({ feature, since }: VersionGate): void {
     if (this.reads.hasVersion(since)) return
     const version = clusterVersion(this.node)
-    if (this.node.programs.isFirstRaiseAhead(version)) throw new NotReady(justBootstrapped)
+    if (this.node.peerVersions.isFirstUpgradePending(version)) throw new NotReady(justBootstrapped)
     const [field = feature] = feature.split(' ')
     const advice = 'upgrade every node, then finalize the upgrade'
     throw new InvalidRequest(

@@ -31,7 +31,8 @@ export async function hashBackup(path: string): Promise<string> {
   const title = await readExactly(file, 0, Math.min(size, backupPreambleBytes))
   if (!title.subarray(0, backupMagic.length).equals(backupMagic)) throw new BackupError(path, 'it is not a backup')
   const version = title[backupMagic.length]
-  if (version === undefined || size < backupPreambleBytes + backupHashBytes) throw new BackupError(path, 'it was cut off')
+  if (version === undefined || size < backupPreambleBytes + backupHashBytes)
+    throw new BackupError(path, 'it was cut off')
   if (version !== formatVersion && version !== upgradedFormatVersion)
     throw new BackupError(
       path,

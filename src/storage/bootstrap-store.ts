@@ -6,7 +6,15 @@ import { dirname, resolve } from 'node:path'
 import { asError, assert } from '../base/assert.ts'
 import { asSequence, asToken } from '../base/ids.ts'
 import type { ClusterId, DiskId, NodeId, Sequence, Token } from '../base/ids.ts'
-import { formatChecksummed, isCount, isObject, parseChecksummed, toClusterId, toDiskId, toNodeId } from './checksummed-json.ts'
+import {
+  formatChecksummed,
+  isCount,
+  isObject,
+  parseChecksummed,
+  toClusterId,
+  toDiskId,
+  toNodeId,
+} from './checksummed-json.ts'
 import { damaged, FormatVersionError, classifyFileError } from './damage.ts'
 import { makeDirectory, writeDurably } from './durable-file.ts'
 

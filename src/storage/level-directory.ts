@@ -37,7 +37,10 @@ export function releaseDirectory(directory: string): void {
 }
 
 /** Creates the database if its directory does not exist. `prepare` writes the files that must exist from the start. */
-export async function createDatabase(directory: string, prepare: (newDirectory: string) => Promise<void>): Promise<void> {
+export async function createDatabase(
+  directory: string,
+  prepare: (newDirectory: string) => Promise<void>,
+): Promise<void> {
   if (await exists(directory)) return
   await makeDirectory(dirname(directory))
   const unfinished = `${directory}.new`

@@ -44,7 +44,10 @@ export async function checkBeforeOpening(directory: string): Promise<PreOpenFind
 }
 
 /** Call this after opening. Throws if LevelDB's recovery reported dropped data. */
-export async function checkAfterOpening(directory: string, { report: last, unfinished }: PreOpenFindings): Promise<void> {
+export async function checkAfterOpening(
+  directory: string,
+  { report: last, unfinished }: PreOpenFindings,
+): Promise<void> {
   const newest = await readReport(directory, 'LOG')
   const older = await readReport(directory, 'LOG.old')
   checkLines(directory, newest, unfinished)
@@ -73,7 +76,6 @@ async function readReport(directory: string, name: string): Promise<string> {
     throw error
   }
 }
-
 
 const pieceBytes = 1024 * 1024
 

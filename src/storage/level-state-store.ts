@@ -119,7 +119,8 @@ async function readInitialState(directory: string, database: Database): Promise<
         encoded = value
       }
     }
-    const current = encoded === null ? { batches: 0, generation: 0, checkpoint: null } : decodePointer(directory, encoded)
+    const current =
+      encoded === null ? { batches: 0, generation: 0, checkpoint: null } : decodePointer(directory, encoded)
     const [lastKey] = await database.keys({ ...recordKeys, reverse: true, limit: 1, fillCache: false }).all()
     const lastGeneration = lastKey === undefined ? 0 : generationOf(lastKey)
     if (lastGeneration === null) throw damaged(directory, 'it holds a record without a generation')
@@ -146,7 +147,11 @@ class LevelStateStore implements StateStore {
   #failure: Error | null = null
   #closing: Promise<void> | null = null
 
-  constructor(source: { directory: string; database: Database; rules: RecordRules }, directorySyncer: DirectorySyncer, opened: InitialState) {
+  constructor(
+    source: { directory: string; database: Database; rules: RecordRules },
+    directorySyncer: DirectorySyncer,
+    opened: InitialState,
+  ) {
     this.#source = source
     this.#directorySyncer = directorySyncer
     this.#current = opened.current
@@ -332,7 +337,8 @@ class LevelStateStore implements StateStore {
 
   #clearExpired({ generation, checkpoint }: StoredState): void {
     if (checkpoint === null) return
-    for (const range of this.#source.rules.expiredKeyRanges(checkpoint.oldestBucket)) this.#clear(keysOf(generation, range))
+    for (const range of this.#source.rules.expiredKeyRanges(checkpoint.oldestBucket))
+      this.#clear(keysOf(generation, range))
   }
 
   async #finish(): Promise<void> {

@@ -4,7 +4,16 @@
 import { asClusterTime, asClusterVersion, asIndex, asProcessEpoch, asTerm } from '../base/ids.ts'
 import { isCount, isObject, type JsonObject, toDiskId, toNodeId } from './checksummed-json.ts'
 import { damaged } from './damage.ts'
-import { crcOf, encodeHardState, hardStateKey, metaKey, peersKey, sealJson, unsealJson, upgradedFormatVersion } from './log-record.ts'
+import {
+  crcOf,
+  encodeHardState,
+  hardStateKey,
+  metaKey,
+  peersKey,
+  sealJson,
+  unsealJson,
+  upgradedFormatVersion,
+} from './log-record.ts'
 import type { ChainHash, InstallMarker, LogBatch, LogMeta, PeerHistory } from './log-store.ts'
 import { assert } from '../base/assert.ts'
 import type { ClusterVersion } from '../base/ids.ts'

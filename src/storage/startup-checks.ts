@@ -39,12 +39,16 @@ export function checkDisk(directory: string, log: StoredLog, record: BootstrapRe
   const own = record.members.find((member) => member.id === meta.node)
   // A disk that joins after bootstrap records that it is not a voter before it copies the bootstrap record.
   const isInitialMember = own?.diskId === meta.diskId
-  if ((own === undefined && meta.voterSince === 0) || (!isInitialMember && meta.voterSince !== null && !meta.bootstrapped)) {
+  if (
+    (own === undefined && meta.voterSince === 0) ||
+    (!isInitialMember && meta.voterSince !== null && !meta.bootstrapped)
+  ) {
     throw damaged(directory, `the founding file belongs to another disk: this one is ${meta.diskId} of ${meta.node}`)
   }
   if (meta.bootstrapped) return { kind: 'founded', meta, record }
   // A member votes and stores entries only after it has persisted that bootstrap is complete.
-  if (hasVotedOrStored) throw damaged(directory, 'the log has a term or entries, but says that the cluster is not founded')
+  if (hasVotedOrStored)
+    throw damaged(directory, 'the log has a term or entries, but says that the cluster is not founded')
   return { kind: 'founding', meta, record }
 }
 

@@ -4,7 +4,17 @@
 import { asClusterTime, asIndex, asTerm, firstClusterVersion, type Index } from '../base/ids.ts'
 import type { TermSpan } from '../raft/log.ts'
 import { damaged, classifyDatabaseError } from './damage.ts'
-import { chainStart, crcOf, decodeHardState, entryIndex, entryKey, hardStateKey, metaKey, peersKey, type StoredHardState } from './log-record.ts'
+import {
+  chainStart,
+  crcOf,
+  decodeHardState,
+  entryIndex,
+  entryKey,
+  hardStateKey,
+  metaKey,
+  peersKey,
+  type StoredHardState,
+} from './log-record.ts'
 import type { Database } from './level-directory.ts'
 import { LogBytes } from './log-bytes.ts'
 import type { NotedEntry, StoredLog } from './log-store.ts'

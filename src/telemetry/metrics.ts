@@ -162,7 +162,7 @@ export class Metrics {
     this.gauge(
       'build_info',
       'Always 1; the label is the version of Holdfast that this node runs.',
-      () => [[{ version: node.setup.program.release }, 1]],
+      () => [[{ version: node.setup.releaseInfo.release }, 1]],
       ['version'],
     )
   }

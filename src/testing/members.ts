@@ -146,7 +146,6 @@ function isRetryable({ status }: ApiResponse): boolean {
   return status === 503
 }
 
-
 /** Returns the holder of a lock, or the one with `token` if given. Rejects if there is no such holder. */
 export async function readHolder(
   members: Members,

@@ -124,7 +124,7 @@ export class MemoryDisk {
 
   #viewDurable(): DurableDisk {
     const log = this.#log
-    const founding = this.#bootstrap
+    const bootstrap = this.#bootstrap
     const state = (): StoredState => this.#state.stored
     return {
       get meta() {
@@ -143,7 +143,7 @@ export class MemoryDisk {
         return log.lastIndex
       },
       get bootstrap() {
-        return founding.record
+        return bootstrap.record
       },
       get state() {
         return state()

@@ -55,7 +55,10 @@ export async function createAuthority(name: string, { from, until }: Validity): 
 }
 
 /** Issues a certificate signed by the CA. Throws if the CA's key type is unsupported. */
-export async function createCertificate(authority: CertificateWithKey, request: CertificateRequest): Promise<CertificateWithKey> {
+export async function createCertificate(
+  authority: CertificateWithKey,
+  request: CertificateRequest,
+): Promise<CertificateWithKey> {
   const { names, uses, from, until } = request
   const issuer = new X509Certificate(authority.certificate)
   const signing = signingAlgorithm(createPrivateKey(authority.key))

@@ -35,9 +35,9 @@ export class ReloadingCredentials {
     this.#options = options
     this.#texts = texts
     this.#credentials = this.#read(texts)
-    const { validityError: whyNotNow } = this.#credentials
+    const { validityError } = this.#credentials
     // Log an invalid validity period but start anyway, because the remote side checks it against its own clock.
-    if (whyNotNow !== null) options.report('error', `${whyNotNow}: others refuse it`)
+    if (validityError !== null) options.report('error', `${validityError}: others refuse it`)
     this.#warnOfExpiry()
   }
 

@@ -78,7 +78,11 @@ export class TlsPort {
   #terminate(events: TlsPortEvents): Server {
     const { credentials } = this.setup
     const requestsCertificate = credentials.current.options.ca !== undefined
-    const server = createServer({ requestCert: requestsCertificate, rejectUnauthorized: false, handshakeTimeout: handshakeMs })
+    const server = createServer({
+      requestCert: requestsCertificate,
+      rejectUnauthorized: false,
+      handshakeTimeout: handshakeMs,
+    })
     credentials.subscribe(({ options }) => server.setSecureContext(options))
     server.on('secureConnection', (socket) => {
       const raw = this.#pending.get(remoteOf(socket))
@@ -94,16 +98,16 @@ export class TlsPort {
   }
 
   #track(socket: Socket): void {
-    const { firstByteTimeoutMs: silentMs, pendingMax: strangersMax } = this.setup
+    const { firstByteTimeoutMs, pendingMax } = this.setup
     const remote = remoteOf(socket)
     this.#pending.set(remote, socket)
     socket.once('close', () => {
       if (this.#pending.get(remote) === socket) this.#pending.delete(remote)
     })
     socket.on('error', ignore)
-    socket.setTimeout(silentMs, hangUp)
+    socket.setTimeout(firstByteTimeoutMs, hangUp)
     const [oldest] = this.#pending.values()
-    if (this.#pending.size > strangersMax) oldest?.destroy()
+    if (this.#pending.size > pendingMax) oldest?.destroy()
   }
 }
 

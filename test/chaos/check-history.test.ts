@@ -28,7 +28,10 @@ t.test('a lock that is passed on by a release or by expiry is no violation', (t)
     checkHistory(records(...first, [10, releases(1)], [12, released(1)], [11, asks('b')], [13, granted('b', 2, 4000)])),
     [],
   )
-  t.same(checkHistory(records(...first, [10, asks('b')], [4100, granted('b', 2, 8000)], [4200, over(1, 'expired')])), [])
+  t.same(
+    checkHistory(records(...first, [10, asks('b')], [4100, granted('b', 2, 8000)], [4200, over(1, 'expired')])),
+    [],
+  )
   t.end()
 })
 

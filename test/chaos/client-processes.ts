@@ -132,7 +132,8 @@ export class Client {
         const args = this.#workload.next((record) => this.#records.push(record))
         const code = await this.#run(args)
         // A null exit code means that a signal ended the process, which only an injected fault does.
-        const isExpected = code === null || this.#workload.mayEndWith.includes(code) || (this.#isFinishing && code === 0)
+        const isExpected =
+          code === null || this.#workload.mayEndWith.includes(code) || (this.#isFinishing && code === 0)
         if (!isExpected) throw new Error(`${this.name} ended with ${code}`)
       }
     } catch (error) {

@@ -14,7 +14,11 @@ interface InjectionOptions {
 }
 
 /** Runs an injector and returns the injected faults in order, each with its first random number. */
-async function injected({ seed = 'a seed', forMs = 0, isEnough = () => true }: InjectionOptions): Promise<readonly string[]> {
+async function injected({
+  seed = 'a seed',
+  forMs = 0,
+  isEnough = () => true,
+}: InjectionOptions): Promise<readonly string[]> {
   const said: string[] = []
   const faults: readonly Fault[] = ['a', 'b', 'c', 'd', 'e'].map((name) => ({
     name,

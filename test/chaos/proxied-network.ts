@@ -25,7 +25,8 @@ export class ProxiedNetwork implements PeerNetwork {
   readonly faults: readonly Fault[] = [
     {
       name: 'all messages between members are delayed',
-      inject: (context) => applyLinkFaults(context, onAllLinks(context, { kind: 'delay', ms: context.random.whole(20, 300) })),
+      inject: (context) =>
+        applyLinkFaults(context, onAllLinks(context, { kind: 'delay', ms: context.random.whole(20, 300) })),
     },
     {
       name: 'the messages of a member are throttled',

@@ -61,7 +61,11 @@ export function start(t: Test, args: readonly string[], env: Readonly<Record<str
   return new RunningProcess(child)
 }
 
-export function holdfast(t: Test, args: readonly string[], env: Readonly<Record<string, string>> = {}): Promise<ExitResult> {
+export function holdfast(
+  t: Test,
+  args: readonly string[],
+  env: Readonly<Record<string, string>> = {},
+): Promise<ExitResult> {
   return start(t, args, env).ended
 }
 

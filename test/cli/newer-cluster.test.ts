@@ -18,7 +18,10 @@ function problem(status: number, code: string, more: object = {}): MockResponse 
 /**
  * Starts the mock and returns the environment that points the CLI at it. Responses are keyed by the last path segment.
  */
-async function cluster(t: Test, responses: Readonly<Record<string, MockResponse | ((request: object) => MockResponse)>>) {
+async function cluster(
+  t: Test,
+  responses: Readonly<Record<string, MockResponse | ((request: object) => MockResponse)>>,
+) {
   const server = createServer((request, response) => {
     let text = ''
     request.on('data', (piece: Buffer) => (text += piece.toString()))

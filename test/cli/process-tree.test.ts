@@ -29,7 +29,15 @@ function system(t: Test) {
   t.teardown(() => rmSync(folder, { recursive: true, force: true }))
   return {
     processes: new ProcFs(folder),
-    start({ pid, session, startedAt = 5, state = 'S', threads = 1, flags = 0, environment = 'A=b\0' }: FakeProcess): void {
+    start({
+      pid,
+      session,
+      startedAt = 5,
+      state = 'S',
+      threads = 1,
+      flags = 0,
+      environment = 'A=b\0',
+    }: FakeProcess): void {
       const home = join(folder, String(pid))
       mkdirSync(join(home, 'task', String(pid + 1)), { recursive: true })
       const fields = [1, session, session, 0, -1, flags, 0, 0, 0, 0, 0, 0, 0, 0, 20, 0, threads, 0, startedAt, 0, 0, 0]

@@ -30,7 +30,6 @@ t.test(
   },
 )
 
-
 t.test(
   'with --never-found a node serves existing data, and explains why it does not with an empty directory',
   async (t) => {

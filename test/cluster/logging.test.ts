@@ -21,7 +21,6 @@ t.test('on a terminal, log lines have level names, readable times and no control
   ])
 })
 
-
 t.test('a node keeps running when the process that reads its log exits', async (t) => {
   const cluster = await ProcessCluster.prepare(t, 1)
   const [{ place }] = cluster.nodes as [ClusterNode]

@@ -111,11 +111,11 @@ export const messages: Variants<Message> = {
 
 const handshake = {
   ...{ version: protocolVersion, node: member, diskId, epoch: asProcessEpoch(1), httpUrl: 'http://b:1', disk },
-  founding: {
-    ...{ members: 'n2', limits: { a: 1, b: 2 }, backup: null, clusterId, founded: false },
+  bootstrap: {
+    ...{ members: 'n2', limits: { a: 1, b: 2 }, backup: null, clusterId, bootstrapped: false },
     record: { clusterId, members: [{ id: member, diskId }], limits: {}, restored: null },
   },
-  program: firstRelease,
+  releaseInfo: firstRelease,
   now: null,
   address: null,
   memberSince: asIndex(0),
@@ -130,7 +130,7 @@ export const frames: Variants<LinkFrame> = {
       ...(['stranger', 'old_run', 'replaced', 'lost_data'] as const),
     ] as const
   ).map((reason) => ({ reason, detail: '', absentAt: null })),
-  foundingUpdate: [{ clusterId, founded: true }],
+  foundingUpdate: [{ clusterId, bootstrapped: true }],
   raft: Object.entries(messages).flatMap(([kind, list]) =>
     list.map((fields) => ({ voter: null, message: { kind, ...fields } as Message })),
   ),

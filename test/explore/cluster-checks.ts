@@ -125,7 +125,11 @@ function lackedBy({ leads, log }: MemberSummary, { committed }: CommitHistory): 
 /**
  * Checks that a follower's disk has the entries that the leader thinks it has, unless the follower is in a later term.
  */
-function checkProgress({ leads, log }: MemberSummary, belief: FollowerProgress, members: readonly MemberSummary[]): void {
+function checkProgress(
+  { leads, log }: MemberSummary,
+  belief: FollowerProgress,
+  members: readonly MemberSummary[],
+): void {
   const member = members[allMembers.indexOf(belief.of)]
   if (leads === null || member === undefined || member.disk.hardState.currentTerm > leads.term) return
   const isVoter = member.disk.diskId === belief.disk

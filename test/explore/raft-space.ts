@@ -37,7 +37,10 @@ export class RaftSpace implements Space {
     this.#choices = new Choices(this.#ring, bounds)
     const meets = (peer: NodeId, restarted: boolean): number =>
       this.#ring.events.numberOf({ kind: 'meets', peer, restarted })
-    this.#reconnections = { 0: [meets(last, false), meets(last, true)], 1: [meets(nextOne, false), meets(nextOne, true)] }
+    this.#reconnections = {
+      0: [meets(last, false), meets(last, true)],
+      1: [meets(nextOne, false), meets(nextOne, true)],
+    }
   }
 
   start(): Row {

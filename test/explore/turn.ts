@@ -58,7 +58,11 @@ export interface TurnResult {
 }
 
 /** Returns the member after the event, and what it sends. With `instant`, writes complete within the turn. */
-export function runEvent(member: Member, event: MemberEvent, shell: { core: Core; writes: 'slow' | 'instant' }): TurnResult {
+export function runEvent(
+  member: Member,
+  event: MemberEvent,
+  shell: { core: Core; writes: 'slow' | 'instant' },
+): TurnResult {
   const { disk, lost, queue } = member
   switch (event.kind) {
     case 'restarts':

@@ -107,8 +107,12 @@ t.test('the PostgreSQL guard validates its options', async (t) => {
   ]
   await assertRejects(t, (given: object) => guardedTransaction(postgres, { ...fence, ...given }, reached), wrong)
   await assertRejects(t, (given: object) => guardOpenTransaction(postgres, { ...fence, ...given }), wrong)
-  await assertRejects(t, (work) => guardedTransaction(postgres, fence, work), [[undefined, /^work: must be a function/]])
-  await assertRejects(t, (options) => guardedTransaction(postgres, options, reached), [[undefined, /^options: must be/]])
+  await assertRejects(t, (work) => guardedTransaction(postgres, fence, work), [
+    [undefined, /^work: must be a function/],
+  ])
+  await assertRejects(t, (options) => guardedTransaction(postgres, options, reached), [
+    [undefined, /^options: must be/],
+  ])
 })
 
 t.test('the file guard takes a path and text or bytes, and writes nothing otherwise', async (t) => {

@@ -19,7 +19,8 @@ const knownCodes: ReadonlyMap<string, number> = new Map(
 function check({ status, body, text, headers }: Answer, { method }: Pick<Asked, 'method'>): void {
   const say = `${status} ${text}`
   if (!/^\d+$/.test(String(headers['holdfast-index']))) throw new Error(`no Holdfast-Index: ${say}`)
-  if (headers['holdfast-cluster'] !== member.node.founding?.clusterId) throw new Error(`no Holdfast-Cluster: ${say}`)
+  if (headers['holdfast-cluster'] !== member.node.bootstrapRecord?.clusterId)
+    throw new Error(`no Holdfast-Cluster: ${say}`)
   if (status < 400) return
   if (headers['content-type'] !== 'application/problem+json; charset=utf-8') throw new Error(`no problem: ${say}`)
   if (method === 'HEAD') return

@@ -118,6 +118,6 @@ t.test('an anonymous holder can renew at a node that has not applied its grant y
 t.test('a membership change is retryable until a new cluster has its first version', async (t) => {
   await using member = await startOneMember()
   Object.assign(member.node.replica?.lock ?? {}, { version: 1 })
-  member.node.programs.due = () => null
+  member.node.peerVersions.due = () => null
   isProblem(t, await post(member.app, '/v1/cluster/members/n2/remove', {}), 'no_leader')
 })

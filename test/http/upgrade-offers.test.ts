@@ -123,7 +123,8 @@ testBoth('a client that hangs up while its token is verified leaves no connectio
     for (const hangUp of ['end', 'resetAndDestroy'] as const) {
       let finishVerifying = (): void => {}
       const verified = new Promise<void>((resolve) => (finishVerifying = resolve))
-      access.parseCredential = (header) => (header === undefined ? examine(header) : verified.then(() => examine(header)))
+      access.parseCredential = (header) =>
+        header === undefined ? examine(header) : verified.then(() => examine(header))
       using client = await dial(isSecure)
       await client.send(head('GET /v1/calls', `${calls}Authorization: ${authorization}\r\n`))
       client.tcp[hangUp]()

@@ -12,7 +12,9 @@ import { hostShell, installed, temporaryDirectory } from './shell.ts'
 t.setTimeout(600_000)
 
 const packages = temporaryDirectory(t)
-await hostShell(`node scripts/pack/debian.mjs --node '${installed.node}/bin/node' --compression none --into '${packages}'`)
+await hostShell(
+  `node scripts/pack/debian.mjs --node '${installed.node}/bin/node' --compression none --into '${packages}'`,
+)
 const debian = await bootDebian(t, packages)
 const follow = (heading: string): Promise<string> => debian(commandsBelow('docs/install/debian.md', heading))
 const property = (unit: string, name: string): Promise<string> => debian(`systemctl show -P ${name} ${unit}`)
@@ -121,6 +123,9 @@ t.test('a sandboxed node reads certificates and keys and writes the audit log, a
 
 t.test('packaging fails with an unsupported Node.js', async (t) => {
   await hostShell(`cd '${packages}'; printf '#!/bin/sh\\necho v18.20.4' >old; chmod +x old`)
-  await t.rejects(hostShell(`node scripts/pack/debian.mjs --node '${packages}/old'`), /v18.20.4 gets no security updates/)
+  await t.rejects(
+    hostShell(`node scripts/pack/debian.mjs --node '${packages}/old'`),
+    /v18.20.4 gets no security updates/,
+  )
   await t.rejects(hostShell(`node scripts/pack/debian.mjs --node '${packages}'`), /is not a Node.js that runs here/)
 })

@@ -127,7 +127,8 @@ export class HistoryRecorder {
       const verdict = linearizeLock(history, statesMax)
       operations += history.length
       if (verdict.kind === 'undecided') undecided++
-      if (verdict.kind === 'broken') broken.push(`no order explains the history of ${lock}:\n${describeViolation(verdict)}`)
+      if (verdict.kind === 'broken')
+        broken.push(`no order explains the history of ${lock}:\n${describeViolation(verdict)}`)
     }
     return { broken, operations, checked: this.#locks.size, undecided }
   }

@@ -144,7 +144,11 @@ export function valid(milliseconds: number): number {
   return Math.max(0, Math.floor(milliseconds * (1 - 1 / 400)) - 1)
 }
 
-export function cooldownEnd({ heldSince, options: { minHoldMs, lockDelayMs } }: ModelRequest, how: string, time: number) {
+export function cooldownEnd(
+  { heldSince, options: { minHoldMs, lockDelayMs } }: ModelRequest,
+  how: string,
+  time: number,
+) {
   const wasGivenBack = how === 'released' || how === 'session_closed'
   return Math.max(heldSince + minHoldMs, wasGivenBack ? 0 : time + lockDelayMs)
 }

@@ -143,7 +143,9 @@ export class QueueModel extends SessionModel {
     const until = cooldownEnd(grant, isTaken ? 'taken' : how, this.time)
     if (['broken', 'max_hold'].includes(how)) this.take(grant, how)
     if (how === 'released' && grant.session !== null)
-      grant.session.taken = grant.session.taken.filter(({ prediction }) => prediction.token !== token || prediction.endedBy !== 'revoked')
+      grant.session.taken = grant.session.taken.filter(
+        ({ prediction }) => prediction.token !== token || prediction.endedBy !== 'revoked',
+      )
     if (mayCoolDown && until > this.time) this.rest(grant, until)
   }
 

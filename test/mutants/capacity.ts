@@ -6,7 +6,9 @@ export const capacityMutants: readonly Mutant[] = [
     name: 'the member with the most memory sets the limit',
     breaks: 'the memory limit',
     tests: ['lockfsm/rules/memory-limit'],
-    edits: [{ file: 'src/lockfsm/rules/memory-limit.ts', find: 'Math.min(...announced)', put: 'Math.max(...announced)' }],
+    edits: [
+      { file: 'src/lockfsm/rules/memory-limit.ts', find: 'Math.min(...announced)', put: 'Math.max(...announced)' },
+    ],
   },
   {
     name: 'loaded sessions do not count towards the memory limit',
@@ -37,7 +39,11 @@ export const capacityMutants: readonly Mutant[] = [
     breaks: 'L3',
     tests: ['sim/histories/disk-space'],
     edits: [
-      { file: 'src/node/commands/capacity-reporter.ts', find: ' && lock.epochs.get(member)?.shortage === null', put: '' },
+      {
+        file: 'src/node/commands/capacity-reporter.ts',
+        find: ' && lock.epochs.get(member)?.shortage === null',
+        put: '',
+      },
     ],
   },
   {

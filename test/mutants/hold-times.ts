@@ -54,7 +54,9 @@ export const holdTimeMutants: readonly Mutant[] = [
     name: 'a lock delay also follows a release',
     breaks: 'L2',
     tests: ['lockfsm/rules/hold-times'],
-    edits: [{ file: 'src/lockfsm/rules/cooldown.ts', find: 'isGivenBack(endedBy) ? 0 : lockDelayMs', put: 'lockDelayMs' }],
+    edits: [
+      { file: 'src/lockfsm/rules/cooldown.ts', find: 'isGivenBack(endedBy) ? 0 : lockDelayMs', put: 'lockDelayMs' },
+    ],
   },
   {
     name: 'a broken lock skips its lock delay',

@@ -193,9 +193,7 @@ export const lockMutants: readonly Mutant[] = [
   {
     name: 'tombstones expire after 10 to 20 s',
     breaks: 'S4',
-    edits: [
-      { file: 'src/lockfsm/dedup/tombstones.ts', find: 'const bucketsKept = 7;', put: 'const bucketsKept = 2;' },
-    ],
+    edits: [{ file: 'src/lockfsm/dedup/tombstones.ts', find: 'const bucketsKept = 7;', put: 'const bucketsKept = 2;' }],
   },
   {
     name: 'a loaded queue keeps the order of its records',

@@ -7,7 +7,9 @@ export const ownerMutants: readonly Mutant[] = [
   {
     name: 'any identity that knows a request ID can retry or cancel the request',
     ...common,
-    edits: [{ file: 'src/lockfsm/rules/ownership.ts', find: 'return ownerOfNamed(state, command)', put: 'return null' }],
+    edits: [
+      { file: 'src/lockfsm/rules/ownership.ts', find: 'return ownerOfNamed(state, command)', put: 'return null' },
+    ],
   },
   {
     name: 'any identity can close a session',

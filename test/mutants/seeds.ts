@@ -24,7 +24,11 @@ export type SeedSearchResult =
 const script = 'build/test/mutants/seeds.js'
 
 /** Runs seeds with the code below `root` until one fails. */
-export async function searchSeeds(root: string, { from, to, faults }: SeedRange, silenceMs: number): Promise<SeedSearchResult> {
+export async function searchSeeds(
+  root: string,
+  { from, to, faults }: SeedRange,
+  silenceMs: number,
+): Promise<SeedSearchResult> {
   let seed = from
   let why: string | null = null
   const take = (line: string): boolean => {

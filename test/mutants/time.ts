@@ -50,7 +50,11 @@ export const timeMutants: readonly Mutant[] = [
     name: 'after a stall, timers run before the sockets are read',
     breaks: 'H5, DESIGN 7',
     edits: [
-      { file: 'src/node/turn-scheduler.ts', find: 'this.#host.now() - wokenAt < stallMs', put: 'this.#host.now() >= wokenAt' },
+      {
+        file: 'src/node/turn-scheduler.ts',
+        find: 'this.#host.now() - wokenAt < stallMs',
+        put: 'this.#host.now() >= wokenAt',
+      },
     ],
     tests: ['sim/histories/time', 'sim/histories/elections'],
   },
@@ -186,6 +190,11 @@ export const timeMutants: readonly Mutant[] = [
         this.underWay = group;`,
       },
     ],
-    tests: ['node/commands/renewal-batcher', 'sim/histories/requests', 'sim/histories/forwarding', 'sim/histories/time'],
+    tests: [
+      'node/commands/renewal-batcher',
+      'sim/histories/requests',
+      'sim/histories/forwarding',
+      'sim/histories/time',
+    ],
   },
 ]

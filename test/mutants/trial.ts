@@ -86,7 +86,10 @@ async function seedsToFail(mutant: Mutant, root: string, options: TrialOptions):
     if (first.kind === 'clean') break
     if (first.kind === 'failed') return { budget: seeds, seeds: first.seed, why: first.why }
     const one = { from: first.seed, to: first.seed, faults }
-    const again = await runWithAdaptiveTimeout((directory, silenceMs) => searchSeeds(directory, one, silenceMs), { root, repository })
+    const again = await runWithAdaptiveTimeout((directory, silenceMs) => searchSeeds(directory, one, silenceMs), {
+      root,
+      repository,
+    })
     if (again.kind === 'failed') return { budget: seeds, seeds: again.seed, why: again.why }
     if (again.kind === 'stuck') return { budget: seeds, seeds: again.seed, why: 'did not end' }
     from = first.seed + 1

@@ -18,7 +18,13 @@ import { checkpointOf, lockTable, recordsOf, textOf } from './lock-tables.ts'
 
 const [self, n2] = [asNodeId('n1'), asNodeId('n2')]
 const members: readonly NodeId[] = [self, n2]
-const meta = { node: self, diskId: firstDiskOf(self), epoch: asProcessEpoch(1), bootstrapped: true, voterSince: asIndex(0) }
+const meta = {
+  node: self,
+  diskId: firstDiskOf(self),
+  epoch: asProcessEpoch(1),
+  bootstrapped: true,
+  voterSince: asIndex(0),
+}
 const table = lockTable(5)
 const records = recordsOf(table)
 const secondDisk = asDiskId('n2.2')

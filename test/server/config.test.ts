@@ -21,7 +21,7 @@ t.test('an id and the members are enough, and everything else has a default', (t
     restore: null,
     logLevel: 'info',
     logFormat: 'json',
-    neverFound: false,
+    noBootstrap: false,
   })
   t.same([...config.members.keys()], ['n1', 'n2', 'n3'])
   t.end()
@@ -180,9 +180,9 @@ t.test('--never-found works alone, with a value and as a variable, and a typo do
     [...one, '--never-found'],
     [...one, '--never-found', 'true'],
   ])
-    t.equal(readConfig(args, {}).neverFound, true)
-  t.equal(readConfig(one, { HOLDFAST_NEVER_FOUND: 'True' }).neverFound, true)
-  t.equal(readConfig([...one, '--never-found=false'], { HOLDFAST_NEVER_FOUND: '1' }).neverFound, false)
+    t.equal(readConfig(args, {}).noBootstrap, true)
+  t.equal(readConfig(one, { HOLDFAST_NEVER_FOUND: 'True' }).noBootstrap, true)
+  t.equal(readConfig([...one, '--never-found=false'], { HOLDFAST_NEVER_FOUND: '1' }).noBootstrap, false)
   t.throws(() => readConfig(one, { HOLDFAST_NEVER_FOUND: 'ture' }), /--never-found: "ture" is not one of true/)
 })
 

@@ -53,7 +53,10 @@ else await runMany({ count: integerFlag('seeds'), from: integerFlag('from'), job
 async function runCalls(): Promise<void> {
   const hasPassed =
     values.seed === undefined
-      ? await runCallsSeeds({ count: integerFlag('seeds'), from: integerFlag('from'), jobs: integerFlag('jobs'), manner }, values)
+      ? await runCallsSeeds(
+          { count: integerFlag('seeds'), from: integerFlag('from'), jobs: integerFlag('jobs'), manner },
+          values,
+        )
       : await runCallsVerbose(integerFlag('seed'), values.quiet ? () => {} : (line) => console.log(line))
   if (!hasPassed) process.exitCode = 1
 }

@@ -20,7 +20,14 @@ const seeds = [4, 5, 6, 7, 8]
 
 const far = { delayMinMs: 1, delayMeanMs: 30, loss: 0, duplicate: 0, reorder: 0, backoff: true }
 
-const busy = { compaction: eagerCompaction, clients: 6, faultsMs: 30_000, faultPauseMs: 800, faultMs: 1000, bootstrapWipes: 0 }
+const busy = {
+  compaction: eagerCompaction,
+  clients: 6,
+  faultsMs: 30_000,
+  faultPauseMs: 800,
+  faultMs: 1000,
+  bootstrapWipes: 0,
+}
 
 /** Scenarios that always run, regardless of what the seeds above draw. Each name is also its seed. */
 const tailored: readonly (readonly [seed: string, change: Partial<Scenario>])[] = [

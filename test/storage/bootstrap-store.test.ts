@@ -23,22 +23,23 @@ const someRestored: RestoreOrigin = {
   firstSequence: asSequence(10 ** 12 + 9),
 }
 
-const adapters: readonly (readonly [string, (t: Parameters<typeof temporaryDirectory>[0]) => () => BootstrapStore])[] = [
+const adapters: readonly (readonly [string, (t: Parameters<typeof temporaryDirectory>[0]) => () => BootstrapStore])[] =
   [
-    'file',
-    (t) => {
-      const path = join(temporaryDirectory(t), 'n1', 'founding')
-      return () => new BootstrapFile(path)
-    },
-  ],
-  [
-    'memory',
-    () => {
-      const disk = new MemoryDisk({ schedule: (_, run) => setImmediate(run), random: () => 0 })
-      return () => disk.openBootstrap()
-    },
-  ],
-]
+    [
+      'file',
+      (t) => {
+        const path = join(temporaryDirectory(t), 'n1', 'founding')
+        return () => new BootstrapFile(path)
+      },
+    ],
+    [
+      'memory',
+      () => {
+        const disk = new MemoryDisk({ schedule: (_, run) => setImmediate(run), random: () => 0 })
+        return () => disk.openBootstrap()
+      },
+    ],
+  ]
 
 for (const [name, newDisk] of adapters) {
   t.test(`${name}: the record can be read once it is confirmed, and after the store is reopened`, async (t) => {

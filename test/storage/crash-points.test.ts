@@ -6,7 +6,15 @@ import { openLevelLogStore } from '../../src/storage/level-log-store.ts'
 import { openLevelStateStore } from '../../src/storage/level-state-store.ts'
 import { MemoryDisk } from '../../src/testing/memory-disk.ts'
 import { copyOf, newest } from './corrupt-files.ts'
-import { type CrashPoint, history, imageOf, type Images, newProcessState, type OpenDisk, recover } from './write-history.ts'
+import {
+  type CrashPoint,
+  history,
+  imageOf,
+  type Images,
+  newProcessState,
+  type OpenDisk,
+  recover,
+} from './write-history.ts'
 import { someRules } from './state-builders.ts'
 import { temporaryDirectory } from './temporary-directory.ts'
 

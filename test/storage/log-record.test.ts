@@ -4,7 +4,22 @@ import { fc } from '../support/fast-check.ts'
 import t from 'tap'
 import { asClusterTime, asIndex, asNodeId, asTerm, firstClusterVersion } from '../../src/base/ids.ts'
 import type { EntryNote } from '../../src/raft/entry.ts'
-import { chainOf, chainStart, decodeEntry, decodeHardState, encodeEntry, encodeHardState, entryIndex, entryKey, formatVersion, hardStateKey, metaKey, seal, type StoredEntry, upgradedFormatVersion } from '../../src/storage/log-record.ts'
+import {
+  chainOf,
+  chainStart,
+  decodeEntry,
+  decodeHardState,
+  encodeEntry,
+  encodeHardState,
+  entryIndex,
+  entryKey,
+  formatVersion,
+  hardStateKey,
+  metaKey,
+  seal,
+  type StoredEntry,
+  upgradedFormatVersion,
+} from '../../src/storage/log-record.ts'
 import { DamagedError } from '../../src/storage/log-store.ts'
 import { decodeMeta, decodePeers, encodeMeta, encodePeers } from '../../src/storage/singleton-records.ts'
 import { comparable, someEntry, someMeta, somePeer, someReplacement, someTip } from './builders.ts'

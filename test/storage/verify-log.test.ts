@@ -3,7 +3,18 @@ import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { asClusterTime, asIndex, asNodeId, asTerm, firstClusterVersion } from '../../src/base/ids.ts'
 import type { Entry } from '../../src/raft/entry.ts'
-import { chainOf, chainStart, crcOf, encodeEntry, encodeHardState, entryKey, hardStateKey, metaKey, peersKey, type StoredHardState } from '../../src/storage/log-record.ts'
+import {
+  chainOf,
+  chainStart,
+  crcOf,
+  encodeEntry,
+  encodeHardState,
+  entryKey,
+  hardStateKey,
+  metaKey,
+  peersKey,
+  type StoredHardState,
+} from '../../src/storage/log-record.ts'
 import { createDatabase, openDatabase } from '../../src/storage/level-directory.ts'
 import { encodeMeta, encodePeers, type StoredMeta } from '../../src/storage/singleton-records.ts'
 import { readEntries } from '../../src/storage/read-log.ts'

@@ -46,5 +46,8 @@ t.test('a certificate expires no later than its CA', async (t) => {
     read(await certificate(ours, ['n1'], days(-9, -1)), ours.certificate).validityError,
     /^the certificate in own\.pem expired at 20/,
   )
-  t.match(read(await certificate(ours, ['n1'], days(1, 9)), ours.certificate).validityError, /is valid only from 20.* on$/)
+  t.match(
+    read(await certificate(ours, ['n1'], days(1, 9)), ours.certificate).validityError,
+    /is valid only from 20.* on$/,
+  )
 })

@@ -1,6 +1,13 @@
 import { writeFileSync, rmSync } from 'node:fs'
 import t from 'tap'
-import { authority, certificate, dayMs, days, openCredentials, writeCredentials } from '../support/tls/test-certificates.ts'
+import {
+  authority,
+  certificate,
+  dayMs,
+  days,
+  openCredentials,
+  writeCredentials,
+} from '../support/tls/test-certificates.ts'
 import type { Report } from '../support/tls/test-certificates.ts'
 
 t.test('a new certificate is used once its key file matches, and the old one until then', async (t) => {

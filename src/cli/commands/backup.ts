@@ -5,8 +5,8 @@ import { open, rename, rm, stat } from 'node:fs/promises'
 import type { FileHandle } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import type { Command } from 'commander'
-import type { ByteStream } from '../../client/calls/exchange.ts'
-import { isHoldfastError } from '../../client/shared/errors.ts'
+import { isHoldfastError } from '../../client/internal.ts'
+import type { ByteStream } from '../../client/internal.ts'
 import { verifiedChecksum } from '../../storage/backup-checksum.ts'
 import { openConnection } from '../common/connection.ts'
 import { Failure, failureOf } from '../common/failures.ts'
@@ -44,7 +44,9 @@ export function addVerifyBackup(program: Command): void {
     .description('Reads a backup as a restore would, and changes nothing. It needs no cluster.')
     .argument('<file>', 'the backup')
     .option('--json', 'prints results and errors as JSON', false)
-    .action((file: string, flags: { readonly json: boolean }) => verify(file, new Output(flags)).catch(rethrowAsFileFailure))
+    .action((file: string, flags: { readonly json: boolean }) =>
+      verify(file, new Output(flags)).catch(rethrowAsFileFailure),
+    )
 }
 
 async function save(target: string, flags: BackupFlags): Promise<{ file: string; bytes: number; sha256: string }> {

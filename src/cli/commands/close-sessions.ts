@@ -2,8 +2,8 @@
 // so a program that replaces each closed session cannot keep the command running forever.
 import { InvalidArgumentError } from 'commander'
 import type { Command } from 'commander'
-import type { Operations } from '../../client/calls/operations.ts'
-import { isHoldfastError } from '../../client/shared/errors.ts'
+import { isHoldfastError } from '../../client/internal.ts'
+import type { Operations } from '../../client/internal.ts'
 import { openConnection, readPages } from '../common/connection.ts'
 import { Failure, failureOf } from '../common/failures.ts'
 import { withConnection, withExamples } from '../common/flags.ts'
@@ -137,7 +137,10 @@ async function hasLock(operations: Operations, session: string, prefix: string):
 }
 
 /** Runs `call` concurrently for the sessions. After a failure it starts no more calls and awaits those in flight. */
-async function forEachConcurrently(sessions: readonly SelectedSession[], call: (selected: SelectedSession) => Promise<void>): Promise<void> {
+async function forEachConcurrently(
+  sessions: readonly SelectedSession[],
+  call: (selected: SelectedSession) => Promise<void>,
+): Promise<void> {
   const rest = sessions.values()
   const failures: unknown[] = []
   const work = async (): Promise<void> => {

@@ -2,9 +2,7 @@
 // upgrades the cluster version without waiting for the ten-minute rollback window.
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Command } from 'commander'
-import { processEnvironment } from '../../client/environment.ts'
-import { isRecord } from '../../client/calls/shapes.ts'
-import { isHoldfastError } from '../../client/shared/errors.ts'
+import { isHoldfastError, isRecord, processEnvironment } from '../../client/internal.ts'
 import { openConnection } from '../common/connection.ts'
 import { Failure } from '../common/failures.ts'
 import { withConnection, withExamples } from '../common/flags.ts'
@@ -42,7 +40,9 @@ export function addReplace(program: Command): void {
     .argument('<incarnation>', 'id of its new disk, from that line')
   withConnection(command).action(async (id: string, incarnation: string, flags: ConnectionFlags) => {
     await requireOneCluster(flags)
-    const response = await sendAdminRequest(flags, `/v1/cluster/members/${encodeURIComponent(id)}/replace`, { incarnation })
+    const response = await sendAdminRequest(flags, `/v1/cluster/members/${encodeURIComponent(id)}/replace`, {
+      incarnation,
+    })
     new Output(flags).result(response, () => [`${id} is a member with its new disk: if it has ended, start it again`])
   })
 }
@@ -86,7 +86,8 @@ async function requireLeader({ endpoints, timeout }: ConnectionFlags): Promise<v
   const environment = processEnvironment({ endpoints })
   try {
     for (const until = performance.now() + timeout; performance.now() < until; await pause(pollMs))
-      if (!isLeaderless(await queryNodes(environment, { endpoints, timeoutMs: Math.min(probeTimeoutMs, timeout) }))) return
+      if (!isLeaderless(await queryNodes(environment, { endpoints, timeoutMs: Math.min(probeTimeoutMs, timeout) })))
+        return
   } finally {
     environment.close()
   }

@@ -57,7 +57,9 @@ function subcommandsOf(program: Command): readonly Subcommand[] {
 export function bashScript(program: Command): string {
   const verbs = subcommandsOf(program)
   const words = (list: readonly string[]): string => list.join(' ')
-  const flagsWithValue = [...new Set(verbs.flatMap(({ flags }) => flags.filter(({ takesValue }) => takesValue)).map(longOf))]
+  const flagsWithValue = [
+    ...new Set(verbs.flatMap(({ flags }) => flags.filter(({ takesValue }) => takesValue)).map(longOf)),
+  ]
   const cases = verbs.map(
     ({ name, flags, choices }) => `    ${name}) words='${words([...flags.map(longOf), ...choices])}' ;;`,
   )

@@ -5,16 +5,22 @@
 // exits with the same code and leaves a restart to its caller. Without a command, it prints each leader change.
 //
 // `holdfast proclaim` changes the value, for example when a leader learns its address only after it has started.
-import { Proclaimer } from '../../client/calls/proclaimer.ts'
+import { isHoldfastError, Proclaimer } from '../../client/internal.ts'
+import type { ErrorCode, Lock, LockClient } from '../../client/internal.ts'
 import { closeClient, openClient, openConnection } from '../common/connection.ts'
-import { count, graceOption, ownerOption, plainText, pollOption, ttlOption, withConnection, withExamples } from '../common/flags.ts'
+import {
+  count,
+  graceOption,
+  ownerOption,
+  plainText,
+  pollOption,
+  ttlOption,
+  withConnection,
+  withExamples,
+} from '../common/flags.ts'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Command } from 'commander'
 import { Option } from 'commander'
-import { isHoldfastError } from '../../client/shared/errors.ts'
-import type { ErrorCode } from '../../client/shared/errors.ts'
-import type { Lock } from '../../client/shared/types.ts'
-import type { LockClient } from '../../client/lock-client.ts'
 import { failureOf } from '../common/failures.ts'
 import type { ConnectionFlags } from '../common/flags.ts'
 import { Output } from '../output/output.ts'
@@ -50,7 +56,9 @@ export function addElect(program: Command): void {
     .addHelpText('after', details)
     .action(async (name: string, words: readonly string[], flags: ElectFlags) => {
       const isWatching = words.length === 0 && !process.argv.includes('--')
-      process.exitCode = isWatching ? await watchLeader(name, flags) : await elect(name, commandAfterDashes(words), flags)
+      process.exitCode = isWatching
+        ? await watchLeader(name, flags)
+        : await elect(name, commandAfterDashes(words), flags)
     })
 }
 
@@ -134,7 +142,6 @@ async function campaign({ client, name, flags, signals, output }: CampaignOption
 function watchLeader(name: string, flags: ElectFlags): Promise<number> {
   return watchHolder(name, flags, { held: 'leader', free: 'no leader' })
 }
-
 
 export function addProclaim(program: Command): void {
   const command = withExamples(

@@ -1,6 +1,6 @@
 // `jobs`, `runs` and `forget`: inspect and reset run-once jobs, which are locks acquired with `--once`.
 import type { Command } from 'commander'
-import type { RunInfo } from '../../client/shared/lock-options.ts'
+import type { RunInfo } from '../../client/internal.ts'
 import { openConnection, readPages } from '../common/connection.ts'
 import { durationText } from '../output/durations.ts'
 import { Failure } from '../common/failures.ts'

@@ -44,7 +44,11 @@ export function addKey(program: Command): void {
     "add billing --hold billing/ --read '*' > billing.key",
     'add admin --administer > admin.key',
   )
-    .option('--read <scope>', "may see these locks: one name, a prefix that ends in /, or '*'; can be repeated", appendScope)
+    .option(
+      '--read <scope>',
+      "may see these locks: one name, a prefix that ends in /, or '*'; can be repeated",
+      appendScope,
+    )
     .option('--hold <scope>', 'may also take them', appendScope)
     .option('--operate <scope>', 'may also end what others hold', appendScope)
     .option('--administer', 'may do everything, also with the cluster')
@@ -110,7 +114,9 @@ function changeKeys(
       throw new Failure('usage', `${flags.file} has no such key. \`holdfast key ls\` lists them`)
   })
   const output = new Output(flags)
-  output.result({ [pastTense]: changed }, () => changed.map(({ identity, id }) => `${pastTense} the key ${id} of ${identity}`))
+  output.result({ [pastTense]: changed }, () =>
+    changed.map(({ identity, id }) => `${pastTense} the key ${id} of ${identity}`),
+  )
   output.remark(`bring ${flags.file} to every node`)
 }
 
@@ -132,7 +138,9 @@ function list(flags: FileFlags): void {
 
 function permissionsText(entry: IdentityEntry): string {
   if (entry.administer === true) return 'administer'
-  return scopedPermissions.flatMap((permission) => (entry[permission] ? [`${permission} ${entry[permission].join(' ')}`] : [])).join('; ')
+  return scopedPermissions
+    .flatMap((permission) => (entry[permission] ? [`${permission} ${entry[permission].join(' ')}`] : []))
+    .join('; ')
 }
 
 function change(file: string, how: { readonly mayBeNew: boolean }, edit: (identities: Identities) => void): void {

@@ -3,18 +3,22 @@
 import { hostname } from 'node:os'
 import { Option } from 'commander'
 import type { Command } from 'commander'
-import { elapsedMs, systemClock } from '../../client/shared/clock.ts'
-import type { Instant } from '../../client/shared/clock.ts'
-import { checkShare } from '../../client/shared/options.ts'
-import { checkLockNames, checkRun } from '../../client/shared/lock-options.ts'
-import type { RunOptions } from '../../client/shared/lock-options.ts'
-import type { NamedGrant } from '../../client/calls/acquisition.ts'
+import { checkLockNames, checkRun, checkShare, elapsedMs, systemClock } from '../../client/internal.ts'
+import type { Instant, NamedGrant, RunOptions } from '../../client/internal.ts'
 import { openConnection } from '../common/connection.ts'
 import { durationText } from '../output/durations.ts'
 import { Failure } from '../common/failures.ts'
 import { count, duration, ownerOption, ttlOption, withConnection, withExamples } from '../common/flags.ts'
 import type { ConnectionFlags } from '../common/flags.ts'
-import { alsoOption, holdLimitsOf, holdLimitOptions, onceOptions, runOf, modeOf, modeOptions } from '../common/lock-flags.ts'
+import {
+  alsoOption,
+  holdLimitsOf,
+  holdLimitOptions,
+  onceOptions,
+  runOf,
+  modeOf,
+  modeOptions,
+} from '../common/lock-flags.ts'
 import type { HoldLimitFlags, MultiLockFlags, ModeFlags } from '../common/lock-flags.ts'
 import { Output } from '../output/output.ts'
 import { SignalHandler } from '../supervise/signals.ts'
@@ -150,7 +154,7 @@ async function release(lock: string, token: number, flags: ReleaseFlags): Promis
 async function releaseAll(locks: readonly NamedGrant[], flags: ReleaseFlags): Promise<number> {
   if (flags.failed) throw new Failure('usage', '--failed is only for a single lock. Nothing was sent')
   await using store = openConnection(flags)
-  const confirm = await store.operations.endings.releaseAll({ locks })
+  const confirm = await store.operations.releaseAll({ locks })
   for (const grant of locks) confirm(grant)
   new Output(flags).result({ locks, released: true }, () => [])
   return 0

@@ -1,8 +1,8 @@
 // `holdfast members`: lists the cluster members, and adds, removes or moves one while the cluster keeps serving.
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Command } from 'commander'
-import { processEnvironment } from '../../client/environment.ts'
-import type { ClusterStatus } from '../../client/calls/responses.ts'
+import { processEnvironment } from '../../client/internal.ts'
+import type { ClusterStatus } from '../../client/internal.ts'
 import { sendAdminRequest } from './cluster.ts'
 import { Failure } from '../common/failures.ts'
 import { durationOrForever, withConnection, withExamples } from '../common/flags.ts'
@@ -32,7 +32,10 @@ export function addMembers(program: Command): void {
     )
   const subcommand = (usage: string, example: string): Command =>
     withConnection(withExamples(members.command(usage, { isDefault: usage === 'ls' }), `holdfast members ${example}`))
-  subcommand('ls', 'ls --json').description('shows the members as the leader sees them').allowExcessArguments().action(list)
+  subcommand('ls', 'ls --json')
+    .description('shows the members as the leader sees them')
+    .allowExcessArguments()
+    .action(list)
   subcommand('add <id> <address>', 'add n4 10.0.0.4:7200')
     .description('adds a node that was started with --join, at its peer address, and waits until it votes')
     .option('--force', 'although a member does not answer', false)
@@ -146,7 +149,9 @@ function unreachableIn(view: ClusterStatus | null): readonly string[] {
 function report(flags: ConnectionFlags, { response, unreachable }: MemberChange, what: string): void {
   const { voters } = response
   const down = voters.filter((id) => unreachable.includes(id))
-  new Output(flags).result(response, () => [`${what}. Voters: ${voters.join(', ')}; ${faultToleranceText(voters.length, down)}`])
+  new Output(flags).result(response, () => [
+    `${what}. Voters: ${voters.join(', ')}; ${faultToleranceText(voters.length, down)}`,
+  ])
 }
 
 function faultToleranceText(voters: number, down: readonly string[]): string {

@@ -1,7 +1,7 @@
 // `revoke` and `break`: take a lock away from its holders, either safely at their deadline or immediately.
 import type { Command } from 'commander'
-import { isHoldfastError } from '../../client/shared/errors.ts'
-import type { Broken, Revoked } from '../../client/shared/lock-options.ts'
+import { isHoldfastError } from '../../client/internal.ts'
+import type { BreakResult, RevokeResult } from '../../client/internal.ts'
 import { openConnection } from '../common/connection.ts'
 import { durationText } from '../output/durations.ts'
 import { Failure } from '../common/failures.ts'
@@ -24,7 +24,7 @@ export function addRevoke(program: Command): void {
   withHolderFlags(command).action(async (lock: string, flags: BreakFlags) => {
     await using store = openConnection(flags)
     const { reason, token } = flags
-    const revoked = await store.operations.endings.revoke(lock, { reason, token }).catch(adviseOperator('revoked', flags))
+    const revoked = await store.operations.revoke(lock, { reason, token }).catch(adviseOperator('revoked', flags))
     new Output(flags).result({ lock, ...revoked }, () => revokedLines(lock, revoked).map((line) => printable(line)))
   })
 }
@@ -38,7 +38,7 @@ export function addBreak(program: Command): void {
   withHolderFlags(command).action(async (lock: string, flags: BreakFlags) => {
     await using store = openConnection(flags)
     const { reason, token } = flags
-    const broken = await store.operations.endings.break(lock, { reason, token }).catch(adviseOperator('broken', flags))
+    const broken = await store.operations.break(lock, { reason, token }).catch(adviseOperator('broken', flags))
     new Output(flags).result({ lock, ...broken }, () => brokenLines(lock, broken).map((line) => printable(line)))
   })
 }
@@ -70,7 +70,7 @@ function adviseOperator(done: 'revoked' | 'broken', { token }: BreakFlags): (cau
 
 function revokedLines(
   lock: string,
-  { revoked, endsInMs, holders, sessionCount, sessions }: Revoked,
+  { revoked, endsInMs, holders, sessionCount, sessions }: RevokeResult,
 ): readonly string[] {
   if (revoked === 0) return [`nobody held ${lock}`]
   const more = (count: number): readonly string[] => (count > 0 ? [`and ${count} more`] : [])
@@ -89,7 +89,7 @@ function revokedLines(
   ]
 }
 
-function brokenLines(lock: string, { ended, holders }: Broken): readonly string[] {
+function brokenLines(lock: string, { ended, holders }: BreakResult): readonly string[] {
   if (ended === 0) return [`nobody held ${lock}`]
   const lines = holders.map(({ mode, owner, session, token, heldMs }) =>
     mode === 'resting'

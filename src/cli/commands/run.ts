@@ -3,10 +3,8 @@
 import { isatty } from 'node:tty'
 import { Option } from 'commander'
 import type { Command } from 'commander'
-import { howEnded, isHoldfastError } from '../../client/shared/errors.ts'
-import type { LockClient } from '../../client/lock-client.ts'
-import { ttlMaxMs } from '../../client/shared/options.ts'
-import type { LockGroup, RunOptions } from '../../client/shared/lock-options.ts'
+import { howEnded, isHoldfastError, ttlMaxMs } from '../../client/internal.ts'
+import type { LockClient, LockGroup, RunOptions } from '../../client/internal.ts'
 import { closeClient, openClient } from '../common/connection.ts'
 import { durationText } from '../output/durations.ts'
 import { exitCodes } from '../common/exit-codes.ts'
@@ -23,7 +21,15 @@ import {
 } from '../common/flags.ts'
 import type { ConnectionFlags } from '../common/flags.ts'
 import type { CommandResult } from '../supervise/supervised-command.ts'
-import { alsoOption, holdLimitsOf, holdLimitOptions, onceOptions, runOf, modeOf, modeOptions } from '../common/lock-flags.ts'
+import {
+  alsoOption,
+  holdLimitsOf,
+  holdLimitOptions,
+  onceOptions,
+  runOf,
+  modeOf,
+  modeOptions,
+} from '../common/lock-flags.ts'
 import type { HoldLimitFlags, MultiLockFlags, ModeFlags } from '../common/lock-flags.ts'
 import { Output } from '../output/output.ts'
 import { SignalHandler } from '../supervise/signals.ts'
@@ -75,7 +81,11 @@ export function addRun(program: Command): void {
     .addHelpText('after', details)
     .action(async (name: string, words: readonly string[], flags: RunFlags) => {
       const standsBy = flags.once !== undefined && command.getOptionValueSource('wait') === 'default'
-      process.exitCode = await run(name, commandAfterDashes(words), standsBy ? { ...flags, wait: standbyWaitMs } : flags)
+      process.exitCode = await run(
+        name,
+        commandAfterDashes(words),
+        standsBy ? { ...flags, wait: standbyWaitMs } : flags,
+      )
     })
 }
 
@@ -190,7 +200,13 @@ interface RunContext {
 
 async function runLocked({ client, name, flags, prepared, signals, output }: RunContext): Promise<RunResult> {
   const { minHold: minHoldMs } = flags
-  const acquireOptions = { ...modeOf(flags), ...runOf(flags), ...holdLimitsOf(flags), waitMs: flags.wait, signal: signals.ended }
+  const acquireOptions = {
+    ...modeOf(flags),
+    ...runOf(flags),
+    ...holdLimitsOf(flags),
+    waitMs: flags.wait,
+    signal: signals.ended,
+  }
   using remarks = explainWait(client, name, output, flags.also)
   const runNow = async (lock: UnderLockOptions['lock']): Promise<RunResult> => {
     remarks[Symbol.dispose]()

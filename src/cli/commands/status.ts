@@ -2,9 +2,8 @@
 // and reports in its exit code whether the cluster has a quorum.
 import { bytesText, printable, tableLines } from '../output/table.ts'
 import type { Command } from 'commander'
-import { isRecord, isString } from '../../client/calls/shapes.ts'
-import { processEnvironment } from '../../client/environment.ts'
-import type { Environment } from '../../client/locks/context.ts'
+import { isRecord, isString, processEnvironment } from '../../client/internal.ts'
+import type { Environment } from '../../client/internal.ts'
 import { durationText } from '../output/durations.ts'
 import { Failure } from '../common/failures.ts'
 import { withConnection, withExamples } from '../common/flags.ts'
@@ -102,7 +101,6 @@ function upgradeRemark(nodes: readonly NodeStatus[]): string | null {
   const left = finalizedInMs === null ? 'soon' : `in ${durationText(finalizedInMs)}`
   return `every node runs a program for version ${to}. The upgrade becomes final ${left}; until then nodes can go back`
 }
-
 
 /** The first cluster version in which locks and sessions have owners. */
 const ownersSince = 4

@@ -5,8 +5,7 @@ import { setTimeout } from 'node:timers/promises'
 import { isatty } from 'node:tty'
 import { Option } from 'commander'
 import type { Command } from 'commander'
-import { isHoldfastError } from '../../client/shared/errors.ts'
-import { processEnvironment } from '../../client/environment.ts'
+import { isHoldfastError, processEnvironment } from '../../client/internal.ts'
 import { openConnection, readPages } from '../common/connection.ts'
 import type { Connection } from '../common/connection.ts'
 import { count, everyOption, withConnection, withExamples } from '../common/flags.ts'
@@ -82,7 +81,10 @@ async function takeSnapshot(store: Connection, { endpoints }: ConnectionFlags, s
 /**
  * Returns null items if the locks cannot be read, as without a quorum. The screen reports that and keeps refreshing.
  */
-async function readLocks(store: Connection, signal: AbortSignal): Promise<{ items: Snapshot['locks']; isCut: boolean }> {
+async function readLocks(
+  store: Connection,
+  signal: AbortSignal,
+): Promise<{ items: Snapshot['locks']; isCut: boolean }> {
   try {
     return await readPages(locksMax, async (page) => {
       const { locks, cursor } = await store.operations.locks(page, { signal, timeoutMs: responseMaxMs })
@@ -157,7 +159,6 @@ class Screen implements Disposable {
     if (text === '\x1a') this.#pause()
   }
 }
-
 
 /** The longest delay of a Node.js timer. A timer with a longer delay fires immediately. */
 const timerMaxMs = 2 ** 31 - 1

@@ -1,10 +1,8 @@
 // `holdfast watch NAME`: prints a line for every change of a lock's holder, or for every event, until it is
 // interrupted. During a cluster outage it prints a warning and keeps watching.
 import type { Command } from 'commander'
-import { checkLockName } from '../../client/shared/options.ts'
-import { firstHolders, Subscription } from '../../client/watching/subscription.ts'
-import type { Watched, WatchEvent } from '../../client/shared/event-types.ts'
-import type { Holder } from '../../client/shared/errors.ts'
+import { checkLockName, firstHolders, Subscription } from '../../client/internal.ts'
+import type { Holder, WatchTarget, WatchEvent } from '../../client/internal.ts'
 import { openConnection } from '../common/connection.ts'
 import { failureOf } from '../common/failures.ts'
 import { pollOption, withConnection, withExamples } from '../common/flags.ts'
@@ -56,7 +54,7 @@ export function watchHolder(
   })
 }
 
-function watchEvents(watched: Watched, flags: WatchFlags): Promise<number> {
+function watchEvents(watched: WatchTarget, flags: WatchFlags): Promise<number> {
   return subscribe(watched, flags, async (subscription, output) => {
     for await (const batch of subscription) {
       const at = new Date().toISOString()
@@ -66,7 +64,7 @@ function watchEvents(watched: Watched, flags: WatchFlags): Promise<number> {
 }
 
 async function subscribe(
-  watched: Watched,
+  watched: WatchTarget,
   flags: WatchFlags,
   print: (subscription: Subscription, output: Output) => Promise<void>,
 ): Promise<number> {

@@ -2,8 +2,8 @@
 import type { Command } from 'commander'
 import type { Static } from 'typebox'
 import { permissionNames } from '../../access/permissions.ts'
-import { acceptingApiType, isCount, isString, listOf, orNull, shapeOf } from '../../client/calls/shapes.ts'
-import type { Checked } from '../../client/calls/shapes.ts'
+import { acceptingApiType, isCount, isString, listOf, orNull, shapeOf } from '../../client/internal.ts'
+import type { Checked } from '../../client/internal.ts'
 import type { CallerView } from '../../api/index.ts'
 import { openConnection } from '../common/connection.ts'
 import { Failure } from '../common/failures.ts'
@@ -46,6 +46,8 @@ function linesOf({ mode, identity, rights, limit, used }: Checked<typeof isCalle
   if (mode === 'report') return [who, 'may do everything: the node only reports who would be refused']
   return [
     who,
-    ...permissionNames.filter((right) => rights[right].length > 0).map((right) => `may ${right} ${rights[right].join(' ')}`),
+    ...permissionNames
+      .filter((right) => rights[right].length > 0)
+      .map((right) => `may ${right} ${rights[right].join(' ')}`),
   ]
 }

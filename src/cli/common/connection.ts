@@ -1,11 +1,7 @@
 // Connects a command to the cluster, either with a `LockClient`, which renews its locks, or with the low-level API
 // operations. Also reads paginated lists.
-import { LockClient } from '../../client/lock-client.ts'
-import { Operations } from '../../client/calls/operations.ts'
-import type { Platform } from '../../client/calls/exchange.ts'
-import { resolveOptions } from '../../client/shared/options.ts'
-import { processEnvironment } from '../../client/environment.ts'
-import type { ClientOptions } from '../../client/shared/types.ts'
+import { LockClient, Operations, processEnvironment, resolveOptions } from '../../client/internal.ts'
+import type { ClientOptions, Platform } from '../../client/internal.ts'
 import type { ConnectionFlags } from './flags.ts'
 import type { Output } from '../output/output.ts'
 import { printable } from '../output/table.ts'

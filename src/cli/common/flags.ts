@@ -1,8 +1,7 @@
 // Flags shared by many commands, and parsers for flag values. Invalid values are reported before any request is sent.
 import { InvalidArgumentError, Option } from 'commander'
 import type { Command } from 'commander'
-import { parseEndpointList } from '../../client/shared/endpoint-list.ts'
-import { isHoldfastError } from '../../client/shared/errors.ts'
+import { isHoldfastError, parseEndpointList } from '../../client/internal.ts'
 import { parseDuration } from '../output/durations.ts'
 
 /** The endpoints of a local cluster (cluster.sh). */

@@ -1,10 +1,8 @@
 // The lock flags that `run` and `acquire` share, and their conversion to client options: maximum hold time, lock delay,
 // multi-lock, shared mode, semaphore permits and run-once jobs.
 import { Option } from 'commander'
-import { permitsMax, ttlMaxMs, ttlMinMs } from '../../client/shared/options.ts'
-import { lockDelayMaxMs, runAttemptsMax } from '../../client/shared/lock-options.ts'
-import type { HoldingOptions, RunOptions } from '../../client/shared/lock-options.ts'
-import type { ShareOptions } from '../../client/shared/types.ts'
+import { lockDelayMaxMs, permitsMax, runAttemptsMax, ttlMaxMs, ttlMinMs } from '../../client/internal.ts'
+import type { HoldingOptions, RunOptions, ShareOptions } from '../../client/internal.ts'
 import { Failure } from './failures.ts'
 import { count, duration, plainText } from './flags.ts'
 

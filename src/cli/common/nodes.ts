@@ -1,9 +1,6 @@
 // Queries each node for its own view of the cluster, and checks that the nodes accept the caller and form one cluster.
-import { isClusterView, parseRejection } from '../../client/calls/responses.ts'
-import { ExchangeError } from '../../client/calls/exchange.ts'
-import type { Environment } from '../../client/locks/context.ts'
-import type { ClusterStatus } from '../../client/calls/responses.ts'
-import { processEnvironment } from '../../client/environment.ts'
+import { ExchangeError, isClusterView, parseRejection, processEnvironment } from '../../client/internal.ts'
+import type { ClusterStatus, Environment } from '../../client/internal.ts'
 import { Failure } from './failures.ts'
 import type { ConnectionFlags } from './flags.ts'
 import type { NodeStatus } from '../output/node-status.ts'
@@ -121,7 +118,9 @@ export function checkOneCluster(nodes: readonly NodeStatus[]): void {
 export async function requireOneCluster({ endpoints, timeout }: ConnectionFlags): Promise<void> {
   if (endpoints.length === 1) return
   const environment = processEnvironment({ endpoints })
-  const nodes = await Promise.all(endpoints.map((url) => queryNode(environment, url, Math.min(probeTimeoutMs, timeout))))
+  const nodes = await Promise.all(
+    endpoints.map((url) => queryNode(environment, url, Math.min(probeTimeoutMs, timeout))),
+  )
   environment.close()
   checkOneCluster(nodes)
 }

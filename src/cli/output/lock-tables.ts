@@ -1,8 +1,14 @@
 // Formats locks, holders, waiters and sessions for `ls`, `show`, `sessions` and `top`. Older clusters do not report
 // whether a holder is alive or what blocks a waiter; those cells are then empty.
-import type { Holder } from '../../client/shared/errors.ts'
-import type { SeveralWaiter, Waiter } from '../../client/shared/types.ts'
-import type { LockStatus, LockPage, SessionStatus, SessionPage } from '../../client/calls/responses.ts'
+import type {
+  Holder,
+  LockPage,
+  LockStatus,
+  SessionPage,
+  SessionStatus,
+  MultiLockWaiter,
+  Waiter,
+} from '../../client/internal.ts'
 import { durationText } from './durations.ts'
 import { cellMax, tableLines } from './table.ts'
 import type { Cell } from './table.ts'
@@ -31,7 +37,7 @@ export function holderState({ mode, alive, silentMs = 0, expiresInMs, endsInMs, 
   return `alive, ${end ?? `renewed ${durationText(silentMs)} ago`}`
 }
 
-function waitsForText(waiter: Waiter | SeveralWaiter): string | null {
+function waitsForText(waiter: Waiter | MultiLockWaiter): string | null {
   if ('busy' in waiter) return waiter.busy.length === 0 ? 'another lock' : waiter.busy.join(', ')
   const { waitsFor } = waiter
   return waitsFor === undefined ? null : (waitReasons.get(waitsFor) ?? waitsFor)

@@ -1,5 +1,5 @@
 // The result of querying one node, and the functions that derive the leader and the node table from such results.
-import type { ClusterStatus } from '../../client/calls/responses.ts'
+import type { ClusterStatus } from '../../client/internal.ts'
 import { bytesText } from './table.ts'
 import type { Cell } from './table.ts'
 
@@ -22,7 +22,9 @@ export function leaderOf(nodes: readonly NodeStatus[]): string | null {
     // Members count as followers if the leader is connected to them. If the leader did not respond, use the view of a
     // follower connected to it: a leader without a quorum steps down within an election timeout.
     const leaderNode = nodes.find((other) => other.kind === 'answered' && other.view.self === leader)
-    const connected = (leaderNode?.kind === 'answered' ? leaderNode : node).view.members.filter(({ reachable }) => reachable)
+    const connected = (leaderNode?.kind === 'answered' ? leaderNode : node).view.members.filter(
+      ({ reachable }) => reachable,
+    )
     if (connected.some(({ id }) => id === leader)) for (const { id } of connected) followers.add(id)
     const voters = members.filter(({ learner }) => learner !== true)
     if (voters.filter(({ id }) => followers.has(id)).length * 2 > voters.length) return leader

@@ -16,7 +16,9 @@ const defaultPath = '/usr/local/bin:/usr/bin:/bin'
 export function findCommand(name: string, path = process.env['PATH'] ?? defaultPath): CommandLookup {
   if (name === '') return { kind: 'no_such_command' }
   // An empty PATH entry means the current directory.
-  const candidates = name.includes('/') ? [name] : path.split(delimiter).map((directory) => join(directory || '.', name))
+  const candidates = name.includes('/')
+    ? [name]
+    : path.split(delimiter).map((directory) => join(directory || '.', name))
   let found: CommandLookup = { kind: 'no_such_command' }
   for (const candidate of candidates) {
     const here = check(candidate)

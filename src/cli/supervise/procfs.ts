@@ -51,7 +51,8 @@ export class ProcFs {
     try {
       const thread = isWithoutMainThread ? readdirSync(`${directory}/task`).find((id) => id !== String(pid)) : undefined
       return (
-        readFileSync(thread === undefined ? `${directory}/environ` : `${directory}/task/${thread}/environ`, 'latin1') || null
+        readFileSync(thread === undefined ? `${directory}/environ` : `${directory}/task/${thread}/environ`, 'latin1') ||
+        null
       )
     } catch {
       // The /proc files of an exiting process belong to root, so a read error need not mean another user's process.

@@ -6,10 +6,8 @@
 // watchdog enforces this if this process cannot.
 import { spawn } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
-import { systemClock } from '../../client/shared/clock.ts'
-import type { Instant } from '../../client/shared/clock.ts'
-import { isRevocation } from '../../client/shared/errors.ts'
-import type { ClientLock, Lock } from '../../client/shared/types.ts'
+import { isRevocation, systemClock } from '../../client/internal.ts'
+import type { ClientLock, Instant, Lock } from '../../client/internal.ts'
 import { dueAction, remainingOf } from './deadline.ts'
 import type { Deadline } from './deadline.ts'
 import { environmentWithoutKey, markVariable, ProcessTree, scanEveryMs, sendSignal } from './process-tree.ts'
@@ -134,7 +132,10 @@ export class SupervisedCommand {
   #deadline(): Deadline {
     const deadline = deadlineOf(this.#options)
     if (this.#finalDeadline === null) return deadline
-    return { at: deadline.at, remainingMs: Math.min(deadline.remainingMs, remainingOf(this.#finalDeadline, systemClock.now())) }
+    return {
+      at: deadline.at,
+      remainingMs: Math.min(deadline.remainingMs, remainingOf(this.#finalDeadline, systemClock.now())),
+    }
   }
 
   /** Sends the deadline to the watchdog only if it has changed, after a renewal or the loss of the lock. */

@@ -1,7 +1,7 @@
 // Runs a command under a lock, from the grant to the release. Both `run` and `elect` use it.
 import { randomBytes } from 'node:crypto'
 import { existsSync } from 'node:fs'
-import type { ClientLock } from '../../client/shared/types.ts'
+import type { ClientLock } from '../../client/internal.ts'
 import { defaultGraceMs, graceMaxMs } from './deadline.ts'
 import { durationText } from '../output/durations.ts'
 import { Failure, failureOf } from '../common/failures.ts'
@@ -40,7 +40,10 @@ const releaseMaxMs = 5000
  * Returns the command after `--`, which is required so that the command's flags are not parsed as ours. Also detects a
  * lock name or command that is missing because a shell variable was unset.
  */
-export function commandAfterDashes(words: readonly string[], line: readonly string[] = process.argv): readonly string[] {
+export function commandAfterDashes(
+  words: readonly string[],
+  line: readonly string[] = process.argv,
+): readonly string[] {
   const dashes = line.indexOf('--')
   if (dashes !== -1 && line.length - dashes - 1 === words.length && words.length > 0) return words
   const why =
@@ -89,7 +92,13 @@ function requireExecutable(name: string): void {
 }
 
 /** Runs the command. When this resolves, the lock has been released or lost, unless `callerReleases` is set. */
-export async function runUnderLock({ lock, callerReleases, prepared, signals, output }: UnderLockOptions): Promise<CommandResult> {
+export async function runUnderLock({
+  lock,
+  callerReleases,
+  prepared,
+  signals,
+  output,
+}: UnderLockOptions): Promise<CommandResult> {
   // A termination signal arrived together with the grant, so do not start the command.
   if (signals.ended.aborted) {
     await release(lock, output)

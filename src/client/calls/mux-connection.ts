@@ -134,7 +134,9 @@ export class MuxConnection {
 
   #takeUnsent(id: number): QueuedExchange | null {
     const call = this.#take(id)
-    return call === null ? null : { request: { ...call.request, timeoutMs: this.#leftMs(call) }, callbacks: call.callbacks }
+    return call === null
+      ? null
+      : { request: { ...call.request, timeoutMs: this.#leftMs(call) }, callbacks: call.callbacks }
   }
 
   #leftMs({ request: { timeoutMs }, since }: PendingCall): number {
@@ -232,7 +234,9 @@ export class MuxConnection {
       const { request, callbacks, chunksBefore, isFirst } = call
       // The connection had been idle, so the peer had probably closed it. This does not mean that the endpoint is down.
       const wasStale = isFirst && chunksBefore === this.#chunksReceived && chunksBefore > 1
-      callbacks.fail(new ExchangeError('lost', `${request.endpoint}: ${this.#whyClosed}`, { mayBeDone: isSent, wasStale }))
+      callbacks.fail(
+        new ExchangeError('lost', `${request.endpoint}: ${this.#whyClosed}`, { mayBeDone: isSent, wasStale }),
+      )
     }
   }
 

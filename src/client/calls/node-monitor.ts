@@ -127,7 +127,6 @@ export class NodeMonitor {
   }
 }
 
-
 const probeMs = 1000
 /** How long the probed node has to respond before other nodes are probed for comparison. */
 const headStartMs = 250
@@ -209,7 +208,6 @@ export class Probe {
   }
 }
 
-
 const reportAfterMs = 3000
 
 /**
@@ -241,6 +239,9 @@ export class OutageReporter {
     this.#failingSince ??= now
     if (this.#wasReported || elapsedMs({ from: this.#failingSince, to: now }) < reportAfterMs) return
     this.#wasReported = true
-    this.#report({ kind: 'unreachable', message: `no node of the cluster could be used for ${reportAfterMs} ms: ${why}` })
+    this.#report({
+      kind: 'unreachable',
+      message: `no node of the cluster could be used for ${reportAfterMs} ms: ${why}`,
+    })
   }
 }

@@ -5,7 +5,18 @@ import { HoldfastError } from '../shared/errors.ts'
 import type { EndedBy, Mode, RunState, TakenReason, WaitsFor } from '../../base/enums.ts'
 import type { CommonDetails, Holder, RunInfo } from '../shared/errors.ts'
 import type { ExchangeResponse } from './exchange.ts'
-import { acceptingApiType, enumOf, isBoolean, isCount, isRecord, isString, listOf, orAbsent, orNull, shapeOf } from './shapes.ts'
+import {
+  acceptingApiType,
+  enumOf,
+  isBoolean,
+  isCount,
+  isRecord,
+  isString,
+  listOf,
+  orAbsent,
+  orNull,
+  shapeOf,
+} from './shapes.ts'
 import type { Static } from 'typebox'
 import type * as api from '../../api/index.ts'
 import type { Check, Checked } from './shapes.ts'
@@ -88,7 +99,9 @@ export const isStillWaiting = acceptingApiType<Static<typeof api.QueuePosition>>
 export const isGrantRenewed = acceptingApiType<Static<typeof api.RenewGrantResponse>>()(
   shapeOf({ token: isCount, validForMs: isCount }),
 )
-export const isReleased = acceptingApiType<Static<typeof api.ReleaseResponse>>()(shapeOf({ lock: isString, token: isCount }))
+export const isReleased = acceptingApiType<Static<typeof api.ReleaseResponse>>()(
+  shapeOf({ lock: isString, token: isCount }),
+)
 /** Whether a release response says that the lock had already been released. */
 export const isRepeatedRelease = (released: object): boolean => 'repeated' in released && released.repeated === true
 export const isSessionOpened = acceptingApiType<Static<typeof api.OpenSessionResponse>>()(
@@ -233,7 +246,6 @@ export type JobPage = Checked<typeof isJobsView>
 export type SessionStatus = Checked<typeof isSessionView>
 export type SessionPage = Checked<typeof isSessionsView>
 export type ClusterStatus = Checked<typeof isClusterView>
-
 
 /**
  * What an error response means for retries. For a code that a later version added, the HTTP status decides.

@@ -146,7 +146,6 @@ function isMultiplexed({ method, path }: ExchangeRequest): boolean {
   return method !== 'GET' && /^\/v1\/(?:locks|sessions)(?:\/|$)/.test(path)
 }
 
-
 /** The failure for an address that is not trusted with the key. The call continues at another endpoint. */
 export function keyWithheld({ endpoint }: ExchangeRequest): ExchangeError {
   const message = `${endpoint}: not asked, because the key goes only to endpoints and to addresses with TLS`
@@ -167,12 +166,13 @@ export function retryOnKeyRotation(
     response: (response) => {
       if (response.status !== 401 || credentials.key(0) === sent) callbacks.response(response)
       else
-        callbacks.fail(new ExchangeError('lost', `${endpoint}: the key has changed`, { mayBeDone: false, wasStale: true }))
+        callbacks.fail(
+          new ExchangeError('lost', `${endpoint}: the key has changed`, { mayBeDone: false, wasStale: true }),
+        )
     },
     fail: (error) => callbacks.fail(error),
   }
 }
-
 
 /** The clock, timers and connections that exchanges use. Simulations replace them. */
 export interface TransportDeps extends Time {

@@ -8,7 +8,15 @@ import type { HeldLock } from '../locks/lock.ts'
 import { acquireLock } from '../locks/session.ts'
 import { runUnderLock } from '../locks/with-lock.ts'
 import { isHoldfastError, lockLost } from '../shared/errors.ts'
-import type { OnceOptions, OnceResult, RunWork, Schedule, ScheduledWork, ScheduleOptions, When } from '../shared/job-types.ts'
+import type {
+  OnceOptions,
+  OnceResult,
+  RunWork,
+  Schedule,
+  ScheduledWork,
+  ScheduleOptions,
+  When,
+} from '../shared/job-types.ts'
 import { isPermanent } from '../locks/election.ts'
 import type { ClientContext } from '../locks/context.ts'
 import { listenTo, pause } from '../shared/stop-signal.ts'
@@ -151,7 +159,6 @@ function warn(job: string, error: unknown): void {
   const why = error instanceof Error ? (error.stack ?? error.message) : String(error)
   process.emitWarning(`the scheduled job ${job} failed: ${why}`, 'HoldfastWarning')
 }
-
 
 export interface RunRequest<Result> {
   readonly name: string

@@ -62,12 +62,20 @@ export function hasUsableValidity(
 }
 
 /** Acquires a lock with its own TTL and no session. */
-export function acquireWithoutSession(context: ClientContext, name: string, options: InternalAcquireOptions): Promise<HeldLock> {
+export function acquireWithoutSession(
+  context: ClientContext,
+  name: string,
+  options: InternalAcquireOptions,
+): Promise<HeldLock> {
   return acquireGrant(context, name, options, ([lock]) => lock)
 }
 
 /** Acquires a multi-lock without a session. Each of its locks is renewed separately. */
-export function acquireAllWithoutSession(context: ClientContext, name: string, options: InternalAcquireOptions): Promise<HeldGroup> {
+export function acquireAllWithoutSession(
+  context: ClientContext,
+  name: string,
+  options: InternalAcquireOptions,
+): Promise<HeldGroup> {
   return acquireGrant(context, name, options, (locks) => new HeldGroup(context, locks))
 }
 
@@ -246,7 +254,6 @@ function leaseWithoutSession(
     },
   }
 }
-
 
 const minDefaultMs = 100
 const maxDefaultMs = 5000

@@ -24,7 +24,6 @@ export interface ClientContext {
   readonly scope: Scope
 }
 
-
 /** The client's external dependencies: the platform for calls, the wall clock and the lease manager. */
 export interface Environment extends Platform {
   /** Unix time in milliseconds. It is used only for schedules, never for deadlines. */
@@ -34,7 +33,6 @@ export interface Environment extends Platform {
   /** Closes idle connections. No exchange may be started afterward. */
   close(): void
 }
-
 
 export interface EndOptions {
   readonly signal?: StopSignal | undefined
@@ -137,7 +135,6 @@ export class OpenResources {
 function nameOf({ what, name }: Unconfirmed): string {
   return `${what} ${name}`
 }
-
 
 interface NamedToken {
   readonly name: string

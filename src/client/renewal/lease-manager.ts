@@ -196,7 +196,10 @@ export class RenewingLeaseManager implements LeaseManager {
 
   #connect(): void {
     this.#stage = 'connected'
-    this.#link = this.#deps.connect({ received: (message) => this.#onMessage(message), crashed: () => this.#reconnect() })
+    this.#link = this.#deps.connect({
+      received: (message) => this.#onMessage(message),
+      crashed: () => this.#reconnect(),
+    })
     for (const held of this.#held.values()) this.#sendToRenewer(held)
     for (const held of this.#expiring.values()) {
       this.#sendToRenewer(held)

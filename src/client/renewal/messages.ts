@@ -70,7 +70,6 @@ export interface ReportedEnd {
   readonly reason?: string
 }
 
-
 /** An output of the renewal state machine, which the renewer performs. */
 export type Action =
   | {

@@ -20,7 +20,6 @@ export function renewingProcess(exchanges: Transports): Omit<RenewerDeps, 'recei
   }
 }
 
-
 /**
  * Kills this process at once, from any thread. PID 1 of a container is ended by a deliberate fault instead, because the
  * kernel drops every signal for which it has no handler, even SIGKILL (pid_namespaces(7)). Its exit code is then 133
@@ -36,7 +35,6 @@ function causeFault(): void {
   setFlagsFromString('--allow-natives-syntax')
   new Script('%SystemBreak()').runInThisContext()
 }
-
 
 /**
  * The application's TLS and DNS settings. Node.js keeps them per thread, so the renewal thread needs a copy. Otherwise

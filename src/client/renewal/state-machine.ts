@@ -5,11 +5,39 @@
 // are due now or soon. If an endpoint does not respond, the renewal is hedged: it stays in flight while another goes to
 // a different endpoint, and each response counts from when its own request was sent. Only a response that names the
 // same session or token moves a deadline, and never earlier.
-import { becomesLate, cutShort, endRenewal, isNewer, leasesOf, lose, loseAll, lostInMs, makeDue, markLost, noteEnded, noteFailure, noteRenewed, noteSent, notify, scanIntervalMs, scheduleScan, startRenewing } from './renewal-state.ts'
+import {
+  becomesLate,
+  cutShort,
+  endRenewal,
+  isNewer,
+  leasesOf,
+  lose,
+  loseAll,
+  lostInMs,
+  makeDue,
+  markLost,
+  noteEnded,
+  noteFailure,
+  noteRenewed,
+  noteSent,
+  notify,
+  scanIntervalMs,
+  scheduleScan,
+  startRenewing,
+} from './renewal-state.ts'
 import { areSessionsRenewed, isGrantRenewed, isSessionRenewed, parseProblem } from '../calls/responses.ts'
 import type { TakenGrant } from '../calls/responses.ts'
 import type { ExchangeResponse } from '../calls/exchange.ts'
-import type { Action, LeaseName, LeaseRenewal, LeaseToRenew, NodeResponse, RenewalEvent, RenewalFailure, ReportedEnd } from './messages.ts'
+import type {
+  Action,
+  LeaseName,
+  LeaseRenewal,
+  LeaseToRenew,
+  NodeResponse,
+  RenewalEvent,
+  RenewalFailure,
+  ReportedEnd,
+} from './messages.ts'
 import type { Renewal, RenewalState, TrackedLease } from './renewal-state.ts'
 import { leftMs, suspensionCheckMs } from '../shared/clock.ts'
 import type { Instant, Period } from '../shared/clock.ts'
@@ -94,7 +122,8 @@ function forget(state: RenewalState, id: number, now: Instant): void {
 
 /** Returns the next action to perform now, or `sleep` if there is none. */
 export function nextAction(state: RenewalState, now: Instant): Action {
-  if (state.actions.length === 0 && (state.quiet === null || leftMs(state.quiet, now) <= 0)) state.quiet = scan(state, now)
+  if (state.actions.length === 0 && (state.quiet === null || leftMs(state.quiet, now) <= 0))
+    state.quiet = scan(state, now)
   const first = state.actions.shift() ?? renewDue(state, now)
   if (first !== null) return first
   const quietForMs = state.quiet === null ? 0 : leftMs(state.quiet, now)
@@ -119,7 +148,8 @@ function scan(state: RenewalState, now: Instant): Period {
     }
     deadlineMs = Math.min(deadlineMs, heldForMs)
     if (lease.stage === 'running_out') continue
-    if (becomesLate(lease, heldForMs)) state.actions.push(notify({ kind: 'late', id: lease.id, why: lease.lastFailure }))
+    if (becomesLate(lease, heldForMs))
+      state.actions.push(notify({ kind: 'late', id: lease.id, why: lease.lastFailure }))
     const dueInMs = leftMs(lease.due, now)
     if (dueInMs <= 0) due.push({ lease, rank: urgencyRank(lease, heldForMs) })
     else dueMs = Math.min(dueMs, dueInMs)
@@ -157,7 +187,6 @@ function kill(lease: TrackedLease): Action {
   lease.endAt = null
   return { kind: 'kill' }
 }
-
 
 /**
  * Sessions that fall due within this fraction of their TTL are renewed in the same request. It is half of the renewal
@@ -232,9 +261,12 @@ function callFor(leases: readonly TrackedLease[], { what }: TrackedLease): { pat
   return { path: '/v1/sessions/renew', body: { sessions } }
 }
 
-
 /** Applies the result of a renewal: each of its leases is renewed, revoked, ended, or due again. */
-export function applyResult(state: RenewalState, event: Extract<RenewalEvent, { renewal: number }>, now: Instant): void {
+export function applyResult(
+  state: RenewalState,
+  event: Extract<RenewalEvent, { renewal: number }>,
+  now: Instant,
+): void {
   const renewal = state.renewals.get(event.renewal)
   if (renewal === undefined) return
   endRenewal(state, event.renewal, renewal)
@@ -320,7 +352,6 @@ function scheduleRetry(
   for (const lease of leases) if (isNewer(lease, renewal.sentAt)) noteFailure(lease, { why, share }, now)
 }
 
-
 export type ResponseBody = Pick<ExchangeResponse, 'status' | 'body'>
 
 /** What a renewal response means for one lease. After `unusable`, the renewal is retried at another endpoint. */
@@ -342,7 +373,10 @@ export type RenewalOutcome =
  */
 const leaseEndedCodes = new Set<string>(['token_stale', 'held_by_session', 'session_ended', 'session_unknown'])
 
-export function readLockResponse(response: ResponseBody, { token }: Extract<LeaseName, { kind: 'lock' }>): RenewalOutcome {
+export function readLockResponse(
+  response: ResponseBody,
+  { token }: Extract<LeaseName, { kind: 'lock' }>,
+): RenewalOutcome {
   const { status, body } = response
   if (status === 200 && isGrantRenewed(body) && body.token === token)
     return { kind: 'renewed', validForMs: body.validForMs, requests: null, lost: 0 }
@@ -371,7 +405,6 @@ export function readSessionsResponse(response: ResponseBody): (session: string) 
 function unusable(response: ResponseBody): RenewalOutcome {
   return { kind: 'unusable', why: parseProblem(response)?.code ?? `unexpected answer with status ${response.status}` }
 }
-
 
 /**
  * How long a taken lock is remembered past its deadline, because its lease may arrive after the renewal that listed it.

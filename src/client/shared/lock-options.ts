@@ -14,7 +14,6 @@ export function pickLockOptions(from: LockOptions): Required<LockOptions> {
   return { owner, metadata, minHoldMs, maxHoldMs, lockDelayMs, mode, permits, limit, once, maxAttempts }
 }
 
-
 export const lockDelayMaxMs: typeof limits.lockDelayMaxMs = 3_600_000
 
 export function checkHolding({ maxHoldMs, lockDelayMs }: HoldingOptions): void {
@@ -41,10 +40,6 @@ export function withHoldingDefaults<Options extends HoldingOptions>(
 export function ttlWithin(ttlMs: number, { maxHoldMs = 0 }: HoldingOptions): number {
   return maxHoldMs === 0 ? ttlMs : Math.min(ttlMs, maxHoldMs)
 }
-
-// Re-exported for the CLI.
-export type { Broken, HoldingOptions, RevokeResult as Revoked } from './types.ts'
-
 
 export const runAttemptsMax: (typeof limits)['runAttemptsMax'] = 1000
 const runBytesMax = 128
@@ -83,11 +78,6 @@ export function checkRunName(name: unknown): void {
   throw mustBe('once', rule, name)
 }
 
-// Re-exported for the CLI.
-export type { RunInfo } from './errors.ts'
-export type { RunOptions } from './types.ts'
-
-
 const locksMax: typeof limits.locksPerRequestMax = 64
 
 /** Validates the names of a multi-lock, and splits them into the first and the others. Throws `invalid_option`. */
@@ -102,6 +92,3 @@ export function checkLockNames(names: readonly string[]): readonly [string, read
   }
   return [first, others]
 }
-
-// Re-exported for the CLI.
-export type { LockGroup } from './types.ts'

@@ -5,7 +5,19 @@
 // because programs pass one object to several methods. Any other name is rejected as a typo: ignoring `ttl` or `onlost`
 // would produce a lock that behaves differently than intended.
 import { invalid, mustBe } from './errors.ts'
-import { checkFunction, checkLabel, checkLockName, checkMetadata, checkOnLost, checkShare, checkTimeout, checkToken, checkTtl, checkWait, ttlMaxMs } from './options.ts'
+import {
+  checkFunction,
+  checkLabel,
+  checkLockName,
+  checkMetadata,
+  checkOnLost,
+  checkShare,
+  checkTimeout,
+  checkToken,
+  checkTtl,
+  checkWait,
+  ttlMaxMs,
+} from './options.ts'
 import type { ObserveOptions, WatchOptions } from './event-types.ts'
 import { checkHolding, checkRun } from './lock-options.ts'
 import type {
@@ -83,7 +95,15 @@ const multiLock = {
   once: singleLockOnly,
   maxAttempts: singleLockOnly,
 }
-const run = { ...grant, ...lease, minHoldMs, mode: jobOption, limit: jobOption, permits: jobOption, maxAttempts: jobOption }
+const run = {
+  ...grant,
+  ...lease,
+  minHoldMs,
+  mode: jobOption,
+  limit: jobOption,
+  permits: jobOption,
+  maxAttempts: jobOption,
+}
 const acquire = { ...oneLock, ...lease, waitMs } satisfies Checks<AcquireOptions>
 const tryAcquire = { ...oneLock, ...lease, retry: checkRetry } satisfies Checks<TryAcquireOptions>
 const acquireAll = { ...multiLock, ...lease } satisfies Checks<AcquireAllOptions>
@@ -206,7 +226,6 @@ function checkRetry(retry: unknown): void {
   if (!(minMs >= 0)) throw mustBe('retry.minMs', 'a number of milliseconds, 0 or more', minMs)
   if (!(maxMs >= minMs)) throw mustBe('retry.maxMs', 'a number of milliseconds, minMs or more', maxMs)
 }
-
 
 /** Validates the lock name and the options of a public method. Throws `invalid_option`. */
 export function checkCall(call: CallName, name: string, options: unknown): void {

@@ -85,7 +85,6 @@ function relay(signal: AbortSignal): Relay {
   return { stopper, stop }
 }
 
-
 /** Resolves after `delayMs`, or rejects with `aborted` if the signal aborts first. */
 export function pause(
   environment: Timers,

@@ -168,7 +168,6 @@ function stateOf({ lock, holders, queue, queueLength }: LockStatus): Batch {
   ]
 }
 
-
 /** The limit for one line of the stream. Real events are far smaller. */
 const lineBytesMax = 1024 * 1024
 
@@ -239,7 +238,6 @@ export class EventParser {
 function isEvent(event: { readonly type?: unknown }): event is WatchEvent {
   return shapes.get(event.type)?.(event) === true
 }
-
 
 export interface FirstHolder {
   /** The longest-standing holder; null if the lock is free. */

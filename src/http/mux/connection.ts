@@ -249,7 +249,7 @@ export class MuxConnection implements ResponseChannel, HintedConnection {
 
   /** A line with the cluster id and the leader if either has changed, and otherwise an empty string. */
   #announcement(): string {
-    const cluster = this.#service.node.founding?.clusterId ?? null
+    const cluster = this.#service.node.bootstrapRecord?.clusterId ?? null
     const leader = leaderUrl(this.#service.node)
     if (this.#announced?.cluster === cluster && this.#announced.leader === leader) return ''
     this.#announced = { cluster, leader }

@@ -126,7 +126,6 @@ function itemAt<Item>(chunk: readonly Item[], offset: number): Item {
   return item
 }
 
-
 /**
  * An ordered set for listings that buffers new items and sorts them on demand. Most locks are deleted before a client
  * lists them, and for those this costs a fifth as much as sorting at once.

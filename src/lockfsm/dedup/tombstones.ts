@@ -8,7 +8,14 @@ import type { ClusterTime, LockName, RequestId, SessionId, Token } from '../../b
 import type { Cancellation, NonReleaseEndReason, GrantEndReason } from '../../base/enums.ts'
 import { ShardedMap } from '../collections/sharded-map.ts'
 import { textBytes } from '../collections/memory-costs.ts'
-import { allBuckets, candidateBuckets, clearBucket, createFilter, isCandidate, addToFilter } from './request-id-filter.ts'
+import {
+  allBuckets,
+  candidateBuckets,
+  clearBucket,
+  createFilter,
+  isCandidate,
+  addToFilter,
+} from './request-id-filter.ts'
 import type { RequestIdFilter } from './request-id-filter.ts'
 import { addRelease, countReleases } from './release-blocks.ts'
 import type { Release, ReleaseBlock } from './release-blocks.ts'
@@ -90,7 +97,12 @@ export function bucketNumbers({ buckets }: Tombstones): readonly number[] {
   return buckets.map(({ number }) => number)
 }
 
-export function addRequestTombstone(tombstones: Tombstones, bucket: number, key: RequestKey, tombstone: Tombstone): void {
+export function addRequestTombstone(
+  tombstones: Tombstones,
+  bucket: number,
+  key: RequestKey,
+  tombstone: Tombstone,
+): void {
   const target = ensureBucket(tombstones, bucket)
   store(target.sessionless, target.bySession, key, packTombstone(tombstone))
   if (tombstones.filter !== null) addToFilter(tombstones.filter, key.requestId, bucket)
@@ -105,7 +117,12 @@ export function indexBlockRelease(tombstones: Tombstones, bucket: number, releas
   if (tombstones.filter !== null) addToFilter(tombstones.filter, release.requestId, bucket)
 }
 
-function store(sessionless: Bucket['sessionless'], bySession: BySession, key: RequestKey, tombstone: PackedTombstone): void {
+function store(
+  sessionless: Bucket['sessionless'],
+  bySession: BySession,
+  key: RequestKey,
+  tombstone: PackedTombstone,
+): void {
   if (key.session === null) return sessionless.set(key.requestId, tombstone)
   const ofSession = bySession.get(key.session)
   if (ofSession !== undefined) ofSession.set(key.requestId, tombstone)

@@ -24,7 +24,8 @@ const brokenMax = 10_000
 /** Breaking a lock that is in cooldown ends the cooldown. */
 export function breakLock(step: ApplyContext, { lock, token, reason }: BreakLock): Result {
   const { state } = step
-  const grants = token === null ? unbrokenHolders(step, lock) : [findLiveGrant(step, lock, token)].filter((grant) => grant !== null)
+  const grants =
+    token === null ? unbrokenHolders(step, lock) : [findLiveGrant(step, lock, token)].filter((grant) => grant !== null)
   const last = grants.at(-1)
   if (last === undefined && token !== null) return staleTokenRejection(state, lock, token)
   const live = grants.filter((grant) => !hasRequestEnded(grant, state.time))

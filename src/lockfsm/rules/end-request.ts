@@ -35,7 +35,11 @@ import { awaitedLocks, isFreeFor, removeMultiLockWait } from './multi-lock.ts'
 import { unlistRevoked, notifySession } from './taken-grants.ts'
 
 /** Removes a waiter from its queue and rejects each of its attempts. It writes no tombstone. */
-export function endWait(step: ApplyContext, wait: Request, code: 'wait_timeout' | 'session_ended' | 'request_cancelled'): void {
+export function endWait(
+  step: ApplyContext,
+  wait: Request,
+  code: 'wait_timeout' | 'session_ended' | 'request_cancelled',
+): void {
   const { state } = step
   leaveQueue(state, wait)
   unschedule(state.deadlines, wait)
@@ -67,7 +71,12 @@ export function endGrant(
   state: LockState,
   grant: Request,
   endedBy: GrantEndReason,
-  { mayCoolDown = endedBy !== 'unclaimed', isTaken = isClosedByOther(grant), outcome = null, ...given }: EndGrantOptions = {},
+  {
+    mayCoolDown = endedBy !== 'unclaimed',
+    isTaken = isClosedByOther(grant),
+    outcome = null,
+    ...given
+  }: EndGrantOptions = {},
 ): void {
   const reason = given.reason ?? reasonOf(grant, endedBy)
   const token = tokenOf(grant)
@@ -146,7 +155,11 @@ export function recordSessionTombstone(state: LockState, { id, requestId }: Sess
  * Returns the tombstone of a request for `lock`, or 'otherLock' if that request id was used for a different lock. A
  * mismatch is detected only if the request was granted, and only while its token is retained.
  */
-export function findTombstoneForLock(state: LockState, key: RequestKey, lock: LockName): Tombstone | 'otherLock' | null {
+export function findTombstoneForLock(
+  state: LockState,
+  key: RequestKey,
+  lock: LockName,
+): Tombstone | 'otherLock' | null {
   const { tombstones, endedTokens } = state
   const tombstone = findRequestTombstone(tombstones, key)
   if (tombstone === null || tombstone.token === null) return tombstone
@@ -183,7 +196,11 @@ function waiterRejection(
       return runRejection ?? notGranted(state, code, wait.lock, wait.id)
     }
     case 'session_ended':
-      return rejected({ code, session: wait.session?.id ?? null, ...revocationFields(wait.session?.revocation ?? null) })
+      return rejected({
+        code,
+        session: wait.session?.id ?? null,
+        ...revocationFields(wait.session?.revocation ?? null),
+      })
     case 'request_cancelled':
       return rejected({ code, requestId: wait.id })
   }

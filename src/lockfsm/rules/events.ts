@@ -28,7 +28,9 @@ export function emitRevokedEvent(state: LockState, grant: Request, { reason }: R
 }
 
 export function emitEndEvent(state: LockState, grant: Request, endedBy: GrantEndReason, reason: string | null): void {
-  state.events.push(rawEventOf(state, isCooldown(grant) ? 'rested' : eventTypeByEndReason[endedBy], grant, endedBy, reason))
+  state.events.push(
+    rawEventOf(state, isCooldown(grant) ? 'rested' : eventTypeByEndReason[endedBy], grant, endedBy, reason),
+  )
 }
 
 /** Multi-lock waiters are in no queue, so they emit no queue events. */

@@ -107,7 +107,10 @@ function ownerOfGrant(state: LockState, named: { lock: LockName; token: Token })
   return lock === undefined ? null : ownerOfRequest(state, grantOf(lock, named.token))
 }
 
-function ownerOfNamedRequest(state: LockState, named: { session: SessionId | null; requestId: RequestId }): string | null {
+function ownerOfNamedRequest(
+  state: LockState,
+  named: { session: SessionId | null; requestId: RequestId },
+): string | null {
   const session = named.session === null ? null : state.sessions.get(named.session)
   if (session === undefined) return null
   if (session !== null && session.identity !== null) return ownerOfSession(state, session)

@@ -1,7 +1,21 @@
 // Builds command results from the current state, including validity periods and queue positions. A result is addressed
 // to the id of a command, never to a request or a session.
 import type { Acquire, CommandId, OpenSession } from '../state/command.ts'
-import type { DetachedResult, GrantResult, HolderView, IdentityField, ModeFields, QueuedResult, Rejection, RejectionDetails, Result, RevocationFields, RunFields, SessionOpened, StillWaiting } from '../state/outcome.ts'
+import type {
+  DetachedResult,
+  GrantResult,
+  HolderView,
+  IdentityField,
+  ModeFields,
+  QueuedResult,
+  Rejection,
+  RejectionDetails,
+  Result,
+  RevocationFields,
+  RunFields,
+  SessionOpened,
+  StillWaiting,
+} from '../state/outcome.ts'
 import { earlier, hasRequestEnded, hasSessionEnded, revocationOf } from '../state/deadlines.ts'
 import { grantedAttemptsOf, requestsOf } from '../state/state.ts'
 import type { Lock, LockState, Request } from '../state/state.ts'
@@ -206,7 +220,6 @@ function ownTtlOf(request: Request): number {
   assert(request.ttlMs !== null, 'a request without a session has a TTL of its own')
   return request.ttlMs
 }
-
 
 /**
  * Reconstructs the result of a command whose log entry this node skipped by installing a snapshot (H19). This works

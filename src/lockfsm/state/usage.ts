@@ -14,9 +14,16 @@ export function identityOf(item: Session | Request): string | null {
 }
 
 /** Returns the options with `identity` as their owner, reusing the account's shared object if possible. */
-export function optionsWithOwner({ accounts }: LockState, options: StoredOptions, identity: string | null): StoredOptions {
+export function optionsWithOwner(
+  { accounts }: LockState,
+  options: StoredOptions,
+  identity: string | null,
+): StoredOptions {
   if (identity === null) return options
-  return (options === defaultStoredOptions ? accounts.get(identity)?.defaultOptions : undefined) ?? storedOptions(options, identity)
+  return (
+    (options === defaultStoredOptions ? accounts.get(identity)?.defaultOptions : undefined) ??
+    storedOptions(options, identity)
+  )
 }
 
 /** Returns the record's weight in quotas and budgets. A multi-lock waiter counts once per lock. */
@@ -28,7 +35,8 @@ export function addToAccount({ accounts }: LockState, item: Session | Request): 
   const identity = identityOf(item)
   if (identity === null) return
   const account = accounts.get(identity)
-  if (account === undefined) accounts.set(identity, { count: weightOf(item), defaultOptions: storedOptions(defaultStoredOptions, identity) })
+  if (account === undefined)
+    accounts.set(identity, { count: weightOf(item), defaultOptions: storedOptions(defaultStoredOptions, identity) })
   else account.count += weightOf(item)
 }
 
@@ -51,7 +59,6 @@ export function countOwnerless({ accounts, sessions, held, waiting, multiLockWai
   for (const account of accounts.values()) count -= account.count
   return count
 }
-
 
 /** Returns the estimated size of the table, which is compared with the memory limit. */
 export function usedBytes({ liveBytes, waiting, tombstones, endedTokens, jobs }: LockState): number {

@@ -9,7 +9,14 @@ import type { LockName, RequestId, Sequence, SessionId, Token } from '../../base
 import type { EndedBy, LockKind, Mode } from '../../base/enums.ts'
 import { multiLockWaitsFor, namesOf } from '../rules/multi-lock.ts'
 import { grantEndReason, hasRequestEnded, hasSessionEnded } from '../state/deadlines.ts'
-import { blockingLocks, grantDetails, holderDetails, holdersScannedPerRead, multiLockWaiters, waiterView } from './wait-details.ts'
+import {
+  blockingLocks,
+  grantDetails,
+  holderDetails,
+  holdersScannedPerRead,
+  multiLockWaiters,
+  waiterView,
+} from './wait-details.ts'
 import { asSequence } from '../../base/ids.ts'
 import { isNameBefore, orderedName } from '../collections/byte-order.ts'
 import type { OrderedName } from '../collections/byte-order.ts'
@@ -335,7 +342,6 @@ export function isBeforePage(prefix: string, after: LockName | null): (lock: Ord
   return (lock) => isNameBefore(lock, first) || (passed !== null && !isNameBefore(passed, lock))
 }
 
-
 /**
  * Filters for lock listings. An index per filter would slow down every acquire, so a filtered page scans a bounded
  * range of names instead. A page can therefore be short or empty without being the last.
@@ -403,7 +409,6 @@ export function listLocks(
   }
   return { locks, next: range.next }
 }
-
 
 export interface JobView {
   readonly job: LockName

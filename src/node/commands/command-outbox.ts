@@ -288,7 +288,6 @@ function stamped(command: UnstampedCommand, submittedAt: ClusterTime): Command {
     : command
 }
 
-
 const noBytes = new Uint8Array(0)
 const noBatches: readonly number[] = []
 

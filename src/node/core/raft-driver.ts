@@ -125,7 +125,11 @@ export class RaftDriver {
   }
 
   /** Appends one entry. Returns null on success, or the reason for the rejection. */
-  propose(payload: Uint8Array, now: number, note: CheckpointRequest | VersionRaised | null = null): NotExecutedCode | null {
+  propose(
+    payload: Uint8Array,
+    now: number,
+    note: CheckpointRequest | VersionRaised | null = null,
+  ): NotExecutedCode | null {
     this.#rejection = null
     // The intake has already checked the headroom for each command, so the entry may use the reserve.
     this.step({ kind: 'propose', payload, note, exempt: true, now })
@@ -217,7 +221,6 @@ function withNow(input: WithoutNow<Input>, now: number): Input {
 
 /** Omits `now` from each member of a union. A plain `Omit` would collapse the union. */
 type WithoutNow<T> = T extends unknown ? Omit<T, 'now'> : never
-
 
 /** Measures the time from the leader's proposal of an entry to its commit. */
 export class CommitLatency {

@@ -103,7 +103,8 @@ export class ThriftySender {
     if (delayed !== null && !continues(delayed, append)) return false
     // Keep a bundle within the core's size limit for an append, and well below its limit on in-flight appends.
     const bytes = append.entries.reduce((sum, entry) => sum + entryBytes(entry), delayed?.bytes ?? 0)
-    if (bytes > options.appendBytesMax || 2 * (delayed?.entries.length ?? 0) >= options.inflightMessagesMax) return false
+    if (bytes > options.appendBytesMax || 2 * (delayed?.entries.length ?? 0) >= options.inflightMessagesMax)
+      return false
     const progress = role.progress.get(to)
     const isCatchingUp = append.prevLogIndex < commitIndex
     return progress?.mode === 'replicate' && !isCatchingUp && progress.commitAwaited + awaitedEntries < commitIndex

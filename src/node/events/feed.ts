@@ -174,8 +174,7 @@ export class EventFeed {
   #readShared({ cache, until }: Round, topic: Topic<Listener>, after: Cursor): HistoryPage {
     const ofTopic = cache.get(topic) ?? new Map<string, HistoryPage>()
     const key = `${after.index} ${after.number}`
-    const result =
-      ofTopic.get(key) ?? this.#deps.history.read(topic.selection, after, Math.min(until, topic.lastIndex))
+    const result = ofTopic.get(key) ?? this.#deps.history.read(topic.selection, after, Math.min(until, topic.lastIndex))
     cache.set(topic, ofTopic.set(key, result))
     return result
   }
@@ -214,7 +213,6 @@ export class EventFeed {
     return { time: this.#deps.lock.time, now: Math.floor(this.#deps.host.now()) }
   }
 }
-
 
 export interface Topic<Member> {
   readonly selection: Selection

@@ -155,7 +155,6 @@ function isBefore(a: Cursor, b: Cursor): boolean {
   return a.index < b.index || (a.index === b.index && a.number < b.number)
 }
 
-
 /** An instant as cluster time (`time`) and as whole milliseconds on this node's clock (`now`). */
 export interface Timestamp {
   time: ClusterTime

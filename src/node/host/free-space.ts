@@ -50,7 +50,6 @@ export class FreeSpace {
   }
 }
 
-
 /** A resource that can fill up: the file system that holds the data directory, or memory. */
 export interface Volume {
   /** Calls `done` once, asynchronously, with the number of bytes still available to this process. */

@@ -18,10 +18,10 @@ export interface PeerProcess extends LogEnd {
 export const emptyLogEnd: LogEnd = { term: asTerm(0), lastIndex: asIndex(0) }
 
 /** Whether the handshake is from the known process, but shows an earlier state than it had already reported. */
-export function wasRolledBack({ diskId, epoch, founding, now }: Handshake, process: PeerProcess): boolean {
+export function wasRolledBack({ diskId, epoch, bootstrap, now }: Handshake, process: PeerProcess): boolean {
   if (diskId !== process.diskId || epoch !== process.epoch) return false
   if (process.hasLostEntry) return true
-  const end = founding.founded ? now : emptyLogEnd
+  const end = bootstrap.bootstrapped ? now : emptyLogEnd
   return end !== null && isBehind(end, process)
 }
 

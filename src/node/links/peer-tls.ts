@@ -91,7 +91,9 @@ export class PeerTls {
 function certificateError(socket: TLSSocket): string | null {
   if (socket.authorized) return null
   const code = String(socket.authorizationError)
-  return socket.getPeerX509Certificate() === undefined ? 'it has no certificate' : (describeCertificateError(code) ?? code)
+  return socket.getPeerX509Certificate() === undefined
+    ? 'it has no certificate'
+    : (describeCertificateError(code) ?? code)
 }
 
 function certificateOf(socket: TLSSocket): X509Certificate {

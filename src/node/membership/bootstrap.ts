@@ -23,7 +23,7 @@ export interface BootstrapOptions {
   /** The backup that this node was started with (`--restore`), or null. */
   readonly restored: Restorable | null
   /** If true, this node never bootstraps a cluster from an empty disk. */
-  readonly neverFound?: boolean
+  readonly noBootstrap?: boolean
   /** The bootstrap record on disk, if any. */
   readonly record: BootstrapRecord | null
   readonly bootstrapped: boolean
@@ -37,7 +37,7 @@ export type BootstrapStep =
   | { readonly kind: 'storeFounded' }
 
 /** The part of a member's handshake that changes during the bootstrap. */
-export type BootstrapStage = Pick<BootstrapView, 'clusterId' | 'founded'>
+export type BootstrapStage = Pick<BootstrapView, 'clusterId' | 'bootstrapped'>
 
 export class Bootstrap {
   readonly #options: BootstrapOptions
@@ -95,7 +95,7 @@ export class Bootstrap {
       backup: this.#restored?.sha256 ?? null,
       clusterId: this.#record?.clusterId ?? null,
       record: this.#record,
-      founded: this.#bootstrapped,
+      bootstrapped: this.#bootstrapped,
     }
   }
 
@@ -104,15 +104,15 @@ export class Bootstrap {
    * peer's disk according to the local log, which may be stale. Any disk with the bootstrap record was accepted by the
    * cluster; each member determines from its own log whether that disk is a voter (H28).
    */
-  validatePeer({ node, diskId, founding }: Handshake, currentDisk: DiskId | null): RejectReason | null {
-    const mayBeMember = founding.founded || this.#initialMembers.includes(node)
+  validatePeer({ node, diskId, bootstrap }: Handshake, currentDisk: DiskId | null): RejectReason | null {
+    const mayBeMember = bootstrap.bootstrapped || this.#initialMembers.includes(node)
     if (node === this.#options.self || !mayBeMember) return 'not_a_member'
-    if (founding.members !== this.#initialMembers.join(',')) return 'other_members'
-    if (this.#hasOtherBackup(founding)) return 'other_backup'
+    if (bootstrap.members !== this.#initialMembers.join(',')) return 'other_members'
+    if (this.#hasOtherBackup(bootstrap)) return 'other_backup'
     const record = this.#record
     if (record === null) return null
-    if (founding.clusterId !== null && founding.clusterId !== record.clusterId) return 'foreign_cluster'
-    return founding.clusterId !== null || currentDisk === diskId ? null : 'stranger'
+    if (bootstrap.clusterId !== null && bootstrap.clusterId !== record.clusterId) return 'foreign_cluster'
+    return bootstrap.clusterId !== null || currentDisk === diskId ? null : 'stranger'
   }
 
   /** The backup that this cluster is bootstrapped from. Once the record is stored, it overrides `--restore`. */
@@ -124,15 +124,15 @@ export class Bootstrap {
    * Whether the peer restores a different backup. Members whose counters start at different values must not bootstrap
    * together. A disk that joins later needs no backup.
    */
-  #hasOtherBackup({ backup, founded }: BootstrapView): boolean {
+  #hasOtherBackup({ backup, bootstrapped }: BootstrapView): boolean {
     const own = this.#restored?.sha256 ?? null
-    const needsNone = (this.#bootstrapped && backup === null) || (founded && own === null)
+    const needsNone = (this.#bootstrapped && backup === null) || (bootstrapped && own === null)
     return backup !== own && !needsNone
   }
 
   /** Call when a peer accepts this node. A new disk that a bootstrapped peer accepts replaces a lost one. */
-  welcomedBy({ founding }: Handshake): void {
-    if (this.#record === null && founding.founded) this.#joining ??= founding.record
+  welcomedBy({ bootstrap }: Handshake): void {
+    if (this.#record === null && bootstrap.bootstrapped) this.#joining ??= bootstrap.record
   }
 
   /** Call when a committed entry of the cluster lists this node's disk. */
@@ -146,21 +146,21 @@ export class Bootstrap {
    * (H28).
    */
   hasLostRecord({
-    founding: { record, founded },
+    bootstrap: { record, bootstrapped },
   }: {
-    readonly founding: Pick<BootstrapView, 'record' | 'founded'>
+    readonly bootstrap: Pick<BootstrapView, 'record' | 'bootstrapped'>
   }): boolean {
     const { self } = this.#options
-    if (this.#record !== null || !founded || record === null) return false
+    if (this.#record !== null || !bootstrapped || record === null) return false
     return record.members.some((member) => member.id === self && member.diskId === this.#diskId)
   }
 
   /** Call when a peer's handshake has been accepted. */
-  peerAccepted({ node, diskId, founding }: Handshake): void {
+  peerAccepted({ node, diskId, bootstrap }: Handshake): void {
     const known = this.#peers.get(node)
     // An older handshake may arrive late over the other link. Bootstrap never regresses, so keep the later stage.
     const before = known?.diskId === diskId ? known.view : null
-    this.#peers.set(node, { diskId, view: before === null ? founding : laterStage(before, founding) })
+    this.#peers.set(node, { diskId, view: before === null ? bootstrap : laterStage(before, bootstrap) })
   }
 
   /** Call when a peer reports bootstrap progress after its handshake. */
@@ -196,14 +196,16 @@ export class Bootstrap {
     if (this.#options.members.length === 0) return null
     // A peer is already bootstrapped, but this node has no record. So this disk is not an initial member's, and must
     // not bootstrap a second cluster (H27).
-    if (record === null && [...this.#peers.values()].some(({ view }) => view.founded)) return null
-    if (record === null && this.#options.neverFound === true) return null
+    if (record === null && [...this.#peers.values()].some(({ view }) => view.bootstrapped)) return null
+    if (record === null && this.#options.noBootstrap === true) return null
     if (record === null) {
-      return others.every((member) => this.#peers.has(member)) ? { kind: 'storeRecord', record: this.#composeRecord() } : null
+      return others.every((member) => this.#peers.has(member))
+        ? { kind: 'storeRecord', record: this.#composeRecord() }
+        : null
     }
     const views = others.map((member) => this.#peers.get(member)?.view)
     const stored = views.map((view) => view?.clusterId === record.clusterId)
-    const isPeerBootstrapped = views.some((view, position) => view?.founded === true && stored[position] === true)
+    const isPeerBootstrapped = views.some((view, position) => view?.bootstrapped === true && stored[position] === true)
     return isPeerBootstrapped || stored.every(Boolean) ? { kind: 'storeFounded' } : null
   }
 
@@ -231,6 +233,6 @@ export class Bootstrap {
   }
 }
 
-function laterStage(view: BootstrapView, { clusterId, founded }: BootstrapStage): BootstrapView {
-  return { ...view, clusterId: clusterId ?? view.clusterId, founded: founded || view.founded }
+function laterStage(view: BootstrapView, { clusterId, bootstrapped }: BootstrapStage): BootstrapView {
+  return { ...view, clusterId: clusterId ?? view.clusterId, bootstrapped: bootstrapped || view.bootstrapped }
 }

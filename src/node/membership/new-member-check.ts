@@ -18,7 +18,7 @@ const adviceToStartEmpty = 'start it with an empty data folder and --join'
 /** Describes the problem as the predicate of a sentence whose subject is the node. Returns null if there is none. */
 export function checkNode(found: Description, expected: ExpectedNode): string | null {
   const { member, diskId, clusterId, version, neededBytes } = expected
-  const { node, record, joins, maxVersion: knows, memoryBytes } = found
+  const { node, record, joins, maxVersion, memoryBytes } = found
   if (node !== member) return `is ${node}, not ${member}`
   if (record !== null && record.clusterId !== clusterId) {
     const initialMembers = record.members.map(({ id }) => id).join(', ')
@@ -35,7 +35,9 @@ export function checkNode(found: Description, expected: ExpectedNode): string | 
     return `waits for another cluster, ${joins}: give its --join the address of a member of this one`
   if (memoryBytes !== null && memoryBytes < neededBytes)
     return `has ${mebibytes(memoryBytes)} for locks and sessions, and the cluster holds ${mebibytes(neededBytes)}. With it, nothing new would be granted: give it more memory`
-  return knows < version ? `runs a program that does not know version ${version} of this cluster: upgrade it` : null
+  return maxVersion < version
+    ? `runs a program that does not know version ${version} of this cluster: upgrade it`
+    : null
 }
 
 function mebibytes(bytes: number): string {

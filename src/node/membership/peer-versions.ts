@@ -10,7 +10,7 @@ import { asClusterVersion } from '../../base/ids.ts'
 
 export interface PeerVersionsOptions {
   readonly self: NodeId
-  readonly program: ReleaseInfo
+  readonly releaseInfo: ReleaseInfo
   /** How long after the last member starts a newer release the leader upgrades the cluster version. */
   readonly finalizeAfterMs: number
 }
@@ -25,7 +25,7 @@ export interface PeerVersionsDeps {
 /** A member that blocks a version upgrade, and its release if known. */
 export interface UpgradeBlocker {
   readonly member: NodeId
-  readonly program: ReleaseInfo | null
+  readonly releaseInfo: ReleaseInfo | null
   readonly isConnected: boolean
 }
 
@@ -46,8 +46,8 @@ export class PeerVersions {
     this.#options = options
     this.#deps = deps
     this.#changedAt = deps.now()
-    this.#lowestSeen = options.program.maxVersion
-    this.#releases.set(options.self, options.program)
+    this.#lowestSeen = options.releaseInfo.maxVersion
+    this.#releases.set(options.self, options.releaseInfo)
   }
 
   /** Call when this process has taken part in bootstrapping the cluster. */
@@ -59,17 +59,17 @@ export class PeerVersions {
    * Records the release in a peer's handshake. A peer that is not bootstrapped yet reports none. If it has a new disk,
    * its previous release is forgotten, because the replacement may run an older one.
    */
-  peerAccepted({ node, diskId, founding, program }: Handshake): void {
-    if (!founding.founded) {
+  peerAccepted({ node, diskId, bootstrap, releaseInfo }: Handshake): void {
+    if (!bootstrap.bootstrapped) {
       if (this.#disks.get(node) !== diskId) this.#releases.delete(node)
       return
     }
     this.#disks.set(node, diskId)
     const before = this.#releases.get(node)
-    if (before?.release === program.release && before.maxVersion === program.maxVersion) return
-    this.#releases.set(node, program)
+    if (before?.release === releaseInfo.release && before.maxVersion === releaseInfo.maxVersion) return
+    this.#releases.set(node, releaseInfo)
     this.#changedAt = this.#deps.now()
-    if (program.maxVersion < this.#lowestSeen) this.#lowestSeen = program.maxVersion
+    if (releaseInfo.maxVersion < this.#lowestSeen) this.#lowestSeen = releaseInfo.maxVersion
   }
 
   /** A member's release, or null if it has sent no handshake since this process started. */
@@ -89,9 +89,9 @@ export class PeerVersions {
    */
   upgradeBlocker(current: ClusterVersion, without: readonly NodeId[]): UpgradeBlocker | null {
     for (const member of this.#deps.members()) {
-      const [program, isConnected] = [this.releaseOf(member), this.#isConnected(member)]
-      const isReady = without.includes(member) ? !isConnected : isConnected && (program?.maxVersion ?? 1) > current
-      if (!isReady) return { member, program, isConnected }
+      const [releaseInfo, isConnected] = [this.releaseOf(member), this.#isConnected(member)]
+      const isReady = without.includes(member) ? !isConnected : isConnected && (releaseInfo?.maxVersion ?? 1) > current
+      if (!isReady) return { member, releaseInfo, isConnected }
     }
     return null
   }
@@ -102,11 +102,11 @@ export class PeerVersions {
     if (version <= current || this.upgradeBlocker(current, []) !== null) return null
     if (this.#deps.now() - this.#changedAt >= this.#options.finalizeAfterMs) return version
     // A new cluster skips the waiting period for a version that all releases it has run support.
-    return this.isFirstRaiseAhead(current) ? this.#lowestSeen : null
+    return this.isFirstUpgradePending(current) ? this.#lowestSeen : null
   }
 
   /** Whether a new cluster is still at version 1, where it stays until all members report their releases. */
-  isFirstRaiseAhead(current: ClusterVersion): boolean {
+  isFirstUpgradePending(current: ClusterVersion): boolean {
     return this.#isNewCluster && this.#lowestSeen > current
   }
 

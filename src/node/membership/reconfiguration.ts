@@ -71,9 +71,7 @@ export class Reconfiguration {
     const silent = raft.voters.filter((voter) => {
       const progress = raft.role.kind === 'leader' ? raft.role.progress.get(voter) : undefined
       if (progress === undefined) return false
-      return (
-        progress.roundAnswered <= round || progress.voterMatchIndex < commitIndex || !this.#deps.isAvailable(voter)
-      )
+      return progress.roundAnswered <= round || progress.voterMatchIndex < commitIndex || !this.#deps.isAvailable(voter)
     })
     const unsafe = whyNotChange(raft, change)
     const risk = isForced ? null : availabilityRisk(raft, change, silent)
@@ -103,7 +101,6 @@ function availabilityRisk(
   const left = voters.filter((voter) => voter !== member)
   return isQuorum({ voters: left }, new Set(left.filter((voter) => !silent.includes(voter)))) ? null : 'noMajority'
 }
-
 
 const roundsNeeded = 2
 

@@ -70,7 +70,9 @@ export class Roster implements PeerRoster {
     const raft = this.#raft()
     if (raft?.hasState === true) return raft.members
     const { self, members } = this.#options
-    return [...new Set([self, ...members, ...this.#reportedMembers.map(({ id }) => id), ...(raft?.members ?? [])])].sort()
+    return [
+      ...new Set([self, ...members, ...this.#reportedMembers.map(({ id }) => id), ...(raft?.members ?? [])]),
+    ].sort()
   }
 
   list(): readonly ListedMember[] {

@@ -29,16 +29,17 @@ export class Finalizations extends OperatorRequests<FinalizeResult, FinalizeCall
   }
 
   protected attempt(request: PendingRequest<FinalizeCall, ClusterVersion>): FinalizeResult | null {
-    const { core, self, send, peerVersions: programs, lock } = this.deps
+    const { core, self, send, peerVersions, lock } = this.deps
     const { without } = request.call
     const nonMember = without.find((member) => !core.raft.members.includes(member))
     if (nonMember !== undefined) return { kind: 'unknownMember', member: nonMember }
-    if (lock.version >= (programs.releaseOf(self)?.maxVersion ?? lock.version)) return { kind: 'done', version: lock.version }
-    const missing = programs.upgradeBlocker(lock.version, without)
+    if (lock.version >= (peerVersions.releaseOf(self)?.maxVersion ?? lock.version))
+      return { kind: 'done', version: lock.version }
+    const missing = peerVersions.upgradeBlocker(lock.version, without)
     if (missing !== null) return { kind: 'missing', ...missing }
     const leader = this.deps.leader()
     if (leader === null) return this.policy.noLeader
-    request.sent = programs.commonVersion(without)
+    request.sent = peerVersions.commonVersion(without)
     send(leader, { kind: 'raiseRequest', version: request.sent, without })
     return null
   }
@@ -50,9 +51,9 @@ export class Finalizations extends OperatorRequests<FinalizeResult, FinalizeCall
 
   /** Checks a request again on the leader: the sender may not know that a member with an older release is back. */
   receive({ version, without }: UpgradeRequest): void {
-    const { self, core, peerVersions: programs, lock, leader } = this.deps
-    if (leader() !== self || programs.upgradeBlocker(lock.version, without) !== null) return
-    if (version <= lock.version || version > programs.commonVersion(without)) return
+    const { self, core, peerVersions, lock, leader } = this.deps
+    if (leader() !== self || peerVersions.upgradeBlocker(lock.version, without) !== null) return
+    if (version <= lock.version || version > peerVersions.commonVersion(without)) return
     const note = { kind: 'versionRaised', version } as const
     core.receive({ kind: 'propose', payload: new Uint8Array(0), note, exempt: true })
   }

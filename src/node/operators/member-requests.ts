@@ -85,13 +85,13 @@ export class MemberRequests extends OperatorRequests<MemberResult, MemberCall, C
   }
 
   protected attempt(pending: Pending): MemberResult | null {
-    const { lock, roster, peers, peerVersions: programs, clusterId } = this.deps
+    const { lock, roster, peers, peerVersions, clusterId } = this.deps
     const { request, change } = pending.call
     const { member } = request
     const members = roster.committed()
     const known = memberIn(members, member)
     if (lock.version < since.memberChanges)
-      return { kind: programs.isFirstRaiseAhead(lock.version) ? 'takingOver' : 'oldVersion' }
+      return { kind: peerVersions.isFirstUpgradePending(lock.version) ? 'takingOver' : 'oldVersion' }
     if (change?.kind === 'remove') return this.#send(pending, change)
     if (request.kind === 'remove') {
       if (known === null) return { kind: 'unknownMember' }

@@ -79,7 +79,7 @@ export class Authorizer {
     const version = clusterVersion(this.node)
     if (version >= since.owners) return true
     // Clients that were waiting for the bootstrap arrive right now, and their sessions would never have an owner.
-    if (this.isEnforced && this.node.programs.isFirstRaiseAhead(version)) throw new NotReady(justBootstrapped)
+    if (this.isEnforced && this.node.peerVersions.isFirstUpgradePending(version)) throw new NotReady(justBootstrapped)
     this.#reads.requireBarrier()
     return false
   }

@@ -59,17 +59,22 @@ export function unauthenticated({ kind, why }: Exclude<AuthnResult, { kind: 'pro
 export function mayOperate(standing: AuthnResult, { on }: Requirement, input: Input): boolean {
   if (standing.kind !== 'proven' || !standing.identity.permissions.onSome('operate')) return false
   return (
-    missingScope(standing.identity.permissions, { permission: 'operate', on: on === 'someLock' ? 'allLocks' : on }, input) ===
-    null
+    missingScope(
+      standing.identity.permissions,
+      { permission: 'operate', on: on === 'someLock' ? 'allLocks' : on },
+      input,
+    ) === null
   )
 }
 
 /** Describes the locks on which the permission is missing, or returns null if it is granted. */
 function missingScope(permissions: Permissions, { permission, on }: Requirement, input: Input): string | null {
   if (on === 'someLock') return permissions.onSome(permission) ? null : 'any lock'
-  if (on === 'allLocks') return permissions.onAll(permission) ? null : permission === 'administer' ? 'the cluster' : 'all locks'
+  if (on === 'allLocks')
+    return permissions.onAll(permission) ? null : permission === 'administer' ? 'the cluster' : 'all locks'
   const target = on(input)
-  if (typeof target === 'string') return permissions.on(permission, target) ? null : describeLock(permissions, permission, target)
+  if (typeof target === 'string')
+    return permissions.on(permission, target) ? null : describeLock(permissions, permission, target)
   if ('prefix' in target) {
     const { prefix } = target
     return permissions.within(permission, prefix).length > 0
@@ -87,7 +92,11 @@ function describeLock(permissions: Permissions, permission: Permission, lock: st
   return `${JSON.stringify(lock)}${form === undefined ? '' : ` (its right is on the same letters in the Unicode form ${form})`}`
 }
 
-function forbidden({ name, permissions: permissions }: Identity, permission: Permission, where: string): ProblemDetails {
+function forbidden(
+  { name, permissions: permissions }: Identity,
+  permission: Permission,
+  where: string,
+): ProblemDetails {
   const scopes = permissions.scopes(permission)
   const named = scopes.slice(0, scopesNamedMax).map((scope) => JSON.stringify(scope))
   const only = named.length === 0 ? '' : `, only ${named.join(', ')}${scopes.length > named.length ? ', ..' : ''}`

@@ -25,7 +25,7 @@ export function leaderUrl(node: ServedNode): string | null {
 }
 
 export function whyNotReady(node: ServedNode): string {
-  if (node.founding === null) return whyNotBootstrapped(node)
+  if (node.bootstrapRecord === null) return whyNotBootstrapped(node)
   if (node.replica === null) return 'this node is still starting'
   const readiness = node.replica.readiness()
   return readiness.ready ? 'no leader answered in time' : readiness.reason
@@ -37,9 +37,9 @@ export function noLeader(node: ServedNode): ProblemDetails {
 
 export const justBootstrapped = 'the cluster was just founded, and gets its version when all members have met'
 
-function whyNotBootstrapped({ setup: { self, members, join, neverFound }, peers }: ServedNode): string {
+function whyNotBootstrapped({ setup: { self, members, join, noBootstrap }, peers }: ServedNode): string {
   if (join.length > 0) return 'this disk belongs to no member yet: the log of this node says what to do'
-  if (neverFound === true)
+  if (noBootstrap === true)
     return 'the data folder is empty, and --never-found forbids a new cluster: is its disk mounted?'
   const missing = members.filter((member) => member !== self && !peers.isConnected(member))
   if (missing.length === 0) return 'the cluster is not founded yet'
@@ -72,11 +72,15 @@ export function whyRejected(node: ServedNode, code: 'disk_low' | 'overloaded'): 
   return `too many calls are in progress at ${self}${leader === null || leader === self ? '' : ` or at the leader, ${leader}`}`
 }
 
-export function whyMissing({ member, program, isConnected }: UpgradeBlocker, without: readonly NodeId[] = []): string {
+export function whyMissing(
+  { member, releaseInfo, isConnected }: UpgradeBlocker,
+  without: readonly NodeId[] = [],
+): string {
   if (!isConnected) {
     return `${member} cannot be reached. Start it with the new program or, if it is gone for good, name it in \`without\``
   }
-  const release = program === null ? 'a program that has not told its version yet' : `Holdfast ${program.release}`
+  const release =
+    releaseInfo === null ? 'a program that has not told its version yet' : `Holdfast ${releaseInfo.release}`
   if (without.includes(member))
     return `${member} runs ${release}: only members that are gone for good can be named in \`without\``
   return `${member} runs ${release}. Upgrade it first`

@@ -288,7 +288,7 @@ function sendBackup({ node, log }: Backend, replica: ServedReplica, done: Done):
   }
   if (backup === 'stateMissing')
     return done({ problem: { code: 'no_leader', detail: 'this node has no state yet: ask another node' } })
-  const fileName = `holdfast-${node.founding?.clusterId.slice(0, 8)}-${backup.to}.backup`
+  const fileName = `holdfast-${node.bootstrapRecord?.clusterId.slice(0, 8)}-${backup.to}.backup`
   done(ok(new RawBody('application/octet-stream', streamOf(backup, log), fileName)), backup.to)
 }
 

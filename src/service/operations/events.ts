@@ -72,9 +72,9 @@ export const readLastEvents = operation({
 
 /** Throws NotReady. */
 function eventSource(node: ServedNode): { readonly feed: EventFeed; readonly cluster: string } {
-  const { replica, founding } = node
-  if (replica === null || founding === null) throw new NotReady(whyNotReady(node))
-  return { feed: replica.events, cluster: founding.clusterId }
+  const { replica, bootstrapRecord } = node
+  if (replica === null || bootstrapRecord === null) throw new NotReady(whyNotReady(node))
+  return { feed: replica.events, cluster: bootstrapRecord.clusterId }
 }
 
 /** Throws InvalidRequest, which names `field`. */

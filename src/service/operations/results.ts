@@ -4,7 +4,13 @@ import { unreachable } from '../../base/assert.ts'
 import type { EndedBy } from '../../base/enums.ts'
 import type { RequestId, SessionId } from '../../base/ids.ts'
 import type { NotExecutedCode } from '../../codec/frame.ts'
-import type { Rejection, ReleaseResult, RevocationFields, RunSettled, SessionsRenewed } from '../../lockfsm/state/outcome.ts'
+import type {
+  Rejection,
+  ReleaseResult,
+  RevocationFields,
+  RunSettled,
+  SessionsRenewed,
+} from '../../lockfsm/state/outcome.ts'
 import type { FinalResult } from '../../node/commands/submission.ts'
 import type { ServedNode } from '../../node/served-node.ts'
 import { whyNotReady, whyRejected } from '../core/node-status.ts'

@@ -87,7 +87,7 @@ function clusterView(backend: Backend) {
   const leader = replica?.leader ?? null
   const version = clusterVersion(node)
   return {
-    clusterId: node.founding?.clusterId ?? null,
+    clusterId: node.bootstrapRecord?.clusterId ?? null,
     self: setup.self,
     leader,
     term: replica?.core.raft.currentTerm ?? 0,
@@ -119,7 +119,7 @@ function memberView({ node }: Backend, { id, diskId, address, isLearner }: Liste
     role: id === leader ? 'leader' : isSelf ? ownRole(replica) : reachable && leader !== null ? 'follower' : 'unknown',
     incarnation: diskId,
     reachable,
-    program: node.programs.releaseOf(id)?.release ?? null,
+    program: node.peerVersions.releaseOf(id)?.release ?? null,
     memoryBytes: replica?.lock.epochs.get(id)?.memoryBytes ?? null,
     shortOf: shortageOf(node, id),
     matchIndex: replica === null ? null : matchIndex(replica, id),
@@ -166,11 +166,11 @@ function matchIndex({ core: { raft } }: ServedReplica, id: NodeId): number | nul
 
 /** The progress of a version upgrade, or null if this node's release supports no later version than the current one. */
 function upgradeView({ node }: Backend, current: ClusterVersion) {
-  const { programs } = node
+  const { peerVersions } = node
   const { self } = node.setup
-  const to = programs.releaseOf(self)?.maxVersion ?? firstClusterVersion
+  const to = peerVersions.releaseOf(self)?.maxVersion ?? firstClusterVersion
   // A node whose state is not loaded does not know the cluster version.
   if (to <= current || node.replica?.hasState !== true) return null
-  const missing = programs.upgradeBlocker(current, [])
-  return { to, finalizedInMs: programs.dueInMs(current), waitingFor: missing === null ? null : whyMissing(missing) }
+  const missing = peerVersions.upgradeBlocker(current, [])
+  return { to, finalizedInMs: peerVersions.dueInMs(current), waitingFor: missing === null ? null : whyMissing(missing) }
 }

@@ -79,7 +79,11 @@ export class BareClient {
     const requestId = this.#nextName()
     const waitMs = random.pick([0, 500, 2000])
     const ask = async (): Promise<'refused' | 'unknown' | number> => {
-      const response = await this.#callWithRetries(`/v1/locks/${lock}/acquire`, { body: { requestId, ttlMs, waitMs } }, waitMs)
+      const response = await this.#callWithRetries(
+        `/v1/locks/${lock}/acquire`,
+        { body: { requestId, ttlMs, waitMs } },
+        waitMs,
+      )
       // 409: an attempt whose response was lost got the lock, and it was released before the retry arrived. 429: too
       // many attempts of this request are still in flight.
       if (response === null || !this.#isExpected(response, [200, 409, 423, 429])) return 'unknown'

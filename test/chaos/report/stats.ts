@@ -19,7 +19,11 @@ export interface RoundStats {
 /** The minimum activity for a round to be conclusive. */
 const atLeast = { grants: { bare: 100, library: 20, run: 3 }, leaders: 3, lost: 1, faults: 1 } as const
 
-export function statsOf(records: readonly TimedRecord[], spans: readonly Span[], faultNames: readonly string[]): RoundStats {
+export function statsOf(
+  records: readonly TimedRecord[],
+  spans: readonly Span[],
+  faultNames: readonly string[],
+): RoundStats {
   const faults = new Map(faultNames.map((name) => [name, 0]))
   for (const { what } of spans) if (faults.has(what)) faults.set(what, (faults.get(what) ?? 0) + 1)
   return {

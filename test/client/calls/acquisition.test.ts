@@ -227,7 +227,9 @@ t.test('settled() reports requests that could not be withdrawn, except those tha
   }
   const first = lost()
   await t.rejects(first.world.run(first.operations.acquire({ lock: 'x', waitMs: 0 })), { code: 'outcome_unknown' })
-  t.same(await first.world.run(first.operations.finishWithdrawals({ timeoutMs: 300 })), [{ what: 'request', name: 'x' }])
+  t.same(await first.world.run(first.operations.finishWithdrawals({ timeoutMs: 300 })), [
+    { what: 'request', name: 'x' },
+  ])
   t.ok(first.world.nowMs <= 1400, `${first.world.nowMs}`)
   t.equal(first.world.pendingTimers, 0, 'no more attempts')
 

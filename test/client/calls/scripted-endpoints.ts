@@ -12,7 +12,10 @@ export const heldGrant = { lock: 'x', token: 5 }
 
 export const onTrouble = (): void => {}
 
-export function start(answer: (request: SentRequest, count: number) => ScriptedResult, options: Partial<ClientOptions> = {}) {
+export function start(
+  answer: (request: SentRequest, count: number) => ScriptedResult,
+  options: Partial<ClientOptions> = {},
+) {
   const world = new VirtualEnvironment(answer)
   world.randomValues = [0]
   const operations = new Operations({

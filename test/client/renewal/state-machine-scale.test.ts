@@ -34,7 +34,11 @@ t.test('leases that expire together are processed a thousand at a time, and each
   const scene = new RenewalHarness()
   const valid = { from: scene.instant, ms: 2000 }
   for (let id = 1; id <= 2500; id++)
-    handleEvent(scene.state, { kind: 'hold', lease: { id, what: lock(id), ttlMs: 3000, valid, onLost: 'abort' } }, valid.from)
+    handleEvent(
+      scene.state,
+      { kind: 'hold', lease: { id, what: lock(id), ttlMs: 3000, valid, onLost: 'abort' } },
+      valid.from,
+    )
   scene.now = 5000
   nextAction(scene.state, scene.instant)
   t.equal(scene.state.actions.length, 999, 'and one was handed out')

@@ -253,6 +253,6 @@ t.test('who operates only some locks puts none into the session of another, whos
 t.test('a cluster that was just founded hands out nothing until it can name the owner', async (t) => {
   const { as, node } = await startGuarded(t, team)
   Object.assign(node.replica?.lock ?? {}, { version: 1 })
-  node.programs.due = () => null
+  node.peerVersions.due = () => null
   isProblem(t, await as('ann').call('POST', '/v1/sessions'), 'no_leader', { detail: /just founded/ })
 })

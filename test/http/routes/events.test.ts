@@ -12,7 +12,7 @@ import { listen } from '../raw-connection.ts'
 const member = await startOneMember()
 const { app, node } = member
 t.teardown(() => member[Symbol.asyncDispose]())
-const cluster = node.founding?.clusterId
+const cluster = node.bootstrapRecord?.clusterId
 const nobodyListens = () => eventually(() => (node.replica?.events.listeners === 0 ? true : null))
 
 async function open(t: Test, query: string, headers = {}, at = app) {

@@ -97,8 +97,8 @@ t.test('a node that has not read its disk yet says that it is starting, not that
   const member = await startOneMember()
   t.teardown(() => member[Symbol.asyncDispose]())
   const { node } = member
-  const { setup, founding, space, peers, programs } = node
-  const app = await serve({ setup, founding, space, peers, programs, members: node.members, replica: null })
+  const { setup, bootstrapRecord, space, peers, peerVersions } = node
+  const app = await serve({ setup, bootstrapRecord, space, peers, peerVersions, members: node.members, replica: null })
   t.teardown(() => app.close())
   isProblem(t, await get(app, '/readyz'), 'no_leader', { detail: /starting/ })
 })

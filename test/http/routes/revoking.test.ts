@@ -68,7 +68,7 @@ t.test(
     const setVersion = (version: number) =>
       Object.assign(own.node.replica?.lock ?? {}, { version: asClusterVersion(version) })
     tokenOf(await acquire(own.app, 'ready'))
-    Object.assign(own.node.programs, { isFirstRaiseAhead: () => false, due: () => null })
+    Object.assign(own.node.peerVersions, { isFirstUpgradePending: () => false, due: () => null })
     setVersion(4)
     const session = String((await post(own.app, '/v1/sessions', { supportsRevoke: true })).body['session'])
     tokenOf(await acquire(own.app, 'x', { session }))

@@ -15,7 +15,7 @@ t.test('a new cluster of new programs has the newest version, and there is nothi
   const finalized = await post(member.app, '/v1/cluster/finalize-upgrade', {})
   t.same(finalized.body, { version: newestClusterVersion })
   const { body } = await get(member.app, '/v1/cluster')
-  t.match(body, { version: newestClusterVersion, upgrade: null, members: [{ id: 'n1', program: '0.2.0' }] })
+  t.match(body, { version: newestClusterVersion, upgrade: null, members: [{ id: 'n1', releaseInfo: '0.2.0' }] })
   const { text } = await get(member.app, '/metrics')
   t.match(text, /^holdfast_build_info\{version="0\.2\.0"\} 1$/m)
   t.match(text, new RegExp(`^holdfast_cluster_version ${newestClusterVersion}$`, 'm'))
@@ -26,17 +26,22 @@ t.test('an operator is told which member stands against an upgrade, and what to 
   const old = { release: '0.1.0', maxVersion: asClusterVersion(1) }
   const cases: readonly (readonly [FinalizeResult, code: ErrorCode, detail: RegExp])[] = [
     [
-      { kind: 'missing', member: n3, program: old, isConnected: true },
+      { kind: 'missing', member: n3, releaseInfo: old, isConnected: true },
       'upgrade_incomplete',
       /n3 runs Holdfast 0\.1\.0/,
     ],
     [
-      { kind: 'missing', member: n3, program: { release: '0.2.0', maxVersion: newestClusterVersion }, isConnected: true },
+      {
+        kind: 'missing',
+        member: n3,
+        releaseInfo: { release: '0.2.0', maxVersion: newestClusterVersion },
+        isConnected: true,
+      },
       'upgrade_incomplete',
       /n3 runs Holdfast 0\.2\.0: only members that are gone for good can be named in `without`/,
     ],
     [
-      { kind: 'missing', member: n3, program: null, isConnected: false },
+      { kind: 'missing', member: n3, releaseInfo: null, isConnected: false },
       'upgrade_incomplete',
       /n3 cannot be reached.*`without`/,
     ],
@@ -78,7 +83,7 @@ t.test(
 t.test('nor does a node of a cluster that was just founded and has not got its version yet', async (t) => {
   await using member = await startOneMember()
   Object.assign(member.node.replica?.lock ?? {}, { version: 1 })
-  member.node.programs.due = () => null
+  member.node.peerVersions.due = () => null
   isProblem(t, await acquire(member.app, 'early', { once: 'monday' }), 'no_leader', { detail: /just founded/ })
 })
 

@@ -1,10 +1,17 @@
 import t from 'tap'
 import { fc } from '../../support/fast-check.ts'
-import { createLazySortedSet, insertSorted, removeSorted, sortedFrom } from '../../../src/lockfsm/collections/ordered-set.ts'
+import {
+  createLazySortedSet,
+  insertSorted,
+  removeSorted,
+  sortedFrom,
+} from '../../../src/lockfsm/collections/ordered-set.ts'
 import type { LazySortedSet } from '../../../src/lockfsm/collections/ordered-set.ts'
 
 const numbers = (): LazySortedSet<number> => createLazySortedSet<number>((a, b) => a < b)
-const listed = (sorted: LazySortedSet<number>, from = -Infinity): number[] => [...sortedFrom(sorted, (item) => item < from)]
+const listed = (sorted: LazySortedSet<number>, from = -Infinity): number[] => [
+  ...sortedFrom(sorted, (item) => item < from),
+]
 
 t.test('an index lists exactly what was inserted and not removed, in order, from any starting point', async (t) => {
   fc.assert(

@@ -16,7 +16,8 @@ t.test('the filter never skips a bucket that has the id, and a cleared bucket is
     fc.property(ids, fc.integer({ min: 0, max: 1_000 }), (noted, oldest) => {
       for (const [id, bucket] of noted) addToFilter(filter, asRequestId(id), oldest + bucket)
       for (const [id, bucket] of noted) {
-        if (!isCandidate(candidateBuckets(filter, asRequestId(id)), oldest + bucket)) throw new Error(`${id} is not found`)
+        if (!isCandidate(candidateBuckets(filter, asRequestId(id)), oldest + bucket))
+          throw new Error(`${id} is not found`)
       }
       clearBucket(filter, oldest)
       for (const [id, bucket] of noted) {

@@ -35,7 +35,9 @@ t.test('a tombstone preserves every end reason', async (t) => {
   ]
   for (const session of [null, 's-1']) {
     tombstoneList.forEach((memory, index) => addRequestTombstone(tombstones, 0, key(`r${index}`, session), memory))
-    tombstoneList.forEach((memory, index) => t.same(findRequestTombstone(tombstones, key(`r${index}`, session)), memory))
+    tombstoneList.forEach((memory, index) =>
+      t.same(findRequestTombstone(tombstones, key(`r${index}`, session)), memory),
+    )
   }
   t.equal(findRequestTombstone(tombstones, key('r0', 's-2')), null)
   t.equal(findRequestTombstone(tombstones, key('r9')), null)

@@ -119,7 +119,6 @@ t.test('a command that is ignored changes nothing but the time', async (t) => {
   t.equal(table.state.time, asClusterTime(0))
 })
 
-
 const [n1, n2] = [asNodeId('n1'), asNodeId('n2')]
 
 t.test("on a node's first disk, epochs are the numbers of its process starts", async (t) => {

@@ -2,7 +2,16 @@
 import t from 'tap'
 import type { Test } from 'tap'
 import { asToken } from '../../../src/base/ids.ts'
-import { checkToken, counts, listLocks, listSessions, sliceSession, viewJob, viewLock, viewSession } from '../../../src/lockfsm/views/queries.ts'
+import {
+  checkToken,
+  counts,
+  listLocks,
+  listSessions,
+  sliceSession,
+  viewJob,
+  viewLock,
+  viewSession,
+} from '../../../src/lockfsm/views/queries.ts'
 import { nextDeadline } from '../../../src/lockfsm/rules/expiry.ts'
 import { outcomeAfterSnapshot } from '../../../src/lockfsm/rules/results.ts'
 import { hasBacklog } from '../../../src/lockfsm/rules/budget.ts'
@@ -161,7 +170,9 @@ t.test('readers are granted in bounded entries and in order, and no new request 
   table.release(token)
   calls.push(table.acquire({ mode: 'shared', ...waiting }))
   drain(t, table)
-  const tokens = calls.map((call) => table.lastResult(call)).map((answer) => (answer.kind === 'granted' ? answer.token : 0))
+  const tokens = calls
+    .map((call) => table.lastResult(call))
+    .map((answer) => (answer.kind === 'granted' ? answer.token : 0))
   t.same(tokens, table.holders())
 })
 

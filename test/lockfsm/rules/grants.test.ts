@@ -99,7 +99,6 @@ t.test('each grant has a higher token than all before it, whatever its lock', as
   )
 })
 
-
 const lock = lockNamed('x')
 const proclaim = (table: Table, token: number, metadata: string, revision: number | null = null) =>
   table.send({ kind: 'proclaim', lock, token: asToken(token), metadata, revision }).result

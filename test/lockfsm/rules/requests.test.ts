@@ -87,7 +87,8 @@ t.test('DELETE of a waiter withdraws it and rejects all its attempts and delayed
   table.hold({ ttlMs: day })
   const calls = ['n1', 'n2'].map((node) => table.acquire({ session, requestId: 'one', waitMs: 50_000, node }))
   t.same(table.cancel('one', { session }), { kind: 'requestCancelled', state: 'withdrawn' })
-  for (const call of calls) t.same(table.lastResult(call), { kind: 'refused', code: 'request_cancelled', requestId: 'one' })
+  for (const call of calls)
+    t.same(table.lastResult(call), { kind: 'refused', code: 'request_cancelled', requestId: 'one' })
   t.same(table.queue(), [])
   t.same(table.acquire({ session, requestId: 'one', waitMs: 5_000 }).result, {
     kind: 'refused',

@@ -115,7 +115,6 @@ t.test('a rejection reports the holders, and the queue length without the reject
   })
 })
 
-
 /** Reconstructs the result of `sent` from the state. Undefined if its kind of command does not support that. */
 function told(state: LockState, { commandId }: Pick<SentCommand, 'commandId'>, command: Command) {
   return command.kind === 'acquire' || command.kind === 'openSession'

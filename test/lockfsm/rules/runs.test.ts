@@ -35,7 +35,8 @@ t.test('H51 standbys wait until the run is done, and then learn when and by whom
   table.release(token)
   table.reload()
   const run = { name: once, state: 'done', owner: 'a', requestId, startedAt: 1_000_000, endedAt: 1_005_000 }
-  for (const sent of [first, last, table.acquire(waiting)]) t.match(table.lastResult(sent), { code: 'already_done', run })
+  for (const sent of [first, last, table.acquire(waiting)])
+    t.match(table.lastResult(sent), { code: 'already_done', run })
   t.match(table.lastResult(tomorrow), { kind: 'granted', run: '2026-12-25', attempt: 1 })
   t.match(runs(table), [{ state: 'running', startedAt: 2_005_000 }, run])
 })

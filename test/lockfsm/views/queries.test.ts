@@ -1,5 +1,13 @@
 import t from 'tap'
-import { checkToken, counts, listLocks, listSessions, viewLock, viewRequest, viewSession } from '../../../src/lockfsm/views/queries.ts'
+import {
+  checkToken,
+  counts,
+  listLocks,
+  listSessions,
+  viewLock,
+  viewRequest,
+  viewSession,
+} from '../../../src/lockfsm/views/queries.ts'
 import { asRequestId, asSequence, asToken } from '../../../src/base/ids.ts'
 import { Table, lockNamed, openSession, sessionNamed, sortedRecords } from '../table.ts'
 

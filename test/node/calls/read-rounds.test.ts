@@ -13,7 +13,10 @@ class Harness {
   readonly rounds = new ReadRounds(1000, new Pacer(this.host, responsePace), (id) => this.requested.push(id))
 
   read(name: string, now = 0): void {
-    this.rounds.read({ ready: () => this.results.push(name), noLeader: () => this.results.push(`${name}: no leader`) }, now)
+    this.rounds.read(
+      { ready: () => this.results.push(name), noLeader: () => this.results.push(`${name}: no leader`) },
+      now,
+    )
   }
 
   confirm(id: number, index: number, applied: number): void {

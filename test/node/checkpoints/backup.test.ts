@@ -123,7 +123,7 @@ t.test('a long series of empty entries is split into chunks that are small enoug
 })
 
 t.test('a backup of a restored cluster continues from the numbers at which that cluster began', async (t) => {
-  const founding: BootstrapRecord = {
+  const bootstrap: BootstrapRecord = {
     ...someBootstrapRecord,
     restored: {
       from: asClusterId('e'.repeat(32)),
@@ -132,7 +132,7 @@ t.test('a backup of a restored cluster continues from the numbers at which that 
       firstSequence: asSequence(8e12),
     },
   }
-  const node = new RecordedNode(founding, firstCounters(founding))
+  const node = new RecordedNode(bootstrap, firstCounters(bootstrap))
   applyEntries(node, new World(), 5)
   const found = await restored(node.pullWhole(node.begin()))
   t.equal(found.firstSequence, node.state.nextSequence + restoreJump)

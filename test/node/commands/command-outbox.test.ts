@@ -342,7 +342,11 @@ const granted: GrantResult = {
 }
 
 /** Installs a snapshot that covers our commands up to `number`. `told` gives the results that its state reveals. */
-function install(harness: OutboxHarness, number: number, results: Readonly<Record<number, 'queued' | 'granted'>> = {}): number[] {
+function install(
+  harness: OutboxHarness,
+  number: number,
+  results: Readonly<Record<number, 'queued' | 'granted'>> = {},
+): number[] {
   const asked: number[] = []
   harness.commands.installed(number, asIndex(500), (_, own) => {
     asked.push(own)
@@ -362,7 +366,11 @@ t.test(
     t.same(install(harness, 3, { 1: 'granted', 2: 'queued' }), [1, 2, 3])
     t.same(harness.results, [['granted at 500'], ['queued at 500'], ['unknown'], []])
     harness.apply(2, granted)
-    t.same(harness.results[1], ['queued at 500', 'granted at 20'], 'it learns its outcome like one that was queued here')
+    t.same(
+      harness.results[1],
+      ['queued at 500', 'granted at 20'],
+      'it learns its outcome like one that was queued here',
+    )
   },
 )
 

@@ -47,7 +47,10 @@ class Harness {
   readonly upgradeIndexes: number[] = []
   /** How many records a checkpoint would write now. */
   changed = 0
-  readonly schedule = new CheckpointSchedule(defaultCheckpointLimits, { changed: () => this.changed, isBusy: () => false })
+  readonly schedule = new CheckpointSchedule(defaultCheckpointLimits, {
+    changed: () => this.changed,
+    isBusy: () => false,
+  })
   /** The submitted commands that were not abandoned. */
   readonly submitted: Submission[] = []
   readonly silent = new Set<NodeId>()
@@ -67,7 +70,13 @@ class Harness {
     const store = disk.openLog()
     const durable = (writeNumber: WriteNumber) => this.#core.durable(writeNumber)
     const writer = new DiskWriter(store, { durable, failed: () => {} }, () => this.now)
-    const meta = { node: self, diskId: asDiskId('a'), epoch: asProcessEpoch(1), bootstrapped: true, voterSince: asIndex(0) }
+    const meta = {
+      node: self,
+      diskId: asDiskId('a'),
+      epoch: asProcessEpoch(1),
+      bootstrapped: true,
+      voterSince: asIndex(0),
+    }
     writer.store({ meta }, () => {})
     const raft = createRaft({
       self,

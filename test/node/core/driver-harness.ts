@@ -66,7 +66,6 @@ export class DriverHarness {
   }
 }
 
-
 /** No-op RaftDriver event handlers. A test overrides those that it needs. */
 export const noopEvents: RaftDriverEvents = {
   send: () => {},

@@ -39,7 +39,10 @@ export class FeedHarness extends Table {
   }
 
   listen(subscription: Partial<Subscription> = {}, listener = new TestListener()): TestListener {
-    listener.leave = this.feed.listen({ selection: { prefix: '' }, after: null, withState: true, ...subscription }, listener)
+    listener.leave = this.feed.listen(
+      { selection: { prefix: '' }, after: null, withState: true, ...subscription },
+      listener,
+    )
     this.host.settle()
     return listener
   }

@@ -183,7 +183,8 @@ t.test(
           if (move === 'move') {
             listener.leave()
             at = at === steady ? forgetful : steady
-            if (listener.cursor !== null && !at.feed.isValidCursor(listener.cursor)) throw new Error('a true cursor is refused')
+            if (listener.cursor !== null && !at.feed.isValidCursor(listener.cursor))
+              throw new Error('a true cursor is refused')
             at.listen({ selection: { prefix }, after: listener.cursor }, listener)
           }
           at.host.settle()

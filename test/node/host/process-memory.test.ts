@@ -28,7 +28,7 @@ t.test('the limit of the old generation follows the flags as Node.js reads them'
 })
 
 t.test('memory is reported as low before the heap is exhausted, and not when it holds only garbage', async (t) => {
-  const program = `
+  const releaseInfo = `
     import { createMemory, tableBytesMax } from '${pathToFileURL(`${root}/build/src/node/host/process-memory.js`).href}'
     const isLow = () => new Promise((resolve) => createMemory(1).freeBytes((_, bytes) => resolve(bytes < 32 * 2 ** 20)))
     const kept = []
@@ -37,7 +37,7 @@ t.test('memory is reported as low before the heap is exhausted, and not when it 
     console.log(JSON.stringify({ keptMiB, isLowAfterwards: await isLow(), tableMiB: tableBytesMax() / 2 ** 20 }))`
   // Node.js 24 chooses the larger young generation by itself, but only on a large machine.
   for (const young of [[], ['--max-semi-space-size=64']]) {
-    const flags = [...young, '--input-type=module', '-e', program]
+    const flags = [...young, '--input-type=module', '-e', releaseInfo]
     const env = { NODE_OPTIONS: '--max-old-space-size=128' }
     const result = JSON.parse(execFileSync(process.execPath, flags, { encoding: 'utf8', env }))
     t.ok(result.keptMiB > 64, `${result.keptMiB} MiB were usable`)

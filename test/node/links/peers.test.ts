@@ -5,7 +5,7 @@ import type { FakeLink } from '../../support/node/fake-wire.ts'
 import { handshakeFrom } from '../membership/handshakes.ts'
 import { PeersHarness, n2, n3, self } from './peers-harness.ts'
 
-const update: Frame = { kind: 'foundingUpdate', clusterId: null, founded: false }
+const update: Frame = { kind: 'foundingUpdate', clusterId: null, bootstrapped: false }
 
 t.test('every other member is dialed, and gets a hello when the link opens', async (t) => {
   const harness = new PeersHarness()

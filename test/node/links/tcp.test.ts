@@ -189,9 +189,9 @@ t.test('if nothing listens at the address, the link closes as refused', async (t
 
 t.test('if the dial times out, the link closes as unreachable', async (t) => {
   // A stopped process accepts no connections. When its queue is full, the kernel does not answer either.
-  const program =
+  const releaseInfo =
     "require('net').createServer().listen({port: 0, host: '127.0.0.1', backlog: 1}, function () { process.send(this.address().port) })"
-  const stopped = spawnForTest(process.execPath, ['-e', program], { stdio: ['ignore', 'ignore', 'ignore', 'ipc'] })
+  const stopped = spawnForTest(process.execPath, ['-e', releaseInfo], { stdio: ['ignore', 'ignore', 'ignore', 'ipc'] })
   t.teardown(() => stopped.kill('SIGKILL'))
   const [port] = await once(stopped, 'message')
   stopped.kill('SIGSTOP')

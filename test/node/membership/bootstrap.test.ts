@@ -1,4 +1,13 @@
-import { asClusterId, asDiskId, asIndex, asNodeId, asProcessEpoch, asSequence, asTerm, asToken } from '../../../src/base/ids.ts'
+import {
+  asClusterId,
+  asDiskId,
+  asIndex,
+  asNodeId,
+  asProcessEpoch,
+  asSequence,
+  asTerm,
+  asToken,
+} from '../../../src/base/ids.ts'
 import { fc } from '../../support/fast-check.ts'
 import t from 'tap'
 import type { RejectReason } from '../../../src/codec/frame.ts'
@@ -15,10 +24,10 @@ const [n1, n2, n3] = [asNodeId('n1'), asNodeId('n2'), asNodeId('n3')]
 interface Disk {
   readonly diskId: string
   readonly record: BootstrapRecord | null
-  readonly founded: boolean
+  readonly bootstrapped: boolean
 }
 
-const empty: Disk = { diskId: 'first', record: null, founded: false }
+const empty: Disk = { diskId: 'first', record: null, bootstrapped: false }
 
 function bootstrapOf(
   self: NodeId,
@@ -26,20 +35,20 @@ function bootstrapOf(
   limits: Record<string, number> = { locksMax: 1 },
   restored: Restorable | null = null,
 ): Bootstrap {
-  const { diskId, record, founded } = { ...empty, ...disk }
+  const { diskId, record, bootstrapped } = { ...empty, ...disk }
   const setup = { self, members, limits, restored, diskId: asDiskId(`${self}-${diskId}`) }
-  return new Bootstrap({ ...setup, record, bootstrapped: founded })
+  return new Bootstrap({ ...setup, record, bootstrapped })
 }
 
-function handshakeOf(node: NodeId, founding: Bootstrap, diskId = 'first'): Handshake {
-  const rest = { version: 1, httpUrl: '', program: firstRelease, now: null, address: null, memberSince: asIndex(0) }
+function handshakeOf(node: NodeId, bootstrap: Bootstrap, diskId = 'first'): Handshake {
+  const rest = { version: 1, httpUrl: '', releaseInfo: firstRelease, now: null, address: null, memberSince: asIndex(0) }
   return {
     ...rest,
     node,
     diskId: asDiskId(`${node}-${diskId}`),
     epoch: asProcessEpoch(1),
     disk: { term: asTerm(0), lastIndex: asIndex(0) },
-    founding: founding.view(),
+    bootstrap: bootstrap.view(),
   }
 }
 
@@ -50,10 +59,10 @@ function rejectionBy(to: Bootstrap, handshake: Handshake): RejectReason | null {
 }
 
 /** Takes all steps that are possible without another update. */
-function advance(founding: Bootstrap): void {
-  for (let step = founding.nextStep(); step !== null; step = founding.nextStep()) {
-    if (step.kind === 'storeFounded') founding.bootstrappedStored()
-    else founding.recordStored(step.record)
+function advance(bootstrap: Bootstrap): void {
+  for (let step = bootstrap.nextStep(); step !== null; step = bootstrap.nextStep()) {
+    if (step.kind === 'storeFounded') bootstrap.bootstrappedStored()
+    else bootstrap.recordStored(step.record)
   }
 }
 
@@ -74,7 +83,7 @@ function bootstrapAll(restored: Restorable | null = null): readonly [Bootstrap, 
     for (const [position, to] of all.entries()) {
       for (const [other, from] of all.entries()) if (other !== position) sendHandshake(to, members[other] ?? n1, from)
     }
-    for (const founding of all) advance(founding)
+    for (const bootstrap of all) advance(bootstrap)
   }
   return all
 }
@@ -99,11 +108,11 @@ t.test('members with different releases compute the same cluster id', async (t) 
 })
 
 t.test('H27 a majority is not enough to compose the record', async (t) => {
-  const founding = bootstrapOf(n1)
-  sendHandshake(founding, n2, bootstrapOf(n2))
-  t.equal(founding.nextStep(), null)
-  sendHandshake(founding, n3, bootstrapOf(n3))
-  t.equal(founding.nextStep()?.kind, 'storeRecord')
+  const bootstrap = bootstrapOf(n1)
+  sendHandshake(bootstrap, n2, bootstrapOf(n2))
+  t.equal(bootstrap.nextStep(), null)
+  sendHandshake(bootstrap, n3, bootstrapOf(n3))
+  t.equal(bootstrap.nextStep()?.kind, 'storeRecord')
 })
 
 t.test('H27 a majority that has stored the record is not enough to serve', async (t) => {
@@ -112,13 +121,14 @@ t.test('H27 a majority that has stored the record is not enough to serve', async
     [a, [b, c]],
     [b, [a, c]],
   ] as const) {
-    for (const [position, other] of others.entries()) sendHandshake(to, position === 0 ? (to === a ? n2 : n1) : n3, other)
+    for (const [position, other] of others.entries())
+      sendHandshake(to, position === 0 ? (to === a ? n2 : n1) : n3, other)
   }
   advance(a)
   advance(b)
   sendHandshake(a, n2, b)
   t.equal(a.nextStep(), null, 'n3 has stored nothing')
-  a.peerAdvanced(n3, { clusterId: a.record?.clusterId ?? null, founded: false })
+  a.peerAdvanced(n3, { clusterId: a.record?.clusterId ?? null, bootstrapped: false })
   t.equal(a.nextStep()?.kind, 'storeFounded')
 })
 
@@ -208,14 +218,14 @@ t.test('H27 two empty disks of three never bootstrap a cluster if the third has 
   // That must hold even if the third has not learned yet that the cluster is bootstrapped.
   const survivor = bootstrapOf(n1, { record: a.record })
   for (const known of [a, survivor]) {
-    for (const [self, other, founding] of [
+    for (const [self, other, bootstrap] of [
       [n2, n3, b],
       [n3, n2, c],
     ] as const) {
-      founding.peerAccepted(handshakeOf(n1, known))
-      founding.peerAccepted(handshakeOf(other, other === n2 ? b : c, 'second'))
-      advance(founding)
-      known.peerAccepted(handshakeOf(self, founding, 'second'))
+      bootstrap.peerAccepted(handshakeOf(n1, known))
+      bootstrap.peerAccepted(handshakeOf(other, other === n2 ? b : c, 'second'))
+      advance(bootstrap)
+      known.peerAccepted(handshakeOf(self, bootstrap, 'second'))
     }
   }
   t.same([b.bootstrapped, c.bootstrapped], [false, false])
@@ -225,9 +235,9 @@ t.test('a peer is rejected if it has another cluster, other members, our own nam
   const [a] = bootstrapAll()
   const other = bootstrapOf(n2)
   const view = handshakeOf(n2, other)
-  const foreign = { ...view, founding: { ...view.founding, clusterId: asClusterId('other') } }
+  const foreign = { ...view, bootstrap: { ...view.bootstrap, clusterId: asClusterId('other') } }
   t.equal(rejectionBy(a, foreign), 'foreign_cluster')
-  t.equal(rejectionBy(a, { ...view, founding: { ...view.founding, members: 'n1,n2' } }), 'other_members')
+  t.equal(rejectionBy(a, { ...view, bootstrap: { ...view.bootstrap, members: 'n1,n2' } }), 'other_members')
   t.equal(rejectionBy(a, { ...view, node: n1 }), 'not_a_member')
   t.equal(rejectionBy(a, { ...view, node: asNodeId('n9') }), 'not_a_member')
   t.equal(rejectionBy(a, view), null)
@@ -238,7 +248,7 @@ t.test('the limits of the first member become those of the cluster', async (t) =
   for (const [position, to] of all.entries()) {
     for (const [other, from] of all.entries()) if (other !== position) sendHandshake(to, members[other] ?? n1, from)
   }
-  for (const founding of all) advance(founding)
+  for (const bootstrap of all) advance(bootstrap)
   t.same(
     all.map(({ record }) => record?.limits),
     [{ a: 1 }, { a: 1 }, { a: 1 }],
@@ -247,37 +257,37 @@ t.test('the limits of the first member become those of the cluster', async (t) =
 })
 
 t.test('a step is returned only once until it is reported as done', async (t) => {
-  const founding = bootstrapOf(n1)
-  sendHandshake(founding, n2, bootstrapOf(n2))
-  sendHandshake(founding, n3, bootstrapOf(n3))
-  t.ok(founding.nextStep())
-  t.equal(founding.nextStep(), null)
+  const bootstrap = bootstrapOf(n1)
+  sendHandshake(bootstrap, n2, bootstrapOf(n2))
+  sendHandshake(bootstrap, n3, bootstrapOf(n3))
+  t.ok(bootstrap.nextStep())
+  t.equal(bootstrap.nextStep(), null)
 })
 
 t.test('an older handshake or update that arrives late does not undo a newer one', async (t) => {
   const [a] = bootstrapAll()
-  const founding = bootstrapOf(n3, { record: a.record })
-  founding.peerAccepted(handshakeOf(n1, a))
-  founding.peerAccepted(handshakeOf(n1, bootstrapOf(n1)))
-  founding.peerAdvanced(n1, { clusterId: null, founded: false })
-  t.equal(founding.nextStep()?.kind, 'storeFounded')
+  const bootstrap = bootstrapOf(n3, { record: a.record })
+  bootstrap.peerAccepted(handshakeOf(n1, a))
+  bootstrap.peerAccepted(handshakeOf(n1, bootstrapOf(n1)))
+  bootstrap.peerAdvanced(n1, { clusterId: null, bootstrapped: false })
+  t.equal(bootstrap.nextStep()?.kind, 'storeFounded')
 })
 
 t.test('an update from a replaced disk is not mistaken for one of the new disk', async (t) => {
-  const founding = bootstrapOf(n1)
-  sendHandshake(founding, n2, bootstrapOf(n2))
-  sendHandshake(founding, n3, bootstrapOf(n3))
-  advance(founding)
-  founding.peerAdvanced(n2, { clusterId: founding.record?.clusterId ?? null, founded: false })
-  founding.peerAccepted(handshakeOf(n2, bootstrapOf(n2, { diskId: 'second' }), 'second'))
-  founding.peerAdvanced(n3, { clusterId: founding.record?.clusterId ?? null, founded: false })
-  t.equal(founding.nextStep(), null, 'the disk that had stored the record is gone')
+  const bootstrap = bootstrapOf(n1)
+  sendHandshake(bootstrap, n2, bootstrapOf(n2))
+  sendHandshake(bootstrap, n3, bootstrapOf(n3))
+  advance(bootstrap)
+  bootstrap.peerAdvanced(n2, { clusterId: bootstrap.record?.clusterId ?? null, bootstrapped: false })
+  bootstrap.peerAccepted(handshakeOf(n2, bootstrapOf(n2, { diskId: 'second' }), 'second'))
+  bootstrap.peerAdvanced(n3, { clusterId: bootstrap.record?.clusterId ?? null, bootstrapped: false })
+  t.equal(bootstrap.nextStep(), null, 'the disk that had stored the record is gone')
 })
 
 t.test('an update from a peer that sent no handshake is ignored', async (t) => {
-  const founding = bootstrapOf(n1)
-  founding.peerAdvanced(n2, { clusterId: asClusterId('c'), founded: true })
-  t.equal(founding.nextStep(), null)
+  const bootstrap = bootstrapOf(n1)
+  bootstrap.peerAdvanced(n2, { clusterId: asClusterId('c'), bootstrapped: true })
+  t.equal(bootstrap.nextStep(), null)
 })
 
 t.test('H32 at most one cluster is bootstrapped, with messages in any order and restarts at any time', async (t) => {
@@ -304,26 +314,27 @@ t.test('H32 at most one cluster is bootstrapped, with messages in any order and 
       const bootstraps = members.map((self, position) => bootstrapOf(self, disks[position]))
       const clusterIds = new Set<string>()
       for (const [number, { kind, to, from }] of steps.entries()) {
-        const [self, founding, disk] = [members[to], bootstraps[to], disks[to]]
-        if (self === undefined || founding === undefined || disk === undefined) continue
+        const [self, bootstrap, disk] = [members[to], bootstraps[to], disks[to]]
+        if (self === undefined || bootstrap === undefined || disk === undefined) continue
         const say = (listener: Bootstrap, speaker: number) => {
           const speaking = bootstraps[speaker]
           if (speaking === undefined || speaking === listener) return
           const handshake = handshakeOf(members[speaker] ?? n1, speaking, disks[speaker]?.diskId)
           if (rejectionBy(listener, handshake) === null) listener.peerAccepted(handshake)
         }
-        if (kind === 'tell') say(founding, from)
+        if (kind === 'tell') say(bootstrap, from)
         else if (kind === 'all tell')
           for (const listener of bootstraps) for (const speaker of [0, 1, 2]) say(listener, speaker)
-        else if (kind === 'pursue') advance(founding)
+        else if (kind === 'pursue') advance(bootstrap)
         else if (kind === 'restart' || kind === 'wipe') {
           // If all disks are wiped, no trace of the cluster is left, and the members may bootstrap another.
           if (kind === 'wipe' && disks.every(({ diskId }, other) => other === to || diskId !== 'first')) continue
-          const { record, bootstrapped: founded } = founding
-          disks[to] = kind === 'wipe' ? { ...empty, diskId: `wiped-${number}` } : { ...disk, record, founded }
+          const { record, bootstrapped } = bootstrap
+          disks[to] = kind === 'wipe' ? { ...empty, diskId: `wiped-${number}` } : { ...disk, record, bootstrapped }
           bootstraps[to] = bootstrapOf(self, disks[to])
         }
-        for (const { bootstrapped: founded, record } of bootstraps) if (founded && record !== null) clusterIds.add(record.clusterId)
+        for (const { bootstrapped, record } of bootstraps)
+          if (bootstrapped && record !== null) clusterIds.add(record.clusterId)
         if (clusterIds.size > 1) throw new Error(`two clusters: ${[...clusterIds].join(' ')}`)
       }
       bootstrapCount += clusterIds.size
@@ -375,7 +386,7 @@ t.test('a member that restarts without the backup during the bootstrap is reject
 
 t.test('once the cluster is bootstrapped, restarts and new disks need no backup', async (t) => {
   const [a, b] = bootstrapAll(restored)
-  const again = byBackup(n1, null, { record: a.record, founded: true })
+  const again = byBackup(n1, null, { record: a.record, bootstrapped: true })
   t.equal(rejectionBy(again, handshakeOf(n2, b)), null)
   t.equal(rejectionBy(b, handshakeOf(n1, again)), null)
   const newcomer = byBackup(n3, null, { diskId: 'second' })
@@ -384,7 +395,6 @@ t.test('once the cluster is bootstrapped, restarts and new disks need no backup'
   const other = byBackup(n3, { ...restored, sha256: 'b'.repeat(64) }, { diskId: 'second' })
   t.equal(rejectionBy(a, handshakeOf(n3, other, 'second')), 'other_backup')
 })
-
 
 t.test('H27 an empty disk that may never bootstrap a cluster stores no bootstrap record', async (t) => {
   const self = asNodeId('n1')
@@ -398,5 +408,5 @@ t.test('H27 an empty disk that may never bootstrap a cluster stores no bootstrap
     bootstrapped: false,
   }
   t.equal(new Bootstrap(empty).nextStep()?.kind, 'storeRecord')
-  t.equal(new Bootstrap({ ...empty, neverFound: true }).nextStep(), null)
+  t.equal(new Bootstrap({ ...empty, noBootstrap: true }).nextStep(), null)
 })

@@ -6,7 +6,7 @@ import type { DiskId, NodeId } from '../../../src/base/ids.ts'
 
 export function handshakeFrom(node: NodeId, { epoch = 1, diskId = 'i' } = {}): Handshake {
   const [clusterId, record] = [asClusterId('c'.repeat(32)), null]
-  const founding = { members: 'n1,n2,n3', limits: {}, backup: null, clusterId, founded: true, record }
+  const bootstrap = { members: 'n1,n2,n3', limits: {}, backup: null, clusterId, bootstrapped: true, record }
   return {
     version: protocolVersion,
     node,
@@ -14,8 +14,8 @@ export function handshakeFrom(node: NodeId, { epoch = 1, diskId = 'i' } = {}): H
     epoch: asProcessEpoch(epoch),
     httpUrl: `http://${node}`,
     disk: { term: asTerm(0), lastIndex: asIndex(0) },
-    founding,
-    program: firstRelease,
+    bootstrap,
+    releaseInfo: firstRelease,
     now: null,
     address: null,
     memberSince: asIndex(0),

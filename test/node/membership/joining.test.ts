@@ -31,7 +31,7 @@ const record: BootstrapRecord = {
 /** The handshake of a member of the bootstrapped cluster. */
 function bootstrapped(node: NodeId, of = record): Handshake {
   const handshake = handshakeFrom(node)
-  return { ...handshake, founding: { ...handshake.founding, record: of, limits: {} } }
+  return { ...handshake, bootstrap: { ...handshake.bootstrap, record: of, limits: {} } }
 }
 
 /** Processes of n2 on the same disk, which completes writes when the test says so. */
@@ -61,7 +61,7 @@ class Harness {
         raft: defaultRaftOptions,
         compaction: defaultCompaction,
         diskLowBytes: 0,
-        program: firstRelease,
+        releaseInfo: firstRelease,
         finalizeAfterMs: 0,
         restored: null,
       },
@@ -113,14 +113,14 @@ class Harness {
 t.test('H28 a new disk stores that it is not a voter before it stores the bootstrap record', async (t) => {
   const harness = new Harness()
   harness.start()
-  t.match(harness.disk.durable(), { meta: { voterSince: 0, bootstrapped: false }, founding: null })
+  t.match(harness.disk.durable(), { meta: { voterSince: 0, bootstrapped: false }, bootstrap: null })
   harness.welcome(n1)
   harness.settle(1)
-  t.match(harness.disk.durable(), { meta: { voterSince: null, bootstrapped: false }, founding: null })
+  t.match(harness.disk.durable(), { meta: { voterSince: null, bootstrapped: false }, bootstrap: null })
   harness.settle(1)
-  t.match(harness.disk.durable(), { meta: { bootstrapped: false }, founding: record })
+  t.match(harness.disk.durable(), { meta: { bootstrapped: false }, bootstrap: record })
   harness.settle()
-  t.match(harness.disk.durable(), { meta: { voterSince: null, bootstrapped: true }, founding: record })
+  t.match(harness.disk.durable(), { meta: { voterSince: null, bootstrapped: true }, bootstrap: record })
 })
 
 t.test('H28 after a crash at any step, joining continues, and the disk is not a voter yet', async (t) => {
@@ -131,10 +131,10 @@ t.test('H28 after a crash at any step, joining continues, and the disk is not a 
     harness.settle(steps)
     harness.crash()
     const node = harness.start()
-    if (node.founding === null) harness.welcome(n3)
+    if (node.bootstrapRecord === null) harness.welcome(n3)
     else if (node.replica === null) harness.welcome(n1)
     harness.settle()
-    t.match(harness.disk.durable(), { meta: { voterSince: null, bootstrapped: true }, founding: record }, `${steps}`)
+    t.match(harness.disk.durable(), { meta: { voterSince: null, bootstrapped: true }, bootstrap: record }, `${steps}`)
     t.equal(node.replica?.core.raft.voterSince, null, `${steps}`)
     t.equal(node.replica?.readiness().ready, false)
   }

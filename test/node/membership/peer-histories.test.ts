@@ -18,8 +18,8 @@ function restartHandshake({ epoch = 2, term = 5, lastIndex = 100, diskId = 'firs
     epoch: asProcessEpoch(epoch),
     httpUrl: '',
     disk: { term: asTerm(term), lastIndex: asIndex(lastIndex) },
-    founding: { members: '', limits: {}, backup: null, clusterId: null, record: null, founded: true },
-    program: firstRelease,
+    bootstrap: { members: '', limits: {}, backup: null, clusterId: null, record: null, bootstrapped: true },
+    releaseInfo: firstRelease,
     now: null,
     address: null,
     memberSince: asIndex(0),
@@ -48,7 +48,11 @@ function histories(): PeerHistories {
 t.test('a peer that comes back with everything that it acknowledged has lost nothing', async (t) => {
   t.equal(histories().validatePeer(restartHandshake(), null), null)
   t.equal(histories().validatePeer(restartHandshake({ lastIndex: 200 }), null), null)
-  t.equal(new PeerHistories([]).validatePeer(restartHandshake({ term: 0, lastIndex: 0 }), null), null, 'nothing is known of it')
+  t.equal(
+    new PeerHistories([]).validatePeer(restartHandshake({ term: 0, lastIndex: 0 }), null),
+    null,
+    'nothing is known of it',
+  )
 })
 
 t.test('a peer that is still in the term but lacks entries that it acknowledged has lost data', async (t) => {
@@ -92,7 +96,10 @@ t.test('a new disk of the same node is not compared with what the old one acknow
   t.equal(known.validatePeer(restartHandshake({ diskId: 'second', epoch: 2, term: 0, lastIndex: 0 }), null), null)
   known.peerAccepted(n2, asDiskId('second'), asProcessEpoch(1))
   known.onMessage(n2, accepted(2, 10))
-  t.equal(known.validatePeer(restartHandshake({ diskId: 'second', epoch: 2, term: 2, lastIndex: 9 }), null), 'lost_data')
+  t.equal(
+    known.validatePeer(restartHandshake({ diskId: 'second', epoch: 2, term: 2, lastIndex: 9 }), null),
+    'lost_data',
+  )
   t.equal(known.validatePeer(restartHandshake({ diskId: 'second', epoch: 2, term: 2, lastIndex: 10 }), null), null)
 })
 
@@ -103,7 +110,11 @@ t.test('H31 of two acknowledgments, the one with the higher term is newer, whate
   t.equal(known.validatePeer(restartHandshake({ term: 6, lastIndex: 94 }), null), 'lost_data')
   known.onMessage(n2, accepted(5, 1000))
   known.onMessage(n2, accepted(6, 90))
-  t.equal(known.validatePeer(restartHandshake({ term: 6, lastIndex: 95 }), null), null, 'late acknowledgements change nothing')
+  t.equal(
+    known.validatePeer(restartHandshake({ term: 6, lastIndex: 95 }), null),
+    null,
+    'late acknowledgements change nothing',
+  )
   t.equal(known.validatePeer(restartHandshake({ term: 6, lastIndex: 94 }), null), 'lost_data')
 })
 
@@ -111,7 +122,11 @@ t.test('an acknowledgment belongs to the process of the latest handshake', async
   const known = histories()
   known.peerAccepted(n2, disk, asProcessEpoch(2))
   known.onMessage(n2, accepted(5, 150))
-  t.equal(known.validatePeer(restartHandshake({ epoch: 2, lastIndex: 100 }), null), null, 'it has acknowledged that since it began')
+  t.equal(
+    known.validatePeer(restartHandshake({ epoch: 2, lastIndex: 100 }), null),
+    null,
+    'it has acknowledged that since it began',
+  )
   t.equal(known.validatePeer(restartHandshake({ epoch: 3, lastIndex: 149 }), null), 'lost_data')
 })
 

@@ -16,12 +16,12 @@ class Harness {
   now = 0
   readonly cutOff = new Set<NodeId>()
   readonly peerVersions = new PeerVersions(
-    { self: n1, program: newer, finalizeAfterMs: waitMs },
+    { self: n1, releaseInfo: newer, finalizeAfterMs: waitMs },
     { now: () => this.now, members: () => [n1, n2, n3], isConnected: (member) => !this.cutOff.has(member) },
   )
 
-  meet(member: NodeId, program: ReleaseInfo): void {
-    this.peerVersions.peerAccepted({ ...handshakeFrom(member), program })
+  meet(member: NodeId, releaseInfo: ReleaseInfo): void {
+    this.peerVersions.peerAccepted({ ...handshakeFrom(member), releaseInfo })
   }
 
   get due(): number | null {
@@ -91,7 +91,7 @@ t.test('a new cluster of newer releases is upgraded immediately, unless a member
 t.test('a handshake from before the bootstrap does not report a release', async (t) => {
   const harness = new Harness()
   const early = handshakeFrom(n2)
-  harness.peerVersions.peerAccepted({ ...early, founding: { ...early.founding, founded: false } })
+  harness.peerVersions.peerAccepted({ ...early, bootstrap: { ...early.bootstrap, bootstrapped: false } })
   t.equal(harness.peerVersions.releaseOf(n2), null)
 })
 
@@ -100,13 +100,13 @@ t.test('a member with a new disk must report its release again before the versio
   for (const member of [n2, n3]) harness.meet(member, newer)
   harness.now = waitMs
   const late = handshakeFrom(n3)
-  harness.peerVersions.peerAccepted({ ...late, founding: { ...late.founding, founded: false } })
+  harness.peerVersions.peerAccepted({ ...late, bootstrap: { ...late.bootstrap, bootstrapped: false } })
   t.equal(harness.due, 2, 'an introduction of the same disk that arrives late takes nothing back')
   const joining = handshakeFrom(n3, { diskId: 'new' })
-  harness.peerVersions.peerAccepted({ ...joining, founding: { ...joining.founding, founded: false } })
+  harness.peerVersions.peerAccepted({ ...joining, bootstrap: { ...joining.bootstrap, bootstrapped: false } })
   t.equal(harness.peerVersions.releaseOf(n3), null)
   t.equal(harness.due, null)
-  harness.peerVersions.peerAccepted({ ...joining, program: newer })
+  harness.peerVersions.peerAccepted({ ...joining, releaseInfo: newer })
   harness.now += waitMs
   t.equal(harness.due, 2)
 })
@@ -116,8 +116,8 @@ t.test('an operator can exclude a member that is gone, but not one that is conne
   harness.meet(n2, newer)
   harness.meet(n3, firstRelease)
   const missing = (without: readonly NodeId[]) => harness.peerVersions.upgradeBlocker(firstClusterVersion, without)
-  t.same(missing([]), { member: n3, program: firstRelease, isConnected: true })
-  t.same(missing([n3]), { member: n3, program: firstRelease, isConnected: true }, 'n3 still runs')
+  t.same(missing([]), { member: n3, releaseInfo: firstRelease, isConnected: true })
+  t.same(missing([n3]), { member: n3, releaseInfo: firstRelease, isConnected: true }, 'n3 still runs')
   harness.cutOff.add(n3)
   t.equal(missing([n3]), null)
   t.equal(harness.peerVersions.commonVersion([n3]), 2)
@@ -126,10 +126,10 @@ t.test('an operator can exclude a member that is gone, but not one that is conne
 
 t.test('a newly bootstrapped cluster has an upgrade pending, unless a member runs an older release', async (t) => {
   const harness = new Harness()
-  t.notOk(harness.peerVersions.isFirstRaiseAhead(firstClusterVersion), 'one that is upgraded waits for minutes')
+  t.notOk(harness.peerVersions.isFirstUpgradePending(firstClusterVersion), 'one that is upgraded waits for minutes')
   harness.peerVersions.bootstrapped()
-  t.ok(harness.peerVersions.isFirstRaiseAhead(firstClusterVersion))
-  t.notOk(harness.peerVersions.isFirstRaiseAhead(newer.maxVersion))
+  t.ok(harness.peerVersions.isFirstUpgradePending(firstClusterVersion))
+  t.notOk(harness.peerVersions.isFirstUpgradePending(newer.maxVersion))
   harness.meet(n2, firstRelease)
-  t.notOk(harness.peerVersions.isFirstRaiseAhead(firstClusterVersion))
+  t.notOk(harness.peerVersions.isFirstUpgradePending(firstClusterVersion))
 })

@@ -11,9 +11,9 @@ t.test('an upgrade is finalized by the leader, and done when this node has appli
   const finalize = (without: readonly NodeId[] = []) =>
     node.finalizations.begin({ without, done: (result) => results.push(result) })
   finalize()
-  t.match(results.pop(), { kind: 'missing', member: 'n2', program: null, isConnected: true })
-  const program = { release: '2.0.0', maxVersion: asClusterVersion(2) }
-  node.programs.peerAccepted({ ...handshakeFrom(n2), program })
+  t.match(results.pop(), { kind: 'missing', member: 'n2', releaseInfo: null, isConnected: true })
+  const releaseInfo = { release: '2.0.0', maxVersion: asClusterVersion(2) }
+  node.peerVersions.peerAccepted({ ...handshakeFrom(n2), releaseInfo })
   finalize([n3])
   t.match(results.pop(), { kind: 'missing', member: 'n3' }, 'n3 is there')
   finalize([asNodeId('n9')])
@@ -21,7 +21,7 @@ t.test('an upgrade is finalized by the leader, and done when this node has appli
   node.cutOff.add(n3)
   finalize([n3])
   t.same(node.sent, ['n2: raiseRequest {"version":2,"without":["n3"]}'])
-  node.lock.version = program.maxVersion
+  node.lock.version = releaseInfo.maxVersion
   node.pass(0)
   t.same(results, [{ kind: 'done', version: 2 }])
   finalize()

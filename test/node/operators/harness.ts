@@ -24,7 +24,7 @@ export class OperatorHarness {
   readonly replacements: Replacements
   readonly finalizations: Finalizations
   readonly lock = createState(defaultLimits)
-  readonly programs: PeerVersions
+  readonly peerVersions: PeerVersions
   readonly cutOff = new Set<NodeId>()
   read = (request: ReadRequest): void => request.ready()
 
@@ -34,9 +34,9 @@ export class OperatorHarness {
       transferRejected: (reason) => this.transfers.rejected(reason),
     })
     const { host, core } = this.cores
-    const program = { release: '2.0.0', maxVersion: asClusterVersion(2) }
-    this.programs = new PeerVersions(
-      { self, program, finalizeAfterMs: 1000 },
+    const releaseInfo = { release: '2.0.0', maxVersion: asClusterVersion(2) }
+    this.peerVersions = new PeerVersions(
+      { self, releaseInfo, finalizeAfterMs: 1000 },
       { now: () => host.now(), members: () => members, isConnected: (member) => !this.cutOff.has(member) },
     )
     const deps: OperatorDeps = {
@@ -45,7 +45,7 @@ export class OperatorHarness {
       host,
       core,
       lock: this.lock,
-      peerVersions: this.programs,
+      peerVersions: this.peerVersions,
       leader: () => this.leader,
       isConnected: () => true,
       read: (request) => this.read(request),

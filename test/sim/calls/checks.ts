@@ -114,7 +114,6 @@ function isReliedOn({ lock, party }: Belief): boolean {
   return !party.hasExited && (!lock.signal.aborted || isRevocation(lock.signal.reason)) && lock.remainingMs() > 0
 }
 
-
 /**
  * Describes a field in which a response contradicts its request, or returns null. The client would discard such a
  * response and retry, so only checking every exchange reveals that responses were mixed up.

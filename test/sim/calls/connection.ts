@@ -85,7 +85,6 @@ export class SimSocket extends Duplex {
   }
 }
 
-
 export interface StreamOptions {
   readonly delayMs: number
   /** The mean size of the chunks into which writes are split. */
@@ -301,7 +300,6 @@ export class ByteStream {
   }
 }
 
-
 /**
  * How a proxy treats an HTTP Upgrade request. `drops` strips the upgrade headers, as most proxies do by default.
  * `refuses` responds with an error. `keepsBack` forwards the upgrade and then withholds all of the node's output.
@@ -348,7 +346,12 @@ export class SimConnection {
         afterResponse: (text) => this.#afterResponse(text),
       },
     )
-    const lane = (name: string, end: SimSocket, party: VirtualProcess, lost: (text: string, begun: string) => void): ByteStream =>
+    const lane = (
+      name: string,
+      end: SimSocket,
+      party: VirtualProcess,
+      lost: (text: string, begun: string) => void,
+    ): ByteStream =>
       new ByteStream({ style, random: random.fork(name), to: { end, party }, time, isCut: () => deps.isCut(), lost })
     this.#toServer = lane('to server', this.serverSocket, server, (text, begun) => {
       if (this.#isMultiplexed && text !== '' && begun !== '') events.count('calls cut off in the middle of a line')

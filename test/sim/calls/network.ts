@@ -52,7 +52,9 @@ export class ClientNetwork {
   depsFor(client: VirtualProcess, proxy: ProxyBehavior): TransportDeps {
     const clock = { now: () => ({ monotonicMs: client.now(), sinceBootMs: null }) }
     const setTimer: TransportDeps['setTimer'] = (delayMs, fire) => client.setTimer(delayMs, fire)
-    const agent = new SimAgent((endpoint) => trackConnection({ setTimer }, this.#dial(client, proxy, endpoint), 'connect'))
+    const agent = new SimAgent((endpoint) =>
+      trackConnection({ setTimer }, this.#dial(client, proxy, endpoint), 'connect'),
+    )
     return {
       clock,
       setTimer,

@@ -140,7 +140,14 @@ class CallsWorld {
     const { scenario, random, cluster, trace } = this.#deps
     for (let count = 0; count < scenario.clients; count++) this.#startProgram()
     const faults = new CallsFaults({
-      ...{ random: random.fork('faults'), trace, cluster, network: this.#network, events: this.events, time: this.#party },
+      ...{
+        random: random.fork('faults'),
+        trace,
+        cluster,
+        network: this.#network,
+        events: this.events,
+        time: this.#party,
+      },
       ...{ kinds: scenario.faults, pauseMs: scenario.faultPauseMs, lastsMs: scenario.faultMs },
       clients: () => this.#running.map(({ program }) => program.party),
       killClient: (client) => this.#kill(client),
@@ -264,7 +271,9 @@ class CallsWorld {
       return [...holders, ...queue].map(({ owner }) => owner)
     })
     const { sessions } = listSessions(replica.lock, { after: null, limit: 1000 })
-    const left = [...requests, ...sessions.map(({ name }) => name)].filter((owner) => program.createdAfterHealing(owner))
+    const left = [...requests, ...sessions.map(({ name }) => name)].filter((owner) =>
+      program.createdAfterHealing(owner),
+    )
     assert(left.length === 0, () => `${program.party.name} has closed its client, and left ${left.join()}`)
   }
 

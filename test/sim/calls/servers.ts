@@ -30,16 +30,16 @@ class NodeSlot implements ServedNode {
     return this.#node.setup
   }
 
-  get founding(): ServedNode['founding'] {
-    return this.#node.founding
+  get bootstrapRecord(): ServedNode['bootstrapRecord'] {
+    return this.#node.bootstrapRecord
   }
 
   get space(): ServedNode['space'] {
     return this.#node.space
   }
 
-  get programs(): ServedNode['programs'] {
-    return this.#node.programs
+  get peerVersions(): ServedNode['peerVersions'] {
+    return this.#node.peerVersions
   }
 
   get peers(): ServedNode['peers'] {

@@ -25,7 +25,10 @@ t.test('S3 a response with a token that was never granted is detected', async (t
 t.test('S3 a response with a session that was never opened is detected', async (t) => {
   const { table, checks } = fixture()
   checks.checkValidUntil(life(sessionNamed(table.open()), 1000))
-  t.throws(() => checks.checkValidUntil(life(sessionNamed('s-9'), 1000)), /^S3: the answered session s-9 was never opened/)
+  t.throws(
+    () => checks.checkValidUntil(life(sessionNamed('s-9'), 1000)),
+    /^S3: the answered session s-9 was never opened/,
+  )
 })
 
 t.test('S5 a grant that ends before its guaranteed time is detected; one that ends at that time passes', async (t) => {
@@ -33,7 +36,10 @@ t.test('S5 a grant that ends before its guaranteed time is detected; one that en
   const { token } = table.hold({ ttlMs: 1000 })
   table.at(1000)
   checks.checkValidUntil(grant(token, 1000))
-  t.throws(() => checks.checkValidUntil(grant(token, 1001)), /^S5: token 1 ended at 1000.0 ms, promised until 1001.0 ms/)
+  t.throws(
+    () => checks.checkValidUntil(grant(token, 1001)),
+    /^S5: token 1 ended at 1000.0 ms, promised until 1001.0 ms/,
+  )
 })
 
 t.test('S5 a session that ends before its guaranteed time is detected', async (t) => {

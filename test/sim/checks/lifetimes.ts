@@ -357,7 +357,6 @@ function keyOf({ session, requestId }: { session: SessionId | null; requestId: R
   return `${session} ${requestId}`
 }
 
-
 type RequestName = Pick<Grant, 'session' | 'requestId'>
 
 /**

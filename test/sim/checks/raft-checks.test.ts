@@ -246,7 +246,10 @@ t.test('9 a member that restarts with a lower term than it has sent is detected'
   const fresh = new RaftChecks(script.world.machines, () => {})
   const { currentTerm } = raftOf(a)
   const later = asTerm(currentTerm + 1)
-  fresh.sent(a, a.id, { voter: proofOf(a), message: { kind: 'requestVoteResponse', term: currentTerm, granted: false } })
+  fresh.sent(a, a.id, {
+    voter: proofOf(a),
+    message: { kind: 'requestVoteResponse', term: currentTerm, granted: false },
+  })
   fresh.afterTurn(a)
   const stored = a.disk.durable().hardState
   Object.assign(stored, { currentTerm: later })
@@ -276,7 +279,10 @@ t.test('11 a vote that is sent but not stored is detected', async (t) => {
 t.test('11 a message in a term that is not stored is detected, unless it is about a pre-vote', async (t) => {
   const { checks, b, c } = fixture()
   const term = asTerm(raftOf(b).currentTerm + 1)
-  checks.sent(b, c.id, { voter: proofOf(b), message: { kind: 'preVoteResponse', term, preVoteRound: 1, granted: true } })
+  checks.sent(b, c.id, {
+    voter: proofOf(b),
+    message: { kind: 'preVoteResponse', term, preVoteRound: 1, granted: true },
+  })
   const word = sends(b, c.id, checks, { kind: 'requestVoteResponse', term, granted: false })
   t.throws(word, /^11: n\d speaks in a term it has not stored/)
 })

@@ -267,7 +267,6 @@ function isSame(a: Entry, b: Entry): boolean {
   )
 }
 
-
 /**
  * Runs the part of `checkState` that scans one member's log, but only if the log has changed, because most turns do not
  * touch it. Entries are never modified in place and replacements are appended, so a log with the same first and last

@@ -58,7 +58,9 @@ export class ResponseChecks {
   /** Checks that the result that a client received is one that the log produced for that attempt. */
   answered(tag: string, result: Result): void {
     const logged = this.#outcomesByTag.get(tag) ?? []
-    const isLogged = logged.some((each) => isSameData(each, result) || (this.hasInstalledSnapshot && isSameGrant(each, result)))
+    const isLogged = logged.some(
+      (each) => isSameData(each, result) || (this.hasInstalledSnapshot && isSameGrant(each, result)),
+    )
     if (isLogged) return
     const text = logged.map((each) => JSON.stringify(each)).join(', ') || 'nothing'
     assert(false, () => `S4: attempt ${tag} was answered ${JSON.stringify(result)}, but the log says ${text}`)
@@ -124,7 +126,10 @@ export class ResponseChecks {
 function isSameGrant(logged: Result, answered: Result): boolean {
   const changing = { validForMs: 0, maxValidForMs: 0, others: null, ttlMs: 0, repeated: false, mode: null, fence: null }
   const normalize = (result: Result): string =>
-    JSON.stringify([{ ...changing, ...result, ...changing }, result.kind === 'granted' && result.others?.map(normalize)])
+    JSON.stringify([
+      { ...changing, ...result, ...changing },
+      result.kind === 'granted' && result.others?.map(normalize),
+    ])
   return logged.kind === answered.kind && 'validForMs' in logged && normalize(logged) === normalize(answered)
 }
 

@@ -59,7 +59,12 @@ export interface ClientDeps extends Pick<IntruderDeps, 'leaderTable'> {
    * Checks a response's validity guarantee, now and when it ends. Returns the virtual time until which the client
    * relies on it.
    */
-  trackGuarantee(promise: { token: Token | null; session: SessionId | null; sentAt: number; validForMs: number }): number
+  trackGuarantee(promise: {
+    token: Token | null
+    session: SessionId | null
+    sentAt: number
+    validForMs: number
+  }): number
 }
 
 export interface CallOptions {

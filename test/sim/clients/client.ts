@@ -75,7 +75,14 @@ export class Client {
 
   #depsFor(name: string): JobDeps {
     const random = this.#deps.random.fork(name)
-    return { ...this.#deps, name, random, session: this.#session, home: this.#home, dropSessionChance: this.#dropSessionChance }
+    return {
+      ...this.#deps,
+      name,
+      random,
+      session: this.#session,
+      home: this.#home,
+      dropSessionChance: this.#dropSessionChance,
+    }
   }
 
   /** Runs an extra task concurrently with the client's regular tasks. */

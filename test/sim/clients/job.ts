@@ -120,7 +120,8 @@ export class Job {
     for (let attempt = 0; attempt < attempts; attempt++) {
       // Sometimes send the same request twice at once, to one node or two. Only one response is used.
       const node = this.#caller.pickNode()
-      if (random.chance(style.duplicateChance)) start(this.#attempt(asked, random.chance(0.4) ? node : this.#caller.pickNode()))
+      if (random.chance(style.duplicateChance))
+        start(this.#attempt(asked, random.chance(0.4) ? node : this.#caller.pickNode()))
       const { reply, until, maxHoldUntil } = yield* this.#attempt(asked, node)
       run?.recordResult(reply.kind === 'outcome' ? reply.result : null, asked.liveAttempts)
       if (reply.kind !== 'outcome') continue
@@ -158,7 +159,8 @@ export class Job {
       waitMs: request.pollMs,
       timeoutMs: random.chance(0.3) ? random.pick(style.timeoutMs) : request.pollMs + 10_000,
     })
-    if (isDefinitelyNotDone(reply) || (reply.kind === 'outcome' && reply.result.kind !== 'granted')) asked.liveAttempts--
+    if (isDefinitelyNotDone(reply) || (reply.kind === 'outcome' && reply.result.kind !== 'granted'))
+      asked.liveAttempts--
     if (isDefinitelyNotDone(reply)) checks.responses.definitelyNotDone(tag, reply.code)
     const none = { reply, until: 0, maxHoldUntil: 0 }
     if (reply.kind !== 'outcome') return none

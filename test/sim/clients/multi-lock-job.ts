@@ -99,7 +99,8 @@ export class MultiLockJob {
       waitMs: request.pollMs,
       timeoutMs: random.chance(0.3) ? random.pick(style.timeoutMs) : request.pollMs + 10_000,
     })
-    if (isDefinitelyNotDone(reply) || (reply.kind === 'outcome' && reply.result.kind !== 'granted')) this.#liveAttempts--
+    if (isDefinitelyNotDone(reply) || (reply.kind === 'outcome' && reply.result.kind !== 'granted'))
+      this.#liveAttempts--
     if (isDefinitelyNotDone(reply)) checks.responses.definitelyNotDone(owner, reply.code)
     if (reply.kind !== 'outcome') return { result: null, held: [] }
     const { result } = reply

@@ -173,7 +173,12 @@ export class ClientSession {
       ttlMs === null || renewed.ttlMs === ttlMs,
       () => `H1: a renewal to ${ttlMs} ms was answered with ${renewed.ttlMs} ms`,
     )
-    const until = this.#deps.trackGuarantee({ token: null, session: session.id, sentAt, validForMs: renewed.validForMs })
+    const until = this.#deps.trackGuarantee({
+      token: null,
+      session: session.id,
+      sentAt,
+      validForMs: renewed.validForMs,
+    })
     session.until = Math.max(session.until, until)
     for (const [token, before] of session.locksUntil ?? []) {
       const isCovered = timeline.now < before && renewed.taken?.some((each) => each.token === token) !== true

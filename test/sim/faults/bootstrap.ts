@@ -78,7 +78,7 @@ function replaceDisk(world: World, machine: Machine): void {
 
 /** Whether the machine's current disk took part in the bootstrap. */
 function isMember(world: World, machine: Machine): boolean {
-  const record = world.leader?.node?.founding ?? null
+  const record = world.leader?.node?.bootstrapRecord ?? null
   const own = record?.members.find(({ id }) => id === machine.id)
   return own === undefined || own.diskId === machine.disk.durable().meta?.diskId
 }

@@ -293,7 +293,6 @@ function both(a: Machine, b: Machine): Direction[] {
   ]
 }
 
-
 /**
  * Makes a machine, most often the leader, run low on disk space or memory for a while, or limits its lock table to a
  * few records. That limit is close to the clients' usage, so members that count differently soon diverge.

@@ -40,6 +40,9 @@ t.test('a node at an address that the others do not know logs the command that u
   c.flags = { ...c.flags, addresses: new Map([...c.flags.addresses, [c.id, address]]) }
   c.start()
   script.advance(10_000)
-  t.equal(countLogLines(script, new RegExp(`${c.id} .* do not reach this node.*holdfast members move ${c.id} ${address}`)), 1)
+  t.equal(
+    countLogLines(script, new RegExp(`${c.id} .* do not reach this node.*holdfast members move ${c.id} ${address}`)),
+    1,
+  )
   t.equal(countLogLines(script, /majority/), 0)
 })

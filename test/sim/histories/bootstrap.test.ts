@@ -18,7 +18,7 @@ t.test('H27 two members of three do not bootstrap a cluster, however long they w
   t.same([second.node?.replica, third.node?.replica], [null, null])
   first.start()
   script.until(() => script.world.leader !== null && script.isSettled, 'all are there')
-  t.equal(second.node?.founding?.clusterId, first.node?.founding?.clusterId)
+  t.equal(second.node?.bootstrapRecord?.clusterId, first.node?.bootstrapRecord?.clusterId)
 })
 
 t.test(

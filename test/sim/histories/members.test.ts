@@ -14,7 +14,12 @@ class TestCluster {
   readonly script: Script
 
   constructor(initialMembers: number, change: Partial<Scenario> = {}) {
-    this.script = new Script({ members: 5, spares: 5 - initialMembers, faults: ['changeMembers'], ...change }).bootstrap()
+    this.script = new Script({
+      members: 5,
+      spares: 5 - initialMembers,
+      faults: ['changeMembers'],
+      ...change,
+    }).bootstrap()
   }
 
   /** The leader, the other initial members, and then the remaining machines. */
@@ -307,7 +312,8 @@ t.test('when all addresses change at once, flags bring the members together agai
     machine.start()
   }
   cluster.script.advance(3000)
-  for (const [member, address] of addresses) t.same(cluster.ask({ kind: 'move', member, address, isForced: false }), done)
+  for (const [member, address] of addresses)
+    t.same(cluster.ask({ kind: 'move', member, address, isForced: false }), done)
 })
 
 t.test(
@@ -319,7 +325,10 @@ t.test(
     cluster.startEmpty(c)
     t.match(cluster.ask(adding(c)), { kind: 'alreadyMember' })
     cluster.script.advance(500)
-    t.equal(countLogLines(cluster.script, /is a member with another disk than this one.*holdfast replace n3 [0-9a-f]{32}/), 1)
+    t.equal(
+      countLogLines(cluster.script, /is a member with another disk than this one.*holdfast replace n3 [0-9a-f]{32}/),
+      1,
+    )
     acceptDisk(cluster.script, c, a)
     t.ok(cluster.script.hold(c))
   },

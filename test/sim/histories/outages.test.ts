@@ -21,5 +21,8 @@ t.test('a member whose disk hangs logs a warning once a minute', async (t) => {
   b.disk.slow(1e6)
   work(script, a, 1)
   script.advance(70_000)
-  t.same([countLogLines(script, /the disk is slow/), countLogLines(script, new RegExp(`${b.id} the disk is slow`))], [2, 2])
+  t.same(
+    [countLogLines(script, /the disk is slow/), countLogLines(script, new RegExp(`${b.id} the disk is slow`))],
+    [2, 2],
+  )
 })

@@ -8,15 +8,16 @@ import { Script } from '../world/script.ts'
 const finalizeAfterMs = 20_000
 
 /** Bootstraps a cluster in which each member runs the given release. */
-function bootstrap(programs: readonly ReleaseInfo[]): Script {
+function bootstrap(peerVersions: readonly ReleaseInfo[]): Script {
   const script = new Script()
-  for (const [position, machine] of script.world.machines.entries()) start(machine, programs[position] ?? newestRelease)
+  for (const [position, machine] of script.world.machines.entries())
+    start(machine, peerVersions[position] ?? newestRelease)
   script.until(() => script.isSettled && versionOf(script) > 1, 'the cluster is bootstrapped', finalizeAfterMs / 2)
   return script
 }
 
 function start(machine: Machine, program: ReleaseInfo): void {
-  machine.flags = { ...machine.flags, program, finalizeAfterMs }
+  machine.flags = { ...machine.flags, releaseInfo: program, finalizeAfterMs }
   machine.start()
 }
 

@@ -21,8 +21,8 @@ import type { Timeline } from '../engine/timeline.ts'
 import type { ReleasePicker } from './releases.ts'
 
 export interface MachineDeps {
-  readonly setup: Omit<NodeOptions, 'program' | 'finalizeAfterMs'>
-  readonly programs: ReleasePicker
+  readonly setup: Omit<NodeOptions, 'releaseInfo' | 'finalizeAfterMs'>
+  readonly peerVersions: ReleasePicker
   readonly timeline: Timeline
   readonly network: Attachment
   readonly random: Random
@@ -55,7 +55,8 @@ export class Machine {
   /**
    * The flags of the machine's next process. Scripts can also choose the release, which is otherwise drawn at random.
    */
-  flags: Pick<NodeOptions, 'members' | 'addresses' | 'join'> & Partial<Pick<NodeOptions, 'program' | 'finalizeAfterMs'>>
+  flags: Pick<NodeOptions, 'members' | 'addresses' | 'join'> &
+    Partial<Pick<NodeOptions, 'releaseInfo' | 'finalizeAfterMs'>>
   disk: MemoryDisk
   process: SimProcess | null = null
   node: HoldfastNode | null = null
@@ -158,11 +159,16 @@ export class Machine {
 
   /** Starts the node as src/main.ts does: a damaged state is discarded, and any other damage ends the process. */
   #boot(process: SimProcess, isResumed: boolean): void {
-    const { timeline, network, events, programs } = this.#deps
+    const { timeline, network, events, peerVersions } = this.#deps
     try {
       const log = this.disk.openLog()
-      const { finalizeAfterMs } = programs
-      const setup = { ...this.#deps.setup, program: programs.next(this, log.version), finalizeAfterMs, ...this.flags }
+      const { finalizeAfterMs } = peerVersions
+      const setup = {
+        ...this.#deps.setup,
+        releaseInfo: peerVersions.next(this, log.version),
+        finalizeAfterMs,
+        ...this.flags,
+      }
       let state = this.#openState()
       const opened = (): StateStore => crashingState(state, process, () => this.#stateStored())
       const deps: NodeDeps = {

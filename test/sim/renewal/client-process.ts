@@ -61,7 +61,14 @@ export class ClientProcess {
   constructor(world: World, random: Random, { baseDelayMs }: { readonly baseDelayMs: number }) {
     this.#world = world
     this.#random = random
-    this.network = { lostRequests: 0, lostResponses: 0, delayMs: baseDelayMs, baseDelayMs, cut: new Set(), swallowed: null }
+    this.network = {
+      lostRequests: 0,
+      lostResponses: 0,
+      delayMs: baseDelayMs,
+      baseDelayMs,
+      cut: new Set(),
+      swallowed: null,
+    }
     const rate = random.between(0.999, 1.001)
     const bootOffset = random.between(0, 1e7)
     this.#clockFault = { rate, offset: random.between(0, 1e7) }
@@ -236,7 +243,6 @@ function hangUpOf(exchange: { hangUp(): void }): () => void {
   return () => exchange.hangUp()
 }
 
-
 /** Translates one of the renewer's HTTP requests to a command. */
 export function commandOf({ path, body }: { readonly path: string; readonly body: unknown }): Command {
   const fields: Readonly<Record<string, unknown>> = JSON.parse(JSON.stringify(body))
@@ -254,7 +260,10 @@ export function commandOf({ path, body }: { readonly path: string; readonly body
 }
 
 /** Translates a node's reply to an HTTP status and body, as src/http does. Returns null if there was no response. */
-export function toHttpResponse(command: Command, reply: Reply): { readonly status: number; readonly body: unknown } | null {
+export function toHttpResponse(
+  command: Command,
+  reply: Reply,
+): { readonly status: number; readonly body: unknown } | null {
   if (reply.kind === 'broken') return null
   if (reply.kind === 'outcome') return ofResult(command, reply.result)
   return { status: 503, body: { code: reply.kind === 'unknown' ? 'outcome_unknown' : 'no_leader' } }

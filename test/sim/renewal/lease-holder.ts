@@ -170,7 +170,9 @@ export class LeaseHolder {
       }
       if (reply.kind === 'outcome' && reply.result.kind === 'refused') return
     }
-    yield* this.#sendWithRetries({ build: () => ({ kind: 'cancelRequest', lock, session: session?.id ?? null, requestId }) })
+    yield* this.#sendWithRetries({
+      build: () => ({ kind: 'cancelRequest', lock, session: session?.id ?? null, requestId }),
+    })
   }
 
   *#use(lock: LockName, token: Token, held: HeldLease): Task {

@@ -74,7 +74,6 @@ function checkNoOrphanedGrants(world: World): void {
   assert(settled, () => `H13: attempts keep grants of which no client knows: ${orphans().join(', ')}`)
 }
 
-
 /**
  * Acquires and releases every lock through each of `nodes`, then calls `finished` (C30, C31). Sometimes the node's
  * links to the leader are reset during a call. The node must then resend its commands, and no outcome may be unknown

@@ -66,7 +66,6 @@ export class Totals {
   }
 }
 
-
 /** Logs every later call that reaches a node and every response that reaches a client. Meant for small simulations. */
 export function logCalls({ frontend, trace }: World): void {
   const { onResponse: heard } = frontend

@@ -61,7 +61,7 @@ function restore(lost: World, globals: GlobalState, random: Random, name: string
     })
   }
   assert(bootstrap(site), 'L3: no cluster was founded from a backup')
-  const first = site.machines.find(({ node }) => node?.founding !== null)?.node?.founding?.restored
+  const first = site.machines.find(({ node }) => node?.bootstrapRecord !== null)?.node?.bootstrapRecord?.restored
   const isAbove =
     first !== null &&
     first !== undefined &&
@@ -91,7 +91,7 @@ function cut({ network }: World, a: World['machines'][number]['id'], b: World['m
 
 /** Records a backup. No file is written, because only the backup's counters matter here. */
 function backUp(world: World, { backups }: GlobalState): void {
-  const founding = world.leader?.node?.founding ?? null
+  const founding = world.leader?.node?.bootstrapRecord ?? null
   assert(founding !== null, 'a cluster with a leader was founded')
   const sha256 = backups.length.toString(16).padStart(64, '0')
   backups.push(toRestorable({ path: 'a backup', sha256 }, founding, world.lockChecks.state))

@@ -64,7 +64,8 @@ export class DataLosses {
   }
 
   #forgetHealed(): void {
-    for (const [id, record] of this.#losses) if (hasRecovered(record) && this.#hasVoterDisk(record.machine)) this.#losses.delete(id)
+    for (const [id, record] of this.#losses)
+      if (hasRecovered(record) && this.#hasVoterDisk(record.machine)) this.#losses.delete(id)
   }
 }
 

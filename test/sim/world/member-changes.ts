@@ -40,7 +40,9 @@ export class MemberChanges {
   constructor(world: World) {
     this.#world = world
     this.#random = world.random.fork('member changes')
-    this.#members = world.machines.slice(0, initialMemberCount(world.scenario)).map(({ id }) => ({ id, isLearner: false }))
+    this.#members = world.machines
+      .slice(0, initialMemberCount(world.scenario))
+      .map(({ id }) => ({ id, isLearner: false }))
   }
 
   get voters(): readonly NodeId[] {
@@ -129,7 +131,8 @@ export class MemberChanges {
     if (raft.commitIndex <= raftChecks.lastCommitted) return
     const members = committedConfiguration(raft)
     for (const { diskId } of members) operator.submittedDisks.add(diskId)
-    for (const { id } of this.#members) if (memberIn(members, id) === null) this.#mayLearnOfRemoval.add(this.#world.machine(id))
+    for (const { id } of this.#members)
+      if (memberIn(members, id) === null) this.#mayLearnOfRemoval.add(this.#world.machine(id))
   }
 
   committed({ change, member, configuration }: MembersChanged): void {
@@ -170,7 +173,8 @@ export class MemberChanges {
 
   /** Restarts the moved machine, and those waiting to be added, which may know only its old address. */
   #restartMoved(moved: Machine): void {
-    for (const machine of this.#world.machines) if (machine === moved || machine.node?.founding === null) machine.stop()
+    for (const machine of this.#world.machines)
+      if (machine === moved || machine.node?.bootstrapRecord === null) machine.stop()
   }
 
   #add(asked: Machine, { id, address }: Machine, isForced: boolean): void {

@@ -99,7 +99,7 @@ export class Script {
       const replica = node?.replica
       return (
         !isUp ||
-        (node?.founding === null && node.setup.join.length > 0) ||
+        (node?.bootstrapRecord === null && node.setup.join.length > 0) ||
         (replica?.leader === leader?.id && replica?.appliedIndex === lockChecks.index && replica.pendingCommands === 0)
       )
     })

@@ -117,7 +117,12 @@ export class World {
   #latestLeaderTerm = 0
   #lastSent: { readonly bytes: Uint8Array; readonly frame: LinkFrame } | null = null
 
-  constructor(seed: number | string, scenario: Scenario, log: (line: string) => void, overrides: WorldOverrides = drawn) {
+  constructor(
+    seed: number | string,
+    scenario: Scenario,
+    log: (line: string) => void,
+    overrides: WorldOverrides = drawn,
+  ) {
     this.scenario = scenario
     this.random = createRandom(seed)
     this.#noise = overrides.noise === 0 ? this.random : this.random.fork(`noise ${overrides.noise}`)
@@ -239,7 +244,7 @@ export class World {
     const initialMembers = ids.slice(0, initialMemberCount(this.scenario))
     const random = this.random.fork('programs')
     const faultsMs = restored === null ? this.scenario.faultsMs : 0
-    const programs = new ReleasePicker({ timeline: this.timeline, random, faultsMs, isTcp: isTcp(network) })
+    const peerVersions = new ReleasePicker({ timeline: this.timeline, random, faultsMs, isTcp: isTcp(network) })
     return ids.map((self) => {
       const random = this.#noise.fork(`machine ${self}`)
       const rate = clocks === 'good' ? random.between(0.999, 1.001) : random.between(0.5, 2)
@@ -247,7 +252,9 @@ export class World {
         setup: {
           self,
           members: initialMembers.includes(self) ? initialMembers : [],
-          addresses: new Map((initialMembers.includes(self) ? initialMembers : [self]).map((id) => [id, addressOf(id)])),
+          addresses: new Map(
+            (initialMembers.includes(self) ? initialMembers : [self]).map((id) => [id, addressOf(id)]),
+          ),
           join: initialMembers.includes(self) ? [] : ids.map((id) => addressOf(id)),
           httpUrl: `http://${self}`,
           limits: limitsOf(this.scenario),
@@ -256,7 +263,7 @@ export class World {
           compaction: this.scenario.compaction,
           raft: { ...raftOptions, appendBytesMax: this.scenario.appendBytesMax },
         },
-        programs,
+        peerVersions,
         timeline: this.timeline,
         network: this.network,
         random,
@@ -279,7 +286,8 @@ export class World {
   }
 
   #committed(entry: Entry): void {
-    const founding = this.machines.find(({ node }) => (node?.founding ?? null) !== null)?.node?.founding ?? null
+    const founding =
+      this.machines.find(({ node }) => (node?.bootstrapRecord ?? null) !== null)?.node?.bootstrapRecord ?? null
     if (entry.index === 1 && founding !== null) this.lockChecks.setFirstCounters(firstCounters(founding))
     this.lockChecks.committed(entry)
     for (const kind of backlogsOf(this.lockChecks.state)) this.rareEvents.count(kind)
@@ -305,7 +313,8 @@ export class World {
     if (frame.kind !== 'raft') {
       return () => {
         receiver.heard(from)
-        if (frame.kind === 'forward' && receiver.node?.space.shortage) this.lockChecks.commandOrder.readWhileLowOnSpace(frame)
+        if (frame.kind === 'forward' && receiver.node?.space.shortage)
+          this.lockChecks.commandOrder.readWhileLowOnSpace(frame)
       }
     }
     this.raftChecks.sent(sender, to, frame)
@@ -347,7 +356,7 @@ export class World {
   /** H27: only members of the one cluster serve. A disk that starts empty later must not serve until it is accepted. */
   #checkMember({ id, node, disk }: Machine): void {
     assert(!this.wiped.has(id), () => `H27: ${id} serves with a disk that came too late`)
-    const { clusterId = null, members = [] } = node?.founding ?? {}
+    const { clusterId = null, members = [] } = node?.bootstrapRecord ?? {}
     this.#clusterId ??= clusterId
     assert(
       clusterId === this.#clusterId,

@@ -62,7 +62,13 @@ export interface RawResponse {
 }
 
 /** An HTTP response as text. */
-export function http({ status = '200 OK', type = 'application/json', body = '{}', headers = [], length }: RawResponse = {}) {
+export function http({
+  status = '200 OK',
+  type = 'application/json',
+  body = '{}',
+  headers = [],
+  length,
+}: RawResponse = {}) {
   const lines = [`HTTP/1.1 ${status}`, `content-type: ${type}`, `content-length: ${length ?? Buffer.byteLength(body)}`]
   return `${[...lines, ...headers].join('\r\n')}\r\n\r\n${body}`
 }

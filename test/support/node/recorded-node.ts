@@ -35,11 +35,11 @@ export class RecordedNode {
   readonly #chains: ChainHash[] = [chainStart]
   #checkpoint: { readonly checkpoint: Checkpoint; readonly records: readonly RecordBytes[] } | null = null
 
-  constructor(founding: BootstrapRecord, first?: FirstCounters) {
+  constructor(bootstrap: BootstrapRecord, first?: FirstCounters) {
     this.state = createState(defaultLimits, first)
     this.backups = new Backups({
       host: this.host,
-      bootstrapRecord: founding,
+      bootstrapRecord: bootstrap,
       store: {
         read: ({ from, to, bytesMax }, done) => this.#read(from, to, bytesMax, done),
         chainAt: (index, done) => this.#chainAt(index, done),

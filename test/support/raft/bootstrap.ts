@@ -12,7 +12,10 @@ export function firstDiskOf(member: NodeId): DiskId {
 }
 
 /** Builds a configuration of voters. `disks` overrides the initial disks of some members. */
-export function bootstrappedWith(members: readonly NodeId[], disks: Readonly<Record<string, string>> = {}): Configuration {
+export function bootstrappedWith(
+  members: readonly NodeId[],
+  disks: Readonly<Record<string, string>> = {},
+): Configuration {
   return initialConfiguration(members.map((id) => ({ id, diskId: asDiskId(disks[id] ?? firstDiskOf(id)) })))
 }
 

@@ -108,7 +108,8 @@ function checkStamp(history: History, member: ObservedMember, entry: Entry, at: 
   const { state, log } = member
   const before = log.entries[entry.index - 2]
   const timeBefore = before?.time ?? 0
-  member.timeBound = member.timeBound?.term === state.currentTerm ? member.timeBound : initialTimeBound(state, timeBefore)
+  member.timeBound =
+    member.timeBound?.term === state.currentTerm ? member.timeBound : initialTimeBound(state, timeBefore)
   const { time, committed } = member.timeBound
   assert(entry.time <= Math.max(timeBefore, time), 'cluster time moves by at most 200 ms a step')
   assert(
@@ -127,7 +128,12 @@ function initialTimeBound(state: RaftState, time: number): TimeBound {
 }
 
 /** Called after every step. */
-export function checkMember(history: History, member: ObservedMember, all: readonly ObservedMember[], commitBefore: Index): void {
+export function checkMember(
+  history: History,
+  member: ObservedMember,
+  all: readonly ObservedMember[],
+  commitBefore: Index,
+): void {
   const { state, log } = member
   assert(log.start === state.log.start.index, 'every trim is written')
   assert(log.entries.length === state.log.lastIndex, 'every change of the log is written')

@@ -50,7 +50,12 @@ export interface InitialContents {
   readonly entries: readonly Entry[]
 }
 
-export function createDisk(names: PrefixNames, diskId: DiskId, stored: InitialContents, latencyMs: number | null): Disk {
+export function createDisk(
+  names: PrefixNames,
+  diskId: DiskId,
+  stored: InitialContents,
+  latencyMs: number | null,
+): Disk {
   const log = createImage(names, stored.entries)
   return {
     diskId,

@@ -23,7 +23,8 @@ export function mayLose(world: World, member: Member): boolean {
 /** Whether these voters are a majority without the disks that are lost, and without that of `also`. */
 export function keepsQuorum(world: World, voters: readonly NodeId[], also: Member | null): boolean {
   const lost = world.members.filter(
-    (each) => voters.includes(each.id) && (each === also || !isHealthyVoter(world, each) || each.disk.checkpoint === null),
+    (each) =>
+      voters.includes(each.id) && (each === also || !isHealthyVoter(world, each) || each.disk.checkpoint === null),
   )
   return lost.length <= (voters.length - 1) / 2
 }
@@ -53,7 +54,6 @@ function hasPendingReplacement(world: World, member: NodeId, diskId: DiskId): bo
 export function replaceWiped(world: World, leader: Member, { id, disk }: Member): void {
   if (disk.lost.length > 0) give(world, leader, { kind: 'replaceMember', member: id, diskId: disk.diskId })
 }
-
 
 /** Asks `leader` for a change of `member`. An added member joins with its present disk, empty or not. */
 export function askForChange(world: World, leader: Member, kind: MemberChange['kind'], { id, disk }: Member): void {

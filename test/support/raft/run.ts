@@ -47,7 +47,9 @@ function turn(world: World): void {
     }
   }
   for (const member of world.members) {
-    for (const transfer of member.transfers.filter(({ isDelivered: isThere, dueAt }) => !isThere && dueAt <= world.now)) {
+    for (const transfer of member.transfers.filter(
+      ({ isDelivered: isThere, dueAt }) => !isThere && dueAt <= world.now,
+    )) {
       completeTransfer(world, member, transfer)
       busy.add(member)
       for (const other of world.members) if (other.id === transfer.to) busy.add(other)

@@ -11,7 +11,19 @@ import { startWriting } from './disk.ts'
 import { cutLink, take } from './network.ts'
 import type { Flight } from './network.ts'
 import { run } from './run.ts'
-import { beginTransfer, changeDisk, completeLoad, completeWrite, crash, createWorld, deliver, give, newestLeader, restart, resume } from './world.ts'
+import {
+  beginTransfer,
+  changeDisk,
+  completeLoad,
+  completeWrite,
+  crash,
+  createWorld,
+  deliver,
+  give,
+  newestLeader,
+  restart,
+  resume,
+} from './world.ts'
 import { completeTransfer, makeCheckpoint, trim } from './snapshots.ts'
 import type { Member, World, WorldEvent } from './world.ts'
 

@@ -258,7 +258,8 @@ export function endTransfer(world: World, transfer: SnapshotTransfer, index: Ind
 /** The connection to `peer` is lost, with all transfers on it. */
 export function loseTransfers(world: World, peer: NodeId): void {
   for (const { transfers } of world.members) {
-    for (const transfer of transfers) if (transfer.to === peer && transfer.isDelivered) endTransfer(world, transfer, null)
+    for (const transfer of transfers)
+      if (transfer.to === peer && transfer.isDelivered) endTransfer(world, transfer, null)
   }
 }
 

@@ -18,7 +18,11 @@ export function days(from: number, until: number): { from: Date; until: Date } {
 export const authority = (name = 'test'): Promise<CertificateWithKey> => createAuthority(name, days(-100, 1000))
 
 /** Issues a certificate for these member IDs or host names, valid for a year by default. */
-export function certificate(by: CertificateWithKey, names: readonly string[], other: Partial<CertificateRequest> = {}): Promise<CertificateWithKey> {
+export function certificate(
+  by: CertificateWithKey,
+  names: readonly string[],
+  other: Partial<CertificateRequest> = {},
+): Promise<CertificateWithKey> {
   return createCertificate(by, { names, uses: ['server', 'client'], ...days(-1, 365), ...other })
 }
 

@@ -1,0 +1,36 @@
+// The only part of the client that the CLI may import. It is not public. Besides the client itself it exposes single
+// calls without renewal, because a command such as `holdfast acquire` exits while its lock is still held.
+export type { NamedGrant } from './calls/acquisition.ts'
+export { ByteStream, ExchangeError } from './calls/exchange.ts'
+export type { Platform } from './calls/exchange.ts'
+export { Operations } from './calls/operations.ts'
+export { Proclaimer } from './calls/proclaimer.ts'
+export { isClusterView, parseRejection } from './calls/responses.ts'
+export type { ClusterStatus, LockPage, LockStatus, SessionPage, SessionStatus } from './calls/responses.ts'
+export { acceptingApiType, isCount, isRecord, isString, listOf, orNull, shapeOf } from './calls/shapes.ts'
+export type { Checked } from './calls/shapes.ts'
+export { processEnvironment } from './environment.ts'
+export { LockClient } from './lock-client.ts'
+export type { Environment } from './locks/context.ts'
+export { elapsedMs, systemClock } from './shared/clock.ts'
+export type { Instant } from './shared/clock.ts'
+export { parseEndpointList } from './shared/endpoint-list.ts'
+export { howEnded, isHoldfastError, isRevocation } from './shared/errors.ts'
+export type { ErrorCode, Holder, HoldfastError, RunInfo } from './shared/errors.ts'
+export type { WatchTarget, WatchEvent } from './shared/event-types.ts'
+export { checkLockNames, checkRun, lockDelayMaxMs, runAttemptsMax } from './shared/lock-options.ts'
+export { checkLockName, checkShare, permitsMax, resolveOptions, ttlMaxMs, ttlMinMs } from './shared/options.ts'
+export type {
+  BreakResult,
+  ClientLock,
+  ClientOptions,
+  HoldingOptions,
+  Lock,
+  LockGroup,
+  RevokeResult,
+  RunOptions,
+  MultiLockWaiter,
+  ShareOptions,
+  Waiter,
+} from './shared/types.ts'
+export { firstHolders, Subscription } from './watching/subscription.ts'

@@ -1,0 +1,124 @@
+// The import rules: which module may import which, the order of the layers inside a module, and no cycles. Imports of
+// types count, too, which is why this reads the sources instead of the compiled files.
+import t from 'tap'
+import { importsOf, sourcesIn } from './sources.ts'
+
+/** What each module of src may import besides itself and `base`. A path stands for everything below it. */
+const modules: Record<string, { values?: string[]; types?: string[] }> = {
+  base: {},
+  raft: {},
+  lockfsm: {},
+  tls: {},
+  access: {},
+  codec: { types: ['raft', 'lockfsm', 'storage/state-store.ts', 'storage/bootstrap-store.ts'] },
+  storage: { values: ['codec'], types: ['raft', 'lockfsm'] },
+  node: {
+    values: [
+      ...['raft', 'lockfsm', 'codec', 'tls', 'server/config.ts'],
+      ...['log-store', 'state-store', 'startup-checks', 'backup-format', 'damage'].map((name) => `storage/${name}.ts`),
+    ],
+    types: ['storage/bootstrap-store.ts'],
+  },
+  api: { values: ['lockfsm/views'] },
+  telemetry: { values: ['lockfsm/views', 'node/host/latency.ts'], types: ['node', 'api', 'tls', 'server/flags.ts'] },
+  service: {
+    values: ['api', 'access', 'telemetry', 'node', 'lockfsm/views', 'lockfsm/state/version.ts'],
+    types: ['lockfsm', 'codec'],
+  },
+  // A transport reaches the node only through the service.
+  http: {
+    values: ['service', 'api', 'lockfsm/state/version.ts', 'node/events/memoize.ts'],
+    types: ['node/served-node.ts', 'node/events', 'telemetry', 'tls'],
+  },
+  server: { values: ['tls/flags.ts', 'access/flags.ts', 'storage', 'lockfsm', 'node'] },
+  'main.ts': {
+    values: ['server', 'http', 'service', 'telemetry', 'node', 'storage', 'codec', 'lockfsm', 'raft', 'tls', 'access'],
+  },
+  client: { values: ['tls/certificate-errors.ts'], types: ['api'] },
+  // Commands that need the server load it with a dynamic import, so that the client package can leave it out.
+  cli: {
+    values: ['client/internal.ts', 'access', 'storage/backup-checksum.ts'],
+    types: ['api', 'tls/generate-certificates.ts'],
+  },
+  testing: {
+    values: ['client', 'http', 'service', 'telemetry', 'node', 'storage', 'codec', 'lockfsm', 'raft', 'access'],
+  },
+  guard: {},
+  console: { types: ['api'] },
+}
+
+/** A layer may import the layers before it. The files beside the layers assemble them, and no layer imports those. */
+const layers: Record<string, string[]> = {
+  'src/lockfsm': ['collections', 'dedup', 'state', 'rules', 'checkpoint', 'views'],
+  'src/node': ['host', 'links', 'core', 'membership', 'checkpoints', 'commands', 'calls', 'events', 'operators'],
+  'src/service': ['core', 'auth', 'operations'],
+  'src/client': ['shared', 'calls', 'renewal', 'locks', 'jobs', 'watching'],
+  'src/cli': ['output', 'common', 'supervise', 'commands'],
+  'test/sim': [
+    ...['engine', 'machines', 'scenario', 'coverage', 'checks', 'clients', 'world', 'faults', 'renewal', 'runner'],
+    ...['calls', 'histories', 'properties'],
+  ],
+}
+
+const isIn = (path: string, directory: string) => `${path}/`.startsWith(`${directory}/`)
+
+t.test('every import is allowed by the table of modules', async (t) => {
+  const violations = sourcesIn('src').flatMap((file) => {
+    const [, module = ''] = file.split('/')
+    if (!(module in modules)) return [`${module} is not in the table`]
+    const { values = [], types = [] } = modules[module] ?? {}
+    return importsOf(file)
+      .filter(({ target }) => isIn(target, 'src'))
+      .filter(
+        ({ target, isType }) =>
+          ![module, 'base', ...values, ...(isType ? types : [])].some((path) => isIn(target, `src/${path}`)),
+      )
+      .map(({ target }) => `${file} imports ${target}`)
+  })
+  t.same(violations, [])
+})
+
+t.test('a layer imports only the layers before it', async (t) => {
+  const violations = Object.entries(layers).flatMap(([module, order]) =>
+    sourcesIn(module).flatMap((file) => {
+      const [layer = '', below] = file.slice(module.length + 1).split('/')
+      if (below === undefined || file.endsWith('.test.ts')) return []
+      if (!order.includes(layer)) return [`${module}/${layer} is not in the order`]
+      const allowed = order.slice(0, order.indexOf(layer) + 1)
+      return importsOf(file)
+        .filter(({ target }) => isIn(target, module) && !allowed.some((each) => isIn(target, `${module}/${each}`)))
+        .map(({ target }) => `${file} imports ${target}`)
+    }),
+  )
+  t.same(violations, [])
+})
+
+t.test('there are no import cycles', async (t) => {
+  const visited = new Set<string>()
+  const cyclesFrom = (file: string, path: string[]): string[] => {
+    if (path.includes(file)) return [[...path.slice(path.indexOf(file)), file].join(' -> ')]
+    if (visited.has(file) || !/^(src|test|bench)\/.*\.ts$/.test(file)) return []
+    visited.add(file)
+    return importsOf(file).flatMap(({ target }) => cyclesFrom(target, [...path, file]))
+  }
+  t.same(
+    ['src', 'test', 'bench'].flatMap(sourcesIn).flatMap((file) => cyclesFrom(file, [])),
+    [],
+  )
+})
+
+t.test('the Raft core and the lock table import no packages and no Node.js modules', async (t) => {
+  const pure = [...sourcesIn('src/raft'), ...sourcesIn('src/lockfsm')]
+  t.same(
+    pure.filter((file) => importsOf(file).some(({ target }) => !isIn(target, 'src'))),
+    [],
+  )
+})
+
+t.test('the service layer does not import HTTP', async (t) => {
+  const isHttp = ({ target }: { target: string }) => /fastify|^node:http/.test(target)
+  t.same(
+    [...sourcesIn('src/service'), ...sourcesIn('src/api')].filter((file) => importsOf(file).some(isHttp)),
+    [],
+  )
+})
