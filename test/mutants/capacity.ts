@@ -14,13 +14,13 @@ export const capacityMutants: readonly Mutant[] = [
     name: 'loaded sessions do not count towards the memory limit',
     breaks: 'H25',
     tests: ['lockfsm/rules/memory-limit'],
-    edits: [{ file: 'src/lockfsm/checkpoint/load.ts', find: 'state.livingBytes += bytesOf(session)', put: '' }],
+    edits: [{ file: 'src/lockfsm/checkpoint/load.ts', find: 'state.liveBytes += bytesOf(session)', put: '' }],
   },
   {
     name: 'a loaded table has no memory limit',
     breaks: 'H25',
     tests: ['lockfsm/rules/memory-limit'],
-    edits: [{ file: 'src/lockfsm/checkpoint/load.ts', find: 'state.memoryLimit = leastMemory(state)', put: '' }],
+    edits: [{ file: 'src/lockfsm/checkpoint/load.ts', find: 'state.memoryLimit = minAnnouncedMemory(state)', put: '' }],
   },
   {
     name: 'a departed machine still sets the memory limit',
@@ -32,7 +32,7 @@ export const capacityMutants: readonly Mutant[] = [
     name: 'cluster time stops in a table at its memory limit',
     breaks: 'the memory limit',
     tests: ['lockfsm/rules/memory-limit'],
-    edits: [{ file: 'src/lockfsm/rules/expiry.ts', find: '?? nextRelief(state)', put: '?? null' }],
+    edits: [{ file: 'src/lockfsm/rules/expiry.ts', find: '?? nextMemoryRelease(state)', put: '?? null' }],
   },
   {
     name: 'a leader low on resources transfers to a member that is also low',

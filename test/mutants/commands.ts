@@ -31,8 +31,8 @@ export const commandMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/node/commands/intake.ts',
-        find: 'this.#waiting.push({ node,',
-        put: "this.#waiting[decodeCommand(bytes).command.kind === 'renewSessions' ? 'unshift' : 'push']({ node,",
+        find: 'this.#pending.push({ node,',
+        put: "this.#pending[decodeCommand(bytes).command.kind === 'renewSessions' ? 'unshift' : 'push']({ node,",
       },
     ],
   },
@@ -59,24 +59,12 @@ export const commandMutants: readonly Mutant[] = [
       {
         file: 'src/node/calls/calls.ts',
         find: 'const unknownAt = call.since + call.request.waitMs + unknownAfterMs;',
-        put: `const unknownAt = call.since + call.request.waitMs + unknownAfterMs;
-            const { command, waitMs } = call.request;
-            if (call.phase === 'queued' && now >= call.since + waitMs) {
-                const { lock, session, requestId } = command;
-                const place = { sequence: 1, position: 1, queueLength: 1 };
-                call.told = true;
-                this.#settle(call, { kind: 'outcome', index: call.queuedAt, result: { kind: 'stillWaiting', lock, session, requestId, ...place } });
-                continue;
-            }
-            if (call.phase === 'queued' && call.lookAt < call.since + waitMs) {
-                this.#deadlines.add(call, (call.lookAt = call.since + waitMs));
-                continue;
-            }`,
+        put: "const unknownAt = call.since + call.request.waitMs + unknownAfterMs;\n            const { command, waitMs } = call.request;\n            if (call.phase === 'queued' && now >= call.since + waitMs) {\n                const { lock, session, requestId } = command;\n                const place = { sequence: 1, position: 1, queueLength: 1 };\n                call.wasAnswered = true;\n                this.#settle(call, { kind: 'outcome', index: call.queuedAt, result: { kind: 'stillWaiting', lock, session, requestId, ...place } });\n                continue;\n            }\n            if (call.phase === 'queued' && call.lookAt < call.since + waitMs) {\n                this.#deadlines.add(call, (call.lookAt = call.since + waitMs));\n                continue;\n            }",
       },
       {
         file: 'src/node/calls/calls.ts',
-        find: 'if (isKept)\n                this.#withdraw(call);',
-        put: 'if (isKept && call.told !== true)\n                this.#withdraw(call);',
+        find: 'if (needsOwner)\n                this.#withdraw(call);',
+        put: 'if (needsOwner && call.wasAnswered !== true)\n                this.#withdraw(call);',
       },
     ],
     tests: ['node/calls/calls', 'sim/histories/requests'],
@@ -87,13 +75,13 @@ export const commandMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/node/calls/calls.ts',
-        find: "this.#settle(call, answer);\n        if (phase === 'queued')",
-        put: "this.#settle(call, answer);\n        call.told = answer !== null;\n        if (phase === 'queued' && answer === null)",
+        find: "this.#settle(call, response);\n        if (phase === 'queued')",
+        put: "this.#settle(call, response);\n        call.wasAnswered = response !== null;\n        if (phase === 'queued' && response === null)",
       },
       {
         file: 'src/node/calls/calls.ts',
-        find: 'if (isKept)\n                this.#withdraw(call);',
-        put: 'if (isKept && call.told !== true)\n                this.#withdraw(call);',
+        find: 'if (needsOwner)\n                this.#withdraw(call);',
+        put: 'if (needsOwner && call.wasAnswered !== true)\n                this.#withdraw(call);',
       },
     ],
     tests: ['node/calls/calls', 'sim/histories/requests'],
@@ -101,7 +89,7 @@ export const commandMutants: readonly Mutant[] = [
   {
     name: 'a response that could not be sent counts as delivered',
     breaks: 'H14',
-    edits: [{ file: 'src/node/calls/calls.ts', find: 'if (!begun && isKept)', put: 'if (false)' }],
+    edits: [{ file: 'src/node/calls/calls.ts', find: 'if (!isDelivered && needsOwner)', put: 'if (false)' }],
   },
   {
     name: 'an ignored withdrawal is not retried',
@@ -125,7 +113,7 @@ export const commandMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/node/commands/leader-duties.ts',
-        find: 'for (const [node, announcement] of this.#lost)\n            this.#takeBack(node, announcement);',
+        find: 'for (const [node, announcement] of this.#lost)\n            this.#cancelNodeLost(node, announcement);',
         put: '',
       },
     ],
@@ -147,8 +135,8 @@ export const commandMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/node/calls/read-rounds.ts',
-        find: '(this.#known[0]?.index ?? Infinity) <= appliedIndex',
-        put: '(this.#known[0]?.index ?? Infinity) <= appliedIndex + 1',
+        find: '(this.#awaitingApply[0]?.index ?? Infinity) <= appliedIndex',
+        put: '(this.#awaitingApply[0]?.index ?? Infinity) <= appliedIndex + 1',
       },
     ],
   },

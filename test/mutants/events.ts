@@ -6,19 +6,25 @@ export const eventMutants: readonly Mutant[] = [
     name: 'a wait ends without an event',
     breaks: 'B115',
     tests: ['lockfsm/rules/events'],
-    edits: [{ file: 'src/lockfsm/rules/end-request.ts', find: "announceWaiter(state, 'left', wait)", put: '' }],
+    edits: [{ file: 'src/lockfsm/rules/end-request.ts', find: "emitWaiterEvent(state, 'left', wait)", put: '' }],
   },
   {
     name: 'a grant ends without an event',
     breaks: 'B115',
     tests: ['lockfsm/rules/events'],
-    edits: [{ file: 'src/lockfsm/rules/end-request.ts', find: 'announceEnd(state, grant, endedBy, reason)', put: '' }],
+    edits: [{ file: 'src/lockfsm/rules/end-request.ts', find: 'emitEndEvent(state, grant, endedBy, reason)', put: '' }],
   },
   {
     name: 'a proclaimed value emits no event',
     breaks: 'B115',
     tests: ['lockfsm/rules/grants'],
-    edits: [{ file: 'src/lockfsm/rules/grants.ts', find: "announceHolder(state, 'changed', grant)", put: '' }],
+    edits: [
+      {
+        file: 'src/lockfsm/rules/grants.ts',
+        find: "bytesOf(grant);\n    emitHolderEvent(state, 'changed', grant);",
+        put: 'bytesOf(grant);',
+      },
+    ],
   },
   {
     name: 'a delayed duplicate restores an earlier value',
@@ -30,20 +36,26 @@ export const eventMutants: readonly Mutant[] = [
     name: 'the revision of a value is not stored',
     breaks: 'H59',
     tests: ['lockfsm/rules/grants'],
-    edits: [{ file: 'src/lockfsm/state/records.ts', find: 'request.terms.revision', put: '0' }],
+    edits: [{ file: 'src/lockfsm/state/records.ts', find: 'request.options.revision', put: '0' }],
   },
   {
     name: 'the token of a cooldown can proclaim a value',
     breaks: 'a cooldown has no holder',
     tests: ['lockfsm/rules/grants'],
     unseen: 'simulated clients use only their own tokens',
-    edits: [{ file: 'src/lockfsm/rules/grants.ts', find: ' || isRest(grant)', put: '' }],
+    edits: [
+      {
+        file: 'src/lockfsm/rules/grants.ts',
+        find: 'metadata } = command;\n    const grant = findLiveGrant(step, lock, token);\n    if (grant === null || isCooldown(grant))',
+        put: 'metadata } = command;\n    const grant = findLiveGrant(step, lock, token);\n    if (grant === null)',
+      },
+    ],
   },
   {
     name: 'listeners silently skip events that a snapshot has replaced',
     breaks: 'H60',
     tests: ['node/events/feed'],
-    edits: [{ file: 'src/node/events/feed.ts', find: 'this.#parts.history.skipTo(index)', put: '' }],
+    edits: [{ file: 'src/node/events/feed.ts', find: 'this.#deps.history.skipTo(index)', put: '' }],
   },
   {
     name: 'listeners silently skip events that have left the history',
@@ -88,14 +100,16 @@ export const eventMutants: readonly Mutant[] = [
     breaks: 'B115',
     tests: ['node/events/feed'],
     unseen: 'no simulated state or history is that long',
-    edits: [{ file: 'src/lockfsm/views/current-state-events.ts', find: 'place >= 0', put: 'false' }],
+    edits: [{ file: 'src/lockfsm/views/current-state-events.ts', find: 'index >= 0', put: 'false' }],
   },
   {
     name: 'a cursor is validated without a linearizable read',
     breaks: 'H61',
     tests: ['http/routes/events'],
     unseen: 'the simulator has no HTTP',
-    edits: [{ file: 'src/http/events/listen.ts', find: 'stale: false', put: 'stale: true' }],
+    edits: [
+      { file: 'src/service/service.ts', find: 'const stale = ', put: "const stale = operation.name === 'listen' || " },
+    ],
   },
   {
     name: 'a partitioned node keeps its listeners',
@@ -109,6 +123,6 @@ export const eventMutants: readonly Mutant[] = [
     breaks: 'bounded memory',
     tests: ['node/events/feed'],
     unseen: 'simulated listeners have no buffers',
-    edits: [{ file: 'src/node/events/feed.ts', find: 'if (outlet.isFull)', put: 'if (false)' }],
+    edits: [{ file: 'src/node/events/feed.ts', find: 'if (sink.isFull)', put: 'if (false)' }],
   },
 ]

@@ -18,7 +18,7 @@ export const holdTimeMutants: readonly Mutant[] = [
     name: 'a lock has no cooldown after its holder expired',
     breaks: 'a time guarantee',
     tests: ['lockfsm/rules/hold-times'],
-    edits: [{ file: 'src/lockfsm/rules/cooldown.ts', find: 'isGivenBack(endedBy) ? 0 : lockDelayMs', put: '0' }],
+    edits: [{ file: 'src/lockfsm/rules/cooldown.ts', find: 'isVoluntaryEnd(endedBy) ? 0 : lockDelayMs', put: '0' }],
   },
   {
     name: 'a session is not notified that one of its locks was taken away',
@@ -39,8 +39,8 @@ export const holdTimeMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/lockfsm/state/deadlines.ts',
-        find: 'terms.maxHoldMs === 0 ? own',
-        put: 'terms.maxHoldMs === 0 || own === null ? own',
+        find: 'options.maxHoldMs === 0 ? own',
+        put: 'options.maxHoldMs === 0 || own === null ? own',
       },
     ],
   },
@@ -55,14 +55,14 @@ export const holdTimeMutants: readonly Mutant[] = [
     breaks: 'L2',
     tests: ['lockfsm/rules/hold-times'],
     edits: [
-      { file: 'src/lockfsm/rules/cooldown.ts', find: 'isGivenBack(endedBy) ? 0 : lockDelayMs', put: 'lockDelayMs' },
+      { file: 'src/lockfsm/rules/cooldown.ts', find: 'isVoluntaryEnd(endedBy) ? 0 : lockDelayMs', put: 'lockDelayMs' },
     ],
   },
   {
     name: 'a broken lock skips its lock delay',
     breaks: 'a time guarantee',
     tests: ['lockfsm/rules/break'],
-    edits: [{ file: 'src/lockfsm/rules/break.ts', find: '{ reason }', put: '{ reason, mayRest: false }' }],
+    edits: [{ file: 'src/lockfsm/rules/break.ts', find: '{ reason }', put: '{ reason, mayCoolDown: false }' }],
   },
   {
     name: 'a rejected acquire prevents its session from being reclaimed',
@@ -89,13 +89,19 @@ export const holdTimeMutants: readonly Mutant[] = [
     breaks: 'H49',
     tests: ['testing/hold-limits'],
     unseen: 'simulated clients do not use this part of the client library',
-    edits: [{ file: 'src/client/locks/taken-locks.ts', find: 'said.lost > this.count || ', put: '' }],
+    edits: [{ file: 'src/client/locks/taken-locks.ts', find: 'renewal.lost > this.count || ', put: '' }],
   },
   {
     name: 'the client retries a break whose response was lost',
     breaks: 'H57',
     tests: ['client/locks/lost-responses'],
     unseen: 'simulated clients do not use this part of the client library',
-    edits: [{ file: 'src/client/calls/ending-calls.ts', find: "effect: 'once'", put: "effect: 'repeatable'" }],
+    edits: [
+      {
+        file: 'src/client/calls/operations.ts',
+        find: "effect: 'once', about: { lock }",
+        put: "effect: 'repeatable', about: { lock }",
+      },
+    ],
   },
 ]

@@ -3,7 +3,7 @@ import type { Mutant } from './mutant.ts'
 
 const servesExpiredWaiter = {
   file: 'src/lockfsm/rules/queue.ts',
-  find: 'if (isRequestOver(next, state.time)) {',
+  find: 'if (hasRequestEnded(next, state.time)) {',
   put: 'if (false) {',
 }
 
@@ -22,12 +22,12 @@ export const lockMutants: readonly Mutant[] = [
   {
     name: 'a loaded state does not continue the last block of tombstones',
     breaks: 'S7',
-    edits: [{ file: 'src/lockfsm/checkpoint/load.ts', find: 'loadBlock(remembered, {', put: 'void ({' }],
+    edits: [{ file: 'src/lockfsm/checkpoint/load.ts', find: 'loadBlock(tombstones, {', put: 'void ({' }],
   },
   {
     name: 'a loaded state keeps the tombstones of ended sessions',
     breaks: 'S7',
-    edits: [{ file: 'src/lockfsm/checkpoint/load.ts', find: 'yield* forgetEndedSessions(state);', put: '' }],
+    edits: [{ file: 'src/lockfsm/checkpoint/load.ts', find: 'yield* dropTombstonesOfEndedSessions(state);', put: '' }],
   },
   {
     number: 9,
@@ -61,10 +61,7 @@ export const lockMutants: readonly Mutant[] = [
       {
         file: 'src/lockfsm/rules/expiry.ts',
         find: 'for (const grant of ended)\n                grants.add(grant);',
-        put: `for (const grant of ended) {
-                endGrant(state, grant, grantEnding(grant, state.time));
-                serveAll(step, new Set([grant.lock]), Infinity);
-            }`,
+        put: 'for (const grant of ended) {\n                endGrant(state, grant, grantEndReason(grant, state.time));\n                serveAll(step, new Set([grant.lock]), Infinity);\n            }',
       },
     ],
   },
@@ -112,7 +109,7 @@ export const lockMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/lockfsm/rules/attempts.ts',
-        find: 'for (const attempt of leaving)\n        say(step, attempt, answer(step.state, request));',
+        find: 'for (const attempt of leaving)\n        emitResult(step, attempt, resultOf(step.state, request));',
         put: 'request.left = [...(request.left ?? []), ...leaving];',
       },
       {
@@ -155,7 +152,7 @@ export const lockMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/lockfsm/rules/admission.ts',
-        find: 'if (commandId.epoch > known.epoch)\n        leaveOfNode(step, commandId.node, known);',
+        find: 'if (commandId.epoch > known.epoch)\n        removeNodeAttempts(step, commandId.node, known);',
         put: '',
       },
     ],
@@ -272,7 +269,7 @@ export const lockMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/lockfsm/rules/sessions.ts',
-        find: "if (ended !== null)\n        return refused({ code: 'session_ended', session: ended });",
+        find: "if (ended !== null)\n        return rejected({ code: 'session_ended', session: ended });",
         put: '',
       },
     ],
@@ -283,7 +280,7 @@ export const lockMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/lockfsm/rules/requests.ts',
-        find: "remember(state, key, { how: 'cancelled_before_arrival', token: null });",
+        find: "recordTombstone(state, key, { how: 'cancelled_before_arrival', token: null });",
         put: '',
       },
     ],

@@ -105,7 +105,7 @@ export const memberMutants: readonly Mutant[] = [
   }),
   mutant('a peer whose handshake had no address is never asked again', 'H71', {
     file: 'src/node/links/peers.ts',
-    find: 'lacksAddress: () => peer.accepted?.close()',
+    find: 'lacksAddress: () => peer.inbound?.close()',
     put: 'lacksAddress: () => {}',
   }),
 ]

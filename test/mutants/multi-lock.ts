@@ -6,7 +6,7 @@ export const multiLockMutants: readonly Mutant[] = [
     name: 'a multi-lock is granted when only its first lock is free',
     breaks: 'S1',
     tests: ['lockfsm/rules/multi-lock'],
-    edits: [{ file: 'src/lockfsm/rules/requests.ts', find: '? busyOther(state, terms) :', put: '? null :' }],
+    edits: [{ file: 'src/lockfsm/rules/requests.ts', find: '? firstBusyOtherLock(state, options) :', put: '? null :' }],
   },
   {
     name: 'a multi-lock waiter is granted when any one lock is free',
@@ -28,7 +28,7 @@ export const multiLockMutants: readonly Mutant[] = [
       {
         file: 'src/lockfsm/rules/requests.ts',
         find: 'lock.queue.length === 0 &&',
-        put: 'lock.queue.length === 0 && !state.severalWaits.byLock.has(lock) &&',
+        put: 'lock.queue.length === 0 && !state.multiLockWaits.byLock.has(lock) &&',
       },
     ],
   },
@@ -45,8 +45,8 @@ export const multiLockMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/lockfsm/rules/queue.ts',
-        find: 'nextForSeveral(state, lock) ?? lock.queue.at(0)',
-        put: 'lock.queue.at(0) ?? nextForSeveral(state, lock) ?? undefined',
+        find: 'nextMultiLockWaiter(state, lock) ?? lock.queue.at(0)',
+        put: 'lock.queue.at(0) ?? nextMultiLockWaiter(state, lock) ?? undefined',
       },
     ],
   },
@@ -54,13 +54,13 @@ export const multiLockMutants: readonly Mutant[] = [
     name: 'a multi-lock is granted alongside shared holders',
     breaks: 'S1',
     tests: ['lockfsm/rules/multi-lock'],
-    edits: [{ file: 'src/lockfsm/rules/multi-lock.ts', find: ' && sharers === null', put: '' }],
+    edits: [{ file: 'src/lockfsm/rules/multi-lock.ts', find: ' && group === null', put: '' }],
   },
   {
     name: 'a timed-out multi-lock waiter leaks its lock records',
     breaks: 'bounded memory',
     tests: ['lockfsm/rules/multi-lock'],
-    edits: [{ file: 'src/lockfsm/rules/expiry.ts', find: 'awaitedBy(state, due)', put: '[due.lock]' }],
+    edits: [{ file: 'src/lockfsm/rules/expiry.ts', find: 'awaitedLocks(state, due)', put: '[due.lock]' }],
   },
   {
     name: 'a retried multi-lock request gets only some of its locks',
@@ -73,7 +73,7 @@ export const multiLockMutants: readonly Mutant[] = [
     breaks: 'H56',
     tests: ['lockfsm/rules/multi-lock'],
     edits: [
-      { file: 'src/lockfsm/rules/requests.ts', find: 'refusedAsForgotten(state, session, command) ?? ', put: '' },
+      { file: 'src/lockfsm/rules/requests.ts', find: 'orphanedPartRejection(state, session, command) ?? ', put: '' },
     ],
   },
   {
@@ -89,8 +89,8 @@ export const multiLockMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/lockfsm/rules/requests.ts',
-        find: 'join(state, part, attempt)',
-        put: 'part === request && join(state, part, attempt)',
+        find: 'addAttempt(state, part, attempt)',
+        put: 'part === request && addAttempt(state, part, attempt)',
       },
     ],
   },
@@ -117,7 +117,7 @@ export const multiLockMutants: readonly Mutant[] = [
     breaks: 'S5',
     tests: ['http/routes/several'],
     unseen: 'its clients do not use HTTP',
-    edits: [{ file: 'src/http/routes/several.ts', find: 'Math.min(', put: 'Math.max(' }],
+    edits: [{ file: 'src/service/operations/locks.ts', find: 'Math.min(', put: 'Math.max(' }],
   },
   {
     name: 'the client requests a multi-lock again without releasing its remaining locks',
@@ -125,7 +125,7 @@ export const multiLockMutants: readonly Mutant[] = [
     tests: ['client/locks/lost-responses'],
     unseen: 'simulated clients do not use this part of the client library',
     edits: [
-      { file: 'src/client/calls/acquisition.ts', find: 'if (this.#asked.others !== undefined)', put: 'if (false)' },
+      { file: 'src/client/calls/acquisition.ts', find: 'if (this.#request.others !== undefined)', put: 'if (false)' },
     ],
   },
 ]

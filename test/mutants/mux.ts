@@ -10,8 +10,8 @@ export const muxMutants: readonly Mutant[] = [
     edits: [
       {
         file: atClient,
-        find: 'const call = this.#take(id);\n        // We may',
-        put: 'const call = this.#take([...this.#open.keys()][0]);\n        // We may',
+        find: 'const call = this.#take(id);\n        // The call',
+        put: 'const call = this.#take([...this.#pending.keys()][0]);\n        // The call',
       },
     ],
     tests: ['sim/calls/seeds'],
@@ -27,14 +27,14 @@ export const muxMutants: readonly Mutant[] = [
   {
     name: 'calls do not end with their connection',
     breaks: 'L3',
-    edits: [{ file: atClient, find: 'for (const id of this.#open.keys()) {', put: 'for (const id of []) {' }],
+    edits: [{ file: atClient, find: 'for (const id of this.#pending.keys()) {', put: 'for (const id of []) {' }],
     tests: ['sim/calls/seeds'],
     faults: 'calls',
   },
   {
     name: 'a line that arrives in several chunks loses its beginning',
     breaks: 'S4',
-    edits: [{ file: 'src/base/line-reader.ts', find: 'this.#restBytes === 0 ? complete', put: 'true ? complete' }],
+    edits: [{ file: 'src/base/line-reader.ts', find: 'this.#partialBytes === 0 ? complete', put: 'true ? complete' }],
     tests: ['sim/calls/seeds'],
     faults: 'calls',
   },

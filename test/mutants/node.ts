@@ -8,8 +8,8 @@ export const nodeMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/node/membership/bootstrap.ts',
-        find: 'others.every((member) => this.#heard.has(member))',
-        put: 'others.filter((member) => this.#heard.has(member)).length * 2 >= others.length',
+        find: 'others.every((member) => this.#peers.has(member))',
+        put: 'others.filter((member) => this.#peers.has(member)).length * 2 >= others.length',
       },
       {
         file: 'src/node/membership/bootstrap.ts',
@@ -40,7 +40,7 @@ export const nodeMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/node/checkpoints/checkpoints.ts',
-        find: 'if (this.#parts.durableIndex() < making.at.index)\n            return;',
+        find: 'if (this.#deps.durableIndex() < pending.at.index)\n            return;',
         put: '',
       },
     ],
@@ -69,7 +69,7 @@ export const nodeMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/node/links/outbound-link.ts',
-        find: "if (closed.why === 'refused' && wasThere)",
+        find: "if (closed.why === 'refused' && wasLastAddress)",
         put: 'if (true)',
       },
     ],
@@ -79,7 +79,7 @@ export const nodeMutants: readonly Mutant[] = [
     name: 'the log is trimmed while a transfer reads it',
     breaks: 'H36',
     edits: [
-      { file: 'src/node/checkpoints/compaction.ts', find: 'held.length === 0 ? null : asLeast(held)', put: 'null' },
+      { file: 'src/node/checkpoints/compaction.ts', find: 'held === Infinity ? null : asIndex(held)', put: 'null' },
     ],
     tests: ['sim/histories/snapshots'],
     faults: 'disk',
@@ -121,7 +121,7 @@ export const nodeMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/node/membership/peer-histories.ts',
-        find: 'process !== null && hasGoneBack(peer, process)',
+        find: 'process !== null && wasRolledBack(peer, process)',
         put: 'false',
       },
     ],
@@ -159,13 +159,13 @@ export const nodeMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/node/node.ts',
-        find: 'this.#membership.storeEpoch(() => {\n            const meet',
-        put: 'this.#membership.storeEpoch(() => {});\n        (() => {\n            const meet',
+        find: 'this.#membership.storeEpoch(() => {\n            const connect',
+        put: 'this.#membership.storeEpoch(() => {});\n        (() => {\n            const connect',
       },
       {
         file: 'src/node/node.ts',
-        find: 'else\n                meet();\n        });',
-        put: 'else\n                meet();\n        })();',
+        find: 'else\n                connect();\n        });',
+        put: 'else\n                connect();\n        })();',
       },
     ],
     tests: ['node/startup', 'node/membership/bootstrap'],
@@ -176,8 +176,8 @@ export const nodeMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/node/calls/calls.ts',
-        find: 'if (neverLeft)\n                this.#giveUpInTurn(',
-        put: "if (neverLeft || call.phase === 'open')\n                this.#giveUpInTurn(",
+        find: 'if (wasNeverSent)\n                this.#abortPaced(',
+        put: "if (wasNeverSent || call.phase === 'open')\n                this.#abortPaced(",
       },
     ],
   },
@@ -188,10 +188,7 @@ export const nodeMutants: readonly Mutant[] = [
       {
         file: 'src/node/commands/command-outbox.ts',
         find: 'while (this.#position < this.#sent.length && this.#bytesOnRoute < windowBytes) {',
-        put: `const again = this.#position;
-        this.#putUnsent(ready, batch);
-        this.#position = again;
-        while (this.#position < this.#sent.length && this.#bytesOnRoute < windowBytes) {`,
+        put: 'const resendFrom = this.#position;\n        this.#putUnsent(ready, batch);\n        this.#position = resendFrom;\n        while (this.#position < this.#sent.length && this.#bytesOnRoute < windowBytes) {',
       },
     ],
   },
@@ -201,7 +198,7 @@ export const nodeMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/node/links/peers.ts',
-        find: 'if (this.#stopped || (from !== null && from.accepted !== link))',
+        find: 'if (this.#stopped || (from !== null && from.inbound !== link))',
         put: 'if (this.#stopped)',
       },
     ],
@@ -212,8 +209,8 @@ export const nodeMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/node/calls/read-rounds.ts',
-        find: 'this.#gathered.add(waiting);',
-        put: '(this.#round?.reads ?? this.#gathered).add(waiting);',
+        find: 'this.#nextBatch.add(waiting);',
+        put: '(this.#round?.reads ?? this.#nextBatch).add(waiting);',
       },
     ],
   },
@@ -260,7 +257,7 @@ export const nodeMutants: readonly Mutant[] = [
       {
         file: 'src/node/commands/forwarding.ts',
         find: 'if (this.#route() === null)\n            return Infinity;',
-        put: 'if (this.#parts.leader() === null) return Infinity;',
+        put: 'if (this.#deps.leader() === null) return Infinity;',
       },
     ],
     tests: ['sim/histories/idle-cluster'],
@@ -272,8 +269,8 @@ export const nodeMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/node/membership/bootstrap.ts',
-        find: 'before === null ? founding : further(before, founding)',
-        put: 'founding',
+        find: 'before === null ? bootstrap : laterStage(before, bootstrap)',
+        put: 'bootstrap',
       },
     ],
   },
@@ -283,15 +280,15 @@ export const nodeMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/node/membership/bootstrap.ts',
-        find: 'heard.view = further(heard.view, update);',
-        put: 'heard.view = { ...heard.view, ...update };',
+        find: 'peer.view = laterStage(peer.view, update);',
+        put: 'peer.view = { ...peer.view, ...update };',
       },
     ],
   },
   {
     name: 'bootstrap progress made during a handshake is never sent',
     breaks: 'H32',
-    edits: [{ file: 'src/node/node.ts', find: 'this.peers.send(peer, membership.foundingUpdate());', put: '' }],
+    edits: [{ file: 'src/node/node.ts', find: 'this.peers.send(peer, membership.bootstrapUpdate());', put: '' }],
     tests: ['sim/histories/bootstrap'],
   },
   {
@@ -300,13 +297,13 @@ export const nodeMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/node/checkpoints/compaction.ts',
-        find: 'this.#trim(this.#log.checkpointMade(index, this.#heldFrom()));',
-        put: 'this.#log.measured(this.logBytes); this.#trim(this.#log.checkpointMade(index, this.#heldFrom()));',
+        find: 'this.#trim(this.#retention.checkpointMade(index, this.#retainedFrom()));',
+        put: 'this.#retention.measured(this.logBytes); this.#trim(this.#retention.checkpointMade(index, this.#retainedFrom()));',
       },
       {
         file: 'src/node/checkpoints/log-retention.ts',
         find: 'applied(bytes) {',
-        put: 'measured(bytes) { this.#applied = this.#places[0].at + bytes; } applied(bytes) {',
+        put: 'measured(bytes) { this.#applied = this.#positions[0].offset + bytes; } applied(bytes) {',
       },
     ],
     tests: ['sim/histories/snapshots'],
@@ -315,7 +312,7 @@ export const nodeMutants: readonly Mutant[] = [
     name: 'the log is kept for a snapshot to a disconnected member',
     breaks: 'C32, H36',
     edits: [
-      { file: 'src/node/checkpoints/snapshot-sender.ts', find: 'if (!this.#parts.isConnected(to))', put: 'if (false)' },
+      { file: 'src/node/checkpoints/snapshot-sender.ts', find: 'if (!this.#deps.isConnected(to))', put: 'if (false)' },
     ],
   },
   {

@@ -8,7 +8,11 @@ export const ownerMutants: readonly Mutant[] = [
     name: 'any identity that knows a request ID can retry or cancel the request',
     ...common,
     edits: [
-      { file: 'src/lockfsm/rules/ownership.ts', find: 'return ownerOfNamed(state, command)', put: 'return null' },
+      {
+        file: 'src/lockfsm/rules/ownership.ts',
+        find: 'return ownerOfNamedRequest(state, command)',
+        put: 'return null',
+      },
     ],
   },
   {
@@ -17,7 +21,7 @@ export const ownerMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/lockfsm/rules/ownership.ts',
-        find: 'ownerOfClosed(state, state.sessions.get(command.session), actor)',
+        find: 'ownerOfSessionToClose(state, state.sessions.get(command.session), actor)',
         put: 'null',
       },
     ],

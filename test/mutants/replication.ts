@@ -34,7 +34,7 @@ export const replicationMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/raft/follower.ts',
-        find: 'entries.findIndex(({ index, term }) => !holds(state, index, term))',
+        find: 'entries.findIndex(({ index, term }) => !hasEntry(state, index, term))',
         put: 'entries.findIndex(({ index }) => index > log.start.index)',
       },
     ],

@@ -13,7 +13,7 @@ export const revokingMutants: readonly Mutant[] = [
     name: 'a revoked grant ends at once',
     breaks: 'S5',
     ...inTable,
-    edits: [{ file: revoking, find: 'change.deadline = livesUntil(grant)', put: 'change.deadline = state.time + 1' }],
+    edits: [{ file: revoking, find: 'change.deadline = expiryOf(grant)', put: 'change.deadline = state.time + 1' }],
   },
   {
     name: 'a revoked grant is renewed',
@@ -116,7 +116,7 @@ export const revokingMutants: readonly Mutant[] = [
     ...withLostAnswers,
     edits: [
       {
-        file: 'src/client/calls/ending-calls.ts',
+        file: 'src/client/calls/operations.ts',
         find: "token === undefined ? 'once' : 'repeatable'",
         put: "'repeatable'",
       },

@@ -57,7 +57,7 @@ export const runMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/lockfsm/rules/runs.ts',
-        find: 'firstHolder(state, lock)?.terms.once?.run === run.name',
+        find: 'firstHolder(state, lock)?.options.once?.run === run.name',
         put: 'false',
       },
     ],

@@ -8,8 +8,8 @@ export const sharedModeMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/lockfsm/rules/requests.ts',
-        find: 'lock.queue.length === 0 && hasRoom(lock, terms)',
-        put: 'hasRoom(lock, terms)',
+        find: 'lock.queue.length === 0 && isCompatible(lock, options)',
+        put: 'isCompatible(lock, options)',
       },
     ],
   },
@@ -26,8 +26,8 @@ export const sharedModeMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/lockfsm/rules/holders.ts',
-        find: 'sharers.permits + permits <= limit',
-        put: 'sharers.permits < limit',
+        find: 'group.permits + permits <= limit',
+        put: 'group.permits < limit',
       },
     ],
   },
@@ -72,7 +72,7 @@ export const sharedModeMutants: readonly Mutant[] = [
       {
         file: 'src/lockfsm/rules/queue.ts',
         find: 'while (lock.holder === null)',
-        put: 'while (lock.holder === null && lock.sharers === null)',
+        put: 'while (lock.holder === null && lock.group === null)',
       },
     ],
   },
@@ -99,8 +99,8 @@ export const sharedModeMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/lockfsm/checkpoint/load.ts',
-        find: 'heldTerms(record),',
-        put: 'heldTerms({ ...record, fence: record.token }),',
+        find: 'storedOptions(record),',
+        put: 'storedOptions({ ...record, fence: record.token }),',
       },
     ],
   },
@@ -110,7 +110,7 @@ export const sharedModeMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/lockfsm/rules/requests.ts',
-        find: 'otherLimit !== null && otherLimit !== terms.limit',
+        find: 'otherLimit !== null && otherLimit !== options.limit',
         put: 'false',
       },
     ],

@@ -25,7 +25,7 @@ export const storageMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/storage/level-log-store.ts',
-        find: 'await this.#newFiles.sync();',
+        find: 'await this.#directorySyncer.sync();',
         put: '',
       },
     ],
@@ -39,15 +39,13 @@ export const storageMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/storage/level-state-store.ts',
-        find: 'chained.put(currentKey, encoded);',
+        find: 'chained.put(pointerKey, encoded);',
         put: '',
       },
       {
         file: 'src/storage/level-state-store.ts',
         find: 'await this.#writeSynced(chained);\n        this.#current = current;',
-        put: `await this.#writeSynced(chained);
-        await this.#source.database.put(currentKey, encoded, { sync: true });
-        this.#current = current;`,
+        put: 'await this.#writeSynced(chained);\n        await this.#source.database.put(pointerKey, encoded, { sync: true });\n        this.#current = current;',
       },
     ],
     tests: ['storage/crash-points'],

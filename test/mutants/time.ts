@@ -10,7 +10,7 @@ export const timeMutants: readonly Mutant[] = [
       {
         file: 'src/node/applier.ts',
         find: 'apply(lock, tableEntry(lock, entry))',
-        put: 'apply(lock, { ...tableEntry(lock, entry), time: Math.max(lock.time, entry.time, Math.floor(this.#parts.host.now())) })',
+        put: 'apply(lock, { ...tableEntry(lock, entry), time: Math.max(lock.time, entry.time, Math.floor(this.#deps.host.now())) })',
       },
     ],
     tests: ['sim/histories/time', 'sim/histories/elections'],
@@ -138,8 +138,8 @@ export const timeMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/lockfsm/rules/queue.ts',
-        find: 'grantedAll(step.state, request, attempt.carriedAt)',
-        put: 'grantedAll(step.state, request, step.state.time)',
+        find: 'grantResult(step.state, request, attempt.carriedAt)',
+        put: 'grantResult(step.state, request, step.state.time)',
       },
     ],
   },
@@ -171,16 +171,8 @@ export const timeMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/node/commands/renewal-batcher.ts',
-        find: 'this.#gathered.add(gathered);',
-        put: `const [only] = gathered.renewals;
-        const twin = gathered.renewals.length === 1
-            ? this.underWay?.find(({ renewals: [one, two] }) => two === undefined && one?.session === only.session)
-            : undefined;
-        if (twin === undefined) this.#gathered.add(gathered);
-        else {
-            const first = twin.submission;
-            twin.submission = { settled: (result) => { first.settled(result); submission.settled(result); } };
-        }`,
+        find: 'this.#pending.add(pending);',
+        put: 'const [only] = pending.renewals;\n        const twin = pending.renewals.length === 1\n            ? this.underWay?.find(({ renewals: [one, two] }) => two === undefined && one?.session === only.session)\n            : undefined;\n        if (twin === undefined) this.#pending.add(pending);\n        else {\n            const first = twin.submission;\n            twin.submission = { settled: (result) => { first.settled(result); submission.settled(result); } };\n        }',
       },
       {
         file: 'src/node/commands/renewal-batcher.ts',
