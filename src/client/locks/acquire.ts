@@ -10,7 +10,7 @@ import type { AcquireOptions, AdoptOptions, LockOptions, TryAcquireOptions } fro
 import { elapsedMs, marginMs } from '../shared/clock.ts'
 import type { ClientContext } from './context.ts'
 import { HeldGroup, HeldLock, isMaxHoldSpent, withMaxHold } from './lock.ts'
-import { heldRunIn, pickLockOptions, ttlWithin, withHoldingDefaults } from '../shared/lock-options.ts'
+import { heldRunIn, ttlWithin, withHoldingDefaults, withLockOptions } from '../shared/lock-options.ts'
 import type { GrantInfo, HeldLocks, LockLease, Validity } from './lock.ts'
 import type { LockGrant, OperationOptions } from '../calls/operations.ts'
 import type { StopSignal } from '../shared/stop-signal.ts'
@@ -140,7 +140,7 @@ export async function sendAcquire(
       onTrouble({ kind: 'waits_for_itself', message: `still waiting for lock ${own}: ${selfDeadlock}`, lock: own })
   }
   try {
-    return await operations.acquire({ ...pickLockOptions(options), mode, others, timeoutMs, waits, ...request })
+    return await operations.acquire(withLockOptions(options, { mode, others, timeoutMs, waits, ...request }))
   } catch (error) {
     if (!isHoldfastError(error) || (error.code !== 'lock_held' && error.code !== 'wait_timeout')) throw error
     const { code, details } = error
