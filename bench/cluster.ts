@@ -10,7 +10,6 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { Connection } from './connection.ts'
 import type { Address } from './connection.ts'
-import { metricIn } from './node-stats.ts'
 
 export interface Node {
   readonly id: string
@@ -246,4 +245,8 @@ export function cpuSecondsOf(pid: number | undefined): number {
   } catch {
     return 0
   }
+}
+
+export function metricIn(text: string, name: string): number {
+  return Number(new RegExp(`^${name}(?:{[^}]*})? (\\S+)$`, 'm').exec(text)?.[1] ?? NaN)
 }

@@ -1,4 +1,5 @@
 // Reads a node's resident memory, disk usage, event loop pauses and individual metrics.
+import { metricIn } from './cluster.ts'
 import type { BenchCluster, Node } from './cluster.ts'
 import type { Collector } from './report.ts'
 import { readFileSync } from 'node:fs'
@@ -68,10 +69,6 @@ export async function metric({ http }: Node, name: string): Promise<number> {
   const { body } = await connection.get('/metrics')
   connection.close()
   return metricIn(body, name)
-}
-
-export function metricIn(text: string, name: string): number {
-  return Number(new RegExp(`^${name}(?:{[^}]*})? (\\S+)$`, 'm').exec(text)?.[1] ?? NaN)
 }
 
 type Nodes = Pick<BenchCluster, 'nodes'>

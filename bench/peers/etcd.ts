@@ -3,7 +3,7 @@
 import { join } from 'node:path'
 import type { Address } from '../connection.ts'
 import { freePorts } from '../cluster.ts'
-import { metricIn } from '../node-stats.ts'
+import { metricIn } from '../cluster.ts'
 import { releaseRequest, grantLease, hasSucceeded, lock, lockKeyIn, acquireRequest, unlock } from './etcd-messages.ts'
 import { GrpcConnection } from './grpc.ts'
 import { Servers } from './servers.ts'

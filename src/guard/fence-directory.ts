@@ -86,7 +86,7 @@ export function highestMark(names: readonly string[]): number | null {
   return tokens.length === 0 ? null : Math.max(...tokens)
 }
 
-/** Removes the files of lower tokens. Attempts go first: a process whose attempt exists must still see the marks. */
+/** Removes the attempt files of lower tokens, then their mark files. A process that can still act must see the marks. */
 async function removeLower(
   { fileSystem, fence, token }: Pick<WriteAttempt, 'fileSystem' | 'fence' | 'token'>,
   names: readonly string[],

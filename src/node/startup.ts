@@ -170,7 +170,7 @@ function containsEntry({ start, lastIndex, spans }: StoredLog, { index, term }: 
   return spans.findLast(({ firstIndex }) => firstIndex <= index)?.term === term
 }
 
-/** The log as it will be after the install's final write. */
+/** The log as it will be after the snapshot install's final write. */
 function asInstalled(stored: StoredLog, { index, term, time }: InstallMarker, keepsTail: boolean): RaftLog {
   const start = { index, term, time }
   if (!keepsTail || stored.lastIndex === index) return { start, lastIndex: index, lastTime: time, spans: [], notes: [] }

@@ -1,6 +1,6 @@
 // Log compaction (§7): trimming the log up to a checkpoint, and snapshots for members that need trimmed entries. The
 // shell creates checkpoints, and sends and verifies snapshots. This file decides where the log starts, which member
-// needs a snapshot, and how an install changes the log, the commit index and durability.
+// needs a snapshot, and how a snapshot install changes the log, the commit index and durability.
 import { asIndex } from '../base/ids.ts'
 import type { Index, NodeId } from '../base/ids.ts'
 import { applyCommitted } from './commit.ts'

@@ -95,7 +95,7 @@ export interface LogBatch {
   readonly trimTo: Index | null
   /** Absent: unchanged; null: cleared. */
   readonly installing?: InstallMarker | null
-  /** The second of the two writes of an install; clears `installing`. */
+  /** The second of the two writes of a snapshot install; clears `installing`. */
   readonly installed: CompletedInstall | null
   /** The complete list of peers if any has changed; otherwise null. */
   readonly peers: readonly PeerHistory[] | null

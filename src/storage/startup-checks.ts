@@ -92,7 +92,7 @@ export function checkStateAgainstLog(directory: string, log: StoredLog, state: S
   return { kind: 'discardInstall', hasState: checkCheckpoint(directory, log, checkpoint) }
 }
 
-/** A snapshot's term is persisted before the snapshot becomes current, though possibly after the install marker. */
+/** A snapshot's term is persisted before the snapshot becomes current, though possibly after the snapshot install marker. */
 function checkFinishedInstall(directory: string, { hardState: { currentTerm } }: StoredLog, term: Term): StateStart {
   if (term <= currentTerm) return { kind: 'finishInstall' }
   throw damaged(

@@ -3,7 +3,18 @@ import type { Random } from '../sim/engine/random.ts'
 import type { ClientProcesses } from './client-processes.ts'
 import type { FarSide } from './far-side.ts'
 import type { Member } from './member.ts'
-import type { PeerNetwork } from './peer-network.ts'
+import type { LinkFault } from './peer-network.ts'
+import type { ClusterNode } from '../support/processes/process-cluster.ts'
+
+export interface PeerNetwork extends AsyncDisposable {
+  /** Completes the phrase `3 members ...` in reports. */
+  readonly name: string
+  readonly nodes: readonly ClusterNode[]
+  /** Faults that only this kind of network can produce. */
+  readonly faults: readonly Fault[]
+  /** Applies the link faults, and resolves to a function that heals them. */
+  addLinkFaults(troubles: readonly LinkFault[]): Promise<() => Promise<void>>
+}
 
 export interface Testbed {
   readonly members: readonly Member[]

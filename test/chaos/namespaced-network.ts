@@ -3,10 +3,10 @@
 // (sandbox.ts).
 import { execFile, execFileSync } from 'node:child_process'
 import { ClusterNode } from '../support/processes/process-cluster.ts'
-import type { Fault } from './fault.ts'
+import type { Fault, PeerNetwork } from './fault.ts'
 import { onAllLinks, applyLinkFaults } from './network-faults.ts'
 import { ActiveLinkFaults } from './peer-network.ts'
-import type { ClusterPlan, PeerNetwork, LinkFault } from './peer-network.ts'
+import type { ClusterPlan, LinkFault } from './peer-network.ts'
 
 const bridge = 'holdfast'
 const subnet = '10.77.0'

@@ -1,8 +1,6 @@
 // The fault injection interface of the network between members. A fault applies to a directed link. Several faults may
 // affect the same link at once, and each is healed independently.
 import type { ProxyMode } from '../support/proxies/fault-proxy.ts'
-import type { ClusterNode } from '../support/processes/process-cluster.ts'
-import type { Fault } from './fault.ts'
 
 export type LinkFaultKind = Exclude<ProxyMode, { kind: 'pass' }> | { readonly kind: 'loss'; readonly percent: number }
 
@@ -19,16 +17,6 @@ export interface ClusterPlan {
   readonly directory: string
   /** The path of an alternative server build, or null for the current build. */
   readonly program: string | null
-}
-
-export interface PeerNetwork extends AsyncDisposable {
-  /** Completes the phrase `3 members ...` in reports. */
-  readonly name: string
-  readonly nodes: readonly ClusterNode[]
-  /** Faults that only this kind of network can produce. */
-  readonly faults: readonly Fault[]
-  /** Applies the link faults, and resolves to a function that heals them. */
-  addLinkFaults(troubles: readonly LinkFault[]): Promise<() => Promise<void>>
 }
 
 /** Tracks the active link faults, and invokes a callback when they change. */

@@ -5,10 +5,10 @@ import { ClusterNode, freePort } from '../support/processes/process-cluster.ts'
 import type { NodeAddress } from '../support/processes/process-cluster.ts'
 import { FaultProxy, pass } from '../support/proxies/fault-proxy.ts'
 import type { ProxyMode } from '../support/proxies/fault-proxy.ts'
-import type { Fault, FaultContext } from './fault.ts'
+import type { Fault, FaultContext, PeerNetwork } from './fault.ts'
 import { onAllLinks, applyLinkFaults } from './network-faults.ts'
 import { ActiveLinkFaults } from './peer-network.ts'
-import type { ClusterPlan, PeerNetwork, LinkFault } from './peer-network.ts'
+import type { ClusterPlan, LinkFault } from './peer-network.ts'
 
 interface ProxiedLink {
   readonly from: string

@@ -134,7 +134,7 @@ t.test('start prints the reason if a node cannot start', async (t) => {
 t.test('restart restarts every node, and no lock is lost meanwhile', async (t) => {
   await run('stop', '2')
   const before = pids()
-  // The TTL is long enough for a loaded machine. The test checks that two nodes are never down at once.
+  // The long TTL keeps the lock from expiring on a loaded machine while the nodes restart.
   await using client = new LockClient({ endpoints: [1, 2, 3].map(url), ttlMs: 30_000 })
   const locks = await Promise.all(Array.from({ length: 50 }, (_, index) => client.acquire(`held/${index}`)))
   let isOver = false

@@ -19,7 +19,7 @@ export const votesTwice: Core = (state, input) => {
   return step(state, input)
 }
 
-/** Mutation 3: commits any entry that is on a majority, regardless of its term (Raft paper, Figure 8). */
+/** A deliberate bug: commits any entry that is on a majority, regardless of its term (Raft paper, Figure 8; mutant 3). */
 export const countsOldTerms: Core = (state, input) => {
   const effects: Effect[] = [...step(state, input)]
   if (state.role.kind !== 'leader') return effects
@@ -30,7 +30,7 @@ export const countsOldTerms: Core = (state, input) => {
   return effects
 }
 
-/** Mutation 5: an append of entries that the log already has truncates what follows them. */
+/** A deliberate bug: an append of entries that the log already has truncates what follows them (mutant 5). */
 export const truncatesOnOverlap: Core = (state, input) => {
   if (input.kind !== 'message' || input.message.kind !== 'appendEntries') return step(state, input)
   const { entries, term, prevLogIndex, prevLogTerm } = input.message
@@ -47,7 +47,7 @@ export const truncatesOnOverlap: Core = (state, input) => {
 export const sendsBeforeSync: Core = (state, input) =>
   step(state, input).map((effect) => (effect.kind === 'send' ? { ...effect, after: null } : effect))
 
-/** Mutation 13, for entries: a follower acknowledges entries that it has received but not persisted. */
+/** A deliberate bug: a follower acknowledges entries that it has received but not persisted (mutant 13). */
 export const acknowledgesReceived: Core = (state, input) =>
   step(state, input).map((effect) =>
     effect.kind === 'send' && effect.message.kind === 'appendAccepted'
@@ -92,7 +92,7 @@ export const countsNonVoters: Core = (state, input) => {
   return effects
 }
 
-/** Mutation 12: tokens start again from 1 when no lock is held. */
+/** A deliberate bug: tokens start again from 1 when no lock is held (mutant 12). */
 export const resetsTokens: Table = (state, entry) => {
   if (state.held === 0) state.nextToken = asToken(1)
   return apply(state, entry)

@@ -4,19 +4,15 @@ import type { NodeId } from '../../src/base/ids.ts'
 import type { MemberChange } from '../../src/raft/input.ts'
 import { whyNotChange } from '../../src/raft/member-changes.ts'
 import { firstDiskOf } from '../support/raft/bootstrap.ts'
-import type { Ring } from './ring.ts'
+import type { Ring, RingBounds } from './ring.ts'
 import type { Budget, Expense } from './ledger.ts'
 import type { Member } from './member.ts'
 import { allMembers, last, next, self } from './symmetry.ts'
 import type { MemberEvent } from './turn.ts'
 
-export interface RaftBounds extends Budget {
+export interface RaftBounds extends Budget, RingBounds {
   /** No member campaigns beyond this term. */
   readonly terms: number
-  /** `fifo`: links preserve order, like TCP. `any`: any in-flight message may arrive next. */
-  readonly network: 'fifo' | 'any'
-  /** `instant`: every write completes within its turn, which shrinks the state space and allows larger other bounds. */
-  readonly writes: 'slow' | 'instant'
   /** `short`: one input per turn. `any`: further inputs may come before the tick that ends a turn. */
   readonly turns: 'short' | 'any'
   /**

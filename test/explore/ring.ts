@@ -8,7 +8,6 @@ import { normalized } from './member.ts'
 import type { Member, Envelope } from './member.ts'
 import { last, mirrored, next, renamed, self, rotatedBy } from './symmetry.ts'
 import type { Permutation } from './symmetry.ts'
-import type { RaftBounds } from './moves.ts'
 import { PairCache } from './pair-cache.ts'
 import { runEvent } from './turn.ts'
 import type { Core, Delivery, MemberEvent } from './turn.ts'
@@ -24,12 +23,19 @@ export interface Slot {
 /** Selects a neighbor in the ring: the next member (0) or the last (1). */
 export type Side = 0 | 1
 
+export interface RingBounds {
+  /** `fifo`: links preserve order, like TCP. `any`: any in-flight message may arrive next. */
+  readonly network: 'fifo' | 'any'
+  /** `instant`: every write completes within its turn, which shrinks the state space and allows larger other bounds. */
+  readonly writes: 'slow' | 'instant'
+}
+
 export class Ring {
   readonly members = new Interned<Member>()
   readonly events = new Interned<MemberEvent>()
   readonly slots = new Interned<Slot>(({ member, inFlight }) => `${member} ${inFlight[0].join()} ${inFlight[1].join()}`)
   readonly #core: Core
-  readonly #bounds: Pick<RaftBounds, 'network' | 'writes'>
+  readonly #bounds: RingBounds
   /** Caches the slot that results from a member state and an event, with only the newly sent messages in flight. */
   readonly #transitions = new PairCache((member, event) => this.#transition(member, event))
   readonly #after = new PairCache((slot, event) => this.#computeAfter(slot, event))
@@ -44,7 +50,7 @@ export class Ring {
   readonly #mirroredEvent = new PairCache((event) => this.events.numberOf(renamed(this.events.at(event), mirrored)))
   readonly #mirrored: number[] = []
 
-  constructor(core: Core, bounds: Pick<RaftBounds, 'network' | 'writes'>) {
+  constructor(core: Core, bounds: RingBounds) {
     this.#core = core
     this.#bounds = bounds
   }

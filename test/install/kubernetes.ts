@@ -31,7 +31,7 @@ export interface Pod extends Container {
   probe(name: ProbeName): Promise<string>
 }
 
-/** Starts etcd and the API server, and configures `kubectl` in the network's shell. */
+/** Starts etcd and the API server, and configures `kubectl` for commands in the test's network namespace. */
 export async function startApiServer(network: ContainerNetwork): Promise<void> {
   const token = randomUUID()
   const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' })

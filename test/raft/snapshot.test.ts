@@ -1,5 +1,5 @@
 // Tests log compaction on leader and follower (§7): which entries are trimmed, which member gets a snapshot, and the
-// effects of an install.
+// effects of a snapshot install.
 import t from 'tap'
 import { asIndex, asNodeId } from '../../src/base/ids.ts'
 import {
@@ -124,7 +124,7 @@ t.test('§7 B84 a member that waits for a snapshot gets heartbeats but no entrie
     '-> n2 appendEntries term 4 after 0/0 commit 6 round 2',
     '-> n3 appendEntries term 4 after 6/4 + 7/4:x commit 6 round 2',
   ])
-  // The follower's response shows that the install is done, but the transfer ends only when the shell reports it.
+  // The follower's response shows that the snapshot install is done, but the transfer ends only when the shell reports it.
   receive(core, 'n2', accepted({ term: 4, match: 6, round: 2 }))
   t.same(
     sent(tickAfter(core, 75)).filter((line) => line.includes('n2')),
@@ -358,7 +358,7 @@ t.test(
     t.match(polls, ['-> n2 preVote term 4 round 1 last 9/3', /n3/, 'asks for pre-votes in term 3'])
     const campaigns = lines(receive(core, 'n3', preVoteResponse({ term: 4, preVoteRound: 1, granted: true })))
     t.match(campaigns, ['asks for write 2: term 4 vote n1', /requestVote term 4 last 9\/3 \(after write 2\)/])
-    // The member still adopts a later term, and an install that hangs for a second prevents further pre-votes.
+    // The member still adopts a later term, and a snapshot install that hangs for a second prevents further pre-votes.
     t.match(lines(receive(core, 'n2', append({ term: 5, after: [9, 3] }))), [
       /write 3: term 5/,
       /match 3/,

@@ -14,15 +14,24 @@ const modules: Record<string, { values?: string[]; types?: string[] }> = {
   storage: { values: ['codec'], types: ['raft', 'lockfsm'] },
   node: {
     values: [
-      ...['raft', 'lockfsm', 'codec', 'tls', 'server/config.ts'],
+      ...['raft', 'lockfsm', 'codec', 'tls'],
       ...['log-store', 'state-store', 'startup-checks', 'backup-format', 'damage'].map((name) => `storage/${name}.ts`),
     ],
     types: ['storage/bootstrap-store.ts'],
   },
   api: { values: ['lockfsm/views'] },
-  telemetry: { values: ['lockfsm/views', 'node/host/latency.ts'], types: ['node', 'api', 'tls', 'server/flags.ts'] },
+  telemetry: {
+    values: ['lockfsm/views', 'lockfsm/state/usage.ts', 'node/host/latency.ts'],
+    types: ['node', 'api', 'tls', 'server/flags.ts'],
+  },
   service: {
-    values: ['api', 'access', 'telemetry', 'node', 'lockfsm/views', 'lockfsm/state/version.ts'],
+    values: [
+      'api',
+      'access',
+      'telemetry',
+      'node',
+      ...['views', 'state/version.ts', 'state/usage.ts', 'rules/ownership.ts'].map((path) => `lockfsm/${path}`),
+    ],
     types: ['lockfsm', 'codec'],
   },
   // A transport reaches the node only through the service.

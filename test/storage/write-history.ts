@@ -207,7 +207,7 @@ async function reopened({ log, state }: OpenDisk, open: () => Promise<OpenDisk>)
 async function stepsLeft(disk: OpenDisk, images: Images, { begun, to }: CrashPoint): Promise<readonly Step[]> {
   const found = await imageOf(disk)
   const isAt = (step: number): boolean => images[step]?.log === found.log && images[step]?.state === found.state
-  // An earlier restart had finished or discarded the install before it crashed too.
+  // An earlier restart had finished or discarded the snapshot install before it crashed too.
   const ended = [firstOfInstall, afterInstall].find((step) => isWithinInstall({ begun, to }) && isAt(step))
   if (ended !== undefined) return history.slice(ended)
   const isDone = (lane: Step['lane']): boolean => {

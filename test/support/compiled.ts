@@ -15,7 +15,7 @@ export function compiled(file: string): string {
   return join(root, 'build', file)
 }
 
-/** Compiles what has changed, unless the test itself is compiled. */
+/** Runs an incremental build, unless the test already runs from the build output. */
 export function build(): void {
   if (isBuilt) return
   const { status } = spawnSync(process.execPath, [join(root, 'scripts/setup.mjs')], { stdio: 'inherit' })

@@ -18,7 +18,7 @@ useNetworkSettings(network)
 const pollIntervalMs = 25
 const pollsUntilSleep = 40
 const mailbox = openMailbox(memory)
-/** Messages that arrived as port events and have not been processed yet. */
+/** Messages that arrived through the `message` event of the MessagePort and have not been processed yet. */
 const arrived: PackedMessage[] = []
 
 const exchanges = new Transports(systemTransportDeps(credentials))

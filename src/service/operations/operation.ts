@@ -15,7 +15,7 @@ import type { Read, View } from '../core/reads.ts'
 import type { Input, Responder, Result, Status } from '../core/responder.ts'
 import type { InputSchemas } from '../core/validation.ts'
 
-/** The parts of the service that operations use. */
+/** The parts of the service layer that the handlers of API operations can use. */
 export interface Backend {
   readonly node: ServedNode
   readonly log: Log

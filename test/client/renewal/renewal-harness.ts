@@ -20,7 +20,7 @@ export class RenewalHarness {
   readonly killedAt: number[] = []
   /** When leases were reported as late. */
   readonly lateAt: number[] = []
-  /** How long the state machine last asked to sleep. */
+  /** The delay after which the renewal state machine last asked to be run again. */
   sleepMs = Infinity
   readonly state
 

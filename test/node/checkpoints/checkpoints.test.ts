@@ -250,7 +250,7 @@ t.test('a failed write ends the process, and the checkpoint is not reported as m
 
 const snapshot = lockTable(3)
 
-/** Replaces the lock table with a snapshot, as an install does. */
+/** Replaces the lock table with a snapshot, as a snapshot install does. */
 function replace(harness: Harness): { isIdle: boolean } {
   const { lock, digestBuilder } = loaded(new ManualHost(), recordsOf(snapshot))
   const replaced = { isIdle: false }

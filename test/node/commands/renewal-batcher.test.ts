@@ -31,7 +31,7 @@ class Harness {
     return this.sent.map(({ command }) => sessionsOf(command.kind === 'renewSessions' ? command.renewals : []))
   }
 
-  /** For each call, the sessions that it knows to be renewed. */
+  /** For each client call, the sessions that its result reports as renewed. */
   get renewed(): (string | null)[] {
     return this.results.map(([result]) => {
       if (result?.kind !== 'outcome' || result.result.kind !== 'sessionsRenewed') return result?.kind ?? null

@@ -240,7 +240,7 @@ t.test('H29 a merged write does the same as its parts one after the other', asyn
 
 const position = { index: asIndex(50), term: asTerm(3), time: asClusterTime(0), chain: 'c', generation: 2 }
 
-/** Begins an install, whose steps go to `log`. */
+/** Begins a snapshot install, whose steps go to `log`. */
 function install(harness: Harness, writeNumber: number | null, log: string[]): { prepared(error?: Error): void } {
   let prepared: ((error: Error | null) => void) | null = null
   harness.writer.install({

@@ -165,7 +165,7 @@ export class DiskFaults {
       const lastIndex = asIndex(Math.max(durable.lastIndex, installed))
       // A stored process epoch is a promise, because nodes that know it reject an earlier one. So is having joined, and
       // so are committed entries: a leader counts its own disk without sending an acknowledgment. A snapshot does not
-      // hide that loss, because a new process reports where its log ended before it completed the install.
+      // hide that loss, because a new process reports where its log ended before it completed the snapshot install.
       const hasForgotten =
         raftChecks.promises.hasForgotten({ meta, hardState, lastIndex: durable.lastIndex }) ||
         meta?.epoch !== announced?.epoch ||

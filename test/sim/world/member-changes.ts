@@ -12,7 +12,10 @@ import type { Machine } from '../machines/machine.ts'
 import { addressOf } from '../machines/network.ts'
 import type { SimProcess } from '../machines/process.ts'
 import { initialMemberCount } from '../scenario/scenario.ts'
-import type { World } from './world.ts'
+import type { OperatedWorld } from './operated-world.ts'
+import type { Operator } from './operator.ts'
+
+type WorldWithOperator = OperatedWorld & { readonly operator: Operator }
 
 const rareEvents = {
   add: 'members added',
@@ -22,7 +25,7 @@ const rareEvents = {
 } as const
 
 export class MemberChanges {
-  readonly #world: World
+  readonly #world: WorldWithOperator
   readonly #random: Random
   /** The membership according to the committed entries. */
   #members: readonly { readonly id: NodeId; readonly isLearner: boolean }[]
@@ -37,7 +40,7 @@ export class MemberChanges {
   /** Whether this class wipes removed machines and restarts moved ones. Scripted histories do that themselves. */
   #managesMachines = false
 
-  constructor(world: World) {
+  constructor(world: WorldWithOperator) {
     this.#world = world
     this.#random = world.random.fork('member changes')
     this.#members = world.machines

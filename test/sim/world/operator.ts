@@ -9,7 +9,7 @@ import type { Machine } from '../machines/machine.ts'
 import type { Random } from '../engine/random.ts'
 import { sleep, start, wait } from '../engine/task.ts'
 import type { Task } from '../engine/task.ts'
-import type { World } from './world.ts'
+import type { OperatedWorld } from './operated-world.ts'
 
 /** The operator's timeout. It is longer than a node takes to report an unknown outcome. */
 const timeoutMs = 8000
@@ -21,7 +21,7 @@ export class Operator {
   /** Healthy disks that were removed from their machines. */
   readonly #takenOut = new Map<Machine, MemoryDisk>()
   readonly #exchanges: Random
-  readonly #world: World
+  readonly #world: OperatedWorld
   readonly #random: Random
   /** Machines that the operator must not start. */
   readonly #held = new Set<Machine>()
@@ -29,7 +29,7 @@ export class Operator {
   /** Mean time until the operator restarts a machine. */
   pauseMs = 2500
 
-  constructor(world: World) {
+  constructor(world: OperatedWorld) {
     this.#world = world
     this.#random = world.random.fork('operator')
     this.#exchanges = this.#random.fork('exchanges')

@@ -212,7 +212,7 @@ export function checkMatch(leader: ObservedMember, peer: NodeId, disk: Disk): vo
   const { currentTerm, role } = leader.state
   if (role.kind !== 'leader' || disk.hardState.currentTerm > currentTerm) return
   const progress = role.progress.get(peer)
-  // A wrong belief about a wiped disk is corrected at the next contact. Only the match index of a voter's current disk
+  // The leader's match index for a wiped disk is stale until the next contact. Only the match index of a voter's current disk
   // must be right.
   const isSame = disk.diskId === currentDisk(leader.state, peer)
   const match =

@@ -41,7 +41,7 @@ export interface Disk {
   latencyMs: number | null
 }
 
-/** An install takes its entries from the committed log. */
+/** A snapshot install takes its entries from the committed log. */
 export type Write = Persist | { readonly install: InstallSnapshot; readonly committed: LogImage }
 
 export interface InitialContents {

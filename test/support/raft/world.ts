@@ -310,7 +310,7 @@ function checkDisks(world: World): void {
   }
 }
 
-/** Completes the oldest pending load or `storeVoterSince` request. */
+/** Completes the member's oldest pending disk request: a load of log entries, or a write of `voterSince`. */
 export function completeLoad(world: World, member: Member): void {
   const request = member.loads.shift()
   if (request === undefined) return
