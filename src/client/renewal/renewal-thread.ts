@@ -9,10 +9,9 @@ import { systemClock } from '../shared/clock.ts'
 import { Transports, systemTransportDeps } from '../calls/transport.ts'
 import type { FromRenewer } from './messages.ts'
 import { renewInThisThread } from './same-thread-renewal.ts'
-import { pack, wakeUp } from './packed-messages.ts'
 import { RenewingLeaseManager } from './lease-manager.ts'
 import type { LeaseManager, RenewalOptions, LinkEvents, RenewerLink } from './lease-manager.ts'
-import { openMailbox } from './mailbox.ts'
+import { openMailbox, wakeUp } from './mailbox.ts'
 import { networkSettings, renewingProcess } from './process-bindings.ts'
 import type { NetworkSettings } from './process-bindings.ts'
 import { workerText } from './worker-text.ts'
@@ -147,8 +146,8 @@ function connectToThread(source: URL | string, options: ThreadOptions, events: T
     post: (message) => {
       // Once the mailbox has overflowed, all messages use the port. The thread drains the mailbox first, which
       // preserves their order.
-      isFull ||= !mailbox.put(JSON.stringify(pack(message)))
-      if (isFull) port1.postMessage(pack(message))
+      isFull ||= !mailbox.put(JSON.stringify(message))
+      if (isFull) port1.postMessage(message)
       else if (mailbox.needsWakeUp()) port1.postMessage(wakeUp)
     },
     receive: () => {

@@ -5,10 +5,9 @@
 // period it sleeps until the user's thread wakes it.
 import { parentPort, receiveMessageOnPort, workerData } from 'node:worker_threads'
 import { Transports, systemTransportDeps } from '../calls/transport.ts'
-import { unpack, wakeUp } from './packed-messages.ts'
-import type { PackedMessage } from './packed-messages.ts'
+import type { ToRenewer } from './messages.ts'
 import type { WorkerData } from './renewal-thread.ts'
-import { openMailbox } from './mailbox.ts'
+import { openMailbox, wakeUp } from './mailbox.ts'
 import { renewingProcess, useNetworkSettings } from './process-bindings.ts'
 import { Renewer } from './renewer.ts'
 
@@ -19,15 +18,12 @@ const pollIntervalMs = 25
 const pollsUntilSleep = 40
 const mailbox = openMailbox(memory)
 /** Messages that arrived through the `message` event of the MessagePort and have not been processed yet. */
-const arrived: PackedMessage[] = []
+const arrived: ToRenewer[] = []
 
 const exchanges = new Transports(systemTransportDeps(credentials))
 const renewer = new Renewer(options, {
   ...renewingProcess(exchanges),
-  receive: () => {
-    const message = fromMailbox() ?? arrived.shift() ?? read()
-    return message === undefined ? undefined : unpack(message)
-  },
+  receive: () => fromMailbox() ?? arrived.shift() ?? read(),
   post: (message) => port.postMessage(message),
 })
 
@@ -37,9 +33,9 @@ parentPort?.postMessage('began')
 poll()
 
 port.on('message', onMessage)
-exchanges.onHint = onMessage
+exchanges.onHint = (hint) => onMessage({ kind: 'hint', hint })
 
-function onMessage(message: PackedMessage): void {
+function onMessage(message: ToRenewer | typeof wakeUp): void {
   if (message !== wakeUp) arrived.push(message)
   emptyPolls = 0
   poll()
@@ -54,15 +50,15 @@ function poll(): void {
   pollTimer = setTimeout(poll, pollIntervalMs)
 }
 
-function fromMailbox(): PackedMessage | undefined {
+function fromMailbox(): ToRenewer | undefined {
   const text = mailbox.take()
   return text === undefined ? undefined : JSON.parse(text)
 }
 
 /** Reads from the port synchronously, without waiting for its `message` event. */
-function read(): PackedMessage | undefined {
+function read(): ToRenewer | undefined {
   for (;;) {
-    const received: { readonly message: PackedMessage } | undefined = receiveMessageOnPort(port)
+    const received: { readonly message: ToRenewer | typeof wakeUp } | undefined = receiveMessageOnPort(port)
     if (received?.message !== wakeUp) return received?.message
   }
 }

@@ -5,7 +5,6 @@ import { HoldfastError } from '../../../src/client/shared/errors.ts'
 import type { FromRenewer, ToRenewer } from '../../../src/client/renewal/messages.ts'
 import { RenewingLeaseManager, lostExitCode } from '../../../src/client/renewal/lease-manager.ts'
 import type { LeaseHandle, Lease, LinkEvents } from '../../../src/client/renewal/lease-manager.ts'
-import { pack, unpack } from '../../../src/client/renewal/packed-messages.ts'
 
 /** A lease manager in virtual time. The test plays the renewer at the other end of its link. */
 class Harness {
@@ -33,7 +32,7 @@ class Harness {
       this.connections++
       this.events = events
       return {
-        post: (message) => void this.posted.push(unpack(pack(message))),
+        post: (message) => void this.posted.push(JSON.parse(JSON.stringify(message))),
         receive: () => this.unread.shift(),
         close: async () => {
           this.isClosed = true
@@ -330,17 +329,4 @@ t.test('a late renewal is reported with the time that is left and the last failu
   const message = 'lock x will be lost in 840 ms unless a renewal succeeds: no route'
   t.same(troubles, [{ kind: 'renewal_late', lock: 'x', message }])
   t.same(bench.lost, [])
-})
-
-t.test('messages to the renewer are unpacked as they were before packing', async (t) => {
-  const valid = { from: { monotonicMs: 1.5, sinceBootMs: 3.25 }, ms: 7.5 }
-  const messages: ToRenewer[] = [
-    { kind: 'forget', id: 3 },
-    { kind: 'givenUp', id: 4 },
-    { kind: 'runOut', id: 4 },
-    { kind: 'moved', cluster: 'c-1' },
-    { kind: 'hold', lease: { id: 5, what: { kind: 'lock', lock: 'ö/x', token: 1 }, ttlMs: 9, valid, onLost: 'exit' } },
-    { kind: 'hold', lease: { id: 6, what: { kind: 'session', session: 's-1' }, ttlMs: 9, valid, onLost: 'kill' } },
-  ]
-  for (const message of messages) t.same(unpack(pack(message)), message)
 })
