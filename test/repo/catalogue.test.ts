@@ -9,7 +9,7 @@ import { faultKinds } from '../sim/scenario/scenario.ts'
 
 const folder = join(root, 'test')
 const read = (file: string): string => readFileSync(join(folder, file), 'utf8')
-const catalogue = `${read('CATALOGUE.md')}\n${read('../../docs/HISTORIES.md')}`
+const catalogue = `${read('CATALOGUE.md')}\n${read('../docs/HISTORIES.md')}`
 
 /** `- **B57** what went wrong`, and a line for each test or reason below it. */
 interface Row {
