@@ -233,6 +233,18 @@ t.test("an identity's waiters are canceled in bounded entries, except those crea
   t.same(table.queue(), ['later'])
 })
 
+t.test('a waiter that a sweep will cancel is not granted before the sweep reaches it', async (t) => {
+  const table = bounded().as('ann')
+  const session = table.open()
+  table.hold()
+  const { token } = table.hold({ lock: 'last' })
+  times(100, (place) => table.acquire({ lock: place < 99 ? 'x' : 'last', session, waitMs: day, pollMs: 0 }))
+  table.send({ kind: 'endWaits', identity: 'ann' })
+  table.release(token, { lock: 'last' })
+  drain(t, table)
+  t.equal(table.state.held, 1)
+})
+
 t.test('a break ends all holders at once, and removes them in bounded entries', async (t) => {
   const table = bounded()
   const session = table.open()
