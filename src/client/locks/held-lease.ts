@@ -43,6 +43,7 @@ export class HeldLease {
    */
   #interruption: HoldfastError | null = null
   #revocation: HoldfastError | null = null
+  #hasRevocationLimit = false
   /** Additional deadlines that end this lease even if its renewals succeed. */
   #limits: readonly LeaseHandle[] = noLimits
 
@@ -122,9 +123,13 @@ export class HeldLease {
    * `limit` enforces that deadline when the underlying session is still being renewed.
    */
   revoke(reason: string | undefined, limit?: (events: LeaseEvents) => LeaseHandle): void {
-    if (this.#state.kind !== 'held' || this.#revocation !== null) return
-    this.#revocation = revoked({ what: this.#deps.what, ...this.#deps.facts }, reason)
-    if (limit !== undefined) this.limitBy(limit)
+    if (this.#state.kind !== 'held') return
+    this.#revocation ??= revoked({ what: this.#deps.what, ...this.#deps.facts }, reason)
+    // The limit can arrive second, if the response that reports the whole session as revoked overtakes it.
+    if (limit !== undefined && !this.#hasRevocationLimit) {
+      this.#hasRevocationLimit = true
+      this.limitBy(limit)
+    }
     this.interrupt(this.#revocation)
   }
 

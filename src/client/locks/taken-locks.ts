@@ -97,7 +97,7 @@ export class TakenLocks {
   #leaseFor({ name: lock, token, ttlMs }: HeldLock, { from: sentAt, ms: validForMs }: Period, onLost: OnLost) {
     const what = { kind: 'lock', lock, token } as const
     return ({ lost }: Pick<LeaseEvents, 'lost'>): LeaseHandle =>
-      this.#context.leases.hold({ what, ttlMs, sentAt, validForMs, onLost, lost })
+      this.#context.leases.hold({ what, ttlMs, sentAt, validForMs, onLost, lost, isFixed: true })
   }
 
   #lossBy({ lock, token }: NamedGrant, ending: EndReason): HoldfastError {

@@ -34,6 +34,8 @@ export interface Lease {
    * a renewal may have succeeded since `sentAt`.
    */
   readonly before?: Period | undefined
+  /** The lease only enforces a deadline, and must never be renewed. */
+  readonly isFixed?: true
   readonly onLost: OnLost
   /**
    * Called once, when a node reports that the lease has ended, or at the latest one safety margin before the deadline.
@@ -201,10 +203,7 @@ export class RenewingLeaseManager implements LeaseManager {
       crashed: () => this.#reconnect(),
     })
     for (const held of this.#held.values()) this.#sendToRenewer(held)
-    for (const held of this.#expiring.values()) {
-      this.#sendToRenewer(held)
-      this.#link.post({ kind: 'runOut', id: held.id })
-    }
+    for (const held of this.#expiring.values()) this.#sendToRenewer(held)
   }
 
   /** Restarts the renewer after a delay. The new one receives all held leases with the deadlines known here. */
@@ -227,9 +226,9 @@ export class RenewingLeaseManager implements LeaseManager {
     return this.#held.size === 0 && this.#expiring.size === 0
   }
 
-  #sendToRenewer({ id, lease: { what, ttlMs, onLost }, valid }: ManagedLease): void {
+  #sendToRenewer({ id, lease: { what, ttlMs, onLost, isFixed }, valid }: ManagedLease): void {
     const lease: LeaseToRenew = { id, what, ttlMs, valid, onLost }
-    this.#link?.post({ kind: 'hold', lease })
+    this.#link?.post({ kind: 'hold', lease: isFixed || this.#expiring.has(id) ? { isFixed: true, ...lease } : lease })
   }
 
   #remainingMs(id: number): number {

@@ -19,6 +19,8 @@ export interface LeaseToRenew {
   /** The validity period, counted from when the granting request was sent. */
   readonly valid: Period
   readonly onLost: OnLost
+  /** The lease is never renewed. A separate `runOut` could arrive after the renewer has already sent a renewal. */
+  readonly isFixed?: true
 }
 
 export type ToRenewer =

@@ -303,7 +303,7 @@ function applyResponse(state: RenewalState, renewal: Renewal, response: NodeResp
         break
       }
       case 'revoked':
-        // Keep renewing although it extends nothing, so that the holder also learns if the lock is later broken.
+        // Keep renewing although it extends nothing, so that the holder of a sessionless lock learns of a later break.
         noteRenewed(lease, { from: renewal.sentAt, ms: 0 }, now)
         state.actions.push(notify({ kind: 'revoked', id: lease.id, reason: outcome.reason }))
         break

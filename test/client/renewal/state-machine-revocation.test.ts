@@ -59,3 +59,11 @@ t.test('a hint makes only the leases that it names due', async (t) => {
   scene.take({ kind: 'hint', hint: { tokens: [2, 9], sessions: ['s-3'] } })
   t.same(scene.sent.flatMap(namesIn).sort(), ['s-3', 'token 2'])
 })
+
+t.test('a lease that only enforces a deadline is not renewed, even if a renewal is already due', async (t) => {
+  const scene = new RenewalHarness()
+  const valid = { from: scene.instant, ms: 1000 }
+  scene.take({ kind: 'hold', lease: { id: 2, what: lock(7), ttlMs: 3000, valid, onLost: 'abort', isFixed: true } })
+  scene.pass(1000)
+  t.same([scene.sent, scene.lost], [[], [2]])
+})

@@ -1,0 +1,17 @@
+import t from 'tap'
+import { HeldLease } from '../../../src/client/locks/held-lease.ts'
+
+const lasting = (ms: number) => () => ({
+  remainingMs: () => ms,
+  valid: () => ({ from: { monotonicMs: 0, sinceBootMs: null }, ms }),
+  forget: () => {},
+  letExpire: () => {},
+})
+
+t.test("a revoked lock gets its own deadline even if its session's revocation was reported first", async (t) => {
+  const lease = new HeldLease({ what: 'lock x', facts: {}, hold: lasting(3000), onLost: () => {} })
+  lease.revoke('the whole session')
+  lease.revoke('this lock', lasting(1000))
+  t.equal(lease.remainingMs(), 1000)
+  t.match(lease.signal.reason, { message: /the whole session/ })
+})
