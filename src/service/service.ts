@@ -26,6 +26,7 @@ import type {
   Backend,
   Call,
   CommandOperation,
+  Done,
   Operation,
   ReadOperation,
   VersionGate,
@@ -139,7 +140,7 @@ function administer(operation: AdminOperation, call: Call, responder: Responder)
     isRecorded = true
   }
   responder.whenGone(() => record('disconnected'))
-  const running = operation.run(call, (result, index) => {
+  const done: Done = (result, index) => {
     const content = 'body' in result && result.body instanceof RawBody ? result.body.content : null
     const download = content instanceof Readable ? content : null
     if (!responder.isOpen) {
@@ -149,6 +150,14 @@ function administer(operation: AdminOperation, call: Call, responder: Responder)
     if (download === null) record('problem' in result ? result.problem.code : 'ok')
     else download.once('close', () => record(download.readableEnded ? 'ok' : 'disconnected'))
     responder.respond(result, index ?? null)
-  })
-  running?.catch((error: unknown) => responder.fail(error))
+  }
+  const fail = (error: unknown): void => {
+    record('internal')
+    responder.fail(error)
+  }
+  try {
+    operation.run(call, done)?.catch(fail)
+  } catch (error) {
+    fail(error)
+  }
 }
