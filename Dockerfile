@@ -1,4 +1,4 @@
-# A node of Holdfast and its command line. docs/install/container.md explains how to run it.
+# A node of Holdfast and its command line. docs/operations/install/container.md explains how to run it.
 ARG NODE_IMAGE=docker.io/library/node:24-bookworm-slim
 
 FROM ${NODE_IMAGE} AS build

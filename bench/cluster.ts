@@ -83,7 +83,7 @@ export class BenchCluster {
 
   /**
    * Wipes a stopped node's disk and registers the new disk with the cluster, which would otherwise reject the node
-   * (docs/operating.md).
+   * (docs/operations/running.md).
    */
   async replaceDisk(node: Node): Promise<void> {
     rmSync(node.directory, { recursive: true, force: true })

@@ -1,4 +1,4 @@
-# Three nodes with TLS and keys. docs/install/kubernetes.md says how to make the secrets that they need.
+# Three nodes with TLS and keys. docs/operations/install/kubernetes.md says how to make the secrets that they need.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: holdfast

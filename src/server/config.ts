@@ -267,5 +267,5 @@ export function exposureWarning({ id, http, peerListen, httpTls, peerTls, access
   }
   if (open.length === 0) return null
   const each = open.map(([what, remedy]) => `${what} (against that: ${remedy})`)
-  return `this node listens beyond loopback, and anybody on the network can ${each.join('; ')}. See docs/security.md`
+  return `this node listens beyond loopback, and anybody on the network can ${each.join('; ')}. See docs/operations/security.md`
 }

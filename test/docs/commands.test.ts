@@ -17,14 +17,14 @@ import type { Block } from './pages.ts'
 t.setTimeout(600_000)
 
 const pages = [
-  'docs/choosing.md',
+  'docs/guides/choosing.md',
   'README.md',
-  'docs/http.md',
-  'docs/sharing.md',
-  'docs/several.md',
-  'docs/holding.md',
-  'docs/once.md',
-  'docs/events.md',
+  'docs/guides/http.md',
+  'docs/guides/read-write-locks.md',
+  'docs/guides/multi-locks.md',
+  'docs/guides/revoking.md',
+  'docs/guides/jobs.md',
+  'docs/guides/events.md',
   'docs/getting-started.md',
 ]
 

@@ -5,9 +5,9 @@ import { root } from '../support/compiled.ts'
 import { startOneMember } from '../http/one-member.ts'
 import { writeReference } from './reference.ts'
 
-const page = join(root, 'docs/reference.md')
+const page = join(root, 'docs/reference/http-api.md')
 
-t.test('docs/reference.md is up to date with the schemas', async (t) => {
+t.test('docs/reference/http-api.md is up to date with the schemas', async (t) => {
   await using member = await startOneMember()
   const { body } = await member.app.inject({ url: '/openapi.json' })
   const written = writeReference(JSON.parse(body))

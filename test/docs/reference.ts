@@ -1,4 +1,4 @@
-// Generates docs/reference.md from the server's OpenAPI document, the server and client errors, the CLI's commands and
+// Generates docs/reference/http-api.md from the server's OpenAPI document, the server and client errors, the CLI's commands and
 // exit codes, and the node's settings and exit codes.
 import { readFileSync } from 'node:fs'
 import { exitCodes } from '../../src/cli/common/exit-codes.ts'

@@ -16,7 +16,7 @@ await hostShell(
   `node scripts/pack/debian.mjs --node '${installed.node}/bin/node' --compression none --into '${packages}'`,
 )
 const debian = await bootDebian(t, packages)
-const follow = (heading: string): Promise<string> => debian(commandsBelow('docs/install/debian.md', heading))
+const follow = (heading: string): Promise<string> => debian(commandsBelow('docs/operations/install/debian.md', heading))
 const property = (unit: string, name: string): Promise<string> => debian(`systemctl show -P ${name} ${unit}`)
 
 /** Lists all files, users and groups, except for the system's own logs, caches and package records. */

@@ -6,7 +6,7 @@ import { hostShell, installed, shellThrough, temporaryDirectory } from './shell.
 
 t.setTimeout(600_000)
 
-const page = 'docs/install/container.md'
+const page = 'docs/operations/install/container.md'
 const directory = temporaryDirectory(t)
 const buildah = `BUILDAH_ISOLATION=chroot buildah --root '${directory}/images' --runroot '${directory}/run' --storage-driver vfs`
 

@@ -16,7 +16,7 @@ await startApiServer(network)
 const strictKubectl = 'kubectl() { command kubectl --warnings-as-errors "$@"; }'
 const run = (commands: string): Promise<string> => network.shell(`${strictKubectl}\n${commands}`)
 const follow = (...headings: readonly string[]): Promise<string> =>
-  run(headings.map((heading) => commandsBelow('docs/install/kubernetes.md', heading)).join(''))
+  run(headings.map((heading) => commandsBelow('docs/operations/install/kubernetes.md', heading)).join(''))
 const stored = async (what: string) => JSON.parse(await run(`kubectl -n holdfast get ${what} -o json`))
 
 await follow('Certificates and keys')

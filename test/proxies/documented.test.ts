@@ -1,4 +1,4 @@
-// Tests the configurations in docs/proxies.md with real nginx and HAProxy in front of three nodes.
+// Tests the configurations in docs/operations/proxies.md with real nginx and HAProxy in front of three nodes.
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { request } from 'node:https'
@@ -44,7 +44,7 @@ const proxies: Readonly<Record<'nginx' | 'haproxy', Start>> = {
 
 /** Returns the documented configuration for a proxy, with this test's addresses and files substituted. */
 function documented(language: string, { port, pem, key }: { port: number; pem: string; key: string }): string {
-  const page = readFileSync(join(root, 'docs/proxies.md'), 'utf8')
+  const page = readFileSync(join(root, 'docs/operations/proxies.md'), 'utf8')
   const [, settings = ''] = new RegExp(`^\`\`\`${language}\n(.*?)^\`\`\`$`, 'ms').exec(page) ?? []
   return settings
     .replace(/10\.0\.0\.(\d):7100/g, (_, number: string) => `127.0.0.1:${cluster.node(`n${number}`).place.httpPort}`)

@@ -1,5 +1,5 @@
 // Compares the catalogue of shipped bugs and checks (CATALOGUE.md) and the histories that break weaker designs
-// (docs/HISTORIES.md) with the existing tests: every test that a row names exists, every number has a row, and a row
+// (docs/internals/histories.md) with the existing tests: every test that a row names exists, every number has a row, and a row
 // without a test gives a reason.
 import t from 'tap'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
@@ -9,7 +9,7 @@ import { faultKinds } from '../sim/scenario/scenario.ts'
 
 const folder = join(root, 'test')
 const read = (file: string): string => readFileSync(join(folder, file), 'utf8')
-const catalogue = `${read('CATALOGUE.md')}\n${read('../../docs/HISTORIES.md')}`
+const catalogue = `${read('CATALOGUE.md')}\n${read('../../docs/internals/histories.md')}`
 
 /** `- **B57** what went wrong`, and a line for each test or reason below it. */
 interface Row {

@@ -1,4 +1,4 @@
-// The example of src/testing/README.md.
+// The example of docs/guides/testing.md.
 import t from 'tap'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -37,7 +37,7 @@ t.test('an import that keeps its lock loads everything', async (t) => {
 })
 
 t.test('the README shows the same code that is tested here', async (t) => {
-  const readme = readFileSync(join(root, 'src/testing/README.md'), 'utf8')
+  const readme = readFileSync(join(root, 'docs/guides/testing.md'), 'utf8')
   const test = readFileSync(join(root, 'test/testing/example.test.ts'), 'utf8')
   const [, work] = /export (async function importAll[\s\S]*?\n}\n)/.exec(readme) ?? []
   const [, body] = /(  await using cluster[\s\S]*?)  await assert/.exec(readme) ?? []

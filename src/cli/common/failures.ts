@@ -81,7 +81,7 @@ const handlingByCode: Readonly<Record<ErrorCode, ErrorHandling>> = {
   not_found: {
     ending: 'refused',
     advice:
-      'Nothing was done. If the name has a slash, a proxy on the way may have decoded it (docs/proxies.md; with nginx, remove the slash at the end of `proxy_pass`); otherwise check that the nodes run the same version as this program',
+      'Nothing was done. If the name has a slash, a proxy on the way may have decoded it (docs/operations/proxies.md; with nginx, remove the slash at the end of `proxy_pass`); otherwise check that the nodes run the same version as this program',
   },
   method_not_allowed: { ending: 'refused', advice: checkVersions },
   unsupported_media_type: { ending: 'refused', advice: checkVersions },

@@ -142,7 +142,7 @@ export class MemberChanges {
     this.#members = configuration
     this.#world.rareEvents.count(rareEvents[change])
     if (named !== undefined) operator.submittedDisks.add(named.diskId)
-    // As docs/members.md warns, a sole initial member would bootstrap a second cluster after losing its disk.
+    // As docs/operations/membership.md warns, a sole initial member would bootstrap a second cluster after losing its disk.
     for (const each of machines) if (each.flags.members.length === 1) this.configureJoin(each)
     if (!this.#managesMachines) return
     const later = (act: () => void): void => timeline.after(this.#random.exponential(1500), act)
