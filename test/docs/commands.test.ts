@@ -1,44 +1,33 @@
-// Runs all commands and programs in the documentation, in order, and then again while another client holds their locks.
+// Runs the commands and programs in the pages for developers, and then again while another client holds their locks.
 // The pages assume `./cluster.sh` on its default ports; the test substitutes its own ports and data directory.
 import t from 'tap'
 import type { Test } from 'tap'
 import type { ChildProcess } from 'node:child_process'
-import { mkdirSync, mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { LockClient } from '../../src/client/index.ts'
 import { spawnForTest, whenTestIsGone } from '../support/processes/end-with-test.ts'
 import { call, lockUrl, tokenIn } from '../support/processes/http-client.ts'
 import { freePortRange, until } from '../support/processes/process-cluster.ts'
-import { blocksOf, root } from './pages.ts'
+import { developerBlocks, needsDatabase, pathWithCli, root, writeProgram } from './pages.ts'
 import type { Block } from './pages.ts'
 
 // There are many programs, and the machine may be busy.
 t.setTimeout(600_000)
 
-const pages = [
-  'docs/guides/choosing.md',
-  'README.md',
-  'docs/guides/http.md',
-  'docs/guides/read-write-locks.md',
-  'docs/guides/multi-locks.md',
-  'docs/guides/revoking.md',
-  'docs/guides/jobs.md',
-  'docs/guides/events.md',
-  'docs/getting-started.md',
-]
-
 const directory = mkdtempSync(join(tmpdir(), 'holdfast-docs-'))
+/** Programs are written inside the package, so that they can import it by its name. */
+const programs = join(root, 'build', 'docs-programs')
 const httpBase = await freePortRange(3)
 const environment = {
   ...process.env,
+  PATH: pathWithCli(programs),
   HOLDFAST_HTTP_BASE: String(httpBase),
   HOLDFAST_PEER_BASE: String(await freePortRange(3)),
   HOLDFAST_FOLDER: directory,
   HOLDFAST_ENDPOINTS: [1, 2, 3].map((number) => `http://127.0.0.1:${httpBase + number}`).join(','),
 }
-/** Programs are written inside the package, so that they can import it by its name. */
-const programs = join(root, 'build', 'docs-programs')
 
 const url = `http://127.0.0.1:${httpBase + 1}`
 
@@ -64,16 +53,16 @@ function run(program: string, args: readonly string[]): Running {
   return Object.assign(ended, { child })
 }
 
-function runBlock({ page, line, language, text }: Block): Running {
-  const here = text.replace(/127\.0\.0\.1:710(\d)/g, (_, number: string) => `127.0.0.1:${httpBase + Number(number)}`)
-  if (language === 'sh') return run('bash', ['-c', `${reportFailures}\n${here}`])
-  const file = join(programs, `${page.replaceAll('/', '-')}-${line}.js`)
-  writeFileSync(file, here)
-  return run(process.execPath, [file])
+function runBlock(block: Block): Running {
+  const text = block.text
+    .replace(/127\.0\.0\.1:710(\d)/g, (_, number: string) => `127.0.0.1:${httpBase + Number(number)}`)
+    // .ci/run runs this command of the README itself.
+    .replace(/^npm test\b.*$/m, '')
+  if (block.language === 'sh') return run('bash', ['-c', `${reportFailures}\n${text}`])
+  return run(process.execPath, [writeProgram({ ...block, text }, programs)])
 }
 
 t.before(async () => {
-  mkdirSync(programs, { recursive: true })
   const { code, output } = await run('./cluster.sh', ['up'])
   if (code !== 0) throw new Error(`no cluster: ${output}`)
 })
@@ -94,7 +83,7 @@ t.test('npx holdfast in a clone that is built does not build it again', async (t
   t.equal(builtAt(), before)
 })
 
-const blocks = pages.flatMap(blocksOf)
+const blocks = developerBlocks().filter((block) => !needsDatabase(block))
 const isLast = ({ text }: Block): boolean => text.includes('./cluster.sh down')
 /** Every lock that an example has taken. */
 const locks = new Set<string>()
@@ -120,7 +109,7 @@ t.test('the commands and programs work', async (t) => {
 })
 
 t.test('the shutdown recipe exits with 0 after SIGTERM, and releases its lock', async (t) => {
-  const recipe = blocks.find(({ text }) => text.includes("process.once('SIGTERM'"))
+  const recipe = blocks.find(({ page, text }) => page.endsWith('/error-handling.md') && text.includes('SIGTERM'))
   if (recipe === undefined) throw new Error('no page has the recipe')
   const endless = { ...recipe, text: recipe.text.replace(/setTimeout\(\d+/, 'setTimeout(600_000') }
   await using client = new LockClient({ endpoints: [url] })
@@ -147,10 +136,13 @@ t.test('no example renews, changes or releases a lock that another client holds'
   // Programs that use the client never handle a token, so skip them. The rest run concurrently, because each waits for
   // seconds.
   const byHand = blocks.filter((block) => !isLast(block) && !block.text.includes("from 'holdfast"))
-  // Limit the wait of `run --once`, which would otherwise stand by for a day.
+  // Limit the waits: `run --once` would stand by for a day, and `elect` forever.
   const finite = byHand.map((block) => ({
     ...block,
-    text: block.text.replaceAll('run --once', 'run --wait 1s --once'),
+    text: block.text
+      .replaceAll(/ --wait \w+/g, '')
+      .replaceAll(/holdfast (run|acquire) /g, '$&--wait 1s ')
+      .replaceAll('holdfast elect ', 'timeout 5 $&'),
   }))
   await Promise.all(finite.map(runBlock))
   t.ok(tokens.has('report'))

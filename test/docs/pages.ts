@@ -1,7 +1,8 @@
 // Extracts the runnable code blocks of the documentation: `sh` for a shell, and `js` for a complete program. Other
 // blocks (`console`, text, diagrams) are not run.
-import { readFileSync } from 'node:fs'
-import { root } from '../support/compiled.ts'
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { delimiter, join } from 'node:path'
+import { compiled, root } from '../support/compiled.ts'
 
 export { root }
 
@@ -22,6 +23,39 @@ export function blocksOf(page: string): readonly Block[] {
     language: match[1] === 'js' ? 'js' : 'sh',
     text: match[2] ?? '',
   }))
+}
+
+/** Returns the runnable blocks of all pages for developers. They are written for the cluster of `./cluster.sh up`. */
+export function developerBlocks(): readonly Block[] {
+  const pagesIn = (directory: string): string[] =>
+    readdirSync(join(root, directory))
+      .filter((file) => file.endsWith('.md'))
+      .toSorted()
+      .map((file) => `${directory}/${file}`)
+  return ['README.md', 'docs/getting-started.md', ...pagesIn('docs/concepts'), ...pagesIn('docs/guides')].flatMap(
+    blocksOf,
+  )
+}
+
+/** Whether a block needs PostgreSQL or Redis. test/guards-real/docs.test.ts runs such blocks. */
+export function needsDatabase({ text }: Block): boolean {
+  return /process\.env\.(DATABASE|REDIS)_URL/.test(text)
+}
+
+/** Writes a `js` block to a file and returns its path. It can import `holdfast` if `directory` is in the repository. */
+export function writeProgram({ page, line, text }: Block, directory: string): string {
+  const file = join(directory, `${page.replaceAll('/', '-')}-${line}.js`)
+  writeFileSync(file, text)
+  return file
+}
+
+/** Installs the command `holdfast` below `directory`, as `npm link` does for a reader. Returns a PATH that finds it. */
+export function pathWithCli(directory: string): string {
+  const bin = join(directory, 'bin')
+  mkdirSync(bin, { recursive: true })
+  const script = `#!/bin/sh\nexec '${process.execPath}' '${compiled('src/cli/main.js')}' "$@"\n`
+  writeFileSync(join(bin, 'holdfast'), script, { mode: 0o755 })
+  return `${bin}${delimiter}${process.env['PATH'] ?? ''}`
 }
 
 /** Returns the shell commands in the section under a second-level heading. */

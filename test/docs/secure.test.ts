@@ -3,10 +3,10 @@ import t from 'tap'
 import { spawnSync } from 'node:child_process'
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { program, temporaryDirectory } from '../cli/command-line.ts'
+import { temporaryDirectory } from '../cli/command-line.ts'
 import { whenTestIsGone } from '../support/processes/end-with-test.ts'
 import { freePortRange } from '../support/processes/process-cluster.ts'
-import { root } from './pages.ts'
+import { pathWithCli, root } from './pages.ts'
 
 t.setTimeout(600_000)
 
@@ -16,18 +16,16 @@ t.test('./cluster.sh up --secure serves three commands of the README, and denies
     HOLDFAST_HTTP_BASE: String(await freePortRange(3)),
     HOLDFAST_PEER_BASE: String(await freePortRange(3)),
   }
-  const where = { cwd: root, env: { ...process.env, ...ports, HOLDFAST_FOLDER: directory } }
+  const PATH = pathWithCli(temporaryDirectory(t))
+  const where = { cwd: root, env: { ...process.env, ...ports, PATH, HOLDFAST_FOLDER: directory } }
   const run = (line: string) => spawnSync('bash', ['-c', line], { ...where, encoding: 'utf8' })
   const wipe = whenTestIsGone('./cluster.sh wipe', where)
   const lines = /^\$ \.\/cluster.sh up --secure[^`]*/m.exec(readFileSync(join(root, 'README.md'), 'utf8'))?.[0] ?? ''
-  const script = lines
-    .replaceAll(/^\$ (.*)$/gm, '$1\necho "ended with $?"')
-    .replace('.holdfast', '"$HOLDFAST_FOLDER"')
-    .replaceAll('npx holdfast', `node '${program}'`)
+  const script = lines.replaceAll(/^\$ (.*)$/gm, '$1\necho "ended with $?"').replace('.holdfast', '"$HOLDFAST_FOLDER"')
   const { stdout, stderr } = run(script)
   t.same(stdout.match(/(?<=ended with )\d+/g), ['0', '0', '0', '0', '117'], stderr)
-  t.match(stdout, /may hold demo\/\n.*only one of us/s)
-  t.match(stderr, /refused: (.*)/.exec(lines)?.[1] ?? 'what the README says')
+  t.match(stdout, /may hold demo\/\n.*holding the lock/s)
+  t.match(stderr, /demo.*"payroll".*"demo\/"/, 'the denial names the identity, the lock and the permitted prefix')
   t.match(run('cat "$HOLDFAST_FOLDER/audit.log"').stdout, /"identity":"demo".*"payroll".*"forbidden"/)
   t.match(run('./cluster.sh status').stdout, /n\d +leader/)
   t.equal(
