@@ -219,7 +219,7 @@ t.test('DESIGN 3 B62 an offer waits until the target has every entry, but not fo
   pass(core, 2900, { n2: 2, n3: 2 })
   propose(core, 'y')
   t.notMatch(pass(core, 100, { n2: 2, n3: 2 }).join(), 'timeoutNow')
-  t.match(roleOf(core, 'leader').transfer, { to: 'n2', isAsked: false, isTimeoutNowSent: false })
+  t.match(roleOf(core, 'leader').transfer, { to: 'n2', isRequested: false, isTimeoutNowSent: false })
   t.match(lines(receive(core, 'n2', accepted({ term: 1, match: 3 }))).join(), '-> n2 timeoutNow term 1 last 3')
 
   const slow = settledLeader()
@@ -260,7 +260,7 @@ t.test("DESIGN 3 an offer ends when the leader's disk works again, or when a tra
   propose(asked, 'x')
   pass(asked, 3000, { n2: 2, n3: 2 })
   t.match(lines(give(asked, transferTo('n3'))), ['-> n3 timeoutNow term 1 last 2'])
-  t.match(roleOf(asked, 'leader').transfer, { to: 'n3', isAsked: true })
+  t.match(roleOf(asked, 'leader').transfer, { to: 'n3', isRequested: true })
 })
 
 t.test(
