@@ -50,7 +50,7 @@ t.test('the man page and the settings explain every variable, and bash completes
 })
 
 t.test('a single node serves locks and the console from its sandbox', async (t) => {
-  t.match(await follow('A single node'), 'I hold the lock')
+  t.match(await follow('Run a single node'), 'I hold the lock')
   t.match(await debian(`curl -fsH 'accept: text/html' 127.0.0.1:7101/`), '<title>Holdfast')
   const pid = await property('holdfast', 'MainPID')
   t.equal(await debian(`stat -c %U /proc/${pid}`), 'holdfast')
@@ -73,23 +73,23 @@ t.test('a killed node is restarted; a misconfigured one stays down and logs why'
 })
 
 t.test('three nodes run on one machine', async (t) => {
-  const said = await follow('Three nodes on one machine')
+  const said = await follow('Run three nodes on one host')
   t.equal(said.match(/follower/g)?.length, 2)
   t.match(said, 'I hold the lock')
 })
 
 t.test('removal leaves only the data, which a new installation reuses', async (t) => {
   await debian('holdfast acquire kept --ttl 1h --owner before-removal')
-  await follow('Remove')
+  await follow('Uninstall')
   t.same(
     (await inventory()).filter((line) => !before.has(line) && !line.startsWith('/var/lib/holdfast')),
     [],
   )
   t.equal(await debian(`find /var/lib/holdfast -nouser; systemctl list-units --no-legend 'holdfast*'`), '')
   await follow('Install')
-  await follow('Three nodes on one machine')
+  await follow('Run three nodes on one host')
   t.match(await debian('holdfast show kept'), 'before-removal')
-  await follow('Remove')
+  await follow('Uninstall')
 })
 
 t.test('an upgrade from 0.1.0 keeps settings and locks', async (t) => {
@@ -102,7 +102,7 @@ t.test('an upgrade from 0.1.0 keeps settings and locks', async (t) => {
     sed -i 's/^Type=notify/Type=exec/' former/usr/lib/systemd/system/*
     dpkg-deb -Znone --build former former.deb`)
   await debian(`rm -r /var/lib/holdfast; apt-get install -y ./former.deb; echo '# mine' >>/etc/holdfast/node.conf`)
-  await until('the former nodes serve', () => follow('Three nodes on one machine'))
+  await until('the former nodes serve', () => follow('Run three nodes on one host'))
   const { token } = JSON.parse(await debian('holdfast acquire kept --ttl 1h --json'))
 
   t.match(await follow('Upgrade'), 'goes on with its former version until you restart it')
@@ -114,10 +114,10 @@ t.test('an upgrade from 0.1.0 keeps settings and locks', async (t) => {
 
 t.test('a sandboxed node reads certificates and keys and writes the audit log, and removal keeps them', async (t) => {
   await debian(`systemctl stop 'holdfast@*'`)
-  t.match(await follow('TLS and keys'), /admin.*administer/s)
+  t.match(await follow('Enable TLS and authentication'), /admin.*administer/s)
   t.match(await debian('curl -sk https://127.0.0.1:7101/v1/locks'), 'unauthenticated')
   await until('the refusal is recorded', () => debian('grep unauthenticated /var/log/holdfast/acts.log'))
-  await follow('Remove')
+  await follow('Uninstall')
   t.equal(await debian('stat -c %U:%G /etc/holdfast/n1.key /var/log/holdfast/acts.log | uniq'), 'root:root')
 })
 

@@ -30,7 +30,7 @@ t.test('the image is built from a clone', async (t) => {
 })
 
 t.test('with the documented variables, the image serves a lock and the console', async (t) => {
-  const commands = commandsBelow(page, 'A single node')
+  const commands = commandsBelow(page, 'Run a single node')
   const variables = commands.match(/-e \S+/g)?.join(' ')
   const [, command] = commands.split('docker exec holdfast ')
   const isolated = shellThrough('unshare', '--net', '--pid', '--fork', '--kill-child', '--mount-proc')

@@ -19,8 +19,8 @@ const follow = (...headings: readonly string[]): Promise<string> =>
   run(headings.map((heading) => commandsBelow('docs/operations/install/kubernetes.md', heading)).join(''))
 const stored = async (what: string) => JSON.parse(await run(`kubectl -n holdfast get ${what} -o json`))
 
-await follow('Certificates and keys')
-await follow('Start')
+await follow('Create certificates and keys')
+await follow('Start the cluster')
 const set: StatefulSet = await stored('statefulset/holdfast')
 
 t.test('the API server that accepted the manifests rejects a misspelled field and a privileged pod', async (t) => {
@@ -53,14 +53,14 @@ t.test('the pods bootstrap a cluster, reload their secrets, and keep a lock thro
   while (pods.length < set.spec.replicas) pods.push(await startPod(network, set, pods.length))
   for (const pod of pods) await until('it is ready', () => pod.probe('readinessProbe'))
 
-  await follow('Let a program in')
-  await t.rejects(follow('Take a lock'), /holdfast: .*key/, 'the nodes do not know the key yet')
+  await follow('Give an application access')
+  await t.rejects(follow('Acquire a lock'), /holdfast: .*key/, 'the nodes do not know the key yet')
   await deliverSecrets(network, set)
-  t.equal(await until('they know it', () => follow('Take a lock')), 'I hold the lock')
+  t.equal(await until('they know it', () => follow('Acquire a lock')), 'I hold the lock')
 
   const asAdmin = `HOLDFAST_KEY=${await run('cat secrets/admin.key')} holdfast`
   const { token } = JSON.parse(await first.shell(`${asAdmin} acquire kept --ttl 1h --json`))
-  await follow('Once it runs')
+  await follow('Prevent a second bootstrap')
   const updated: StatefulSet = await stored('statefulset/holdfast')
   for (const [ordinal, pod] of [...pods.entries()].reverse()) {
     t.equal(await pod.stop('SIGTERM'), 0)
@@ -74,6 +74,6 @@ t.test('an additional pod waits until it is added as a member', async (t) => {
   const fourth = await startPod(network, await stored('statefulset/holdfast'), 3)
   await until('it has started', () => fourth.probe('startupProbe'))
   await t.rejects(fourth.probe('readinessProbe'))
-  await follow('Take a lock', 'More members')
+  await follow('Acquire a lock', 'Scale the cluster')
   await t.resolves(until('it is ready', () => fourth.probe('readinessProbe')))
 })
