@@ -1,26 +1,71 @@
+// Checks that the generated pages in docs/reference match the code. With UPDATE=1 it rewrites them.
 import t from 'tap'
+import type { Test } from 'tap'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { root } from '../support/compiled.ts'
-import { startOneMember } from '../http/one-member.ts'
-import { writeReference } from './reference.ts'
+import { cliPage } from './reference/cli.ts'
+import { configurationPage } from './reference/configuration.ts'
+import { Declarations } from './reference/declarations.ts'
+import { errorsPage } from './reference/errors.ts'
+import { httpApiPage } from './reference/http-api.ts'
+import { recordExamples } from './reference/http-examples.ts'
+import { metricsPage, scrapeProcess } from './reference/metrics.ts'
+import { nodeApiPage } from './reference/node-api.ts'
 
-const page = join(root, 'docs/reference/http-api.md')
+t.setTimeout(300_000)
 
-t.test('docs/reference/http-api.md is up to date with the schemas', async (t) => {
-  await using member = await startOneMember()
-  const { body } = await member.app.inject({ url: '/openapi.json' })
-  const written = writeReference(JSON.parse(body))
-  if (process.env['UPDATE'] === '1') writeFileSync(page, written)
-  t.equal(readFileSync(page, 'utf8'), written, 'UPDATE=1 rewrites it')
-  t.match(written, '### POST /v1/locks/{lock}/acquire')
-  t.match(written, '`outcome_unknown`')
-  t.match(written, '| `lock_lost` | The lock is lost')
-  t.match(written, '| `holdfast run <name> -- <command>')
-  t.match(
-    written,
-    'differences: integer } or null',
-    'a field that may be null says so, also when it has fields of its own',
-  )
-  t.match(written, '| 113 | somebody else held the lock')
+/** `expected` are parts of the page, so that a generator which loses its input cannot pass after an update. */
+function checkPage(t: Test, name: string, generated: string, expected: readonly (string | RegExp)[]): void {
+  const file = join(root, 'docs/reference', name)
+  if (process.env['UPDATE'] === '1') writeFileSync(file, generated)
+  t.equal(readFileSync(file, 'utf8'), generated, `${name} is up to date; UPDATE=1 rewrites it`)
+  for (const part of expected) t.match(generated, part)
+}
+
+t.test('the HTTP API and metrics pages match running nodes', async (t) => {
+  const [recording, scraped] = await Promise.all([recordExamples(), scrapeProcess(t)])
+  checkPage(t, 'http-api.md', httpApiPage(recording), [
+    '### GET /v1/jobs/{lock}',
+    '| `Holdfast-Api` | request |',
+    '| `holders` | array of [Holder](#holder) |',
+    '| `digest` | object or null |',
+    '| `locks[].token` | integer, required |',
+    '423 `lock_held`',
+    'HTTP/1.1 423 Locked',
+  ])
+  checkPage(t, 'metrics.md', metricsPage([recording.metrics, scraped]), [
+    '| `holdfast_call_queue_seconds` | histogram | `call` |',
+    '| `holdfast_certificate_expires_timestamp_seconds` | gauge | `port` |',
+    '| `holdfast_peer_connected` | gauge | `peer` |',
+  ])
+})
+
+t.test('the Node.js API and errors pages match the declarations', async (t) => {
+  using declarations = new Declarations()
+  checkPage(t, 'node-api.md', nodeApiPage(declarations), [
+    '#### `LockClient.withLock()`',
+    '### Function: guardedTransaction',
+    '#### `TestCluster.start()`',
+    /^\| `waitMs\?` \| `number` \| \w+/m,
+    '- From [`CallOptions`](#interface-calloptions): `signal`, `timeoutMs`',
+    "type Mode = 'exclusive' | 'permits' | 'shared'",
+  ])
+  checkPage(t, 'errors.md', errorsPage(declarations), [
+    '| `outcome_unknown` | 503 |',
+    '| `lock_lost` |',
+    '| `memory_full` |',
+    '| 113 | `not_acquired` |',
+    /^\| 10 \| `damaged` \|.*\| no \|$/m,
+  ])
+})
+
+t.test('the CLI and configuration pages match the flags', async (t) => {
+  checkPage(t, 'cli.md', cliPage(), [
+    '## holdfast tls cert',
+    '| `--endpoints <list>` |',
+    '| `--ttl <duration>` |',
+    'HOLDFAST_TOKEN',
+  ])
+  checkPage(t, 'configuration.md', configurationPage(), ['| `--peer-ca` | `HOLDFAST_PEER_CA` |'])
 })

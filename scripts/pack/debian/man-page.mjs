@@ -7,7 +7,7 @@ import { exitCodes as nodeExitCodes } from '../../../build/src/server/exit-codes
 const files = {
   '/etc/holdfast/node.conf': 'settings of holdfast.service',
   '/etc/holdfast/NAME.conf': 'settings of holdfast@NAME.service',
-  '/var/lib/holdfast': 'the data, in a folder for each node',
+  '/var/lib/holdfast': 'the data directories of the nodes',
   '/usr/share/doc/holdfast': 'the manual',
 }
 
@@ -16,16 +16,16 @@ export function manPage({ version, date }) {
   const lines = [
     `.TH HOLDFAST 1 ${date.toISOString().slice(0, 10)} "Holdfast ${version}"`,
     ...['.nh', '.ad l'],
-    ...['.SH NAME', 'holdfast \\- distributed locks, and the store that keeps them'],
+    ...['.SH NAME', 'holdfast \\- distributed lock store'],
     ...['.SH SYNOPSIS', '.B holdfast', '.I command', '[options] [arguments]'],
     ...['.SH DESCRIPTION', text(program.description())],
     ...['.SH COMMANDS', ...commandsOf(program, 'holdfast')],
-    ...['.SH SETTINGS OF A NODE', 'holdfast serve reads these flags or, where a flag is absent, the variable.'],
+    ...['.SH NODE CONFIGURATION', 'holdfast serve reads these flags or, where a flag is absent, the variable.'],
     ...options.map(({ flag, variable, meaning, byDefault }) =>
       item(`--${flag}, ${variable}`, `${meaning} (default: ${byDefault})`),
     ),
-    ...['.SH EXIT STATUS', 'That of the command which was run under a lock; otherwise 0, or:', ...codes(exitCodes)],
-    ...['.PP', 'A node ends with 0 after an orderly stop, or:', ...codes(nodeExitCodes)],
+    ...['.SH EXIT STATUS', 'The exit code of the command that ran under a lock. Otherwise 0, or:', ...codes(exitCodes)],
+    ...['.PP', 'A node exits with 0 after a graceful shutdown, or:', ...codes(nodeExitCodes)],
     ...['.SH FILES', ...Object.entries(files).map(([path, meaning]) => item(path, meaning))],
   ]
   return `${lines.join('\n')}\n`
@@ -41,7 +41,7 @@ function commandsOf(parent, path) {
       text(command.description() || command.summary()),
       ...verbatim(examples),
       ...help.visibleArguments(command).map((one) => item(one.name(), help.argumentDescription(one))),
-      ...command.options.map((one) => item(one.flags, help.optionDescription(one))),
+      ...command.options.filter(({ hidden }) => !hidden).map((one) => item(one.flags, help.optionDescription(one))),
       ...verbatim(remarks),
       ...commandsOf(command, name),
     ]
@@ -49,7 +49,7 @@ function commandsOf(parent, path) {
 }
 
 /** Returns the custom text that `--help` prints before and after Commander's generated help. */
-function addedHelp(command) {
+export function addedHelp(command) {
   let whole = ''
   command.configureOutput({ writeOut: (part) => (whole += part) }).outputHelp()
   const [examples, remarks] = whole.split(command.helpInformation())

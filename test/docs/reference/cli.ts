@@ -1,0 +1,102 @@
+// Generates cli.md from the commands of the CLI, with the same texts as `--help`.
+import type { Command, Option } from 'commander'
+import { createProgram } from '../../../src/cli/program.ts'
+import { build, root } from '../../support/compiled.ts'
+import { anchorOf } from '../links.ts'
+import { blocks, code, codeBlock, page, sentence, table } from './markdown.ts'
+
+build()
+const manPage: { addedHelp(command: Command): { examples: string; remarks: string } } = await import(
+  `${root}scripts/pack/debian/man-page.mjs`
+)
+
+export function cliPage(): string {
+  const program = createProgram()
+  const commands = subcommandsOf(program).flatMap(withDescendants)
+  const common = commonOptions(commands)
+  const groups = new Set(subcommandsOf(program).map((command) => command.helpGroup()))
+  return page(
+    'CLI reference',
+    'the commands in src/cli',
+    `Every command and flag of \`holdfast\`. \`holdfast COMMAND --help\` prints the same text. See
+[Command line](../guides/command-line.md) for common tasks, and [Errors](errors.md#cli-exit-codes) for exit codes.
+Write durations with a unit, such as \`500ms\`, \`3s\`, \`2m\` or \`1h\`.`,
+    '## Commands',
+    [...groups].map((group) => {
+      const rows = subcommandsOf(program)
+        .filter((command) => command.helpGroup() === group)
+        .flatMap(withDescendants)
+        .map((command) => [linkTo(command), sentence(program.createHelp().subcommandDescription(command))])
+      return table([group.replace(/:$/, '') || 'Command', 'Description'], rows)
+    }),
+    '## Common flags',
+    `Most commands that contact the cluster have these flags. They read the access key and the CA certificate from
+[environment variables](configuration.md#client-environment-variables).`,
+    table(['Flag', 'Description'], common),
+    commands.map((command) => formatCommand(command, common)),
+  )
+}
+
+type Row = readonly [term: string, description: string]
+
+const isSameRow = (a: Row) => (b: Row) => a[0] === b[0] && a[1] === b[1]
+
+function formatCommand(command: Command, common: readonly Row[]): string {
+  const help = command.createHelp()
+  const heading = `## ${pathOf(command)}`
+  const { examples, remarks } = manPage.addedHelp(command)
+  const exampleBlock = codeBlock('text', examples.replace(/^\s*Examples?:\n/, '').replaceAll(/^ {2}/gm, ''))
+  const summary = [
+    sentence(command.description() || command.summary()),
+    codeBlock('text', `${pathOf(command)} ${command.usage()}`),
+  ]
+  const examplesPart = exampleBlock === '' ? [] : ['Examples:', exampleBlock]
+  if (command.name() === 'serve')
+    return blocks(heading, summary, '[Configuration](configuration.md) lists its flags.', examplesPart)
+  const options = optionsOf(command)
+  const shared = options.filter((row) => common.some(isSameRow(row)))
+  const parameters = help
+    .visibleArguments(command)
+    .map((one) => [code(one.name()), sentence(help.argumentDescription(one))])
+  return blocks(
+    heading,
+    summary,
+    table(['Argument or flag', 'Description'], [...parameters, ...options.filter((row) => !shared.includes(row))]),
+    shared.length === 0 ? '' : `[Common flags](#common-flags): ${shared.map(([flags]) => flags).join(', ')}.`,
+    examplesPart,
+    codeBlock('text', remarks),
+  )
+}
+
+function optionsOf(command: Command): readonly Row[] {
+  const help = command.createHelp()
+  const rowOf = (option: Option): Row => [code(option.flags), sentence(help.optionDescription(option))]
+  return command.options.filter(({ hidden }) => !hidden).map(rowOf)
+}
+
+/** The flags that more than a third of the commands have, with the same description. */
+function commonOptions(commands: readonly Command[]): readonly Row[] {
+  const all = commands.flatMap(optionsOf)
+  return all.filter(
+    (row, index) => all.findIndex(isSameRow(row)) === index && all.filter(isSameRow(row)).length > commands.length / 3,
+  )
+}
+
+function subcommandsOf(parent: Command): readonly Command[] {
+  return parent
+    .createHelp()
+    .visibleCommands(parent)
+    .filter((command) => command.name() !== 'help')
+}
+
+function withDescendants(command: Command): readonly Command[] {
+  return [command, ...subcommandsOf(command).flatMap(withDescendants)]
+}
+
+function pathOf(command: Command): string {
+  return command.parent === null ? command.name() : `${pathOf(command.parent)} ${command.name()}`
+}
+
+function linkTo(command: Command): string {
+  return `[${code(pathOf(command))}](#${anchorOf(pathOf(command))})`
+}

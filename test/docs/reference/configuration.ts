@@ -1,0 +1,37 @@
+// Generates configuration.md from the flags of a node.
+import { options } from '../../../src/server/flags.ts'
+import { code, page, prose, sentence, table } from './markdown.ts'
+
+const clientVariables = [
+  ['HOLDFAST_ENDPOINTS', 'endpoints', 'The URLs of the nodes, separated by commas.'],
+  ['HOLDFAST_KEY', 'key', 'An access key or a signed token.'],
+  ['HOLDFAST_KEY_FILE', 'keyFile', 'A file with the key or token. Set either this or `HOLDFAST_KEY`.'],
+  ['HOLDFAST_CA_FILE', 'caFile', 'A PEM file with the CA certificates to trust for `https://` endpoints.'],
+] as const
+
+export function configurationPage(): string {
+  return page(
+    'Configuration reference',
+    'src/server/flags.ts',
+    '## Node flags and environment variables',
+    `\`holdfast serve\` reads each setting from its flag or, if the flag is absent, from its environment variable.
+[Running a cluster](../operations/running.md) explains which ones a cluster needs.`,
+    table(
+      ['Flag', 'Environment variable', 'Description', 'Default'],
+      options.map(({ flag, variable, meaning, byDefault }) => [
+        code(`--${flag}`),
+        code(variable),
+        sentence(meaning),
+        prose(byDefault),
+      ]),
+    ),
+    '## Client environment variables',
+    `The Node.js client and the CLI read these variables. A [client option](node-api.md#interface-clientoptions) or a flag takes
+precedence, and an empty variable counts as unset.`,
+    table(
+      ['Environment variable', 'Client option', 'Description'],
+      clientVariables.map(([variable, option, description]) => [code(variable), code(option), description]),
+    ),
+    '[`holdfast run`](cli.md#holdfast-run) lists the variables that it sets for its command.',
+  )
+}

@@ -1,0 +1,54 @@
+// Generates metrics.md from what nodes export at /metrics.
+import type { Test } from 'tap'
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { call } from '../../support/processes/http-client.ts'
+import { ProcessCluster } from '../../support/processes/process-cluster.ts'
+import { authority, certificate } from '../../support/tls/test-certificates.ts'
+import { code, page, sentence, table } from './markdown.ts'
+
+/** Scrapes a real process with TLS, which has metrics that an in-process node lacks. */
+export async function scrapeProcess(t: Test): Promise<string> {
+  const cluster = await ProcessCluster.prepare(t, 1)
+  const own = await certificate(await authority(), ['127.0.0.1'])
+  const files = { 'http-cert': join(cluster.directory, 'http.crt'), 'http-key': join(cluster.directory, 'http.key') }
+  writeFileSync(files['http-cert'], own.certificate)
+  writeFileSync(files['http-key'], own.key, { mode: 0o600 })
+  const node = cluster.node('n1')
+  node.start({ ...files, 'http-tls': 'accept' })
+  await node.ready()
+  const { text } = await call(`${node.url}/metrics`, { method: 'GET' })
+  await node.kill()
+  return text
+}
+
+/** Labels appear only in samples, so the scrapes together must have a sample of every labeled metric. */
+export function metricsPage(scrapes: readonly string[]): string {
+  const text = scrapes.join('\n')
+  const metrics = new Map(
+    [...text.matchAll(/^# HELP (holdfast_\w+) (.*)\n# TYPE \1 (\w+)/gm)].map(([, name = '', help, type = '']) => [
+      name,
+      { help, type },
+    ]),
+  )
+  const rows = [...metrics]
+    .toSorted(([a], [b]) => (a < b ? -1 : 1))
+    .map(([name, { help, type }]) => [code(name), type, labelsOf(text, name).map(code).join(', '), sentence(help)])
+  const calls = [...new Set(text.match(/(?<=^holdfast_call_seconds_count\{call=")\w+/gm))].toSorted()
+  return page(
+    'Metrics reference',
+    'the /metrics output of running nodes',
+    `Every node exports these metrics at \`GET /metrics\`, in the Prometheus text format. See
+[Monitoring](../operations/monitoring.md) for alerts and a dashboard.`,
+    table(['Metric', 'Type', 'Labels', 'Description'], rows),
+    `A histogram has the series \`_bucket\`, \`_sum\` and \`_count\`. Metrics with the label \`port\` exist only on a node with TLS. A node
+also exports the standard \`process_*\` and \`nodejs_*\` metrics of prom-client, such as CPU time, heap size and event loop lag.`,
+    `The label \`call\` has these values: ${calls.map(code).join(', ')}.`,
+  )
+}
+
+function labelsOf(text: string, metric: string): readonly string[] {
+  const samples = [...text.matchAll(new RegExp(`^${metric}(?:_count)?(\\{.*\\})? `, 'gm'))]
+  if (samples.length === 0) throw new Error(`no node exported a sample of ${metric}, so its labels are unknown`)
+  return [...new Set(samples.flatMap(([, labels = '']) => labels.match(/\w+(?==")/g) ?? []))]
+}
