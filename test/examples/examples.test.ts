@@ -10,6 +10,7 @@ for (const [name, claim] of [
   ['nightly-job', 'the job ran once'],
   ['shell-section', 'with holdfast run, 8 deposits make 8'],
   ['queue-workers', 'partition-5: '],
+  ['python', '12 increments make 12'],
 ] as const) {
   t.test(`the example ${name} does what it claims`, async (t) => {
     const { code, said } = await runExample(name)
