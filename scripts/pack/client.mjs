@@ -10,11 +10,16 @@ process.chdir(join(dirname(fileURLToPath(import.meta.url)), '../..'))
 
 const directory = 'build/client-package'
 
-const readme = `# Holdfast, the client alone
+const readme = `# Holdfast client
 
-Takes locks of a Holdfast cluster: \`import { LockClient } from 'holdfast-client'\`, the guards of
-\`holdfast-client/guard\`, and the command \`holdfast run NAME -- COMMAND\`. The package \`holdfast\` has the same and also
-the nodes of the cluster and a kit for tests.
+The client of Holdfast, a distributed lock store, without the server.
+
+- \`import { LockClient } from 'holdfast-client'\`: locks, sessions, leader election and jobs
+- \`holdfast-client/guard\`: fencing token checks for PostgreSQL, Redis, files and HTTP services
+- \`holdfast run NAME -- COMMAND\`: the command line; see \`holdfast --help\`
+
+The package \`holdfast\` adds the server, the testing kit and the manual. Where the manual imports \`holdfast/client\` or
+\`holdfast/guard\`, import \`holdfast-client\` or \`holdfast-client/guard\` instead.
 `
 
 rmSync(directory, { recursive: true, force: true })

@@ -8,6 +8,8 @@ const own = ['package.json', 'LICENSE', 'build/src', 'src/console']
 const unneeded = [
   /\.(map|[cm]?ts|cc|gyp)$/,
   /^build\/src\/testing$/,
+  // This page is for contributors, and its links need the source tree.
+  /^src\/console\/README\.md$/,
   new RegExp(`/prebuilds/(?!${process.platform}-${process.arch})`),
   // Exclude LevelDB's sources, except for the license files.
   /\/classic-level\/deps\/.*\.\w+$/,

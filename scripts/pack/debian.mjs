@@ -1,7 +1,7 @@
 // Builds the Debian package for this machine's architecture from the build, deploy/debian and a Node.js runtime, and
 // prints its path. Requires dpkg-deb, but neither root nor network access.
 import { execFileSync } from 'node:child_process'
-import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -14,14 +14,15 @@ import { copyProgram } from './copy-program.mjs'
 import { manPage } from './debian/man-page.mjs'
 import { copyRuntime, findRuntime } from './debian/runtime.mjs'
 import { settingsFile } from './debian/settings.mjs'
+import { copyManual } from './manual.mjs'
 
 process.chdir(join(dirname(fileURLToPath(import.meta.url)), '../..'))
 
 const command = new Command('npm run pack:debian --')
-  .option('--node <program>', 'the Node.js to carry', process.execPath)
-  .option('--revision <number>', 'raise it to pack the same Holdfast again, as with a newer Node.js', '1')
+  .option('--node <program>', 'the Node.js runtime to include', process.execPath)
+  .option('--revision <number>', 'the Debian revision; increase it to repack a release with a newer Node.js', '1')
   .option('--compression <kind>', 'xz, gzip or none', 'xz')
-  .option('--into <folder>', 'where to put the package', 'build')
+  .option('--into <directory>', 'the output directory', 'build')
   .parse()
 
 const tree = mkdtempSync(join(tmpdir(), 'holdfast-debian-'))
@@ -67,10 +68,10 @@ function addService() {
 
 function addManual() {
   const folder = 'usr/share/doc/holdfast'
-  const others = 'Node.js and the libraries have licences of their own, which lie beside them in /usr/lib/holdfast.'
+  const others = 'Node.js and the libraries have their own licenses, which are in /usr/lib/holdfast.'
   write('usr/share/man/man1/holdfast.1.gz', gzipSync(manPage({ version: ownRelease, date: new Date() }), { level: 9 }))
   write(`${folder}/copyright`, `${readFileSync('LICENSE', 'utf8')}\n${others}\n`)
-  for (const path of ['README.md', 'CHANGELOG.md', 'docs']) cpSync(path, join(tree, folder, path), { recursive: true })
+  copyManual({ from: '.', to: join(tree, folder) })
 }
 
 function addControl(fields) {

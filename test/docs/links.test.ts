@@ -1,7 +1,8 @@
 // Checks the links between the pages of the repository, including those to headings, and the files that they name.
 import t from 'tap'
-import { existsSync, readdirSync, readFileSync } from 'node:fs'
-import { dirname, join } from 'node:path'
+import { readdirSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { deadLinks } from './links.ts'
 import { root } from './pages.ts'
 
 const folders = ['', 'docs', 'src', 'test', 'bench', 'examples']
@@ -11,32 +12,21 @@ const pages = folders.flatMap((directory) =>
     .map((file) => join(directory, file)),
 )
 
-/** The anchors that GitHub gives to the headings of a page. */
-function anchorsIn(page: string): readonly string[] {
-  return [...readFileSync(join(root, page), 'utf8').matchAll(/^#+ (.*)$/gm)].map(([, heading = '']) =>
-    heading
-      .toLowerCase()
-      .replace(/[^\p{L}\p{N}\- ]/gu, '')
-      .replaceAll(' ', '-'),
-  )
-}
-
-/** Whether a link of `page` leads to a file or heading of the repository that does not exist. */
-function isBroken(page: string, link: string): boolean {
-  if (/^\w+:/.test(link)) return false
-  const [path = '', anchor] = link.split('#')
-  const target = path === '' ? page : join(dirname(page), path)
-  return !existsSync(join(root, target)) || (anchor !== undefined && !anchorsIn(target).includes(anchor))
-}
-
 t.test('every link in the documentation leads to an existing file and heading', async (t) => {
-  const links = pages.flatMap((page) =>
-    [...readFileSync(join(root, page), 'utf8').matchAll(/\]\(([^)\s]+)\)/g)].map(([, link = '']) => ({ page, link })),
-  )
-  t.ok(links.length > 50, 'links were found')
+  t.ok(pages.includes('docs/guides/http.md'), 'pages were found')
+  t.same(deadLinks(root, pages), [])
+})
+
+t.test('the check finds every form of dead link, and ignores code', async (t) => {
+  const alive = '[a](b.md#lock_held-errors) [a](b.md#lock_held-errors-1) [a](https://example.com) `f[0](x)`'
+  const dead = '[a](c.md) [a](b.md#comment) ![a](d.png "title") <img src="e.png"> [a](..)\n\n[f]: f.md'
+  const directory = t.testdir({
+    'a.md': `${alive}\n${dead}\n`,
+    'b.md': '# `lock_held` errors\n# `lock_held` errors\n```sh\n# comment\n[a](g.md)\n```\n',
+  })
   t.same(
-    links.filter(({ page, link }) => isBroken(page, link)),
-    [],
+    deadLinks(directory),
+    ['c.md', 'b.md#comment', 'd.png', '..', 'f.md', 'e.png'].map((link) => `a.md: ${link}`),
   )
 })
 

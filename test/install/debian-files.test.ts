@@ -1,17 +1,20 @@
 // Checks that the Debian package's generated files and unit match the program. `npm test -- debian` tests the package
 // itself.
-import { readFileSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { parseEnv } from 'node:util'
 import t from 'tap'
 import { createProgram } from '../../src/cli/program.ts'
 import { readConfig } from '../../src/server/config.ts'
 import { exitCodes } from '../../src/server/exit-codes.ts'
 import { options } from '../../src/server/flags.ts'
+import { deadLinks, pagesIn } from '../docs/links.ts'
 import { build, root } from '../support/compiled.ts'
 
 build()
 const { manPage } = await import(`${root}scripts/pack/debian/man-page.mjs`)
 const { settingsFile } = await import(`${root}scripts/pack/debian/settings.mjs`)
+const { copyManual } = await import(`${root}scripts/pack/manual.mjs`)
 
 t.test('the settings file lists each variable once, and its defaults give a node on loopback', async (t) => {
   const text: string = settingsFile()
@@ -25,6 +28,18 @@ t.test('the man page has every command and subcommand', async (t) => {
   const names = [...createProgram().commands.map((command) => command.name()), 'tls cert']
   t.same(
     names.filter((name) => !text.includes(`.SS holdfast ${name} `)),
+    [],
+  )
+})
+
+t.test('the installed manual has no dead link, and has the pages that the settings file names', async (t) => {
+  const directory = t.testdir()
+  copyManual({ from: root, to: directory })
+  t.ok(pagesIn(directory).includes('docs/operations/install/debian.md'))
+  t.same(deadLinks(directory), [])
+  const named: readonly string[] = settingsFile().match(/(?<=\/usr\/share\/doc\/holdfast\/)\S+\w/g) ?? []
+  t.same(
+    named.filter((page) => !existsSync(join(directory, page))),
     [],
   )
 })

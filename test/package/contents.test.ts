@@ -3,8 +3,9 @@ import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
+import { deadLinks, pagesIn } from '../docs/links.ts'
 import { root } from '../support/compiled.ts'
-import { fullTarball } from './projects.ts'
+import { clientTarball, createProject, fullTarball } from './projects.ts'
 
 t.test('the tarball includes all exports, commands and types', async (t) => {
   const listing = execFileSync('tar', ['-tzf', fullTarball], { encoding: 'utf8', maxBuffer: 2 ** 26 })
@@ -24,6 +25,15 @@ t.test('the tarball includes all exports, commands and types', async (t) => {
   for (const name of ['client', 'guard', 'testing'])
     t.same(typesVersions['*'][name], [exports[`./${name}`].types.default])
 })
+
+for (const [name, tarball] of Object.entries({ holdfast: fullTarball, 'holdfast-client': clientTarball })) {
+  t.test(`no page in the package ${name} has a dead link`, async (t) => {
+    const { directory } = createProject(t)
+    execFileSync('tar', ['-xzf', tarball, '-C', directory, '--strip-components=1', '--exclude=node_modules'])
+    t.ok(pagesIn(directory).includes('README.md'))
+    t.same(deadLinks(directory), [], 'a linked file must be in `files` of package.json')
+  })
+}
 
 t.test('Fastify and the other bundled packages are declared as dependencies', async (t) => {
   const { dependencies, optionalDependencies, bundleDependencies } = JSON.parse(
