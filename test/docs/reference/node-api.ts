@@ -82,7 +82,7 @@ function formatSignatures(signatures: readonly Signature[], owner: string, ancho
   }
   const types = namesIn(signatures.map(({ text }) => text).join('\n'), anchors).filter((name) => name !== owner)
   return blocks(
-    groups.flatMap(({ texts, comment }) => [codeBlock('ts', texts.join('\n')), formatComment(comment)]),
+    groups.flatMap(({ texts, comment }) => [codeBlock('ts', [...new Set(texts)].join('\n')), formatComment(comment)]),
     types.length === 0 ? '' : `See ${types.map((name) => linkTo(name, anchors)).join(', ')}.`,
   )
 }
@@ -111,7 +111,7 @@ function formatComment(comment: string): string {
   const formatted = tags.map((tag) => {
     const [, name = '', rest = ''] = /^@(\w+)\s*(.*)$/s.exec(tag.trim()) ?? []
     if (name === 'example') return codeBlock('ts', rest)
-    if (name === 'param') return prose(rest).replace(/^(\w+) /, '`$1`: ')
+    if (name === 'param' || name === 'typeParam') return prose(rest).replace(/^(\w+) /, '`$1`: ')
     return `**${name.charAt(0).toUpperCase()}${name.slice(1)}:** ${prose(rest)}`
   })
   return blocks(prose(text.trim()), formatted)
