@@ -1,6 +1,6 @@
 // The public types of `watch` and `observe`. docs/guides/events.md describes when each event occurs.
 import type { EndedBy, HolderEventType, WaiterEventType } from '../../base/enums.ts'
-import type { Holder } from './errors.ts'
+import type { Holder, UntypedMetadata } from './errors.ts'
 import type { Waiter } from './types.ts'
 
 /** The locks to watch: one lock by name, or all locks whose names start with `prefix`. */
@@ -21,7 +21,7 @@ export interface WatchOptions extends ObserveOptions {
 }
 
 /** An event that `watch` yields. Checking `type` narrows it. */
-export type WatchEvent = HolderEvent | WaiterEvent | SyncEvent
+export type WatchEvent<Metadata = UntypedMetadata> = HolderEvent<Metadata> | WaiterEvent | SyncEvent
 
 interface Identified {
   /** A cursor for `after`, valid at every node. It is null from `reset` until `synced`, where a watch cannot resume. */
@@ -29,12 +29,12 @@ interface Identified {
 }
 
 /** An event about a holder of a lock, such as a grant or a release. */
-export interface HolderEvent extends Identified {
+export interface HolderEvent<Metadata = UntypedMetadata> extends Identified {
   readonly type: HolderEventType
   readonly lock: string
   /** The number of waiters after the event. */
   readonly queueLength: number
-  readonly holder: Holder
+  readonly holder: Holder<Metadata>
   /** How the grant ended; present only if it has. */
   readonly endedBy?: EndedBy | undefined
   /** The reason that was given for revoking or breaking the lock. */

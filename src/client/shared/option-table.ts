@@ -106,6 +106,7 @@ const run = {
 }
 const acquire = { ...oneLock, ...lease, waitMs } satisfies Checks<AcquireOptions>
 const tryAcquire = { ...oneLock, ...lease, retry: checkRetry } satisfies Checks<TryAcquireOptions>
+const acquireInSession = { ...oneLock, waitMs } satisfies Checks<InSession<AcquireOptions>>
 const acquireAll = { ...multiLock, ...lease } satisfies Checks<AcquireAllOptions>
 
 const checkedCalls = {
@@ -141,6 +142,7 @@ const checkedCalls = {
   break: { ...call, token: checkToken, reason: (text) => checkLabel('reason', text) } satisfies Checks<BreakOptions>,
   revoke: { ...call, token: checkToken, reason: (text) => checkLabel('reason', text) } satisfies Checks<RevokeOptions>,
   inspect: call,
+  listLocks: call,
   leader: call,
   runs: call,
   observe: { signal } satisfies Checks<ObserveOptions>,
@@ -150,7 +152,8 @@ const checkedCalls = {
     state: rule('true or false', (state) => typeof state === 'boolean'),
   } satisfies Checks<WatchOptions>,
   close: { timeoutMs: checkTimeout },
-  'session.acquire': { ...oneLock, waitMs } satisfies Checks<InSession<AcquireOptions>>,
+  'session.acquire': acquireInSession,
+  'session.withLock': acquireInSession,
   'session.tryAcquire': { ...oneLock, retry: checkRetry } satisfies Checks<InSession<TryAcquireOptions>>,
   'session.acquireAll': multiLock satisfies Checks<InSession<AcquireAllOptions>>,
   'lock.proclaim': call,
@@ -231,10 +234,6 @@ function checkRetry(retry: unknown): void {
 export function checkCall(call: CallName, name: string, options: unknown): void {
   checkLockName(name)
   checkOptions(call, options)
-}
-
-export function checkWork(work: unknown): void {
-  if (typeof work !== 'function') throw mustBe('work', 'a function', work)
 }
 
 /** Sorts the arguments of methods such as `withLock`, which accept work and options in either order. */

@@ -3,7 +3,7 @@
 // unchanged. An `undefined` option counts as absent, so an optional `AbortSignal` can be passed on as is, even with
 // `exactOptionalPropertyTypes`.
 import type { Mode, RunOutcome, WaitsFor } from '../../base/enums.ts'
-import type { HeldRun, Holder, HoldfastError } from './errors.ts'
+import type { HeldRun, Holder, HoldfastError, UntypedMetadata } from './errors.ts'
 
 /**
  * What the client does when a lock is lost, either because no renewal succeeded before its deadline or because the
@@ -298,6 +298,16 @@ export type GroupWork<Result> = (held: {
   readonly signal: AbortSignal
 }) => Promise<Result> | Result
 
+/** A list of lock names whose first elements the compiler knows, such as an array literal. */
+export type NameTuple = readonly [string, ...string[]]
+
+/** Like `GroupWork`, but `locks` and `tokens` are tuples with one element for each of the `Names`. */
+export type TupleWork<Result, Names extends NameTuple> = (held: {
+  readonly locks: { readonly [Index in keyof Names]: ClientLock }
+  readonly tokens: { readonly [Index in keyof Names]: number }
+  readonly signal: AbortSignal
+}) => Promise<Result> | Result
+
 /** The options of a session. `maxHoldMs` and `lockDelayMs` are defaults for its locks. */
 export interface SessionOptions extends CallOptions, HoldingOptions {
   /** How long the session and all its locks survive after its last renewal. Default: the client's setting. */
@@ -333,12 +343,24 @@ export interface Session extends AsyncDisposable {
   close(options?: CallOptions): Promise<void>
 }
 
-/**
- * The session that `LockClient` returns. `Session` keeps only the members of 0.1.0, because programs also implement it.
- */
+/** A `Session` with multi-locks. Programs implement both interfaces in test doubles, so neither gains members. */
 export interface ClientSession extends Session {
   /** Like `LockClient.acquireAll`. The locks are held until they are released or the session ends. */
   acquireAll(names: readonly string[], options?: InSession<AcquireAllOptions>): Promise<LockGroup>
+}
+
+/** The session that `LockClient.session` returns. */
+export interface LockSession extends ClientSession {
+  /**
+   * Like `LockClient.withLock`, but the session keeps the lock alive. The work's signal also aborts when the session is
+   * lost or closed.
+   *
+   * Closing the session or its client waits for the work, so the work itself must not await that. If the work outlasts
+   * the `timeoutMs` of `close`, the session is no longer renewed and expires within its TTL. The session's `close` then
+   * rejects with `closed`, and the client's `close` reports the session as unconfirmed.
+   */
+  withLock<Result>(name: string, work: ClientWork<Result>, options?: InSession<WithLockOptions>): Promise<Result>
+  withLock<Result>(name: string, options: InSession<WithLockOptions>, work: ClientWork<Result>): Promise<Result>
 }
 
 /** The options of `adopt`. The adopted lock is renewed with `ttlMs` from then on. */
@@ -413,33 +435,37 @@ export interface MultiLockWaiter extends Waiter {
   readonly busy: readonly string[]
 }
 
-/** The holders and waiters of a lock, at the time of the response. */
-export interface LockInfo {
+/** A lock as `listLocks` yields it: its holders and the number of its waiters, at the time of the response. */
+export interface LockSummary<Metadata = UntypedMetadata> {
   /** The name of the lock. */
   readonly lock: string
   /** The current holders; empty if the lock is free. */
-  readonly holders: readonly Holder[]
+  readonly holders: readonly Holder<Metadata>[]
   /**
    * The number of holders that share the lock; absent if it is not shared. `holders` may list only the first of them.
    */
   readonly holderCount?: number | undefined
   /** The total number of waiters in the queue. */
   readonly queueLength: number
-  /** The waiters in queue order. For a long queue, only the first are listed. */
-  readonly queue: readonly Waiter[]
   /** The number of multi-lock requests that are waiting for this lock; absent if there are none. */
   readonly severalCount?: number | undefined
+}
+
+/** The holders and waiters of a lock, at the time of the response. */
+export interface LockInfo<Metadata = UntypedMetadata> extends LockSummary<Metadata> {
+  /** The waiters in queue order. For a long queue, only the first are listed. */
+  readonly queue: readonly Waiter[]
   /** The first of the multi-lock requests that are waiting for this lock; absent if there are none. */
   readonly waitingForSeveral?: readonly MultiLockWaiter[] | undefined
 }
 
 /** The options of `lead`. */
-export interface LeadOptions extends Omit<
+export interface LeadOptions<Value = unknown> extends Omit<
   AcquireOptions,
   'waitMs' | 'timeoutMs' | keyof ShareOptions | keyof RunOptions
 > {
   /** The leader's value, such as its address, which `leader` and `observe` return. At most 4 KiB as JSON. */
-  readonly value?: unknown
+  readonly value?: Value | undefined
   /** Ends the campaign when it aborts. The work is asked to stop, and leadership is released once it has. */
   readonly signal?: AbortSignal | undefined
   /** Called when the work throws. Default: a process warning. */
@@ -447,19 +473,19 @@ export interface LeadOptions extends Omit<
 }
 
 /** The leader of an election. */
-export interface LeaderInfo {
+export interface LeaderInfo<Value = unknown> {
   /** The fencing token of this leadership term. Each later leader has a higher one. */
   readonly token: number
   /** The `owner` label of the leader's client. */
   readonly owner: string | null
-  /** The `value` with which the leader campaigned, or which it has proclaimed since. */
-  readonly value: unknown
+  /** The `value` with which the leader campaigned, or which it has proclaimed since; null if it has none. */
+  readonly value: Value
 }
 
 /** The options of `elect`. */
-export interface ElectOptions extends HoldingOptions, Pick<AcquireOptions, 'metadata' | 'timeoutMs'> {
+export interface ElectOptions<Value = unknown> extends HoldingOptions, Pick<AcquireOptions, 'metadata' | 'timeoutMs'> {
   /** The leader's value, such as its address, which `leader` and `observe` return. At most 4 KiB as JSON. */
-  readonly value?: unknown
+  readonly value?: Value | undefined
   /** How long after its last renewal a crashed leader is replaced. Default: the client's setting. */
   readonly ttlMs?: number | undefined
   /** A label that other clients see as the leader's `owner`. Default: the client's setting. */
@@ -494,11 +520,11 @@ export interface Election extends AsyncDisposable {
 }
 
 /** The candidate that `LockClient.elect` returns. `Election` keeps only the members of release 0.1.0. */
-export interface ClientElection extends Election {
+export interface ClientElection<Value = unknown> extends Election {
   /**
    * Changes the leader's `value`, also for later terms. Rejects with `lock_lost` if this candidate is not the leader.
    */
-  proclaim(value: unknown, options?: CallOptions): Promise<void>
+  proclaim(value: Value, options?: CallOptions): Promise<void>
 }
 
 /** A lock, session or request whose release no node confirmed. It expires by itself, after its TTL at the latest. */

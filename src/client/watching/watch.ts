@@ -3,8 +3,7 @@
 import { checkCall, checkOptions } from '../shared/option-table.ts'
 import type { ClientContext } from '../locks/context.ts'
 import type { Holder } from '../shared/errors.ts'
-import { mustBe } from '../shared/errors.ts'
-import { checkLockName } from '../shared/options.ts'
+import { checkLockName, checkPrefix } from '../shared/options.ts'
 import { listenTo, Stopper } from '../shared/stop-signal.ts'
 import type { StopSignal } from '../shared/stop-signal.ts'
 import type { LeaderInfo } from '../shared/types.ts'
@@ -90,10 +89,5 @@ async function* whileWanted<Item>(
 
 function checkWatched(watched: unknown): void {
   if (typeof watched !== 'object' || watched === null) checkLockName(watched)
-  else {
-    const prefix = 'prefix' in watched ? watched.prefix : undefined
-    if (typeof prefix !== 'string') throw mustBe('prefix', 'a string', prefix)
-    // These strings are not valid lock names, but they are valid prefixes.
-    if (!['', '.', '..'].includes(prefix)) checkLockName(prefix)
-  }
+  else checkPrefix('prefix' in watched ? watched.prefix : undefined)
 }
