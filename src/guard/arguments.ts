@@ -29,7 +29,7 @@ export function checkFenceOptions(options: unknown, own: readonly string[]): voi
   if (mode !== 'exclusive')
     throw invalidOption(
       'mode',
-      'only the holder of an exclusive lock may write; to read, take the token of `readingToken`',
+      'must be `exclusive` (to read under a shared lock, pass the token from `readingToken`)',
       mode,
     )
 }

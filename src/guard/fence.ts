@@ -30,13 +30,16 @@ export const resourceBytesMax = 1024
 /** Throws `invalid_token` or `invalid_option`. */
 export function checkFence(fence: Fence): void {
   if (typeof fence !== 'object' || fence === null) {
-    throw new GuardError('invalid_option', `a fence is { resource, token }, not ${describeValue(fence)}`)
+    throw new GuardError('invalid_option', `a fence must be { resource, token }, not ${describeValue(fence)}`)
   }
   const { resource, token } = fence
   checkToken(token)
   if (!isResource(resource)) {
     const rule = `1-${resourceBytesMax} bytes of UTF-8 without control characters`
-    throw new GuardError('invalid_option', `a resource is named by a string of ${rule}, not ${describeValue(resource)}`)
+    throw new GuardError(
+      'invalid_option',
+      `a resource name must be a string of ${rule}, not ${describeValue(resource)}`,
+    )
   }
 }
 
@@ -45,7 +48,10 @@ export function checkToken(token: unknown): void {
   if (isToken(token)) return
   // `holdfast run` passes the token in an environment variable, so callers often forget to convert it from a string.
   const hint = typeof token === 'string' && parseToken(token) !== null ? ': convert it with Number()' : ''
-  throw new GuardError('invalid_token', `a token is an integer from 1 to 2^53 - 1, not ${describeValue(token)}${hint}`)
+  throw new GuardError(
+    'invalid_token',
+    `a token must be an integer from 1 to 2^53 - 1, not ${describeValue(token)}${hint}`,
+  )
 }
 
 /**

@@ -53,7 +53,11 @@ const fencings = new WeakMap<object, Fencing>()
 /** Returns the fence that a request was admitted with. Throws if no guard has checked a token for the request. */
 export function fencingOf(request: object): Fencing {
   const fencing = fencings.get(request)
-  if (fencing === undefined) throw new GuardError('invalid_option', 'this request did not pass a guard')
+  if (fencing === undefined)
+    throw new GuardError(
+      'invalid_option',
+      'this request has no fencing token, because no guard handled it: add the guard to its route',
+    )
   return fencing
 }
 
@@ -80,16 +84,22 @@ export async function checkRequest<Request extends RequestWithHeaders>(
   if (resource === null) return { kind: 'unguarded' }
   const header = request.headers[headerName]
   if (header === undefined)
-    return rejection({ code: 'token_required', detail: 'send the token of the lock you hold as `Fencing-Token`' })
+    return rejection({
+      code: 'token_required',
+      detail: 'send the fencing token of your lock in the `Fencing-Token` header',
+    })
   // If the header is sent twice, Node.js joins the values with a comma, and the result does not parse as a token.
   const token = typeof header === 'string' ? parseToken(header.trim()) : null
   if (token === null)
-    return rejection({ code: 'invalid_token', detail: '`Fencing-Token` is one integer from 1 to 2^53 - 1, in decimal' })
+    return rejection({
+      code: 'invalid_token',
+      detail: '`Fencing-Token` must be one decimal integer from 1 to 2^53 - 1',
+    })
   const fence = { resource, token }
   const verdict = await checkAgainstStore(tokens, fence)
   if (verdict.kind === 'stale') {
     const { highest } = verdict
-    const detail = 'a higher token was seen: you are not the holder any more, stop'
+    const detail = 'a higher token was seen, so you no longer hold the lock: stop writing to this resource'
     return rejection({ code: 'token_stale', detail, token, ...(highest === null ? {} : { highest }) })
   }
   const fencing = { ...fence, confirm: () => assertAdmitted(tokens, fence) }

@@ -31,7 +31,10 @@ export function memoryTokens(options: { resourcesMax?: number } = {}): MemoryTok
     const highest = highestOf.get(resource)
     if (highest !== undefined && token < highest) return { kind: 'stale', highest }
     if (highest === undefined && highestOf.size >= resourcesMax) {
-      throw new GuardError('memory_full', `${resourcesMax} resources are remembered, and none may be forgotten`)
+      throw new GuardError(
+        'memory_full',
+        `memoryTokens is full with ${resourcesMax} resources and cannot evict any safely: increase resourcesMax`,
+      )
     }
     highestOf.set(resource, token)
     return { kind: 'admitted' }

@@ -68,7 +68,8 @@ async function runsConcurrently(client: PostgresQueries): Promise<boolean> {
 }
 
 function poolError(): GuardError {
-  const why = 'this sends queries to several connections, and a transaction needs one: take a connection from the pool'
+  const why =
+    'this object sends queries to several connections, but a transaction needs a single one: take a connection from the pool'
   return new GuardError('invalid_option', why)
 }
 

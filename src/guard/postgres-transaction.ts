@@ -86,7 +86,7 @@ export async function guardOpenTransaction(
   await markTransaction(transaction as PostgresQueries, mark)
   const guarded = await callGuard(transaction as PostgresQueries, { fence, idleMs, mark, onlyIf: isMarkedOpen })
   if (guarded !== null) return
-  const why = 'no transaction is open here: pass what your library gives you inside of a transaction'
+  const why = 'no transaction is open on this connection: pass the transaction object of your database library'
   throw new GuardError('invalid_option', why)
 }
 
@@ -122,8 +122,8 @@ const failedTransactionState = '25P02'
 
 function alreadyOpen(cause?: unknown): GuardError {
   const why =
-    'this connection is in a transaction, of its user or another guarded transaction: wait for its end, take a ' +
-    'connection for each, or use guardOpenTransaction inside of it'
+    'this connection is in a transaction already, your own or another guarded transaction: wait until it ends, ' +
+    'use a separate connection, or call guardOpenTransaction inside it'
   return new GuardError('invalid_option', why, { cause })
 }
 
@@ -160,7 +160,8 @@ async function callGuard(queries: PostgresQueries, { fence, idleMs, mark, onlyIf
 async function commit(client: PostgresQueries, fence: Fence, transaction: string): Promise<void> {
   const details = { resource: fence.resource, token: fence.token }
   const failed = (cause?: unknown): GuardError => {
-    const why = 'a statement had failed, and its error did not reach us: nothing was written'
+    const why =
+      'the transaction was rolled back, because a statement failed and the work did not rethrow its error: nothing was written'
     return new GuardError('not_committed', why, { details, cause })
   }
   const open = await queryRow(client, 'SELECT pg_current_xact_id_if_assigned()::text AS transaction').catch(
@@ -171,7 +172,8 @@ async function commit(client: PostgresQueries, fence: Fence, transaction: string
   )
   if (open?.['transaction'] !== transaction) {
     await rollBack(client)
-    const why = 'the work has ended the transaction by itself: what it wrote after that was not guarded'
+    const why =
+      'the work ended the transaction itself, so its later writes were not guarded: do not COMMIT or ROLLBACK in the work'
     throw new GuardError('transaction_ended', why, { details })
   }
   if (!(await isCommitted(client, await client.query('COMMIT'), transaction))) throw failed()

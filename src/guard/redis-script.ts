@@ -67,9 +67,10 @@ export function encodeCommands(commands: unknown): RedisScriptOptions {
   const words: (string | Buffer)[] = []
   commands.forEach((command: unknown, at) => {
     const name = `commands[${at}]`
-    if (!Array.isArray(command)) throw invalidOption(name, 'must be a list of words', command)
+    if (!Array.isArray(command))
+      throw invalidOption(name, 'must be an array of a command name and its arguments', command)
     const { length } = command
-    if (length === 0 || length > wordsMax) throw invalidOption(name, `must have 1 to ${wordsMax} words`, length)
+    if (length === 0 || length > wordsMax) throw invalidOption(name, `must have 1 to ${wordsMax} elements`, length)
     words.push(String(length))
     // Unlike `forEach`, this loop visits the holes of a sparse array, so they are rejected.
     for (const [position, word] of command.entries()) {
@@ -151,7 +152,7 @@ export async function runScript(redis: RedisConnection, given: RedisScriptOption
   if (Array.isArray(reply)) return reply
   // Inside MULTI, Redis only queues the script until EXEC, so the guard would never see its result.
   if (String(reply) === 'QUEUED') throw inTransactionError()
-  throw new GuardError('memory_damaged', 'Redis answered the guard’s script with something else than it returns')
+  throw new GuardError('memory_damaged', 'Redis returned an unexpected reply to the guard script')
 }
 
 function flatArguments({

@@ -95,7 +95,7 @@ async function run(
   const kind = String(first)
   if (kind === 'admitted') return { verdict: { kind }, replies }
   if (kind === 'stale') return { verdict: { kind, highest: Number(String(replies[0])) }, replies: [] }
-  throw new GuardError('memory_damaged', 'Redis answered the guard’s script with something else than it returns')
+  throw new GuardError('memory_damaged', 'Redis returned an unexpected reply to the guard script')
 }
 
 function guardErrorOf(error: unknown, fence: Fence): unknown {

@@ -37,7 +37,8 @@ export class Keyring {
 
   #known(identity: string) {
     const known = this.#identities.get(identity)
-    if (known === undefined) throw new Error(`${identity} is none of this cluster's identities`)
+    if (known === undefined)
+      throw new Error(`${identity} is not an identity of this cluster: add it to the option \`identities\``)
     return known
   }
 

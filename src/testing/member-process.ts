@@ -62,7 +62,7 @@ export class MemberProcess implements Host {
 
   /** Throws, so that the test fails visibly: the in-memory disk and network never fail, so a fatal error is a bug. */
   fatal({ code, message, advice }: Failure): void {
-    throw new Error(`a node of the test cluster cannot go on: ${code}: ${message}. ${advice}`)
+    throw new Error(`a node of the test cluster stopped with a fatal error: ${code}: ${message}. ${advice}`)
   }
 
   end(): void {

@@ -95,21 +95,23 @@ export class Members {
     await killed.kill()
     const survives = (): boolean => this.leader?.isReady === true
     // A single-node cluster has no other node to take over.
-    if (this.all.length > 1) await this.#time.until(survives, 'another node leads')
+    if (this.all.length > 1) await this.#time.until(survives, 'another node is the leader')
     killed.start()
-    await this.#time.until(() => killed.isReady, `${killed.id} is back`)
+    await this.#time.until(() => killed.isReady, `${killed.id} has restarted`)
   }
 
   /** Transfers leadership to another node without stopping the leader. */
   async transferLeadership(): Promise<void> {
-    if (this.all.length === 1) throw new Error('a cluster of one node has nobody to hand over to')
+    if (this.all.length === 1)
+      throw new Error('cannot transfer leadership in a single-node cluster: start it with more nodes')
     const former = await this.#awaitLeader()
     // Retry, because a transfer can fail if the leader is busy or the followers lag.
     while (this.leader === former) {
       const { status, body } = await this.request({ method: 'POST', url: '/v1/cluster/transfer' })
-      if (status !== 200 && status !== 503) throw new Error(`no hand-over: ${status} ${JSON.stringify(body)}`)
+      if (status !== 200 && status !== 503)
+        throw new Error(`the leadership transfer failed: ${status} ${JSON.stringify(body)}`)
       const hasLeader = (): boolean => this.leader?.isReady === true
-      await this.#time.until(hasLeader, 'a node leads')
+      await this.#time.until(hasLeader, 'a leader is elected')
     }
   }
 
@@ -125,7 +127,7 @@ export class Members {
       const pending = app.inject(options).then(({ statusCode, body }) => {
         response = { status: statusCode, body: body === '' ? null : JSON.parse(body) }
       })
-      await this.#time.until(() => response !== null, `an answer to ${method} ${url}`)
+      await this.#time.until(() => response !== null, `${method} ${url} gets a response`)
       await pending
       if (response !== null && !isRetryable(response)) return response
     }
@@ -136,7 +138,7 @@ export class Members {
   }
 
   async #awaitLeader(): Promise<Member> {
-    await this.#time.until(() => this.leader !== null, 'a node leads')
+    await this.#time.until(() => this.leader !== null, 'a leader is elected')
     return this.leader ?? this.#awaitLeader()
   }
 }
@@ -187,7 +189,7 @@ export async function revokeOrBreak(
 }
 
 function unexpected(status: number, body: unknown): Error {
-  return new Error(`the cluster answered ${status} ${JSON.stringify(body)}`)
+  return new Error(`the cluster responded with ${status} ${JSON.stringify(body)}`)
 }
 
 function holdersIn(body: unknown): Omit<Holder, 'lock'>[] {

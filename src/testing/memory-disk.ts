@@ -208,13 +208,13 @@ export class MemoryDisk {
   /** Silently discards the newest synced batches. Returns how many were discarded. */
   loseTail(what: 'log' | 'state', batches: number): number {
     const open = what === 'log' ? this.#openLog : this.#openState
-    assert(open === null || open.isReleased, 'a disk loses its tail while nobody has it open')
+    assert(open === null || open.isReleased, 'the log is closed when the disk loses its tail')
     return what === 'log' ? this.#log.loseTail(batches) : this.#state.loseTail(batches)
   }
 
   /** Deletes all checkpoints. */
   wipeState(): void {
-    assert(this.#openState === null || this.#openState.isReleased, 'a state is wiped while nobody has it open')
+    assert(this.#openState === null || this.#openState.isReleased, 'the state store is closed when it is wiped')
     this.#state = new StateImage()
   }
 
@@ -266,12 +266,12 @@ class MemoryBootstrapStore implements BootstrapStore {
   }
 
   read(): BootstrapRecord | null {
-    if (this.#image.isDamaged) throw damaged('the founding file of the memory disk', 'its checksum is wrong')
+    if (this.#image.isDamaged) throw damaged('the bootstrap file of the memory disk', 'its checksum is wrong')
     return this.#image.record
   }
 
   write(record: BootstrapRecord, done: (error: Error | null) => void): void {
-    assert(!this.#isWriting && this.read() === null, 'a cluster is founded once')
+    assert(!this.#isWriting && this.read() === null, 'a cluster is bootstrapped only once')
     this.#isWriting = true
     this.#device.write(() => {
       this.#image.record = record

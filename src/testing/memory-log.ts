@@ -152,7 +152,7 @@ export class MemoryLogStore implements LogStore {
     }
     if (trimTo !== null) assertTrims(trimTo, { after: start.index, upTo: kept })
     assertHardStateFollows(records.hardState, batch.hardState ?? records.hardState, last.term)
-    assert(batch.meta !== null || records.meta !== null, 'the first write must say whose disk this is')
+    assert(batch.meta !== null || records.meta !== null, 'the first write must include the meta record')
     return kept
   }
 }

@@ -177,7 +177,7 @@ export class MemoryStateStore implements StateStore {
         const chunk: Row[] = []
         for (let bytes = 0; next < rows.length; next++) {
           const row = rows[next]
-          assert(row !== undefined, 'the place is within the rows')
+          assert(row !== undefined, 'the position is within the rows')
           bytes += row.record.key.length + row.record.value.length
           if (chunk.length > 0 && bytes > bytesMax) break
           chunk.push(row)
@@ -210,7 +210,10 @@ export class MemoryStateStore implements StateStore {
         this.#device.read(() => done(error, check))
       },
       flip: (done) => {
-        assert(verified !== null && !this.#isCheckpointing, 'a flip to what was not found sound')
+        assert(
+          verified !== null && !this.#isCheckpointing,
+          'only a verified generation is activated, and not during a checkpoint',
+        )
         const stored = { generation, checkpoint: verified }
         this.#write(
           () => this.#image.apply(generation, new Map(), stored),

@@ -72,7 +72,7 @@ t.test('errors say what was expected and what was given, and have a status for w
       "waitMs: must be a number of milliseconds, 0 or more, not [String: '5s']",
     ],
     [client.acquire(Object(42)), 'name: must be a string of 1 to 512 bytes'],
-    [client.acquire('x', { signal: Object({ aborted: false }) }), 'signal: must be an AbortSignal of Node.js itself'],
+    [client.acquire('x', { signal: Object({ aborted: false }) }), 'signal: must be a native AbortSignal'],
   ]
   for (const [call, message] of cases) {
     const error: unknown = await call.catch((reason: unknown) => reason)

@@ -64,7 +64,10 @@ t.test('guardedCommands takes lists of words, with every key as { key }', async 
   await assertRejects(t, (commands: never) => guardedCommands(redis, { ...fence, commands }), [
     [undefined, /^commands: must be a list of commands, not undefined$/],
     ['SET cart x', /^commands: /],
-    [['SET', 'cart', 'x'], /^commands\[0\]: must be a list of words, not the string "SET"$/],
+    [
+      ['SET', 'cart', 'x'],
+      /^commands\[0\]: must be an array of a command name and its arguments, not the string "SET"$/,
+    ],
     [
       [
         ['GET', { key: 'a' }],
@@ -148,9 +151,9 @@ t.test('a fence may be the lock itself, or what fencingOf returns, with all thei
 
 t.test('a token passed as a string is rejected, and the error says how to convert it', async (t) => {
   const given = { resource: 'cart', token: '34' as never }
-  const said = 'a token is an integer from 1 to 2^53 - 1, not the string "34": convert it with Number()'
+  const said = 'a token must be an integer from 1 to 2^53 - 1, not the string "34": convert it with Number()'
   await t.rejects(memoryTokens().admit(given), { code: 'invalid_token', message: said })
-  await t.rejects(memoryTokens().admit(undefined as never), { code: 'invalid_option', message: /^a fence is/ })
+  await t.rejects(memoryTokens().admit(undefined as never), { code: 'invalid_option', message: /^a fence must be/ })
 })
 
 t.test('memoryTokens and the HTTP guards validate their options', async (t) => {

@@ -37,7 +37,7 @@ t.test('H47 no guard allows writes or reads with semaphore permits', async (t) =
     const file = { path: '/does/not/exist', token: 9, mode }
     await t.rejects(guardedReplace(file, ''), {
       code: 'invalid_option',
-      message: /^mode: only the holder of an exclusive lock/,
+      message: /^mode: must be `exclusive` .*`readingToken`/,
     })
   }
 })

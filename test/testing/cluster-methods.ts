@@ -142,7 +142,7 @@ export function testClusterMethods(t: Test, time: 'real' | 'virtual'): void {
     })
 
     t.test('partition of an unknown node is an error', async (t) => {
-      t.throws(() => cluster.partition(['n4']), { message: /n4 is no node/ })
+      t.throws(() => cluster.partition(['n4']), { message: /n4 is not a node/ })
     })
 
     t.test('onLost kill: the client dies, and the test continues', async (t) => {

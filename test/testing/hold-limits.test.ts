@@ -74,7 +74,7 @@ t.test('the holder of a broken lock learns why at its next renewal', async (t) =
     await cluster.advance(ttlMs / 3 + 100)
     t.match(
       signal.reason,
-      { message: 'somebody broke it: "it\\nhangs"', details: { endedBy: 'broken', reason: 'it\nhangs' } },
+      { message: 'it was broken by force: "it\\nhangs"', details: { endedBy: 'broken', reason: 'it\nhangs' } },
       name,
     )
     await t.rejects(client.break(name, { token }), { code: 'token_stale' })

@@ -186,7 +186,7 @@ t.test('loseTail() leaves the log exactly as it was before the newest batches', 
     images.push(open.stored)
   }
   t.equal(open.stored.lastIndex, 11)
-  t.throws(() => disk.loseTail('log', 1), /while nobody has it open/)
+  t.throws(() => disk.loseTail('log', 1), /the log is closed when the disk loses its tail/)
   for (let lost = 1; lost <= batches.length; lost++) {
     disk.crash()
     t.equal(disk.loseTail('log', 1), 1)

@@ -50,7 +50,7 @@ t.test(
     await t.rejects(patient.acquireAll(['a', 'b'], { waitMs: 0 }), {
       code: 'lock_held',
       details: { lock: 'b' },
-      message: /holds it itself/,
+      message: /already holds the lock/,
     })
     const stop = new AbortController()
     const givenUp = t.rejects(patient.acquireAll(['a', 'b'], { signal: stop.signal }), { code: 'aborted' })
@@ -95,8 +95,8 @@ t.test('an invalid list of names is rejected before anything is sent', async (t)
     [Array.from({ length: 65 }, (_, place) => String(place)), {}, /not 65/],
     [['a', 'b', 'a'], {}, /"a" is named twice/],
     [['a', undefined], {}, /undefined/],
-    [['a', 'b'], { mode: 'shared' }, /^mode: is only for a single lock/],
-    [['a', 'b'], { once: 'today' }, /^once: is only for a single lock/],
+    [['a', 'b'], { mode: 'shared' }, /^mode: is not supported for a multi-lock/],
+    [['a', 'b'], { once: 'today' }, /^once: is not supported for a multi-lock/],
   ] as [string[], object, RegExp][])
     await t.rejects(client.acquireAll(names, options), { code: 'invalid_option', message })
 })

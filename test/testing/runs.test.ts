@@ -71,7 +71,7 @@ t.test(
   async (t) => {
     await t.rejects(
       client.once('undone', once, ({ lock }) => lock.release({ outcome: 'failed' })),
-      /released it as failed/,
+      /released it with the outcome "failed"/,
     )
     const hanging = client.once(
       'undone',

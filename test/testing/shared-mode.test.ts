@@ -85,9 +85,9 @@ t.test('options that contradict each other are rejected before anything is sent'
   const client = cluster.client()
   for (const [options, message] of [
     [{ mode: 'loosely' }, /^mode: must be/],
-    [{ mode: 'permits' }, /limit: must say how many permits there are/],
-    [{ permits: 2 }, /limit: must say how many permits there are/],
-    [{ mode: 'shared', limit: 2 }, /limit: makes no sense in mode shared/],
+    [{ mode: 'permits' }, /limit: is required for a semaphore/],
+    [{ permits: 2 }, /limit: is required for a semaphore/],
+    [{ mode: 'shared', limit: 2 }, /limit: is valid only for a semaphore, not in mode shared/],
     [{ limit: 2, permits: 3 }, /permits: must be a whole number from 1 to/],
     [{ limit: 0 }, /limit: must be a whole number from 1/],
   ] as const)

@@ -54,7 +54,9 @@ t.test('a stopped cluster rejects all calls at once', async (t) => {
 
 t.test('a single-node cluster rejects a handover at once', async (t) => {
   await using cluster = await TestCluster.start({ nodes: 1 })
-  await t.rejects(cluster.failover({ how: 'handover' }), { message: /nobody to hand over to/ })
+  await t.rejects(cluster.failover({ how: 'handover' }), {
+    message: /cannot transfer leadership in a single-node cluster/,
+  })
   await cluster.failover()
   await (await cluster.client().acquire('after a crash')).release()
 })

@@ -57,5 +57,7 @@ t.test('a client created outside the test cluster needs the CA certificate', asy
 })
 
 t.test('a certificate without its key is rejected', async (t) => {
-  await t.rejects(TestCluster.start({ tls: { cert, key: '' } }), { message: 'tls: { cert, key }, both in PEM' })
+  await t.rejects(TestCluster.start({ tls: { cert, key: '' } }), {
+    message: 'tls: must be { cert, key }, both in PEM format',
+  })
 })

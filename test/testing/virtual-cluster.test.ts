@@ -95,7 +95,7 @@ t.test('a misspelled option is rejected, so that no test runs on real time unnot
   const wrong: readonly (readonly [given: object, message: RegExp])[] = [
     [{ Time: 'virtual' }, /^"Time": there is no such option/],
     [{ size: 5 }, /^"size": there is no such option/],
-    [{ time: 'fake' }, /^time: 'real' or 'virtual'/],
+    [{ time: 'fake' }, /^time: must be 'real' or 'virtual'/],
   ]
   for (const [given, message] of wrong) await t.rejects(TestCluster.start(given), { message })
 })

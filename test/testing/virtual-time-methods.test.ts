@@ -28,5 +28,6 @@ t.test('a lock is renewed however fast time passes', async (t) => {
 })
 
 t.test('an invalid number of nodes is rejected', async (t) => {
-  for (const nodes of [0, 2.5, 10]) await t.rejects(TestCluster.start({ nodes }), { message: 'nodes: 1 to 9' })
+  for (const nodes of [0, 2.5, 10])
+    await t.rejects(TestCluster.start({ nodes }), { message: 'nodes: must be a whole number from 1 to 9' })
 })

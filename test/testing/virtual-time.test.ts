@@ -70,7 +70,7 @@ t.test('until() names the condition that was not met', async (t) => {
   time.setTimer(500, () => {})
   await t.rejects(
     time.until(() => false, 'a miracle', 100),
-    { message: 'within 100 ms there was still not: a miracle' },
+    { message: 'timed out after 100 ms waiting until a miracle' },
   )
 })
 

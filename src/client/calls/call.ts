@@ -196,17 +196,25 @@ export class Call {
       'the timeout left no time for an attempt'
     const options = { details: this.#settings.about ?? {}, cause: this.#failure ?? this.#rejection ?? undefined }
     if ((this.mayBeDone || this.isPending) && this.#settings.effect !== 'none') {
-      return new HoldfastError('outcome_unknown', `outcome_unknown: it may or may not have been done: ${why}`, options)
+      return new HoldfastError(
+        'outcome_unknown',
+        `outcome_unknown: the request may or may not have taken effect: ${why}`,
+        options,
+      )
     }
     if (this.#rejection !== null) return this.#rejection
     if (this.#failure?.kind === 'bad_answer') {
       return new HoldfastError(
         'bad_answer',
-        `bad_answer: nothing was done, the answer did not come from Holdfast: ${why}`,
+        `bad_answer: nothing was done, because the response did not come from Holdfast: ${why}`,
         options,
       )
     }
-    return new HoldfastError('unreachable', `unreachable: nothing was done, no endpoint answered: ${why}`, options)
+    return new HoldfastError(
+      'unreachable',
+      `unreachable: nothing was done, because no endpoint responded: ${why}`,
+      options,
+    )
   }
 
   /** Monitors the node during the attempt. This applies only to writes that can be retried at another node. */
@@ -280,7 +288,7 @@ function causesText({ specific, timeout }: Causes): string {
 /** If the exchange was aborted but the caller's signal was not, the node monitor gave up on the node. */
 function whyEnded(error: ExchangeError, signal: StopSignal | undefined): ExchangeError {
   if (error.kind !== 'aborted' || signal?.aborted === true) return error
-  return new ExchangeError('silent', 'no answer to a probe', { mayBeDone: error.mayBeDone })
+  return new ExchangeError('silent', 'no response to a probe', { mayBeDone: error.mayBeDone })
 }
 
 export interface SimpleCall<Result> extends Pick<ExchangeRequest, 'method' | 'path' | 'body' | 'isStream'> {

@@ -118,7 +118,7 @@ export class MuxConnection {
   }
 
   #startTimeout(id: number, { leftMs, timeoutMs }: { leftMs: number; timeoutMs: number }): Timer {
-    return this.#time.setTimer(leftMs, () => this.#abandon(id, 'silent', `no answer within ${timeoutMs} ms`))
+    return this.#time.setTimer(leftMs, () => this.#abandon(id, 'silent', `no response within ${timeoutMs} ms`))
   }
 
   #onHalfTime(id: number): void {
@@ -162,7 +162,7 @@ export class MuxConnection {
       for (const line of this.#reader.take(chunk)) if (line !== '') this.#onLine(JSON.parse(line))
     } catch (error) {
       if (!(error instanceof LineError || error instanceof SyntaxError)) throw error
-      this.#whyClosed = `an answer that no node gives: ${error.message}`
+      this.#whyClosed = `invalid response on the multiplexed connection: ${error.message}`
       this.#socket?.destroy()
     }
   }

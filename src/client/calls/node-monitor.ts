@@ -230,7 +230,7 @@ export class OutageReporter {
     this.#failingSince = null
     if (!this.#wasReported) return
     this.#wasReported = false
-    this.#report({ kind: 'recovered', message: 'the cluster answers again' })
+    this.#report({ kind: 'recovered', message: 'the cluster is responding again' })
   }
 
   /** Records a failed attempt. `why` names the endpoint and the failure. */
@@ -241,7 +241,7 @@ export class OutageReporter {
     this.#wasReported = true
     this.#report({
       kind: 'unreachable',
-      message: `no node of the cluster could be used for ${reportAfterMs} ms: ${why}`,
+      message: `no node of the cluster has been available for ${reportAfterMs} ms: ${why}`,
     })
   }
 }

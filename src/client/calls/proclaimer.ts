@@ -55,7 +55,7 @@ export class Proclaimer {
   /** Resolves when all earlier updates have settled. */
   async #awaitEarlier(timeoutMs: number, signal: CallOptions['signal']): Promise<void> {
     if (signal?.aborted === true) throw aborted(signal)
-    const tooLate = 'unreachable: nothing was done, an earlier value of the lock is still being sent'
+    const tooLate = 'unreachable: nothing was done, because an earlier proclaim() of this lock is still pending'
     let end = (): void => {}
     await new Promise((resolve, reject) => {
       const timer = this.#deps.time.setTimer(timeoutMs, () => reject(new HoldfastError('unreachable', tooLate)))

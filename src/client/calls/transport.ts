@@ -148,7 +148,7 @@ function isMultiplexed({ method, path }: ExchangeRequest): boolean {
 
 /** The failure for an address that is not trusted with the key. The call continues at another endpoint. */
 export function keyWithheld({ endpoint }: ExchangeRequest): ExchangeError {
-  const message = `${endpoint}: not asked, because the key goes only to endpoints and to addresses with TLS`
+  const message = `${endpoint}: skipped, because the key is sent only to configured endpoints and to https:// addresses`
   return new ExchangeError('refused', message, { mayBeDone: false })
 }
 

@@ -185,6 +185,11 @@ export async function runOnce<Result>(
   const held = lock.run ?? { name: run, attempt: 1 }
   const result = await runUnderLock(context, lock, { name, options, work: (given) => work({ run: held, ...given }) })
   if (lock.outcome === 'failed')
-    throw lockLost({ what: `lock ${name}`, why: 'its work released it as failed', lock: name, token: lock.token })
+    throw lockLost({
+      what: `lock ${name}`,
+      why: 'the job released it with the outcome "failed"',
+      lock: name,
+      token: lock.token,
+    })
   return { ran: true, result }
 }

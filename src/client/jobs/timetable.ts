@@ -19,12 +19,13 @@ const timesChecked = 32
 export function timetableOf(when: When, from: number): Timetable {
   const next = typeof when === 'function' ? ofFunction(when) : ofCron(when)
   let time = next(from)
-  if (time === null) throw invalid('when', 'never fires: no day to come fits it')
+  if (time === null) throw invalid('when', 'never fires: no future date matches it')
   for (let count = 0; count < timesChecked; count++) {
     const later = next(time)
     if (later === null) break
     if (later - time < gapMinMs) {
-      const hint = typeof when === 'function' ? '' : ' (of six fields, the first is the second)'
+      const hint =
+        typeof when === 'function' ? '' : ' (in a cron expression with six fields, the first field is seconds)'
       throw invalid('when', `fires constantly: runs must be at least ${gapMinMs} ms apart${hint}`)
     }
     time = later
@@ -64,7 +65,7 @@ function ofFunction(when: (after: Date) => unknown): Timetable {
     if (time === null || ask(time - 1) === time) return time
     throw invalid(
       'when',
-      'must plan fixed times, such as full hours: with "an hour later" each machine has its own runs',
+      'must return fixed times, such as full hours: a relative time such as "an hour later" differs between machines',
     )
   }
 }
@@ -80,7 +81,7 @@ function ofCron(when: Exclude<When, Function>): Timetable {
     return (after) => pattern.nextRun(new Date(after))?.getTime() ?? null
   } catch (error) {
     const why = error instanceof Error ? error.message.replace(/^Cron\w+: /, '') : String(error)
-    throw invalid('when', `is no cron expression like '30 2 * * *': ${why}`, error)
+    throw invalid('when', `is not a valid cron expression such as '30 2 * * *': ${why}`, error)
   }
 }
 

@@ -120,7 +120,7 @@ function acquireGrant<Taken>(
 }
 
 const selfDeadlock =
-  'this program holds it itself, and work that asks for the lock under which it runs waits for itself'
+  'this program already holds the lock, and locks are not reentrant, so do not acquire it again while running under it'
 
 /**
  * Sends an acquire. If this client holds the lock itself, the error says so and a long wait is reported to `onTrouble`.
@@ -215,7 +215,12 @@ export function adoptLock(
 }
 
 export function lateGrantError(lock: string, token: number): Error {
-  return lockLost({ what: `lock ${lock}`, why: 'the cluster answered so late that it may have expired', lock, token })
+  return lockLost({
+    what: `lock ${lock}`,
+    why: 'the response arrived so late that the lock may have expired',
+    lock,
+    token,
+  })
 }
 
 function leaseWithoutSession(

@@ -101,7 +101,10 @@ export class TakenLocks {
   }
 
   #lossBy({ lock, token }: NamedGrant, ending: EndReason): HoldfastError {
-    const how = howEnded(ending, ending.endedBy === 'released' ? 'somebody else released it' : 'somebody else ended it')
+    const how = howEnded(
+      ending,
+      ending.endedBy === 'released' ? 'another client released it' : 'another client ended it',
+    )
     return lockLost({ what: `lock ${lock}`, lock, token, session: this.#tracked.session, ...how })
   }
 

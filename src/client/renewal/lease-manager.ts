@@ -349,7 +349,7 @@ export class RenewingLeaseManager implements LeaseManager {
       what.kind === 'lock'
         ? [`lock ${what.lock}`, { lock: what.lock }]
         : [`session ${what.session}`, { session: what.session }]
-    const message = `${name} will be lost in ${leftMs} ms unless a renewal succeeds: ${why ?? 'no node answers'}`
+    const message = `${name} will be lost in ${leftMs} ms unless a renewal succeeds: ${why ?? 'no node is responding'}`
     late?.({ kind: 'renewal_late', message, ...which })
   }
 

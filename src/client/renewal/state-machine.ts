@@ -279,7 +279,7 @@ export function applyResult(
 function applyResponse(state: RenewalState, renewal: Renewal, response: NodeResponse, now: Instant): void {
   const { cluster } = state.endpoints
   if (state.endpoints.isForeign(renewal.endpoint, response))
-    return scheduleRetry(state, renewal, leasesOf(state, renewal), 'the answer came from another cluster', now)
+    return scheduleRetry(state, renewal, leasesOf(state, renewal), 'the response came from another cluster', now)
   if (cluster !== null && cluster !== state.endpoints.cluster) return loseAll(state, now)
   const outcomeOf = readResponse(renewal, response)
   const renewed: LeaseRenewal[] = []
@@ -335,7 +335,9 @@ function readResponse(renewal: Renewal, response: ResponseBody): (what: LeaseNam
   const ofSession = renewal.of === 'sessions' ? readSessionsResponse(response) : null
   return (what) => {
     if (what.kind === 'lock') return readLockResponse(response, what)
-    return ofSession === null ? { kind: 'unusable', why: 'the answer is for something else' } : ofSession(what.session)
+    return ofSession === null
+      ? { kind: 'unusable', why: 'the response is for another lock or session' }
+      : ofSession(what.session)
   }
 }
 
@@ -396,14 +398,14 @@ export function readSessionsResponse(response: ResponseBody): (session: string) 
     if (revoked.has(session)) return { kind: 'revoked', reason: revoked.get(session) }
     if (ended.has(session)) return { kind: 'ended', code: 'session_ended', endedBy: null }
     const found = renewed.get(session)
-    if (found === undefined) return { kind: 'unusable', why: 'the answer does not name the session' }
+    if (found === undefined) return { kind: 'unusable', why: 'the response does not name the session' }
     const { validForMs, requests, lost = 0, taken } = found
     return { kind: 'renewed', validForMs, requests: requests ?? null, lost, ...(taken && { taken }) }
   }
 }
 
 function unusable(response: ResponseBody): RenewalOutcome {
-  return { kind: 'unusable', why: parseProblem(response)?.code ?? `unexpected answer with status ${response.status}` }
+  return { kind: 'unusable', why: parseProblem(response)?.code ?? `unexpected response with status ${response.status}` }
 }
 
 /**

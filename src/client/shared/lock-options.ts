@@ -58,12 +58,12 @@ export function heldRunIn({
 /** Throws `invalid_option` if `once` or `maxAttempts` is invalid or conflicts with the lock mode. */
 export function checkRun({ once, maxAttempts, mode = 'exclusive', limit }: RunOptions & ShareOptions): void {
   if (once === undefined) {
-    if (maxAttempts !== undefined) throw invalid('maxAttempts', 'makes sense only with `once`')
+    if (maxAttempts !== undefined) throw invalid('maxAttempts', 'is valid only with `once`')
     return
   }
   checkRunName(once)
   if (mode !== 'exclusive' || limit !== undefined)
-    throw invalid('once', 'needs the lock alone: a run has one holder at a time')
+    throw invalid('once', 'requires an exclusive lock, because a run has one holder at a time')
   if (
     maxAttempts !== undefined &&
     !(Number.isInteger(maxAttempts) && maxAttempts >= 1 && maxAttempts <= runAttemptsMax)

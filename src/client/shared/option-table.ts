@@ -55,10 +55,10 @@ const jobOption: Check = (_, { options }) => {
 }
 const singleLockOnly: Check = (value, { name }) => {
   if (name !== 'mode' || value !== 'exclusive')
-    throw invalid(name, 'is only for a single lock; take the locks one by one, in the order of their names')
+    throw invalid(name, 'is not supported for a multi-lock; acquire the locks one by one, sorted by name')
 }
 
-const signal = rule('an AbortSignal of Node.js itself', (value) => value instanceof AbortSignal)
+const signal = rule('a native AbortSignal', (value) => value instanceof AbortSignal)
 const call = { signal, timeoutMs: checkTimeout } satisfies Checks<CallOptions>
 const lease = { ttlMs: checkTtl, onLost: checkOnLost }
 const holding = {

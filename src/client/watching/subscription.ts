@@ -83,7 +83,8 @@ export class Subscription implements AsyncIterable<Batch> {
     } catch (error) {
       if (!isHoldfastError(error) || error.code !== 'not_found') throw error
       if (typeof watched === 'string') return this.#poll(watched)
-      const message = 'not_found: nodes of 0.1.0 send no events, so only a single lock can be watched there'
+      const message =
+        'not_found: nodes of release 0.1.0 send no events, so a prefix cannot be watched: upgrade them, or watch a single lock'
       throw new HoldfastError('not_found', message, { details: error.details })
     }
   }

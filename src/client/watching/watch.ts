@@ -51,7 +51,7 @@ function subscribe(context: ClientContext, options: SubscriptionOptions): Subscr
       context.options.onTrouble(
         error === null
           ? { kind: 'recovered', message: 'the cluster accepts the key again' }
-          : { kind: 'unreachable', message: `a watch waits for a valid key in the key file: ${error.message}` },
+          : { kind: 'unreachable', message: `a watch is waiting for a valid key in the key file: ${error.message}` },
       ),
   })
 }

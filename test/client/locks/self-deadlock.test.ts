@@ -3,7 +3,7 @@ import t from 'tap'
 import type { Trouble } from '../../../src/client/index.ts'
 import { TestCluster } from '../../../src/testing/index.ts'
 
-const itself = /waits for itself/
+const itself = /already holds the lock, and locks are not reentrant/
 
 t.test('acquiring a lock that the client already holds fails with a self-deadlock hint', async (t) => {
   await using cluster = await TestCluster.start({ time: 'virtual', nodes: 1 })

@@ -71,7 +71,7 @@ t.test('the key goes to endpoints, and to other addresses only if their certific
   const get = getWith(t, { endpoints: [named], key, caFile })
   const here = ['127.0.0.1']
   const untrusted: [string, RegExp][] = [
-    [await serve(null), /not asked, because the key goes only to endpoints/],
+    [await serve(null), /skipped, because the key is sent only to configured endpoints/],
     [await serve(await certificate(ca, here, days(-9, -1))), /its certificate has expired/],
     [await serve(await certificate(ca, here, days(1, 9))), /not valid yet/],
     [await serve(await certificate(ca, ['other.example'])), /does not match/],
