@@ -2,10 +2,13 @@
 import t from 'tap'
 import { LockClient } from '../../src/client/index.ts'
 import type {
+  AcquireAllOptions,
   CallOptions,
   ClientSession,
+  ClientWork,
   GroupWork,
   LeaderInfo,
+  LeadOptions,
   LockInfo,
   Locks,
   OnceOptions,
@@ -17,7 +20,6 @@ import type {
   SessionOptions,
   When,
 } from '../../src/client/index.ts'
-import type { AcquireAllOptions, ClientWork, LeadOptions } from '../../src/client/index.ts'
 import { startWorld } from '../support/client/client-world.ts'
 
 const unused = (): never => {
@@ -131,7 +133,7 @@ t.test('a stub and a subclass written for 0.2.0 still compile and work', async (
 t.test('types derived from a method describe the signature of 0.2.0', async (t) => {
   const { client } = await startWorld(t)
   const once: Parameters<LockClient['once']> = ['job', 'today', () => 1]
-  const schedule: Parameters<LockClient['schedule']> = ['job', () => new Date(2e12), unused]
+  const schedule: Parameters<LockClient['schedule']> = ['job', '@daily', unused]
   const lead: Parameters<LockClient['lead']> = ['election', () => {}]
   const session: Awaited<ReturnType<LockClient['session']>> = new StubSession()
   const info: Awaited<ReturnType<LockClient['inspect']>> = free
