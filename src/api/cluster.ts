@@ -32,6 +32,22 @@ export const TransferBody = Type.Object(
 )
 
 const MemberId = Type.String({ description: 'member id' })
+const Certificate = Type.Object({
+  port: Type.String({ description: 'The port that uses the certificate: `http` or `peer`.' }),
+  expiresAt: Type.String({ description: 'When the first certificate of the chain expires, in UTC (RFC 3339).' }),
+  expiresInMs: Type.Integer({ description: "The time until then by this node's clock; negative once expired." }),
+})
+export const ClusterQuery = Type.Object(
+  {
+    details: Type.Optional(
+      oneOf(['true', 'false'], {
+        description:
+          'Also ask the other members, to add `lagEntries` and `certificates`. An unresponsive member delays the response by up to a second.',
+      }),
+    ),
+  },
+  closed,
+)
 export const ClusterView = Type.Object({
   clusterId: orNull(Type.String({ description: 'null until the cluster is founded' })),
   self: MemberId,
@@ -58,6 +74,16 @@ export const ClusterView = Type.Object({
         shortOf: orNull(Type.String({ description: '`disk` or `memory`, while it takes no new work for lack of it' })),
         matchIndex: orNull(
           Type.Integer({ minimum: 0, description: 'last log entry on its disk; only the leader knows' }),
+        ),
+        lagEntries: Type.Optional(
+          count(
+            'With `details`: committed entries that the member lacks, as reported by the leader. Absent if unknown.',
+          ),
+        ),
+        certificates: Type.Optional(
+          Type.Array(Certificate, {
+            description: "With `details`: the member's TLS certificates. Absent if the member did not report them.",
+          }),
         ),
       },
       { title: 'Member' },

@@ -13,6 +13,8 @@ import { message } from './message.ts'
 import { pack, unpack } from './msgpack.ts'
 import { snapshotFrames } from './snapshot-frame.ts'
 import type { SnapshotFrame } from './snapshot-frame.ts'
+import { statusFrames } from './status-frame.ts'
+import type { StatusFrame } from './status-frame.ts'
 
 export type Frame =
   | Hello
@@ -29,6 +31,7 @@ export type Frame =
   | SnapshotFrame
   | MemberFrame
   | UpgradeRequest
+  | StatusFrame
 
 /** All frames on a link: those delivered to the node, and those that the link layer handles itself. */
 export type LinkFrame = Frame | Keepalive | Inquiry | Description
@@ -183,6 +186,7 @@ const layout = layoutOfKinds<LinkFrame>('frame', {
   raiseRequest: [18, { version: clusterVersion, without: nodes }],
   ...snapshotFrames,
   ...memberFrames,
+  ...statusFrames,
 })
 
 export function encodeFrame(frame: LinkFrame): Uint8Array {

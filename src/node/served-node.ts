@@ -25,6 +25,7 @@ export type ServedReplica = Pick<
   | 'replace'
   | 'changeMembers'
   | 'finalize'
+  | 'statuses'
 >
 
 export interface ServedNode extends Pick<

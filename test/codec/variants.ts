@@ -181,6 +181,11 @@ export const frames: Variants<LinkFrame> = {
     ...(['tooMany', 'lastVoter', 'notCaughtUp', 'removeFirst', 'noMajority'] as const),
   ].map((reason) => ({ id: 1, reason, silent: [member] })),
   raiseRequest: [{ version: asClusterVersion(2), without: [member] }],
+  statusRequest: [{ id: 1 }],
+  statusReport: [
+    { id: 1, certificates: [], lags: [] },
+    { id: 1, certificates: [{ port: 'peer', expiresAt: 2 ** 40 }], lags: [{ member, entries: 300 }] },
+  ],
 }
 
 const attempt = { node: member, epoch: asProcessEpoch(1), number: 1 }

@@ -32,4 +32,5 @@ export const since = {
   rejectionsChangeNothing: asClusterVersion(4),
   revoke: asClusterVersion(5),
   boundedWork: asClusterVersion(5),
+  statusFrames: asClusterVersion(5),
 } as const

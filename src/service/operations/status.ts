@@ -6,6 +6,7 @@ import type { ClusterVersion, NodeId } from '../../base/ids.ts'
 import { usedBy } from '../../lockfsm/state/usage.ts'
 import { counts } from '../../lockfsm/views/queries.ts'
 import type { ListedMember } from '../../node/membership/roster.ts'
+import type { Statuses } from '../../node/operators/member-statuses.ts'
 import type { ServedReplica } from '../../node/served-node.ts'
 import { unauthenticated } from '../auth/permissions.ts'
 import { appliedIndex, clusterVersion, noLeader, shortageOf, shortageProblem, whyMissing } from '../core/node-status.ts'
@@ -18,7 +19,12 @@ export const readCluster = operation({
   requires: { permission: 'read', on: 'someLock' },
   summary: 'Show the cluster as this node sees it',
   responses: { ok: api.ClusterView },
-  run: ({ backend }, done) => done(ok(clusterView(backend))),
+  query: api.ClusterQuery,
+  run: ({ backend, query }, done) => {
+    const { replica } = backend.node
+    if (query.details !== 'true' || replica === null) done(ok(clusterView(backend)))
+    else replica.statuses.collect((statuses) => done(ok(detailedClusterView(backend, statuses))))
+  },
 })
 
 export const readAccess = operation({
@@ -104,6 +110,22 @@ function clusterView(backend: Backend) {
     log: logView(replica),
     digest: digestView(replica),
   }
+}
+
+/** Adds what the members have reported: their certificates and, from the leader, their replication lag. */
+function detailedClusterView(backend: Backend, statuses: Statuses) {
+  const view = clusterView(backend)
+  const lags = view.leader === null ? undefined : statuses.get(view.leader)?.lags
+  const members = view.members.map((member) => ({
+    ...member,
+    lagEntries: lags?.find((lag) => lag.member === member.id)?.entries,
+    certificates: statuses.get(member.id)?.certificates.map(({ port, expiresAt }) => ({
+      port,
+      expiresAt: new Date(expiresAt).toISOString(),
+      expiresInMs: Math.floor(expiresAt - backend.wallClock()),
+    })),
+  }))
+  return { ...view, members }
 }
 
 function memberView({ node }: Backend, { id, diskId, address, isLearner }: ListedMember, leader: NodeId | null) {

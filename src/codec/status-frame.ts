@@ -1,0 +1,53 @@
+// Frames with which a node asks a peer for its status on behalf of an operator. They are sent only to members that
+// support cluster version 5, and have no effect on consensus.
+import type { NodeId } from '../base/ids.ts'
+import { count, node, text } from './fields.ts'
+import { layoutOf, rowsOf } from './layout.ts'
+import type { Field, Kinds } from './layout.ts'
+
+export type StatusFrame = StatusRequest | StatusReport
+
+export interface StatusRequest {
+  readonly kind: 'statusRequest'
+  readonly id: number
+}
+
+export interface StatusReport extends MemberStatus {
+  readonly kind: 'statusReport'
+  /** The ID of the request. */
+  readonly id: number
+}
+
+export interface MemberStatus {
+  /** One entry for each port that uses TLS. */
+  readonly certificates: readonly CertificateExpiry[]
+  /** Empty unless the sender is the leader. */
+  readonly lags: readonly ReplicationLag[]
+}
+
+export interface CertificateExpiry {
+  readonly port: string
+  /** Milliseconds since 1970. */
+  readonly expiresAt: number
+}
+
+export interface ReplicationLag {
+  readonly member: NodeId
+  /** The number of committed entries that the member has not acknowledged. */
+  readonly entries: number
+}
+
+/** Clamped to the range of `Date`, so that a peer's value can always be formatted. */
+const date: Field<number> = { take: (reader) => Math.min(reader.count(), 8.64e15) }
+
+export const statusFrames: Kinds<StatusFrame> = {
+  statusRequest: [34, { id: count }],
+  statusReport: [
+    35,
+    {
+      id: count,
+      certificates: rowsOf(layoutOf<CertificateExpiry>({ port: text(32), expiresAt: date }), 8),
+      lags: rowsOf(layoutOf<ReplicationLag>({ member: node, entries: count }), 100),
+    },
+  ],
+}

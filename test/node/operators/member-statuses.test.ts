@@ -1,0 +1,55 @@
+// Tests how a node collects the status of the other members.
+import t from 'tap'
+import { asClusterVersion } from '../../../src/base/ids.ts'
+import type { NodeId } from '../../../src/base/ids.ts'
+import { MemberStatuses } from '../../../src/node/operators/member-statuses.ts'
+import { DriverHarness } from '../core/driver-harness.ts'
+import { n2, n3, self } from './harness.ts'
+
+function setUp({ versionOfN3 = 5 } = {}) {
+  const { host, core } = new DriverHarness([self, n2, n3])
+  const sent: string[] = []
+  const results: string[] = []
+  const statuses = new MemberStatuses({
+    ...{ self, host, core, certificates: () => [], isConnected: () => true },
+    peerVersions: { releaseOf: (id) => ({ release: '', maxVersion: asClusterVersion(id === n3 ? versionOfN3 : 5) }) },
+    send: (to, { kind, id }) => void sent.push(`${to} ${kind} ${id}`),
+  })
+  const collect = () => statuses.collect((all) => results.push([...all.keys()].join()))
+  const report = (from: NodeId, id: number) =>
+    statuses.receive(from, { kind: 'statusReport', id, certificates: [], lags: [] })
+  return { host, statuses, sent, results, collect, report }
+}
+
+t.test('concurrent callers share one round of requests', async (t) => {
+  const { sent, results, collect, report } = setUp()
+  collect()
+  collect()
+  report(n2, 1)
+  t.same(results, [])
+  report(n3, 1)
+  t.same(sent, ['n2 statusRequest 1', 'n3 statusRequest 1'])
+  t.same(results, ['n1,n2,n3', 'n1,n2,n3'])
+})
+
+t.test('a member that runs an older release is not asked', async (t) => {
+  const { sent, results, collect, report } = setUp({ versionOfN3: 4 })
+  collect()
+  report(n2, 1)
+  t.same(sent, ['n2 statusRequest 1'])
+  t.same(results, ['n1,n2'])
+})
+
+t.test('a silent member is left out after the timeout, and its late report is ignored', async (t) => {
+  const { host, statuses, results, collect, report } = setUp()
+  collect()
+  report(n2, 1)
+  statuses.turn(host.now() + 499)
+  t.same(results, [])
+  statuses.turn(host.now() + 500)
+  collect()
+  report(n3, 1)
+  statuses.stop()
+  collect()
+  t.same(results, ['n1,n2', 'n1', 'n1'], 'a stopping node responds without waiting')
+})
