@@ -48,6 +48,12 @@ export const RequestParams = Type.Object({ lock: LockName, requestId: RequestId 
 export const LockSearchQuery = Type.Object(
   {
     ...LocksQuery.properties,
+    folders: Type.Optional(
+      oneOf(['true', 'false'], {
+        description:
+          'Group locks whose names are equal up to the first slash after `prefix`, and list each group once in `folders`. A page then has at most 100 locks and folders. Ignored with `only`.',
+      }),
+    ),
     only: Type.Optional(
       oneOf(lockKinds, {
         description: `\`contended\`: somebody waits for it; \`elections\`: the metadata of its holder begins with the field \`value\`. A page looks through ${locksScannedMax} locks, so it may be empty and still have a cursor`,
@@ -259,7 +265,13 @@ export const LockView = Type.Object({
   waitingForSeveral: Type.Optional(MultiLockWaiters),
   appliedIndex: AppliedIndex,
 })
+const Folder = Type.Object({
+  prefix: Type.String({ description: 'The common prefix of the locks in the folder. It ends with a slash.' }),
+  lockCount: count('The number of locks in the folder and its subfolders, counted up to 200.'),
+  hasMore: Type.Boolean({ description: 'Whether the folder has more locks than were counted.' }),
+})
 export const LocksView = Type.Object({
+  folders: Type.Optional(Type.Array(Folder, { description: 'With `folders`: the groups of two or more locks.' })),
   locks: Type.Array(
     Type.Object({
       lock: Type.String(),

@@ -364,7 +364,7 @@ interface Page {
 }
 
 /** A range of lock records. `next` is the name after which the listing continues, or null at the end. */
-interface LockRange {
+export interface LockRange {
   readonly rows: readonly Lock[]
   readonly next: LockName | null
 }

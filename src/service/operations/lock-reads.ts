@@ -6,6 +6,8 @@ import * as views from '../../lockfsm/views/queries.ts'
 import { addressedLock, queriedPrefix } from '../auth/permissions.ts'
 import { ok } from '../core/responder.ts'
 import { cursorOf, pageOf, requestAddress } from './inputs.ts'
+import type { PageRequest } from './inputs.ts'
+import { listFolders } from './lock-folders.ts'
 import { operation } from './operation.ts'
 import { endedByFields, readablePage, showBlockers, showHolders, showMultiLockWaiter, showWaiter } from './views.ts'
 
@@ -52,14 +54,15 @@ export const listLocks = operation({
   view: (call) => {
     const page = { ...pageOf(call.query), only: call.query.only }
     return (state) => {
-      const { locks, next } = search.listLocks(state, page, (searched) =>
+      const rangeOf = (searched: PageRequest) =>
         readablePage(call.auth.rights, searched, {
           rows: (part) => search.lockRange(state, part).rows,
           nameOf: ({ name }) => name,
-        }),
-      )
+        })
+      const isGrouped = call.query.folders === 'true' && page.only === undefined
+      const { locks, next, ...groups } = (isGrouped ? listFolders : search.listLocks)(state, page, rangeOf)
       const shown = locks.map((lock) => ({ ...lock, holders: showHolders(lock.holders, call) }))
-      return ok({ locks: shown, cursor: cursorOf('locks', next) })
+      return ok({ ...groups, locks: shown, cursor: cursorOf('locks', next) })
     }
   },
 })
