@@ -15,7 +15,7 @@ export class ApiError extends Error {
 
 /** Returns the request headers: the access key, and the API version whose enum values this console understands. */
 export function headersFor(key = storedKey()) {
-  return { 'holdfast-api': '4', ...(key !== null && { authorization: `Bearer ${key}` }) }
+  return { 'holdfast-api': '5', ...(key !== null && { authorization: `Bearer ${key}` }) }
 }
 
 /**
@@ -32,12 +32,12 @@ export async function call(path, { method = 'GET', body, key, signal } = {}) {
     signal: AbortSignal.any([AbortSignal.timeout(timeoutMs), ...(signal ? [signal] : [])]),
     ...(body && { body: JSON.stringify(body) }),
   }).catch(() => null)
-  if (response === null) throw new ApiError({ code: 'unreachable', detail: 'there was no answer' })
+  if (response === null) throw new ApiError({ code: 'unreachable', detail: 'the node did not respond' })
   if (response.status === 204) return null
   const content = await response.json().catch(() => null)
   if (response.ok && content !== null) return content
   if (typeof content?.code === 'string') throw new ApiError(content)
-  throw new ApiError({ code: 'unreachable', detail: `a proxy answered with status ${response.status}` })
+  throw new ApiError({ code: 'unreachable', detail: `a proxy responded with status ${response.status}` })
 }
 
 /**

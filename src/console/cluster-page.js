@@ -1,17 +1,23 @@
-// The cluster overview page: health, totals, members and contended locks.
+// The cluster overview page. Problems come first: warnings, expiring certificates, failed jobs and contended locks.
 import { html } from './preact.js'
-import { badge, bar, Card, definitionList, empty, loaded, table, Title } from './components.js'
+import { badge, bar, Card, definitionList, empty, loaded, Title } from './components.js'
+import { copyable } from './copy-button.js'
 import { duration, number, pluralize, size } from './format.js'
+import { jobTable, useJobs } from './jobs-page.js'
 import { useLocks } from './lists.js'
-import { lockTable } from './locks-page.js'
-import { isWebAddress, votersOf } from './outage-banner.js'
+import { lockTable, waiterCount } from './locks-page.js'
+import { ExpiringCertificates, lagOf, Members } from './members.js'
+import { votersOf } from './outage-banner.js'
 
-/** @import { Cluster, Member } from './responses.d.ts' */
+/** @import { Cluster } from './responses.d.ts' */
 
-const contended = '#/locks?only=contended'
-const noWaiters = 'Nobody waits for a lock.'
-/** Replication lag of up to this many entries is normal in a busy cluster and is not reported. */
-const normalLagEntries = 20
+const contendedLink = '#/locks?only=contended&sort=-waiters'
+const noWaiters = 'No locks have waiters.'
+const rowsShown = 5
+/** The API lists locks by name, so the console loads up to this many contended locks and ranks them itself. */
+const locksRankedMax = 500
+/** A node that lags by more entries than this also fails its readiness check. */
+const severeLagEntries = 1000
 
 /** @param {{ cluster: import('./live.js').Live<Cluster> }} props */
 export function ClusterPage({ cluster: live }) {
@@ -21,17 +27,19 @@ export function ClusterPage({ cluster: live }) {
       live,
       (cluster) => html`
         ${warnings(cluster).map((warning) => html`<p class="notice warn">${warning}</p>`)}
+        <${ExpiringCertificates} ...${cluster} />
         <${Totals} ...${cluster} />
-        <${Members} cluster=${cluster} />
-        <${Card} title="Waited for" note=${html`<a href=${contended}>Show all</a>`}>
-          ${cluster.totals.waiting === 0 ? empty(noWaiters) : html`<${Contended} />`}
+        <${FailedJobs} />
+        <${Card} title="Most contended locks" note=${html`<a href=${contendedLink}>View all</a>`}>
+          ${cluster.totals.waiting === 0 ? empty(noWaiters) : html`<${ContendedLocks} />`}
         <//>
+        <${Members} cluster=${cluster} />
         ${definitionList({
           Term: number(cluster.term),
-          'Last entry': number(cluster.commitIndex),
+          'Commit index': number(cluster.commitIndex),
           'Cluster version': cluster.version,
-          Keys: { open: 'not used', report: 'only reported', require: 'required' }[cluster.access.mode],
-          'Cluster id': cluster.clusterId,
+          'Access control': { open: 'off', report: 'report only', require: 'enforced' }[cluster.access.mode],
+          'Cluster ID': cluster.clusterId && copyable(cluster.clusterId, 'cluster ID'),
         })}
       `,
     )}`
@@ -40,8 +48,9 @@ export function ClusterPage({ cluster: live }) {
 /** @param {Cluster} cluster */
 function headline({ members, leader }) {
   const down = members.filter(({ reachable }) => !reachable).map(({ id }) => id)
-  if (leader === null) return `${members.length - down.length} of ${pluralize(members.length, 'member')} can be reached`
-  if (down.length > 0) return `${new Intl.ListFormat('en').format(down)} cannot be reached`
+  if (leader === null) return `${members.length - down.length} of ${pluralize(members.length, 'member')} reachable`
+  if (down.length > 0)
+    return `${new Intl.ListFormat('en').format(down)} ${down.length === 1 ? 'is' : 'are'} unreachable`
   return members.length === 1 ? 'The only member is up' : `All ${members.length} members are up`
 }
 
@@ -51,81 +60,82 @@ function faultTolerance(cluster) {
   const voters = votersOf(cluster)
   const spare = voters.filter(({ reachable }) => reachable).length - Math.floor(voters.length / 2) - 1
   return spare > 0
-    ? badge('good', `survives ${pluralize(spare, 'failure')}`)
-    : badge('warn', 'the next failure stops it')
+    ? badge('good', `tolerates ${pluralize(spare, 'failure')}`, 'How many more voters can fail without losing quorum')
+    : badge('warn', 'no fault tolerance', 'The cluster loses quorum if one more voter fails')
 }
 
 /** @param {Cluster} cluster */
 function Totals({ totals: { held, waiting, sessions }, memory: { usedBytes, limitBytes } }) {
   return html`<div class="totals">
-    <a class="card" href="#/locks">Held <b>${number(held)}</b></a>
-    <a class="card" href=${contended}>Waiting <b>${number(waiting)}</b></a>
+    <a class="card" href="#/locks">Holders <b>${number(held)}</b></a>
+    <a class="card" href=${contendedLink}>Waiters <b>${number(waiting)}</b></a>
     <a class="card" href="#/sessions">Sessions <b>${number(sessions)}</b></a>
-    <div class="card">
-      Memory${limitBytes && `, of ${size(limitBytes)}`}
+    <div class="card" title="Memory used by locks and sessions">
+      Memory${limitBytes && ` (of ${size(limitBytes)})`}
       <b>${size(usedBytes)}</b>${limitBytes && bar(usedBytes / limitBytes)}
     </div>
   </div>`
 }
 
-/** @param {{ cluster: Cluster }} props */
-function Members({ cluster }) {
-  const { members, leader, self } = cluster
-  const note = leader === null || leader === self ? null : `${leader} leads, and knows how far all are`
-  const address = (/** @type {Member} */ { id, httpUrl }) =>
-    isWebAddress(httpUrl) && id !== self ? html`<a href=${httpUrl}>${httpUrl}</a>` : httpUrl
-  return html`<${Card} title="Members" note=${note}>
-    ${table({ label: 'Members', rows: members, keyOf: ({ id }) => id }, [
-      { title: 'Member', cell: ({ id, reachable }) => html`<b class=${reachable ? 'dot good' : 'dot bad'}>${id}</b>` },
-      { title: 'Role', cell: roleOf },
-      { title: 'Log', cell: (member) => lagOf(member, cluster) },
-      { title: 'Version', kind: 'minor', cell: ({ program }) => program },
-      { title: 'Address', kind: 'minor', cell: address },
-    ])}
+/** Lists the jobs whose latest run failed, most recent first. Hidden if all jobs were checked and none has failed. */
+function FailedJobs() {
+  const live = useJobs({}, { onlyFailed: true })
+  const { data, failure } = live
+  if (data === null && failure === null) return html`<p class="visually-hidden loading">Loading</p>`
+  if (data?.runs.length === 0 && data.cursor === null) return null
+  return html`<${Card} title="Failed jobs" note=${html`<a href="#/jobs?only=failed">View all</a>`}>
+    ${loaded(live, ({ runs, cursor, searched }) => {
+      const latest = runs.toSorted((a, b) => Date.parse(b.startedAt) - Date.parse(a.startedAt)).slice(0, rowsShown)
+      const partial = cursor && `Only the first ${number(searched)} jobs by name were checked.`
+      return [
+        runs.length === 0 ? empty('No failed jobs were found.') : jobTable(latest),
+        footnote(runs.length, partial),
+      ]
+    })}
   <//>`
 }
 
-/** @param {Member} member */
-function roleOf({ role, reachable, learner }) {
-  if (!reachable) return badge('bad', learner ? 'learner, not reachable' : 'not reachable')
-  if (learner) return badge('warn', 'learner')
-  return badge(role === 'leader' ? 'good' : 'plain', role === 'unknown' ? 'up' : role)
+function ContendedLocks() {
+  return loaded(useLocks({ only: 'contended' }, locksRankedMax), ({ locks, cursor }) => {
+    if (locks.length === 0) return empty(noWaiters)
+    const ranked = locks.toSorted((a, b) => waiterCount(b) - waiterCount(a) || (b.waitedMs ?? 0) - (a.waitedMs ?? 0))
+    const partial = cursor && `Only the first ${number(locks.length)} contended locks by name were ranked.`
+    return [lockTable(ranked.slice(0, rowsShown)), footnote(locks.length, partial)]
+  })
 }
 
 /**
- * @param {Member} member
- * @param {Cluster} cluster
+ * Says what a list on the overview leaves out.
+ * @param {number} count the number of rows that were found
+ * @param {string | null} partial a sentence that explains why the search was incomplete
  */
-function lagOf(
-  { id, matchIndex, reachable },
-  { self, leader, appliedIndex, commitIndex, leaderCommitIndex = commitIndex },
-) {
-  const index = id === leader ? leaderCommitIndex : id === self ? appliedIndex : matchIndex
-  if (index === null || leader === null) return html`<span class="quiet">not known here</span>`
-  const behind = Math.max(0, leaderCommitIndex - index)
-  return reachable && behind <= normalLagEntries ? 'keeps up' : `${pluralize(behind, 'entry', 'entries')} behind`
+function footnote(count, partial) {
+  const cut = count > rowsShown && `Showing ${rowsShown} of ${partial ? 'at least ' : ''}${number(count)}.`
+  return cut || partial ? html`<p class="more">${[cut, partial].filter(Boolean).join(' ')}</p>` : null
 }
 
-function Contended() {
-  return loaded(useLocks({ only: 'contended' }, 5), ({ locks }) =>
-    locks.length === 0 ? empty(noWaiters) : lockTable(locks),
-  )
-}
-
-/** Returns warnings about resource pressure, state divergence and pending upgrades. @param {Cluster} cluster */
-function warnings({ members, memory, upgrade, digest }) {
-  const all = members.flatMap(({ id, shortOf }) =>
-    shortOf ? `${id} is short of ${shortOf}, and takes no new work.` : [],
-  )
+/** Returns warnings about lag, resource pressure, state divergence and pending upgrades. @param {Cluster} cluster */
+function warnings(cluster) {
+  const { members, memory, upgrade, digest } = cluster
+  const all = []
+  for (const member of members) {
+    const { id, shortOf, reachable } = member
+    const lag = lagOf(member, cluster) ?? 0
+    if (shortOf)
+      all.push(`${id} is low on ${shortOf === 'disk' ? 'disk space' : shortOf} and rejects new locks and sessions.`)
+    if (reachable && lag > severeLagEntries) all.push(`${id} is ${number(lag)} log entries behind the leader.`)
+  }
   if (memory.limitBytes !== null && memory.usedBytes > 0.9 * memory.limitBytes)
-    all.push('The memory for locks is nearly used up. At its limit, new locks and sessions are refused.')
+    all.push('Memory use is above 90% of the limit. At the limit, the cluster rejects new locks and sessions.')
   if (digest !== null && digest.differences > 0)
     all.push(
-      `Members have differed at ${pluralize(digest.differences, 'checkpoint')}. Those that differ stop: see their logs.`,
+      `The state of the members diverged at ${pluralize(digest.differences, 'checkpoint')}. A member that diverges stops. Check the logs.`,
     )
   if (upgrade !== null) {
-    const final = `it becomes final ${upgrade.finalizedInMs === null ? 'soon' : `in ${duration(upgrade.finalizedInMs)}`}`
-    all.push(`An upgrade to cluster version ${upgrade.to} is under way: ${upgrade.waitingFor ?? final}.`)
+    const when = upgrade.finalizedInMs === null ? 'soon' : `in ${duration(upgrade.finalizedInMs)}`
+    all.push(
+      `An upgrade to cluster version ${upgrade.to} is pending: ${upgrade.waitingFor ?? `it will be finalized ${when}`}.`,
+    )
   }
   return all
 }

@@ -1,17 +1,24 @@
-// UI components shared by several pages: titles, cards, tables, badges and links.
+// UI components shared by several pages: titles, cards, badges and links.
 import { html } from './preact.js'
-import { number, sentence } from './format.js'
+import { CopyButton } from './copy-button.js'
+import { sentence } from './format.js'
 import { linkTo } from './router.js'
 
 /** @import { View } from './preact.js' */
 /** @typedef {'good' | 'warn' | 'bad' | 'plain'} Tone */
 
-/** @param {{ text: string, below?: string, children?: unknown }} props `below`: the parent list page */
-export function Title({ text, below, children }) {
+/**
+ * @param {{ text: string, below?: string, copyLabel?: string, children?: unknown }} props
+ * `below`: the parent list page. `copyLabel`: adds a button that copies the title.
+ */
+export function Title({ text, below, copyLabel, children }) {
   document.title = `${text} · Holdfast`
   return html`${below && html`<a class="above" href=${linkTo(below.toLowerCase())}>${below}</a>`}
     <div class="title">
-      <h1><${Name} text=${text} /></h1>
+      <div class="copyable">
+        <h1><${Name} text=${text} /></h1>
+        ${copyLabel && html`<${CopyButton} text=${text} label=${copyLabel} />`}
+      </div>
       ${children}
     </div>`
 }
@@ -30,34 +37,6 @@ export function Card({ title, note, children }) {
 }
 
 /**
- * Renders a table. Columns of kind `minor` are hidden in narrow windows; those of kind `number` are right-aligned.
- * @template Row
- * @param {{ label: string, rows: readonly Row[], keyOf: (row: Row) => unknown, count?: number }} content
- * `count`: the total number of rows, including those that are not displayed
- * @param {readonly { title: string, kind?: string, cell: (row: Row) => View }[]} columns
- */
-export function table({ label, rows, keyOf, count = 0 }, columns) {
-  const head = columns.map(({ title, kind }) => html`<th scope="col" class=${kind}>${title}</th>`)
-  const cells = (/** @type {Row} */ row) => columns.map(({ kind, cell }) => html`<td class=${kind}>${cell(row)}</td>`)
-  return html`<table aria-label=${label}>
-      <thead>
-        <tr>
-          ${head}
-        </tr>
-      </thead>
-      <tbody>
-        ${rows.map(
-          (row) =>
-            html`<tr key=${keyOf(row)}>
-              ${cells(row)}
-            </tr>`,
-        )}
-      </tbody>
-    </table>
-    ${count > rows.length ? html`<p class="more">and ${number(count - rows.length)} more</p>` : null}`
-}
-
-/**
  * Renders the loaded data, or else a loading indicator or the error.
  * @template Data
  * @param {import('./live.js').Live<Data>} live
@@ -67,7 +46,7 @@ export function loaded({ data, failure }, show) {
   if (data !== null) return show(data)
   return failure === null
     ? html`<p class="empty loading">Loading</p>`
-    : empty(`This cannot be shown. ${sentence(failure.message)}`)
+    : empty(`Could not load this data. ${sentence(failure.message)}`)
 }
 
 /**
@@ -75,15 +54,18 @@ export function loaded({ data, failure }, show) {
  * @param {string} [command] a sample command that would fill the empty list
  */
 export function empty(text, command) {
-  return html`<p class="empty">${text}${command && html`<code>${command}</code>`}</p>`
+  return html`<p class="empty">
+    ${text}${command && html`<span class="copyable"><code>${command}</code><${CopyButton} text=${command} label="command" /></span>`}
+  </p>`
 }
 
 /**
  * @param {Tone} tone
  * @param {string} text
+ * @param {string} [hint] hover text
  */
-export function badge(tone, text) {
-  return html`<span class="badge ${tone}">${text}</span>`
+export function badge(tone, text, hint) {
+  return html`<span class="badge ${tone}" title=${hint}>${text}</span>`
 }
 
 /** A decorative progress bar. Adjacent text must state the same value. @param {number} share from 0 to 1 */
@@ -91,9 +73,12 @@ export function bar(share) {
   return html`<span class="bar"><span style=${{ width: `${Math.min(100, 100 * share)}%` }}></span></span>`
 }
 
-/** Renders user-supplied text with its spaces and text direction isolated. @param {{ text: string }} props */
+/**
+ * Renders user-supplied text with its spaces and text direction isolated. A long name wraps after a slash if possible.
+ * @param {{ text: string }} props
+ */
 export function Name({ text }) {
-  return html`<bdi>${text}</bdi>`
+  return html`<bdi>${text.split(/(?<=\/)/).map((part, index) => [index === 0 ? null : html`<wbr />`, part])}</bdi>`
 }
 
 /** @param {string} name */
@@ -127,7 +112,10 @@ export function definitionList(all) {
 
 /** @param {{ metadata: object | null }} props */
 export function Metadata({ metadata }) {
-  return (
-    metadata && html`<pre role="group" tabindex="0" aria-label="Metadata">${JSON.stringify(metadata, null, 2)}</pre>`
-  )
+  if (metadata === null) return null
+  const text = JSON.stringify(metadata, null, 2)
+  return html`<div class="metadata">
+    <pre role="group" tabindex="0" aria-label="Metadata">${text}</pre>
+    <${CopyButton} text=${text} label="metadata" />
+  </div>`
 }

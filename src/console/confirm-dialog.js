@@ -41,9 +41,11 @@ export function ConfirmDialog({ label, children, action, onClose }) {
 
 /** @param {ApiError} failure */
 function outcomeOf({ code, message, reason }) {
-  if (code === 'unreachable' || code === 'outcome_unknown')
-    return 'It is not known whether this was done. Trying again is safe.'
-  if (code !== 'token_stale') return `Nothing was done. ${sentence(message)}`
-  if (reason === undefined) return 'Nothing was done: that holder no longer has the lock.'
-  return html`Nothing was done: the lock was taken away already, for the reason <q><${Name} text=${reason} /></q>.`
+  if (code === 'unreachable' || code === 'outcome_unknown') return 'The outcome is unknown. It is safe to retry.'
+  if (code !== 'token_stale') return `The request was rejected. ${sentence(message)}`
+  if (reason === undefined) return 'Nothing changed, because that holder no longer has the lock.'
+  return [
+    'Nothing changed, because the lock was already revoked or broken. Reason: ',
+    html`<q><${Name} text=${reason} /></q>`,
+  ]
 }

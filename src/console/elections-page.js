@@ -1,9 +1,11 @@
 // The elections page: lists locks whose holders proclaim a value with `client.elect` or `holdfast elect`.
 import { html } from './preact.js'
-import { Card, empty, loaded, lockLink, Name, table, Title } from './components.js'
+import { Card, empty, loaded, lockLink, Name, Title } from './components.js'
+import { CopyButton } from './copy-button.js'
 import { number } from './format.js'
 import { heldFor, holderNames } from './holders.js'
 import { pageParams, Pager, Search, useLocks } from './lists.js'
+import { table } from './table.js'
 
 /** @import { LockSummary } from './responses.d.ts' */
 
@@ -12,8 +14,8 @@ export function ElectionsPage({ query }) {
   const { prefix, cursor } = pageParams(query)
   const live = useLocks({ prefix, cursor, only: 'elections' })
   const none = prefix
-    ? empty('No such election has a leader.')
-    : empty('No election has a leader.', 'holdfast elect scheduler --value here -- sleep 60')
+    ? empty('No matching elections have a leader.')
+    : empty('No elections have a leader.', 'holdfast elect scheduler --value here -- sleep 60')
   return html`
     <${Title} text="Elections"><${Search} prefix=${prefix} /><//>
     <${Card}>${loaded(live, ({ locks }) => (locks.length === 0 ? none : electionTable(locks)))}<//>
@@ -26,9 +28,9 @@ function electionTable(locks) {
   return table({ label: 'Elections', rows: locks, keyOf: ({ lock }) => lock }, [
     { title: 'Election', cell: ({ lock }) => lockLink(lock) },
     { title: 'Leader', cell: holderNames },
-    { title: 'Value', kind: 'minor', cell: valueOf },
-    { title: 'Has led for', kind: 'minor number', cell: heldFor },
-    { title: 'Standing by', kind: 'number', cell: ({ queueLength }) => number(queueLength) },
+    { title: 'Value', cell: valueOf },
+    { title: 'Leader for', kind: 'number', cell: heldFor },
+    { title: 'Candidates', kind: 'number', cell: ({ queueLength }) => number(queueLength) },
   ])
 }
 
@@ -36,7 +38,8 @@ function electionTable(locks) {
 function valueOf({ holders: [leader] }) {
   const value = leader?.metadata?.['value'] ?? null
   if (value === null) return null
-  return html`<code class="clipped"
-    ><${Name} text=${typeof value === 'string' ? value : JSON.stringify(value)}
-  /></code>`
+  const text = typeof value === 'string' ? value : JSON.stringify(value)
+  return html`<span class="copyable"
+    ><code class="clipped"><${Name} text=${text} /></code><${CopyButton} text=${text} label="value"
+  /></span>`
 }

@@ -3,16 +3,21 @@
 const [second, minute, hour, day] = [1000, 60_000, 3_600_000, 86_400_000]
 
 /**
- * Formats a duration, with a second unit where it is significant, as in "2 min 5 s".
+ * Formats a duration, with a second unit where it is significant, as in "2 min 5 s". It never wraps.
  * @param {number} ms
  */
 export function duration(ms) {
+  return durationWithSpaces(ms).replaceAll(' ', '\u00a0')
+}
+
+/** @param {number} ms */
+function durationWithSpaces(ms) {
   if (ms < second) return 'under 1 s'
   if (ms < minute) return `${Math.floor(ms / second)} s`
   if (ms < 10 * minute) return twoUnits(ms, minute, 'min', second, 's')
   if (ms < hour) return `${Math.floor(ms / minute)} min`
   if (ms < day) return twoUnits(ms, hour, 'h', minute, 'min')
-  return twoUnits(ms, day, 'd', hour, 'h')
+  return ms < 10 * day ? twoUnits(ms, day, 'd', hour, 'h') : `${number(Math.floor(ms / day))} d`
 }
 
 /**
@@ -61,6 +66,6 @@ export function timestamp(time) {
 
 /** Turns the `detail` of an API error into a standalone sentence. @param {string} detail */
 export function sentence(detail) {
-  const text = detail.replace(/^nothing was done: /, '')
+  const text = detail.replace(/^nothing was \w+: /, '').replace(/\.$/, '')
   return `${text.charAt(0).toUpperCase()}${text.slice(1)}.`
 }

@@ -10,19 +10,22 @@ import { useLive } from './live.js'
 /** @type {Partial<Record<PastEvent['type'], import('./components.js').Tone>>} */
 const tones = { granted: 'good', queued: 'warn', revoked: 'warn', expired: 'bad', broken: 'bad' }
 
+/** @type {Partial<Record<PastEvent['type'], string>>} */
+const labels = { resting: 'cooldown', rested: 'available' }
+
 /** @param {{ path: string }} props */
 export function History({ path }) {
   /** @type {import('./live.js').Live<import('./responses.d.ts').History>} */
   const live = useLive((read) => read(`${path}/events`, { limit: 20 }), [path])
   const line = (/** @type {PastEvent} */ event) =>
     html`<li key=${event.id}>
-      ${badge(tones[event.type] ?? 'plain', event.type)}<span>${describeEvent(event)}</span
+      ${badge(tones[event.type] ?? 'plain', labels[event.type] ?? event.type)}<span>${describeEvent(event)}</span
       ><span class="quiet">${duration(event.agoMs)} ago</span>
     </li>`
-  return html`<${Card} title="What happened last">
+  return html`<${Card} title="Recent events">
     ${loaded(live, ({ events }) =>
       events.length === 0
-        ? empty('Nothing that this node remembers.')
+        ? empty('This node has no recent events for this lock.')
         : html`<ol class="history">
             ${events.map(line)}
           </ol>`,
@@ -33,13 +36,17 @@ export function History({ path }) {
 /** @param {PastEvent} event */
 function describeEvent({ type, holder, waiter, endedBy = 'unknown', reason }) {
   if (waiter !== undefined)
-    return [ownerName(waiter), type === 'left' ? ` stopped waiting after ${duration(waiter.waitedMs)}` : ' got in line']
+    return [
+      ownerName(waiter),
+      type === 'left' ? ` stopped waiting after ${duration(waiter.waitedMs)}` : ' joined the queue',
+    ]
   if (holder === undefined) return null
-  if (type === 'resting') return `kept from others for ${duration(holder.expiresInMs)}`
-  if (type === 'rested') return 'free again'
-  if (type === 'granted') return [ownerName(holder), ` got it, with token ${holder.token}`]
+  if (type === 'resting') return `Cooldown started, and lasts ${duration(holder.expiresInMs)}`
+  if (type === 'rested') return 'Cooldown ended'
+  if (type === 'granted') return [ownerName(holder), ` acquired the lock with token ${holder.token}`]
   if (type === 'changed') return [ownerName(holder), ' changed its metadata or mode']
   const why = reason && html`: <q><${Name} text=${reason} /></q>`
-  if (type === 'revoked') return [ownerName(holder), ` must release it within ${duration(holder.expiresInMs)}`, why]
-  return [ownerName(holder), ` ${endReasons[endedBy]}, after ${duration(holder.heldMs)}`, why]
+  if (type === 'revoked')
+    return [ownerName(holder), ` must release the lock within ${duration(holder.expiresInMs)}`, why]
+  return [ownerName(holder), ` ${endReasons[endedBy]} (held for ${duration(holder.heldMs)})`, why]
 }

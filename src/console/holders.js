@@ -5,36 +5,55 @@ import { duration, pluralize } from './format.js'
 
 /** @import { Holder, LockSummary } from './responses.d.ts' */
 
+const notRenewingHint = 'More than half of the TTL has passed since the last renewal'
+
+/** @type {Record<Holder['mode'], string>} */
+export const modeNames = { exclusive: 'exclusive', shared: 'shared', permits: 'semaphore', resting: 'cooldown' }
+
 /** @param {{ owner: string | null, identity?: string, session?: string | null }} request */
 export function ownerName({ owner, identity, session }) {
   const text = owner || identity || session
-  return text ? html`<${Name} text=${text} />` : html`<span class="quiet">a caller without a name</span>`
+  return text ? html`<${Name} text=${text} />` : html`<span class="quiet">anonymous</span>`
 }
 
 /** @param {LockSummary} lock */
 export function holderNames({ holders, holderCount = holders.length }) {
   const [first] = holders
-  if (first === undefined || first.mode === 'resting') return html`<span class="quiet">nobody</span>`
+  if (first === undefined || first.mode === 'resting') return html`<span class="quiet">none</span>`
   const others = holderCount > 1 ? html`<span class="quiet"> and ${pluralize(holderCount - 1, 'other')}</span>` : null
   return html`${ownerName(first)}${others}
-  ${holders.some(({ alive }) => alive === false) ? badge('bad', 'silent') : null}`
+  ${holders.some(({ alive }) => alive === false) ? badge('bad', 'not renewing', notRenewingHint) : null}`
 }
 
 /** @param {LockSummary} lock */
-export function heldFor({ holders: [first] }) {
-  return first === undefined || first.mode === 'resting' ? null : duration(first.heldMs)
+export function heldFor(lock) {
+  const ms = heldMs(lock)
+  return ms === undefined ? null : duration(ms)
+}
+
+/** @param {LockSummary} lock */
+export function heldMs({ holders: [first] }) {
+  return first?.mode === 'resting' ? undefined : first?.heldMs
+}
+
+/** The name of the first holder, for sorting. @param {LockSummary} lock */
+export function holderText({ holders: [first] }) {
+  if (first === undefined || first.mode === 'resting') return undefined
+  return first.owner || first.identity || first.session || undefined
 }
 
 /** @param {Pick<Holder, 'mode' | 'permits' | 'limit'>} share */
 export function modeText({ mode, permits, limit }) {
-  return mode === 'permits' ? `${permits} of ${pluralize(limit ?? 0, 'permit')}` : mode
+  return mode === 'permits' ? `${permits} of ${pluralize(limit ?? 0, 'permit')}` : modeNames[mode]
 }
 
 /** @param {Holder} holder */
 export function livenessBadge({ alive, silentMs = 0, revoked }) {
-  if (revoked) return badge('warn', 'revoked')
+  if (revoked) return badge('warn', 'revoked', 'The lease can no longer be renewed')
   if (alive === undefined) return null
-  return alive ? badge('good', 'alive') : badge('bad', `silent for ${duration(silentMs)}`)
+  return alive
+    ? badge('good', 'active', 'The lease was granted or renewed recently')
+    : badge('bad', `not renewed for ${duration(silentMs)}`, notRenewingHint)
 }
 
 /** @param {Holder} holder */
@@ -46,12 +65,12 @@ export function endText({ expiresInMs, endsInMs = Infinity }) {
 
 /** For each end reason, the phrase that is displayed after the holder's name. */
 export const endReasons = {
-  released: 'gave it back',
-  expired: 'did not renew it in time',
-  session_closed: 'lost it when the session was closed',
-  unclaimed: 'did not fetch it in time',
-  revoked: 'kept it until its deadline after a revocation',
-  broken: 'had it taken away',
-  max_hold: 'reached the longest hold',
-  unknown: 'no longer holds it',
+  released: 'released the lock',
+  expired: 'let the lease expire',
+  session_closed: 'lost the lock when its session closed',
+  unclaimed: 'did not claim the grant in time',
+  revoked: 'lost the lock when its revoked lease expired',
+  broken: 'lost the lock when it was broken',
+  max_hold: 'reached the maximum hold time',
+  unknown: 'no longer holds the lock',
 }

@@ -1,10 +1,11 @@
 // The page of one job: its recent runs, their owners and their outcomes.
 import { html } from './preact.js'
-import { badge, Card, empty, loaded, Name, table, Title } from './components.js'
-import { duration, number, timestamp } from './format.js'
-import { endReasons, ownerName } from './holders.js'
+import { badge, Card, empty, loaded, Name, Title } from './components.js'
+import { duration, pluralize, timestamp } from './format.js'
+import { ownerName } from './holders.js'
 import { useLive } from './live.js'
 import { linkTo } from './router.js'
+import { table } from './table.js'
 
 /** @import { Job, Run } from './responses.d.ts' */
 
@@ -15,9 +16,11 @@ export function JobPage({ query }) {
   const live = useLive((read) => read(`v1/jobs/${encodeURIComponent(name)}`), [name])
   const waiting = live.data?.waiting ?? 0
   return html`
-    <${Title} text=${name} below="Jobs">${waiting === 0 ? null : badge('warn', `${number(waiting)} waiting`)}<//>
-    <${Card} title="Runs" note=${html`<a href=${linkTo('lock', { name })}>Show its lock</a>`}>
-      ${loaded(live, ({ runs }) => (runs.length === 0 ? empty('No run is known.') : runTable(runs)))}
+    <${Title} text=${name} below="Jobs" copyLabel="job name">
+      ${waiting === 0 ? null : badge('warn', pluralize(waiting, 'waiter'))}
+    <//>
+    <${Card} title="Runs" note=${html`<a href=${linkTo('lock', { name })}>View lock</a>`}>
+      ${loaded(live, ({ runs }) => (runs.length === 0 ? empty('This job has no recorded runs.') : runTable(runs)))}
     <//>
   `
 }
@@ -26,28 +29,66 @@ export function JobPage({ query }) {
 function runTable(runs) {
   return table({ label: 'Runs', rows: runs, keyOf: ({ token }) => token }, [
     { title: 'Run', cell: ({ name }) => html`<b><${Name} text=${name} /></b>` },
-    { title: 'State', cell: stateOf },
-    { title: 'Attempt', kind: 'minor', cell: ({ attempt, maxAttempts }) => `${attempt} of ${maxAttempts}` },
-    { title: 'By', cell: (run) => [ownerName(run), loss(run)] },
-    { title: 'Started', kind: 'minor quiet', cell: ({ startedAt }) => timestamp(startedAt) },
-    { title: 'Took', kind: 'minor number', cell: took },
+    runColumns.state,
+    { title: 'Attempt', cell: ({ attempt, maxAttempts }) => `${attempt} of ${maxAttempts}` },
+    runColumns.owner,
+    runColumns.started,
+    runColumns.duration,
+    { title: 'Cause', cell: causeOfFailure },
   ])
 }
 
-/** @param {Run} run */
-function loss({ endedBy = 'released' }) {
-  return endedBy === 'released' ? null : html`<span class="quiet"> ${endReasons[endedBy]}</span>`
+/** @type {Record<NonNullable<Run['endedBy']>, string | null>} */
+const causes = {
+  released: 'Owner reported a failure',
+  expired: 'Lease expired',
+  session_closed: 'Session closed',
+  unclaimed: 'Grant not claimed',
+  revoked: 'Lock revoked',
+  broken: 'Lock broken',
+  max_hold: 'Maximum hold time reached',
+  unknown: null,
 }
 
-/** @type {Record<Run['state'], import('./components.js').Tone>} */
-const tones = { running: 'plain', done: 'good', failed: 'warn', given_up: 'bad' }
-
 /** @param {Run} run */
-export function stateOf({ state }) {
-  return badge(tones[state], state.replace('_', ' '))
+function causeOfFailure({ state, endedBy = 'unknown' }) {
+  return state === 'done' ? null : causes[endedBy]
+}
+
+/** @type {Record<Run['state'], { tone: import('./components.js').Tone, hint: string }>} */
+const states = {
+  running: { tone: 'plain', hint: 'An attempt is in progress' },
+  done: { tone: 'good', hint: 'The run succeeded' },
+  failed: { tone: 'warn', hint: 'The last attempt failed, and the run can be retried' },
+  given_up: { tone: 'bad', hint: 'The run failed and has no attempts left' },
+}
+
+/** @satisfies {Record<string, import('./table.js').Column<Run>>} */
+export const runColumns = {
+  state: {
+    title: 'State',
+    cell: ({ state }) => badge(states[state].tone, state.replace('_', ' '), states[state].hint),
+    sort: { id: 'state', by: ({ state }) => state },
+  },
+  owner: { title: 'Owner', cell: ownerName },
+  started: {
+    title: 'Started',
+    kind: 'quiet',
+    cell: ({ startedAt }) => timestamp(startedAt),
+    sort: { id: 'started', by: ({ startedAt }) => Date.parse(startedAt) },
+  },
+  duration: {
+    title: 'Duration',
+    kind: 'number',
+    cell: (run) => {
+      const ms = durationMs(run)
+      return ms === undefined ? null : ms < 1000 ? `${ms}\u00a0ms` : duration(ms)
+    },
+    sort: { id: 'duration', by: durationMs },
+  },
 }
 
 /** @param {Run} run */
-export function took({ startedAt, endedAt }) {
-  return endedAt === undefined ? null : duration(Date.parse(endedAt) - Date.parse(startedAt))
+function durationMs({ startedAt, endedAt }) {
+  return endedAt === undefined ? undefined : Math.max(0, Date.parse(endedAt) - Date.parse(startedAt))
 }

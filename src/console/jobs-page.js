@@ -1,37 +1,82 @@
 // The jobs page: lists locks acquired with `once`, each with its latest run.
 import { html } from './preact.js'
-import { Card, empty, loaded, lockLink, Name, table, Title } from './components.js'
-import { timestamp } from './format.js'
-import { ownerName } from './holders.js'
-import { stateOf, took } from './job-page.js'
-import { pageParams, Pager, Search } from './lists.js'
+import { Card, empty, loaded, lockLink, Name, Title } from './components.js'
+import { number } from './format.js'
+import { runColumns } from './job-page.js'
+import { pageParams, Pager, Search, Switch } from './lists.js'
 import { useLive } from './live.js'
+import { table } from './table.js'
 
-/** @import { Jobs } from './responses.d.ts' */
+/** @import { Jobs, Run } from './responses.d.ts' */
+/** @typedef {Run & { job: string }} LatestRun */
+
+/** The API cannot filter jobs by state, so the console searches this many for each page of failed jobs. */
+export const jobsSearchedMax = 1000
+const failuresPerPage = 100
+const views = { All: { only: null }, Failed: { only: 'failed' } }
 
 /** @param {{ query: URLSearchParams }} props */
 export function JobsPage({ query }) {
-  const { prefix, cursor } = pageParams(query)
-  /** @type {import('./live.js').Live<Jobs>} */
-  const live = useLive((read) => read('v1/jobs', { prefix, cursor }), [prefix, cursor])
-  const none = prefix
-    ? empty('No such job has run.')
-    : empty('No job has run.', 'holdfast run --once today backup -- sleep 5')
+  const { prefix, cursor, sort } = pageParams(query)
+  const onlyFailed = query.get('only') === 'failed'
+  const live = useJobs({ prefix, cursor }, { onlyFailed })
+  const next = live.data?.cursor
+  const scope = next ? ` among these ${number(jobsSearchedMax)}` : cursor ? ' on this page' : ''
+  const none = onlyFailed
+    ? empty(`No failed jobs${scope}.`)
+    : prefix
+      ? empty('No matching jobs have run.')
+      : empty('No jobs have run.', 'holdfast run --once today backup -- sleep 5')
   return html`
-    <${Title} text="Jobs"><${Search} prefix=${prefix} /><//>
-    <${Card}>${loaded(live, ({ jobs }) => (jobs.length === 0 ? none : jobTable(jobs)))}<//>
-    <${Pager} cursor=${cursor} next=${live.data?.cursor} />
+    <${Title} text="Jobs">
+      <${Switch} options=${views} current=${onlyFailed ? 'Failed' : 'All'} />
+      <${Search} prefix=${prefix} />
+    <//>
+    <${Card}>${loaded(live, ({ runs }) => (runs.length === 0 ? none : jobTable(runs, sort)))}<//>
+    <${Pager} cursor=${cursor} next=${next} isSorted=${sort !== ''} />
   `
 }
 
-/** @param {Jobs['jobs']} jobs */
-function jobTable(jobs) {
-  return table({ label: 'Jobs', rows: jobs, keyOf: ({ job }) => job }, [
-    { title: 'Job', cell: ({ job }) => lockLink(job, 'job') },
-    { title: 'Last run', cell: ({ last }) => last && html`<${Name} text=${last.name} />` },
-    { title: 'State', cell: ({ last }) => last && stateOf(last) },
-    { title: 'By', kind: 'minor', cell: ({ last }) => last && ownerName(last) },
-    { title: 'Started', kind: 'minor quiet', cell: ({ last }) => last && timestamp(last.startedAt) },
-    { title: 'Took', kind: 'minor number', cell: ({ last }) => last && took(last) },
+/**
+ * Loads the latest run of each job on one page. The search for failures is too costly to repeat on every event.
+ * @param {import('./api.js').Query} query
+ * @param {{ onlyFailed: boolean }} filter
+ * @returns {import('./live.js').Live<{ runs: readonly LatestRun[], cursor: string | null, searched: number }>}
+ */
+export function useJobs(query, { onlyFailed }) {
+  const load = async (/** @type {import('./live.js').Read} */ read) => {
+    /** @type {LatestRun[]} */
+    const runs = []
+    let [cursor, searched] = [query['cursor'] ?? null, 0]
+    do {
+      /** @type {Jobs} */
+      const page = await read('v1/jobs', { ...query, cursor })
+      for (const { job, last } of page.jobs)
+        if (last !== null && (!onlyFailed || hasFailed(last))) runs.push({ ...last, job })
+      searched += page.jobs.length
+      cursor = page.cursor
+    } while (onlyFailed && cursor !== null && searched < jobsSearchedMax && runs.length < failuresPerPage)
+    return { runs, cursor, searched }
+  }
+  return useLive(load, [query, onlyFailed], { hasEvents: !onlyFailed })
+}
+
+/** @param {Run} run */
+function hasFailed({ state }) {
+  return state === 'failed' || state === 'given_up'
+}
+
+/**
+ * @param {readonly LatestRun[]} runs
+ * @param {string} [sort]
+ */
+export function jobTable(runs, sort) {
+  return table({ label: 'Jobs', rows: runs, keyOf: ({ job }) => job, sort }, [
+    { title: 'Job', cell: ({ job }) => lockLink(job, 'job'), sort: { id: 'name', by: ({ job }) => job } },
+    { title: 'Last run', cell: ({ name }) => html`<${Name} text=${name} />` },
+    runColumns.state,
+    runColumns.owner,
+    runColumns.started,
+    runColumns.duration,
   ])
 }

@@ -4,6 +4,12 @@ import { linkTo } from './router.js'
 
 const entries = { Cluster: '', Locks: 'locks', Elections: 'elections', Jobs: 'jobs', Sessions: 'sessions' }
 
+const statusHints = {
+  live: 'The page updates as events arrive',
+  polling: 'The page reloads its data every two seconds',
+  stale: 'The node has no leader or is not responding, so the data may be out of date',
+}
+
 /** @param {{ header?: unknown, subject?: string, children: unknown }} props */
 export function Layout({ header, subject, children }) {
   const main = useRef(/** @type {HTMLElement | null} */ (null))
@@ -37,8 +43,8 @@ export function Navigation({ current }) {
 export function Status({ data, failure, isLive }) {
   if (data === null) return null
   const isHealthy = failure === null && data.leader !== null
-  const pace = isLive ? 'live' : 'every 2 s'
-  return html`<span class=${isHealthy ? 'dot good' : 'dot bad'}
-    >${data.self} · ${isHealthy ? pace : 'out of date'}</span
+  const status = isHealthy ? (isLive ? 'live' : 'polling') : 'stale'
+  return html`<span class=${isHealthy ? 'dot good' : 'dot bad'} title=${statusHints[status]}
+    >${data.self} · ${status}</span
   >`
 }

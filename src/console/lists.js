@@ -5,21 +5,25 @@ import { linkWith } from './router.js'
 
 /** @import { Locks } from './responses.d.ts' */
 
-/** Reads the prefix filter and the pagination cursor from the URL. @param {URLSearchParams} query */
+const pageSize = 100
+
+/** Reads the prefix filter, the cursor and the sort order from the URL. @param {URLSearchParams} query */
 export function pageParams(query) {
-  return { prefix: query.get('prefix'), cursor: query.get('cursor') }
+  return { prefix: query.get('prefix'), cursor: query.get('cursor'), sort: query.get('sort') ?? '' }
 }
 
 /**
- * Loads one page of locks. With `only`, the node scans a limited number per call, so a page may take several calls.
+ * Loads up to `limit` locks. With `only`, the node scans a limited number per call, so a page may take several calls.
  * @param {import('./api.js').Query} query
  * @returns {import('./live.js').Live<Locks>}
  */
-export function useLocks(query, limit = 100) {
+export function useLocks(query, limit = pageSize) {
   const load = async (/** @type {import('./live.js').Read} */ read) => {
-    let { locks, cursor } = await read('v1/locks', { ...query, limit })
+    const first = await read('v1/locks', { ...query, limit: pageSize })
+    if (!query['only']) return first
+    let { locks, cursor } = first
     while (cursor !== null && locks.length < limit) {
-      const next = await read('v1/locks', { ...query, cursor, limit: limit - locks.length })
+      const next = await read('v1/locks', { ...query, cursor, limit: Math.min(pageSize, limit - locks.length) })
       locks = [...locks, ...next.locks]
       cursor = next.cursor
     }
@@ -48,8 +52,8 @@ export function Search({ prefix }) {
   return html`<search>
     <input
       type="search"
-      aria-label="Name begins with"
-      placeholder="Name begins with"
+      aria-label="Filter by name prefix"
+      placeholder="Filter by name prefix"
       autocomplete="off"
       autocapitalize="off"
       spellcheck=${false}
@@ -60,11 +64,29 @@ export function Search({ prefix }) {
   </search>`
 }
 
-/** @param {{ cursor: string | null, next?: string | null }} props */
-export function Pager({ cursor, next = null }) {
+/**
+ * Switches between views of a list.
+ * @param {{ options: Record<string, Record<string, string | null>>, current: string }} props
+ * `options`: the URL parameters of each view, by its label
+ */
+export function Switch({ options, current }) {
+  return html`<nav class="switch" aria-label="View">
+    ${Object.entries(options).map(
+      ([label, params]) =>
+        html`<a href=${linkWith({ ...params, cursor: null })} aria-current=${label === current ? 'true' : null}
+          >${label}</a
+        >`,
+    )}
+  </nav>`
+}
+
+/** @param {{ cursor: string | null, next?: string | null, isSorted?: boolean }} props */
+export function Pager({ cursor, next = null, isSorted = false }) {
   if (cursor === null && next === null) return null
-  return html`<nav class="pager" aria-label="More" onClick=${() => scrollTo(0, 0)}>
-    ${cursor && html`<a href=${linkWith({ cursor: null })}>First</a>`}
-    ${next && html`<a href=${linkWith({ cursor: next })}>Next</a>`}
+  const link = (/** @type {string | null} */ to, /** @type {string} */ label) =>
+    html`<a href=${linkWith({ cursor: to })} onClick=${() => scrollTo(0, 0)}>${label}</a>`
+  return html`<nav class="pager" aria-label="Pagination">
+    <p class="quiet">This is one page of a longer list.${isSorted ? ' Sorting applies only to this page.' : null}</p>
+    ${cursor && link(null, 'First page')}${next && link(next, 'Next page')}
   </nav>`
 }

@@ -2,25 +2,15 @@
 import { html, useState } from './preact.js'
 import { mayOperate } from './access-key.js'
 import { call } from './api.js'
-import {
-  bar,
-  Card,
-  definitionList,
-  empty,
-  loaded,
-  lockLink,
-  Metadata,
-  Name,
-  sessionLink,
-  table,
-  Title,
-} from './components.js'
+import { bar, Card, definitionList, empty, loaded, lockLink, Metadata, Name, sessionLink, Title } from './components.js'
 import { ConfirmDialog } from './confirm-dialog.js'
+import { copyable } from './copy-button.js'
 import { duration, number, pluralize } from './format.js'
 import { History } from './history.js'
 import { endText, livenessBadge, modeText, ownerName } from './holders.js'
 import { useLive } from './live.js'
 import { linkTo } from './router.js'
+import { table } from './table.js'
 
 /** @import { Caller, Holder, Lock } from './responses.d.ts' */
 /** @typedef {{ how: 'revoke' | 'break', holder: Holder }} HolderAction */
@@ -35,7 +25,7 @@ export function LockPage({ query, caller }) {
   // The confirmation dialog keeps referring to the chosen holder, even if the lock changes hands while it is open.
   const [chosen, choose] = useState(/** @type {HolderAction | null} */ (null))
   return html`
-    <${Title} text=${name} below="Locks" />
+    <${Title} text=${name} below="Locks" copyLabel="lock name" />
     ${loaded(
       live,
       (lock) => html`
@@ -52,12 +42,12 @@ export function LockPage({ query, caller }) {
 /** @param {{ lock: Lock, onAction: OnAction }} props */
 function HolderCard({ lock, onAction }) {
   const [holder] = lock.holders
-  if (holder === undefined) return html`<${Card}>${empty('Nobody holds it.')}<//>`
+  if (holder === undefined) return html`<${Card}>${empty('This lock is not held.')}<//>`
   if (holder.mode === 'shared' || holder.mode === 'permits')
     return html`<${SharedHolders} lock=${lock} onAction=${onAction} />`
   if (holder.mode === 'resting')
     return html`<${Card}
-      >${empty(`Nobody holds it. It rests for ${duration(holder.expiresInMs)} more before anybody can.`)}<//
+      >${empty(`This lock is in cooldown. It can be acquired again in ${duration(holder.expiresInMs)}.`)}<//
     >`
   return html`<${Card}>
     <div class="lead">
@@ -65,16 +55,16 @@ function HolderCard({ lock, onAction }) {
       ${livenessBadge(holder)}${onAction && buttons(holder, onAction, ' this lock')}
     </div>
     ${definitionList({
-      Ends: endText(holder),
+      Expires: endText(holder),
       'Last renewed': holder.silentMs === undefined ? null : `${duration(holder.silentMs)} ago`,
-      'Revoked because': holder.reason === undefined ? null : html`<${Name} text=${holder.reason} />`,
+      'Revocation reason': holder.reason === undefined ? null : html`<${Name} text=${holder.reason} />`,
       Identity: holder.identity ?? null,
       Run:
         holder.run === undefined
           ? null
           : html`<a href=${linkTo('job', { name: lock.lock })}><${Name} text=${holder.run} /></a>`,
       Session: sessionLink(holder.session),
-      'Fencing token': holder.token,
+      'Fencing token': copyable(holder.token, 'fencing token'),
     })}
     <${Metadata} metadata=${holder.metadata} />
   <//>`
@@ -82,16 +72,23 @@ function HolderCard({ lock, onAction }) {
 
 /** @param {{ lock: Lock, onAction: OnAction }} props */
 function SharedHolders({ lock: { holders, holderCount: count = holders.length }, onAction }) {
-  return html`<${Card} title="Shared by ${number(count)}">
+  return html`<${Card} title=${pluralize(count, 'holder')}>
     ${table({ label: 'Holders', rows: holders, keyOf: ({ token }) => token, count }, [
       { title: 'Holder', cell: (holder) => html`<b>${ownerName(holder)}</b> ${livenessBadge(holder)}` },
-      { title: 'Mode', kind: 'minor quiet', cell: modeText },
+      { title: 'Mode', kind: 'quiet', cell: modeText },
       { title: 'Held for', cell: ({ heldMs }) => duration(heldMs) },
-      { title: 'Ends', kind: 'minor', cell: endText },
+      { title: 'Expires', kind: 'minor', cell: endText },
+      { title: 'Token', kind: 'minor', cell: ({ token }) => copyable(token, `fencing token ${token}`) },
       { title: 'Session', kind: 'minor', cell: ({ session }) => sessionLink(session) },
       ...(onAction === null
         ? []
-        : [{ title: 'Actions', kind: 'number', cell: (/** @type {Holder} */ holder) => buttons(holder, onAction) }]),
+        : [
+            {
+              title: 'Actions',
+              kind: 'number unlabeled',
+              cell: (/** @type {Holder} */ holder) => buttons(holder, onAction),
+            },
+          ]),
     ])}
   <//>`
 }
@@ -115,10 +112,10 @@ function Revoke({ path, lock, holder, onClose }) {
   const action = (/** @type {string} */ reason) =>
     call(`${path}/revoke`, { method: 'POST', body: { token: holder.token, reason } })
   return html`<${ConfirmDialog} label="Revoke this lock" action=${action} onClose=${onClose}>
-    <p><b>${ownerName(holder)}</b> is told to stop, and can no longer renew <${Name} text=${lock.lock} />.</p>
-    <p>The lock passes on when it is released, or at its current deadline. Two holders never overlap.</p>
-    ${next && html`<p><b>${ownerName(next)}</b> is next in line.</p>`}
-    ${holder.session && html`<p>If an older client opened its session, all locks of that session are revoked.</p>`}
+    <p><b>${ownerName(holder)}</b> is notified and can no longer renew <${Name} text=${lock.lock} />.</p>
+    <p>The next holder gets the lock only after it is released or its lease expires, so the two never overlap.</p>
+    ${next && html`<p><b>${ownerName(next)}</b> is next in the queue.</p>`}
+    ${holder.session && html`<p>If the holder uses an older client, all locks of its session are revoked.</p>`}
   <//>`
 }
 
@@ -128,36 +125,41 @@ function Break({ path, lock, holder, onClose }) {
   const action = (/** @type {string} */ reason) =>
     call(`${path}/break`, { method: 'POST', body: { token: holder.token, reason } })
   return html`<${ConfirmDialog} label="Break this lock" action=${action} onClose=${onClose}>
-    <p><b>${ownerName(holder)}</b> loses <${Name} text=${lock.lock} /> at once.</p>
-    ${holder.run && html`<p>Its attempt at the run counts as failed.</p>`}
-    ${next && html`<p><b>${ownerName(next)}</b> is next in line.</p>`}
+    <p><b>${ownerName(holder)}</b> loses <${Name} text=${lock.lock} /> immediately.</p>
+    ${holder.run && html`<p>Its current job attempt counts as failed.</p>`}
+    ${next && html`<p><b>${ownerName(next)}</b> is next in the queue.</p>`}
     <p>
-      The holder works on until it finds out, so two may work at once unless the resource checks fencing tokens.
-      Revoking the lock avoids that.
+      The holder keeps working until it notices, so it may overlap with the next holder unless the resource checks
+      fencing tokens. To avoid this, revoke the lock instead.
     </p>
   <//>`
 }
 
 const waitReasons = {
-  holder: 'it is held',
-  permits: 'too few permits are free',
-  rest: 'it rests',
-  queue: 'others came first',
-  other_lock: 'another lock is not free',
+  holder: 'the holder',
+  permits: 'free permits',
+  rest: 'the cooldown to end',
+  queue: 'earlier waiters',
+  other_lock: 'another lock',
 }
 
 /** @param {Lock} lock */
 export function Queue({ queue, queueLength }) {
   if (queue.length === 0) return null
   const longestMs = Math.max(1, ...queue.map(({ waitedMs }) => waitedMs))
-  return html`<${Card} title="${number(queueLength)} waiting" note="first come, first served">
+  return html`<${Card} title=${pluralize(queueLength, 'waiter')} note="Granted in queue order">
     ${table({ label: 'Queue', rows: queue, keyOf: ({ sequence }) => sequence, count: queueLength }, [
-      { title: 'Place', kind: 'place quiet', cell: ({ position }) => number(position) },
-      { title: 'Who', cell: (waiter) => html`<b>${ownerName(waiter)}</b>` },
+      { title: 'Position', kind: 'place quiet', cell: ({ position }) => number(position) },
+      { title: 'Waiter', kind: 'main', cell: (waiter) => html`<b>${ownerName(waiter)}</b>` },
       { title: 'Mode', kind: 'minor quiet', cell: modeText },
-      { title: 'Has waited', kind: 'warn', cell: ({ waitedMs }) => [bar(waitedMs / longestMs), duration(waitedMs)] },
-      { title: 'Because', cell: ({ waitsFor }) => waitReasons[waitsFor] },
-      { title: 'Gives up', kind: 'minor', cell: ({ waitEndsInMs }) => `in ${duration(waitEndsInMs)}` },
+      { title: 'Wait time', kind: 'warn', cell: ({ waitedMs }) => [bar(waitedMs / longestMs), duration(waitedMs)] },
+      { title: 'Waiting for', cell: ({ waitsFor }) => waitReasons[waitsFor] },
+      {
+        title: 'Times out',
+        kind: 'minor',
+        hint: 'When this request expires. The client may then send a new one.',
+        cell: ({ waitEndsInMs }) => `in ${duration(waitEndsInMs)}`,
+      },
       { title: 'Session', kind: 'minor', cell: ({ session }) => sessionLink(session) },
     ])}
   <//>`
@@ -166,12 +168,12 @@ export function Queue({ queue, queueLength }) {
 /** @param {Lock} lock */
 export function MultiLockWaiters({ waitingForSeveral: rows = [], severalCount: count = 0 }) {
   if (rows.length === 0) return null
-  return html`<${Card} title="${pluralize(count, 'wants', 'want')} it with other locks" note="others may pass them">
-    ${table({ label: 'Waiting for several locks', rows, keyOf: ({ sequence }) => sequence, count }, [
-      { title: 'Who', cell: (waiter) => html`<b>${ownerName(waiter)}</b>` },
-      { title: 'Wants', kind: 'minor', cell: ({ locks }) => pluralize(locks.length, 'lock') },
-      { title: 'Has waited', cell: ({ waitedMs }) => duration(waitedMs) },
-      { title: 'Not free', cell: ({ busy }) => busy.map((lock) => html`<div>${lockLink(lock)}</div>`) },
+  return html`<${Card} title=${pluralize(count, 'multi-lock waiter')} note="Later requests may be granted first">
+    ${table({ label: 'Multi-lock waiters', rows, keyOf: ({ sequence }) => sequence, count }, [
+      { title: 'Waiter', cell: (waiter) => html`<b>${ownerName(waiter)}</b>` },
+      { title: 'Requested', kind: 'minor', cell: ({ locks }) => pluralize(locks.length, 'lock') },
+      { title: 'Wait time', cell: ({ waitedMs }) => duration(waitedMs) },
+      { title: 'Blocked by', cell: ({ busy }) => busy.map((lock) => html`<div>${lockLink(lock)}</div>`) },
     ])}
   <//>`
 }

@@ -1,52 +1,109 @@
-// The locks page: lists locks that have holders or waiters, sorted by name.
+// The locks page: lists locks that have holders or waiters, one page at a time, grouped into folders by default.
 import { html } from './preact.js'
-import { badge, Card, empty, loaded, lockLink, table, Title } from './components.js'
-import { duration, number } from './format.js'
-import { heldFor, holderNames } from './holders.js'
-import { pageParams, Pager, Search, useLocks } from './lists.js'
+import { badge, Card, empty, loaded, lockLink, Name, Title } from './components.js'
+import { duration, number, pluralize } from './format.js'
+import { heldFor, heldMs, holderNames, holderText, modeNames } from './holders.js'
+import { pageParams, Pager, Search, Switch, useLocks } from './lists.js'
 import { linkWith } from './router.js'
+import { table } from './table.js'
 
-/** @import { LockSummary } from './responses.d.ts' */
+/** @import { Folder, LockSummary } from './responses.d.ts' */
+
+const views = {
+  Folders: { view: null, only: null },
+  All: { view: 'flat', only: null },
+  Contended: { view: null, only: 'contended' },
+}
 
 /** @param {{ query: URLSearchParams }} props */
 export function LocksPage({ query }) {
-  const { prefix, cursor } = pageParams(query)
+  const { prefix, cursor, sort } = pageParams(query)
   const only = query.get('only')
-  const live = useLocks({ prefix, cursor, only })
+  const view = only ? 'Contended' : query.get('view') === 'flat' ? 'All' : 'Folders'
+  const live = useLocks({ prefix, cursor, only, folders: view === 'Folders' ? 'true' : null })
   const none =
     prefix || only
-      ? empty(`No ${prefix ? 'such ' : ''}lock is ${only ? '' : 'held or '}waited for.`)
-      : empty('No lock is held or waited for.', 'holdfast run hello -- sleep 60')
+      ? empty(`No ${prefix ? 'matching ' : ''}locks ${only ? 'have waiters' : 'are in use'}.`)
+      : empty('No locks are in use.', 'holdfast run hello -- sleep 60')
   return html`
     <${Title} text="Locks">
-      <nav class="switch" aria-label="Which locks">
-        <a href=${linkWith({ only: null, cursor: null })} aria-current=${only ? null : 'true'}>All</a>
-        <a href=${linkWith({ only: 'contended', cursor: null })} aria-current=${only ? 'true' : null}>Waited for</a>
-      </nav>
+      <${Switch} options=${views} current=${view} />
       <${Search} prefix=${prefix} />
     <//>
-    <${Card}>${loaded(live, ({ locks }) => (locks.length === 0 ? none : lockTable(locks)))}<//>
-    <${Pager} cursor=${cursor} next=${live.data?.cursor} />
+    <${Breadcrumbs} prefix=${prefix ?? ''} />
+    ${loaded(
+      live,
+      ({ locks, folders = [] }) => html`
+        ${folders.length === 0 ? null : html`<${Folders} folders=${folders} />`}
+        ${locks.length === 0 ? null : html`<${Card}>${lockTable(locks, sort)}<//>`}
+        ${locks.length + folders.length === 0 ? html`<${Card}>${none}<//>` : null}
+      `,
+    )}
+    <${Pager} cursor=${cursor} next=${live.data?.cursor} isSorted=${sort !== ''} />
   `
 }
 
-/** @param {readonly LockSummary[]} locks */
-export function lockTable(locks) {
-  return table({ label: 'Locks', rows: locks, keyOf: ({ lock }) => lock }, [
-    { title: 'Lock', cell: ({ lock }) => lockLink(lock) },
-    { title: 'Held by', cell: holderNames },
-    { title: 'Mode', kind: 'minor quiet', cell: ({ holders }) => holders[0]?.mode ?? null },
-    { title: 'Held for', kind: 'minor number', cell: heldFor },
+/**
+ * A link to a folder. Following it removes it from the page, so the keyboard focus moves to the start of the content.
+ * @param {string} prefix
+ * @param {unknown} content
+ */
+function folderLink(prefix, content) {
+  const onClick = () => document.querySelector('main')?.focus()
+  return html`<a href=${linkWith({ prefix, cursor: null })} onClick=${onClick}>${content}</a>`
+}
+
+/** @param {{ prefix: string }} props */
+function Breadcrumbs({ prefix }) {
+  const segments = prefix.match(/[^/]*\//g) ?? []
+  if (segments.length === 0) return null
+  return html`<nav class="breadcrumbs" aria-label="Parent folders">
+    ${folderLink('', 'All locks')}
+    ${segments.map((segment, index) => {
+      const [path, name] = [segments.slice(0, index + 1).join(''), html`<${Name} text=${segment} />`]
+      return path === prefix ? html`<b aria-current="location">${name}</b>` : folderLink(path, name)
+    })}
+  </nav>`
+}
+
+/** @param {{ folders: readonly Folder[] }} props */
+function Folders({ folders }) {
+  const content = (/** @type {Folder} */ { prefix, lockCount, hasMore }) => html`
+    <svg viewBox="0 0 16 16" aria-hidden="true"><path d="M1.5 3h4.5l1.5 2h7v8h-13z" /></svg>
+    <${Name} text=${prefix} />
+    <span class="quiet">${hasMore ? `${number(lockCount)}+ locks` : pluralize(lockCount, 'lock')}</span>
+  `
+  return html`<ul class="folders" aria-label="Folders">
+    ${folders.map((folder) => html`<li key=${folder.prefix}>${folderLink(folder.prefix, content(folder))}</li>`)}
+  </ul>`
+}
+
+/**
+ * @param {readonly LockSummary[]} locks
+ * @param {string} [sort]
+ */
+export function lockTable(locks, sort) {
+  return table({ label: 'Locks', rows: locks, keyOf: ({ lock }) => lock, sort }, [
+    { title: 'Lock', cell: ({ lock }) => lockLink(lock), sort: { id: 'name', by: ({ lock }) => lock } },
+    { title: 'Holder', cell: holderNames, sort: { id: 'holder', by: holderText } },
+    { title: 'Mode', kind: 'minor quiet', cell: ({ holders: [first] }) => (first ? modeNames[first.mode] : null) },
+    { title: 'Held for', kind: 'number', cell: heldFor, sort: { id: 'held', by: heldMs } },
     {
       title: 'Longest wait',
-      kind: 'minor number',
+      kind: 'number',
       cell: ({ waitedMs }) => (waitedMs === undefined ? null : duration(waitedMs)),
+      sort: { id: 'wait', by: ({ waitedMs }) => waitedMs },
     },
-    { title: 'Waiting', kind: 'number', cell: waiting },
+    {
+      title: 'Waiters',
+      kind: 'number',
+      cell: (lock) => (waiterCount(lock) === 0 ? null : badge('warn', number(waiterCount(lock)))),
+      sort: { id: 'waiters', by: waiterCount },
+    },
   ])
 }
 
-/** @param {LockSummary} lock */
-function waiting({ queueLength, severalCount = 0 }) {
-  return queueLength + severalCount === 0 ? null : badge('warn', number(queueLength + severalCount))
+/** Counts queued requests and multi-lock requests. @param {LockSummary} lock */
+export function waiterCount({ queueLength, severalCount = 0 }) {
+  return queueLength + severalCount
 }

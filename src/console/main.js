@@ -33,6 +33,17 @@ const pages = [
   { page: 'session', view: SessionPage, entry: 'Sessions', locks: byPrefix },
 ]
 
+/**
+ * During a rolling upgrade, a load balancer may route the request to an older release, which rejects `details`.
+ * @param {import('./live.js').Read} read
+ */
+function readCluster(read) {
+  return read('v1/cluster', { details: 'true' }).catch((failure) => {
+    if (failure.code !== 'invalid_request') throw failure
+    return read('v1/cluster')
+  })
+}
+
 function Console() {
   const [key, setKey] = useState(storedKey())
   const [rejection, setRejection] = useState(/** @type {Error | null} */ (null))
@@ -67,7 +78,7 @@ function Console() {
 function Pages({ caller, account }) {
   const { page, query } = useRoute()
   const { view, entry, locks } = pages.find((known) => known.page === page) ?? home
-  const cluster = useLive((read) => read('v1/cluster'), [], { hasEvents: false })
+  const cluster = useLive(readCluster, [], { hasEvents: false })
   const isLive = useEvents(locks(query))
   const subject = `${page} ${query.get('name') ?? query.get('id')}`
   const header = html`<${Navigation} current=${entry} />

@@ -1,6 +1,6 @@
 // The banner shown on every page when the cluster has no leader or the node is unreachable.
 import { html } from './preact.js'
-import { pluralize } from './format.js'
+import { pluralize, sentence } from './format.js'
 import { isOutage } from './live.js'
 import { linkWith } from './router.js'
 
@@ -19,10 +19,10 @@ function noLeaderNotice(cluster) {
   const reachableCount = members.filter(({ reachable }) => reachable).length
   const hasQuorum = reachableCount * 2 > members.length
   return html`<section class="notice bad">
-    <h2>There is no leader</h2>
+    <h2>The cluster has no leader</h2>
     <p>
-      ${hasQuorum ? 'The members are electing one, which takes a second. ' : `Only ${reachableCount} of ${pluralize(members.length, 'member')} can be reached from ${self}, and a majority is needed. `}
-      Until then no lock is granted, renewed or released. This is what ${self} knew last.
+      ${hasQuorum ? 'An election is in progress. ' : `${self} can reach only ${reachableCount} of ${pluralize(members.length, 'voter')}, which is not a quorum. `}
+      ${`Without a leader, locks cannot be acquired, renewed or released. This page shows the last state known to ${self}.`}
     </p>
   </section>`
 }
@@ -34,10 +34,10 @@ function noLeaderNotice(cluster) {
 function unreachableNotice(cluster, failure) {
   const others = (cluster?.members ?? []).filter(({ id, httpUrl }) => id !== cluster?.self && isWebAddress(httpUrl))
   return html`<section class="notice bad">
-    <h2>${cluster?.self ?? 'The node'} does not answer</h2>
+    <h2>${cluster?.self ?? 'The node'} is not responding</h2>
     <p>
-      It is asked again every two seconds (${failure.message}).
-      ${cluster === null ? null : ' What you see is from before.'}${others.length === 0 ? null : ' Other nodes: '}
+      ${sentence(failure.message)} The console retries every two seconds.
+      ${cluster === null ? null : ' The data below may be out of date.'}${others.length === 0 ? null : ' Other nodes: '}
       ${others.map(({ id, httpUrl }, i) => html`${i === 0 ? '' : ', '}<a href="${httpUrl}/${linkWith({})}">${id}</a>`)}
     </p>
   </section>`

@@ -8,6 +8,7 @@ export type Cluster = Static<typeof api.ClusterView>
 export type Member = Cluster['members'][number]
 export type Locks = Static<typeof api.LocksView>
 export type LockSummary = Locks['locks'][number]
+export type Folder = NonNullable<Locks['folders']>[number]
 export type Lock = Static<typeof api.LockView>
 export type Holder = Lock['holders'][number]
 export type Waiter = Lock['queue'][number]

@@ -2,18 +2,21 @@
 import { html, useState } from './preact.js'
 import { mayOperate } from './access-key.js'
 import { call, withQuery } from './api.js'
-import { badge, Card, definitionList, empty, loaded, lockLink, Metadata, table, Title } from './components.js'
+import { badge, Card, definitionList, empty, loaded, lockLink, Metadata, Title } from './components.js'
 import { ConfirmDialog } from './confirm-dialog.js'
+import { copyable } from './copy-button.js'
 import { duration, number, pluralize } from './format.js'
+import { modeNames } from './holders.js'
 import { useLive } from './live.js'
+import { table } from './table.js'
 
 /** @import { Caller, Session } from './responses.d.ts' */
 
 const maxRows = 100
 /** @type {Record<string, string>} */
 const notFoundMessages = {
-  session_ended: 'This session has ended, and with it all its locks.',
-  session_unknown: 'This cluster has had no such session.',
+  session_ended: 'This session has ended, and its locks were released.',
+  session_unknown: 'This session does not exist.',
 }
 
 /** @param {{ query: URLSearchParams, caller: Caller }} props */
@@ -26,10 +29,8 @@ export function SessionPage({ query, caller }) {
   const show = (/** @type {Session} */ session) => html`
     <${Card}>
       <div class="lead">
-        <p>
-          Ends in
-          <b>${duration(session.expiresInMs)}</b> ${session.revoked ? badge('warn', 'revoked') : 'unless renewed'}
-        </p>
+        <p>Expires in <b>${duration(session.expiresInMs)}</b>${session.revoked ? null : ' unless renewed'}</p>
+        ${session.revoked ? badge('warn', 'revoked') : null}
         ${
           mayOperate(caller)
             ? html`<div class="actions">
@@ -39,7 +40,7 @@ export function SessionPage({ query, caller }) {
             : null
         }
       </div>
-      ${definitionList({ 'Time to live': duration(session.ttlMs), Identity: session.identity ?? null, Id: session.session })}
+      ${definitionList({ TTL: duration(session.ttlMs), Identity: session.identity ?? null, 'Session ID': copyable(session.session, 'session ID') })}
       <${Metadata} metadata=${session.metadata} />
     <//>
     <${Holds} ...${session} />
@@ -53,12 +54,12 @@ export function SessionPage({ query, caller }) {
 
 /** @param {Session} session */
 function Holds({ holds }) {
-  if (holds.length === 0) return html`<${Card}>${empty('It holds no lock.')}<//>`
+  if (holds.length === 0) return html`<${Card}>${empty('This session holds no locks.')}<//>`
   return html`<${Card} title="Holds ${pluralize(holds.length, 'lock')}">
     ${table({ label: 'Locks held', rows: holds.slice(0, maxRows), keyOf: ({ token }) => token, count: holds.length }, [
       { title: 'Lock', cell: ({ lock }) => lockLink(lock) },
-      { title: 'Mode', kind: 'quiet', cell: ({ mode }) => mode },
-      { title: 'Token', kind: 'number', cell: ({ token }) => token },
+      { title: 'Mode', kind: 'quiet', cell: ({ mode }) => modeNames[mode] },
+      { title: 'Fencing token', kind: 'number', cell: ({ token }) => copyable(token, `fencing token ${token}`) },
     ])}
   <//>`
 }
@@ -67,12 +68,12 @@ function Holds({ holds }) {
 function Waits({ waits }) {
   if (waits.length === 0) return null
   const rows = waits.slice(0, maxRows)
-  return html`<${Card} title="Waits for ${pluralize(waits.length, 'lock')}">
+  return html`<${Card} title="Waiting for ${pluralize(waits.length, 'lock')}">
     ${table(
-      { label: 'Locks waited for', rows, keyOf: ({ sequence, lock }) => `${sequence} ${lock}`, count: waits.length },
+      { label: 'Queued requests', rows, keyOf: ({ sequence, lock }) => `${sequence} ${lock}`, count: waits.length },
       [
         { title: 'Lock', cell: ({ lock }) => lockLink(lock) },
-        { title: 'Place in the queue', kind: 'number', cell: ({ position }) => number(position) },
+        { title: 'Queue position', kind: 'number', cell: ({ position }) => number(position) },
       ],
     )}
   <//>`
@@ -84,11 +85,9 @@ function Revoke({ path, session: { holds, revoked } }) {
   const action = (/** @type {string} */ reason) =>
     call(withQuery(path, { reason, revoke: 'true' }), { method: 'DELETE' })
   const dialog = html`<${ConfirmDialog} label="Revoke this session" action=${action} onClose=${() => setOpen(false)}>
-    <p>Its client is told to stop, and can no longer renew it.</p>
-    <p>
-      It keeps ${pluralize(holds.length, 'lock')} until they are released, or until its current deadline. Two holders
-      never overlap.
-    </p>
+    <p>The client is notified and can no longer renew the session.</p>
+    <p>The session holds ${pluralize(holds.length, 'lock')}.</p>
+    <p>It keeps each lock until the client releases it or the session expires, so holders never overlap.</p>
   <//>`
   return html`${revoked ? null : html`<button onClick=${() => setOpen(true)}>Revoke this session</button>`}${isOpen ? dialog : null}`
 }
@@ -99,13 +98,15 @@ function End({ path, session: { holds, waits } }) {
   const action = (/** @type {string} */ reason) =>
     call(withQuery(path, { reason, force: 'true' }), { method: 'DELETE' })
   const dialog = html`<${ConfirmDialog} label="End this session" action=${action} onClose=${() => setOpen(false)}>
-    <p>It loses ${pluralize(holds.length, 'lock')} at once, and leaves ${pluralize(waits.length, 'queue')}.</p>
     <p>
-      Its client works on until it finds out, so two may work at once unless the resource checks fencing tokens.
-      Revoking the session avoids that.
+      The session immediately loses ${pluralize(holds.length, 'lock')} and leaves ${pluralize(waits.length, 'queue')}.
     </p>
-    <p>A lock that was taken with a lock delay rests for that time first.</p>
-    <p>Your reason goes into the audit log.</p>
+    <p>
+      The client keeps working until it notices, so it may overlap with the next holder unless the resource checks
+      fencing tokens. To avoid this, revoke the session instead.
+    </p>
+    <p>Locks with a lock delay stay unavailable until the delay has passed.</p>
+    <p>The reason is written to the audit log.</p>
   <//>`
   return html`<button onClick=${() => setOpen(true)}>End this session</button>${isOpen ? dialog : null}`
 }

@@ -1,9 +1,11 @@
 // The sessions page: lists open sessions, oldest first.
 import { html } from './preact.js'
-import { bar, Card, empty, loaded, sessionLink, table, Title } from './components.js'
+import { bar, Card, empty, loaded, sessionLink, Title } from './components.js'
+import { copyable } from './copy-button.js'
 import { duration, number } from './format.js'
 import { Pager } from './lists.js'
 import { useLive } from './live.js'
+import { table } from './table.js'
 
 /** @import { Sessions } from './responses.d.ts' */
 
@@ -15,7 +17,7 @@ export function SessionsPage({ query }) {
   return html`
     <${Title} text="Sessions" />
     <${Card}
-      >${loaded(live, ({ sessions }) => (sessions.length === 0 ? empty('No session is open.') : sessionTable(sessions)))}<//
+      >${loaded(live, ({ sessions }) => (sessions.length === 0 ? empty('No sessions are open.') : sessionTable(sessions)))}<//
     >
     <${Pager} cursor=${cursor} next=${live.data?.cursor} />
   `
@@ -25,15 +27,20 @@ export function SessionsPage({ query }) {
 function sessionTable(sessions) {
   return table({ label: 'Sessions', rows: sessions, keyOf: ({ session }) => session }, [
     { title: 'Session', cell: ({ session, name }) => sessionLink(session, name) },
+    { title: 'ID', kind: 'minor quiet', cell: ({ session }) => copyable(session, `session ID ${session}`) },
+    ...(sessions.some(({ identity }) => identity)
+      ? [{ title: 'Identity', cell: (/** @type {Sessions['sessions'][number]} */ { identity }) => identity ?? null }]
+      : []),
     {
-      title: 'Id',
-      kind: 'minor quiet',
-      cell: ({ session, identity }) => (identity ? `${session}, of ${identity}` : session),
-    },
-    {
-      title: 'Ends unless renewed',
+      title: 'Expires',
+      hint: 'When the session expires unless it is renewed',
       cell: ({ expiresInMs, ttlMs }) => [bar(expiresInMs / ttlMs), `in ${duration(expiresInMs)}`],
     },
-    { title: 'Locks', kind: 'number', cell: ({ requests }) => number(requests) },
+    {
+      title: 'Locks',
+      hint: 'Locks that the session holds or waits for',
+      kind: 'number',
+      cell: ({ requests }) => number(requests),
+    },
   ])
 }

@@ -18,9 +18,11 @@ export function SignIn({ rejection, needsKey, onKey }) {
   const why = failure ?? rejection
   return html`<form class="card sign-in" onSubmit=${submit}>
     <${Title} text="Sign in" />
-    <p class="quiet">The key stays in this tab until you close it. <code>holdfast key add</code> makes one.</p>
+    <p class="quiet">
+      The key is stored in this tab until you close it. Create a key with <code>holdfast key add</code>.
+    </p>
     <label>Access key or token<input type="password" required autocomplete="off" ref=${field} /></label>
-    ${isSecureContext ? null : html`<p class="notice warn">This page has no TLS: others in the network can read the key.</p>`}
+    ${isSecureContext ? null : html`<p class="notice warn">This connection does not use TLS, so the key is sent unencrypted.</p>`}
     <p role="alert" class="failure">${why && sentence(why.message)}</p>
     <div class="choice">
       ${needsKey ? null : html`<button type="button" onClick=${() => onKey(null)}>Cancel</button>`}
@@ -32,7 +34,8 @@ export function SignIn({ rejection, needsKey, onKey }) {
 /** Strips a pasted `Bearer` or `HOLDFAST_KEY=` prefix. Throws if the node rejects the key. @param {string} typed */
 async function verifyKey(typed) {
   const key = typed.replace(/^\s*(bearer\s|(export\s+)?HOLDFAST_KEY=)/i, '').replaceAll(/[\s"']/g, '')
-  if (!/^[!-~]+$/.test(key)) throw new Error('this is not a key: one begins with hf_, followed by digits and letters')
+  if (!/^[!-~]+$/.test(key))
+    throw new Error('invalid access key. A key starts with hf_, followed by letters and digits')
   await call('v1/access', { key })
   return key
 }

@@ -48,10 +48,10 @@ t.test(
     const addresses: string[] = []
     page.on('request', (request) => addresses.push(request.url()))
     await enterKey(page, 'hf_…')
-    await page.getByText('This is not a key').waitFor()
+    await page.getByText('Invalid access key').waitFor()
     t.same(await findings(page), [])
     await enterKey(page, keys.reader.key.slice(0, -1))
-    await page.getByText('This is not a key: one begins').waitFor({ state: 'detached' })
+    await page.getByText('Invalid access key').waitFor({ state: 'detached' })
     t.equal(await page.evaluate('sessionStorage.length'), 0, 'what the node refuses is not kept')
 
     await enterKey(page, ` HOLDFAST_KEY="${keys.reader.key}" `)
@@ -82,7 +82,7 @@ t.test('action buttons appear only where the key has the operate permission', as
     const page = await openAs(t, user, '')
     for (const [index, place] of places.entries()) {
       await visit(page, place)
-      t.equal(await page.locator('main button').count(), expected[index], `${user} at ${place.heading}`)
+      t.equal(await page.locator('.actions button').count(), expected[index], `${user} at ${place.heading}`)
     }
     t.equal(await page.getByText('may not read "billing2/a"').isVisible(), user === 'reader')
   }
@@ -96,12 +96,12 @@ t.test('when two operators break the same lock, the second gets an error and the
   for (const page of [first, second]) await page.getByRole('button', { name: 'Break this lock' }).click()
   t.match(
     await first.getByRole('dialog').innerText(),
-    /hanging loses billing\/stuck at once.\s+patient is next in line/,
+    /hanging loses billing\/stuck immediately.\s+patient is next in the queue/,
   )
   await confirm(first, 'it <b>hangs</b>')
   await second.getByText('Held by patient').waitFor()
   await confirm(second, 'me too')
-  await second.getByText('Nothing was done: the lock was taken away already, for the reason it <b>hangs</b>').waitFor()
+  await second.getByText('the lock was already revoked or broken. Reason: it <b>hangs</b>').waitFor()
   t.same(await findings(second), [])
   await first.reload()
   t.match(await first.locator('.lead').innerText(), 'Held by patient')
@@ -113,9 +113,9 @@ t.test('a revoked lock and a revoked session stay with their holder, and are sho
   await page.getByRole('button', { name: 'Revoke this lock' }).click()
   t.same(await findings(page), [])
   await confirm(page, 'it <b>hangs</b>')
-  await page.getByText('must release it within').waitFor()
+  await page.getByText('must release the lock within').waitFor()
   await page.locator('.lead').getByText('revoked').waitFor()
-  t.match(await page.locator('main').innerText(), /Held by hanging.*Revoked because\s+it <b>hangs<\/b>/s)
+  t.match(await page.locator('main').innerText(), /Held by hanging.*Revocation reason\s+it <b>hangs<\/b>/s)
   t.same(await page.locator('.lead button:visible').allInnerTexts(), ['Break this lock'])
 
   await visit(page, { place: `session?id=${await take('billing/other', 'leaving')}`, heading: 'leaving' })
@@ -132,15 +132,15 @@ t.test('an action whose response is lost is reported as unknown, and can be retr
   await page.route('**/break', (route) => route.abort(), { times: 1 })
   await page.getByRole('button', { name: 'Break this lock' }).click()
   await confirm(page, 'it hangs')
-  await page.getByText('It is not known whether this was done').waitFor()
+  await page.getByText('The outcome is unknown').waitFor()
   await confirm(page, 'it hangs')
-  await t.resolves(page.getByText('Nobody holds it.').waitFor())
+  await t.resolves(page.getByText('This lock is not held.').waitFor())
 })
 
 t.test('a session can be ended by keyboard, requires a reason, and is written to the audit log', async (t) => {
   const page = await openAs(t, 'admin', `session?id=${await take('forgotten', 'gone')}`)
   await page.getByRole('button', { name: 'End this session' }).press('Enter')
-  const question = page.getByText('It loses 1 lock at once')
+  const question = page.getByText('The session immediately loses 1 lock')
   await question.waitFor()
   await page.keyboard.type(' \n')
   await page.keyboard.press('Escape')

@@ -28,7 +28,7 @@ t.test('events alone update the page for a new leader, a new value and a resigna
   await post(url, 'office', 'proclaim', { token, metadata: { value: 'second address' } })
   await t.resolves(page.getByText('second address').waitFor())
   await post(url, 'office', 'release', { token })
-  await t.resolves(page.getByText('No election has a leader.').waitFor())
+  await t.resolves(page.getByText('No elections have a leader.').waitFor())
 })
 
 t.test('an event that arrives during the first load is not lost', async (t) => {
@@ -59,7 +59,7 @@ t.test('seven tabs share one event stream, which moves when its tab is left, and
   while (context.pages().length < 7) {
     last = await context.newPage()
     await last.goto(`${url}/#/lock?name=tabs`)
-    await last.getByText('Nobody holds it.').waitFor()
+    await last.getByText('This lock is not held.').waitFor()
   }
   const onlyLiveTab = () =>
     until('one tab listens', async () => {
@@ -74,18 +74,18 @@ t.test('seven tabs share one event stream, which moves when its tab is left, and
   t.ok((await onlyLiveTab()) !== front)
 })
 
-t.test('a holder that stops renewing is shown as silent', async (t) => {
+t.test('a holder that stops renewing is shown as not renewed', async (t) => {
   const page = await open(t, browser, `${url}/#/lock?name=quiet`)
-  await page.getByText('Nobody holds it.').waitFor()
+  await page.getByText('This lock is not held.').waitFor()
   await take(url, 'quiet', { ttlMs: 14_000 })
-  await t.resolves(page.getByText(/silent for \d+ s/).waitFor())
+  await t.resolves(page.getByText(/not renewed for \d+\ss/).waitFor())
 })
 
 t.test('with very many locks, the browser loads only the displayed page', async (t) => {
   const page = await open(t, browser, `${url}/#/locks`)
   await page.getByText('· live').waitFor()
   const name = (number: number): string => `many/${String(number).padStart(7, '0')}`
-  const spared = page.getByText('· every 2 s').waitFor()
+  const spared = page.getByText('· polling').waitFor()
   let next = 0
   const filler = async (): Promise<void> => {
     while (next < manyLocks) {
@@ -102,18 +102,42 @@ t.test('with very many locks, the browser loads only the displayed page', async 
 
   const sizes: number[] = []
   page.on('response', (answer) => sizes.push(Number(answer.headers()['content-length'] ?? 0)))
+  await page.getByRole('link', { name: 'many/ 200+ locks' }).waitFor()
+  await page.getByRole('link', { name: 'the-last' }).waitFor()
   await page.keyboard.type('/many/0099')
   await page.getByRole('link', { name: name(99_000) }).waitFor()
   t.equal((await column(page, 'Locks', 1)).length, 100)
+  t.ok(await page.getByText('This is one page of a longer list.').isVisible())
   await page.getByRole('link', { name: 'Next' }).click()
   await page.getByRole('link', { name: name(99_100) }).waitFor()
   await page.goBack()
   await page.getByRole('link', { name: name(99_000) }).waitFor()
   await page.getByRole('searchbox').fill('many/nothing')
-  await page.getByText('No such lock is held or waited for.').waitFor()
+  await page.getByText('No matching locks are in use.').waitFor()
   await visit(page, pages.elections)
   t.same(await column(page, 'Elections', 1), ['the-last'])
   await visit(page, { place: '', heading: 'The only member is up' })
   t.same(await column(page, 'Locks', 1), [name(manyLocks - 1)])
   t.ok(Math.max(...sizes) < 40_000, `the largest answer has ${Math.max(...sizes)} bytes`)
+})
+
+t.test('the overview says when it has searched only some of the jobs and contended locks', async (t) => {
+  const session = await openSession(url, 'busy')
+  const tenTimes = (step: (group: number) => Promise<unknown>) =>
+    Promise.all(Array.from({ length: 10 }, (_, n) => step(n)))
+  await tenTimes(async (group) => {
+    const locks = Array.from({ length: 51 }, (_, n) => `busy/${group}/${n}`)
+    for (const request of [{}, { waitMs: 600_000, pollMs: 0 }])
+      await call(`${url}/v1/locks/acquire`, { body: { locks, session, ...request } })
+    await Promise.all(Array.from({ length: 100 }, (_, n) => take(url, `job/${group}/${n}`, { once: 'today' })))
+  })
+  await post(url, 'job/last', 'release', { token: await take(url, 'job/last', { once: 'today' }), outcome: 'failed' })
+
+  const page = await open(t, browser, url)
+  await page.getByText('Showing 5 of at least 500. Only the first 500 contended locks by name were ranked.').waitFor()
+  await page.getByText('Only the first 1,000 jobs by name were checked.').waitFor()
+  await page.getByRole('link', { name: 'View all' }).first().click()
+  await page.getByText('No failed jobs among these 1,000.').waitFor()
+  await page.getByRole('link', { name: 'Next page' }).click()
+  t.same(await column(page, 'Jobs', 1), ['job/last'])
 })

@@ -5,7 +5,8 @@ import t from 'tap'
 import { TestCluster } from '../../src/testing/index.ts'
 import { call } from '../support/processes/http-client.ts'
 import { ProcessCluster } from '../support/processes/process-cluster.ts'
-import { column, launch, open, visit } from './browser.ts'
+import { authority, certificate, days, writeCredentials } from '../support/tls/test-certificates.ts'
+import { column, launch, open, sizes, visit } from './browser.ts'
 import { openSession, pages, take } from './sample-data.ts'
 import { findings } from './accessibility.ts'
 
@@ -28,25 +29,25 @@ t.test('without a leader or a reachable node, a page reports the outage and show
   await page.getByRole('link', { name: 'held', exact: true }).waitFor()
 
   const partition = cluster.partition(['n1'])
-  const headless = page.getByRole('heading', { name: 'There is no leader' })
+  const headless = page.getByRole('heading', { name: 'The cluster has no leader' })
   await headless.waitFor()
-  await page.getByText('Only 1 of 3 members can be reached from n1').waitFor()
+  await page.getByText('n1 can reach only 1 of 3 voters').waitFor()
   t.same(await findings(page), [])
   await page.getByRole('link', { name: 'held', exact: true }).click()
   await held.waitFor()
-  await page.getByText('somebody got it').waitFor()
+  await page.getByText('somebody acquired the lock').waitFor()
   await partition.heal()
   await headless.waitFor({ state: 'detached' })
 
   await cluster.stop()
-  await page.getByRole('heading', { name: 'n1 does not answer' }).waitFor()
+  await page.getByRole('heading', { name: 'n1 is not responding' }).waitFor()
   await held.waitFor()
   t.equal(await page.getByRole('link', { name: 'n2' }).getAttribute('href'), `${cluster.endpoints[1]}/#/lock?name=held`)
   t.same(await findings(page), [])
   for (const { place } of Object.values(pages).slice(1)) {
     await visit(page, { place: '', heading: 'Cluster' })
     await page.goto(`${url}/#/${place}`)
-    await t.resolves(page.getByText('This cannot be shown. There was no answer.').waitFor(), place)
+    await t.resolves(page.getByText('Could not load this data. The node did not respond.').waitFor(), place)
   }
 })
 
@@ -58,14 +59,14 @@ t.test(
     const { url } = cluster.node(leader.id === 'n1' ? 'n2' : 'n1')
     const ofFollower = await open(t, browser, url)
     const ofLeader = await open(t, browser, `${leader.url}/#/locks`)
-    await ofFollower.getByText('survives 1 failure').waitFor()
+    await ofFollower.getByText('tolerates 1 failure').waitFor()
     await ofLeader.getByText('· live').waitFor()
 
     await leader.kill()
-    await ofFollower.getByRole('heading', { name: `${leader.id} cannot be reached` }).waitFor()
-    await ofFollower.getByText('the next failure stops it').waitFor()
+    await ofFollower.getByRole('heading', { name: `${leader.id} is unreachable` }).waitFor()
+    await ofFollower.getByText('no fault tolerance').waitFor()
     t.same(await findings(ofFollower), [])
-    await ofLeader.getByText('· out of date').waitFor()
+    await ofLeader.getByText('· stale').waitFor()
     await take(url, 'meanwhile')
 
     leader.start()
@@ -81,15 +82,16 @@ t.test('a learner does not count toward the quorum, and lag and resource shortag
   // Fake the response, because a real learner would be promoted before the page polls.
   const { body } = await call(`${cluster.endpoints[0]}/v1/cluster`, { method: 'GET' })
   const [self] = body['members'] as object[]
-  const follower = { ...self, id: 'n2', role: 'follower', matchIndex: 5000, shortOf: 'disk' }
-  const learner = { ...self, id: 'n3', role: 'follower', matchIndex: 1000, learner: true }
-  await page.route('**/v1/cluster', (route) =>
+  const follower = { ...self, id: 'n2', role: 'follower', lagEntries: 0, shortOf: 'disk' }
+  const learner = { ...self, id: 'n3', role: 'follower', lagEntries: 4000, learner: true }
+  await page.route('**/v1/cluster?*', (route) =>
     route.fulfill({ json: { ...body, commitIndex: 5000, members: [self, follower, learner] } }),
   )
-  await page.getByText('n2 is short of disk').waitFor()
+  await page.getByText('n2 is low on disk space').waitFor()
   t.same(await column(page, 'Members', 2), ['leader', 'follower', 'learner'])
-  t.same(await column(page, 'Members', 3), ['keeps up', 'keeps up', '4,000 entries behind'])
-  t.ok(await page.getByText('the next failure stops it').isVisible())
+  t.same(await column(page, 'Members', 3), ['up to date', 'up to date', '4,000 entries behind'])
+  t.ok(await page.getByText('n3 is 4,000 log entries behind the leader').isVisible())
+  t.ok(await page.getByText('no fault tolerance').isVisible())
 })
 
 t.test('a follower that has applied its whole log but is behind the leader is shown as lagging', async (t) => {
@@ -100,8 +102,36 @@ t.test('a follower that has applied its whole log but is behind the leader is sh
   t.type(body['leaderCommitIndex'], 'number')
   const page = await open(t, browser, url)
   const json = { ...body, appliedIndex: 100, commitIndex: 100, leaderCommitIndex: 900 }
-  await page.route('**/v1/cluster', (route) => route.fulfill({ json }))
+  await page.route('**/v1/cluster?*', (route) => route.fulfill({ json }))
   await t.resolves(page.getByText('800 entries behind').waitFor())
+})
+
+t.test("a follower shows every member's lag, and the expiring certificate of another member", async (t) => {
+  t.testdir()
+  const cluster = await ProcessCluster.prepare(t, 3)
+  const ca = await authority()
+  for (const node of cluster.nodes) {
+    const validity = days(-1, node.id === 'n3' ? 12.5 : 365)
+    const files = writeCredentials(t, node.id, await certificate(ca, [node.id], validity), ca.certificate)
+    node.start({ 'peer-cert': files.certificate, 'peer-key': files.key, 'peer-ca': files.authorities ?? '' })
+  }
+  await Promise.all(cluster.nodes.map((node) => node.ready()))
+  const follower = (await cluster.followers()).find(({ id }) => id !== 'n3')
+  const page = await open(t, browser, follower?.url ?? '', { viewport: sizes.narrow })
+  t.same(await column(page, 'Expiring certificates', 1), ['n3'])
+  t.match(await column(page, 'Expiring certificates', 3), [/^expires in 12\sd$/])
+  await page.getByText('unknown').first().waitFor({ state: 'detached' })
+  t.same(await column(page, 'Members', 3), ['up to date', 'up to date', 'up to date'])
+  t.same(await findings(page), [])
+})
+
+t.test('the console falls back to the plain cluster view if a node rejects `details`', async (t) => {
+  const cluster = await TestCluster.start({ nodes: 1 })
+  t.teardown(() => cluster.stop())
+  const page = await open(t, browser, cluster.endpoints[0] ?? '')
+  await page.route('**/v1/cluster?*', (route) => route.continue({ url: `${route.request().url()}&unknown=1` }))
+  await page.reload()
+  await t.resolves(page.getByRole('heading', { name: 'The only member is up' }).waitFor())
 })
 
 t.test("the console works under a proxy's path prefix", async (t) => {
@@ -124,7 +154,7 @@ t.test("the console works under a proxy's path prefix", async (t) => {
   const page = await open(t, browser, `http://127.0.0.1:${port}/tools/locks/`, { polls: false })
   await page.getByRole('heading', { name: 'The only member is up' }).waitFor()
   await page.getByRole('link', { name: 'Locks' }).click()
-  await page.getByText('No lock is held or waited for.').waitFor()
+  await page.getByText('No locks are in use.').waitFor()
   await page.getByText('· live').waitFor()
   await take(url, 'new')
   t.same(await column(page, 'Locks', 1), ['new'])

@@ -18,14 +18,14 @@ const tooWide = `[...document.querySelectorAll('html, .card')].filter((box) => b
 t.test('every page shows an empty state for an empty cluster', async (t) => {
   const page = await open(t, browser, url)
   for (const [place, text] of Object.entries({
-    '': 'Nobody waits for a lock.',
-    locks: 'No lock is held or waited for.',
-    'lock?name=free': 'Nobody holds it.',
-    elections: 'No election has a leader.',
-    jobs: 'No job has run.',
-    'job?name=never': 'No run is known.',
-    sessions: 'No session is open.',
-    'session?id=s-999': 'This cluster has had no such session.',
+    '': 'No locks have waiters.',
+    locks: 'No locks are in use.',
+    'lock?name=free': 'This lock is not held.',
+    elections: 'No elections have a leader.',
+    jobs: 'No jobs have run.',
+    'job?name=never': 'This job has no recorded runs.',
+    sessions: 'No sessions are open.',
+    'session?id=s-999': 'This session does not exist.',
   })) {
     await page.goto(`${url}/#/${place}`)
     await t.resolves(page.getByText(text).waitFor(), text)
@@ -52,25 +52,26 @@ t.test('every page is accessible and as wide as its window, light and dark, wide
 t.test('the lock page shows the holder, the waiters with their reasons, and recent events', async (t) => {
   const page = await open(t, browser, url)
   await visit(page, pages.lock)
-  t.match(await page.locator('.lead').textContent(), /^Held by importer-1 for .*alive/)
+  t.match(await page.locator('.lead').textContent(), /^Held by importer-1 for .*active/)
   t.same(await column(page, 'Queue', 2), ['importer-2', 'web-1', 'scheduler-b'])
   t.match(await page.getByRole('listitem').allTextContents(), [
-    /scheduler-b got in line/,
-    /web-1 got in line/,
-    /importer-2 got in line/,
-    /importer-1 got it/,
-    /web-3 had it taken away.*its host is gone/,
+    /scheduler-b joined the queue/,
+    /web-1 joined the queue/,
+    /importer-2 joined the queue/,
+    /importer-1 acquired the lock/,
+    /web-3 lost the lock when it was broken.*its host is gone/,
   ])
   await visit(page, pages.shared)
-  t.same(await column(page, 'Queue', 5), ['it is held', 'others came first'])
-  t.same(await column(page, 'Waiting for several locks', 1), ['billing-2'])
+  t.same(await column(page, 'Queue', 5), ['the holder', 'earlier waiters'])
+  t.same(await column(page, 'Multi-lock waiters', 1), ['billing-2'])
   await visit(page, { place: 'lock?name=api/partner-quota', heading: 'api/partner-quota' })
   t.same(await column(page, 'Holders', 2), ['2 of 5 permits', '1 of 5 permits'])
 })
 
-t.test('the lists show contended locks, leaders with their values, and runs', async (t) => {
+t.test('the lists show ranked contended locks, failed jobs, leaders with their values, and runs', async (t) => {
   const page = await open(t, browser, url)
-  t.same(await column(page, 'Locks', 1), ['cache/prices', 'import/orders', 'leader/billing', 'migrations/2026-12'])
+  t.same(await column(page, 'Locks', 1), ['import/orders', 'cache/prices', 'leader/billing', 'migrations/2026-12'])
+  t.same(await column(page, 'Jobs', 1), ['jobs/send-invoices'])
   await visit(page, pages.elections)
   t.same(await column(page, 'Elections', 2), ['billing-1', 'scheduler-a'])
   t.same(await column(page, 'Elections', 3), ['http://billing-1.example:8080', '{"shards":8}'])
@@ -78,6 +79,65 @@ t.test('the lists show contended locks, leaders with their values, and runs', as
   t.same(await column(page, 'Jobs', 3), ['done', 'running', 'failed'])
   await visit(page, pages.job)
   t.same(await column(page, 'Runs', 2), ['running', 'done', 'given up', 'done'])
+  t.same(await column(page, 'Runs', 7), ['', '', 'Owner reported a failure', ''])
+})
+
+t.test('the lock list groups names into folders, and sorts the page by a column', async (t) => {
+  const page = await open(t, browser, `${url}/#/locks`)
+  const names = () => column(page, 'Locks', 1)
+  const sortBy = async (name: string, order: string): Promise<void> => {
+    await page.getByRole('button', { name, exact: true }).click()
+    await page.locator(`[aria-sort=${order}]`, { hasText: name }).waitFor()
+  }
+  t.match(await names(), ['api/partner-quota', 'cache/prices'], 'a lock that is alone in its folder is listed directly')
+  const folders = page.getByRole('list', { name: 'Folders' }).getByRole('link')
+  t.match(await folders.allTextContents(), [/leader\/2 locks/, /partitions\/12 locks/, /search\/4 locks/])
+  await sortBy('Waiters', 'descending')
+  t.match(await names(), ['cache/prices', 'import/orders', 'migrations/2026-12'])
+  await sortBy('Longest wait', 'descending')
+  await sortBy('Longest wait', 'ascending')
+  t.match(await names(), ['migrations/2026-12', 'cache/prices', 'import/orders'], 'locks without waiters come last')
+
+  await folders.filter({ hasText: 'partitions/' }).click()
+  await page.getByRole('link', { name: 'partitions/0' }).waitFor()
+  await sortBy('Lock', 'ascending')
+  await page.reload()
+  t.same(
+    await names(),
+    Array.from({ length: 12 }, (_, n) => `partitions/${n}`),
+  )
+  t.same(await findings(page), [])
+  await page.getByRole('link', { name: 'All locks' }).click()
+  await folders.first().waitFor()
+  await page.getByRole('link', { name: 'All', exact: true }).click()
+  await t.resolves(page.getByRole('link', { name: 'search/shard-0' }).waitFor())
+})
+
+t.test('copy buttons work with the Clipboard API, and without it as on a page without TLS', async (t) => {
+  const page = await open(t, browser, url, { permissions: ['clipboard-read', 'clipboard-write'] })
+  const copy = async (name: string): Promise<unknown> => {
+    await page.getByRole('button', { name }).click()
+    await page.getByRole('button', { name }).and(page.locator('.copied')).waitFor()
+    return page.evaluate('realClipboard.readText()')
+  }
+  await visit(page, pages.session)
+  await page.evaluate('void (globalThis.realClipboard = navigator.clipboard)')
+  t.equal(await copy('Copy session ID'), 's-1')
+  await page.evaluate(`void Object.defineProperty(navigator, 'clipboard', { value: undefined })`)
+  await visit(page, pages.lock)
+  t.equal(await copy('Copy lock name'), 'import/orders')
+})
+
+t.test('on a phone, names and durations stay on one line, and runs keep their start time', async (t) => {
+  const page = await open(t, browser, url, { viewport: sizes.narrow })
+  const wrapped = `[...document.querySelectorAll('td bdi, td.number')]
+    .filter((box) => box.getBoundingClientRect().height > 1.5 * parseFloat(getComputedStyle(box).lineHeight))
+    .map((box) => box.textContent)`
+  for (const place of [pages.locks, pages.shared, pages.job]) {
+    await visit(page, place)
+    t.same(await page.evaluate(wrapped), [], place.heading)
+  }
+  t.ok(await page.locator('[data-label=Started]').first().isVisible())
 })
 
 t.test('markup in names, owners, metadata, values, runs and reasons is rendered as text', async (t) => {
@@ -98,7 +158,7 @@ t.test('markup in names, owners, metadata, values, runs and reasons is rendered 
     await check(list.heading)
     await page.getByRole('link', { name: markup, exact: true }).click()
     await page.getByRole('heading', { level: 1, name: markup, exact: true }).waitFor()
-    await page.getByRole('cell', { name: markup, exact: true }).first().waitFor()
+    await page.getByRole('cell').getByText(markup, { exact: true }).first().waitFor()
     await check(`one of ${list.heading}`)
   }
   t.same(JSON.parse((await page.locator('pre').textContent()) ?? ''), metadata)
@@ -119,7 +179,7 @@ t.test('an invalid URL shows an error page', async (t) => {
   ]) {
     await visit(page, { place: 'constructor', heading: pages.cluster.heading })
     await page.goto(`${url}/#/${place}`)
-    await t.resolves(page.getByText(/^This cannot be shown\. \S/).waitFor(), place)
+    await t.resolves(page.getByText(/^Could not load this data\. \S/).waitFor(), place)
   }
 })
 
@@ -132,5 +192,5 @@ t.test('a wrong browser clock does not change the displayed times', async (t) =>
   await page.reload()
   t.same(await column(page, 'Runs', 5), started)
   await visit(page, pages.lock)
-  t.match(await page.locator('main').innerText(), /for \d+ (s|min).*in \d+ min unless renewed/s)
+  t.match(await page.locator('main').innerText(), /for \d+\s(s|min).*in \d+\smin unless renewed/s)
 })

@@ -73,5 +73,9 @@ export async function fill(url: string, pause: () => unknown = () => {}): Promis
   const both = { locks: ['cache/prices', 'migrations/2026-12'], waitMs: ttlMs, pollMs: 0 }
   await call(`${url}/v1/locks/acquire`, { body: { session: sessions.get('billing-2'), owner: 'billing-2', ...both } })
   await by('scheduler-b', 'import/orders')
+  const partitions = Array.from({ length: 12 }, (_, n) => `partitions/${n}`)
+  await call(`${url}/v1/locks/acquire`, {
+    body: { session: sessions.get('importer-1'), owner: 'importer-1', locks: partitions },
+  })
   for (let shard = 0; shard < 4; shard++) await by(`web-${1 + (shard % 3)}`, `search/shard-${shard}`)
 }

@@ -4,7 +4,7 @@ import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { Page } from 'playwright-core'
+import type { Page, Route } from 'playwright-core'
 import { TestCluster } from '../../src/testing/index.ts'
 import { launch, sizes, visit } from './browser.ts'
 import { fill, pages } from './sample-data.ts'
@@ -29,9 +29,17 @@ await visit(page, pages.lock)
 await page.getByRole('button', { name: 'Break this lock' }).click()
 await shoot('question')
 
+await visit(page, { place: 'locks?prefix=partitions/&sort=name', heading: 'Locks' })
+await shoot('folder')
+await page.route('**/v1/cluster?*', withCertificates)
+await visit(page, pages.cluster)
+await page.getByText('Expiring certificates').waitFor()
+await shoot('certificates')
+await page.unrouteAll({ behavior: 'ignoreErrors' })
+
 await visit(page, pages.cluster)
 for (const node of cluster.nodes) cluster.partition([node])
-await page.getByText('Only 1 of 3').waitFor()
+await page.getByText('only 1 of 3').waitFor()
 await shoot('trouble')
 
 const data = mkdtempSync(join(tmpdir(), 'holdfast-screenshots-'))
@@ -47,6 +55,16 @@ function leaderUrl(): string {
   return cluster.endpoints.at(cluster.nodes.indexOf(cluster.leader ?? '')) ?? ''
 }
 
+/** A test cluster has no TLS, so this adds certificates to its response: one expired, one expiring and one valid. */
+async function withCertificates(route: Route): Promise<void> {
+  const json = await (await route.fetch()).json()
+  for (const [index, days] of [-1, 12.5, 300].entries()) {
+    const expiresInMs = days * 86_400_000
+    json.members[index].certificates = [{ port: 'peer', expiresInMs, expiresAt: new Date(Date.now() + expiresInMs) }]
+  }
+  await route.fulfill({ json })
+}
+
 async function shoot(name: string): Promise<void> {
   for (const [size, viewport] of Object.entries(sizes)) {
     await page.setViewportSize(viewport)
@@ -57,7 +75,7 @@ async function shoot(name: string): Promise<void> {
 async function shootForDocs(): Promise<void> {
   await using sharp = await browser.newPage({ viewport: { width: 900, height: 520 }, deviceScaleFactor: 2 })
   await sharp.goto(leaderUrl())
-  for (const name of ['lock', 'cluster'] as const) {
+  for (const name of ['lock', 'locks', 'cluster'] as const) {
     await visit(sharp, pages[name])
     await sharp.getByText('· live').waitFor()
     await shootLightAndDark(sharp, `docs/pictures/${name}`, { fullPage: name === 'cluster' })

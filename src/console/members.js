@@ -1,0 +1,110 @@
+// The overview's cards about members: their roles and replication lag, and their certificates.
+import { html } from './preact.js'
+import { badge, Card } from './components.js'
+import { CopyButton } from './copy-button.js'
+import { duration, pluralize, timestamp } from './format.js'
+import { isWebAddress } from './outage-banner.js'
+import { table } from './table.js'
+
+/** @import { Cluster, Member } from './responses.d.ts' */
+
+/** Replication lag of up to this many entries is normal in a busy cluster and is not reported. */
+const normalLagEntries = 20
+/** Nodes start to log warnings at the same time. */
+const expiryWarningMs = 30 * 86_400_000
+
+/** @param {{ cluster: Cluster }} props */
+export function Members({ cluster }) {
+  const { members, leader, self } = cluster
+  const isReported = members.some(({ lagEntries }) => lagEntries !== undefined)
+  const usesTls = members.some(({ certificates = [] }) => certificates.length > 0)
+  const address = (/** @type {Member} */ { id, httpUrl }) =>
+    httpUrl &&
+    html`<span class="copyable"
+      >${isWebAddress(httpUrl) && id !== self ? html`<a href=${httpUrl}>${httpUrl}</a>` : httpUrl}<${CopyButton}
+        text=${httpUrl}
+        label="address of ${id}"
+    /></span>`
+  return html`<${Card}
+    title="Members"
+    note=${isReported ? `Replication lag as reported by the leader (${leader})` : null}
+  >
+    ${table({ label: 'Members', rows: members, keyOf: ({ id }) => id }, [
+      { title: 'Member', cell: ({ id, reachable }) => html`<b class=${reachable ? 'dot good' : 'dot bad'}>${id}</b>` },
+      { title: 'Role', cell: roleOf },
+      {
+        title: 'Lag',
+        hint: 'Committed log entries that the member does not have yet',
+        cell: (member) => lagText(member, cluster),
+      },
+      ...(usesTls ? [{ title: 'Certificate', cell: firstExpiry }] : []),
+      { title: 'Version', cell: ({ program }) => program },
+      { title: 'Address', kind: 'minor', cell: address },
+    ])}
+  <//>`
+}
+
+/** @param {Member} member */
+function roleOf({ role, reachable, learner }) {
+  if (!reachable) return badge('bad', learner ? 'learner, unreachable' : 'unreachable')
+  if (learner) return badge('warn', 'learner', 'Catching up, and does not vote yet')
+  return badge(role === 'leader' ? 'good' : 'plain', role === 'unknown' ? 'up' : role)
+}
+
+/**
+ * Returns the lag in log entries, or null if it is unknown. Without a report from the leader, as during a rolling
+ * upgrade, a follower knows only its own lag.
+ * @param {Member} member
+ * @param {Cluster} cluster
+ */
+export function lagOf({ id, lagEntries }, { self, leader, appliedIndex, leaderCommitIndex = appliedIndex }) {
+  if (leader === null) return null
+  if (id === leader) return 0
+  return lagEntries ?? (id === self ? Math.max(0, leaderCommitIndex - appliedIndex) : null)
+}
+
+/**
+ * @param {Member} member
+ * @param {Cluster} cluster
+ */
+function lagText(member, cluster) {
+  const lag = lagOf(member, cluster)
+  if (lag === null) return unknown('The leader has not reported the lag of this member')
+  return member.reachable && lag <= normalLagEntries ? 'up to date' : `${pluralize(lag, 'entry', 'entries')} behind`
+}
+
+/** @param {Member} member */
+function firstExpiry({ certificates }) {
+  if (certificates === undefined) return unknown('This member has not reported its certificates')
+  if (certificates.length === 0) return html`<span class="quiet">none</span>`
+  return expiryText(Math.min(...certificates.map(({ expiresInMs }) => expiresInMs)))
+}
+
+/** @param {string} reason */
+function unknown(reason) {
+  return html`<span class="quiet" title=${reason}>unknown</span>`
+}
+
+/** @param {number} expiresInMs */
+function expiryText(expiresInMs) {
+  if (expiresInMs <= 0) return badge('bad', 'expired')
+  const text = `expires in ${duration(expiresInMs)}`
+  return expiresInMs <= expiryWarningMs ? badge('warn', text) : text
+}
+
+/** Lists the certificates that have expired or will expire soon, the earliest first. @param {Cluster} cluster */
+export function ExpiringCertificates({ members }) {
+  const rows = members
+    .flatMap(({ id, certificates = [] }) => certificates.map((certificate) => ({ id, ...certificate })))
+    .filter(({ expiresInMs }) => expiresInMs <= expiryWarningMs)
+    .toSorted((a, b) => Date.parse(a.expiresAt) - Date.parse(b.expiresAt))
+  if (rows.length === 0) return null
+  return html`<${Card} title="Expiring certificates" note="Replace the files. Nodes reload them without a restart.">
+    ${table({ label: 'Expiring certificates', rows, keyOf: ({ id, port }) => `${id} ${port}` }, [
+      { title: 'Member', cell: ({ id }) => html`<b>${id}</b>` },
+      { title: 'Port', cell: ({ port }) => (port === 'http' ? 'HTTP' : port) },
+      { title: 'Status', cell: ({ expiresInMs }) => expiryText(expiresInMs) },
+      { title: 'Valid until', kind: 'quiet', cell: ({ expiresAt }) => timestamp(expiresAt) },
+    ])}
+  <//>`
+}
