@@ -82,7 +82,7 @@ export class BenchCluster {
 
   /**
    * Wipes a stopped node's disk and registers the new disk with the cluster, which would otherwise reject the node
-   * (docs/operations/running.md).
+   * (docs/operations/membership.md).
    */
   async replaceDisk(node: Node): Promise<void> {
     rmSync(node.directory, { recursive: true, force: true })

@@ -39,7 +39,6 @@ export const suites = [
       'http/routes/sessions',
       'http/access/every-route',
       'http/bad-input',
-      'testing/example',
     ],
   },
   {
@@ -47,7 +46,7 @@ export const suites = [
     tier: 'long',
     about: 'real processes: clusters, the CLI, the examples, and the commands in the docs',
     paths: [
-      ...['docs/commands', 'docs/secure', 'cluster/', 'examples/'],
+      ...['docs/commands', 'docs/reference', 'docs/secure', 'cluster/', 'examples/'],
       ...[
         'access',
         'commands',
@@ -63,7 +62,7 @@ export const suites = [
         'run',
       ].map((file) => `cli/${file}`),
     ],
-    needs: [debian('tini'), debian('jq')],
+    needs: [debian('tini'), debian('jq'), debian('python3')],
   },
   {
     name: 'sim',

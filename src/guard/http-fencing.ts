@@ -16,7 +16,7 @@ export interface FencingOptions<Request> {
    * by default, because some GET handlers write.
    */
   readonly resource: (request: Request) => string | null
-  /** The store of highest tokens. The README.md in this directory says which store to choose. */
+  /** The store of highest tokens. docs/guides/fencing.md explains which store to choose. */
   readonly tokens: HighestTokens
 }
 

@@ -23,7 +23,7 @@ t.test('run --also waits for all its locks, and its command is terminated when o
   await run.waitForOutput(`got ${Number(c) + 1} ${Number(c) + 2}`)
   t.match(await holdfast(t, ['break', 'b', '--token', b], here), { code: 117, err: /Nothing was done/ })
   t.match(await holdfast(t, ['break', 'b', '--reason', 'it hangs'], here), { code: 0, out: /^took b from both/ })
-  t.match(await run.ended, { code: 114, err: 'b was lost (somebody broke it: "it hangs")' })
+  t.match(await run.ended, { code: 114, err: 'b was lost (it was broken by force: "it hangs")' })
   t.ok(await isFree(url, 'a'))
 })
 

@@ -187,7 +187,7 @@ t.test('on a terminal, run reports who holds the lock that it waits for, or that
 
   const nobody = { HOLDFAST_ENDPOINTS: 'http://127.0.0.1:1' }
   const lost = onTerminal(t, ['run', '--timeout', '1h', 'news', '--', 'echo', 'no'], nobody)
-  await lost.typist.waitForOutput('still trying: .*no endpoint answered')
+  await lost.typist.waitForOutput('still trying: .*no endpoint responded')
   lost.terminal.stdin.write('\u0003')
   t.match(await lost.typist.ended, { code: 130 })
 })

@@ -1,4 +1,4 @@
-// Tests the procedure "Securing a running cluster" in docs/operations/security.md, with real processes, real certificates and
+// Tests the procedure "Secure a running cluster" in docs/operations/security.md, with real processes, real certificates and
 // clients that keep working throughout.
 import t from 'tap'
 import { readFileSync } from 'node:fs'

@@ -140,7 +140,7 @@ export class ClientProgram {
       trace.note(`${call}: ${error instanceof ExchangeError ? error.kind : String(error)}`)
       // Nodes send only valid responses, and the simulated proxies corrupt only the response to the HTTP Upgrade
       // request.
-      if (!(error instanceof ExchangeError) || /no node gives|bad_answer/.test(`${error.kind} ${error.message}`)) {
+      if (!(error instanceof ExchangeError) || /invalid response|bad_answer/.test(`${error.kind} ${error.message}`)) {
         broken(error)
       } else if (!hasReason && !this.#isClosed && error.kind !== 'aborted') {
         broken(new Error(`${call} had no answer, although nothing fails: ${error.message}`))
