@@ -10,7 +10,7 @@ const { app } = member
 t.teardown(() => member[Symbol.asyncDispose]())
 const session = await openSession(app)
 
-/** Checks that the refused calls had no effect. */
+/** Checks that the rejected calls had no effect. */
 async function nothingHappened(t: Test): Promise<void> {
   t.same((await get(app, '/v1/locks?prefix=bad')).body['locks'], [])
 }
@@ -66,7 +66,7 @@ const bodies: readonly (readonly [what: string, field: string, body: unknown])[]
   ['bytes that are not UTF-8', 'body', Buffer.from('{"owner": "\xff"}', 'latin1')],
 ]
 
-t.test('every invalid body is refused, and the error names the field', async (t) => {
+t.test('every invalid body is rejected, and the error names the field', async (t) => {
   for (const [what, field, body] of bodies) {
     t.comment(what)
     isProblem(t, await acquire(app, 'bad', body), 'invalid_request', { field })
@@ -228,7 +228,7 @@ const others: readonly (readonly [what: string, code: ErrorCode, field: string |
   ],
 ]
 
-t.test('every other invalid call is refused, and the error names the field', async (t) => {
+t.test('every other invalid call is rejected, and the error names the field', async (t) => {
   for (const [what, code, field, asked] of others) {
     t.comment(what)
     isProblem(t, await ask(app, asked), code, field === undefined ? {} : { field })
@@ -242,7 +242,7 @@ t.test('an error does not repeat a very long field name in full', async (t) => {
   t.ok((body.detail ?? '').length < 200)
 })
 
-t.test('a body over the limit is refused with 413, and a renewal of many sessions may be larger', async (t) => {
+t.test('a body over the limit is rejected with 413, and a batch renewal of sessions may be larger', async (t) => {
   isProblem(t, await acquire(app, 'bad', { owner: 'x'.repeat(64 * 1024) }), 'too_large')
   isProblem(t, await post(app, '/v1/sessions', { name: 'x'.repeat(64 * 1024) }), 'too_large')
   const padded = `{"sessions": []${' '.repeat(200 * 1024)}}`
@@ -257,7 +257,7 @@ t.test('a body may begin with a byte order mark, as PowerShell writes it', async
   isProblem(t, await ask(app, { ...asked, body: '\ufeff\ufeff{}' }), 'invalid_request', { field: 'body' })
 })
 
-t.test('a body that is not JSON is refused with 415 and a hint', async (t) => {
+t.test('a body that is not JSON is rejected with 415 and a hint', async (t) => {
   for (const type of [
     'application/x-www-form-urlencoded',
     'text/plain',
@@ -295,7 +295,7 @@ t.test('an error says what would be valid', async (t) => {
   isProblem(t, await get(app, '/'), 'not_found', { detail: /\/docs/ })
 })
 
-t.test('a method that a path does not support is refused with 405 and a list of those that it does', async (t) => {
+t.test('an unsupported method is rejected with 405 and a list of the supported methods', async (t) => {
   const cases = [
     ['GET', lockPath('bad', 'acquire'), 'POST'],
     ['DELETE', '/v1/locks/bad', 'GET, HEAD'],
@@ -306,21 +306,21 @@ t.test('a method that a path does not support is refused with 405 and a list of 
     ['POST', '/openapi.json', 'GET, HEAD'],
   ] as const
   for (const [method, url, allow] of cases) {
-    // Whatever body comes with it.
+    // The body does not affect the response.
     const answer = await ask(app, { method, url, body: 'x', headers: { 'content-type': 'text/plain' } })
     isProblem(t, answer, 'method_not_allowed', { allow: allow.split(', ') })
     t.equal(answer.headers['allow'], allow)
   }
 })
 
-t.test('HEAD answers like GET, without the body', async (t) => {
+t.test('HEAD responds like GET, without the body', async (t) => {
   const { status, text, headers } = await ask(app, { method: 'HEAD', url: '/v1/locks/free' })
   t.equal(status, 200)
   t.equal(text, '')
   t.match(headers['content-length'], /^\d+$/)
 })
 
-t.test('an Idempotency-Key that is not a valid request id is refused', async (t) => {
+t.test('an Idempotency-Key that is not a valid request id is rejected', async (t) => {
   for (const key of ['', '""', '"a', 'a b c d e f g h i', 'ä'.repeat(16), 'x'.repeat(129), '"0123456789abcdef"; p=1']) {
     const asked = {
       method: 'POST',
@@ -332,7 +332,7 @@ t.test('an Idempotency-Key that is not a valid request id is refused', async (t)
   }
 })
 
-t.test('a DELETE that is refused does not close the session', async (t) => {
+t.test('a rejected DELETE does not close the session', async (t) => {
   await remove(app, `/v1/sessions/${session}?now=1`)
   t.equal((await get(app, `/v1/sessions/${session}`)).status, 200)
 })

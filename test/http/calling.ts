@@ -1,10 +1,10 @@
-// Calls to a node in the tests of the HTTP API, and checks that apply to all its errors.
+// Helpers that send requests to a node in the HTTP API tests, and checks that apply to all its errors.
 import type { Test } from 'tap'
 import { errorRows } from '../../src/api/errors.ts'
 import type { ErrorCode } from '../../src/api/errors.ts'
 import type { App } from '../../src/http/server.ts'
 
-/** A JSON answer. Only the fields that tests use further are typed. */
+/** A JSON response body. Only the fields that tests use are typed. */
 export interface Body {
   readonly token?: number
   readonly session?: string
@@ -73,13 +73,13 @@ export async function openSession(app: App, body: unknown = {}): Promise<string>
   return String(opened.session)
 }
 
-/** The token of a grant. Throws if the answer is not a grant. */
+/** Returns the token of a grant. Throws if the response is not a grant. */
 export function tokenOf({ status, body, text }: Answer): number {
   if (status !== 200 || body.token === undefined) throw new Error(`not granted: ${status} ${text}`)
   return body.token
 }
 
-/** Checks that the answer is this error, in the form that all errors have. */
+/** Checks that the response is this error, in the common error format. */
 export function isProblem(
   t: Test,
   answer: Answer,
@@ -94,7 +94,7 @@ export function isProblem(
   t.match(answer.headers['holdfast-index'], /^\d+$/)
 }
 
-/** Calls `look` until it gives something other than null, and returns that. */
+/** Calls `look` until it returns a value other than null, and returns that value. */
 export async function eventually<Value>(look: () => Promise<Value | null> | Value | null): Promise<Value> {
   for (;;) {
     const found = await look()

@@ -8,7 +8,7 @@ import { eventually, isProblem } from './calling.ts'
 import { createNode, serve } from './one-member.ts'
 import { connectTo, listen, open } from './raw-connection.ts'
 
-/** A server that takes two clients, and both are there. `warnings`: what it has logged. */
+/** Starts a server whose limit of two connections is reached. `warnings` collects its log messages. */
 async function serveFull(t: Test) {
   const warnings: string[] = []
   const warn = (_: unknown, message: string) => warnings.push(message)
@@ -23,10 +23,10 @@ async function serveFull(t: Test) {
   return { app, port, clients, warnings, call: await connectTo(app) }
 }
 
-/** The figure of the server's metrics. */
+/** Returns the value of a metric. */
 const figure = (text: string, name: string): number => Number(new RegExp(`^${name} (.+)$`, 'm').exec(text)?.[1])
 
-t.test('a node with as many clients as it can take still answers whoever monitors it', async (t) => {
+t.test('a node at its connection limit still serves health checks and metrics', async (t) => {
   const { call, clients } = await serveFull(t)
   const healthy = await call('GET /healthz HTTP/1.1')
   t.equal(healthy.status, 200)
@@ -42,7 +42,7 @@ t.test('a node with as many clients as it can take still answers whoever monitor
   )
 })
 
-t.test('beyond the limit other calls are refused, with a reason, and nothing is done', async (t) => {
+t.test('above the connection limit other calls are rejected with a reason, and have no effect', async (t) => {
   const { call, clients, warnings } = await serveFull(t)
   const refused = await call('GET /v1/cluster HTTP/1.1')
   isProblem(t, refused, 'overloaded', { detail: /limit on open files/ })
@@ -59,7 +59,7 @@ t.test('beyond the limit other calls are refused, with a reason, and nothing is 
 const ifOk = <Given extends { readonly status: number }>(answer: Given): Given | null =>
   answer.status === 200 ? answer : null
 
-t.test('clients that connect and say nothing do not keep a monitor out', async (t) => {
+t.test('idle connections do not block health checks', async (t) => {
   const { port, call } = await serveFull(t)
   const silent: Socket[] = []
   for (let i = 0; i < 20; i++) silent.push(await open(port))

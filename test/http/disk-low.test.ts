@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { acquire, get, isProblem, lockPath, openSession, post, remove } from './calling.ts'
 import { startOneMember } from './one-member.ts'
 
-t.test('while disk space is low, new work is refused, but renewals, releases and withdrawals go on', async (t) => {
+t.test('while disk space is low, new work is rejected, but renewals, releases and withdrawals continue', async (t) => {
   const volume = {
     free: 5000,
     freeBytes: (done: (error: null, bytes: number) => void) => void setTimeout(() => done(null, volume.free)),

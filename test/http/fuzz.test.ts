@@ -1,4 +1,4 @@
-// Random requests and random bytes, from careless to absurd. Every answer has to be a documented one.
+// Fuzzes the API with random requests and random bytes. Every response must be a documented one.
 import { fc } from '../support/fast-check.ts'
 import t from 'tap'
 import { errorRows } from '../../src/api/errors.ts'
@@ -15,7 +15,7 @@ const knownCodes: ReadonlyMap<string, number> = new Map(
   Object.entries(errorRows).map(([code, { status }]) => [code, status]),
 )
 
-/** Throws unless the answer is documented, and not an internal error. */
+/** Throws if the response is undocumented or an internal error. */
 function check({ status, body, text, headers }: Answer, { method }: Pick<Asked, 'method'>): void {
   const say = `${status} ${text}`
   if (!/^\d+$/.test(String(headers['holdfast-index']))) throw new Error(`no Holdfast-Index: ${say}`)
@@ -66,7 +66,7 @@ const token = fc.integer({ min: 1, max: 60 })
 const ttlMs = fc.constantFrom(1000, 30_000, 86_400_000)
 const metadata = fc.dictionary(fc.string(), fc.jsonValue())
 const label = fc.string({ maxLength: 260 })
-// Valid waits are short here, and invalid ones are refused.
+// Valid waits are short here, and invalid ones are rejected.
 const waitMs = fc.constantFrom(0, 0, 1, 20)
 const some = <Fields extends object>(
   fields: { [Key in keyof Fields]: fc.Arbitrary<Fields[Key]> },
@@ -137,7 +137,7 @@ const known = fc.oneof(
       some({ sessions: orOdd(fc.array(orOdd(session), { maxLength: 5 })) }, ['sessions']),
     ),
   },
-  // Always with a target: without one, the call waits for seconds for another leader.
+  // Always name a target, or the call would wait several seconds for another leader.
   {
     weight: 1,
     arbitrary: fc.record({
@@ -213,7 +213,7 @@ function encoded(text: string): string {
   return /\p{Cs}/u.test(text) ? '%ED%A0%80' : encodeURIComponent(text)
 }
 
-t.test('every random request gets a documented answer', async (t) => {
+t.test('every random request gets a documented response', async (t) => {
   const seen = new Map<number, number>()
   await fc.assert(
     fc.asyncProperty(
@@ -230,14 +230,14 @@ t.test('every random request gets a documented answer', async (t) => {
     ),
     { numRuns: 120 },
   )
-  // If all requests were refused at the first check, this test would find nothing.
+  // If validation rejected all requests, this test would find nothing.
   t.comment(JSON.stringify(Object.fromEntries(seen)))
   for (const status of [200, 201, 202, 204, 400, 404, 405, 409, 410, 412, 415, 422, 423])
     t.ok((seen.get(status) ?? 0) > 0, `${status} was among the answers`)
   t.equal((await get(app, '/readyz')).status, 200)
 })
 
-t.test('random bytes get a documented answer or none', async (t) => {
+t.test('random bytes get a documented response or none', async (t) => {
   const send = await connectTo(app, 100)
   const valid = Buffer.from(
     'POST /v1/locks/a/acquire HTTP/1.1\r\nhost: x\r\nconnection: close\r\ncontent-type: application/json\r\ncontent-length: 2\r\n\r\n{}',
@@ -273,7 +273,7 @@ t.test('random bytes get a documented answer or none', async (t) => {
   t.equal((await get(app, '/readyz')).status, 200)
 })
 
-t.test('malformed and unusual request headers are answered as documented, too', async (t) => {
+t.test('malformed and unusual request headers get documented responses', async (t) => {
   const send = await connectTo(app)
   const end = 'connection: close\r\n\r\n'
   const cases: readonly (readonly [status: number, text: string])[] = [

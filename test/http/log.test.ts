@@ -12,7 +12,7 @@ function bench() {
   return { host, written, say }
 }
 
-t.test('a message that comes twice a second is written ever more rarely, and each time is counted', async (t) => {
+t.test('a repeated message is logged at growing intervals, with a count of the repetitions', async (t) => {
   const { host, written, say } = bench()
   for (let count = 0; count < 400; count++) {
     say('refused a link', { port: count })
@@ -27,7 +27,7 @@ t.test('a message that comes twice a second is written ever more rarely, and eac
   t.equal(written.length, 9, 'after a quiet time it is news again')
 })
 
-t.test('lines for debugging and about bugs are all written, and a flood of different messages is not', async (t) => {
+t.test('debug lines and bug reports are never suppressed, but a flood of distinct messages is', async (t) => {
   const { written, say } = bench()
   for (const more of [{ level: 20 }, { level: 20 }, { instance: 'a' }, { instance: 'b' }]) say('the same', more)
   t.equal(written.length, 4)
@@ -36,7 +36,7 @@ t.test('lines for debugging and about bugs are all written, and a flood of diffe
   t.same([written.length, written.at(-1)?.level], [4 + 1001 + 1, 50])
 })
 
-t.test('levels and times can be words, and no text forges a line', async (t) => {
+t.test('levels and times can be formatted as text, and no message can forge a log line', async (t) => {
   const line = { level: 40, time: 1500, node: 'n1', to: 'x\u202e', msg: 'a\nb' }
   t.same(JSON.parse(formatLine(line, 'json')), line)
   t.same(JSON.parse(formatLine(line, 'json-words')), { ...line, level: 'warn', time: '1970-01-01T00:00:01.500Z' })

@@ -47,7 +47,7 @@ t.test('a prefix of names may be empty, or consist of dots', (t) => {
   t.end()
 })
 
-t.test('a name in a path is not normalised, decoded twice or cut', async (t) => {
+t.test('a name in a path is not normalized, decoded twice or truncated', async (t) => {
   const member = await startOneMember()
   t.teardown(() => member[Symbol.asyncDispose]())
   const { app } = member
@@ -74,7 +74,7 @@ t.test('a name in a path is not normalised, decoded twice or cut', async (t) => 
       holders: [{ token: granted.body.token }],
     })
   }
-  // Every name is a lock of its own.
+  // Every name is a separate lock.
   const { locks } = (await get(app, '/v1/locks?limit=1000')).body
   t.equal(Array.isArray(locks) && locks.length, names.length)
 })
@@ -90,7 +90,7 @@ t.test('all ways to percent-encode a name lead to the same lock', async (t) => {
   t.equal((await release(app, 'Az-é', { token })).status, 200)
 })
 
-t.test('a path without a valid lock name is refused', async (t) => {
+t.test('a path without a valid lock name is rejected', async (t) => {
   const member = await startOneMember()
   t.teardown(() => member[Symbol.asyncDispose]())
   const { app } = member

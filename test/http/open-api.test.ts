@@ -79,13 +79,13 @@ t.test('the OpenAPI document has exactly the routes of the API', (t) => {
   t.end()
 })
 
-t.test('every error code is documented, with its meaning, at a route that may answer with it', (t) => {
+t.test('every error code is documented, with its meaning, on a route that can return it', (t) => {
   const described = operations.flatMap(({ operation }) =>
     Object.entries(operation.responses).map(([status, { description }]) => ({ status: Number(status), description })),
   )
   for (const code of errorCodes) {
     const { status, meaning } = errorRows[code]
-    // This one is answered before a route is found.
+    // This error is returned before a route is matched.
     if (code === 'method_not_allowed') continue
     t.ok(
       described.some(
@@ -99,7 +99,7 @@ t.test('every error code is documented, with its meaning, at a route that may an
   t.end()
 })
 
-t.test('all path parameters are declared, all references resolve, and all answers are described', (t) => {
+t.test('all path parameters are declared, all references resolve, and all responses are described', (t) => {
   for (const { name, path, operation } of operations) {
     const inPath = [...path.matchAll(/\{(\w+)\}/g)].map(([, parameter]) => String(parameter))
     const declared = (operation.parameters ?? []).filter((parameter) => parameter.in === 'path')
@@ -218,7 +218,7 @@ t.test('a body is required exactly where one of its fields is', (t) => {
   t.end()
 })
 
-t.test('answers match their documented schemas', async (t) => {
+t.test('responses match their documented schemas', async (t) => {
   const session = await openSession(app, { name: 'n', metadata: { a: 1 } })
   const granted = await acquire(app, 'a', { session })
   const waiting = await acquire(app, 'a', { session, requestId: 'w', waitMs: 1000, pollMs: 0 })

@@ -1,4 +1,4 @@
-// Web pages that act on a node, on real connections: only those that the node itself has served may.
+// Tests the origin check on real connections: only pages from the node's own or allowed origins may change state.
 import t from 'tap'
 import type { Test } from 'tap'
 import { get, isProblem } from './calling.ts'
@@ -18,7 +18,7 @@ async function start(t: Test) {
   return { app, port, from }
 }
 
-t.test('no call that changes something can be made by a page from elsewhere', async (t) => {
+t.test('every mutating call is rejected if it is cross-origin', async (t) => {
   const { app, from } = await start(t)
   const { paths } = (await get(app, '/openapi.json')).body
   const calls = Object.entries(paths as Record<string, object>).flatMap(([path, methods]) =>
@@ -33,7 +33,7 @@ t.test('no call that changes something can be made by a page from elsewhere', as
   t.same(body['locks'], [])
 })
 
-t.test('a page whose own name leads to the node, or whose address is hidden, is from elsewhere', async (t) => {
+t.test('DNS rebinding, a null origin, and another port or scheme count as cross-origin', async (t) => {
   const { port, from } = await start(t)
   const call = 'POST /v1/locks/x/acquire'
   isProblem(t, await from(`http://evil.example:${port}`, call, `evil.example:${port}`), 'foreign_origin')
@@ -42,20 +42,20 @@ t.test('a page whose own name leads to the node, or whose address is hidden, is 
   isProblem(t, await from(`https://127.0.0.1:${port}`, call), 'foreign_origin')
 })
 
-t.test('pages of the node act on it, by its address, its name and the names it was given', async (t) => {
+t.test('requests from the origins of the node and from allowed origins are accepted', async (t) => {
   const { port, from } = await start(t)
   const own = [`http://127.0.0.1:${port}`, `http://localhost:${port}`, 'http://127.0.0.1:7101', 'https://locks.example']
   for (const [i, origin] of own.entries())
     t.equal((await from(origin, `POST /v1/locks/${i}/acquire`)).status, 200, origin)
 })
 
-t.test('whoever sends no Origin is served, whatever its Host is, and so are readers from elsewhere', async (t) => {
+t.test('requests without an Origin are served regardless of Host, and so are cross-origin reads', async (t) => {
   const { from } = await start(t)
   t.equal((await from(null, 'POST /v1/locks/x/acquire', 'up')).status, 200)
   t.equal((await from('http://evil.example', 'GET /v1/locks/x')).status, 200)
 })
 
-t.test('an Origin at a link-local IPv6 address, whose zone no URL can name, is foreign', async (t) => {
+t.test('a cross-origin request to a link-local IPv6 address, whose zone no URL can express, is rejected', async (t) => {
   const { app, from } = await start(t)
   app.server.on('connection', (socket) => Object.defineProperty(socket, 'localAddress', { value: 'fe80::1%eth0' }))
   isProblem(t, await from('http://evil.example', 'POST /v1/locks/x/acquire'), 'foreign_origin')

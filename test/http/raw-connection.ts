@@ -4,7 +4,7 @@ import type { Socket } from 'node:net'
 import type { App } from '../../src/http/server.ts'
 import type { Answer } from './calling.ts'
 
-/** Lets the application listen on a free port; it stops when it is closed. */
+/** Starts listening on a free port. The server stops when the application is closed. */
 export async function listen(app: App): Promise<number> {
   if (!app.server.listening) await app.listen({ host: '127.0.0.1', port: 0 })
   const address = app.server.address()
@@ -12,7 +12,7 @@ export async function listen(app: App): Promise<number> {
   return address.port
 }
 
-/** The result sends a request on a connection of its own. `text` is its first line, or all of it. */
+/** Returns a function that sends a request on a new connection. `text` is the request line or the whole request. */
 export async function connectTo(app: App, patienceMs?: number): Promise<(text: string | Buffer) => Promise<Answer>> {
   const port = await listen(app)
   return async (text) => {
@@ -22,7 +22,7 @@ export async function connectTo(app: App, patienceMs?: number): Promise<(text: s
   }
 }
 
-/** Everything that arrives until the other end closes, or is silent for `patienceMs`. */
+/** Sends the bytes and collects the reply until the server closes the connection or is silent for `patienceMs`. */
 export function exchange(port: number, bytes: string | Buffer, patienceMs = 10_000): Promise<Buffer> {
   return new Promise((resolve) => {
     const received: Buffer[] = []
@@ -42,7 +42,7 @@ export function open(port: number): Promise<Socket> {
   })
 }
 
-/** The first answer in the received bytes. Its status is NaN if there is none. */
+/** Parses the first response in the received bytes. Its status is NaN if there is none. */
 export function parseAnswer(received: Buffer): Answer {
   const end = received.indexOf('\r\n\r\n')
   const [status = '', ...lines] = received.subarray(0, Math.max(0, end)).toString('latin1').split('\r\n')

@@ -34,7 +34,7 @@ async function readTogether(url: string, count: number) {
   return { turns, statuses: (await Promise.all(asked)).map(({ status }) => status) }
 }
 
-t.test('long answers are made one per turn of the event loop, so that they do not block the node', async (t) => {
+t.test('long responses are built one per turn of the event loop, so that they do not block the node', async (t) => {
   for (const url of ['/v1/locks', '/v1/sessions', '/v1/sessions/s-1']) {
     const { turns } = await readTogether(url, 10)
     t.equal(turns.size, 10, url)
@@ -43,39 +43,42 @@ t.test('long answers are made one per turn of the event loop, so that they do no
   t.equal(turns.size, 1)
 })
 
-t.test('at most 100 long answers wait for their turn, and the others are refused', async (t) => {
+t.test('at most 100 long responses are queued, and further ones are rejected', async (t) => {
   const { statuses } = await readTogether('/v1/locks', 150)
   t.equal(statuses.filter((status) => status === 200).length, 100)
   t.equal(statuses.filter((status) => status === 503).length, 50)
 })
 
-t.test('a client that does not read a long answer is cut off, but not one that waits for a lock', async (t) => {
-  const member = await startOneMember()
-  t.teardown(() => member[Symbol.asyncDispose]())
-  const { app } = member
-  const metadata = { text: 'm'.repeat(4000) }
-  const { body } = await acquire(app, 'held')
-  await Promise.all(Array.from({ length: 1000 }, (_, n) => acquire(app, `fat-${n}`, { metadata })))
-  const port = await listen(app)
-  const accepted = once(app.server, 'connection')
-  const client = await open(port)
-  const [served] = (await accepted) as [Socket]
+t.test(
+  'a client that does not read a long response is disconnected, but one that waits for a lock is not',
+  async (t) => {
+    const member = await startOneMember()
+    t.teardown(() => member[Symbol.asyncDispose]())
+    const { app } = member
+    const metadata = { text: 'm'.repeat(4000) }
+    const { body } = await acquire(app, 'held')
+    await Promise.all(Array.from({ length: 1000 }, (_, n) => acquire(app, `fat-${n}`, { metadata })))
+    const port = await listen(app)
+    const accepted = once(app.server, 'connection')
+    const client = await open(port)
+    const [served] = (await accepted) as [Socket]
 
-  client.write('GET /v1/locks?limit=1 HTTP/1.1\r\nhost: x\r\n\r\n')
-  await once(client, 'data')
-  const wait = JSON.stringify({ waitMs: 200_000 })
-  client.write(`POST /v1/locks/held/acquire HTTP/1.1\r\nhost: x\r\ncontent-type: application/json\r\n`)
-  client.write(`content-length: ${wait.length}\r\n\r\n${wait}`)
-  await eventually(() => (member.node.replica?.calls.queued === 1 ? true : null))
-  t.notOk(served.timeout)
-  await release(app, 'held', { token: body.token })
-  await once(client, 'data')
+    client.write('GET /v1/locks?limit=1 HTTP/1.1\r\nhost: x\r\n\r\n')
+    await once(client, 'data')
+    const wait = JSON.stringify({ waitMs: 200_000 })
+    client.write(`POST /v1/locks/held/acquire HTTP/1.1\r\nhost: x\r\ncontent-type: application/json\r\n`)
+    client.write(`content-length: ${wait.length}\r\n\r\n${wait}`)
+    await eventually(() => (member.node.replica?.calls.queued === 1 ? true : null))
+    t.notOk(served.timeout)
+    await release(app, 'held', { token: body.token })
+    await once(client, 'data')
 
-  client.pause()
-  client.write('GET /v1/locks?limit=1000 HTTP/1.1\r\nhost: x\r\n\r\n'.repeat(3))
-  await eventually(() => (served.writableLength > 1_000_000 ? true : null))
-  t.equal(served.timeout, 60_000)
-  served.emit('timeout')
-  t.ok(served.destroyed)
-  client.destroy()
-})
+    client.pause()
+    client.write('GET /v1/locks?limit=1000 HTTP/1.1\r\nhost: x\r\n\r\n'.repeat(3))
+    await eventually(() => (served.writableLength > 1_000_000 ? true : null))
+    t.equal(served.timeout, 60_000)
+    served.emit('timeout')
+    t.ok(served.destroyed)
+    client.destroy()
+  },
+)

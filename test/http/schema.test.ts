@@ -2,7 +2,7 @@ import t from 'tap'
 import { Type as TypeBox } from 'typebox'
 import { Type } from '../../src/api/schema.ts'
 
-/** Schemas of every kind that the API uses, built with either of the two. */
+/** Builds every kind of schema that the API uses, with our builder or that of typebox. */
 function schemasOf(type: typeof Type | typeof TypeBox): unknown {
   const text = type.String({ pattern: '^a', description: 'a text' })
   const count = type.Optional(type.Integer({ minimum: 0 }))

@@ -37,7 +37,7 @@ async function answerTo(send: typeof request, options: RequestOptions): Promise<
   return { status: answer.statusCode, text }
 }
 
-t.test('a port that requires TLS tells those without it, and one that accepts it serves them', async (t) => {
+t.test('a port that requires TLS sends plaintext clients a hint, and one that accepts both serves them', async (t) => {
   t.testdir()
   const ours = await authority()
   const own = await certificate(ours, ['127.0.0.1'])
@@ -50,7 +50,7 @@ t.test('a port that requires TLS tells those without it, and one that accepts it
   t.match(await answerTo(request, { port: both.port }), { status: 200 })
 })
 
-t.test('metrics say when the certificate expires, and how many connections come without TLS', async (t) => {
+t.test('metrics report the certificate expiry and the number of connections without TLS', async (t) => {
   t.testdir()
   const own = await certificate(await authority(), ['127.0.0.1'])
   const { port, tls } = await listen(t, own, false)
@@ -60,7 +60,7 @@ t.test('metrics say when the certificate expires, and how many connections come 
   t.match(text, 'holdfast_connections_without_tls{port="http"} 1\n')
 })
 
-t.test('a connection outlives the change of its certificate, and the next one sees the new', async (t) => {
+t.test('a connection survives a certificate rotation, and the next one gets the new certificate', async (t) => {
   t.testdir()
   const ours = await authority()
   const { port, tls } = await listen(t, await certificate(ours, ['127.0.0.1', 'first']), true)
@@ -79,7 +79,7 @@ t.test('a connection outlives the change of its certificate, and the next one se
   socket.destroy()
 })
 
-t.test('over TLS, too, an offer of another protocol is declined and the request answered', async (t) => {
+t.test('over TLS, an offer to upgrade to another protocol is ignored and the request is served', async (t) => {
   t.testdir()
   const ours = await authority()
   const { port } = await listen(t, await certificate(ours, ['127.0.0.1']), true)
@@ -87,7 +87,7 @@ t.test('over TLS, too, an offer of another protocol is declined and the request 
   t.match(await answerTo(requestTls, { port, ca: ours.certificate, headers } as RequestOptions), { status: 200 })
 })
 
-t.test('a page that the node has served over TLS may act on it', async (t) => {
+t.test('the origin check accepts the https origin of a node that uses TLS', async (t) => {
   t.testdir()
   const ours = await authority()
   const { port } = await listen(t, await certificate(ours, ['127.0.0.1']), true)
@@ -99,7 +99,7 @@ t.test('a page that the node has served over TLS may act on it', async (t) => {
   t.match(await from(`http://127.0.0.1:${port}`), { text: /foreign_origin/ })
 })
 
-t.test('clients with TLS count for the limit on connections, too', async (t) => {
+t.test('TLS clients count toward the connection limit', async (t) => {
   t.testdir()
   const ours = await authority()
   const { port } = await listen(t, await certificate(ours, ['127.0.0.1']), true, 1)

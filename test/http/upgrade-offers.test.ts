@@ -41,7 +41,7 @@ async function dial(isSecure: boolean) {
   return {
     tcp,
     socket,
-    /** Resolves when the server has read the text: it has then answered a later request on another connection. */
+    /** Resolves when the server has read the text, which a later response on another connection proves. */
     send: async (text: string): Promise<void> => {
       socket.write(text)
       await (await fetch(`http://127.0.0.1:${port}/healthz`, { headers: { connection: 'close' } })).text()
@@ -136,7 +136,7 @@ testBoth('a client that hangs up while its token is verified leaves no connectio
   }
 })
 
-t.test('pipelined offers that are split, cut off or reset at any byte leave no connection behind', async (t) => {
+t.test('pipelined offers that are split, truncated or reset at any byte leave no connection behind', async (t) => {
   const request = fc
     .record({
       line: fc.constantFrom('GET /v1/calls', 'GET /healthz', 'GET /%', 'POST /v1/locks/a/acquire', 'CONNECT x:80'),

@@ -1,4 +1,4 @@
-// Walks the OpenAPI document, so that a route which is added later is tried here without anybody thinking of it.
+// Checks authorization for every route in the OpenAPI document, so that new routes are covered automatically.
 import t from 'tap'
 import { permissionNames } from '../../../src/access/permissions.ts'
 import type { Permission } from '../../../src/access/permissions.ts'
@@ -24,7 +24,7 @@ interface Operation {
   readonly requestBody?: { readonly content: Readonly<Record<string, { readonly schema: Schema }>> }
 }
 
-/** The least that fits the schema. */
+/** Returns a minimal value that matches the schema. */
 function sampleOf(schema: Schema = {}, name = '', place = 0): unknown {
   if (schema.$ref !== undefined) return sampleOf(components.schemas[schema.$ref.split('/').at(-1) ?? ''], name, place)
   const { type, required = [], properties = {}, items, minItems = 1, minimum = 1 } = schema
@@ -57,13 +57,13 @@ const routes = Object.entries(paths).flatMap(([template, methods]) =>
   })),
 )
 
-t.test('only these routes are open to all', async (t) => {
+t.test('only these routes need no permission', async (t) => {
   const open = routes.filter(({ right }) => right === undefined).map(({ path }) => path)
   t.same(open.sort(), ['/healthz', '/readyz', '/v1/access', '/v1/calls'])
 })
 
 t.test(
-  'every other is refused without a key, with the right below its own, and with a right on other locks',
+  'every other route is denied without a key, with the next lower permission, and with a permission on other locks',
   async (t) => {
     for (const { operationId, right, template, method, path, body } of routes) {
       if (right === undefined) continue
@@ -79,7 +79,7 @@ t.test(
   },
 )
 
-t.test('a connection for many calls is no way around', async (t) => {
+t.test('a multiplexed connection does not bypass authorization', async (t) => {
   for (const [key, code] of [
     [undefined, 'unauthenticated'],
     [cluster.keys.nothing, 'forbidden'],
@@ -92,7 +92,7 @@ t.test('a connection for many calls is no way around', async (t) => {
   }
 })
 
-t.test('every route for operators and administrators stands in the record of acts', async (t) => {
+t.test('every route for operators and administrators is written to the audit log', async (t) => {
   for (const { operationId, right, method, path, body } of routes) {
     if (right !== 'operate' && right !== 'administer') continue
     const answer = await cluster.as(right).call(method, path, body)

@@ -14,7 +14,7 @@ const team = {
 const locksIn = (text: string) => [...text.matchAll(/"lock":"(.*?)"/g)].map(([, name]) => name)
 const requestId = 'a-request-of-ann-0123456789'
 
-t.test('a wrong key is told what is wrong with it, and no answer or record repeats its secret', async (t) => {
+t.test('an invalid key gets a specific error, and its secret appears in no response or audit event', async (t) => {
   const { using, keys, acts } = await startGuarded(t, team)
   const cases: [string | null, RegExp][] = [
     [null, /needs a key/],
@@ -32,7 +32,7 @@ t.test('a wrong key is told what is wrong with it, and no answer or record repea
   t.equal(acts.length, cases.length)
 })
 
-t.test('a right names one lock or what lies below a slash, in exactly these bytes', async (t) => {
+t.test('a permission covers one lock or a prefix that ends in a slash, compared byte by byte', async (t) => {
   const ann = (await startGuarded(t, { ann: { hold: ['team', 'a/b/', 'caf\u00e9/'] } })).as('ann')
   for (const name of ['team', 'a/b/', 'a/b/c/d', 'caf\u00e9/x'])
     t.equal((await ann.lock('acquire', name)).status, 200, name)
@@ -46,7 +46,7 @@ t.test('a right names one lock or what lies below a slash, in exactly these byte
   t.equal((await ann.get('/v1/locks/%74eam')).status, 200, 'the decoded name counts')
 })
 
-t.test('a request id is shown to its owner alone, and is of no use to others', async (t) => {
+t.test('a request id is shown only to its owner, and other identities cannot use it', async (t) => {
   const { as, untilWaiting } = await startGuarded(t, team)
   const token = tokenOf(await as('bob').lock('acquire', 'team/x'))
   const waiting = as('ann').lock('acquire', 'team/x', { requestId, waitMs: 60_000 })
@@ -66,7 +66,7 @@ t.test('a request id is shown to its owner alone, and is of no use to others', a
   t.equal((await waiting).status, 200)
 })
 
-t.test('only owner and operators end a lock or a session, and only the operators are recorded', async (t) => {
+t.test('only the owner and operators can end a lock or a session, and only operators are audited', async (t) => {
   const { as, acts } = await startGuarded(t, team)
   const session = await as('ann').openSession()
   await as('lead').lock('release', 'team/x', { token: tokenOf(await as('lead').lock('acquire', 'team/x')) })
@@ -83,7 +83,7 @@ t.test('only owner and operators end a lock or a session, and only the operators
   ])
 })
 
-t.test('renewals that a node sends together are each judged for their own caller', async (t) => {
+t.test('batched renewals are each authorized for their own caller', async (t) => {
   const { as } = await startGuarded(t, team)
   const sessions = [await as('ann').openSession(), await as('bob').openSession()]
   const answers = await Promise.all(
@@ -93,7 +93,7 @@ t.test('renewals that a node sends together are each judged for their own caller
     t.match(body, { renewed: [{ session: sessions[at % 2] }], gone: { length: 0 }, notOwned: [sessions[(at + 1) % 2]] })
 })
 
-t.test('lists have only what the caller may read, page after page', async (t) => {
+t.test('every page of a list contains only items that the caller may read', async (t) => {
   const { as } = await startGuarded(t, { ann: { read: ['d/', 'b', 'e'], hold: ['a/', 'a/1'] }, root: team.root })
   const session = await as('root').openSession()
   for (const name of ['a', 'a/1', 'a/2', 'b', 'b2', 'c/1', 'd/1', 'e2'])
@@ -112,7 +112,7 @@ t.test('lists have only what the caller may read, page after page', async (t) =>
   t.match((await as('ann').get('/v1/sessions')).body['sessions'], { length: 1, 0: { session: own } })
 })
 
-t.test('what was taken without an identity is kept and ended without one, and nothing else', async (t) => {
+t.test('an anonymous caller can only renew and end locks and sessions that have no owner', async (t) => {
   const { as, using, node } = await startGuarded(t, team)
   const before = await serve(node)
   t.teardown(() => before.close())
@@ -131,7 +131,7 @@ t.test('what was taken without an identity is kept and ended without one, and no
   isProblem(t, await stranger.lock('release', 'team/x', { token: owned }), 'unauthenticated')
 })
 
-t.test('while refusals are only reported everybody is served, and locks get their owners already', async (t) => {
+t.test('in report mode all callers are served, denials are audited, and locks already get owners', async (t) => {
   const { as, using, acts } = await startGuarded(t, { ...team, bob: { ...team.bob, limit: 0 } }, { mode: 'report' })
   tokenOf(await using(null).lock('acquire', 'a'))
   tokenOf(await as('ann').lock('acquire', 'b'))
@@ -141,7 +141,7 @@ t.test('while refusals are only reported everybody is served, and locks get thei
   t.same(reported, ['unauthenticated', 'forbidden', 'quota_exceeded', 'not_owner'])
 })
 
-t.test('a revoked key waits, renews and takes no more, but keeps and may release what it holds', async (t) => {
+t.test('a revoked key cannot wait, renew or acquire, but keeps its locks and may release them', async (t) => {
   const { app, as, using, keys, revoke, addKey, untilWaiting } = await startGuarded(t, team)
   const ofBob = tokenOf(await as('bob').lock('acquire', 'team/y'))
   const lead = as('lead')
@@ -164,7 +164,7 @@ t.test('a revoked key waits, renews and takes no more, but keeps and may release
   t.equal((await lead.lock('release', 'team/x', { token })).status, 200)
 })
 
-t.test('the answer names the limit and whose it is, and the caller can ask how far it is', async (t) => {
+t.test('a quota error names the limit and the identity, and the caller can read its usage', async (t) => {
   const { as, using } = await startGuarded(t, { ann: { hold: ['a/'], read: ['*'], limit: 1 } })
   await as('ann').openSession()
   isProblem(t, await as('ann').lock('acquire', 'a/x'), 'quota_exceeded', { limit: 'identity', max: 1, identity: 'ann' })
@@ -173,44 +173,50 @@ t.test('the answer names the limit and whose it is, and the caller can ask how f
   t.has((await using(null).get('/v1/access')).body, { mode: 'require', identity: null })
 })
 
-t.test('thousands of wrong keys reach neither the log nor the record, and lock nobody out', async (t) => {
-  const { app, as, acts, node, keys } = await startGuarded(t, team)
-  const lines = await LineClient.to(t, app, keys.ann.slice(0, 16) + '0'.repeat(64))
-  lines.send(...Array.from({ length: 3000 }, (_, id) => acquireLine(id, `team/${id}`)))
-  tokenOf(await as('ann').lock('acquire', 'team/x'))
-  await lines.answer(2999)
-  t.equal(node.replica?.lock.held, 1)
-  t.equal(acts.length, 5)
-  const { text } = await as('ann').get('/metrics')
-  t.match(text, 'holdfast_access_refusals_total 3000')
-  t.notMatch(text, /\bann\b/)
-})
+t.test(
+  'thousands of invalid keys flood neither the Raft log nor the audit log, and do not block other callers',
+  async (t) => {
+    const { app, as, acts, node, keys } = await startGuarded(t, team)
+    const lines = await LineClient.to(t, app, keys.ann.slice(0, 16) + '0'.repeat(64))
+    lines.send(...Array.from({ length: 3000 }, (_, id) => acquireLine(id, `team/${id}`)))
+    tokenOf(await as('ann').lock('acquire', 'team/x'))
+    await lines.answer(2999)
+    t.equal(node.replica?.lock.held, 1)
+    t.equal(acts.length, 5)
+    const { text } = await as('ann').get('/metrics')
+    t.match(text, 'holdfast_access_refusals_total 3000')
+    t.notMatch(text, /\bann\b/)
+  },
+)
 
-t.test('a listener hears only of the locks that it may read, and only while it may', async (t) => {
-  const readers = { one: { read: ['a/'] }, two: { read: ['a/', 'b'] }, root: team.root }
-  const { app, as, keys, revoke, change, node } = await startGuarded(t, readers)
-  for (const name of ['a/before', 'secret/before']) await as('root').lock('acquire', name)
-  const both = [await LineClient.to(t, app, keys.one), await LineClient.to(t, app, keys.two)]
-  const hear = (text: string) =>
-    Promise.all(both.map((lines) => lines.find((line) => JSON.stringify(line).includes(text))))
-  for (const lines of both) lines.send({ id: 1, method: 'GET', path: '/v1/events' })
-  await hear('synced')
-  for (const name of ['secret/after', 'b2', 'b', 'a/after']) await as('root').lock('acquire', name)
-  await hear('a/after')
-  revoke('one')
-  change('two', { read: ['a/'] })
-  await hear('"type":"dropped","reason":"access"')
-  t.same(
-    both.map(({ lines }) => locksIn(JSON.stringify(lines))),
-    [
-      ['a/before', 'a/after'],
-      ['a/before', 'b', 'a/after'],
-    ],
-  )
-  t.equal(node.replica?.events.listeners, 0)
-})
+t.test(
+  'a listener receives events only for locks that it may read, and only while it has the permission',
+  async (t) => {
+    const readers = { one: { read: ['a/'] }, two: { read: ['a/', 'b'] }, root: team.root }
+    const { app, as, keys, revoke, change, node } = await startGuarded(t, readers)
+    for (const name of ['a/before', 'secret/before']) await as('root').lock('acquire', name)
+    const both = [await LineClient.to(t, app, keys.one), await LineClient.to(t, app, keys.two)]
+    const hear = (text: string) =>
+      Promise.all(both.map((lines) => lines.find((line) => JSON.stringify(line).includes(text))))
+    for (const lines of both) lines.send({ id: 1, method: 'GET', path: '/v1/events' })
+    await hear('synced')
+    for (const name of ['secret/after', 'b2', 'b', 'a/after']) await as('root').lock('acquire', name)
+    await hear('a/after')
+    revoke('one')
+    change('two', { read: ['a/'] })
+    await hear('"type":"dropped","reason":"access"')
+    t.same(
+      both.map(({ lines }) => locksIn(JSON.stringify(lines))),
+      [
+        ['a/before', 'a/after'],
+        ['a/before', 'b', 'a/after'],
+      ],
+    )
+    t.equal(node.replica?.events.listeners, 0)
+  },
+)
 
-t.test('a wait for several locks counts for all of them, so its grant never passes the limit', async (t) => {
+t.test('a multi-lock wait counts all its locks toward the quota, so its grant never exceeds it', async (t) => {
   const { as } = await startGuarded(t, { ...team, ann: { ...team.ann, limit: 4 } })
   await as('bob').lock('acquire', 'team/a')
   const wait = { session: await as('ann').openSession(), waitMs: 60_000, pollMs: 0 }
@@ -222,7 +228,7 @@ t.test('a wait for several locks counts for all of them, so its grant never pass
   isProblem(t, await as('bob').call('POST', '/v1/locks/acquire', { locks: ['team/e', 'other'] }), 'forbidden')
 })
 
-t.test('jobs are listed as locks are, and the request id of a run is shown to its owner alone', async (t) => {
+t.test('jobs are filtered like locks, and the request id of a run is shown only to its owner', async (t) => {
   const { as } = await startGuarded(t, team)
   await as('root').lock('acquire', 'secret', { once: 'monday' })
   await as('ann').lock('release', 'team/x', {
@@ -242,7 +248,7 @@ t.test('jobs are listed as locks are, and the request id of a run is shown to it
   }
 })
 
-t.test('who operates only some locks puts none into the session of another, whose limit they would fill', async (t) => {
+t.test('an operator of only some locks cannot use up the quota of another identity through its session', async (t) => {
   const { as, acts } = await startGuarded(t, { ...team, other: { hold: ['other/'] } })
   const session = await as('other').openSession()
   isProblem(t, await as('lead').lock('acquire', 'team/x', { session }), 'not_owner')
@@ -250,7 +256,7 @@ t.test('who operates only some locks puts none into the session of another, whos
   t.equal((await as('root').lock('acquire', 'team/x', { session })).status, 200)
 })
 
-t.test('a cluster that was just founded hands out nothing until it can name the owner', async (t) => {
+t.test('a newly bootstrapped cluster grants nothing until its version supports owners', async (t) => {
   const { as, node } = await startGuarded(t, team)
   Object.assign(node.replica?.lock ?? {}, { version: 1 })
   node.peerVersions.due = () => null

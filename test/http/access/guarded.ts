@@ -1,4 +1,4 @@
-// A cluster of one member that judges its callers, with a key for each identity that a test names.
+// A one-member cluster with access control, and a key for each identity that a test names.
 import type { Test } from 'tap'
 import type { AccessFile, IdentityEntry } from '../../../src/access/access-file.ts'
 import { Access } from '../../../src/access/access.ts'
@@ -41,7 +41,7 @@ export async function startGuarded<Name extends string>(
     () => (node.replica?.readiness().ready === true && node.replica.lock.version >= since.owners) || null,
   )
 
-  /** Calls with this key or token; null for none. */
+  /** Returns a client that sends this key or token, or none if it is null. */
   const using = (key: string | null) => {
     const headers = key === null ? {} : { authorization: `Bearer ${key}` }
     const call = (method: Asked['method'], url: string, body?: unknown) => ask(app, { method, url, body, headers })
@@ -59,7 +59,7 @@ export async function startGuarded<Name extends string>(
   return {
     ...{ app, node, access, acts, keys, using, change },
     as: (name: Name) => using(keys[name]),
-    /** Revokes its first key. */
+    /** Revokes the identity's first key. */
     revoke: (name: Name) =>
       change(name, { keys: (identities[name].keys ?? []).map((key, at) => ({ ...key, revoked: at === 0 })) }),
     addKey: (name: Name): string => {

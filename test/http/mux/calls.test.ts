@@ -1,4 +1,4 @@
-// Many calls on one connection: which answers come, in which order, and what becomes of calls that are given up.
+// Tests multiplexed connections: their responses, the order of the responses, and canceled calls.
 import t from 'tap'
 import { get, lockPath, post } from '../calling.ts'
 import { startOneMember } from '../one-member.ts'
@@ -9,7 +9,7 @@ t.teardown(() => member[Symbol.asyncDispose]())
 
 const queueOf = async (lock: string) => (await get(app, `/v1/locks/${encodeURIComponent(lock)}`)).body['queueLength']
 
-t.test('each call is answered when it is ready, whatever the order', async (t) => {
+t.test('each response is sent as soon as it is ready, regardless of request order', async (t) => {
   const client = await LineClient.to(t, app)
   client.send(acquire(1, 'order/1'), acquire(2, 'order/1', { waitMs: 60_000 }), acquire(3, 'order/2'))
   const first = await client.answer(1)
@@ -21,7 +21,7 @@ t.test('each call is answered when it is ready, whatever the order', async (t) =
   t.match(await client.answer(2), { status: 200, body: { lock: 'order/1' } })
 })
 
-t.test('the calls of sessions, reads and withdrawals are carried, too', async (t) => {
+t.test('session calls, reads and withdrawals can be multiplexed', async (t) => {
   const client = await LineClient.to(t, app)
   client.send({ id: 0, method: 'POST', path: '/v1/sessions', body: { ttlMs: 5000 } })
   const { status, body: { session = '' } = {} } = await client.answer(0)
@@ -46,7 +46,7 @@ t.test('the calls of sessions, reads and withdrawals are carried, too', async (t
   t.same(Object.keys(await client.answer(8)), ['id', 'status', 'index'], 'a 204 has no body')
 })
 
-t.test('an error has the status and the body that it has over HTTP', async (t) => {
+t.test('an error has the same status and body as over plain HTTP', async (t) => {
   const client = await LineClient.to(t, app)
   const cases: readonly (readonly [call: object, path: string, body?: object])[] = [
     [acquire(1, 'x', { ttlMs: 5 }), lockPath('x', 'acquire'), { ttlMs: 5 }],
@@ -67,7 +67,7 @@ t.test('an error has the status and the body that it has over HTTP', async (t) =
   }
 })
 
-t.test('a call that no connection carries is answered with not_found', async (t) => {
+t.test('a call that cannot be multiplexed gets not_found', async (t) => {
   const client = await LineClient.to(t, app)
   const others = [
     '/v1/locks',
@@ -86,7 +86,7 @@ t.test('a call that no connection carries is answered with not_found', async (t)
     t.match(await client.answer(id), { status: 404, body: { code: 'not_found' } })
 })
 
-t.test('H14 a call that is given up leaves neither a place in line nor a lock', async (t) => {
+t.test('H14 a canceled call leaves neither a queued request nor a lock', async (t) => {
   const [holder, client] = [await LineClient.to(t, app), await LineClient.to(t, app)]
   holder.send(acquire(1, 'given up'))
   const { body: { token } = {} } = await holder.answer(1)
@@ -102,7 +102,7 @@ t.test('H14 a call that is given up leaves neither a place in line nor a lock', 
   t.notOk(client.lines.some(({ id }) => id !== undefined))
 })
 
-t.test('more calls than are worked on at once wait their turn', async (t) => {
+t.test('calls beyond the concurrency limit are delayed, not rejected', async (t) => {
   const client = await LineClient.to(t, app)
   const count = 10_000
   client.send(...Array.from({ length: count }, (_, id) => acquire(id, `many/${id}`)))
@@ -110,7 +110,7 @@ t.test('more calls than are worked on at once wait their turn', async (t) => {
   t.ok(client.lines.slice(1).every(({ status }) => status === 200))
 })
 
-t.test('ten thousand calls that wait for locks do not hold up others', async (t) => {
+t.test('ten thousand calls that wait for locks do not block other calls', async (t) => {
   const client = await LineClient.to(t, app)
   client.send(acquire(0, 'long line'))
   await client.answer(0)

@@ -1,4 +1,4 @@
-// A client for connections that carry many calls, as plain as somebody would write it from the documentation.
+// A minimal client for multiplexed connections, as a user would write it from the documentation.
 import type { Socket } from 'node:net'
 import type { Test } from 'tap'
 import type { App } from '../../../src/http/server.ts'
@@ -56,7 +56,7 @@ export class LineClient {
     this.socket.write(calls.map((call) => `${typeof call === 'string' ? call : JSON.stringify(call)}\n`).join(''))
   }
 
-  /** The answer to the call, once it is there. */
+  /** Resolves with the response to the call. */
   answer(id: number): Promise<LineAnswer> {
     return this.find((line) => line.id === id)
   }

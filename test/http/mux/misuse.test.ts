@@ -1,4 +1,4 @@
-// Clients that do not follow the protocol, or do not read, and requests that offer something else.
+// Tests clients that violate the multiplexing protocol or do not read, and upgrade offers for other protocols.
 import { once } from 'node:events'
 import type { Socket } from 'node:net'
 import t from 'tap'
@@ -10,7 +10,7 @@ import { acquire, LineClient, offer } from './line-client.ts'
 const { app, node, ...member } = await startOneMember()
 t.teardown(() => member[Symbol.asyncDispose]())
 
-t.test('a line that is no call closes the connection, which says why', async (t) => {
+t.test('a line that is not a call closes the connection with a reason', async (t) => {
   const cases: Readonly<Record<string, RegExp>> = {
     'GET / HTTP/1.1': /not JSON/,
     '[1]': /not a JSON object/,
@@ -34,7 +34,7 @@ t.test('a line that is no call closes the connection, which says why', async (t)
   t.match(await client.find(({ closed }) => closed !== undefined), { closed: 'not valid UTF-8' })
 })
 
-t.test('an id that is used again before its call was answered closes the connection', async (t) => {
+t.test('reusing the id of a call in progress closes the connection', async (t) => {
   const client = await LineClient.to(t, app)
   const since = node.replica?.appliedIndex ?? 0
   client.send(acquire(1, 'twice'))
@@ -47,7 +47,7 @@ t.test('an id that is used again before its call was answered closes the connect
   t.ok((node.replica?.appliedIndex ?? 0) > since)
 })
 
-t.test('a call whose body is too large, or no object, is refused alone', async (t) => {
+t.test('a body that is too large or not an object fails only its own call', async (t) => {
   const client = await LineClient.to(t, app)
   client.send(
     acquire(1, 'large', { owner: 'x'.repeat(100_000) }),
@@ -63,14 +63,14 @@ t.test('a call whose body is too large, or no object, is refused alone', async (
   t.match(await client.answer(4), { status: 200 })
 })
 
-t.test('half a line is no call', async (t) => {
+t.test('an incomplete line is not executed', async (t) => {
   const client = await LineClient.to(t, app)
   client.socket.end(JSON.stringify(acquire(1, 'half')))
   await client.isClosed
   t.match((await get(app, '/v1/locks/half')).body, { holders: [], queueLength: 0 })
 })
 
-t.test('a client that does not read its answers is not read either, until it does', async (t) => {
+t.test('the node stops reading from a client that does not read its responses, and resumes when it does', async (t) => {
   const connected = once(app.server, 'connection')
   const client = await LineClient.to(t, app)
   const [atNode]: Socket[] = await connected
@@ -81,7 +81,7 @@ t.test('a client that does not read its answers is not read either, until it doe
     client.send(...Array.from({ length: 1000 }, () => ({ id: sent++, method: 'GET', path })))
     await new Promise((resolve) => setImmediate(resolve))
   }
-  // The kernel takes some megabytes at both ends.
+  // The kernel buffers several megabytes at each end.
   while (atNode?.writableNeedDrain !== true) await send()
   for (let more = 0; more < 50; more++) await send()
   t.ok(atNode.isPaused())
@@ -90,7 +90,7 @@ t.test('a client that does not read its answers is not read either, until it doe
   t.match(await client.answer(sent - 1), { status: 200 })
 })
 
-t.test('a thousand long answers do not leave in one turn of the node', async (t) => {
+t.test('a thousand long responses are not sent in one turn of the event loop', async (t) => {
   const connected = once(app.server, 'connection')
   const client = await LineClient.to(t, app)
   const [atNode]: Socket[] = await connected
@@ -117,7 +117,7 @@ t.test('a thousand long answers do not leave in one turn of the node', async (t)
   }
 })
 
-t.test('a request that offers another protocol is served as if it had not', async (t) => {
+t.test('an offer to upgrade to another protocol is ignored', async (t) => {
   const send = await connectTo(app)
   const offers = [
     'Connection: Upgrade, HTTP2-Settings\r\nUpgrade: h2c\r\nHTTP2-Settings: AAMAAABkAAQ',
@@ -138,7 +138,7 @@ t.test('a request that offers another protocol is served as if it had not', asyn
   }
 })
 
-t.test('an offer behind a request without an answer closes the connection, which nobody has to wait for', async (t) => {
+t.test('an upgrade offer pipelined after a pending request closes the connection immediately', async (t) => {
   const port = await listen(app)
   const waits = 'GET /v1/locks/x HTTP/1.1\r\nHost: x\r\n\r\n'
   const other = waits.replace('Host: x', 'Host: x\r\nConnection: Upgrade\r\nUpgrade: h2c')
@@ -154,13 +154,13 @@ t.test('an offer behind a request without an answer closes the connection, which
   }
 })
 
-t.test('/v1/calls without the offer, or from a foreign page, does not switch', async (t) => {
+t.test('/v1/calls does not upgrade without the headers or for a cross-origin request', async (t) => {
   t.match(await get(app, '/v1/calls'), { status: 426, headers: { upgrade: 'holdfast-calls' } })
   const page = offer.replace('Host: x', 'Host: x\r\nOrigin: http://evil.example')
   t.match((await exchange(await listen(app), page, 300)).toString(), /^HTTP\/1.1 426 /)
 })
 
-t.test('a node that stops answers the calls of its connections, and closes them', async (t) => {
+t.test('a stopping node responds to the calls on its multiplexed connections and closes them', async (t) => {
   const own = await startOneMember()
   const client = await LineClient.to(t, own.app)
   client.send(acquire(1, 'stop'), acquire(2, 'stop', { waitMs: 60_000 }))

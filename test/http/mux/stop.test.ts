@@ -1,4 +1,4 @@
-// Clients that hang: paused processes, or machines that are gone.
+// Tests unresponsive clients, such as paused processes or lost machines.
 import t from 'tap'
 import { once } from 'node:events'
 import { connect } from 'node:net'
@@ -8,7 +8,7 @@ import { startOneMember } from '../one-member.ts'
 import { listen, open } from '../raw-connection.ts'
 import { LineClient, offer } from './line-client.ts'
 
-t.test('a client that does not close its end does not hold up a stop', async (t) => {
+t.test('a client that does not close its end does not delay shutdown', async (t) => {
   const { app, ...member } = await startOneMember()
   const socket = connect({ port: await listen(app), host: '127.0.0.1', allowHalfOpen: true })
   t.teardown(async () => {
@@ -23,7 +23,7 @@ t.test('a client that does not close its end does not hold up a stop', async (t)
   t.ok(performance.now() - began < 3000)
 })
 
-t.test('a client that asks for a connection for many calls while the node stops does not hold it up', async (t) => {
+t.test('a client that requests a multiplexed connection during shutdown does not delay it', async (t) => {
   const { app, ...member } = await startOneMember()
   t.teardown(() => member[Symbol.asyncDispose]())
   const accepted = once(app.server, 'connection')
@@ -42,7 +42,7 @@ t.test('a client that asks for a connection for many calls while the node stops 
   t.equal(socket.bytesRead, 0, 'the connection was not upgraded')
 })
 
-t.test('a client that reads nothing for a minute while answers wait is cut off', async (t) => {
+t.test('a client that leaves responses unread for a minute is disconnected', async (t) => {
   const { app, ...member } = await startOneMember()
   t.teardown(() => member[Symbol.asyncDispose]())
   const accepted = new Promise<Socket>((resolve) => app.server.once('connection', resolve))
@@ -50,12 +50,12 @@ t.test('a client that reads nothing for a minute while answers wait is cut off',
   const atServer = await accepted
   client.socket.pause()
   const path = `/v1/locks/${'unread'.repeat(80)}`
-  // The kernel takes some megabytes at both ends.
+  // The kernel buffers several megabytes at each end.
   for (let id = 0; atServer.timeout !== 60_000;) {
     client.send(...Array.from({ length: 1000 }, () => ({ id: id++, method: 'GET', path })))
     await new Promise((resolve) => setImmediate(resolve))
   }
-  // Node.js does so when the time is up.
+  // Emit the event that Node.js emits when the timeout expires.
   atServer.emit('timeout')
   t.equal(atServer.destroyed, true)
 })

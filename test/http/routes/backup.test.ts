@@ -41,7 +41,7 @@ t.test('a backup is a file download that names its log index and ends with a che
   }
 })
 
-/** A node whose backup never ends, or fails after three pieces. */
+/** Serves a node whose backup never ends, or fails after three chunks. */
 async function serveEndless(end: 'never' | Error = 'never') {
   const seen = { closed: 0, pieces: 0 }
   const backup = {
@@ -60,7 +60,7 @@ async function serveEndless(end: 'never' | Error = 'never') {
   return { app, seen, port: await listen(app) }
 }
 
-t.test('a backup waits for a slow reader, and ends if the reader hangs up', async (t) => {
+t.test('a backup waits for a slow reader, and ends if the reader disconnects', async (t) => {
   const { app, seen, port } = await serveEndless()
   t.teardown(() => app.close())
   const answer = await begin(port)
@@ -86,7 +86,7 @@ t.test('a backup that fails midway breaks the connection, so that it does not lo
   t.equal(seen.closed, 1)
 })
 
-t.test('a backup is refused while another runs, without a state, and without a leader unless stale', async (t) => {
+t.test('a backup is rejected while another runs, without a state, and without a leader unless stale', async (t) => {
   const why = { begin: 'busy' as 'busy' | 'stateMissing' }
   const backups = { begin: () => why.begin } as unknown as Backups
   const app = await serveReplica({ backups, read: ({ noLeader }) => noLeader() })

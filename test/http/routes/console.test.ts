@@ -1,4 +1,4 @@
-// The console as a node serves it. What it shows is tested in a real browser (test/console).
+// Tests how a node serves the console. Its content is tested in a real browser (test/console).
 import t from 'tap'
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
@@ -8,7 +8,7 @@ import { startOneMember } from '../one-member.ts'
 
 const browser = { accept: 'text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=0.8' }
 
-t.test('browsers get the console at /, and programs what they got before there was one', async (t) => {
+t.test('browsers get the console at /, and other clients get not_found', async (t) => {
   const { app, [Symbol.asyncDispose]: stop } = await startOneMember()
   t.teardown(stop)
   const page = await ask(app, { method: 'GET', url: '/', headers: browser })
@@ -18,7 +18,7 @@ t.test('browsers get the console at /, and programs what they got before there w
     isProblem(t, await ask(app, { method: 'GET', url: '/', headers }), 'not_found', { detail: /\/docs/ })
 })
 
-t.test('every file that the console loads is there, may run only scripts of the node, and is sent once', async (t) => {
+t.test('every console file is served with a strict content security policy and an ETag', async (t) => {
   const { app, [Symbol.asyncDispose]: stop } = await startOneMember()
   t.teardown(stop)
   const page = await ask(app, { method: 'GET', url: '/', headers: browser })

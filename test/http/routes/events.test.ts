@@ -29,7 +29,7 @@ async function open(t: Test, query: string, headers = {}, at = app) {
   return { response, upTo }
 }
 
-t.test('events are server-sent, and Last-Event-ID goes on after one of them', async (t) => {
+t.test('events are sent as server-sent events, and Last-Event-ID resumes after an event', async (t) => {
   const owner = 'a\n\nevent: forged\r\u2028'
   const token = tokenOf(await acquire(app, 'é/1', { owner, metadata: { port: 80 } }))
   const { response, upTo } = await open(t, 'prefix=%C3%A9%2F')
@@ -54,7 +54,7 @@ t.test('events are server-sent, and Last-Event-ID goes on after one of them', as
   t.same((await again.upTo('synced')).slice(0, -1), events.slice(4))
 })
 
-t.test('a connection for many calls carries events beside calls, until the call is cancelled', async (t) => {
+t.test('a multiplexed connection carries events alongside calls, until the call is canceled', async (t) => {
   const client = await LineClient.to(t, app)
   client.send({ id: 7, method: 'GET', path: '/v1/events?lock=carried' })
   t.match(await client.answer(7), { events: [{ id: null, type: 'reset' }, { type: 'synced' }] })
@@ -68,7 +68,7 @@ t.test('a connection for many calls carries events beside calls, until the call 
   await nobodyListens()
 })
 
-t.test('listeners that share a connection get all of a long state when it is read again', async (t) => {
+t.test('listeners that share a paused connection get the whole of a large state when reading resumes', async (t) => {
   const metadata = { text: 'x'.repeat(4000) }
   await Promise.all(Array.from({ length: 100 }, (_, number) => acquire(app, `long/${number}`, { metadata })))
   const client = await LineClient.to(t, app)
@@ -82,7 +82,7 @@ t.test('listeners that share a connection get all of a long state when it is rea
   t.equal(count('held'), 3000)
 })
 
-t.test('H61 a cursor that lies or is of another cluster is refused', async (t) => {
+t.test('H61 a cursor that is invalid or from another cluster is rejected', async (t) => {
   const index = Number((await acquire(app, 'once')).headers['holdfast-index'])
   const refusals = [
     [/not the id/, ['7', `${cluster}.1`, `${cluster}.-1.0`, `${cluster}.0.0`, `${cluster}.${'9'.repeat(30)}.0`]],
@@ -98,7 +98,7 @@ t.test('H61 a cursor that lies or is of another cluster is refused', async (t) =
   }
 })
 
-t.test('H61 a node judges a cursor only when it has applied what is committed', async (t) => {
+t.test('H61 a node validates a cursor only after it has applied all committed entries', async (t) => {
   const station = new FeedHarness()
   const behind = await serveReplica({
     events: station.feed,
@@ -116,7 +116,7 @@ t.test('H61 a node judges a cursor only when it has applied what is committed', 
     t.match(await upTo('dropped'), [{ data: { lock: 'unseen' } }, { name: 'synced' }])
 })
 
-t.test('a selection that makes no sense is refused', async (t) => {
+t.test('an invalid selection is rejected', async (t) => {
   const fields = {
     'lock=a&prefix=a': 'lock',
     'lock=': 'lock',
@@ -128,7 +128,7 @@ t.test('a selection that makes no sense is refused', async (t) => {
     isProblem(t, await get(app, `/v1/events?${query}`), 'invalid_request', { field })
 })
 
-t.test('a node takes only so many listeners, and forgets those that hang up', async (t) => {
+t.test('a node limits the number of listeners, and removes those that disconnect', async (t) => {
   await nobodyListens()
   const interest = { selection: { prefix: 'none' }, after: null, withState: false }
   const crowd = Array.from({ length: listenersMax }, () => node.replica?.events.listen(interest, new TestListener()))
@@ -152,7 +152,7 @@ t.test('a node takes only so many listeners, and forgets those that hang up', as
   for (const leave of crowd) leave?.()
 })
 
-t.test('what happened last to a lock is shown, the newest first', async (t) => {
+t.test('the recent events of a lock are listed newest first', async (t) => {
   await release(app, 'past', { token: tokenOf(await acquire(app, 'past')) })
   await acquire(app, 'past', { owner: 'billing-7' })
   await acquire(app, 'past/other')

@@ -34,7 +34,7 @@ t.test('/v1/cluster shows the cluster as the node sees it', async (t) => {
   t.match(body['members'], [{ matchIndex: body['commitIndex'] }])
 })
 
-/** The first index of the log in that view. */
+/** Returns the first log index in a cluster view. */
 function firstIndexOf({ log }: Body): number {
   return typeof log === 'object' && log !== null && 'firstIndex' in log ? Number(log.firstIndex) : 0
 }
@@ -68,11 +68,11 @@ t.test('a transfer of leadership needs a member that can take over', async (t) =
   t.teardown(() => member[Symbol.asyncDispose]())
   t.same((await post(member.app, '/v1/cluster/transfer', { to: 'n1' })).body, { leader: 'n1' })
   isProblem(t, await post(member.app, '/v1/cluster/transfer', { to: 'n9' }), 'invalid_request', { field: 'to' })
-  // There is nobody else to take it.
+  // No other member can take over.
   isProblem(t, await post(member.app, '/v1/cluster/transfer'), 'outcome_unknown')
 })
 
-t.test('a node whose cluster is not founded is healthy but not ready, and refuses all calls', async (t) => {
+t.test('a node whose cluster is not bootstrapped is healthy but not ready, and rejects all calls', async (t) => {
   const app = await serve(createNode())
   t.teardown(() => app.close())
   t.same((await get(app, '/healthz')).body, { status: 'ok' })
@@ -93,15 +93,26 @@ t.test('a node whose cluster is not founded is healthy but not ready, and refuse
   t.match((await get(app, '/metrics')).text, /^holdfast_has_leader 0$/m)
 })
 
-t.test('a node that has not read its disk yet says that it is starting, not that it is not founded', async (t) => {
-  const member = await startOneMember()
-  t.teardown(() => member[Symbol.asyncDispose]())
-  const { node } = member
-  const { setup, bootstrapRecord, space, peers, peerVersions } = node
-  const app = await serve({ setup, bootstrapRecord, space, peers, peerVersions, members: node.members, replica: null })
-  t.teardown(() => app.close())
-  isProblem(t, await get(app, '/readyz'), 'no_leader', { detail: /starting/ })
-})
+t.test(
+  'a node that has not read its disk yet reports that it is starting, not that it is not bootstrapped',
+  async (t) => {
+    const member = await startOneMember()
+    t.teardown(() => member[Symbol.asyncDispose]())
+    const { node } = member
+    const { setup, bootstrapRecord, space, peers, peerVersions } = node
+    const app = await serve({
+      setup,
+      bootstrapRecord,
+      space,
+      peers,
+      peerVersions,
+      members: node.members,
+      replica: null,
+    })
+    t.teardown(() => app.close())
+    isProblem(t, await get(app, '/readyz'), 'no_leader', { detail: /starting/ })
+  },
+)
 
 t.test('a node that serves is healthy and ready, and one that stops is healthy but not ready', async (t) => {
   const { app, node } = await startOneMember()
@@ -115,7 +126,7 @@ t.test('a node that serves is healthy and ready, and one that stops is healthy b
   while (node.replica?.calls.queued !== 2) await new Promise((resolve) => setTimeout(resolve, 5))
   await new Promise<void>((resolve) => node.stop(resolve))
 
-  // A wait in a session keeps its place, and the client is told so. The outcome of any other wait is unknown.
+  // A wait in a session keeps its queue position, which the response reports. The outcome of any other wait is unknown.
   const [withSession, alone] = await Promise.all(pending)
   t.equal(withSession.status, 202)
   t.match(withSession.body, { lock: 'a', session, requestId: 'w', position: 1 })
@@ -128,7 +139,7 @@ t.test('a node that serves is healthy and ready, and one that stops is healthy b
   await app.close()
 })
 
-t.test('/metrics shows the figures of the node in the Prometheus format', async (t) => {
+t.test('/metrics returns the metrics of the node in the Prometheus format', async (t) => {
   const member = await startOneMember()
   t.teardown(() => member[Symbol.asyncDispose]())
   const { app } = member
@@ -181,7 +192,7 @@ t.test('/metrics shows the figures of the node in the Prometheus format', async 
   t.equal(lines.filter((line) => /^[a-z]/.test(line) && !/^(holdfast_)/.test(line)).length, 0)
 })
 
-t.test("the time in a lock's queue is counted apart from the time in the store", async (t) => {
+t.test("the time in a lock's queue is measured separately from the time in the store", async (t) => {
   const { app, node } = await startOneMember()
   const { token } = (await acquire(app, 'a')).body
   const waiting = acquire(app, 'a', { waitMs: 60_000 })

@@ -10,7 +10,7 @@ t.teardown(() => member[Symbol.asyncDispose]())
 const headers = { 'holdfast-api': '4' }
 const breakLock = (lock: string, body: object = {}) => post(app, lockPath(lock, 'break'), body)
 
-t.test('whoever breaks a lock says why, and its holder is told', async (t) => {
+t.test('the holder of a broken lock receives the reason', async (t) => {
   const requestId = 'one-of-sixteen-or-more'
   const token = tokenOf(await acquire(app, 'x', { requestId, owner: 'billing-7' }))
   const broken = await breakLock('x', { reason: 'billing-7 hangs' })
@@ -40,7 +40,7 @@ t.test('a session learns with its next renewal that a lock was taken from it', a
   t.match((await post(app, '/v1/sessions/renew', { sessions: [session] })).body, { renewed: [{ lost: 1 }] })
 })
 
-t.test('a lock can have a longest hold and a delay, which fit its minimum', async (t) => {
+t.test('a lock can have a maximum hold time and a lock delay, both validated', async (t) => {
   const held = await acquire(app, 'short', { maxHoldMs: 5_000, lockDelayMs: 3_600_000 })
   t.match(held.body, { ttlMs: 30_000 })
   t.ok(Number(held.body['validForMs']) < 5_000)
@@ -52,23 +52,20 @@ t.test('a lock can have a longest hold and a delay, which fit its minimum', asyn
   isProblem(t, await breakLock('other', { reason: 'x'.repeat(257) }), 'invalid_request', { field: 'reason' })
 })
 
-t.test(
-  'a session that is closed by force lets its locks rest, from the version on that knows the command',
-  async (t) => {
-    await using own = await startOneMember()
-    const restsAfter = async (lock: string, query: string, version = 4): Promise<boolean> => {
-      const session = await openSession(own.app)
-      tokenOf(await acquire(own.app, lock, { session, lockDelayMs: 600_000 }))
-      if (own.node.replica !== null) own.node.replica.lock.version = asClusterVersion(version)
-      t.match(await ask(own.app, { method: 'DELETE', url: `/v1/sessions/${session}${query}` }), { status: 204 })
-      return (await get(own.app, `/v1/locks/${lock}`)).text.includes('resting')
-    }
-    t.ok(await restsAfter('a', '?force=true'))
-    t.notOk(await restsAfter('b', '?force=false'))
-    t.notOk(await restsAfter('c', ''))
-    t.notOk(await restsAfter('d', '?force=true', 3))
-    isProblem(t, await ask(app, { method: 'DELETE', url: '/v1/sessions/s-1?force=yes' }), 'invalid_request', {
-      field: 'force',
-    })
-  },
-)
+t.test('a forced session close applies the lock delays, if the cluster version supports it', async (t) => {
+  await using own = await startOneMember()
+  const restsAfter = async (lock: string, query: string, version = 4): Promise<boolean> => {
+    const session = await openSession(own.app)
+    tokenOf(await acquire(own.app, lock, { session, lockDelayMs: 600_000 }))
+    if (own.node.replica !== null) own.node.replica.lock.version = asClusterVersion(version)
+    t.match(await ask(own.app, { method: 'DELETE', url: `/v1/sessions/${session}${query}` }), { status: 204 })
+    return (await get(own.app, `/v1/locks/${lock}`)).text.includes('resting')
+  }
+  t.ok(await restsAfter('a', '?force=true'))
+  t.notOk(await restsAfter('b', '?force=false'))
+  t.notOk(await restsAfter('c', ''))
+  t.notOk(await restsAfter('d', '?force=true', 3))
+  isProblem(t, await ask(app, { method: 'DELETE', url: '/v1/sessions/s-1?force=yes' }), 'invalid_request', {
+    field: 'force',
+  })
+})

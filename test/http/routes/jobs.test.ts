@@ -10,7 +10,7 @@ const once = '2026-12-24'
 const moment = /^2\d{3}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z$/
 const forget = (path: string) => ask(app, { method: 'DELETE', url: `/v1/jobs/${path}` })
 
-t.test('a run fails, is done at the second attempt, and then is refused with when and by whom', async (t) => {
+t.test('a run fails, completes at the second attempt, and is then rejected with its time and owner', async (t) => {
   await release(app, 'backup', { token: tokenOf(await acquire(app, 'backup', { once })), outcome: 'failed' })
   const second = await acquire(app, 'backup', { once, owner: 'two\nlines' })
   t.match(second.body, { run: once, attempt: 2 })
@@ -44,7 +44,7 @@ t.test('jobs are listed by prefix, page by page', async (t) => {
   t.same(second.body, { jobs: [{ job: 'list/c', waiting: 1, runCount: 0, last: null }], cursor: null })
 })
 
-t.test('what makes no sense for a run is refused, and names its field', async (t) => {
+t.test('invalid run options are rejected, and the error names the field', async (t) => {
   const names = ['', ' ', 'monday ', 'monday\r', 'a\0b', '\ufeffa', '\ud800', 'é'.repeat(65), 20261224, true, null]
   const wrong = {
     once: [...names.map((name) => ({ once: name })), { once, mode: 'shared' }, { once, limit: 1 }],

@@ -1,4 +1,4 @@
-// Lists of locks that are narrowed to one kind.
+// Tests lock lists that are filtered with `only`.
 import t from 'tap'
 import { locksScannedMax } from '../../../src/lockfsm/views/queries.ts'
 import { acquire, ask, get, isProblem, lockPath, openSession, post, tokenOf } from '../calling.ts'
@@ -8,7 +8,7 @@ const member = await startOneMember()
 const { app } = member
 t.teardown(() => member[Symbol.asyncDispose]())
 
-/** The names on each page. */
+/** Returns the lock names on each page. */
 async function pages(query: string, after = ''): Promise<readonly (readonly string[])[]> {
   const { locks, cursor } = JSON.parse((await get(app, `/v1/locks?${query}${after}`)).text)
   const names = locks.map(({ lock }: { lock: string }) => lock)
@@ -18,7 +18,7 @@ async function pages(query: string, after = ''): Promise<readonly (readonly stri
 const ttlMs = 600_000
 const waiting = { session: await openSession(app, { ttlMs }), waitMs: ttlMs, pollMs: 0 }
 
-t.test('contended locks are those that somebody waits for, alone or with others', async (t) => {
+t.test('contended locks are those with waiters, including multi-lock waiters', async (t) => {
   for (const lock of ['a', 'b', 'c']) await acquire(app, lock, { ttlMs })
   await acquire(app, 'a', waiting)
   await post(app, '/v1/locks/acquire', { locks: ['c', 'd'], ...waiting })
@@ -41,21 +41,24 @@ t.test('elections are locks whose holders proclaim a value', async (t) => {
   t.same(await pages('only=elections'), [['z/leads']])
 })
 
-t.test('a page looks through only so many locks, and the next goes on from there', async (t) => {
+t.test('a page scans a limited number of locks, and the next page continues from there', async (t) => {
   const takeGroup = (_: unknown, group: number): Promise<unknown> =>
     post(app, '/v1/locks/acquire', { ttlMs, locks: Array.from({ length: 50 }, (_, n) => `m/${group}/${n}`) })
   await Promise.all(Array.from({ length: locksScannedMax / 50 }, takeGroup))
   t.same(await pages('only=elections'), [[], ['z/leads']])
 })
 
-t.test('a session with more requests than one slice is shown whole, and is gone as soon as it is closed', async (t) => {
-  const session = await openSession(app, { ttlMs })
-  const takeGroup = (_: unknown, group: number): Promise<unknown> =>
-    post(app, '/v1/locks/acquire', { session, locks: Array.from({ length: 60 }, (_, n) => `s/${group}/${n}`) })
-  await Promise.all(Array.from({ length: 200 }, takeGroup))
-  const { holds } = JSON.parse((await get(app, `/v1/sessions/${session}`)).text)
-  t.same([holds.length, holds.at(-1).token - holds[0].token], [12_000, 11_999])
-  await ask(app, { method: 'DELETE', url: `/v1/sessions/${session}` })
-  const [taken, listed] = await Promise.all([acquire(app, holds.at(-1).lock), pages('prefix=s/0/')])
-  t.same([taken.status, listed], [200, [[]]])
-})
+t.test(
+  'a session with more requests than one slice is shown in full, and disappears as soon as it is closed',
+  async (t) => {
+    const session = await openSession(app, { ttlMs })
+    const takeGroup = (_: unknown, group: number): Promise<unknown> =>
+      post(app, '/v1/locks/acquire', { session, locks: Array.from({ length: 60 }, (_, n) => `s/${group}/${n}`) })
+    await Promise.all(Array.from({ length: 200 }, takeGroup))
+    const { holds } = JSON.parse((await get(app, `/v1/sessions/${session}`)).text)
+    t.same([holds.length, holds.at(-1).token - holds[0].token], [12_000, 11_999])
+    await ask(app, { method: 'DELETE', url: `/v1/sessions/${session}` })
+    const [taken, listed] = await Promise.all([acquire(app, holds.at(-1).lock), pages('prefix=s/0/')])
+    t.same([taken.status, listed], [200, [[]]])
+  },
+)

@@ -35,7 +35,7 @@ t.test('one call acquires a lock, another releases it, and tokens grow', async (
   t.ok(tokenOf(second) > tokenOf(first))
 })
 
-t.test('the headers of an answer name its log index, the cluster and the address of the leader', async (t) => {
+t.test('response headers name the log index, the cluster and the address of the leader', async (t) => {
   const first = await acquire(app, 'index')
   const second = await release(app, 'index', { token: first.body.token })
   t.ok(Number(second.headers['holdfast-index']) > Number(first.headers['holdfast-index']))
@@ -43,7 +43,7 @@ t.test('the headers of an answer name its log index, the cluster and the address
   t.equal(second.headers['holdfast-leader'], 'http://127.0.0.1:7101')
 })
 
-t.test('answers must not be cached, since they could name a former holder', async (t) => {
+t.test('responses must not be cached, since they could name a former holder', async (t) => {
   for (const url of ['/v1/locks/kept', '/v1/locks', '/v1/sessions', '/v1/cluster', '/readyz', '/metrics', '/nothing']) {
     t.equal((await get(app, url)).headers['cache-control'], 'no-store', url)
   }
@@ -52,7 +52,7 @@ t.test('answers must not be cached, since they could name a former holder', asyn
   t.not(page.headers['cache-control'], 'no-store', 'static files may be cached')
 })
 
-t.test('a release that is repeated within a minute gets the same answer', async (t) => {
+t.test('a release that is retried within a minute gets the same response', async (t) => {
   const token = tokenOf(await acquire(app, 'twice'))
   const first = await release(app, 'twice', { token })
   const again = await release(app, 'twice', { token })
@@ -77,26 +77,29 @@ t.test('a release that names a session must name that of the grant', async (t) =
   t.equal((await release(app, 'of-session', { token, session })).status, 200)
 })
 
-t.test('an acquire without a wait is refused at once if the lock is held, and names the holder', async (t) => {
-  const holder = await acquire(app, 'held', { owner: 'worker-7', metadata: { host: 'a', pid: 1 } })
-  const refused = await acquire(app, 'held', { requestId: 'r-0123456789abcdef' })
-  isProblem(t, refused, 'lock_held', {
-    requestId: 'r-0123456789abcdef',
-    queueLength: 0,
-    holders: [
-      {
-        session: null,
-        owner: 'worker-7',
-        mode: 'exclusive',
-        token: holder.body.token,
-        metadata: { host: 'a', pid: 1 },
-      },
-    ],
-  })
-  // A refusal is not remembered.
-  await release(app, 'held', { token: holder.body.token })
-  t.equal((await acquire(app, 'held', { requestId: 'r-0123456789abcdef' })).status, 200)
-})
+t.test(
+  'an acquire without a wait is rejected immediately if the lock is held, and the error names the holder',
+  async (t) => {
+    const holder = await acquire(app, 'held', { owner: 'worker-7', metadata: { host: 'a', pid: 1 } })
+    const refused = await acquire(app, 'held', { requestId: 'r-0123456789abcdef' })
+    isProblem(t, refused, 'lock_held', {
+      requestId: 'r-0123456789abcdef',
+      queueLength: 0,
+      holders: [
+        {
+          session: null,
+          owner: 'worker-7',
+          mode: 'exclusive',
+          token: holder.body.token,
+          metadata: { host: 'a', pid: 1 },
+        },
+      ],
+    })
+    // A rejection is not deduplicated, so the request id can be used again.
+    await release(app, 'held', { token: holder.body.token })
+    t.equal((await acquire(app, 'held', { requestId: 'r-0123456789abcdef' })).status, 200)
+  },
+)
 
 t.test('a waiting call gets the lock when the holder releases it', async (t) => {
   const token = tokenOf(await acquire(app, 'queue'))
@@ -106,13 +109,13 @@ t.test('a waiting call gets the lock when the holder releases it', async (t) => 
   t.ok(tokenOf(await waiting) > token)
 })
 
-t.test('H17 a wait that times out is refused, and names the holder', async (t) => {
+t.test('H17 a wait that times out is rejected, and the error names the holder', async (t) => {
   const token = tokenOf(await acquire(app, 'too-long'))
   const refused = await acquire(app, 'too-long', { waitMs: 50 })
   isProblem(t, refused, 'wait_timeout', { holders: [{ token }], queueLength: 0 })
 })
 
-t.test('in a session, a wait answers 202 when its poll ends, and a repeat keeps its place in the queue', async (t) => {
+t.test('in a session, a wait returns 202 when its poll ends, and a retry keeps its queue position', async (t) => {
   const token = tokenOf(await acquire(app, 'poll'))
   const session = await openSession(app)
   const body = { session, waitMs: 60_000, pollMs: 50, requestId: 'p1' }
@@ -127,7 +130,7 @@ t.test('in a session, a wait answers 202 when its poll ends, and a repeat keeps 
   t.ok(tokenOf(granted) > token)
 })
 
-t.test('with pollMs 0 the request is queued and answered at once', async (t) => {
+t.test('with pollMs 0 the request is queued and the call returns immediately', async (t) => {
   await acquire(app, 'no-poll')
   const session = await openSession(app)
   const placed = await acquire(app, 'no-poll', { session, waitMs: 60_000, pollMs: 0 })
@@ -135,7 +138,7 @@ t.test('with pollMs 0 the request is queued and answered at once', async (t) => 
   t.equal(placed.body['position'], 1)
 })
 
-t.test('a repeated request gets its grant, or the error that the grant has ended', async (t) => {
+t.test('a retried request gets its grant, or the error that the grant has ended', async (t) => {
   const body = { requestId: 'again-0123456789' }
   const first = await acquire(app, 'repeat', body)
   const second = await acquire(app, 'repeat', body)
@@ -144,12 +147,12 @@ t.test('a repeated request gets its grant, or the error that the grant has ended
   isProblem(t, await acquire(app, 'repeat', body), 'already_released', { token: first.body.token, endedBy: 'released' })
 })
 
-t.test('a request id that is reused with other content is refused, and the error names what differs', async (t) => {
+t.test('a request id that is reused with different content is rejected, and the error names the field', async (t) => {
   const requestId = 'content-0123456789'
   await acquire(app, 'content', { requestId })
   isProblem(t, await acquire(app, 'content', { requestId, ttlMs: 60_000 }), 'request_mismatch', { field: 'ttlMs' })
   isProblem(t, await acquire(app, 'content-2', { requestId }), 'request_mismatch', { field: 'lock' })
-  // These may differ.
+  // These fields may differ in a retry.
   t.equal((await acquire(app, 'content', { requestId, owner: 'x', metadata: {}, waitMs: 10 })).status, 200)
 })
 
@@ -222,7 +225,7 @@ t.test('locks are listed by prefix, in byte order and in pages', async (t) => {
   t.same(seen, ['list/a', 'list/a/1', 'list/b', 'list/é', 'list/\uffee', 'list/😀'])
 })
 
-t.test('a stale read is answered from the state of this node, with the index of that state', async (t) => {
+t.test('a stale read is served from the state of this node, with the index of that state', async (t) => {
   const { token } = (await acquire(app, 'stale')).body
   for (const url of ['/v1/locks/stale', '/v1/locks?prefix=stale', '/v1/sessions']) {
     const { status, body, headers } = await get(app, `${url}${url.includes('?') ? '&' : '?'}consistency=stale`)
@@ -235,8 +238,8 @@ t.test('a stale read is answered from the state of this node, with the index of 
   t.notOk('appliedIndex' in fresh.body)
 })
 
-t.test('a read reports the applied index of the lock table, not how far the core has handed out entries', async (t) => {
-  // The core of a founded member has handed out more than this one entry.
+t.test('a read reports the applied index of the lock table, not that of the Raft core', async (t) => {
+  // The Raft core of a bootstrapped member has delivered more than this one entry.
   const behind = await serveReplica({ appliedIndex: asIndex(1) })
   t.teardown(() => behind.close())
   const { body, headers } = await get(behind, '/v1/locks/stale?consistency=stale')
@@ -262,7 +265,7 @@ t.test('the request id may come in the Idempotency-Key header, with or without q
   isProblem(t, differ, 'invalid_request', { field: 'Idempotency-Key' })
 })
 
-t.test('H22 without a session, a request id that is too short to be random is refused', async (t) => {
+t.test('H22 without a session, a request id that is too short to be random is rejected', async (t) => {
   isProblem(t, await acquire(app, 'nightly', { requestId: 'nightly' }), 'invalid_request', { field: 'requestId' })
   const url = lockPath('nightly', 'acquire')
   const short = await ask(app, { method: 'POST', url, headers: { 'idempotency-key': 'nightly' } })
@@ -271,23 +274,20 @@ t.test('H22 without a session, a request id that is too short to be random is re
   t.equal((await acquire(app, 'nightly', { session, requestId: 'nightly' })).status, 200)
 })
 
-t.test(
-  'a lock with a minimum hold rests after its release, and those who wait get it when the time is over',
-  async (t) => {
-    const requestId = 'rests-0123456789'
-    const token = tokenOf(await acquire(app, 'rests', { minHoldMs: 1500, requestId }))
-    t.equal((await release(app, 'rests', { token })).status, 200)
-    const held = await acquire(app, 'rests')
-    isProblem(t, held, 'lock_held')
-    t.match(held.body['holders'], [{ owner: 'the lock is resting', session: null }])
-    const rest = (held.body['holders'] as readonly { token: number }[])[0]?.token
-    isProblem(t, await post(app, lockPath('rests', 'renew'), { token: rest }), 'token_stale')
-    isProblem(t, await acquire(app, 'rests', { minHoldMs: 1500, requestId }), 'already_released', { token })
-    t.ok(tokenOf(await acquire(app, 'rests', { waitMs: 60_000 })) > token)
-  },
-)
+t.test('a lock released before its minimum hold time enters a cooldown, and a waiter gets it afterward', async (t) => {
+  const requestId = 'rests-0123456789'
+  const token = tokenOf(await acquire(app, 'rests', { minHoldMs: 1500, requestId }))
+  t.equal((await release(app, 'rests', { token })).status, 200)
+  const held = await acquire(app, 'rests')
+  isProblem(t, held, 'lock_held')
+  t.match(held.body['holders'], [{ owner: 'the lock is resting', session: null }])
+  const rest = (held.body['holders'] as readonly { token: number }[])[0]?.token
+  isProblem(t, await post(app, lockPath('rests', 'renew'), { token: rest }), 'token_stale')
+  isProblem(t, await acquire(app, 'rests', { minHoldMs: 1500, requestId }), 'already_released', { token })
+  t.ok(tokenOf(await acquire(app, 'rests', { waitMs: 60_000 })) > token)
+})
 
-t.test('a call without a session can be polled, and keeps its place in line', async (t) => {
+t.test('a request without a session can be polled, and keeps its queue position', async (t) => {
   const holder = tokenOf(await acquire(app, 'polled'))
   const requestId = 'polled-0123456789'
   const asked = { requestId, waitMs: 60_000, pollMs: 100 }
@@ -302,7 +302,7 @@ t.test('a call without a session can be polled, and keeps its place in line', as
   t.ok(tokenOf(await second) > granted)
 })
 
-t.test('what a later version brings is refused while the cluster does not have it', async (t) => {
+t.test('features of a newer cluster version are rejected until the cluster has that version', async (t) => {
   const old = await serveReplica({ lock: createState(defaultLimits) })
   t.teardown(() => old.close())
   for (const [field, value] of Object.entries({ minHoldMs: 1, pollMs: 1 }))

@@ -7,7 +7,7 @@ const member = await startOneMember()
 const { app } = member
 t.teardown(() => member[Symbol.asyncDispose]())
 
-t.test('every masked mode has the real mode beside it', async (t) => {
+t.test('every masked mode comes with actualMode', async (t) => {
   const session = await openSession(app)
   const token = tokenOf(await acquire(app, 'pool', { limit: 2, session }))
   for (const requestId of ['first', 'second'])
@@ -26,7 +26,7 @@ t.test('every masked mode has the real mode beside it', async (t) => {
   t.match((await post(app, lockPath('pool', 'break'), {})).body, { holders })
 })
 
-t.test('every masked end of a grant has the real one beside it', async (t) => {
+t.test('every masked endedBy comes with actualEndedBy', async (t) => {
   const request = { once: 'today', requestId: 'a-request-that-is-broken' }
   const token = tokenOf(await acquire(app, 'job', request))
   await post(app, lockPath('job', 'break'), {})

@@ -4,7 +4,7 @@ import { createState, defaultLimits } from '../../../src/lockfsm/state/state.ts'
 import { acquire, get, isProblem, lockPath, post, tokenOf } from '../calling.ts'
 import { serveReplica, startOneMember } from '../one-member.ts'
 
-t.test('a holder replaces its metadata, and a call that is refused leaves it as it is', async (t) => {
+t.test('a holder replaces its metadata, and a rejected call leaves it unchanged', async (t) => {
   await using member = await startOneMember()
   const { app } = member
   const token = tokenOf(await acquire(app, 'x', { metadata: { old: true } }))
@@ -21,7 +21,7 @@ t.test('a holder replaces its metadata, and a call that is refused leaves it as 
   t.match((await get(app, '/v1/locks/x')).text, '"metadata":{"value":"é"}')
 })
 
-t.test('a cluster of an earlier version says which one it takes', async (t) => {
+t.test('on an older cluster, the error names the required cluster version', async (t) => {
   const app = await serveReplica({ lock: { ...createState(defaultLimits), version: asClusterVersion(3) } })
   t.teardown(() => app.close())
   const answer = await post(app, lockPath('x', 'proclaim'), { token: 1, metadata: {} })

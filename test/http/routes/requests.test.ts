@@ -33,7 +33,7 @@ t.test('GET of a request shows whether it is waiting, granted or ended', async (
   })
 })
 
-t.test('a request that never came, was refused, or is for another lock is not found', async (t) => {
+t.test('a request that never arrived, was rejected, or is for another lock is not found', async (t) => {
   isProblem(t, await get(app, '/v1/locks/life/requests/never-0123456789'), 'not_found', {
     requestId: 'never-0123456789',
   })
@@ -46,7 +46,7 @@ t.test('a request that never came, was refused, or is for another lock is not fo
   t.match(stale.body, { state: 'granted', appliedIndex: Number })
 })
 
-t.test('DELETE removes a waiting request from the queue, and late copies of it are refused', async (t) => {
+t.test('DELETE removes a waiting request from the queue, and delayed retries of it are rejected', async (t) => {
   await acquire(app, 'cancel')
   const requestId = 'cancel-0123456789'
   const waiting = acquire(app, 'cancel', { requestId, waitMs: 60_000 })
@@ -71,7 +71,7 @@ t.test('DELETE of a granted request releases the lock', async (t) => {
   t.ok(tokenOf(await acquire(app, 'granted')) > token)
 })
 
-t.test('after a DELETE of a request that has not arrived, the request is refused when it does', async (t) => {
+t.test('after a DELETE of a request that has not arrived, the request is rejected when it arrives', async (t) => {
   const requestId = 'late-0123456789abc'
   t.same((await remove(app, `/v1/locks/late/requests/${requestId}`)).body, { state: 'none' })
   isProblem(t, await acquire(app, 'late', { requestId }), 'request_cancelled')

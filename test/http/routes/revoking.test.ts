@@ -13,7 +13,7 @@ const reason = 'it hangs'
 const revoke = (lock: string) => post(app, lockPath(lock, 'revoke'), { reason })
 
 t.test(
-  'a revoked grant still holds its lock, and every caller reads an error that it knows at the renewal',
+  'a revoked grant still holds its lock, and its renewal fails with a reason that each API version knows',
   async (t) => {
     const token = tokenOf(await acquire(app, 'x', { owner: 'billing-7' }))
     t.match(await revoke('x'), {
@@ -51,7 +51,7 @@ t.test('both kinds of session renewal report revoked grants and revoked sessions
   })
 })
 
-t.test('closing a session with `revoke` leaves it its locks', async (t) => {
+t.test('a session that is closed with `revoke` keeps its locks', async (t) => {
   const session = await openSession(app)
   await acquire(app, 'z', { session })
   const close = (query: string) => ask(app, { method: 'DELETE', url: `/v1/sessions/${session}?${query}` })
@@ -94,7 +94,7 @@ t.test('revoking a whole session needs the permission to operate on all locks, a
   ])
 })
 
-t.test('a hint goes only to connections of the holder that know version 5', async (t) => {
+t.test('a renewal hint goes only to connections of the holder that support version 5', async (t) => {
   const { app, as, keys } = await startGuarded(t, { ann: { operate: ['*'] }, bob: { operate: ['*'] } })
   const [hinted, ...others] = [
     await LineClient.to(t, app, keys.ann, 5),

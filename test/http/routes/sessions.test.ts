@@ -6,7 +6,7 @@ const member = await startOneMember({ sessionsMax: 60 })
 const { app } = member
 t.teardown(() => member[Symbol.asyncDispose]())
 
-t.test('opening a session answers 201, and a repeat of the request answers 200 with the same id', async (t) => {
+t.test('opening a session returns 201, and a retry returns 200 with the same id', async (t) => {
   const requestId = 'open-0123456789abc'
   const opened = await post(app, '/v1/sessions', { ttlMs: 60_000, requestId })
   t.equal(opened.status, 201)
@@ -104,7 +104,7 @@ t.test('closing a session releases its locks, and may be repeated', async (t) =>
   isProblem(t, await post(app, '/v1/locks/closing/release', { token }), 'token_stale', { endedBy: 'session_closed' })
 })
 
-t.test('every call for an ended session answers 410, and for an unknown one 404', async (t) => {
+t.test('every call for an ended session returns 410, and for an unknown one 404', async (t) => {
   const ended = await openSession(app)
   await remove(app, `/v1/sessions/${ended}`)
   for (const [session, code] of [
@@ -119,14 +119,14 @@ t.test('every call for an ended session answers 410, and for an unknown one 404'
   t.same((await get(app, '/v1/locks/of-nobody')).body['holders'], [])
 })
 
-t.test('a repeated opening fails as session_ended if the session has ended meanwhile', async (t) => {
+t.test('a retried open fails with session_ended if the session has ended meanwhile', async (t) => {
   const requestId = 'reopen-0123456789'
   const session = await openSession(app, { requestId })
   await remove(app, `/v1/sessions/${session}`)
   isProblem(t, await post(app, '/v1/sessions', { requestId }), 'session_ended', { session })
 })
 
-t.test('a session ends by itself after its TTL', async (t) => {
+t.test('a session expires after its TTL', async (t) => {
   const session = await openSession(app, { ttlMs: 1000 })
   tokenOf(await acquire(app, 'expiring', { session }))
   tokenOf(await acquire(app, 'expiring', { waitMs: 10_000 }))

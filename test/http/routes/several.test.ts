@@ -8,34 +8,43 @@ t.teardown(() => member[Symbol.asyncDispose]())
 
 const acquireAll = (body: object) => post(app, '/v1/locks/acquire', body)
 
-t.test('several locks are taken when all are free, and the wait says what is in its way', async (t) => {
-  const token = tokenOf(await acquire(app, 'accounts/2', { owner: 'audit', metadata: { shift: 1 } }))
-  const session = await openSession(app)
-  const asked = { locks: ['first', 'accounts/2'], session, requestId: 'transfer' }
-  isProblem(t, await acquireAll(asked), 'lock_held', { lock: 'accounts/2' })
-  t.match(await acquireAll({ ...asked, waitMs: 60_000, pollMs: 0 }), { status: 202, body: { requestId: 'transfer' } })
-  t.match((await get(app, `/v1/locks/first/requests/transfer?session=${session}`)).body, {
-    blockedBy: [
-      { lock: 'accounts/2', waitsFor: 'holder', holders: [{ owner: 'audit', alive: true, metadata: { shift: 1 } }] },
-    ],
-  })
-  t.match((await get(app, '/v1/locks/first')).body, { severalCount: 1, waitingForSeveral: [{ busy: ['accounts/2'] }] })
-  await post(app, lockPath('accounts/2', 'release'), { token })
-  const { locks } = (await acquireAll(asked)).body
-  t.strictSame(locks, [
-    { lock: 'first', token: token + 1 },
-    { lock: 'accounts/2', token: token + 2 },
-  ])
+t.test(
+  'a multi-lock is granted when all its locks are free, and the waiting request shows what blocks it',
+  async (t) => {
+    const token = tokenOf(await acquire(app, 'accounts/2', { owner: 'audit', metadata: { shift: 1 } }))
+    const session = await openSession(app)
+    const asked = { locks: ['first', 'accounts/2'], session, requestId: 'transfer' }
+    isProblem(t, await acquireAll(asked), 'lock_held', { lock: 'accounts/2' })
+    t.match(await acquireAll({ ...asked, waitMs: 60_000, pollMs: 0 }), { status: 202, body: { requestId: 'transfer' } })
+    t.match((await get(app, `/v1/locks/first/requests/transfer?session=${session}`)).body, {
+      blockedBy: [
+        { lock: 'accounts/2', waitsFor: 'holder', holders: [{ owner: 'audit', alive: true, metadata: { shift: 1 } }] },
+      ],
+    })
+    t.match((await get(app, '/v1/locks/first')).body, {
+      severalCount: 1,
+      waitingForSeveral: [{ busy: ['accounts/2'] }],
+    })
+    await post(app, lockPath('accounts/2', 'release'), { token })
+    const { locks } = (await acquireAll(asked)).body
+    t.strictSame(locks, [
+      { lock: 'first', token: token + 1 },
+      { lock: 'accounts/2', token: token + 2 },
+    ])
 
-  await post(app, lockPath('first', 'break'), { reason: 'stuck' })
-  const headers = { 'holdfast-api': '4' }
-  t.strictSame((await ask(app, { method: 'POST', url: '/v1/locks/release', headers, body: { locks, session } })).body, {
-    released: [{ lock: 'accounts/2', token: token + 2 }],
-    stale: [{ lock: 'first', token: token + 1, endedBy: 'broken', actualEndedBy: 'broken', reason: 'stuck' }],
-  })
-})
+    await post(app, lockPath('first', 'break'), { reason: 'stuck' })
+    const headers = { 'holdfast-api': '4' }
+    t.strictSame(
+      (await ask(app, { method: 'POST', url: '/v1/locks/release', headers, body: { locks, session } })).body,
+      {
+        released: [{ lock: 'accounts/2', token: token + 2 }],
+        stale: [{ lock: 'first', token: token + 1, endedBy: 'broken', actualEndedBy: 'broken', reason: 'stuck' }],
+      },
+    )
+  },
+)
 
-t.test('S5 a repeat is promised the time of the lock that ends first', async (t) => {
+t.test('S5 a retried multi-lock request gets the validity of the lock that expires first', async (t) => {
   const asked = { locks: ['renewed', 'not renewed'], ttlMs: 60_000, requestId: 'one-of-sixteen-or-more' }
   const before = tokenOf(await acquire(app, 'before'))
   await acquireAll(asked)
@@ -48,7 +57,7 @@ t.test('a list may have one lock, and a lock may be called acquire', async (t) =
   t.match((await get(app, '/v1/locks/acquire')).body, { holders: [{ mode: 'exclusive' }] })
 })
 
-t.test('a list that is wrong is refused, and nothing is taken', async (t) => {
+t.test('an invalid list of locks is rejected, and nothing is acquired', async (t) => {
   const many = Array.from({ length: 65 }, (_, place) => `wrong/${place}`)
   const wrong = [
     [{}, /locks/],

@@ -6,7 +6,7 @@ const member = await startOneMember()
 const { app } = member
 t.teardown(() => member[Symbol.asyncDispose]())
 
-t.test('readers share a lock and its fence, and its holders are shown as they hold it', async (t) => {
+t.test('readers share a lock and its fence, and each holder is shown with its mode', async (t) => {
   const session = await openSession(app)
   const [first, second] = [
     await acquire(app, 'read', { mode: 'shared' }),
@@ -30,7 +30,7 @@ t.test('readers share a lock and its fence, and its holders are shown as they ho
   })
 })
 
-t.test('a program of an earlier version reads every mode as exclusive', async (t) => {
+t.test('a client of an earlier API version reads every mode as exclusive', async (t) => {
   const session = await openSession(app)
   await acquire(app, 'old', { limit: 2, session })
   await acquire(app, 'old', { mode: 'shared', session, waitMs: 60_000, pollMs: 0 })
@@ -40,14 +40,14 @@ t.test('a program of an earlier version reads every mode as exclusive', async (t
   t.match((await get(app, '/v1/locks?prefix=old')).body, { locks: [{ holders: [{ mode: 'exclusive' }] }] })
 })
 
-t.test('permits are held up to their limit, which all must name', async (t) => {
+t.test('a semaphore grants permits up to its limit, on which all requests must agree', async (t) => {
   t.match((await acquire(app, 'five', { limit: 5, permits: 4 })).body, { mode: 'permits', limit: 5, permits: 4 })
   isProblem(t, await acquire(app, 'five', { limit: 5, permits: 2 }), 'lock_held')
   t.match((await acquire(app, 'five', { limit: 5 })).body, { permits: 1, fence: undefined })
   isProblem(t, await acquire(app, 'five', { limit: 6 }), 'limit_mismatch', { max: 5 })
 })
 
-t.test('an exclusive holder lets readers in, and nobody else can', async (t) => {
+t.test('only an exclusive holder can downgrade a lock to shared mode', async (t) => {
   const token = tokenOf(await acquire(app, 'down'))
   const shared = await post(app, lockPath('down', 'downgrade'), { token })
   t.equal(shared.status, 200)

@@ -1,5 +1,5 @@
-// What the API says of versions: the programs of the members, the version of the cluster, and what an operator who ends
-// an upgrade is told.
+// Tests how the API reports versions: the releases of the members, the cluster version, and errors when an upgrade is
+// finalized.
 import t from 'tap'
 import { asNodeId, asClusterVersion } from '../../../src/base/ids.ts'
 import { createState, defaultLimits } from '../../../src/lockfsm/state/state.ts'
@@ -9,7 +9,7 @@ import { acquire, ask, eventually, get, isProblem, post, release, tokenOf } from
 import { serveReplica, startOneMember } from '../one-member.ts'
 import type { ErrorCode } from '../../../src/api/errors.ts'
 
-t.test('a new cluster of new programs has the newest version, and there is nothing to finalize', async (t) => {
+t.test('a new cluster on the current release has the newest version, and there is nothing to finalize', async (t) => {
   const member = await startOneMember()
   t.teardown(() => member[Symbol.asyncDispose]())
   const finalized = await post(member.app, '/v1/cluster/finalize-upgrade', {})
@@ -21,7 +21,7 @@ t.test('a new cluster of new programs has the newest version, and there is nothi
   t.match(text, new RegExp(`^holdfast_cluster_version ${newestClusterVersion}$`, 'm'))
 })
 
-t.test('an operator is told which member stands against an upgrade, and what to do about it', async (t) => {
+t.test('a failed finalization names the member that blocks the upgrade, and what to do', async (t) => {
   const n3 = asNodeId('n3')
   const old = { release: '0.1.0', maxVersion: asClusterVersion(1) }
   const cases: readonly (readonly [FinalizeResult, code: ErrorCode, detail: RegExp])[] = [
@@ -63,7 +63,7 @@ t.test('an operator is told which member stands against an upgrade, and what to 
 })
 
 t.test(
-  'a node that starts does not call the cluster too old for a request: it does not know the version yet',
+  'a starting node does not reject a request as too new, because it does not know the cluster version yet',
   async (t) => {
     const lock = createState(defaultLimits)
     for (const fields of [{ minHoldMs: 1000 }, { pollMs: 1000 }, { mode: 'shared' }, { limit: 2 }]) {
@@ -80,14 +80,14 @@ t.test(
   },
 )
 
-t.test('nor does a node of a cluster that was just founded and has not got its version yet', async (t) => {
+t.test('a newly bootstrapped cluster without its version does not reject a request as too new', async (t) => {
   await using member = await startOneMember()
   Object.assign(member.node.replica?.lock ?? {}, { version: 1 })
   member.node.peerVersions.due = () => null
   isProblem(t, await acquire(member.app, 'early', { once: 'monday' }), 'no_leader', { detail: /just founded/ })
 })
 
-t.test('a word of a later version goes only to callers that say they know it', async (t) => {
+t.test('an enum value of a newer version is sent only to callers that declare that version', async (t) => {
   const member = await startOneMember()
   t.teardown(() => member[Symbol.asyncDispose]())
   const { app } = member
