@@ -95,7 +95,7 @@ const byName =
   (value, path) => {
     for (const [name, each] of fieldsOf(value, path)) {
       if (!/^[A-Za-z0-9][\w.@:-]{0,63}$/.test(name))
-        fail(`${path}.${name}`, 'is no name: a letter or digit, then up to 63 of A-Z a-z 0-9 . _ @ : -')
+        fail(`${path}.${name}`, 'is not a valid name: use a letter or digit, then up to 63 of A-Z a-z 0-9 . _ @ : -')
       check(each, `${path}.${name}`)
     }
   }
@@ -105,7 +105,7 @@ const record =
     const fields = fieldsOf(value, path)
     for (const name of fields.keys())
       if (!Object.hasOwn(checks, name))
-        fail(`${path}.${name}`, `is unknown; there are ${Object.keys(checks).join(', ')}`)
+        fail(`${path}.${name}`, `is unknown; the valid fields are ${Object.keys(checks).join(', ')}`)
     for (const [name, check] of Object.entries<Validator>(checks)) check(fields.get(name), `${path}.${name}`)
   }
 
@@ -115,13 +115,13 @@ function fieldsOf(value: unknown, path: string): ReadonlyMap<string, unknown> {
   return new Map(Object.entries(value))
 }
 
-const text = matching('a text of 1 to 512 characters without control characters', /^\P{Cc}{1,512}$/u)
+const text = matching('a string of 1 to 512 characters without control characters', /^\P{Cc}{1,512}$/u)
 const flag = must('true or false', (value) => typeof value === 'boolean')
 const scopes = optional(
   listOf((value, path) => {
     text(value, path)
     if (value !== allLocks && String(value).includes('*'))
-      fail(path, 'is no pattern: write the name of one lock, a prefix that ends in "/", or "*" alone')
+      fail(path, 'is not a valid pattern: use a lock name, a prefix that ends in "/", or "*" alone')
   }),
 )
 const key = record<KeyEntry>({
@@ -135,7 +135,7 @@ const identity = record<IdentityEntry>({
   hold: scopes,
   operate: scopes,
   administer: optional(flag),
-  limit: optional(must('a whole number from 0 on', (value) => Number.isSafeInteger(value) && Number(value) >= 0)),
+  limit: optional(must('a non-negative integer', (value) => Number.isSafeInteger(value) && Number(value) >= 0)),
   keys: optional(listOf(key)),
   subjects: optional(byName(listOf(text))),
 })

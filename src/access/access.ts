@@ -70,7 +70,7 @@ export class Access {
     if (!sent.startsWith(keyPrefix)) return this.jwts.verifyCached(sent)
     const key = hashKey(sent)
     if (key !== null) return { kind: 'key', id: key.id, sha256: key.sha256, cached: null }
-    return { kind: 'wrong', why: 'the key is cut off, or has characters that do not belong to it' }
+    return { kind: 'wrong', why: 'the access key is truncated or contains invalid characters' }
   }
 
   authenticate(credential: Credential): AuthnResult {
@@ -94,7 +94,9 @@ export class Access {
     if (known === null)
       return {
         kind: 'wrong',
-        why: `the key ${key.id} is not in the access file of this node: it is mistyped, was removed, or is of another cluster`,
+        why:
+          `the key ${key.id} is not in the access file of this node: it is mistyped, was removed, or belongs to ` +
+          'another cluster',
       }
     const { identity, entry } = known
     return entry.revoked === true

@@ -109,7 +109,7 @@ export class IssuerKeys {
     )
     if (found.issuer !== issuer) throw new Error('its discovery document names another issuer')
     if (typeof found.jwks_uri !== 'string' || !isSafeUrl(found.jwks_uri))
-      throw new Error('its discovery document names no https URL of keys')
+      throw new Error('its discovery document has no https URL for the keys')
     return download(found.jwks_uri)
   }
 }
@@ -135,7 +135,7 @@ function fingerprintsIn(key: JWK): readonly string[] {
 async function download(url: string): Promise<string> {
   const response = await fetch(url, { redirect: 'error', signal: AbortSignal.timeout(fetchTimeoutMs) })
   const text = await response.text()
-  if (response.status !== 200) throw new Error(`${url} answers with status ${response.status}`)
+  if (response.status !== 200) throw new Error(`${url} responded with status ${response.status}`)
   return text
 }
 

@@ -82,7 +82,7 @@ export class JwtVerifier {
     if (known !== undefined && this.issuerOf(known) instanceof IssuerKeys) return known
     const claimed = peekSigner(token)
     if (claimed === null)
-      return { kind: 'wrong', why: 'what was sent is neither an access key (hf_..) nor a signed token' }
+      return { kind: 'wrong', why: 'the credential is neither an access key (hf_..) nor a signed token' }
     const issuer = this.#issuers.get(claimed.issuer)
     if (issuer === undefined) return { kind: 'wrong', why: 'the issuer of the token is not in the access file' }
     if (this.#waiting >= waitingMax) return { kind: 'unchecked', why: 'too many tokens are waiting to be checked' }

@@ -58,7 +58,7 @@ export class ReloadingAccess {
       if (error.message !== this.#lastWarning)
         report(
           'warn',
-          `the access file ${file} cannot be used, and its former content stays in force: ${error.message}`,
+          `the access file ${file} cannot be used, so its previous content stays in effect: ${error.message}`,
         )
       this.#lastWarning = error.message
     }

@@ -2,30 +2,32 @@
 import { closed, count, oneOf, orNull, Type } from './schema.ts'
 
 const mode = oneOf(['open', 'report', 'require'], {
-  description: '`open`: this node has no access file; `report`: it serves everybody, and records who would be refused',
+  description:
+    '`open`: the node has no access file; `report`: it serves all callers and logs the calls that it would deny; ' +
+    '`require`: it enforces permissions',
 })
-const Scopes = Type.Array(Type.String(), { description: 'names of locks, prefixes that end in `/`, or `*` for all' })
+const Scopes = Type.Array(Type.String(), { description: 'lock names, prefixes that end in `/`, or `*` for all locks' })
 
 export const CallerView = Type.Object({
   mode,
-  identity: orNull(Type.String({ description: 'null without a key or token' })),
+  identity: orNull(Type.String({ description: "the caller's identity; null without a key or token" })),
   rights: Type.Object(
     { read: Scopes, hold: Scopes, operate: Scopes, administer: Scopes },
-    { description: 'what this node lets the caller do; everything unless `mode` is `require`' },
+    { description: "the caller's permissions on this node; unrestricted unless `mode` is `require`" },
   ),
-  limit: orNull(count('how many sessions, locks and waiting requests the identity may have')),
-  used: count('how many it has, as far as this node has applied'),
+  limit: orNull(count("the identity's quota of sessions, locks and waiting requests")),
+  used: count("how much of the quota is in use, according to this node's applied state"),
 })
 
 export const NodeAccess = Type.Object({
   mode,
-  digest: orNull(Type.String({ description: 'of the access file in force; equal on nodes with the same file' })),
+  digest: orNull(Type.String({ description: 'digest of the access file in use; equal on nodes with the same file' })),
 })
 
 export const TransferBody = Type.Object(
   {
     to: Type.Optional(
-      Type.String({ pattern: '^[A-Za-z0-9._-]{1,32}$', description: 'id of the new leader; without it, any member' }),
+      Type.String({ pattern: '^[A-Za-z0-9._-]{1,32}$', description: 'id of the new leader; if absent, any voter' }),
     ),
   },
   closed,
@@ -33,7 +35,7 @@ export const TransferBody = Type.Object(
 
 const MemberId = Type.String({ description: 'member id' })
 export const ClusterView = Type.Object({
-  clusterId: orNull(Type.String({ description: 'null until the cluster is founded' })),
+  clusterId: orNull(Type.String({ description: 'null until the cluster is bootstrapped' })),
   self: MemberId,
   leader: orNull(MemberId),
   term: count('current term of this node'),
@@ -41,23 +43,44 @@ export const ClusterView = Type.Object({
     Type.Object(
       {
         id: MemberId,
-        httpUrl: orNull(Type.String({ description: 'null until this node has met the member' })),
+        httpUrl: orNull(
+          Type.String({ description: "the member's client URL; null until this node has connected to the member" }),
+        ),
         peerUrl: Type.String(),
         learner: Type.Optional(
-          Type.Boolean({ description: 'it is still catching up, and has no vote; absent from nodes of 0.1.0' }),
+          Type.Boolean({
+            description:
+              'whether the member is a learner, which is catching up and does not vote; absent in responses from ' +
+              'release 0.1.0',
+          }),
         ),
-        role: oneOf(['leader', 'follower', 'candidate', 'unknown'], { description: 'as far as this node knows' }),
+        role: oneOf(['leader', 'follower', 'candidate', 'unknown'], {
+          description: "the member's Raft role, as known to this node",
+        }),
         incarnation: orNull(
-          Type.String({ description: 'id of the disk with which it is a member; null until the cluster is founded' }),
+          Type.String({
+            description: "id of the member's disk (data directory); null until the cluster is bootstrapped",
+          }),
         ),
-        reachable: Type.Boolean({ description: 'from this node' }),
+        reachable: Type.Boolean({ description: 'whether this node can reach the member' }),
         program: orNull(
-          Type.String({ description: 'version of Holdfast that it runs; null until this node has heard it' }),
+          Type.String({
+            description: 'the Holdfast release that the member runs; null until the member has reported it',
+          }),
         ),
-        memoryBytes: orNull(count('memory that it has for locks and sessions; null until it has said so')),
-        shortOf: orNull(Type.String({ description: '`disk` or `memory`, while it takes no new work for lack of it' })),
+        memoryBytes: orNull(
+          count("the member's memory capacity for locks and sessions; null until the member has reported it"),
+        ),
+        shortOf: orNull(
+          Type.String({
+            description: '`disk` or `memory` while the member rejects new work because that resource is low',
+          }),
+        ),
         matchIndex: orNull(
-          Type.Integer({ minimum: 0, description: 'last log entry on its disk; only the leader knows' }),
+          Type.Integer({
+            minimum: 0,
+            description: "index of the last log entry on the member's disk; known only to the leader",
+          }),
         ),
       },
       { title: 'Member' },
@@ -65,21 +88,26 @@ export const ClusterView = Type.Object({
   ),
   commitIndex: count('last log entry that this node knows to be committed'),
   leaderCommitIndex: Type.Optional(
-    count('only at a follower: what its leader has said is committed, even if it lacks it'),
+    count("followers only: the commit index reported by the leader, which may be ahead of this node's log"),
   ),
   appliedIndex: count('last log entry that this node has applied'),
-  clusterTimeMs: count('cluster time of that entry'),
-  version: count('version of the rules that all members follow; it rises after the last member was upgraded'),
+  clusterTimeMs: count('cluster time of the last applied entry'),
+  version: count(
+    'the cluster version, which determines the available features; it increases after all members are upgraded',
+  ),
   upgrade: orNull(
     Type.Object(
       {
-        to: count('the version that the program of this node brings'),
+        to: count("the newest cluster version that this node's release supports"),
         finalizedInMs: orNull(
-          Type.Integer({ minimum: 0, description: 'until the version rises, and no member can go back any more' }),
+          Type.Integer({
+            minimum: 0,
+            description: 'time until the upgrade is finalized, after which rollback is impossible',
+          }),
         ),
-        waitingFor: orNull(Type.String({ description: 'what keeps the version from rising' })),
+        waitingFor: orNull(Type.String({ description: 'what blocks the upgrade from being finalized' })),
       },
-      { description: 'null unless the program of this node brings a newer version' },
+      { description: 'the pending version upgrade; null unless this node supports a newer cluster version' },
     ),
   ),
   access: NodeAccess,
@@ -87,13 +115,13 @@ export const ClusterView = Type.Object({
     {
       sessions: count('open sessions'),
       held: count('requests that hold a lock'),
-      waiting: count('requests that wait for one'),
+      waiting: count('requests that wait for a lock'),
     },
-    { description: 'what this node has applied; a few that have just ended are still counted' },
+    { description: "counts in this node's applied state; they may include a few items that have just ended" },
   ),
   memory: Type.Object({
-    usedBytes: count('what locks and sessions count'),
-    limitBytes: orNull(count('the least `memoryBytes` of all members; beyond it new work is refused')),
+    usedBytes: count('memory accounted to locks and sessions'),
+    limitBytes: orNull(count('the smallest `memoryBytes` of all members; above it, new work is rejected')),
   }),
   log: Type.Object({
     firstIndex: count('oldest log entry that this node still has'),
@@ -104,9 +132,11 @@ export const ClusterView = Type.Object({
     Type.Object(
       {
         index: count('log index of the last checkpoint of this node'),
-        value: Type.String({ description: '12 hexadecimal digits, equal on all members at the same index' }),
+        value: Type.String({
+          description: 'digest of the state at that index: 12 hexadecimal digits, equal on all members',
+        }),
         agreeing: Type.Array(MemberId, { description: 'members known to have the same value at that index' }),
-        differences: count('number of checkpoints at which members differed; nodes that differ stop'),
+        differences: count("number of checkpoints at which the members' digests differed; a node that diverges exits"),
       },
       { description: 'null until this node has made a checkpoint' },
     ),
@@ -115,18 +145,18 @@ export const ClusterView = Type.Object({
 export const FinalizeBody = Type.Object(
   {
     without: Type.Optional(
-      Type.Array(MemberId, { maxItems: 9, description: 'members that are gone for good, and cannot be upgraded' }),
+      Type.Array(MemberId, { maxItems: 9, description: 'members that are permanently lost and cannot be upgraded' }),
     ),
   },
   { additionalProperties: false },
 )
-export const FinalizeResponse = Type.Object({ version: count('the version that the cluster has now') })
+export const FinalizeResponse = Type.Object({ version: count('the current cluster version') })
 export const ReplaceParams = Type.Object({ id: MemberId })
 export const ReplaceBody = Type.Object(
   {
     incarnation: Type.String({
       pattern: '^[0-9a-f]{32}$',
-      description: 'id of the new disk; the refused node prints it',
+      description: 'id of the new disk; the rejected node logs it',
     }),
   },
   { additionalProperties: false },
@@ -135,32 +165,41 @@ export const ReplaceResponse = Type.Object({ member: MemberId, incarnation: Type
 export const TransferResponse = Type.Object({ leader: MemberId })
 
 const NewMemberId = Type.String({ pattern: '^[A-Za-z0-9._-]{1,32}$', description: 'member id' })
-const PeerAddress = Type.String({ maxLength: 300, description: '`host:port` at which the other members reach it' })
+const PeerAddress = Type.String({
+  maxLength: 300,
+  description: 'the `host:port` at which the other members reach the node',
+})
 const force = (description: string) => Type.Optional(Type.Boolean({ description }))
 export const MemberParams = Type.Object({ id: NewMemberId })
 export const AddMemberBody = Type.Object(
-  { id: NewMemberId, address: PeerAddress, force: force('although a voter does not answer') },
+  { id: NewMemberId, address: PeerAddress, force: force('add the node even if a voter is unreachable') },
   closed,
 )
 export const RemoveMemberBody = Type.Object(
-  { force: force('although those that are left and answer are no majority; nothing is granted until they are') },
+  {
+    force: force(
+      'remove the member even if the remaining reachable voters are not a quorum; no lock is granted until they are',
+    ),
+  },
   closed,
 )
 export const MoveMemberBody = Type.Object(
-  { address: PeerAddress, force: force('although it does not answer there yet') },
+  { address: PeerAddress, force: force('change the address even if the member does not respond there yet') },
   closed,
 )
 export const MembershipChange = Type.Object(
   {
     member: MemberId,
-    changed: Type.Boolean({ description: 'false if it was so already' }),
-    voters: Type.Array(MemberId, { description: 'the members that vote now' }),
+    changed: Type.Boolean({ description: 'false if the change was already in effect' }),
+    voters: Type.Array(MemberId, { description: 'the current voters' }),
   },
   { title: 'MembershipChange' },
 )
 export const Readiness = Type.Object({
   ready: Type.Unsafe<true>({ type: 'boolean', enum: [true] }),
-  refusing: Type.Optional(Type.String({ description: 'why all nodes refuse acquires and new sessions, if they do' })),
+  refusing: Type.Optional(
+    Type.String({ description: 'present while all nodes reject acquires and new sessions, with the reason' }),
+  ),
 })
 
 export const Health = Type.Object({ status: oneOf(['ok']) })

@@ -24,7 +24,7 @@ const rows = {
   forbidden: {
     status: 403,
     title: 'Forbidden',
-    meaning: "the caller's identity lacks the right that `detail` names; nothing was done",
+    meaning: "the caller's identity lacks the permission named in `detail`; nothing was done",
   },
   not_owner: {
     status: 403,
@@ -33,30 +33,36 @@ const rows = {
   },
   foreign_origin: {
     status: 403,
-    title: 'Foreign web page',
-    meaning: 'a web page from another address sent this call; nothing was done',
+    title: 'Cross-origin request',
+    meaning: 'a web page from another origin sent this request; nothing was done',
   },
   session_unknown: { status: 404, title: 'Unknown session', meaning: 'no session with this id was ever opened' },
   not_found: {
     status: 404,
     title: 'Not found',
-    meaning: 'this path does not exist, or nothing is known of the request or member that it names',
+    meaning: 'the path does not exist, or the request or member that it names is unknown',
   },
-  method_not_allowed: { status: 405, title: 'Method not allowed', meaning: '`Allow` lists the methods of this path' },
+  method_not_allowed: {
+    status: 405,
+    title: 'Method not allowed',
+    meaning: 'the path does not support this method; `Allow` lists the supported methods',
+  },
   already_released: {
     status: 409,
     title: 'Already released',
-    meaning: 'this request was granted before, and the grant has ended: `token` and `endedBy` say which grant, and how',
+    meaning:
+      'this request was already granted, and the grant has ended: `token` identifies the grant and `endedBy` says ' +
+      'how it ended',
   },
   already_done: {
     status: 409,
     title: 'Already done',
-    meaning: 'the run that `once` names is done: `run` says when, and by whom',
+    meaning: 'the run named by `once` has already completed: `run` says when and by whom',
   },
   attempts_exhausted: {
     status: 409,
     title: 'Attempts exhausted',
-    meaning: 'the run that `once` names was given up after `maxAttempts` attempts: `run` has the last',
+    meaning: 'the run named by `once` was given up after `maxAttempts` attempts: `run` describes the last attempt',
   },
   request_cancelled: {
     status: 409,
@@ -70,23 +76,25 @@ const rows = {
   },
   limit_mismatch: {
     status: 409,
-    title: 'Other limit',
-    meaning: 'those who hold the lock or wait for it have another limit of permits: `max` is theirs',
+    title: 'Limit mismatch',
+    meaning: "the semaphore's current holders or waiters use a different `limit`: `max` is their value",
   },
   not_exclusive: {
     status: 409,
     title: 'Not exclusive',
-    meaning: 'only an exclusive holder can let others share the lock',
+    meaning: 'only an exclusive holder can downgrade a lock to shared mode',
   },
   revision_stale: {
     status: 409,
     title: 'Stale revision',
-    meaning: 'nothing was done: the holder has other metadata of this or a later revision, which `revision` names',
+    meaning:
+      'nothing was done: the holder already has different metadata with this or a later revision, given in ' +
+      '`revision`',
   },
   session_ended: {
     status: 410,
     title: 'Session ended',
-    meaning: 'the session has ended or was revoked: stop the work under its locks, and open a new session',
+    meaning: 'the session has ended or was revoked: stop the work that its locks protected, and open a new session',
   },
   token_stale: {
     status: 412,
@@ -111,47 +119,49 @@ const rows = {
   lock_held: {
     status: 423,
     title: 'Lock held',
-    meaning: 'the lock is not free, and `waitMs` was 0: try again, or wait',
+    meaning: 'the lock is not available and `waitMs` was 0: retry later, or set `waitMs`',
   },
   wait_timeout: {
     status: 423,
     title: 'Wait timed out',
-    meaning: 'the lock did not become free within `waitMs`: try again, or wait longer',
+    meaning: 'the lock did not become available within `waitMs`: retry, or wait longer',
   },
   protocol_not_switched: {
     status: 426,
     title: 'Protocol not switched',
-    meaning: 'this path is for connections that carry many calls: switch to the protocol that `Upgrade` names',
+    meaning: 'this path serves only multiplexed connections: switch to the protocol named in `Upgrade`',
   },
   quota_exceeded: {
     status: 429,
     title: 'Quota exceeded',
-    meaning: 'a limit is reached: `limit` names it, `max` is its value',
+    meaning: 'a limit was reached: `limit` is its name and `max` its value',
   },
   replacement_under_way: {
     status: 409,
-    title: 'Replacement under way',
-    meaning: 'nothing was done: another member is being replaced. Try again when that is finished',
+    title: 'Replacement in progress',
+    meaning: 'nothing was done: another member is being replaced. Retry when that has finished',
   },
   member_change_refused: {
     status: 409,
-    title: 'Change of members refused',
-    meaning: 'nothing was done: `detail` says what stands against the change, and what to do',
+    title: 'Membership change rejected',
+    meaning: 'nothing was done: `detail` says why the membership change was rejected and what to do',
   },
   majority_at_risk: {
     status: 409,
-    title: 'Majority at risk',
-    meaning: 'nothing was done: members do not answer. `detail` says what the change would cost; `force` makes it',
+    title: 'Quorum at risk',
+    meaning:
+      'nothing was done: some voters are unavailable, so the change would put quorum at risk. `detail` explains ' +
+      'the risk; `force` overrides the check',
   },
   upgrade_incomplete: {
     status: 409,
     title: 'Upgrade incomplete',
-    meaning: 'nothing was done: a member does not know the newer version yet. `detail` names it',
+    meaning: 'nothing was done: a member does not support the newer cluster version yet. `detail` names the member',
   },
   internal: {
     status: 500,
     title: 'Internal error',
-    meaning: 'a bug in the server, whose log has the details under the same `instance`',
+    meaning: "a bug in the server; the node's log has the details under the same `instance`",
   },
   no_leader: {
     status: 503,
@@ -168,13 +178,13 @@ const rows = {
   disk_low: {
     status: 503,
     title: 'Disk nearly full',
-    meaning: 'nothing was done: this node or the leader is short of disk space',
+    meaning: 'nothing was done: this node or the leader is low on disk space',
     retryAfterS: 30,
   },
   outcome_unknown: {
     status: 503,
     title: 'Outcome unknown',
-    meaning: 'it may or may not have been done: repeat the call with the same request id, at any node',
+    meaning: 'the request may or may not have taken effect: retry it on any node with the same request id',
   },
 } as const satisfies Readonly<Record<string, ErrorRow>>
 

@@ -6,13 +6,15 @@ import { closed, count, formatted, oneOf, orNull, Type } from './schema.ts'
 
 export const EventsQuery = Type.Object(
   {
-    prefix: Type.Optional(formatted('lock-name-prefix', { description: 'only locks whose names begin with it' })),
-    lock: Type.Optional(formatted('lock-name', { description: 'only this lock; not with `prefix`' })),
+    prefix: Type.Optional(
+      formatted('lock-name-prefix', { description: 'only locks whose names start with this prefix' }),
+    ),
+    lock: Type.Optional(formatted('lock-name', { description: 'only this lock; cannot be combined with `prefix`' })),
     after: Type.Optional(
-      Type.String({ description: 'go on after the event with this id; the header `Last-Event-ID` takes precedence' }),
+      Type.String({ description: 'resume after the event with this id; the `Last-Event-ID` header takes precedence' }),
     ),
     state: Type.Optional(
-      oneOf(['true', 'false'], { default: 'true', description: 'whether a `reset` brings the present state' }),
+      oneOf(['true', 'false'], { default: 'true', description: 'whether a `reset` event includes the current state' }),
     ),
   },
   closed,
@@ -39,11 +41,11 @@ const Waiter = Type.Object({
 })
 const PastEvent = Type.Object(
   {
-    id: Type.String({ description: 'the same at every node' }),
-    agoMs: count('it happened at least this long ago'),
+    id: Type.String({ description: 'the event id, which is the same on every node' }),
+    agoMs: count('minimum time since the event'),
     type: oneOf([...holderEvents, ...waiterEvents]),
     lock: Type.String(),
-    queueLength: count('number of waiting requests after it'),
+    queueLength: count('number of waiting requests after the event'),
     holder: Type.Optional(Holder),
     waiter: Type.Optional(Waiter),
     endedBy: Type.Optional(EndedBy),
@@ -52,6 +54,6 @@ const PastEvent = Type.Object(
   { title: 'LockEvent' },
 )
 export const LastEvents = Type.Object({
-  events: Type.Array(PastEvent, { description: 'the newest first, as far as this node remembers' }),
+  events: Type.Array(PastEvent, { description: 'the events that this node still retains, newest first' }),
   appliedIndex: AppliedIndex,
 })

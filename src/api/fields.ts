@@ -9,27 +9,29 @@ const idPattern = '^[A-Za-z0-9._:-]{1,128}$'
 export const LockName = formatted('lock-name', { description: formatRule('lock-name') })
 export const SessionId = Type.String({
   pattern: idPattern,
-  description: 'id of the session, as the call that opened it returned it',
+  description: 'the session id returned when the session was opened',
 })
 export const RequestId = Type.String({
   pattern: idPattern,
   description:
-    'names the request, so that repeating it has no second effect. Without a session it must have at least ' +
-    `${limits.requestIdAloneMin} characters; make it random, because two callers with the same id count as one`,
+    'idempotency key: a retry with the same id has no additional effect. Without a session it must have at least ' +
+    `${limits.requestIdAloneMin} characters. Use a random value, because two callers with the same id are treated ` +
+    'as one',
 })
 export const Token = Type.Integer({
   minimum: 1,
   maximum: Number.MAX_SAFE_INTEGER,
-  description: 'fencing token: every grant gets a higher one',
+  description: 'fencing token; it increases with every grant',
 })
 export const Sequence = Type.Integer({
   minimum: 1,
   maximum: Number.MAX_SAFE_INTEGER,
-  description: 'order in the queue: the lowest is served first',
+  description: 'queue order; the lowest number is served first',
 })
 export const TtlMs = Type.Integer({ minimum: limits.ttlMinMs, maximum: limits.ttlMaxMs })
 export const ValidForMs = count(
-  'how long it surely lasts, counted on your own monotonic clock from the moment before you sent this request',
+  "how long the lease is guaranteed to last, measured on the client's monotonic clock from just before it sent this " +
+    'request',
 )
 export const Mode = oneOf(modes)
 export const Permits = Type.Integer({ minimum: 1, maximum: limits.permitsMax })
@@ -37,7 +39,9 @@ export const EndedBy = oneOf(endedByValues)
 
 /** A field that the header `Holdfast-Api` can mask has a second one beside it, with the real value. */
 const unmasked = (field: string) => ({
-  description: `the real value of \`${field}\`, whatever the header \`Holdfast-Api\` says; absent in events, which are never masked`,
+  description:
+    `the actual value of \`${field}\`, regardless of the \`Holdfast-Api\` header; absent in events, which are ` +
+    'never masked',
 })
 export const ActualMode = Type.Optional(oneOf(modes, unmasked('mode')))
 export const ActualHolderMode = Type.Optional(oneOf(holderModes, unmasked('mode')))
@@ -45,15 +49,19 @@ export const ActualEndedBy = Type.Optional(oneOf(endedByValues, unmasked('endedB
 
 export const Label = formatted('label', {
   maxLength: limits.labelMax,
-  description: `shown to others; at most ${limits.labelMax} characters`,
+  description: `a label visible to other clients; at most ${limits.labelMax} characters`,
 })
 export const Identity = Type.Optional(
-  Type.String({ description: 'whose it is, as a key or token has proved; absent if it was taken without one' }),
+  Type.String({
+    description: 'the authenticated identity that owns it; absent if it was created without a key or token',
+  }),
 )
 export const Metadata = Type.Unsafe<Readonly<Record<string, unknown>>>({
   type: 'object',
   additionalProperties: true,
-  description: `shown to others; at most ${limits.metadataBytesMax} bytes as JSON text; its numbers are doubles`,
+  description:
+    `a JSON object visible to other clients; at most ${limits.metadataBytesMax} bytes as JSON text; numbers are ` +
+    'stored as doubles',
 })
 export const MetadataOrNull = Type.Unsafe<Readonly<Record<string, unknown>> | null>({
   type: ['object', 'null'],
@@ -67,7 +75,8 @@ export const LockParams = Type.Object({ lock: LockName }, closed)
 export const consistency = Type.Optional(
   oneOf(['linearizable', 'stale'], {
     default: 'linearizable',
-    description: '`stale` is what this node has applied, which may be old, without asking the others',
+    description:
+      "`stale` reads this node's applied state without contacting other nodes, so the result may be out of date",
   }),
 )
 export const pageFields = {
@@ -83,13 +92,15 @@ export const NoQuery = Type.Object({}, closed)
 export const ReadQuery = Type.Object({ consistency }, closed)
 export const LocksQuery = Type.Object(
   {
-    prefix: Type.Optional(formatted('lock-name-prefix', { description: 'only locks whose names begin with it' })),
+    prefix: Type.Optional(
+      formatted('lock-name-prefix', { description: 'only locks whose names start with this prefix' }),
+    ),
     ...pageFields,
   },
   closed,
 )
-export const Cursor = orNull(Type.String({ description: 'for the next page; null on the last' }))
+export const Cursor = orNull(Type.String({ description: 'cursor for the next page; null on the last page' }))
 
 /** In the response to a renewal, this count tells the client when another caller has released one of its locks. */
-export const RequestCount = count('number of locks that it holds or waits for')
+export const RequestCount = count('number of locks that the session holds or waits for')
 export const NoContent = Type.Null()

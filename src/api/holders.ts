@@ -15,17 +15,22 @@ import { attemptFields } from './jobs.ts'
 import { count, oneOf, orNull, Type } from './schema.ts'
 
 const waitingShare = {
-  permits: Type.Optional(Type.Integer({ ...Permits, description: 'in mode `permits`: how many' })),
-  limit: Type.Optional(Type.Integer({ ...Permits, description: 'in mode `permits`: of how many' })),
+  permits: Type.Optional(
+    Type.Integer({ ...Permits, description: 'semaphores only: the number of permits held or requested' }),
+  ),
+  limit: Type.Optional(Type.Integer({ ...Permits, description: 'semaphores only: the total number of permits' })),
 }
 export const Fence = Type.Integer({
   minimum: 1,
   maximum: Number.MAX_SAFE_INTEGER,
-  description: 'in mode `shared`: one number for all who share the lock at a time; read with the token after it',
+  description:
+    'shared mode only: a fencing token common to all current holders; for reads, a guard uses this value plus one',
 })
-export const Reason = Type.String({ description: 'the reason that was given for revoking or breaking it' })
+export const Reason = Type.String({ description: 'the reason given for revoking or breaking the lock' })
 export const revocation = {
-  revoked: Type.Optional(Type.Boolean({ description: 'it was revoked and cannot be renewed; absent otherwise' })),
+  revoked: Type.Optional(
+    Type.Boolean({ description: 'true if the grant was revoked and cannot be renewed; otherwise absent' }),
+  ),
   reason: Type.Optional(Reason),
 }
 export const share = { fence: Type.Optional(Fence), ...waitingShare }
@@ -36,22 +41,30 @@ export const Holder = Type.Object(
     identity: Identity,
     mode: oneOf(holderModes, {
       description:
-        '`resting`: nobody holds it, but it is kept from others until a minimum hold or a lock delay is over',
+        '`resting` is a cooldown: the lock has no holder, but stays unavailable until a minimum hold time or lock ' +
+        'delay has passed',
     }),
     actualMode: ActualHolderMode,
     token: Token,
     sequence: Sequence,
     heldMs: count('time since the grant'),
-    expiresInMs: count('for people; up to a second too long'),
+    expiresInMs: count('time until the lease expires; informational, and up to one second too high'),
     silentMs: Type.Optional(
       count(
-        'in reads of locks, tokens and requests: time since its last renewal, unless `endsInMs` comes before it needs one',
+        'time since the last renewal; present in reads of locks, tokens and requests, unless the grant ends ' +
+          '(`endsInMs`) before it needs a renewal',
       ),
     ),
     alive: Type.Optional(
-      Type.Boolean({ description: 'with `silentMs`: it is at most half the TTL. The client renews after a third' }),
+      Type.Boolean({
+        description:
+          'present with `silentMs`: true if `silentMs` is at most half the TTL. The Node.js client renews after a ' +
+          'third of the TTL',
+      }),
     ),
-    endsInMs: Type.Optional(count('in the same reads: time until it ends however often it is renewed')),
+    endsInMs: Type.Optional(
+      count('time until the grant ends regardless of renewals; present in reads of locks, tokens and requests'),
+    ),
     metadata: MetadataOrNull,
     ...share,
     ...attemptFields,
@@ -59,19 +72,21 @@ export const Holder = Type.Object(
   },
   { title: 'Holder' },
 )
-export const Holders = Type.Array(Holder, { description: 'the first ones, in the order of their tokens' })
-export const HolderCount = Type.Optional(count('how many share the lock; absent if nobody does'))
+export const Holders = Type.Array(Holder, { description: 'the first holders, in token order' })
+export const HolderCount = Type.Optional(count('number of holders that share the lock; absent if it is not shared'))
 export const QueueLength = count('number of waiting requests')
-export const Position = Type.Integer({ minimum: 1, description: '1 is next' })
+export const Position = Type.Integer({ minimum: 1, description: 'queue position; 1 is next' })
 export const MultiLockCount = Type.Optional(
-  count('how many want it together with other locks; they are not in its queue. Absent if nobody does'),
+  count('number of multi-lock requests that wait for this lock; they are not in its queue. Absent if there are none'),
 )
 
-export const WaitedMs = count('time since it began to wait')
-export const WaitEndsInMs = count('time until it gives up')
+export const WaitedMs = count('time since the request began to wait')
+export const WaitEndsInMs = count('time until the wait times out')
 const WaitsFor = oneOf(waitReasons, {
   description:
-    '`holder`: held in a way that leaves no room; `permits`: too few are free; `rest`: the lock rests; `queue`: there is room, but others came first; `other_lock`: another lock that it wants is not free',
+    'why the request waits. `holder`: the lock is held in a conflicting mode; `permits`: too few permits are free; ' +
+    '`rest`: the lock is in a cooldown; `queue`: earlier requests are ahead of it; `other_lock`: another lock of ' +
+    'the multi-lock request is unavailable',
 })
 const waiter = {
   sequence: Sequence,
@@ -84,7 +99,7 @@ const waiter = {
   actualMode: ActualMode,
   waitedMs: WaitedMs,
   waitEndsInMs: WaitEndsInMs,
-  attended: Type.Boolean({ description: 'a call waits for its answer right now' }),
+  attended: Type.Boolean({ description: 'whether a client call is currently waiting for the result' }),
   waitsFor: WaitsFor,
   ...waitingShare,
 }
@@ -93,12 +108,12 @@ export const MultiLockWaiters = Type.Array(
   Type.Object(
     {
       ...waiter,
-      locks: Type.Array(Type.String(), { description: 'all that it wants' }),
-      busy: Type.Array(Type.String(), { description: 'those that it cannot have now' }),
+      locks: Type.Array(Type.String(), { description: 'all locks of the request' }),
+      busy: Type.Array(Type.String(), { description: 'the locks of the request that are currently unavailable' }),
     },
     { title: 'MultiLockWaiter' },
   ),
-  { description: 'the first 10 who want it together with other locks' },
+  { description: 'the first 10 multi-lock requests that wait for this lock' },
 )
 export const Blockers = Type.Array(
   Type.Object(
@@ -106,10 +121,14 @@ export const Blockers = Type.Array(
       lock: Type.String(),
       waitsFor: WaitsFor,
       holders: Holders,
-      ahead: Type.Array(Waiter, { description: 'the first 10' }),
-      aheadCount: count('how many in the queue came before it'),
+      ahead: Type.Array(Waiter, { description: 'the first 10 waiters ahead of the request' }),
+      aheadCount: count('number of waiters ahead of the request'),
     },
     { title: 'Blocker' },
   ),
-  { description: 'while it waits: why. Its lock, or the first 10 of its locks that it cannot have now' },
+  {
+    description:
+      'present while the request waits: what blocks its lock, or each of the first 10 unavailable locks of a ' +
+      'multi-lock request',
+  },
 )

@@ -9,67 +9,78 @@ export const onceFields = {
   once: Type.Optional(
     formatted('run-name', {
       description:
-        'names a run of the job that this lock stands for, such as a date: the lock is granted for it until one holder has done it; from cluster version 4 on',
+        'the name of a run of the job that this lock represents, such as a date; the lock is granted for the run ' +
+        'until one holder completes it. Requires cluster version 4',
     }),
   ),
   maxAttempts: Type.Optional(
     Type.Integer({
       minimum: 1,
       maximum: limits.runAttemptsMax,
-      description: `only with \`once\`: after so many attempts that failed or were lost, the run is given up; ${limits.runAttemptsDefault} if absent`,
+      description:
+        'only with `once`: the run is given up after this many failed or lost attempts; default ' +
+        `${limits.runAttemptsDefault}`,
     }),
   ),
 }
 
 export const RunOutcome = oneOf(runOutcomes, {
   default: 'done',
-  description: 'of a lock taken with `once`: after `failed` the next in line makes another attempt',
+  description:
+    'the outcome of the run, for a lock acquired with `once`; after `failed`, the next waiter makes another attempt',
 })
 
 /** The fields of a grant that identify its run. */
 export const attemptFields = {
   run: Type.Optional(Type.String({ description: 'with `once`: the name of the run' })),
-  attempt: Type.Optional(count('with `once`: which attempt at the run this is, from 1')),
+  attempt: Type.Optional(count('with `once`: the attempt number, starting at 1')),
 }
 
-const moment = (what: string) => Type.String({ description: `${what}, in UTC (RFC 3339); for people` })
+const moment = (what: string) => Type.String({ description: `${what}, in UTC (RFC 3339); informational` })
 
 export const Run = Type.Object(
   {
     name: Type.String(),
-    state: oneOf(runStates, { description: '`failed`: it has attempts left; `given_up`: it has none' }),
-    attempt: count('the last attempt, from 1; the other fields are of that one'),
-    maxAttempts: count('as it asked'),
+    state: oneOf(runStates, {
+      description: '`failed`: the last attempt failed and attempts remain; `given_up`: no attempts remain',
+    }),
+    attempt: count('number of the latest attempt, starting at 1; the other fields describe that attempt'),
+    maxAttempts: count('the `maxAttempts` that the latest attempt requested'),
     owner: orNull(Type.String()),
     identity: Identity,
     token: Token,
-    startedAt: moment('when it was granted'),
-    endedAt: Type.Optional(moment('when its grant ended')),
+    startedAt: moment('when the lock was granted'),
+    endedAt: Type.Optional(moment('when the grant ended')),
     endedBy: Type.Optional(EndedBy),
     actualEndedBy: ActualEndedBy,
-    requestId: Type.Optional(Type.String({ description: 'of its acquire, once it has ended' })),
+    requestId: Type.Optional(
+      Type.String({ description: "the request id of the attempt's acquire; present once the attempt has ended" }),
+    ),
   },
   { title: 'Run', description: 'a run of a job' },
 )
 
 const jobFacts = {
-  job: Type.String({ description: 'the name of its lock' }),
-  waiting: count('how many requests wait for one of its runs'),
+  job: Type.String({ description: 'the job name, which is the name of its lock' }),
+  waiting: count('number of requests that wait for a run of the job'),
 }
 
 export const JobView = Type.Object({
   ...jobFacts,
-  runs: Type.Array(Run, { description: 'the one under way, then the last 100, the newest first' }),
+  runs: Type.Array(Run, { description: 'the run in progress, then the last 100 runs, newest first' }),
   appliedIndex: AppliedIndex,
 })
 export const JobsView = Type.Object({
-  jobs: Type.Array(Type.Object({ ...jobFacts, runCount: count('how many runs are known'), last: orNull(Run) })),
-  cursor: orNull(Type.String({ description: 'for the next page; null on the last' })),
+  jobs: Type.Array(Type.Object({ ...jobFacts, runCount: count('number of recorded runs'), last: orNull(Run) })),
+  cursor: orNull(Type.String({ description: 'cursor for the next page; null on the last page' })),
   appliedIndex: AppliedIndex,
 })
 
 export const ForgetQuery = Type.Object(
-  { run: Type.Optional(formatted('run-name', { description: 'only this run; without it, all' })) },
+  { run: Type.Optional(formatted('run-name', { description: 'only this run; if absent, all runs' })) },
   closed,
 )
-export const ForgetResponse = Type.Object({ job: Type.String(), forgotten: count('how many runs') })
+export const ForgetResponse = Type.Object({
+  job: Type.String(),
+  forgotten: count('number of runs deleted from the history'),
+})

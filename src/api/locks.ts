@@ -50,7 +50,9 @@ export const LockSearchQuery = Type.Object(
     ...LocksQuery.properties,
     only: Type.Optional(
       oneOf(lockKinds, {
-        description: `\`contended\`: somebody waits for it; \`elections\`: the metadata of its holder begins with the field \`value\`. A page looks through ${locksScannedMax} locks, so it may be empty and still have a cursor`,
+        description:
+          "`contended`: locks with waiters; `elections`: locks whose holder's metadata begins with the field " +
+          `\`value\`. One page scans at most ${locksScannedMax} locks, so it may be empty and still have a cursor`,
       }),
     ),
   },
@@ -64,28 +66,30 @@ export const AcquireBody = Type.Object(
     session: Type.Optional(
       Type.String({
         ...SessionId,
-        description: 'the session that keeps the lock alive; without one the lock has a `ttlMs` of its own',
+        description: 'the session that keeps the lock alive; without a session, the lock has its own `ttlMs`',
       }),
     ),
     ttlMs: Type.Optional(
       Type.Integer({
         ...TtlMs,
-        description: `only without \`session\`; counted from the grant; ${limits.ttlDefaultMs} if absent`,
+        description: `the lease duration, counted from the grant; only without \`session\`; default ${limits.ttlDefaultMs}`,
       }),
     ),
     mode: Type.Optional(
       oneOf(modes, {
         description:
-          '`exclusive`: by one; `shared`: by all who want it so; `permits`: by those who hold at most `limit` permits between them; the last two from cluster version 3 on. If absent: `permits` with `limit`, otherwise `exclusive`',
+          '`exclusive`: one holder; `shared`: any number of shared holders (a read lock); `permits`: a semaphore ' +
+          'with `limit` permits. `shared` and `permits` require cluster version 3. The default is `permits` if ' +
+          '`limit` is given, otherwise `exclusive`',
       }),
     ),
     permits: Type.Optional(
-      Type.Integer({ ...Permits, description: 'how many permits, 1 if absent; only with `limit`' }),
+      Type.Integer({ ...Permits, description: 'number of permits to acquire; only with `limit`; default 1' }),
     ),
     limit: Type.Optional(
       Type.Integer({
         ...Permits,
-        description: 'how many permits there are; all who hold the lock or wait for it must name the same',
+        description: 'total number of permits of the semaphore; all holders and waiters must use the same value',
       }),
     ),
     waitMs: Type.Optional(
@@ -100,7 +104,10 @@ export const AcquireBody = Type.Object(
       Type.Integer({
         minimum: 0,
         maximum: limits.callMaxMs,
-        description: `how long this call may take; after it the request stays in the queue. If absent: ${limits.pollDefaultMs} with \`session\`, otherwise \`waitMs\`. Without \`session\` from cluster version 2 on`,
+        description:
+          'how long this HTTP call may wait (long polling); the request then stays queued. The default is ' +
+          `${limits.pollDefaultMs} with \`session\`, otherwise \`waitMs\`. Without \`session\` it requires ` +
+          'cluster version 2',
       }),
     ),
     minHoldMs: Type.Optional(
@@ -109,7 +116,8 @@ export const AcquireBody = Type.Object(
         maximum: limits.ttlMaxMs,
         default: 0,
         description:
-          'how long nobody else gets the lock, counted from the grant, even if it is released before; from cluster version 2 on',
+          'minimum hold time: the lock stays unavailable to others for this long after the grant, even if it is ' +
+          'released earlier. Requires cluster version 2',
       }),
     ),
     maxHoldMs: Type.Optional(
@@ -118,7 +126,8 @@ export const AcquireBody = Type.Object(
         maximum: limits.ttlMaxMs,
         default: 0,
         description:
-          'how long the lock may be held, counted from the grant, however often it is renewed; 0: as long as it is renewed; from cluster version 4 on',
+          'maximum hold time: the grant ends this long after it was made, regardless of renewals; 0 means no limit. ' +
+          'Requires cluster version 4',
       }),
     ),
     lockDelayMs: Type.Optional(
@@ -127,7 +136,8 @@ export const AcquireBody = Type.Object(
         maximum: limits.lockDelayMaxMs,
         default: 0,
         description:
-          'how long nobody else gets the lock after a holder that did not release it; from cluster version 4 on',
+          'lock delay: how long the lock stays unavailable after a holder loses it without releasing it. Requires ' +
+          'cluster version 4',
       }),
     ),
     ...onceFields,
@@ -151,9 +161,14 @@ export const ReleaseBody = Type.Object(
 export const DowngradeBody = Type.Object({ token: Token }, closed)
 export const BreakBody = Type.Object(
   {
-    token: Type.Optional(Type.Integer({ ...Token, description: 'only this grant; without it, all, up to 10,000' })),
+    token: Type.Optional(
+      Type.Integer({ ...Token, description: 'only the grant with this token; if absent, all grants, up to 10,000' }),
+    ),
     reason: Type.Optional(
-      formatted('label', { maxLength: limits.labelMax, description: 'for the holder, and for others' }),
+      formatted('label', {
+        maxLength: limits.labelMax,
+        description: 'a reason that is shown to the holder and to other clients',
+      }),
     ),
   },
   closed,
@@ -161,7 +176,9 @@ export const BreakBody = Type.Object(
 export const RevokeBody = Type.Object(
   {
     ...BreakBody.properties,
-    token: Type.Optional(Type.Integer({ ...Token, description: 'only this grant; without it, all, up to 2,000' })),
+    token: Type.Optional(
+      Type.Integer({ ...Token, description: 'only the grant with this token; if absent, all grants, up to 2,000' }),
+    ),
   },
   closed,
 )
@@ -170,7 +187,9 @@ export const CheckBody = Type.Object({ token: Token }, closed)
 const Revision = Type.Integer({
   minimum: 1,
   maximum: Number.MAX_SAFE_INTEGER,
-  description: 'higher than any before with this token, so that a late call cannot undo a newer one; default: the next',
+  description:
+    'must exceed every earlier revision for this token, so that a delayed call cannot overwrite a newer one; the ' +
+    'default is the next revision',
 })
 
 export const ProclaimBody = Type.Object({ token: Token, metadata: Metadata, revision: Type.Optional(Revision) }, closed)
@@ -188,7 +207,10 @@ export const Grant = Type.Object(
     ttlMs: TtlMs,
     validForMs: ValidForMs,
     maxValidForMs: Type.Optional(
-      count('with `maxHoldMs`: how long it can be held from when the request was sent, however often it is renewed'),
+      count(
+        'with `maxHoldMs`: the longest that the lock can be held regardless of renewals, measured from when the ' +
+          'request was sent',
+      ),
     ),
     ...attemptFields,
     ...share,
@@ -204,7 +226,10 @@ export const QueuePosition = Type.Object(
     position: Position,
     queueLength: QueueLength,
   },
-  { description: 'still waiting; the request keeps its place: repeat the call, without a session within 10 s' },
+  {
+    description:
+      'still waiting; the request keeps its queue position. Send the same call again, within 10 s if it has no session',
+  },
 )
 export const RenewGrantResponse = Type.Object({
   lock: Type.String(),
@@ -216,18 +241,20 @@ export const DowngradeResponse = Type.Object({ lock: Type.String(), token: Token
 export const RevokeResponse = Type.Object({
   lock: Type.String(),
   revoked: count(
-    'how many grants this call has revoked (at most 2,000), plus those revoked earlier (counted up to 2,000)',
+    'number of grants that this call revoked (at most 2,000), plus those revoked earlier (counted up to 2,000)',
   ),
-  endsInMs: count('time until the last of them ends, unless its holder releases it earlier'),
+  endsInMs: count('time until the last revoked grant ends, unless its holder releases it earlier'),
   holders: Holders,
-  sessionCount: count('how many sessions are revoked as a whole, because they cannot give up a single lock'),
+  sessionCount: count(
+    'number of sessions that were revoked entirely because they do not support revoking a single lock',
+  ),
   sessions: Type.Array(Type.Object({ session: SessionId, requests: RequestCount }), {
     description: 'the first 10 of these sessions',
   }),
 })
 export const BreakResponse = Type.Object({
   lock: Type.String(),
-  ended: count('how many had it; at most 10,000 are ended at a time'),
+  ended: count('number of grants that were ended; at most 10,000 per call'),
   holders: Holders,
 })
 export const ReleaseResponse = Type.Object({
@@ -237,24 +264,27 @@ export const ReleaseResponse = Type.Object({
   repeated: Type.Optional(
     Type.Boolean({
       description:
-        'the lock had been released by its token before: by an earlier attempt of this call, or by somebody else',
+        'true if the lock had already been released with this token, by an earlier attempt of this call or by ' +
+        'another caller',
     }),
   ),
-  late: Type.Optional(Type.Boolean({ description: 'the lock had been lost before, but its run counts as done' })),
+  late: Type.Optional(
+    Type.Boolean({ description: 'true if the lock had already been lost, but its run is still recorded as done' }),
+  ),
 })
 export const CheckResponse = Type.Object({
   valid: Type.Boolean(),
   endedBy: Type.Optional(EndedBy),
   actualEndedBy: ActualEndedBy,
   reason: Type.Optional(Reason),
-  holders: { ...Holders, description: 'the first ones, and the one with this token' },
+  holders: { ...Holders, description: 'the first holders, and the holder with this token' },
 })
 export const LockView = Type.Object({
   lock: Type.String(),
   holders: Holders,
   holderCount: HolderCount,
   queueLength: QueueLength,
-  queue: Type.Array(Waiter, { description: 'the first 100' }),
+  queue: Type.Array(Waiter, { description: 'the first 100 waiters' }),
   severalCount: MultiLockCount,
   waitingForSeveral: Type.Optional(MultiLockWaiters),
   appliedIndex: AppliedIndex,
@@ -267,7 +297,7 @@ export const LocksView = Type.Object({
       holderCount: HolderCount,
       queueLength: QueueLength,
       severalCount: MultiLockCount,
-      waitedMs: Type.Optional(count('the longest wait so far; absent if nobody waits')),
+      waitedMs: Type.Optional(count('the longest current wait; absent if there are no waiters')),
     }),
   ),
   cursor: Cursor,
@@ -290,7 +320,9 @@ export const RequestView = Type.Object({
   appliedIndex: AppliedIndex,
 })
 export const CancelResponse = Type.Object({
-  state: oneOf(['withdrawn', 'released', 'none'], { description: 'in every case it no longer waits or holds' }),
+  state: oneOf(['withdrawn', 'released', 'none'], {
+    description: 'what the call did; in every case the request no longer waits for or holds the lock',
+  }),
 })
 
 export const ProclaimResponse = Type.Object({ lock: Type.String(), token: Token, revision: Revision })
@@ -305,7 +337,7 @@ export const AcquireAllBody = Type.Object(
   {
     locks: Type.Array(LockName, {
       ...listed,
-      description: 'different names, as they are, not percent-encoded. The request is read and ended under the first',
+      description: 'distinct lock names, not percent-encoded. Use the first name to read or cancel the request',
     }),
     session,
     ttlMs,
@@ -324,7 +356,7 @@ export const ReleaseAllBody = Type.Object(
   {
     locks: Type.Array(Type.Object({ lock: LockName, token: Token }, closed), {
       ...listed,
-      description: 'each with `lock` and `token`, as they were granted',
+      description: 'the `lock` and `token` of each grant',
     }),
     session: ReleaseBody.properties.session,
   },
@@ -336,7 +368,7 @@ const request = { session: orNull(SessionId), requestId: Type.String(), sequence
 
 export const MultiLockGrant = Type.Object(
   {
-    locks: Type.Array(Type.Object(grant), { description: 'in the order of the request' }),
+    locks: Type.Array(Type.Object(grant), { description: 'the grants, in the order of the request' }),
     ...request,
     ttlMs: TtlMs,
     validForMs: ValidForMs,
@@ -345,16 +377,19 @@ export const MultiLockGrant = Type.Object(
   { title: 'MultiLockGrant' },
 )
 export const MultiLockPending = Type.Object(request, {
-  description: 'still waiting: repeat the call, without a session within 10 s',
+  description: 'still waiting. Send the same call again, within 10 s if it has no session',
 })
 export const ReleaseAllResponse = Type.Object({
   released: Type.Array(
-    Type.Object({ ...grant, repeated: Type.Optional(Type.Boolean({ description: 'it had been released before' })) }),
+    Type.Object({
+      ...grant,
+      repeated: Type.Optional(Type.Boolean({ description: 'true if the lock had already been released' })),
+    }),
   ),
   stale: Type.Array(
     Type.Object({ ...grant, endedBy: EndedBy, actualEndedBy: ActualEndedBy, reason: Type.Optional(Reason) }),
     {
-      description: 'tokens that no longer held their locks: the work was not protected by these to its end',
+      description: 'tokens that no longer held their locks; these locks did not protect the work until it finished',
     },
   ),
 })

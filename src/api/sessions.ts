@@ -29,19 +29,21 @@ export const CloseSessionQuery = Type.Object(
     revoke: Type.Optional(
       oneOf(['true', 'false'], {
         description:
-          "the safe way to close another client's session: it is not renewed again, and keeps each lock until the client releases it or the session's deadline passes; from cluster version 5 on",
+          "the safe way to close another client's session: it can no longer be renewed, and keeps each lock until " +
+          "the client releases it or the session's deadline passes. Requires cluster version 5",
       }),
     ),
     force: Type.Optional(
       oneOf(['true', 'false'], {
         description:
-          "closes another client's session at once, although that client may still be working: its locks pass on after their `lockDelayMs`; not with `revoke`",
+          "closes another client's session immediately, although that client may still be working; its locks become " +
+          'available after their `lockDelayMs`. Cannot be combined with `revoke`',
       }),
     ),
     reason: Type.Optional(
       formatted('label', {
         maxLength: limits.labelMax,
-        description: 'for the audit log and, with `revoke`, the holder',
+        description: 'a reason for the audit log; with `revoke`, it is also shown to the holder',
       }),
     ),
   },
@@ -56,7 +58,9 @@ export const OpenSessionBody = Type.Object(
     supportsRevoke: Type.Optional(
       Type.Boolean({
         description:
-          'the client does not count a renewal for the locks that its response lists in `taken`, nor for a lock whose deadline has already passed. Without this, revoking one lock revokes the whole session. No effect before cluster version 5',
+          'declares that the client does not apply a renewal to locks that the response lists in `taken`, or to a ' +
+          'lock whose deadline has already passed. Without this, revoking one lock revokes the whole session. No ' +
+          'effect before cluster version 5',
       }),
     ),
   },
@@ -70,7 +74,8 @@ export const RenewSessionsBody = Type.Object(
 export const OpenSessionResponse = Type.Object({ session: SessionId, ttlMs: TtlMs, validForMs: ValidForMs })
 const LostCount = Type.Optional(
   count(
-    'how many of its locks were taken from it so far: revoked, broken, held for their `maxHoldMs`, or released by a call that did not name the session. Absent if none; when it grows, read the session',
+    'number of locks that the session has lost so far: revoked, broken, ended by `maxHoldMs`, or released by a call ' +
+      'that did not name the session. Absent if none. When it increases, read the session',
   ),
 )
 const TakenGrants = Type.Optional(
@@ -81,7 +86,8 @@ const TakenGrants = Type.Optional(
     ),
     {
       description:
-        'locks that were recently taken from it, to which `validForMs` does not apply. A `revoked` one is held until it is released or its previous deadline passes; the others have ended. Absent if none',
+        'locks that the session recently lost, to which `validForMs` does not apply. A `revoked` lock is held until ' +
+        'it is released or its previous deadline passes; the others have ended. Absent if none',
     },
   ),
 )
@@ -89,20 +95,22 @@ const renewal = { validForMs: ValidForMs, requests: RequestCount, lost: LostCoun
 export const RenewSessionResponse = Type.Object({ session: SessionId, ttlMs: TtlMs, ...renewal })
 export const RenewSessionsResponse = Type.Object({
   renewed: Type.Array(Type.Object({ session: SessionId, ...renewal })),
-  gone: Type.Array(SessionId, { description: 'ended, revoked or unknown' }),
+  gone: Type.Array(SessionId, { description: 'sessions that have ended, were revoked or are unknown' }),
   revoked: Type.Optional(
     Type.Array(Type.Object({ session: SessionId, reason: Type.Optional(Reason) }), {
-      description: 'those of `gone` that were revoked, and keep their locks until their previous deadline',
+      description: 'the sessions in `gone` that were revoked; they keep their locks until their previous deadline',
     }),
   ),
-  notOwned: Type.Optional(Type.Array(SessionId, { description: 'of another identity, and not renewed' })),
+  notOwned: Type.Optional(
+    Type.Array(SessionId, { description: 'sessions that belong to another identity and were not renewed' }),
+  ),
 })
 const sessionFacts = {
   session: SessionId,
   name: orNull(Type.String()),
   identity: Identity,
   ttlMs: TtlMs,
-  expiresInMs: count('for people; up to a second too long'),
+  expiresInMs: count('time until the session expires; informational, and up to one second too high'),
   metadata: MetadataOrNull,
   ...revocation,
 }

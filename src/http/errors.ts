@@ -24,8 +24,8 @@ export function addErrorHandlers(app: FastifyInstance, service: Service): void {
 
 /** Lock names like `orders/17` are common, and their slash must be encoded in a path. */
 function whyNotFound(url: string): string {
-  const hint = /^\/v1\/locks\/./.test(url) ? 'write a slash in the name of a lock as %2F' : '/docs lists all paths'
-  return `there is nothing at this path; ${hint}`
+  const hint = /^\/v1\/locks\/./.test(url) ? 'encode a slash in a lock name as %2F' : '/docs lists all paths'
+  return `this path does not exist; ${hint}`
 }
 
 /** Rejects the methods that a path does not support. Must be called after all routes were added. */

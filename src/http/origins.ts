@@ -32,8 +32,8 @@ export function rejectForeignPages(app: FastifyInstance, origins: Origins): void
     sendProblem(reply, {
       code: 'foreign_origin',
       detail:
-        'nothing was done: a web page from another address sent this. If the page belongs to this node, name its address ' +
-        'with --allow-origins',
+        'nothing was done: a web page from another origin sent this request. If you trust the page, add its origin ' +
+        'to --allow-origins',
     })
   })
 }

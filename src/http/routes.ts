@@ -34,7 +34,7 @@ export const muxProtocol = 'holdfast-calls'
 const openCalls = operation({
   name: 'openCalls',
   requires: null,
-  summary: 'Switch to a connection that carries many calls',
+  summary: 'Open a multiplexed connection',
   responses: {},
   errors: ['protocol_not_switched'],
   run: (_call, done) => {

@@ -121,7 +121,7 @@ function createApp(service: Service, server: HttpServer): App {
   // A connection could not be accepted for lack of file descriptors. Only that client is affected. Errors
   // before the server listens are left to the caller of `listen`.
   app.server.once('listening', () => {
-    app.server.on('error', (error) => service.log.warn({ err: error }, 'a connection was not accepted'))
+    app.server.on('error', (error) => service.log.warn({ err: error }, 'failed to accept a connection'))
   })
   return app
 }

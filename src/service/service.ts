@@ -60,10 +60,11 @@ export class Service implements Backend {
     this.authorizer = new Authorizer(node, this.reads, access ?? null, audit)
     this.reauthorizer = access?.mode === 'require' ? new Reauthorizer(node, access, after) : null
     this.metrics = new Metrics(node)
-    this.metrics.gauge('reads_open', 'Linearizable reads without an answer.', () => this.reads.open)
+    this.metrics.gauge('reads_open', 'Linearizable reads in progress.', () => this.reads.open)
     this.metrics.counter(
       'access_refusals_total',
-      'Calls refused for their key, right, owner or limit; with `--access report`, those that would be.',
+      'Calls denied for authentication, permission, ownership or quota; with `--access report`, calls that would be ' +
+        'denied.',
       () => this.authorizer.audit.denials,
     )
     // Creating the meters now exports their series before the first call.

@@ -32,14 +32,14 @@ export async function hashBackup(path: string): Promise<string> {
   if (!title.subarray(0, backupMagic.length).equals(backupMagic)) throw new BackupError(path, 'it is not a backup')
   const version = title[backupMagic.length]
   if (version === undefined || size < backupPreambleBytes + backupHashBytes)
-    throw new BackupError(path, 'it was cut off')
+    throw new BackupError(path, 'it is truncated')
   if (version !== formatVersion && version !== upgradedFormatVersion)
     throw new BackupError(
       path,
-      `it has version ${version} of the format, and this program reads ${formatVersion} and ${upgradedFormatVersion}`,
+      `it has format version ${version}, and this release reads versions ${formatVersion} and ${upgradedFormatVersion}`,
     )
   const found = await verifiedChecksum(file)
-  if (found === null) throw new BackupError(path, 'its checksum is wrong: it was cut off or changed')
+  if (found === null) throw new BackupError(path, 'its checksum is wrong: it was truncated or modified')
   return found
 }
 
@@ -86,7 +86,7 @@ class BlockValidator {
   }
 
   next(block: BackupBlock): BackupPart | null {
-    if (this.#end !== null) throw this.#error('something stands behind its end')
+    if (this.#end !== null) throw this.#error('it has data after its end block')
     if ((this.#header === null) !== (block.kind === 'header')) throw this.#error('its blocks are out of order')
     switch (block.kind) {
       case 'header':
@@ -110,13 +110,16 @@ class BlockValidator {
 
   finish(): void {
     const [header, end] = [this.#header, this.#end]
-    if (header === null || end === null) throw this.#error('it has no end')
+    if (header === null || end === null) throw this.#error('it has no end block')
     const { records, digest } = header.checkpoint ?? { records: 0, digest: asDigest(0) }
     if (this.#records !== records || end.records !== records)
       throw this.#error(`it holds ${this.#records} records instead of ${records}`)
-    if (this.#digest !== digest) throw this.#error('its records have another digest than their checkpoint')
+    if (this.#digest !== digest) throw this.#error('the digest of its records does not match its checkpoint')
     if (this.#entries !== end.entries || this.#tip.index !== end.index || this.#tip.chain !== end.chain)
-      throw this.#error(`its log ends at entry ${this.#tip.index} and not at ${end.index}, or is another`)
+      throw this.#error(
+        `its log does not match its end block: the log ends at entry ${this.#tip.index}, and the block names ` +
+          `entry ${end.index}`,
+      )
   }
 
   #follow(value: Uint8Array): Entry {
@@ -129,7 +132,7 @@ class BlockValidator {
     } catch (error) {
       // Those errors give advice about disks, which does not apply to a backup file.
       if (error instanceof DamagedError || error instanceof FormatVersionError)
-        throw this.#error(`entry ${this.#tip.index + 1} of its log is wrong`, error)
+        throw this.#error(`entry ${this.#tip.index + 1} of its log is invalid`, error)
       throw error
     }
   }

@@ -83,7 +83,7 @@ export class BootstrapFile implements BootstrapStore {
   }
 
   write(record: BootstrapRecord, done: (error: Error | null) => void): void {
-    assert(!this.#isWriting && this.read() === null, 'a cluster is founded once')
+    assert(!this.#isWriting && this.read() === null, 'a cluster is bootstrapped once')
     this.#isWriting = true
     const members = record.members.map(({ id, diskId }) => ({ id, incarnation: diskId }))
     const text = formatChecksummed({ version, ...record, members })

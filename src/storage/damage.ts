@@ -27,8 +27,8 @@ export class FormatVersionError extends Error {
 
 export function damaged(where: string, found: string, cause?: unknown): DamagedError {
   const advice =
-    'This node must not take part with this disk. Do not repair the data folder: move it away, and start the node with an ' +
-    'empty one. It will then say how to replace the member'
+    'This node must not rejoin the cluster with this disk. Do not repair the data directory: move it away and start ' +
+    'the node with an empty one. The node will then log how to replace the member'
   return new DamagedError({ finding: `${where} is damaged: ${found}`, advice }, cause === undefined ? {} : { cause })
 }
 
@@ -45,7 +45,8 @@ export function classifyStateError(error: unknown): unknown {
 
 function toStateDamage(error: DamagedError): DamagedStateError {
   const advice =
-    'The log beside it is intact. The node deletes this folder, and does not serve before it has a snapshot from another node'
+    'The log is intact. The node deletes this directory, and does not serve until it has received a snapshot from ' +
+    'another node'
   return new DamagedStateError({ finding: error.finding, advice }, { cause: error })
 }
 

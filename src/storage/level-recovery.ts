@@ -56,8 +56,8 @@ export async function checkAfterOpening(
   // directory meanwhile and rotated ours to `LOG.old`, unless `LOG.old` is still the one from before our open.
   if (recoveredSomething.test(newest) || (older !== last && recoveredSomething.test(older))) return
   throw new LockedError(
-    `${directory}: the report of the database's recovery is missing. Either another process tries to open this folder at the ` +
-      'same time, or its file LOG cannot be written. Make sure that neither is so, then start the node again',
+    `${directory}: the report of the database's recovery is missing. Either another process is opening this ` +
+      'directory at the same time, or its file LOG cannot be written. Rule out both, then start the node again',
   )
 }
 

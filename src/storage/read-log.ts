@@ -30,7 +30,8 @@ export function verifyNextEntry(directory: string, before: Tip | null, index: In
   const { entry, chainBefore } = decodeEntry(directory, index, value)
   if (before !== null) {
     if (index !== before.index + 1) throw damaged(directory, `entry ${before.index} is followed by entry ${index}`)
-    if (chainBefore !== before.chain) throw damaged(directory, `entry ${index} does not follow on the entry before it`)
+    if (chainBefore !== before.chain)
+      throw damaged(directory, `entry ${index} does not continue the hash chain of the entry before it`)
     if (entry.term < before.term) throw damaged(directory, `entry ${index} has term ${entry.term} after ${before.term}`)
     if (entry.time < before.time) throw damaged(directory, `entry ${index} has time ${entry.time} after ${before.time}`)
   }

@@ -26,14 +26,14 @@ export function checkDisk(directory: string, log: StoredLog, record: BootstrapRe
   const { meta, hardState } = log
   const hasVotedOrStored = hardState.currentTerm > 0 || log.lastIndex >= log.firstIndex
   if (meta === null) {
-    if (record !== null) throw damaged(directory, 'the founding file is there, but the log beside it is empty')
+    if (record !== null) throw damaged(directory, 'the bootstrap file exists, but the log is empty')
     // The log store has already rejected a hard state or entries without a meta record.
     return { kind: 'empty' }
   }
   if (record === null) {
-    if (hasVotedOrStored) throw damaged(directory, 'the log has a term or entries, but the founding file is missing')
+    if (hasVotedOrStored) throw damaged(directory, 'the log has a term or entries, but the bootstrap file is missing')
     if (meta.bootstrapped)
-      throw damaged(directory, 'the log says that the cluster is founded, but the founding file is missing')
+      throw damaged(directory, 'the log says that the cluster is bootstrapped, but the bootstrap file is missing')
     return { kind: 'founding', meta, record }
   }
   const own = record.members.find((member) => member.id === meta.node)
@@ -43,12 +43,12 @@ export function checkDisk(directory: string, log: StoredLog, record: BootstrapRe
     (own === undefined && meta.voterSince === 0) ||
     (!isInitialMember && meta.voterSince !== null && !meta.bootstrapped)
   ) {
-    throw damaged(directory, `the founding file belongs to another disk: this one is ${meta.diskId} of ${meta.node}`)
+    throw damaged(directory, `the bootstrap file belongs to another disk: this one is ${meta.diskId} of ${meta.node}`)
   }
   if (meta.bootstrapped) return { kind: 'founded', meta, record }
   // A member votes and stores entries only after it has persisted that bootstrap is complete.
   if (hasVotedOrStored)
-    throw damaged(directory, 'the log has a term or entries, but says that the cluster is not founded')
+    throw damaged(directory, 'the log has a term or entries, but says that the cluster is not bootstrapped')
   return { kind: 'founding', meta, record }
 }
 

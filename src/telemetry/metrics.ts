@@ -97,12 +97,13 @@ export class Metrics {
       this.gauge(name, help, () => ports.map((port) => [{ port: port.setup.name }, read(port)]), ['port'])
     gauge(
       'certificate_expires_timestamp_seconds',
-      'When the certificate of a port expires, or the first that it depends on.',
+      'Earliest expiry time in the certificate chain of a port, as a Unix timestamp.',
       ({ setup }) => setup.credentials.current.expiresAt / 1000,
     )
     gauge(
       'connections_without_tls',
-      'Open connections without TLS at a port that accepts both. At 0 on all nodes, TLS can be required.',
+      'Open plaintext connections on a port that accepts both TLS and plaintext. When this is 0 on all nodes, TLS ' +
+        'can be required.',
       ({ plainConnections }) => plainConnections,
     )
   }
@@ -115,7 +116,7 @@ export class Metrics {
     const meters = (): [string, Meter][] => [...this.#meters]
     this.counter(
       'calls_total',
-      'Answered calls, by what was said: ok, waiting, or the code of the problem.',
+      'Completed calls, by result (label `said`): ok, waiting, or the error code.',
       () => meters().flatMap(([call, { results }]) => [...results].map(([said, n]) => [{ call, said }, n] as const)),
       ['call', 'said'],
     )
@@ -126,9 +127,9 @@ export class Metrics {
           part !== 'latency' && meter[part].isEmpty ? [] : [[{ call }, meter[part]]],
         ),
       )
-    histogram('call_seconds', 'From the call to its answer.', 'latency')
-    histogram('call_store_seconds', "The same without the time in a lock's queue.", 'inStore')
-    histogram('call_queue_seconds', "Time in a lock's queue, of calls that waited there.", 'inQueue')
+    histogram('call_seconds', 'Call duration, from request to response.', 'latency')
+    histogram('call_store_seconds', "Call duration, excluding time spent in a lock's queue.", 'inStore')
+    histogram('call_queue_seconds', "Time spent in a lock's queue, for calls that waited.", 'inQueue')
   }
 
   #addReplica(node: ServedNode): void {
@@ -138,10 +139,10 @@ export class Metrics {
       void new LatencyHistogram(this.#options(name, help, []), () =>
         node.replica === null ? [] : [[{}, read(node.replica)]],
       )
-    histogram('log_write_seconds', 'Synced writes to the log.', ({ core }) => core.disk.latency)
+    histogram('log_write_seconds', 'Duration of synced log writes.', ({ core }) => core.disk.latency)
     histogram(
       'commit_seconds',
-      'From proposing an entry, while this node led, until a majority had it on disk.',
+      'Commit latency on the leader, from proposing an entry until a quorum has it on disk.',
       ({ core }) => core.commits.latency,
     )
   }
@@ -150,18 +151,18 @@ export class Metrics {
     const { space } = node
     this.gauge(
       'disk_free_bytes',
-      'Space left where the data lies; NaN while it is not known.',
+      'Free space on the file system of the data directory; NaN while unknown.',
       () => space.disk.freeBytes ?? NaN,
     )
-    this.gauge('disk_low', '1 while new work is refused for want of disk space.', () => Number(space.disk.isLow))
+    this.gauge('disk_low', '1 while new work is rejected because disk space is low.', () => Number(space.disk.isLow))
     this.gauge(
       'memory_low',
-      '1 while new work is refused because the heap, the container or the machine is nearly full.',
+      '1 while new work is rejected because the heap, the container or the machine is low on memory.',
       () => Number(space.memory?.isLow === true),
     )
     this.gauge(
       'build_info',
-      'Always 1; the label is the version of Holdfast that this node runs.',
+      'Always 1; the label is the Holdfast release that this node runs.',
       () => [[{ version: node.setup.releaseInfo.release }, 1]],
       ['version'],
     )
@@ -171,13 +172,13 @@ export class Metrics {
     const peers = (): NodeId[] => node.members.map(({ id }) => id).filter((id) => id !== node.setup.self)
     this.gauge(
       'peer_connected',
-      '1 when frames can be sent to this member.',
+      '1 while this node is connected to the peer.',
       () => peers().map((peer) => [{ peer }, Number(node.peers.isConnected(peer))]),
       ['peer'],
     )
     this.gauge(
       'peer_behind_entries',
-      'Log entries that this member does not have on its disk yet. Only the leader knows.',
+      'Replication lag: log entries that the peer does not have on disk yet. Reported only by the leader.',
       () => replicationLag(node.replica),
       ['peer'],
     )

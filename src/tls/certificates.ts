@@ -47,7 +47,9 @@ export function readCredentials(
     const mismatch = checkMemberName(own, member)
     if (mismatch !== null) throw new CredentialsError(`${files.certificate}: ${mismatch}`)
     if (!authorities.some(({ fingerprint256 }) => chain.some((one) => one.fingerprint256 === fingerprint256)))
-      throw new CredentialsError(`the certificate in ${files.certificate} is of no authority in ${files.authorities}`)
+      throw new CredentialsError(
+        `the certificate in ${files.certificate} was not issued by a CA in ${files.authorities}`,
+      )
   }
   const options = {
     cert: texts.certificate,
@@ -70,7 +72,7 @@ export function checkMemberName(certificate: X509Certificate, member: string): s
   // Accept only exact subject alternative names: a wildcard would match every member.
   const isNamed = certificate.checkHost(member, { subject: 'never', wildcards: false }) === member
   if (isNamed) return null
-  return `the certificate does not name ${member}, but ${certificate.subjectAltName ?? 'nobody'}`
+  return `the certificate does not name ${member}, but ${certificate.subjectAltName ?? 'no host'}`
 }
 
 /** Parses the certificates in a PEM text. Throws CredentialsError if there is none, or if one is malformed. */
@@ -104,7 +106,8 @@ function checkUse(certificate: X509Certificate, file: string, { isMember }: { is
     )
   if (isMember && !uses.includes(clientUse))
     throw new CredentialsError(
-      `the certificate in ${file} is for servers only, and a member is a client of the others, too (its extended key usage lacks clientAuth)`,
+      `the certificate in ${file} is for servers only, but members also connect to each other as clients (its ` +
+        'extended key usage lacks clientAuth)',
     )
 }
 
@@ -121,7 +124,7 @@ function issuersOf(own: X509Certificate, others: readonly X509Certificate[]): X5
 
 function checkValidityPeriod(file: string, times: { begins: number; expiresAt: number; nowMs: number }): string | null {
   const { begins, expiresAt, nowMs } = times
-  if (nowMs < begins) return `the certificate in ${file} is valid only from ${new Date(begins).toISOString()} on`
+  if (nowMs < begins) return `the certificate in ${file} is not valid before ${new Date(begins).toISOString()}`
   if (nowMs >= expiresAt) return `the certificate in ${file} expired at ${new Date(expiresAt).toISOString()}`
   return null
 }

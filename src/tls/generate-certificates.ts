@@ -105,7 +105,7 @@ function signingAlgorithm({ asymmetricKeyType, asymmetricKeyDetails }: KeyObject
   const curve = asymmetricKeyDetails?.namedCurve
   if (curve === 'prime256v1') return algorithm
   if (curve === 'secp384r1') return { name: 'ECDSA', namedCurve: 'P-384', hash: 'SHA-384' }
-  throw new Error('the key of the authority is neither RSA nor of the curves P-256 and P-384')
+  throw new Error('the CA key must be RSA, P-256 or P-384')
 }
 
 function importKey(pem: string, signing: SigningAlgorithm): Promise<webcrypto.CryptoKey> {

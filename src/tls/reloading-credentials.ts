@@ -37,7 +37,7 @@ export class ReloadingCredentials {
     this.#credentials = this.#read(texts)
     const { validityError } = this.#credentials
     // Log an invalid validity period but start anyway, because the remote side checks it against its own clock.
-    if (validityError !== null) options.report('error', `${validityError}: others refuse it`)
+    if (validityError !== null) options.report('error', `${validityError}: clients and peers will reject it`)
     this.#warnOfExpiry()
   }
 
@@ -101,7 +101,10 @@ export class ReloadingCredentials {
   #warnOnce(why: string): void {
     if (why === this.#lastWarning) return
     this.#lastWarning = why
-    this.#options.report('warn', `the files for TLS have changed, and the old certificate stays in use: ${why}`)
+    this.#options.report(
+      'warn',
+      `the TLS files have changed but cannot be used, so the old certificate stays in use: ${why}`,
+    )
   }
 
   #warnOfExpiry(): void {

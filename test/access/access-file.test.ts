@@ -19,14 +19,14 @@ t.test('an error in the access file names the JSON path and never quotes the val
     ['{\n"identities": {},\n}', /^it is not JSON \(line 3\)$/],
     ['{}', /^identities is missing$/],
     [withAnn({ hold: 'team/' }), /^identities.ann.hold must be a list$/],
-    [withAnn({ hold: ['team/*'] }), /hold\[0\] is no pattern/],
+    [withAnn({ hold: ['team/*'] }), /hold\[0\] is not a valid pattern/],
     [withAnn({ keys: [{ ...hashed, revokd: true }] }), /keys\[0\].revokd is unknown/],
     [withAnn({ keys: [{ ...hashed, sha256: key }] }), /never the key$/],
     [withAnn({ [key]: true }), /ann.hf_\w{12}_\.\. is unknown/],
     [withAnn({ keys: [hashed, hashed] }), /keys\[1\].id is the same as/],
     [withAnn({ subjects: { constructor: ['a'] } }), /not among the issuers/],
     [withAnn({}, { issuers: { a: { issuer: 'http://a.example', audience: 'b' } } }), /https URL/],
-    ['{"identities": {"__proto__": {}}}', /is no name/],
+    ['{"identities": {"__proto__": {}}}', /is not a valid name/],
   ]
   for (const [text, message] of cases) t.throws(() => parseAccessFile(text), { name: 'AccessFileError', message })
 })
@@ -82,7 +82,7 @@ t.test('a missing or half-written access file keeps the old policy and is logged
   t.equal(await standing(), 'proven')
   writeFileSync(file, withAnn({ keys: [{ ...hashed, revoked: true }] }))
   t.equal(await standing(), 'revoked')
-  t.match(reports, [/stays in force.*ENOENT/, /stays in force.*not JSON/, /is in use/])
+  t.match(reports, [/stays in effect.*ENOENT/, /stays in effect.*not JSON/, /is in use/])
 })
 
 const configOf = (flags: string) =>

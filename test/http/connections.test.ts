@@ -45,7 +45,7 @@ t.test('a node at its connection limit still serves health checks and metrics', 
 t.test('above the connection limit other calls are rejected with a reason, and have no effect', async (t) => {
   const { call, clients, warnings } = await serveFull(t)
   const refused = await call('GET /v1/cluster HTTP/1.1')
-  isProblem(t, refused, 'overloaded', { detail: /limit on open files/ })
+  isProblem(t, refused, 'overloaded', { detail: /open file limit/ })
   t.equal(refused.headers['connection'], 'close')
   const switching = 'GET /v1/calls HTTP/1.1\r\nhost: x\r\nconnection: Upgrade\r\nupgrade: holdfast-calls\r\n\r\n'
   isProblem(t, await call(switching), 'overloaded')

@@ -20,7 +20,7 @@ t.test('while disk space is low, new work is rejected, but renewals, releases an
   while (!node.space.disk.isLow) await sleep(20)
   const requestId = 'r-0123456789abcdef'
   const refused = await acquire(app, 'c', { requestId })
-  const refusing = 'the leader, n1, is short of disk space'
+  const refusing = 'the leader, n1, is low on disk space'
   isProblem(t, refused, 'disk_low', { requestId, detail: refusing })
   t.same((await get(app, '/readyz')).body, { ready: true, refusing }, 'renewals must still get here')
   t.match((await get(app, '/v1/cluster')).body, { members: [{ shortOf: 'disk' }] })

@@ -15,7 +15,7 @@ function bench() {
 t.test('a repeated message is logged at growing intervals, with a count of the repetitions', async (t) => {
   const { host, written, say } = bench()
   for (let count = 0; count < 400; count++) {
-    say('refused a link', { port: count })
+    say('rejected a peer connection', { port: count })
     host.pass(500)
   }
   host.pass(200_000)
@@ -23,7 +23,7 @@ t.test('a repeated message is logged at growing intervals, with a count of the r
     written.map(({ repeated }) => repeated),
     [undefined, 9, 20, 40, 80, 120, 120, 10],
   )
-  say('refused a link')
+  say('rejected a peer connection')
   t.equal(written.length, 9, 'after a quiet time it is news again')
 })
 
@@ -32,7 +32,7 @@ t.test('debug lines and bug reports are never suppressed, but a flood of distinc
   for (const more of [{ level: 20 }, { level: 20 }, { instance: 'a' }, { instance: 'b' }]) say('the same', more)
   t.equal(written.length, 4)
   for (let count = 0; count < 5000; count++) say(`stranger ${count}`)
-  say('the majority is lost', { level: 50 })
+  say('quorum lost', { level: 50 })
   t.same([written.length, written.at(-1)?.level], [4 + 1001 + 1, 50])
 })
 

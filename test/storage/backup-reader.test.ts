@@ -100,7 +100,7 @@ t.test('a backup in another version of the format is refused as such, not as dam
   const bytes = make()
   t.equal(bytes[backupMagic.length], formatVersion)
   bytes[backupMagic.length] = formatVersion - 1
-  await t.rejects(readWhole(sealed(bytes.subarray(0, -backupHashBytes))), /has version \d+ of the format/)
+  await t.rejects(readWhole(sealed(bytes.subarray(0, -backupHashBytes))), /has format version \d+/)
 })
 
 t.test('the hash of a backup identifies its contents', async (t) => {
@@ -159,11 +159,14 @@ t.test('contents that contradict each other are refused, and the error says what
   const opened = { ...someBootstrapRecord, version, checkpoint }
   const cases: readonly (readonly [RegExp, Buffer])[] = [
     [/2 records instead of 3/, make({ records: records.slice(1) })],
-    [/another digest/, make({ records: [...records.slice(1), { key: Buffer.of(1), value: Buffer.of(9) }] })],
-    [/entry 11 of its log is wrong/, make({ entries: entries.slice(1) })],
-    [/entry 14 of its log is wrong/, make({ entries: [...entries.slice(0, 3), ...entries.slice(2)] })],
     [
-      /entry 11 of its log is wrong/,
+      /digest of its records does not match/,
+      make({ records: [...records.slice(1), { key: Buffer.of(1), value: Buffer.of(9) }] }),
+    ],
+    [/entry 11 of its log is invalid/, make({ entries: entries.slice(1) })],
+    [/entry 14 of its log is invalid/, make({ entries: [...entries.slice(0, 3), ...entries.slice(2)] })],
+    [
+      /entry 11 of its log is invalid/,
       make({
         checkpoint: { ...checkpoint, term: someEntries({ from: 1, to: 1, term: 9 })[0]?.term ?? checkpoint.term },
       }),
@@ -185,8 +188,8 @@ t.test('a backup is refused if its log does not end where its last part says', a
     return end.close().subarray(0, -backupHashBytes)
   }
   const withEnd = (end: Buffer) => readWhole(sealed(Buffer.concat([...parts, end])))
-  await t.rejects(withEnd(endOf({ index: asIndex(9) })), /ends at entry 10 and not at 9/)
-  await t.rejects(withEnd(endOf({ chain: 'cd'.repeat(16) })), /or is another/)
+  await t.rejects(withEnd(endOf({ index: asIndex(9) })), /ends at entry 10, and the block names entry 9/)
+  await t.rejects(withEnd(endOf({ chain: 'cd'.repeat(16) })), /does not match its end block/)
   t.equal((await withEnd(endOf({}))).length, 2)
 })
 

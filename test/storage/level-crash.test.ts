@@ -104,7 +104,7 @@ t.test('H27 a log whose newest .log file is gone is damaged, not empty', async (
   rmSync(newest(crashed, '.log'))
   await t.rejects(openLevelLogStore(crashed), {
     name: 'DamagedError',
-    message: /\.log file is missing.*must not take part/s,
+    message: /\.log file is missing.*must not rejoin the cluster/s,
   })
 })
 

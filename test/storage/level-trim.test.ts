@@ -152,7 +152,7 @@ t.test('a damaged state is refused as such, and can be used again once it is wip
   for (const attempt of ['first', 'second']) {
     await t.rejects(
       openLevelStateStore(directory, rules),
-      { name: 'DamagedStateError', code: 'damaged', message: /state is damaged.*The log beside it is intact/s },
+      { name: 'DamagedStateError', code: 'damaged', message: /state is damaged.*The log is intact/s },
       attempt,
     )
   }

@@ -76,12 +76,12 @@ t.test(
       RegExp,
       { meta: LogMeta | null; term: number; entries: number; record: BootstrapRecord | null },
     ])[] = [
-      [/the log beside it is empty/, { meta: null, term: 0, entries: 0, record: someBootstrapRecord }],
-      [/founding file is missing/, { meta: someMeta, term: 0, entries: 2, record: null }],
-      [/founding file is missing/, { meta: someMeta, term: 1, entries: 0, record: null }],
-      [/founding file is missing/, { meta: bootstrappedMeta, term: 0, entries: 0, record: null }],
-      [/not founded/, { meta: someMeta, term: 1, entries: 0, record: someBootstrapRecord }],
-      [/not founded/, { meta: someMeta, term: 0, entries: 2, record: someBootstrapRecord }],
+      [/the log is empty/, { meta: null, term: 0, entries: 0, record: someBootstrapRecord }],
+      [/bootstrap file is missing/, { meta: someMeta, term: 0, entries: 2, record: null }],
+      [/bootstrap file is missing/, { meta: someMeta, term: 1, entries: 0, record: null }],
+      [/bootstrap file is missing/, { meta: bootstrappedMeta, term: 0, entries: 0, record: null }],
+      [/not bootstrapped/, { meta: someMeta, term: 1, entries: 0, record: someBootstrapRecord }],
+      [/not bootstrapped/, { meta: someMeta, term: 0, entries: 2, record: someBootstrapRecord }],
       [
         /belongs to another disk/,
         { meta: { ...bootstrappedMeta, node: asNodeId('n9') }, term: 1, entries: 1, record: someBootstrapRecord },

@@ -54,7 +54,7 @@ t.test('H30 if the state is ahead of the log, and not because of an install, the
   for (const log of [someLog(), someLog({ installing: { ...mark, generation: 9 } })]) {
     t.throws(() => checkStateAgainstLog('n1', log, someState(2, 21, { term: asTerm(3) })), {
       name: 'DamagedError',
-      message: /checkpoint is at entry 21, but the log ends at entry 20.*must not take part/s,
+      message: /checkpoint is at entry 21, but the log ends at entry 20.*must not rejoin the cluster/s,
     })
   }
 })
@@ -62,7 +62,7 @@ t.test('H30 if the state is ahead of the log, and not because of an install, the
 t.test('if the log begins after the checkpoint of the state, only the state is damaged', async (t) => {
   t.throws(() => checkStateAgainstLog('n1', someLog(), someState(2, 9)), {
     name: 'DamagedStateError',
-    message: /checkpoint is at entry 9, but the log begins after entry 10.*The log beside it is intact/s,
+    message: /checkpoint is at entry 9, but the log begins after entry 10.*The log is intact/s,
   })
 })
 

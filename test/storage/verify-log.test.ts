@@ -135,12 +135,12 @@ const contradictions: readonly (readonly [what: string, found: RegExp, contents:
   ['there is one entry too many', /ends at entry 5, which is not the end/, { hardState: { lastIndex: asIndex(4) } }],
   [
     'an intact entry is not the one that was written there',
-    /entry 3 does not follow/,
+    /entry 3 does not continue the hash chain/,
     { further: [[entryKey(asIndex(3)), replaced]] },
   ],
   [
     'the chain does not start where it should',
-    /entry 11 does not follow/,
+    /entry 11 does not continue the hash chain/,
     {
       entries: [someEntry({ index: 11, term: 2 })],
       meta: { start: someTip },
@@ -208,7 +208,7 @@ t.test('a read verifies its entries again', async (t) => {
     [2, null, /entry 2 is missing/],
     [3, null, /entry 3 is missing/],
     [4, null, /entry 4 is missing/],
-    [3, replaced, /entry 3 does not follow/],
+    [3, replaced, /entry 3 does not continue the hash chain/],
     [3, Buffer.from(replaced).fill(0, 50, 51), /entry 3 has a wrong checksum/],
   ]
   for (const [index, value, message] of damages) {

@@ -22,7 +22,7 @@ t.test('a certificate that peers or clients would reject is rejected at startup,
     [{ ...good, certificate: good.key }, ca, 'n1', /^there is no certificate in own\.pem$/],
     [good, 'none', 'n1', /^there is no certificate in ca\.pem$/],
     [good, ca.replace(/\n[A-Za-z0-9+/]{9}/, '\nAAAAAAAAA'), 'n1', /^there is a damaged certificate in ca\.pem$/],
-    [good, other.certificate, 'n1', /^the certificate in own\.pem is of no authority in ca\.pem$/],
+    [good, other.certificate, 'n1', /^the certificate in own\.pem was not issued by a CA in ca\.pem$/],
     [good, ca, 'n2', /^own\.pem: the certificate does not name n2, but DNS:n1, IP Address:127\.0\.0\.1$/],
     [await certificate(ours, ['*']), ca, 'n1', /does not name n1/],
     [await certificate(ours, ['n1'], { uses: ['server'] }), ca, 'n1', /for servers only.* lacks clientAuth/],
@@ -48,6 +48,6 @@ t.test('a certificate expires no later than its CA', async (t) => {
   )
   t.match(
     read(await certificate(ours, ['n1'], days(1, 9)), ours.certificate).validityError,
-    /is valid only from 20.* on$/,
+    /is not valid before 20.*Z$/,
   )
 })

@@ -30,9 +30,17 @@ export class ConnectionLimit {
   constructor(max: number | null, { log, metrics }: Service) {
     this.max = max
     this.#log = log
-    metrics.gauge('connections', 'Connections of clients.', () => this.#ordinary.size)
-    metrics.gauge('connections_max', 'How many are accepted, by the limit on open files.', () => max ?? Infinity)
-    metrics.counter('connections_refused_total', 'Connections beyond that.', () => this.#rejected)
+    metrics.gauge('connections', 'Open client connections.', () => this.#ordinary.size)
+    metrics.gauge(
+      'connections_max',
+      'Maximum number of client connections, derived from the open file limit.',
+      () => max ?? Infinity,
+    )
+    metrics.counter(
+      'connections_refused_total',
+      'Client connections rejected because the maximum was reached.',
+      () => this.#rejected,
+    )
   }
 
   /** Must be called before any route is added. */
@@ -42,7 +50,7 @@ export class ConnectionLimit {
       reply.header('connection', 'close')
       if (served.test(request.url)) return done()
       this.#rejected++
-      const detail = `nothing was done: this node has as many clients as its limit on open files allows, ${this.max}`
+      const detail = `nothing was done: this node has reached the ${this.max} client connections that its open file limit allows`
       sendProblem(reply, { code: 'overloaded', detail })
     })
   }
@@ -70,7 +78,7 @@ export class ConnectionLimit {
   #addSpare(socket: Duplex): void {
     if (!this.#isFull) {
       const clientsMax = this.max
-      this.#log.warn({ clientsMax }, 'too many clients for the limit on open files: further ones are refused')
+      this.#log.warn({ clientsMax }, 'too many clients for the open file limit: new connections are rejected')
     }
     this.#isFull = true
     const [oldest] = this.#spare

@@ -198,7 +198,8 @@ export class MuxConnection implements ResponseChannel, HintedConnection {
       responder.abandon()
       return
     }
-    if (this.#open.has(line.id)) throw new ProtocolError(`id ${line.id} was used again before its call was answered`)
+    if (this.#open.has(line.id))
+      throw new ProtocolError(`id ${line.id} was reused while its call was still in progress`)
     const found = findRoute(this.#app, line)
     const bytes = text.length + (line.method === 'GET' ? readBytes : 0)
     const responder = new MuxResponder(this, { id: line.id, bytes, responses: found?.route.operation.responses ?? {} })
@@ -264,7 +265,7 @@ export class MuxConnection implements ResponseChannel, HintedConnection {
   }
 
   #closeWithError(why: string): void {
-    this.#service.log.warn({ why }, 'a connection for many calls was closed: its client does not follow the protocol')
+    this.#service.log.warn({ why }, 'closed a multiplexed connection because the client violated the protocol')
     this.#out += `${JSON.stringify({ closed: why })}\n`
     this.end()
   }
@@ -281,7 +282,7 @@ export class MuxConnection implements ResponseChannel, HintedConnection {
 
 const notMultiplexed: ProblemDetails = {
   code: 'not_found',
-  detail: 'a connection for many calls has no such call; send a request of its own',
+  detail: 'this call is not available on a multiplexed connection; send it as a separate HTTP request',
 }
 const tooLarge: ProblemDetails = { code: 'too_large', detail: 'the body is larger than this call accepts' }
 
@@ -318,7 +319,7 @@ function readLine(text: string): Line | number {
   if (!isObject(value)) throw new ProtocolError('a line is not a JSON object')
   const { id, method, path, body, cancel } = value
   if (isId(cancel)) return cancel
-  if (!isId(id)) throw new ProtocolError('a call has no id: a whole number from 0 on')
+  if (!isId(id)) throw new ProtocolError('a call has no valid id: it must be a non-negative integer')
   if (typeof method !== 'string' || typeof path !== 'string')
     throw new ProtocolError(`call ${id} has no method or path`)
   return { id, method, path, body }

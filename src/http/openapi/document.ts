@@ -24,10 +24,10 @@ export async function addOpenApi(app: FastifyInstance): Promise<Route> {
       info: {
         title: 'Holdfast',
         version: '1',
-        description: 'A replicated lock store. Every node answers every call.',
+        description: 'A replicated lock store. Any node can serve any request.',
         license: { name: 'MIT', identifier: 'MIT' },
       },
-      servers: [{ url: '/', description: 'the node that gave this document' }],
+      servers: [{ url: '/', description: 'the node that served this document' }],
       components: {
         securitySchemes: { key: { type: 'http', scheme: 'bearer', description: 'an access key, or a signed token' } },
       },

@@ -44,9 +44,9 @@ function errorCodesOf({ method, operation }: Route): ErrorCode[] {
 }
 
 const responseHeaders = {
-  'Holdfast-Index': { description: 'the log index that the answer reflects', type: 'integer' },
+  'Holdfast-Index': { description: 'the log index that the response reflects', type: 'integer' },
   'Holdfast-Cluster': {
-    description: 'id of the cluster that answers; absent until it is founded',
+    description: 'id of the responding cluster; absent until the cluster is bootstrapped',
     type: 'string',
   },
   'Holdfast-Leader': { description: 'address of the leader; absent while none is known', type: 'string' },
@@ -87,10 +87,10 @@ function successResponses(schemas: Readonly<Record<number, TSchema>>): object {
 }
 
 const meanings: Readonly<Record<string, string>> = {
-  101: 'switched: calls and their answers follow, as lines of JSON',
-  200: 'done, or found',
+  101: 'protocol switched; requests and responses follow as lines of JSON',
+  200: 'success',
   201: 'created',
-  204: 'done; no body',
+  204: 'success; no body',
 }
 
 function problemResponses(codes: readonly ErrorCode[]) {

@@ -40,7 +40,7 @@ export class StateLoader {
   add(bytes: RecordBytes): void {
     const record = decodeRecord(bytes)
     if (record.kind === 'counters' && record.version > newestClusterVersion)
-      throw new FormatError(`a state of cluster version ${record.version}, which this program does not know`)
+      throw new FormatError(`a state of cluster version ${record.version}, which this release does not support`)
     const digested = digestLoaded(this.#digestBuilder, record, bytes)
     asFormatError(() => loadRecord(this.#loading, record, digested))
   }
@@ -51,7 +51,7 @@ export class StateLoader {
   finish(checkpoint: Checkpoint, done: (problem: string, loaded: LoadedState | null) => void): void {
     const { digest, records } = this.#digestBuilder
     if (records !== checkpoint.records) return done(`${records} records, not ${checkpoint.records}`, null)
-    if (digest !== checkpoint.digest) return done('records of another digest', null)
+    if (digest !== checkpoint.digest) return done('the digest of the records does not match', null)
     const steps = finishLoading(this.#loading)
     new Pacer(this.#host, loadingPace).add(() => {
       const step = this.#next(steps)

@@ -50,7 +50,10 @@ export class CapacityReporter {
     const to = this.#transferTarget(role)
     if (to === null) return
     this.#nextTransferAt = now + transferEveryMs
-    host.report({ level: 'warn', message: `handing over to ${to}, because this node is short of ${space.shortage}` })
+    host.report({
+      level: 'warn',
+      message: `transferring leadership to ${to}, because this node is low on ${space.shortage}`,
+    })
     core.step({ kind: 'transferLeadership', to, now })
   }
 

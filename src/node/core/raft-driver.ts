@@ -205,7 +205,7 @@ export class RaftDriver {
       if (!this.raft.loads.has(load)) return
       if (error === null) this.receive({ kind: 'entriesLoaded', load, entries })
       else {
-        const advice = `The disk does not return what was written to it: ${adviceToReplaceDisk}`
+        const advice = `The disk returned corrupt data: ${adviceToReplaceDisk}`
         this.#host.fatal({ code: 'damaged', message: `cannot read the log: ${error.message}`, advice })
       }
     })

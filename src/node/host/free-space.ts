@@ -115,7 +115,7 @@ export class SpaceMonitor {
     if (isLow)
       this.#host.report({
         level: 'warn',
-        message: `${this.#name} is low: acquires and new sessions are refused`,
+        message: `${this.#name} is low: acquires and new sessions are rejected`,
         details,
       })
     else

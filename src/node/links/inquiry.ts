@@ -20,7 +20,7 @@ export function inquire(host: Host, wire: Wire, to: Destination, done: (result: 
     link.close()
     done(result)
   }
-  const timer = host.setTimer(timeoutMs, () => end({ kind: 'noAnswer', why: `no answer within ${timeoutMs} ms` }))
+  const timer = host.setTimer(timeoutMs, () => end({ kind: 'noAnswer', why: `no response within ${timeoutMs} ms` }))
   const link = wire.dial(to, {
     onOpen: () => link.send(encodeFrame({ kind: 'inquiry' })),
     onFrame: (bytes) => {
@@ -36,9 +36,9 @@ function explain({ why, detail }: LinkClosed): string {
     case 'refused':
       return 'nothing listens there'
     case 'garbage':
-      return 'what listens there is not the peer port of a node; it may be its port for clients'
+      return 'the address is not the peer port of a Holdfast node; it may be the client port'
     case 'closed':
-      return `${detail}; it may have other settings for TLS, or run an older program`
+      return `${detail}; the node may have different TLS settings or run an older release`
     default:
       return detail
   }

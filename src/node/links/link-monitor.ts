@@ -95,7 +95,7 @@ export class LinkMonitor {
       return
     }
     this.stop()
-    const detail = `nothing was heard for ${this.#ticks * tickMs} ms`
+    const detail = `nothing was received for ${this.#ticks * tickMs} ms`
     if (this.#isEstablished) this.#link.abort({ why: 'silent', detail })
     else this.#link.abort({ why: 'unreachable', detail: `no handshake within ${this.#ticks * tickMs} ms` })
   }

@@ -159,7 +159,7 @@ export class OutboundLink {
     if (frame === null) return
     if (frame.kind === 'keepalive') return
     if (frame.kind === 'rejected') {
-      this.#deps.warn(`${peer} refuses this node: ${frame.reason}`, frame.detail)
+      this.#deps.warn(`${peer} rejected this node: ${frame.reason}`, frame.detail)
       this.#deps.rejected(frame)
       link.close()
     } else if (frame.kind === 'welcome' && !this.isEstablished) {
@@ -173,7 +173,7 @@ export class OutboundLink {
     const { peer, host } = this.#deps
     const reason = handshake.node === peer ? this.#deps.validatePeer(handshake) : 'wrong_address'
     if (reason !== null) {
-      this.#deps.warn(`this node refuses ${peer}: ${reason}`, `${link.remote} answered as ${handshake.node}`)
+      this.#deps.warn(`this node rejected ${peer}: ${reason}`, `${link.remote} identified itself as ${handshake.node}`)
       link.close()
       return
     }

@@ -54,13 +54,13 @@ export class PeerTls {
     if (this.#options.port.setup.isRequired || why === 'refused' || why === 'local') return
     this.#plainNext.add(address)
     const peer = node ?? address
-    this.#report(peer, `there is no link with TLS to ${peer}, so the next goes without`, detail)
+    this.#report(peer, `cannot connect to ${peer} with TLS, so the next attempt is without TLS`, detail)
   }
 
   /** Returns a connection listener that tells TLS from plaintext and passes permitted connections to `accept`. */
   createListener(accept: SocketHandler): (socket: Socket) => void {
     const reject = (remote: string, why: string): void =>
-      this.#report(remote.replace(/:\d+$/, ''), 'refused a link', `${remote}: ${why}`)
+      this.#report(remote.replace(/:\d+$/, ''), 'rejected a peer connection', `${remote}: ${why}`)
     return this.#options.port.connectionHandler({
       secure: (socket) => {
         const why = certificateError(socket)
@@ -70,7 +70,7 @@ export class PeerTls {
       },
       plain: (socket) => {
         if (!this.#options.port.setup.isRequired) return accept(socket)
-        reject(remoteOf(socket), 'it came without TLS, which --peer-tls requires')
+        reject(remoteOf(socket), 'the peer connected without TLS, which --peer-tls requires')
         socket.destroy()
       },
       failed: (remote, error) => reject(remote, `the TLS handshake failed: ${error.message}`),

@@ -28,24 +28,24 @@ export function rejectionFailure(
     case 'stranger':
       return {
         code: 'stranger',
-        message: `${by} refuses this disk: ${detail}`,
+        message: `${by} rejected this disk: ${detail}`,
         advice: adviceToReplace(self, diskId, httpUrl),
       }
     case 'old_run':
       return {
         code: 'old_run',
-        message: `${by} has met a later run of this disk (${diskId}) than this one, ${epoch}`,
+        message: `${by} has seen a later process epoch of this disk (${diskId}) than this node's, ${epoch}`,
         advice:
-          'Another process uses a copy of this data folder, or this folder or machine is an old copy. Run the node with the newest ' +
-          `copy only or, if that is lost, ${adviceToReplaceDisk}`,
+          'Another process uses a copy of this data directory, or this directory or machine is an old copy. Run the ' +
+          `node only with the newest copy or, if that is lost, ${adviceToReplaceDisk}`,
       }
     case 'lost_data':
       return {
         code: 'damaged',
-        message: `this disk (${diskId}) has lost log entries that it had confirmed to ${by}: ${detail}`,
+        message: `this disk (${diskId}) has lost log entries that it had acknowledged to ${by}: ${detail}`,
         advice:
-          'If the machine was set back to a snapshot, or runs twice, its promises are lost with what came after. This node ' +
-          `must not take part with this disk: ${adviceToReplaceDisk}`,
+          'If the machine was rolled back to a snapshot or was cloned, it has lost the votes and writes that it ' +
+          `acknowledged since. This node must not rejoin the cluster with this disk: ${adviceToReplaceDisk}`,
       }
     default:
       return null
@@ -57,9 +57,9 @@ function adviceToReplace(self: NodeId, diskId: DiskId, httpUrl: string | null): 
   const call = `curl -X POST ${httpUrl ?? 'http://MEMBER'}/v1/cluster/members/${self}/replace`
   const body = `-H 'content-type: application/json' -d '{"incarnation":"${diskId}"}'`
   return (
-    'If that disk still exists, start the node with its data folder. If it is lost for good, tell the cluster, ' +
-    `and then start this node again: holdfast replace ${self} ${diskId} ` +
-    `(or: ${call} ${body}; for a node of cluster.sh: ./cluster.sh replace ${self.replace(/^n/, '')})`
+    'If that disk still exists, start the node with its data directory. If it is permanently lost, replace the ' +
+    `member and then start this node again: holdfast replace ${self} ${diskId} (or: ${call} ${body}; for a node of ` +
+    `cluster.sh: ./cluster.sh replace ${self.replace(/^n/, '')})`
   )
 }
 
@@ -69,6 +69,7 @@ export function removalFailure(self: NodeId): Failure {
     code: 'removed',
     message: `${self} was removed from its cluster`,
     advice:
-      'Its data is of no use any more. To make it a member again, start it with an empty data folder and --join, and add it.',
+      'Its data can no longer be used. To make it a member again, start it with an empty data directory and --join, ' +
+      'and add it.',
   }
 }

@@ -58,7 +58,8 @@ export class Joining {
     if (unknown.length === 0) return
     this.#report(
       'warn',
-      `the log has addresses only from the first change of members on, so this node finds ${unknown.join(', ')} only while a member in --join answers. Give it --members, too`,
+      'the log contains peer addresses only after the first membership change, so this node can find ' +
+        `${unknown.join(', ')} only while a member listed in --join responds. Set --members as well`,
     )
   }
 
@@ -74,14 +75,14 @@ export class Joining {
     if ((this.#isDone || this.#deps.hasLeader()) && !lacksAddresses) return
     this.#deps.inquire({ node: null, address }, (result) => {
       if (result.kind === 'description') this.#onDescription(address, result)
-      else if (!this.#isDone) this.#report('warn', `--join: no member answers at ${address}: ${result.why}`)
+      else if (!this.#isDone) this.#report('warn', `--join: no member responds at ${address}: ${result.why}`)
       host.setTimer(clusterId === null ? pollMs.waiting : pollMs.member, () => this.#poll(address))
     })
   }
 
   #onDescription(from: string, { record, configuration, index }: Description): void {
     const { self, diskId, address, clusterId, roster } = this.#deps
-    if (record === null) return this.#report('warn', `--join: the node at ${from} belongs to no cluster yet`)
+    if (record === null) return this.#report('warn', `--join: the node at ${from} does not belong to a cluster yet`)
     this.#clusterId ??= record.clusterId
     if (record.clusterId !== this.#clusterId) return this.#reportOtherCluster(from, record.clusterId)
     if (this.#isDone) return roster.fillInAddresses(configuration)
@@ -98,15 +99,18 @@ export class Joining {
     if (own === null) return this.#report('info', `waiting to be added to cluster ${record.clusterId}: ${add}`)
     this.#report(
       'warn',
-      `${self} is a member with another disk than this one, ${diskId}. If that is lost for good: holdfast replace ${self} ${diskId}`,
+      `${self} is already a member with a different disk; this node has disk ${diskId}. If the old disk is ` +
+        `permanently lost, run: holdfast replace ${self} ${diskId}`,
     )
   }
 
   #reportOtherCluster(from: string, other: ClusterId): void {
     const consequence =
       this.#deps.clusterId === null
-        ? `another address leads to cluster ${this.#clusterId}, for which this node waits. Give addresses of one cluster only`
-        : `this node stays in cluster ${this.#clusterId}, whose data it has. Only a node with an empty data folder can join another`
+        ? `another address belongs to cluster ${this.#clusterId}, which this node is waiting to join. List ` +
+          'addresses of one cluster only'
+        : `this node stays in cluster ${this.#clusterId}, whose data it has. Only a node with an empty data ` +
+          'directory can join another cluster'
     this.#report('error', `--join: ${from} belongs to cluster ${other}, but ${consequence}`)
   }
 

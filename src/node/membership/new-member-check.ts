@@ -13,7 +13,7 @@ export interface ExpectedNode {
   readonly neededBytes: number
 }
 
-const adviceToStartEmpty = 'start it with an empty data folder and --join'
+const adviceToStartEmpty = 'start it with an empty data directory and --join'
 
 /** Describes the problem as the predicate of a sentence whose subject is the node. Returns null if there is none. */
 export function checkNode(found: Description, expected: ExpectedNode): string | null {
@@ -22,22 +22,27 @@ export function checkNode(found: Description, expected: ExpectedNode): string | 
   if (node !== member) return `is ${node}, not ${member}`
   if (record !== null && record.clusterId !== clusterId) {
     const initialMembers = record.members.map(({ id }) => id).join(', ')
-    return `belongs to another cluster, ${record.clusterId}, founded by ${initialMembers}. Clusters cannot be merged, because each has granted locks and tokens of its own. When no client uses that one any more, ${adviceToStartEmpty}`
+    return (
+      `belongs to another cluster, ${record.clusterId}, bootstrapped by ${initialMembers}. Clusters cannot be ` +
+      'merged, because each has granted its own locks and tokens. When no client uses that cluster any more, ' +
+      `${adviceToStartEmpty}`
+    )
   }
   if (diskId !== null)
     return found.diskId === diskId
       ? null
-      : `has another disk than ${member}: start it with the data folder of that member`
+      : `has a different disk than ${member}: start it with the data directory of that member`
   if (record !== null) return `has the data of a member that was removed: ${adviceToStartEmpty}`
-  if (!found.isJoining) return `waits to found a cluster of its own: ${adviceToStartEmpty}`
-  if (joins === null) return 'reaches no member at the addresses of its --join: its log says why'
+  if (!found.isJoining) return `is waiting to bootstrap its own cluster: ${adviceToStartEmpty}`
+  if (joins === null) return 'cannot reach a member at any of its --join addresses: see its log'
   if (joins !== clusterId)
-    return `waits for another cluster, ${joins}: give its --join the address of a member of this one`
+    return `is waiting to join another cluster, ${joins}: set its --join to the address of a member of this cluster`
   if (memoryBytes !== null && memoryBytes < neededBytes)
-    return `has ${mebibytes(memoryBytes)} for locks and sessions, and the cluster holds ${mebibytes(neededBytes)}. With it, nothing new would be granted: give it more memory`
-  return maxVersion < version
-    ? `runs a program that does not know version ${version} of this cluster: upgrade it`
-    : null
+    return (
+      `has ${mebibytes(memoryBytes)} for locks and sessions, but the cluster already uses ` +
+      `${mebibytes(neededBytes)}. Adding it would block all new grants: give it more memory`
+    )
+  return maxVersion < version ? `runs a release that does not support cluster version ${version}: upgrade it` : null
 }
 
 function mebibytes(bytes: number): string {

@@ -108,7 +108,7 @@ export class MemberRequests extends OperatorRequests<MemberResult, MemberCall, C
       const end = (result: MemberResult | null): void => {
         if (result !== null) this.settleOrRetry(pending, result)
       }
-      if (found.kind === 'noAnswer') return end({ kind: 'unfit', why: `no node answers at ${address}: ${found.why}` })
+      if (found.kind === 'noAnswer') return end({ kind: 'unfit', why: `no node responds at ${address}: ${found.why}` })
       if (kind === 'add' && known !== null)
         return end(found.diskId === known.diskId ? { kind: 'done', isChanged: false } : { kind: 'alreadyMember' })
       const needs = { version: lock.version, neededBytes: usedBytes(lock) }

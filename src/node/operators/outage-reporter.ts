@@ -49,19 +49,19 @@ export class OutageReporter {
     const notDialing = others.filter((member) => peers.isConnected(member) && !peers.isCalledBy(member))
     const details = { voters: voters.join(), unreachable: unreachable.join() }
     const report = (why: string, advice = ''): void =>
-      host.report({ level: 'error', message: `${why}: nothing is granted or renewed at this node${advice}`, details })
-    if (unreachable.length * 2 >= voters.length) return report('the majority is lost')
-    if (notDialing.length === 0) return report('no leader has a majority')
+      host.report({ level: 'error', message: `${why}: this node cannot grant or renew locks${advice}`, details })
+    if (unreachable.length * 2 >= voters.length) return report('quorum lost')
+    if (notDialing.length === 0) return report('no leader has a quorum')
     report(
-      `some voters answer, but do not reach this node (${notDialing.join(', ')})`,
-      `. If its peer address is new: holdfast members move ${self} ${roster.givenAddress ?? ''}`,
+      `some voters are reachable, but cannot connect to this node (${notDialing.join(', ')})`,
+      `. If its peer address has changed, run: holdfast members move ${self} ${roster.givenAddress ?? ''}`,
     )
   }
 
   #withLeader(leader: NodeId, now: number): void {
     if (this.#isReported) {
       const details = { leader, outageMs: Math.round(now - (this.#leaderlessSince ?? now)) }
-      this.#deps.host.report({ level: 'warn', message: 'the majority is back', details })
+      this.#deps.host.report({ level: 'warn', message: 'quorum restored', details })
     }
     this.#leaderlessSince = null
     this.#isReported = false
@@ -74,7 +74,7 @@ export class OutageReporter {
     this.#slowReportedAt = now
     host.report({
       level: 'warn',
-      message: 'the disk is slow: a write to the log is not complete yet',
+      message: 'the disk is slow: a log write has not completed yet',
       details: { afterMs: Math.round(underWayMs) },
     })
   }

@@ -66,7 +66,7 @@ export class AuditLog {
     this.#window = null
     for (const { last, count } of this.#kinds.values())
       if (count > sameMax) this.#line({ ...last, count: count - sameMax })
-    if (this.#others > 0) this.#line({ detail: 'refusals of further callers', count: this.#others })
+    if (this.#others > 0) this.#line({ detail: 'denials of other callers', count: this.#others })
     this.#kinds.clear()
     this.#others = 0
   }
@@ -91,7 +91,7 @@ export function auditSink(file: string | null, warn: (message: string) => void):
       append(line)
       isFailing = false
     } catch (error) {
-      if (!isFailing) warn(`the record of acts goes to stdout while ${file} cannot be written: ${String(error)}`)
+      if (!isFailing) warn(`cannot write to ${file}, so the audit log goes to stdout: ${String(error)}`)
       isFailing = true
       toStdout(line)
     }

@@ -89,7 +89,7 @@ function missingScope(permissions: Permissions, { permission, on }: Requirement,
 /** Points out a name that looks like a permitted one but differs in Unicode normalization. */
 function describeLock(permissions: Permissions, permission: Permission, lock: string): string {
   const form = ['NFC', 'NFD'].find((each) => permissions.on(permission, lock.normalize(each)))
-  return `${JSON.stringify(lock)}${form === undefined ? '' : ` (its right is on the same letters in the Unicode form ${form})`}`
+  return `${JSON.stringify(lock)}${form === undefined ? '' : ` (it has permission for the same name in Unicode form ${form})`}`
 }
 
 function forbidden(

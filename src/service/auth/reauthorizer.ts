@@ -98,5 +98,5 @@ export class Reauthorizer {
 
 const permissionsChanged: ProblemDetails = {
   code: 'forbidden',
-  detail: 'the rights of the caller have changed: ask again',
+  detail: "the caller's permissions have changed: retry the request",
 }

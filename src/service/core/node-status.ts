@@ -28,22 +28,28 @@ export function whyNotReady(node: ServedNode): string {
   if (node.bootstrapRecord === null) return whyNotBootstrapped(node)
   if (node.replica === null) return 'this node is still starting'
   const readiness = node.replica.readiness()
-  return readiness.ready ? 'no leader answered in time' : readiness.reason
+  return readiness.ready ? 'no leader responded in time' : readiness.reason
 }
 
 export function noLeader(node: ServedNode): ProblemDetails {
   return { code: 'no_leader', detail: whyNotReady(node) }
 }
 
-export const justBootstrapped = 'the cluster was just founded, and gets its version when all members have met'
+export const justBootstrapped = 'the cluster was just bootstrapped; its version is set once all members have connected'
 
 function whyNotBootstrapped({ setup: { self, members, join, noBootstrap }, peers }: ServedNode): string {
-  if (join.length > 0) return 'this disk belongs to no member yet: the log of this node says what to do'
+  if (join.length > 0) return 'this node is not a member yet: its log says what to do'
   if (noBootstrap === true)
-    return 'the data folder is empty, and --never-found forbids a new cluster: is its disk mounted?'
+    return (
+      'the data directory is empty, and --no-bootstrap forbids creating a new cluster: check that the disk is ' +
+      'mounted'
+    )
   const missing = members.filter((member) => member !== self && !peers.isConnected(member))
-  if (missing.length === 0) return 'the cluster is not founded yet'
-  return `the cluster is not founded yet: ${self} does not reach ${missing.join(', ')}. Start them; if they run, see their logs`
+  if (missing.length === 0) return 'the cluster is not bootstrapped yet'
+  return (
+    `the cluster is not bootstrapped yet: ${self} cannot reach ${missing.join(', ')}. Start them; if they are ` +
+    'running, see their logs'
+  )
 }
 
 const lacking: Readonly<Record<Shortage, string>> = { disk: 'disk space', memory: 'memory' }
@@ -58,7 +64,7 @@ export function shortageProblem(node: ServedNode, member: NodeId | null): Proble
   const shortage = member === null ? null : shortageOf(node, member)
   if (shortage === null) return null
   const who = member === node.replica?.leader ? `the leader, ${member},` : `node ${member}`
-  return { code: shortageCodes[shortage], detail: `${who} is short of ${lacking[shortage]}` }
+  return { code: shortageCodes[shortage], detail: `${who} is low on ${lacking[shortage]}` }
 }
 
 /** Why this node or the leader has rejected a call with this code. */
@@ -68,7 +74,7 @@ export function whyRejected(node: ServedNode, code: 'disk_low' | 'overloaded'): 
   const known = shortageProblem(node, self) ?? shortageProblem(node, leader)
   if (known?.code === code) return known.detail
   // The leader's rejection can arrive before its announcement of the shortage.
-  if (code === 'disk_low') return `the leader${leader === null ? '' : `, ${leader},`} is short of disk space`
+  if (code === 'disk_low') return `the leader${leader === null ? '' : `, ${leader},`} is low on disk space`
   return `too many calls are in progress at ${self}${leader === null || leader === self ? '' : ` or at the leader, ${leader}`}`
 }
 
@@ -77,11 +83,13 @@ export function whyMissing(
   without: readonly NodeId[] = [],
 ): string {
   if (!isConnected) {
-    return `${member} cannot be reached. Start it with the new program or, if it is gone for good, name it in \`without\``
+    return (
+      `${member} cannot be reached. Start it with the new release or, if it is permanently lost, list it in ` +
+      '`without`'
+    )
   }
-  const release =
-    releaseInfo === null ? 'a program that has not told its version yet' : `Holdfast ${releaseInfo.release}`
+  const release = releaseInfo === null ? 'a release that it has not reported yet' : `Holdfast ${releaseInfo.release}`
   if (without.includes(member))
-    return `${member} runs ${release}: only members that are gone for good can be named in \`without\``
+    return `${member} runs ${release}: only permanently lost members can be listed in \`without\``
   return `${member} runs ${release}. Upgrade it first`
 }

@@ -41,7 +41,7 @@ export const transferLeadership = operation({
 export const replaceMember = operation({
   name: 'replaceMember',
   requires: administer,
-  summary: 'Let a member take part with a new, empty disk, because its old one is lost for good',
+  summary: "Replace a member's permanently lost disk with a new, empty one",
   params: api.ReplaceParams,
   body: api.ReplaceBody,
   responses: { ok: api.ReplaceResponse },
@@ -60,7 +60,7 @@ export const replaceMember = operation({
 export const finalizeUpgrade = operation({
   name: 'finalizeUpgrade',
   requires: administer,
-  summary: 'Begin to use what the newest programs bring, without waiting any longer',
+  summary: 'Finalize a version upgrade now, without waiting for automatic finalization',
   body: api.FinalizeBody,
   responses: { ok: api.FinalizeResponse },
   errors: ['upgrade_incomplete', 'no_leader', 'outcome_unknown'],
@@ -84,7 +84,7 @@ const memberErrors = ['member_change_refused', 'upgrade_incomplete', 'no_leader'
 export const addMember = operation({
   name: 'addMember',
   requires: administer,
-  summary: 'Add a node that was started with --join; it votes as soon as it keeps up',
+  summary: 'Add a node that was started with --join; it becomes a voter once it has caught up',
   body: api.AddMemberBody,
   responses: { ok: api.MembershipChange },
   errors: [...memberErrors, 'majority_at_risk'],
@@ -95,7 +95,7 @@ export const addMember = operation({
 export const removeMember = operation({
   name: 'removeMember',
   requires: administer,
-  summary: 'Remove a member, whether it runs or not',
+  summary: 'Remove a member, whether or not it is running',
   params: api.MemberParams,
   body: api.RemoveMemberBody,
   responses: { ok: api.MembershipChange },
@@ -107,7 +107,7 @@ export const removeMember = operation({
 export const moveMember = operation({
   name: 'moveMember',
   requires: administer,
-  summary: 'Give a member another peer address',
+  summary: "Change a member's peer address",
   params: api.MemberParams,
   body: api.MoveMemberBody,
   responses: { ok: api.MembershipChange },
@@ -124,7 +124,7 @@ export const backup = operation({
   name: 'backup',
   metric: 'backup',
   requires: administer,
-  summary: 'Download a backup of everything committed, to found a new cluster from; one at a time per node',
+  summary: 'Download a backup of all committed state, for restoring into a new cluster; one at a time per node',
   query: api.ReadQuery,
   responses: { ok: api.BackupFile },
   errors: ['no_leader', 'overloaded'],
@@ -153,7 +153,7 @@ function transferProblem(
   to: string | undefined,
 ): ProblemDetails {
   if (result === 'unknownMember')
-    return { code: 'invalid_request', detail: `to: ${to} is not a member that votes`, field: 'to' }
+    return { code: 'invalid_request', detail: `to: ${to} is not a member, or is not a voter`, field: 'to' }
   if (result === 'noLeader') return noLeader(node)
   return { code: 'outcome_unknown', detail: 'leadership did not change in time, but still may: see GET /v1/cluster' }
 }
@@ -161,11 +161,14 @@ function transferProblem(
 function replaceProblem(result: Exclude<ReplaceResult, 'done'>, node: ServedNode, id: string): ProblemDetails {
   switch (result) {
     case 'unknownMember':
-      return { code: 'not_found', detail: `${id} is not a member, or still runs with its old disk: then stop it first` }
+      return {
+        code: 'not_found',
+        detail: `${id} is not a member, or is still running with its old disk and must be stopped first`,
+      }
     case 'underWay':
       return {
         code: 'replacement_under_way',
-        detail: 'nothing was done: another member is being changed. Try again when that is finished',
+        detail: 'nothing was done: another membership change is in progress. Retry when it has finished',
       }
     case 'transferring':
     case 'takingOver':
@@ -175,7 +178,7 @@ function replaceProblem(result: Exclude<ReplaceResult, 'done'>, node: ServedNode
     case 'unknown':
       return {
         code: 'outcome_unknown',
-        detail: 'the replacement was not committed in time, but still may be: repeat the call',
+        detail: 'the replacement was not committed in time, but still may be: retry the request',
       }
     default:
       return unreachable(result)
@@ -197,7 +200,7 @@ function upgradeProblem(
     case 'unknown':
       return {
         code: 'outcome_unknown',
-        detail: 'the version was not raised in time, but still may be: repeat the call',
+        detail: 'the version upgrade was not committed in time, but still may be: retry the request',
       }
     default:
       return unreachable(result)
@@ -240,36 +243,46 @@ function memberProblem(
       return rejected(`that is the address of ${result.by}. If that member is gone, remove it first`)
     case 'alreadyMember':
       return rejected(
-        `${member} is a member already. If it has a new address, move it. If its data is lost, remove it first`,
+        `${member} is already a member. If it has a new address, move it. If its data is lost, remove it first`,
       )
     case 'tooMany':
-      return rejected('the cluster has as many members as it can have: remove one first')
+      return rejected('the cluster has the maximum number of members: remove one first')
     case 'lastVoter':
-      return rejected(`${member} is the last member that votes`)
+      return rejected(`${member} is the last voter`)
     case 'underWay':
     case 'notCaughtUp':
-      return rejected('another change of members is not committed yet. Try again when that is finished')
+      return rejected('another membership change is not committed yet. Retry when it has finished')
     case 'unknownMember':
       return { code: 'not_found', detail: `${member} is not a member` }
     case 'removeFirst':
       return {
         code: 'majority_at_risk',
-        detail: `the leader cannot count on ${unreachableVoters} (down, cut off or behind). If ${member} is to take the place of a member that is gone, remove that one first: it would go on counting, and the cluster would bear fewer failures than its size promises`,
+        detail:
+          `these voters are down, unreachable or lagging: ${unreachableVoters}. If ${member} is to replace a lost ` +
+          'member, remove that member first. Otherwise it still counts toward quorum, and the cluster tolerates ' +
+          'fewer failures than its size suggests',
       }
     case 'noMajority':
       return {
         code: 'majority_at_risk',
-        detail: `without ${member} the voters are ${voters.join(', ')}, and the leader cannot count on ${unreachableVoters} (down, cut off or behind). The rest is no majority: no lock would be granted or renewed and no member changed until more are back, and if they never are, only a backup helps. Remove members that are gone first`,
+        detail:
+          `without ${member} the voters are ${voters.join(', ')}, and these are down, unreachable or lagging: ` +
+          `${unreachableVoters}. The rest are not a quorum: no lock would be granted or renewed and no member ` +
+          'changed until more voters return. If they never return, you must restore a backup. Remove lost members ' +
+          'first',
       }
     case 'oldVersion':
       return {
         code: 'upgrade_incomplete',
-        detail: 'members can change once all of them are upgraded, and the upgrade is final',
+        detail: 'the membership can change only after all members are upgraded and the upgrade is finalized',
       }
     case 'notLeader':
     case 'transferring':
     case 'takingOver':
-      return { code: 'no_leader', detail: 'nothing was done: members can change only while a majority has a leader' }
+      return {
+        code: 'no_leader',
+        detail: 'nothing was done: the membership can change only while the cluster has a quorum and a leader',
+      }
     case 'unknown':
       return {
         code: 'outcome_unknown',
@@ -302,7 +315,7 @@ function streamOf(backup: Backup, log: Log): Readable {
       })
     },
     destroy(error, done) {
-      if (error !== null) log.warn({ reason: error.message }, 'a backup was aborted before its end')
+      if (error !== null) log.warn({ reason: error.message }, 'a backup was aborted before it was complete')
       backup.close()
       done(error)
     },

@@ -25,7 +25,7 @@ export const listen = operation({
   name: 'listen',
   requires: { permission: 'read', on: ({ query: { lock, prefix = '' } }) => lock ?? { prefix } },
   metric: 'events',
-  summary: 'Listen to what happens to locks',
+  summary: 'Stream lock events',
   query: api.EventsQuery,
   responses: { ok: api.EventStream },
   view: (call, responder) => {
@@ -40,9 +40,14 @@ export const listen = operation({
     const after = id === '' ? null : parseEventId(id, { cluster, field })
     return () => {
       if (after !== null && !feed.isValidCursor(after))
-        return { problem: { code: 'invalid_request', field, detail: `${field}: there has been no such event` } }
+        return { problem: { code: 'invalid_request', field, detail: `${field}: no event has this id` } }
       if (feed.listeners >= listenersMax)
-        return { problem: { code: 'overloaded', detail: `this node has ${listenersMax} listeners: ask another` } }
+        return {
+          problem: {
+            code: 'overloaded',
+            detail: `this node has reached its limit of ${listenersMax} listeners: use another node`,
+          },
+        }
       const interest = { selection, withState: query.state !== 'false', after }
       responder.whenGone(listenAuthorized(call, feed, interest, responder.openStream(cluster)))
       return 'streaming'
@@ -54,7 +59,7 @@ export const readLastEvents = operation({
   name: 'readLastEvents',
   requires: { permission: 'read', on: addressedLock },
   metric: 'last_events',
-  summary: 'Show what happened last to a lock',
+  summary: 'List the recent events of a lock',
   params: api.LockParams,
   query: api.LastEventsQuery,
   responses: { ok: api.LastEvents },
@@ -82,7 +87,7 @@ function parseEventId(id: string, { cluster, field }: { cluster: string; field: 
   const [, named, index, number] = /^([\w-]{1,128})\.([1-9]\d{0,14})\.(0|[1-9]\d{0,14})$/.exec(id) ?? []
   if (named === undefined) throw new InvalidRequest(field, 'is not the id of an event')
   if (named !== cluster)
-    throw new InvalidRequest(field, 'is from another cluster, or from before a restore: begin again without it')
+    throw new InvalidRequest(field, 'is from another cluster, or from before a restore: reconnect without it')
   return { index: Number(index), number: Number(number) }
 }
 

@@ -47,7 +47,7 @@ export const readJob = operation({
 export const forgetRuns = operation({
   name: 'forgetRuns',
   metric: 'forget_runs',
-  summary: 'Forget one run of a job, or all: what is forgotten can run again',
+  summary: "Delete one or all runs from a job's history, so that they can run again",
   requires: { permission: 'operate', on: addressedLock },
   params: api.LockParams,
   query: api.ForgetQuery,

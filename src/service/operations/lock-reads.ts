@@ -29,7 +29,7 @@ export const readLock = operation({
   name: 'readLock',
   requires: { permission: 'read', on: addressedLock },
   metric: 'read_lock',
-  summary: 'Show who holds a lock and who waits for it',
+  summary: 'Show the holders and waiters of a lock',
   params: api.LockParams,
   query: api.ReadQuery,
   responses: { ok: api.LockView },
@@ -68,7 +68,7 @@ export const readRequest = operation({
   name: 'readRequest',
   requires: { permission: 'read', on: addressedLock },
   metric: 'read_request',
-  summary: 'Show what became of a request',
+  summary: 'Show the status of a request',
   params: api.RequestParams,
   query: api.RequestReadQuery,
   responses: { ok: api.RequestView },
@@ -77,7 +77,7 @@ export const readRequest = operation({
     const address = requestAddress(call.params, call.query)
     const request = views.viewRequest(state, address)
     if (request === null) {
-      const detail = 'nothing is known of this request: it never arrived, was refused, or ended too long ago'
+      const detail = 'this request is unknown: it never arrived, was rejected, or ended too long ago'
       return { problem: { code: 'not_found', detail, requestId: address.requestId } }
     }
     if (request.state === 'waiting') return ok({ ...request, blockedBy: showBlockers(request.blockedBy, call) })

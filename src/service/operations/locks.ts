@@ -37,7 +37,7 @@ export const acquireLock = operation({
   name: 'acquireLock',
   requires: { permission: 'hold', on: addressedLock },
   metric: 'acquire',
-  summary: 'Take a lock, or wait for it',
+  summary: 'Acquire a lock, optionally waiting for it',
   params: api.LockParams,
   body: api.AcquireBody,
   responses: { ok: api.Grant, waiting: api.QueuePosition },
@@ -61,7 +61,7 @@ export const acquireLock = operation({
 export const acquireLocks = operation({
   name: 'acquireLocks',
   metric: 'acquire_several',
-  summary: 'Take several exclusive locks, all or none, or wait until all are free',
+  summary: 'Acquire multiple exclusive locks atomically (multi-lock), optionally waiting until all are free',
   body: api.AcquireAllBody,
   requires: { permission: 'hold', on: ({ body }) => body.locks },
   responses: { ok: api.MultiLockGrant, waiting: api.MultiLockPending },
@@ -89,7 +89,7 @@ export const renewLock = operation({
   name: 'renewLock',
   requires: { permission: 'hold', on: addressedLock, only: 'keeps' },
   metric: 'renew_grant',
-  summary: 'Renew a grant that has a TTL of its own',
+  summary: 'Renew a grant that has its own TTL',
   params: api.LockParams,
   body: api.RenewGrantBody,
   responses: { ok: api.RenewGrantResponse },
@@ -123,7 +123,7 @@ export const releaseLock = operation({
 export const releaseLocks = operation({
   name: 'releaseLocks',
   metric: 'release_several',
-  summary: 'Release several locks together, each by its token',
+  summary: 'Release multiple locks together, each by its token',
   body: api.ReleaseAllBody,
   requires: { permission: 'hold', on: ({ body }) => body.locks.map(({ lock }) => lock), only: 'ends' },
   responses: { ok: api.ReleaseAllResponse },
@@ -142,7 +142,7 @@ export const cancelRequest = operation({
   name: 'cancelRequest',
   requires: { permission: 'hold', on: addressedLock, only: 'ends' },
   metric: 'cancel_request',
-  summary: 'End a request: it no longer waits or holds, and copies that are still on their way are refused',
+  summary: 'Cancel a request: it stops waiting or releases its lock, and delayed retries are rejected',
   params: api.RequestParams,
   query: api.RequestQuery,
   responses: { ok: api.CancelResponse },
@@ -154,7 +154,7 @@ export const downgradeLock = operation({
   name: 'downgradeLock',
   requires: { permission: 'hold', on: addressedLock, only: 'keeps' },
   metric: 'downgrade',
-  summary: 'Let others share a lock that is held exclusively, without letting go of it',
+  summary: 'Downgrade an exclusive lock to shared mode without releasing it',
   params: api.LockParams,
   body: api.DowngradeBody,
   responses: { ok: api.DowngradeResponse },
@@ -186,7 +186,7 @@ export const revokeLock = operation({
   name: 'revokeLock',
   requires: { permission: 'operate', on: addressedLock },
   metric: 'revoke',
-  summary: 'Take a lock away safely: it passes on when its holders release it, or at their current deadlines',
+  summary: 'Revoke a lock safely: it becomes available when its holders release it or reach their current deadlines',
   params: api.LockParams,
   body: api.RevokeBody,
   responses: { ok: api.RevokeResponse },
@@ -205,7 +205,7 @@ export const breakLock = operation({
   name: 'breakLock',
   requires: { permission: 'operate', on: addressedLock },
   metric: 'break',
-  summary: 'Take a lock away at once, although its holders may still be working',
+  summary: 'Break a lock immediately, although its holders may still be working',
   params: api.LockParams,
   body: api.BreakBody,
   responses: { ok: api.BreakResponse },
@@ -249,12 +249,13 @@ function acquireCommand(lock: string, { body, idempotencyKey, backend }: Acquire
 
 function modeOf({ mode, permits, limit }: AcquireCall['body']): Pick<Acquire, 'mode' | 'permits' | 'limit'> {
   if (mode === 'permits' || (mode === undefined && limit !== undefined)) {
-    if (limit === undefined) throw new InvalidRequest('limit', 'must say how many permits there are in all')
+    if (limit === undefined)
+      throw new InvalidRequest('limit', 'is required in mode permits: it is the total number of permits')
     if (permits !== undefined && permits > limit) throw new InvalidRequest('permits', 'must be at most `limit`')
     return { mode: 'permits', permits: permits ?? 1, limit }
   }
-  if (limit !== undefined) throw new InvalidRequest('limit', `makes no sense in mode ${mode}`)
-  if (permits !== undefined) throw new InvalidRequest('permits', 'makes sense only with `limit`')
+  if (limit !== undefined) throw new InvalidRequest('limit', `is not allowed in mode ${mode}`)
+  if (permits !== undefined) throw new InvalidRequest('permits', 'is allowed only with `limit`')
   return { mode: mode ?? defaultMode, permits: 0, limit: 0 }
 }
 
@@ -262,18 +263,18 @@ function checkSessionFields({ session, ttlMs, waitMs = 0, pollMs }: AcquireCall[
   if (session === undefined && pollMs === undefined && waitMs > limits.callMaxMs)
     throw new InvalidRequest('waitMs', `must be at most ${limits.callMaxMs} without a session or pollMs`)
   if (session !== undefined && ttlMs !== undefined) {
-    const rule = 'can only be given without a session: with one the lock is held as long as the session lives'
+    const rule = 'is allowed only without a session: with a session, the lock is held as long as the session lives'
     throw new InvalidRequest('ttlMs', rule)
   }
 }
 
 function runOf({ once, maxAttempts, mode, limit }: AcquireCall['body'], backend: Backend): RunOptions | null {
   if (once === undefined) {
-    if (maxAttempts !== undefined) throw new InvalidRequest('maxAttempts', 'makes sense only with `once`')
+    if (maxAttempts !== undefined) throw new InvalidRequest('maxAttempts', 'is allowed only with `once`')
     return null
   }
   if (limit !== undefined || (mode !== undefined && mode !== 'exclusive'))
-    throw new InvalidRequest('once', 'needs the lock alone: a run has one holder at a time')
+    throw new InvalidRequest('once', 'requires an exclusive lock: a run has one holder at a time')
   const at = Math.max(0, Math.floor(backend.wallClock()))
   return { run: once, maxAttempts: maxAttempts ?? limits.runAttemptsDefault, attempt: 0, at }
 }

@@ -80,7 +80,7 @@ export function nothingDone(node: ServedNode, code: NotExecutedCode, requestId: 
 
 /** The error for a command that may or may not have taken effect. A retry with its request id reveals which. */
 export function unknownOutcome(requestId: RequestId | null): ProblemDetails {
-  const detail = 'it may or may not have been done: repeat the call, at any node'
+  const detail = 'the request may or may not have taken effect: retry it on any node'
   if (requestId === null) return { code: 'outcome_unknown', detail }
   return { code: 'outcome_unknown', detail: `${detail}, with the same requestId`, requestId }
 }
@@ -91,7 +91,7 @@ export function noSession(
   { revoked, reason }: RevocationFields = {},
 ): ProblemDetails {
   if (revoked === true) {
-    const detail = `session ${session} was revoked${inParentheses(reason)}: stop the work under its locks, then close it`
+    const detail = `session ${session} was revoked${inParentheses(reason)}: stop the work that its locks protect, then close it`
     return { code, detail, session, revoked, ...(reason === undefined ? {} : { reason }) }
   }
   const detail = code === 'session_ended' ? `session ${session} has ended` : `there is no session ${session}`
@@ -104,7 +104,7 @@ function inParentheses(reason: string | undefined): string {
 
 export const notOwner: ProblemDetails = {
   code: 'not_owner',
-  detail: 'nothing was done: this belongs to another identity, and the caller has no right to operate on it',
+  detail: 'nothing was done: this belongs to another identity, and the caller lacks the operate permission for it',
 }
 
 const howItEnded: Readonly<Record<EndedBy, string>> = {
@@ -112,9 +112,9 @@ const howItEnded: Readonly<Record<EndedBy, string>> = {
   expired: 'its TTL or that of its session ran out',
   session_closed: 'its session was closed',
   unclaimed: 'no client picked up the grant in time',
-  broken: 'somebody else ended it',
+  broken: 'another caller ended it',
   revoked: 'it was revoked',
-  max_hold: 'it was held for its longest time',
+  max_hold: 'it reached its maximum hold time',
   unknown: 'it was not granted for this lock and session, or ended long ago',
 }
 
@@ -125,7 +125,9 @@ function problemOf(refusal: Rejection, call: Call): ProblemDetails {
       return noSession(refusal.code, refusal.session, refusal)
     case 'forbidden': {
       const { code, session } = refusal
-      const detail = `nothing was done: session ${session} cannot give up a single lock, and revoking it with its other locks needs the permission to operate on all locks`
+      const detail =
+        `nothing was done: session ${session} cannot give up a single lock, and revoking the whole session ` +
+        'requires the operate permission on all locks'
       return { code, detail, session }
     }
     case 'lock_held':
@@ -151,11 +153,16 @@ function problemOf(refusal: Rejection, call: Call): ProblemDetails {
     }
     case 'limit_mismatch': {
       const { code, requestId, max } = refusal
-      return { code, detail: `the lock has ${max} permits for those who hold it or wait for it`, requestId, max }
+      return {
+        code,
+        detail: `the current holders and waiters of this semaphore use a limit of ${max} permits`,
+        requestId,
+        max,
+      }
     }
     case 'not_exclusive': {
       const { code, token } = refusal
-      return { code, detail: `token ${token} holds permits of the lock, not the lock alone`, token }
+      return { code, detail: `token ${token} holds semaphore permits, not an exclusive lock`, token }
     }
     case 'revision_stale':
       return { code: refusal.code, detail: `the metadata has revision ${refusal.revision}`, revision: refusal.revision }
@@ -209,7 +216,7 @@ function overQuota({
 function memoryIsFull(bytes: number): string {
   return (
     `the memory for locks and sessions is full: the smallest member has ${Math.round(bytes / 2 ** 20)} MiB for them ` +
-    '(`holdfast members` shows which). Release locks or close sessions; what has ended makes room within 70 s'
+    '(`holdfast members` shows which). Release locks or close sessions; their memory is freed within 70 s'
   )
 }
 
@@ -220,7 +227,7 @@ function notFree(
   const which = lock === undefined ? 'the lock' : `lock ${lock}`
   const detail =
     code === 'lock_held'
-      ? `somebody else holds ${which} or is next in the queue`
+      ? `another client holds ${which} or is next in the queue`
       : `${which} did not become free in time`
   const problem = { code, detail, requestId, holders: showHolders(holders, call), queueLength }
   return lock === undefined ? problem : { lock, ...problem }

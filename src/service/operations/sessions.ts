@@ -76,7 +76,7 @@ export const closeSession = operation({
   name: 'closeSession',
   requires: { permission: 'hold', on: 'someLock', only: 'ends' },
   metric: 'close_session',
-  summary: 'Close a session: release all its locks and leave all its queues',
+  summary: 'Close a session: release all its locks and cancel its waiting requests',
   params: api.SessionParams,
   query: api.CloseSessionQuery,
   responses: { empty: api.NoContent },
@@ -154,7 +154,7 @@ function* showSession(state: LockState, id: SessionId, call: Call): Generator<vo
 
 const unreadableSession: ProblemDetails = {
   code: 'forbidden',
-  detail: 'the session is of somebody else, and has no lock that the caller may read',
+  detail: 'the session belongs to another identity, and has no lock that the caller may read',
 }
 
 /** The owner sees the whole session. Other callers see only the locks that they may read, or null if there are none. */

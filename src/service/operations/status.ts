@@ -24,7 +24,7 @@ export const readCluster = operation({
 export const readAccess = operation({
   name: 'readAccess',
   requires: null,
-  summary: 'Show who the caller is, and what it may do',
+  summary: "Show the caller's identity and permissions",
   responses: { ok: api.CallerView },
   errors: ['unauthenticated', 'overloaded'],
   run: ({ auth, backend }, done) => {
@@ -61,7 +61,9 @@ export const health = operation({
 export const readiness = operation({
   name: 'readiness',
   requires: null,
-  summary: 'Check that the node can serve: it knows a leader, is up to date, and refuses nothing that others accept',
+  summary:
+    'Check that the node is ready: it knows a leader, is up to date, and does not reject requests that other ' +
+    'nodes accept',
   responses: { ok: api.Readiness },
   errors: ['no_leader', 'disk_low', 'overloaded'],
   run: ({ backend: { node } }, done) => {
@@ -76,7 +78,7 @@ export const readiness = operation({
 export const metrics = operation({
   name: 'metrics',
   requires: { permission: 'read', on: 'someLock' },
-  summary: 'Metrics in the text format of Prometheus',
+  summary: 'Get metrics in the Prometheus text format',
   responses: { ok: api.MetricsText },
   run: async ({ backend: { metrics } }, done) => done(ok(new RawBody(metrics.contentType, await metrics.text()))),
 })

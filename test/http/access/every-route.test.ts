@@ -87,7 +87,9 @@ t.test('a multiplexed connection does not bypass authorization', async (t) => {
     const lines = await LineClient.to(t, cluster.app, key)
     lines.send(...routes.map(({ method, path, body }, id) => ({ id, method, path, body })))
     const answers = await Promise.all(routes.map((_, id) => lines.answer(id)))
-    const carried = answers.filter(({ body }) => body?.detail?.includes('no such call') !== true)
+    const carried = answers.filter(
+      ({ body }) => body?.detail?.includes('not available on a multiplexed connection') !== true,
+    )
     t.same([...new Set(carried.map(({ body }) => body?.code))], [code])
   }
 })

@@ -18,7 +18,7 @@ t.test('an invalid key gets a specific error, and its secret appears in no respo
   const { using, keys, acts } = await startGuarded(t, team)
   const cases: [string | null, RegExp][] = [
     [null, /needs a key/],
-    [keys.ann.slice(0, -1), /cut off/],
+    [keys.ann.slice(0, -1), /truncated/],
     [createKey().key, /another cluster/],
     [keys.bob.slice(0, 16) + keys.ann.slice(16), /mistyped/],
     [keys.ann.slice(16), /neither an access key/],
@@ -260,5 +260,5 @@ t.test('a newly bootstrapped cluster grants nothing until its version supports o
   const { as, node } = await startGuarded(t, team)
   Object.assign(node.replica?.lock ?? {}, { version: 1 })
   node.peerVersions.due = () => null
-  isProblem(t, await as('ann').call('POST', '/v1/sessions'), 'no_leader', { detail: /just founded/ })
+  isProblem(t, await as('ann').call('POST', '/v1/sessions'), 'no_leader', { detail: /just bootstrapped/ })
 })

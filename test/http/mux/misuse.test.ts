@@ -15,11 +15,11 @@ t.test('a line that is not a call closes the connection with a reason', async (t
     'GET / HTTP/1.1': /not JSON/,
     '[1]': /not a JSON object/,
     null: /not a JSON object/,
-    '{}': /no id/,
-    '{"id":-1,"method":"GET","path":"/v1/locks/x"}': /no id/,
-    '{"id":1.5,"method":"GET","path":"/v1/locks/x"}': /no id/,
-    '{"id":"1","method":"GET","path":"/v1/locks/x"}': /no id/,
-    '{"cancel":"1"}': /no id/,
+    '{}': /no valid id/,
+    '{"id":-1,"method":"GET","path":"/v1/locks/x"}': /no valid id/,
+    '{"id":1.5,"method":"GET","path":"/v1/locks/x"}': /no valid id/,
+    '{"id":"1","method":"GET","path":"/v1/locks/x"}': /no valid id/,
+    '{"cancel":"1"}': /no valid id/,
     '{"id":1,"path":"/v1/locks/x"}': /call 1 has no method or path/,
     [`{"id":1,"method":"GET","path":"${'x'.repeat(300_000)}"}`]: /a line of more than \d+ bytes/,
   }
@@ -40,7 +40,7 @@ t.test('reusing the id of a call in progress closes the connection', async (t) =
   client.send(acquire(1, 'twice'))
   await client.answer(1)
   client.send(acquire(1, 'twice', { waitMs: 60_000 }), acquire(1, 'other'))
-  t.match(await client.find(({ closed }) => closed !== undefined), { closed: /id 1 was used again/ })
+  t.match(await client.find(({ closed }) => closed !== undefined), { closed: /id 1 was reused/ })
   await client.isClosed
   while ((await get(app, '/v1/locks/twice')).body['queueLength'] !== 0);
   t.match((await get(app, '/v1/locks/other')).body, { holders: [] })

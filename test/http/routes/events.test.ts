@@ -87,7 +87,7 @@ t.test('H61 a cursor that is invalid or from another cluster is rejected', async
   const refusals = [
     [/not the id/, ['7', `${cluster}.1`, `${cluster}.-1.0`, `${cluster}.0.0`, `${cluster}.${'9'.repeat(30)}.0`]],
     [/another cluster/, [`${'0'.repeat(32)}.${index}.1`]],
-    [/no such event/, [`${cluster}.${index + 1000}.0`, `${cluster}.${index}.2`]],
+    [/no event has this id/, [`${cluster}.${index + 1000}.0`, `${cluster}.${index}.2`]],
   ] as const
   for (const [detail, ids] of refusals) {
     for (const id of ids) {

@@ -76,7 +76,7 @@ t.test('a node whose cluster is not bootstrapped is healthy but not ready, and r
   const app = await serve(createNode())
   t.teardown(() => app.close())
   t.same((await get(app, '/healthz')).body, { status: 'ok' })
-  const detail = /not founded/
+  const detail = /not bootstrapped/
   isProblem(t, await get(app, '/readyz'), 'no_leader', { detail })
   isProblem(t, await acquire(app, 'a', { requestId: 'early-0123456789' }), 'no_leader', {
     detail,

@@ -38,7 +38,7 @@ t.test('a failed finalization names the member that blocks the upgrade, and what
         isConnected: true,
       },
       'upgrade_incomplete',
-      /n3 runs Holdfast 0\.2\.0: only members that are gone for good can be named in `without`/,
+      /n3 runs Holdfast 0\.2\.0: only permanently lost members can be listed in `without`/,
     ],
     [
       { kind: 'missing', member: n3, releaseInfo: null, isConnected: false },
@@ -47,7 +47,7 @@ t.test('a failed finalization names the member that blocks the upgrade, and what
     ],
     [{ kind: 'unknownMember', member: n3 }, 'invalid_request', /n3 is not a member/],
     [{ kind: 'noLeader' }, 'no_leader', /./],
-    [{ kind: 'unknown' }, 'outcome_unknown', /repeat the call/],
+    [{ kind: 'unknown' }, 'outcome_unknown', /retry the request/],
   ]
   for (const [result, code, detail] of cases) {
     const asked: FinalizeCall[] = []
@@ -84,7 +84,7 @@ t.test('a newly bootstrapped cluster without its version does not reject a reque
   await using member = await startOneMember()
   Object.assign(member.node.replica?.lock ?? {}, { version: 1 })
   member.node.peerVersions.due = () => null
-  isProblem(t, await acquire(member.app, 'early', { once: 'monday' }), 'no_leader', { detail: /just founded/ })
+  isProblem(t, await acquire(member.app, 'early', { once: 'monday' }), 'no_leader', { detail: /just bootstrapped/ })
 })
 
 t.test('an enum value of a newer version is sent only to callers that declare that version', async (t) => {

@@ -87,7 +87,7 @@ t.test('a state with a newer, unsupported cluster version is rejected', async (t
   later.version = asClusterVersion(newestClusterVersion + 1)
   t.throws(
     () => load(recordsOf(later), checkpointOf(recordsOf(later))),
-    new FormatError(`a state of cluster version ${newestClusterVersion + 1}, which this program does not know`),
+    new FormatError(`a state of cluster version ${newestClusterVersion + 1}, which this release does not support`),
   )
 })
 

@@ -52,7 +52,7 @@ t.test('disk space stays low until a quarter more is free, and each change is re
   t.same(
     host.reports.map(({ level, message }) => `${level}: ${message}`),
     [
-      'warn: disk space is low: acquires and new sessions are refused',
+      'warn: disk space is low: acquires and new sessions are rejected',
       'info: there is enough disk space again: acquires and new sessions are accepted',
     ],
   )

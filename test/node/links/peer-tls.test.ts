@@ -80,10 +80,10 @@ t.test('a node without a valid member certificate gets no link, and the log says
   const both = `${ours.certificate}${other.certificate}`
   const n1 = { own: await certificate(ours, ['n1']), ca: ours.certificate }
   const cases: [Member, RegExp][] = [
-    [{ own: await certificate(other, ['n2']), ca: both }, /authority that is not trusted here/],
+    [{ own: await certificate(other, ['n2']), ca: both }, /issued by an untrusted CA/],
     [{ own: await certificate(ours, ['n2'], days(-9, -1)), ca: both }, /its certificate has expired/],
     [{ own: await certificate(ours, ['n2'], days(1, 9)), ca: both }, /not valid yet/],
-    [{ own: await certificate(other, ['n2']), ca: other.certificate }, /authority that is not trusted here/],
+    [{ own: await certificate(other, ['n2']), ca: other.certificate }, /issued by an untrusted CA/],
   ]
   for (const [member, rejection] of cases) {
     const second = await open(t, 'n2', member)
@@ -94,9 +94,9 @@ t.test('a node without a valid member certificate gets no link, and the log says
   const second = await open(t, 'n2', { own: await certificate(ours, ['n2']), ca: ours.certificate })
   const untrusted = { own: await certificate(other, ['n1']), ca: both }
   t.match(await greet(await open(t, 'n1', untrusted, second.wire.port)), { why: 'closed' })
-  t.match(second.reports, [{ message: 'refused a link', details: { detail: /authority that is not trusted here/ } }])
+  t.match(second.reports, [{ message: 'rejected a peer connection', details: { detail: /issued by an untrusted CA/ } }])
   t.match(await greet(await open(t, 'n1', null, second.wire.port)), { why: 'closed' })
-  t.match(second.reports[1], { details: { detail: /came without TLS, which --peer-tls requires/ } })
+  t.match(second.reports[1], { details: { detail: /connected without TLS, which --peer-tls requires/ } })
   t.same(second.accepted, [])
 })
 
@@ -112,7 +112,9 @@ t.test('while TLS is only accepted, members with and without it reach each other
   const first = await open(t, 'n1', await changing('n1'), old.wire.port)
   t.match(await greet(first), { why: 'closed' })
   t.equal(await greet(first), 'hello', 'the next dial goes without TLS')
-  t.match(first.reports, [{ level: 'warn', message: 'there is no link with TLS to n2, so the next goes without' }])
+  t.match(first.reports, [
+    { level: 'warn', message: 'cannot connect to n2 with TLS, so the next attempt is without TLS' },
+  ])
   t.match(await greet(first), { why: 'closed' }, 'and then TLS is tried again')
   t.equal(first.reports.length, 1)
 
@@ -144,5 +146,5 @@ t.test('certificates of members are checked even if the environment turns that o
   const ca = ours.certificate
   const untrusted = await open(t, 'n2', { own: await certificate(other, ['n2']), ca: ca + other.certificate })
   const first = await open(t, 'n1', { own: await certificate(ours, ['n1']), ca }, untrusted.wire.port)
-  t.match(await greet(first), { why: 'unreachable', detail: /not trusted here/ })
+  t.match(await greet(first), { why: 'unreachable', detail: /untrusted CA/ })
 })

@@ -358,7 +358,7 @@ t.test('a peer that is rejected again and again is reported once', async (t) => 
     harness.connect().closed('local')
     harness.host.pass(2000)
   }
-  const complaints = harness.host.reports.filter(({ message }) => message.includes('this node refuses n2'))
+  const complaints = harness.host.reports.filter(({ message }) => message.includes('this node rejected n2'))
   t.equal(complaints.length, 1)
 })
 

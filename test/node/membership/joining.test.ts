@@ -188,7 +188,7 @@ t.test('H28 an initial member that lost its record exits, because it has lost it
     diskId: id === self ? diskId : theirs,
   }))
   t.throws(() => harness.welcome(n1, bootstrapped(n1, { ...record, members: own })), Ended)
-  t.match(harness.host.failures, [{ code: 'damaged', message: /has lost the founding record/ }])
+  t.match(harness.host.failures, [{ code: 'damaged', message: /has lost the bootstrap record/ }])
   harness.settle()
   t.equal(harness.disk.durable().bootstrap, null, 'and nothing is stored')
 })
