@@ -1,4 +1,4 @@
-# Draining machines never takes the majority away.
+# Keeps a quorum available while Kubernetes nodes are drained.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:

@@ -1,4 +1,4 @@
-# Three nodes with TLS and keys. docs/operations/install/kubernetes.md says how to make the secrets that they need.
+# Three nodes with TLS and access keys. docs/operations/install/kubernetes.md explains how to create their secrets.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: holdfast
@@ -7,7 +7,7 @@ resources:
   - stateful-set.yaml
   - disruption-budget.yaml
 images:
-  # Where you have pushed the image.
+  # The registry to which you pushed the image.
   - name: holdfast
     newName: registry.example/holdfast
     newTag: 0.3.0

@@ -1,4 +1,4 @@
-# Gives each node a name of its own: holdfast-0.nodes.NAMESPACE.svc
+# A headless service that gives each node a stable DNS name: holdfast-0.nodes.NAMESPACE.svc
 apiVersion: v1
 kind: Service
 metadata:
@@ -7,7 +7,7 @@ metadata:
     app.kubernetes.io/name: holdfast
 spec:
   clusterIP: None
-  # No node is ready before it has found the others.
+  # Nodes must resolve each other before they can become ready.
   publishNotReadyAddresses: true
   selector:
     app.kubernetes.io/name: holdfast
@@ -15,7 +15,7 @@ spec:
     - { name: https, port: 7100, targetPort: https }
     - { name: members, port: 7200, targetPort: members }
 ---
-# Any node that is ready, for browsers and for programs that know only one address.
+# Routes to any ready node, for browsers and for clients that use a single address.
 apiVersion: v1
 kind: Service
 metadata:

@@ -5,12 +5,12 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast
 spec:
-  # Scaling alone neither adds a member nor removes one.
+  # Scaling does not change the cluster membership; use `holdfast members add` and `remove` as well.
   replicas: 3
   serviceName: nodes
-  # No node is ready alone, so none may wait for another to start. Updates still go one by one.
+  # A node is not ready without a quorum, so pods must start in parallel. Updates still roll one pod at a time.
   podManagementPolicy: Parallel
-  # Time for the new address of a node to get around, before the next one is updated.
+  # Lets a pod's new address propagate through DNS before the next pod is updated.
   minReadySeconds: 30
   selector:
     matchLabels:
@@ -21,14 +21,14 @@ spec:
         app.kubernetes.io/name: holdfast
     spec:
       automountServiceAccountToken: false
-      # They would be variables that begin with HOLDFAST_.
+      # Service links would add environment variables that begin with HOLDFAST_.
       enableServiceLinks: false
       securityContext:
         runAsNonRoot: true
         fsGroup: 1000
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: { type: RuntimeDefault }
-      # Two nodes on one machine would fail together, and they are the majority.
+      # Two nodes on one machine would fail together, and the cluster would lose quorum.
       affinity:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
@@ -53,7 +53,7 @@ spec:
               value: nodes.$(NAMESPACE).svc
             - name: HOLDFAST_ID
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
-            # The founders. This stays as it is when members are added.
+            # The initial members. Do not change this when you add members.
             - name: HOLDFAST_MEMBERS
               value: holdfast-0=holdfast-0.$(DOMAIN):7200,holdfast-1=holdfast-1.$(DOMAIN):7200,holdfast-2=holdfast-2.$(DOMAIN):7200
             - { name: HOLDFAST_PEER_ADDRESS, value: '$(HOLDFAST_ID).$(DOMAIN):7200' }
@@ -70,12 +70,12 @@ spec:
           ports:
             - { name: https, containerPort: 7100 }
             - { name: members, containerPort: 7200 }
-          # A node checks its files before it listens, which may take minutes on a slow disk.
+          # A node verifies its data before it listens, which may take minutes on a slow disk.
           startupProbe:
             httpGet: { scheme: HTTPS, port: https, path: /healthz }
             periodSeconds: 2
             failureThreshold: 300
-          # Never /readyz: restarting nodes does not bring a majority back.
+          # Do not use /readyz here: restarting nodes does not restore quorum.
           livenessProbe:
             httpGet: { scheme: HTTPS, port: https, path: /healthz }
             timeoutSeconds: 5
@@ -84,7 +84,7 @@ spec:
             httpGet: { scheme: HTTPS, port: https, path: /readyz }
             periodSeconds: 2
             timeoutSeconds: 2
-          # No limit on the processor: a leader that is throttled misses its heartbeats.
+          # No CPU limit, because a throttled leader misses its heartbeats.
           resources:
             requests: { cpu: 500m, memory: 1Gi }
             limits: { memory: 1Gi }
@@ -92,9 +92,9 @@ spec:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
             capabilities: { drop: [ALL] }
-          # The last line of a node says why it has ended.
+          # A node's last log line says why it exited.
           terminationMessagePolicy: FallbackToLogsOnError
-          # Whole folders: a file that is mounted with subPath does not follow its secret.
+          # Mount whole directories: a file mounted with subPath is not updated when its secret changes.
           volumeMounts:
             - { name: data, mountPath: /var/lib/holdfast }
             - { name: web, mountPath: /etc/holdfast/web, readOnly: true }

@@ -1,40 +1,40 @@
-# Alarms of a Holdfast cluster for Prometheus. They expect the nodes to be scraped as the job `holdfast`; with more than
-# one cluster in that job, give each its own.
+# Prometheus alerting rules for a Holdfast cluster. They expect the nodes to be scraped as the job `holdfast`. If you
+# run more than one cluster, give each its own job.
 groups:
   - name: holdfast
     rules:
-      # Everything that a node says about itself is missing when it is down.
+      # A node that is down exports no metrics, so these rules use `up`.
       - alert: HoldfastNodeDown
         expr: up{job="holdfast"} == 0
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: '{{ $labels.instance }} does not answer: one more failure may cost the majority'
+          summary: '{{ $labels.instance }} is down: one more failure may cause quorum loss'
       - alert: HoldfastMajorityDown
         expr: sum(up{job="holdfast"}) <= count(up{job="holdfast"}) / 2
         for: 15s
         labels: { severity: critical }
         annotations:
-          summary: 'only {{ $value }} of the nodes answer, which is no majority: nothing is granted, and locks end'
-      # Where nodes are discovered, as in Kubernetes, those that are gone are no targets, and have no `up` at all.
+          summary: 'only {{ $value }} of the nodes are up, which is not a quorum: no lock can be granted or renewed'
+      # With service discovery, as in Kubernetes, a node that is gone is not a target and has no `up` series.
       - alert: HoldfastNoNodes
         expr: absent(up{job="holdfast"})
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: 'Prometheus knows no node of the job holdfast: all are gone, or nobody watches them'
+          summary: 'Prometheus has no targets in the job holdfast: all nodes are gone, or the scrape configuration is wrong'
       - alert: HoldfastNoLeader
         expr: holdfast_has_leader == 0
         for: 15s
         labels: { severity: critical }
         annotations:
-          summary: '{{ $labels.instance }} knows no leader: nothing is granted there'
+          summary: '{{ $labels.instance }} has no leader and cannot grant locks'
       - alert: HoldfastNotReady
         expr: holdfast_ready == 0
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: '{{ $labels.instance }} is behind, or waits for a snapshot'
+          summary: '{{ $labels.instance }} is not ready: it may be catching up or waiting for a snapshot'
       - alert: HoldfastMemberDisconnected
         expr: holdfast_peer_connected == 0
         for: 1m
@@ -46,54 +46,54 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: '{{ $labels.peer }} lacks {{ $value }} log entries: its disk or network is too slow'
+          summary: '{{ $labels.peer }} is {{ $value }} log entries behind the leader: check its disk and network'
       - alert: HoldfastLeaderChanges
         expr: max(increase(holdfast_leader_changes_total[15m])) > 3
         labels: { severity: warning }
         annotations:
-          summary: 'the leader changes again and again: look at the disks and the network of the nodes'
+          summary: 'the leader changes frequently: check the disks and the network of the nodes'
       - alert: HoldfastDiskLow
         expr: holdfast_disk_low == 1
         labels: { severity: critical }
         annotations:
-          summary: '{{ $labels.instance }} is short of disk space'
+          summary: '{{ $labels.instance }} is low on disk space'
       - alert: HoldfastMemoryNearLimit
         expr: max(holdfast_memory_used_bytes / holdfast_memory_limit_bytes) > 0.8
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: 'locks and sessions take {{ $value | humanizePercentage }} of their memory; beyond it new ones are refused'
+          summary: 'locks and sessions use {{ $value | humanizePercentage }} of the memory limit; at the limit, new ones are rejected'
       - alert: HoldfastMemoryLow
         expr: holdfast_memory_low == 1
         labels: { severity: critical }
         annotations:
-          summary: '{{ $labels.instance }} is short of memory'
+          summary: '{{ $labels.instance }} is low on memory'
       - alert: HoldfastDiskHangs
         expr: holdfast_log_write_under_way_seconds > 1
         for: 15s
         labels: { severity: critical }
         annotations:
-          summary: 'the disk of {{ $labels.instance }} does not complete a write'
+          summary: 'the disk of {{ $labels.instance }} is stalled: a log write has not completed'
       - alert: HoldfastDiskSlow
         expr: histogram_quantile(0.9, sum by (instance, le) (rate(holdfast_log_write_seconds_bucket[5m]))) > 0.1
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: 'one of ten writes to the log of {{ $labels.instance }} takes more than {{ $value | humanizeDuration }}'
+          summary: 'p90 log write latency on {{ $labels.instance }} is {{ $value | humanizeDuration }}'
       - alert: HoldfastCommitsSlow
         expr: histogram_quantile(0.9, sum by (instance, le) (rate(holdfast_commit_seconds_bucket[5m]))) > 0.25
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: 'one of ten commits takes more than {{ $value | humanizeDuration }}: a majority has slow disks or a slow network'
+          summary: 'p90 commit latency is {{ $value | humanizeDuration }}: check the disks and the network of the nodes'
       - alert: HoldfastConnectionsNearLimit
         expr: holdfast_connections > 0.8 * holdfast_connections_max
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: '{{ $labels.instance }} has {{ $value }} clients, and soon refuses more: raise its limit on open files'
+          summary: '{{ $labels.instance }} has {{ $value }} client connections and is near its maximum: raise its open file limit'
       - alert: HoldfastStatesDiffer
         expr: increase(holdfast_digest_differences_total[1h]) > 0
         labels: { severity: critical }
         annotations:
-          summary: 'the states of the nodes differ: keep their folders, and report this bug'
+          summary: 'the states of the nodes have diverged: keep their data directories and report this bug'

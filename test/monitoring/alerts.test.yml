@@ -2,7 +2,7 @@
 rule_files: [../../docs/monitoring/alerts.yml]
 evaluation_interval: 15s
 tests:
-  - name: all nodes are killed, so that no node says anything any more
+  - name: all nodes are killed, so none exports metrics
     interval: 15s
     input_series:
       - { series: 'up{job="holdfast", instance="n1"}', values: '1x4 0x20' }
@@ -16,17 +16,17 @@ tests:
         exp_alerts:
           - exp_labels: { severity: critical }
             exp_annotations:
-              summary: 'only 0 of the nodes answer, which is no majority: nothing is granted, and locks end'
+              summary: 'only 0 of the nodes are up, which is not a quorum: no lock can be granted or renewed'
       - eval_time: 150s
         alertname: HoldfastNodeDown
         exp_alerts:
           - exp_labels: { severity: warning, job: holdfast, instance: n1 }
-            exp_annotations: { summary: 'n1 does not answer: one more failure may cost the majority' }
+            exp_annotations: { summary: 'n1 is down: one more failure may cause quorum loss' }
           - exp_labels: { severity: warning, job: holdfast, instance: n2 }
-            exp_annotations: { summary: 'n2 does not answer: one more failure may cost the majority' }
+            exp_annotations: { summary: 'n2 is down: one more failure may cause quorum loss' }
           - exp_labels: { severity: warning, job: holdfast, instance: n3 }
-            exp_annotations: { summary: 'n3 does not answer: one more failure may cost the majority' }
-  - name: one of three nodes is down, which is no lost majority
+            exp_annotations: { summary: 'n3 is down: one more failure may cause quorum loss' }
+  - name: one of three nodes is down, which is not a quorum loss
     interval: 15s
     input_series:
       - { series: 'up{job="holdfast", instance="n1"}', values: '0x20' }
@@ -40,13 +40,13 @@ tests:
         alertname: HoldfastNodeDown
         exp_alerts:
           - exp_labels: { severity: warning, job: holdfast, instance: n1 }
-            exp_annotations: { summary: 'n1 does not answer: one more failure may cost the majority' }
+            exp_annotations: { summary: 'n1 is down: one more failure may cause quorum loss' }
       - eval_time: 3m
         alertname: HoldfastMemberDisconnected
         exp_alerts:
           - exp_labels: { severity: warning, instance: n2, peer: n1 }
             exp_annotations: { summary: 'n2 cannot reach n1' }
-  - name: a node that is cut off answers, but knows no leader; an election alone is no alarm
+  - name: a partitioned node is up but has no leader; an ordinary election fires no alert
     interval: 5s
     input_series:
       - { series: 'holdfast_has_leader{instance="n1"}', values: '1 0 1x5 0x20' }
@@ -56,7 +56,7 @@ tests:
         alertname: HoldfastNoLeader
         exp_alerts:
           - exp_labels: { severity: critical, instance: n1 }
-            exp_annotations: { summary: 'n1 knows no leader: nothing is granted there' }
+            exp_annotations: { summary: 'n1 has no leader and cannot grant locks' }
   - name: every write takes half a second
     interval: 15s
     input_series:
@@ -70,7 +70,7 @@ tests:
         alertname: HoldfastDiskSlow
         exp_alerts:
           - exp_labels: { severity: warning, instance: n2 }
-            exp_annotations: { summary: 'one of ten writes to the log of n2 takes more than 475ms' }
+            exp_annotations: { summary: 'p90 log write latency on n2 is 475ms' }
   - name: all targets disappear
     interval: 15s
     input_series:
@@ -82,8 +82,8 @@ tests:
         exp_alerts:
           - exp_labels: { severity: critical, job: holdfast }
             exp_annotations:
-              summary: 'Prometheus knows no node of the job holdfast: all are gone, or nobody watches them'
-  - name: memory fills up, while a node that starts knows no limit
+              summary: 'Prometheus has no targets in the job holdfast: all nodes are gone, or the scrape configuration is wrong'
+  - name: memory fills up, while a starting node has no limit yet
     interval: 15s
     input_series:
       - { series: 'holdfast_memory_used_bytes{instance="n1"}', values: '0x20' }
@@ -97,12 +97,13 @@ tests:
         alertname: HoldfastMemoryNearLimit
         exp_alerts:
           - exp_labels: { severity: warning }
-            exp_annotations: { summary: 'locks and sessions take 90% of their memory; beyond it new ones are refused' }
+            exp_annotations:
+              { summary: 'locks and sessions use 90% of the memory limit; at the limit, new ones are rejected' }
       - eval_time: 5m
         alertname: HoldfastMemoryLow
         exp_alerts:
           - exp_labels: { severity: critical, instance: n2 }
-            exp_annotations: { summary: 'n2 is short of memory' }
+            exp_annotations: { summary: 'n2 is low on memory' }
   - name: a disk hangs, and fills up
     interval: 15s
     input_series:
@@ -114,13 +115,13 @@ tests:
         alertname: HoldfastDiskHangs
         exp_alerts:
           - exp_labels: { severity: critical, instance: n2 }
-            exp_annotations: { summary: 'the disk of n2 does not complete a write' }
+            exp_annotations: { summary: 'the disk of n2 is stalled: a log write has not completed' }
       - eval_time: 1m
         alertname: HoldfastDiskLow
         exp_alerts:
           - exp_labels: { severity: critical, instance: n2 }
-            exp_annotations: { summary: 'n2 is short of disk space' }
-  - name: clients come near the limit, but a node without a limit has no alarm
+            exp_annotations: { summary: 'n2 is low on disk space' }
+  - name: connections approach the limit, but a node without a limit fires no alert
     interval: 15s
     input_series:
       - { series: 'holdfast_connections{instance="n1"}', values: '650x20' }
@@ -136,7 +137,7 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, instance: n1 }
             exp_annotations:
-              summary: 'n1 has 650 clients, and soon refuses more: raise its limit on open files'
+              summary: 'n1 has 650 client connections and is near its maximum: raise its open file limit'
   - name: the leader changes every two minutes, while others see only a restart
     interval: 15s
     input_series:
@@ -149,7 +150,7 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning }
             exp_annotations:
-              summary: 'the leader changes again and again: look at the disks and the network of the nodes'
+              summary: 'the leader changes frequently: check the disks and the network of the nodes'
   - name: a member that waits for a snapshot is not ready, and far behind
     interval: 15s
     input_series:
@@ -163,12 +164,12 @@ tests:
         alertname: HoldfastNotReady
         exp_alerts:
           - exp_labels: { severity: warning, instance: n3 }
-            exp_annotations: { summary: 'n3 is behind, or waits for a snapshot' }
+            exp_annotations: { summary: 'n3 is not ready: it may be catching up or waiting for a snapshot' }
       - eval_time: 6m
         alertname: HoldfastMemberBehind
         exp_alerts:
           - exp_labels: { severity: warning, instance: n1, peer: n3 }
-            exp_annotations: { summary: 'n3 lacks 20000 log entries: its disk or network is too slow' }
+            exp_annotations: { summary: 'n3 is 20000 log entries behind the leader: check its disk and network' }
   - name: commits take half a second, and then two states differ
     interval: 15s
     input_series:
@@ -183,9 +184,10 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, instance: n1 }
             exp_annotations:
-              summary: 'one of ten commits takes more than 475ms: a majority has slow disks or a slow network'
+              summary: 'p90 commit latency is 475ms: check the disks and the network of the nodes'
       - eval_time: 12m
         alertname: HoldfastStatesDiffer
         exp_alerts:
           - exp_labels: { severity: critical, instance: n1 }
-            exp_annotations: { summary: 'the states of the nodes differ: keep their folders, and report this bug' }
+            exp_annotations:
+              { summary: 'the states of the nodes have diverged: keep their data directories and report this bug' }
