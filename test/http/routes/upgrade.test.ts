@@ -15,7 +15,7 @@ t.test('a new cluster on the current release has the newest version, and there i
   const finalized = await post(member.app, '/v1/cluster/finalize-upgrade', {})
   t.same(finalized.body, { version: newestClusterVersion })
   const { body } = await get(member.app, '/v1/cluster')
-  t.match(body, { version: newestClusterVersion, upgrade: null, members: [{ id: 'n1', releaseInfo: '0.2.0' }] })
+  t.match(body, { version: newestClusterVersion, upgrade: null, members: [{ id: 'n1', program: '0.2.0' }] })
   const { text } = await get(member.app, '/metrics')
   t.match(text, /^holdfast_build_info\{version="0\.2\.0"\} 1$/m)
   t.match(text, new RegExp(`^holdfast_cluster_version ${newestClusterVersion}$`, 'm'))
