@@ -92,11 +92,7 @@ function describeLock(permissions: Permissions, permission: Permission, lock: st
   return `${JSON.stringify(lock)}${form === undefined ? '' : ` (it has permission for the same name in Unicode form ${form})`}`
 }
 
-function forbidden(
-  { name, permissions: permissions }: Identity,
-  permission: Permission,
-  where: string,
-): ProblemDetails {
+function forbidden({ name, permissions }: Identity, permission: Permission, where: string): ProblemDetails {
   const scopes = permissions.scopes(permission)
   const named = scopes.slice(0, scopesNamedMax).map((scope) => JSON.stringify(scope))
   const only = named.length === 0 ? '' : `, only ${named.join(', ')}${scopes.length > named.length ? ', ..' : ''}`

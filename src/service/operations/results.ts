@@ -125,9 +125,7 @@ function problemOf(refusal: Rejection, call: Call): ProblemDetails {
       return noSession(refusal.code, refusal.session, refusal)
     case 'forbidden': {
       const { code, session } = refusal
-      const detail =
-        `nothing was done: session ${session} cannot give up a single lock, and revoking the whole session ` +
-        'requires the operate permission on all locks'
+      const detail = `nothing was done: session ${session} cannot give up a single lock, and revoking the whole session requires the operate permission on all locks`
       return { code, detail, session }
     }
     case 'lock_held':
