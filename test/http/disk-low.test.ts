@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { acquire, get, isProblem, lockPath, openSession, post, remove } from './calling.ts'
 import { startOneMember } from './one-member.ts'
 
-t.test('while disk space is low, new work is refused, but renewals, releases and withdrawals go on', async (t) => {
+t.test('while disk space is low, new work is rejected, but renewals, releases and withdrawals continue', async (t) => {
   const volume = {
     free: 5000,
     freeBytes: (done: (error: null, bytes: number) => void) => void setTimeout(() => done(null, volume.free)),
@@ -20,7 +20,7 @@ t.test('while disk space is low, new work is refused, but renewals, releases and
   while (!node.space.disk.isLow) await sleep(20)
   const requestId = 'r-0123456789abcdef'
   const refused = await acquire(app, 'c', { requestId })
-  const refusing = 'the leader, n1, is short of disk space'
+  const refusing = 'the leader, n1, is low on disk space'
   isProblem(t, refused, 'disk_low', { requestId, detail: refusing })
   t.same((await get(app, '/readyz')).body, { ready: true, refusing }, 'renewals must still get here')
   t.match((await get(app, '/v1/cluster')).body, { members: [{ shortOf: 'disk' }] })

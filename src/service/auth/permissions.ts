@@ -89,14 +89,10 @@ function missingScope(permissions: Permissions, { permission, on }: Requirement,
 /** Points out a name that looks like a permitted one but differs in Unicode normalization. */
 function describeLock(permissions: Permissions, permission: Permission, lock: string): string {
   const form = ['NFC', 'NFD'].find((each) => permissions.on(permission, lock.normalize(each)))
-  return `${JSON.stringify(lock)}${form === undefined ? '' : ` (its right is on the same letters in the Unicode form ${form})`}`
+  return `${JSON.stringify(lock)}${form === undefined ? '' : ` (it has permission for the same name in Unicode form ${form})`}`
 }
 
-function forbidden(
-  { name, permissions: permissions }: Identity,
-  permission: Permission,
-  where: string,
-): ProblemDetails {
+function forbidden({ name, permissions }: Identity, permission: Permission, where: string): ProblemDetails {
   const scopes = permissions.scopes(permission)
   const named = scopes.slice(0, scopesNamedMax).map((scope) => JSON.stringify(scope))
   const only = named.length === 0 ? '' : `, only ${named.join(', ')}${scopes.length > named.length ? ', ..' : ''}`
