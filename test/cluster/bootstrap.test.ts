@@ -14,19 +14,19 @@ const whyNotReady = async ({ url }: ClusterNode): Promise<string> =>
 
 t.test('/readyz names the initial members that a node cannot reach', async (t) => {
   n1.start({ members })
-  t.match(await until('n1 answers', () => whyNotReady(n1)), /not founded yet: n1 does not reach n2, n3\./)
+  t.match(await until('n1 answers', () => whyNotReady(n1)), /not bootstrapped yet: n1 cannot reach n2, n3\./)
   n2.start({ members })
-  await until('n1 misses only n3', async () => (await whyNotReady(n1)).includes('n1 does not reach n3.'))
+  await until('n1 misses only n3', async () => (await whyNotReady(n1)).includes('n1 cannot reach n3.'))
 })
 
 t.test(
   'a node warns if its host name resolves to loopback, but not if it was configured to listen there',
   async (t) => {
     const advice = `add --peer-listen 0.0.0.0:${n1.place.peerPort}`
-    t.match(n1.log, new RegExp(`"level":40.*127.1 leads to 127.0.0.1 here, so only this machine reaches.*${advice}`))
+    t.match(n1.log, new RegExp(`"level":40.*127.1 resolves to 127.0.0.1 here, so only this machine can reach.*${advice}`))
     n3.start({ members })
     await Promise.all(cluster.nodes.map((node) => node.ready()))
-    t.notMatch(n2.log, /leads to/)
+    t.notMatch(n2.log, /resolves to/)
   },
 )
 
@@ -41,10 +41,10 @@ t.test(
     await node.stop()
 
     node.start({ 'never-found': 'true', data: `${node.directory}-not-mounted` })
-    await until('it says why', async () => node.log.includes('is its disk mounted?'))
-    t.match(await call(`${node.url}/readyz`, { method: 'GET' }), { status: 503, body: { detail: /--never-found/ } })
+    await until('it says why', async () => node.log.includes('check that the disk is mounted'))
+    t.match(await call(`${node.url}/readyz`, { method: 'GET' }), { status: 503, body: { detail: /--no-bootstrap/ } })
     const { err } = await holdfast(t, ['status', '--endpoints', node.url])
-    t.match(err, /n1: the data folder is empty/)
+    t.match(err, /n1: the data directory is empty/)
     t.notMatch(err, /Start the nodes/)
     await node.stop()
     t.equal(node.log.match(/member of cluster/g)?.length, 1)
@@ -58,7 +58,7 @@ t.test(
       /Z debug n1 acquire\w*: ok \{"address":"127.0.0.1.*"lock":"b".*"token":2/,
       'debug shows who got what',
     )
-    t.match(node.log, /Z debug n1 the cluster has version/, 'what is applied again is no news')
+    t.match(node.log, /Z debug n1 the cluster version is now/, 'what is applied again is no news')
     t.notMatch(node.log, /secret/)
   },
 )

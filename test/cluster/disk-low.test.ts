@@ -13,7 +13,7 @@ t.test('a node that is low on disk space rejects acquires, reports why, and give
   await low.stop()
   low.start(moreThanThereIs)
   await until('it notices', async () => (await call(`${low.url}/metrics`, { method: 'GET' })).text.includes(metric))
-  const problem = { code: 'disk_low', detail: `node ${low.id} is short of disk space` }
+  const problem = { code: 'disk_low', detail: `node ${low.id} is low on disk space` }
   await until('it is not ready for that reason', async () =>
     (await call(`${low.url}/readyz`, { method: 'GET' })).text.includes(problem.detail),
   )

@@ -59,7 +59,7 @@ t.test('B90 nodes that were bootstrapped as two clusters are detected, and not m
   ])
   t.match(listed.err, /belong to 2 clusters, each of which grants every lock: n1 to \w+; n2 to \w+/)
   t.match(initialMember, { status: 409, body: { detail: /belongs to another cluster.*cannot be merged/ } })
-  t.match(joiner, { status: 409, body: { detail: /waits for another cluster/ } })
+  t.match(joiner, { status: 409, body: { detail: /is waiting to join another cluster/ } })
   await Promise.all([n2.kill(), n3.kill()])
   n2.start(joining(n2, n1))
   await logs(n2, /this node stays in cluster \w+, whose data it has/)
@@ -70,9 +70,9 @@ t.test('an invalid address, or one where no node responds, is rejected with the 
     t.match(await add('n4', address), { status: 400, body: { field: 'address' } }, JSON.stringify(address))
   const [nobody, http] = await Promise.all([add('n3', addressOf(n3)), add('n2', `127.0.0.1:${n2.place.httpPort}`)])
   t.match(nobody.body, { code: 'member_change_refused', detail: /nothing listens there/ })
-  t.match(http.body, { code: 'member_change_refused', detail: /port for clients/ })
+  t.match(http.body, { code: 'member_change_refused', detail: /may be the client port/ })
   t.match((await call(`${n1.url}/v1/cluster/members/n1/remove`, { body: {} })).body, {
-    detail: /last member that votes/,
+    detail: /is the last voter/,
   })
 })
 
@@ -87,7 +87,7 @@ t.test('one member becomes three; a wrong --join has left no trace', async (t) =
     { code: 0, out: /^n3 votes/, err: /n3 has only 64.0 MiB for locks and sessions: that is the limit of the cluster/ },
   ])
   t.same((await add('n3', addressOf(n3))).body, { member: 'n3', changed: false, voters: ['n1', 'n2', 'n3'] })
-  t.match(n1.log, /give it --join/)
+  t.match(n1.log, /start it with --join/)
 })
 
 t.test('a member moves with its data', async (t) => {

@@ -29,7 +29,7 @@ t.test('a file that is not an intact backup is rejected before anything is writt
     ['flipped', flipped, /its checksum is wrong/],
     ['cut', bytes.subarray(0, -1), /its checksum is wrong/],
     ['foreign', Buffer.from('#!/bin/sh\nexit 1\n'.repeat(10)), /it is not a backup/],
-    ['newer', newer, /version 99 of the format/],
+    ['newer', newer, /format version 99/],
     ['missing', null, /ENOENT/],
   ]
   const cluster = await ProcessCluster.prepare(t, 1)

@@ -58,7 +58,7 @@ t.test('invalid flags end the process at once', async (t) => {
   const home = duplicateOf(n1, 'home')
   home.start({ data: '~/data' })
   await exitsWith(t, home, 'config')
-  t.match(home.log, /--data: ~\/data would be a folder called ~/)
+  t.match(home.log, /--data: ~\/data would create a directory named ~/)
 })
 
 t.test('the last log line of a node reaches a slow reader', async (t) => {
@@ -113,7 +113,7 @@ t.test('S1 a node that is restarted with fewer members does not lead a cluster o
   await n3.kill()
   n3.start({ members: `n3=127.0.0.1:${n3.place.peerPort}` })
   await exitsWith(t, n3, 'config')
-  t.match(n3.log, /founded by n1,n2,n3, not by n3/)
+  t.match(n3.log, /initial members are n1,n2,n3, not n3/)
   n3.start()
   await n3.ready()
 })
@@ -133,7 +133,7 @@ t.test('a node with inconsistent data ends instead of voting', async (t) => {
   rmSync(join(n3.directory, 'founding'))
   n3.start()
   await exitsWith(t, n3, 'damaged')
-  t.match(n3.log, /the founding file is missing/)
+  t.match(n3.log, /the bootstrap file is missing/)
 })
 
 /** Gives the node the data of another cluster whose initial members have the same ids. */

@@ -105,7 +105,7 @@ t.test('an upgrade from 0.1.0 keeps settings and locks', async (t) => {
   await until('the former nodes serve', () => follow('Run three nodes on one host'))
   const { token } = JSON.parse(await debian('holdfast acquire kept --ttl 1h --json'))
 
-  t.match(await follow('Upgrade'), 'goes on with its former version until you restart it')
+  t.match(await follow('Upgrade'), 'keeps running the previous version until you restart it')
   const { members } = JSON.parse(await debian('curl -fs 127.0.0.1:7101/v1/cluster'))
   t.match(members, [{ program: ownRelease }, { program: ownRelease }, { program: ownRelease }])
   t.match(JSON.parse(await debian('holdfast show kept --json')), { holders: [{ token }] })

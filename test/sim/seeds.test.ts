@@ -82,9 +82,9 @@ const wanted = {
   'a disk is replaced at the founding': /founding: \S+ gets an empty disk/,
   'a node with an unknown disk ends': /ends: stranger/,
   'a process is killed': /^ *\S+ \S+ ends$/,
-  'a leader is elected in a later term': /leads term [2-9]/,
+  'a leader is elected in a later term': /is the leader in term [2-9]/,
   'a cluster is founded from a backup': /site 1: /,
-  'a machine goes back in time': /gone back in time without a restart/,
+  'a machine goes back in time': /rolled back without a restart/,
   'a link closes': /link to \S+ closed/,
 }
 

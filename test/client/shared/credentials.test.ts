@@ -75,7 +75,7 @@ t.test('the key goes to endpoints, and to other addresses only if their certific
     [await serve(await certificate(ca, here, days(-9, -1))), /its certificate has expired/],
     [await serve(await certificate(ca, here, days(1, 9))), /not valid yet/],
     [await serve(await certificate(ca, ['other.example'])), /does not match/],
-    [await serve(await certificate(await authority('other'), here)), /not trusted here.*HOLDFAST_CA_FILE/],
+    [await serve(await certificate(await authority('other'), here)), /untrusted CA.*HOLDFAST_CA_FILE/],
     [await serve(await authority('self')), /self-signed|not meant for this end/],
     [named.replace('http', 'https'), /does this node speak http/],
   ]

@@ -58,7 +58,7 @@ t.test('H27 one empty disk of three is rejected, and the other two members conti
   follower.start()
   script.advance(5000)
   t.equal(script.world.failures.get(follower.id)?.code, 'stranger')
-  t.match(script.world.failures.get(follower.id)?.message, /refuses this disk/)
+  t.match(script.world.failures.get(follower.id)?.message, /rejected this disk/)
   t.ok(script.hold(script.leader))
 })
 

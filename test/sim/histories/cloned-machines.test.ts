@@ -30,7 +30,7 @@ t.test('H38 the clone of a follower exits once its peers have seen the original 
     work(script, a, 1)
     return clone.failure !== null
   }, 'the clone ends')
-  t.match(clone.failure, { code: 'damaged', message: /gone back in time without a restart/ })
+  t.match(clone.failure, { code: 'damaged', message: /rolled back without a restart/ })
   script.until(() => script.isSettled, 'the original goes on')
   t.same(
     [a, b, c].map(({ isUp }) => isUp),

@@ -125,7 +125,7 @@ t.test(
     script.until(() => script.world.failures.has(b.id), 'it ends')
     const failure = script.world.failures.get(b.id)
     t.equal(failure?.code, 'damaged')
-    t.match(failure?.message, /has lost log entries that it had confirmed/)
+    t.match(failure?.message, /has lost log entries that it had acknowledged/)
   },
 )
 
@@ -239,7 +239,7 @@ t.test("S7 a member whose lock table differs from the majority's stops, and the 
   work(script, a)
   script.until(() => script.world.failures.has(b.id), 'it stops')
   t.equal(script.world.failures.get(b.id)?.code, 'diverged')
-  t.match(script.world.failures.get(b.id)?.message, /differs from that of a majority/)
+  t.match(script.world.failures.get(b.id)?.message, /differs from the state of the majority/)
   t.ok(script.now - since < 3000, `after ${script.now - since} ms`)
   t.equal(script.world.failures.size, 1)
   t.ok(script.hold(a))
@@ -271,5 +271,5 @@ t.test('S7 when no two lock tables agree, all members stop 10 s later', async (t
   const since = script.now
   script.until(() => script.world.failures.size === 3, 'all stop')
   t.ok(script.now - since > 9000, `after ${script.now - since} ms`)
-  for (const { id } of [a, b, c]) t.match(script.world.failures.get(id)?.message, /none is that of a majority/)
+  for (const { id } of [a, b, c]) t.match(script.world.failures.get(id)?.message, /no majority agrees on one/)
 })

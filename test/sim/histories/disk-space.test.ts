@@ -36,7 +36,7 @@ for (const { of, code, strike } of shortages) {
       t.same([...answers], ['granted'])
       script.advance(20_000)
       t.equal(script.leader.id, c.id)
-      t.equal(countLogLines(script, /handing over/), 1)
+      t.equal(countLogLines(script, /transferring leadership/), 1)
     },
   )
 
@@ -69,7 +69,7 @@ for (const { of, code, strike } of shortages) {
       strike(a)
       script.advance(3000)
       t.equal(tryAt(script, c), code)
-      t.equal(countLogLines(script, /handing over/), 0)
+      t.equal(countLogLines(script, /transferring leadership/), 0)
     },
   )
 }
@@ -84,7 +84,7 @@ t.test('a member that is low on space and repeatedly becomes leader rejects no f
     for (let calls = 0; calls < 30; calls++) answers.add(tryAt(script, c))
   }
   t.same([...answers], ['granted'])
-  t.equal(countLogLines(script, /handing over/), 3)
+  t.equal(countLogLines(script, /transferring leadership/), 3)
 })
 
 t.test('the member with the least memory sets the limit, and a full table frees space while idle', async (t) => {

@@ -326,7 +326,7 @@ t.test(
     t.match(cluster.ask(adding(c)), { kind: 'alreadyMember' })
     cluster.script.advance(500)
     t.equal(
-      countLogLines(cluster.script, /is a member with another disk than this one.*holdfast replace n3 [0-9a-f]{32}/),
+      countLogLines(cluster.script, /is already a member with a different disk.*holdfast replace n3 [0-9a-f]{32}/),
       1,
     )
     acceptDisk(cluster.script, c, a)
@@ -337,21 +337,21 @@ t.test(
 t.test('a node that is added twice, under a wrong name or at a wrong address changes nothing', async (t) => {
   const cluster = new TestCluster(3)
   const [, b, , d, e] = cluster.machines
-  t.match(cluster.ask(adding(d, { address: addressOf(d.id, 9) })), { why: /no node answers at n4:9: nothing listens/ })
+  t.match(cluster.ask(adding(d, { address: addressOf(d.id, 9) })), { why: /no node responds at n4:9: nothing listens/ })
   t.match(cluster.ask(adding(d, { address: e.address })), { why: /is n5, not n4/ })
   t.same(cluster.ask(adding(d, { address: b.address })), { kind: 'addressTaken', by: b.id })
   cluster.startEmpty(e, { members: cluster.machines.map(({ id }) => id), join: [] })
-  t.match(cluster.ask(adding(e)), { why: /waits to found a cluster of its own/ })
+  t.match(cluster.ask(adding(e)), { why: /is waiting to bootstrap its own cluster/ })
   cluster.startEmpty(e, { join: [addressOf(b.id, 9)] })
-  t.match(cluster.ask(adding(e)), { why: /reaches no member/ })
+  t.match(cluster.ask(adding(e)), { why: /cannot reach a member/ })
   e.crash(true)
-  t.match(cluster.ask(adding(e)), { why: /no node answers/ })
+  t.match(cluster.ask(adding(e)), { why: /no node responds/ })
   t.same(cluster.ask(removing(e)), { kind: 'unknownMember' })
   cluster.add(d)
   t.same(cluster.ask(adding(d)), { kind: 'done', isChanged: false })
   t.same(cluster.ask(adding(d, { address: e.address })), { kind: 'alreadyMember' })
   d.crash(false)
-  t.match(cluster.ask(adding(d)), { why: /no node answers at n4:1/ })
+  t.match(cluster.ask(adding(d)), { why: /no node responds at n4:1/ })
   t.equal(cluster.script.entries.filter(({ note }) => note?.kind === 'membersChanged').length, 2)
 })
 
@@ -402,7 +402,7 @@ t.test('a node with too little memory for the lock table is not added', async (t
   const [a, , , d] = cluster.machines
   work(cluster.script, a, 10)
   d.memory = { ...d.memory, tableBytes: 1000 }
-  t.match(cluster.ask(adding(d)), { kind: 'unfit', why: /nothing new would be granted: give it more memory/ })
+  t.match(cluster.ask(adding(d)), { kind: 'unfit', why: /would block all new grants: give it more memory/ })
   d.memory = { ...d.memory, tableBytes: 1e9 }
   t.same(cluster.ask(adding(d)), done)
 })

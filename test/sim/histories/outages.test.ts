@@ -6,14 +6,14 @@ t.test('a node logs quorum loss and recovery once each, and neither for an ordin
   const { script, a, b, c } = fixture()
   a.crash(true)
   script.advance(10_000)
-  t.equal(countLogLines(script, /majority/), 0)
+  t.equal(countLogLines(script, /majority|quorum/), 0)
   b.crash(true)
   script.advance(20_000)
   const unreachable = [a.id, b.id].sort().join()
-  t.equal(countLogLines(script, new RegExp(`${c.id} the majority is lost.*"unreachable":"${unreachable}"`)), 1)
+  t.equal(countLogLines(script, new RegExp(`${c.id} quorum lost.*"unreachable":"${unreachable}"`)), 1)
   b.start()
   script.advance(10_000)
-  t.equal(countLogLines(script, new RegExp(`${c.id} the majority is back`)), 1)
+  t.equal(countLogLines(script, new RegExp(`${c.id} quorum restored`)), 1)
 })
 
 t.test('a member whose disk hangs logs a warning once a minute', async (t) => {

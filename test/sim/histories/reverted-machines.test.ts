@@ -27,7 +27,7 @@ function settled(members?: 5): Fixture {
 
 function ends(t: Test, script: Script, { id }: Machine): void {
   script.until(() => script.world.failures.has(id), `${id} ends`)
-  t.match(script.world.failures.get(id), { code: 'damaged', message: /gone back in time without a restart/ })
+  t.match(script.world.failures.get(id), { code: 'damaged', message: /rolled back without a restart/ })
 }
 
 t.test('H38 a reverted follower exits, and no acknowledged grant is issued again', async (t) => {

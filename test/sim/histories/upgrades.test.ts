@@ -69,7 +69,7 @@ t.test('H40 a member that missed the finalization is rejected with 0.2.0 and adm
   const { token } = script.hold(script.leader, { ttlMs: 600_000 })
   script.advance(5000)
   t.equal(script.replicaOf(absent).leader, null)
-  t.match(script.lines.join('\n'), /refuses this node: other_members/)
+  t.match(script.lines.join('\n'), /rejected this node: other_members/)
   restart(script, [absent], newestRelease)
   t.equal(script.read(absent), token)
 })

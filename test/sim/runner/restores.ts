@@ -44,7 +44,7 @@ function restore(lost: World, globals: GlobalState, random: Random, name: string
   )
   let isWarned = false
   site.onReport = ({ message }) => {
-    isWarned ||= message.startsWith('the founding of this cluster took long')
+    isWarned ||= message.startsWith('bootstrapping this cluster took a long time')
   }
   if (random.chance(0.4)) {
     const cutOff = random.chance(0.5) ? site.machines : site.machines.slice(-1)

@@ -381,7 +381,7 @@ export class World {
   #report(machine: Machine, report: Report): void {
     const { message, details } = report
     this.onReport(report)
-    if (message.includes('is a member with another disk than this one')) this.operator.waitsWithNewDisk(machine)
+    if (message.includes('is already a member with a different disk')) this.operator.waitsWithNewDisk(machine)
     this.rareEvents.reported(report, machine.node?.replica?.pendingCommands ?? 0)
     if (message === 'installed a snapshot') this.lockChecks.responses.hasInstalledSnapshot = true
     if (/^(receiving|installed) a snapshot/.test(message)) this.onSnapshot(machine)
