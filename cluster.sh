@@ -6,24 +6,39 @@ set -euo pipefail
 
 usage() {
   cat <<'TEXT'
-usage: ./cluster.sh VERB
-  up [1|3|5] installs and builds if needed, starts the nodes that are down, waits until all serve
-             with --secure a new cluster has TLS on both ports, and wants keys
-  down       shuts all nodes down
-  status     a table of all nodes
-  start N    starts node N and waits until it answers; for a majority it waits only a few seconds
-  stop N     shuts node N down: it hands over leadership and answers waiting clients
-  kill N     kills node N (SIGKILL)
-  restart    restarts all nodes, one after the other, so that no lock is lost; builds first if the sources have changed
-  logs [N]   shows the end of the log of node N, or of all nodes
-  wipe       stops all nodes and deletes their data
-  add N      starts node N (1 to 9) with an empty disk, makes it a member, and waits until it votes
-  remove N   takes node N out of the cluster, whether it runs or not, and deletes its data
-  replace N  starts node N, which has lost its disk, with an empty one, after telling the cluster
-  backup FILE         writes everything committed to a new file while the nodes keep running
-  restore FILE [3|5]  starts a new cluster from such a file; there must be no data yet
-environment: HOLDFAST_HTTP_BASE (7100), HOLDFAST_PEER_BASE (7200), HOLDFAST_FOLDER (.holdfast beside this script), and the
-variables of a node (see --help of build/src/main.js) that this script does not set
+Usage: ./cluster.sh COMMAND
+
+Manage a local development cluster.
+
+Cluster:
+  up [1|3|5]          build if needed, start all nodes, and wait until ready
+                      --secure: create the cluster with TLS and access keys
+  down                stop all nodes
+  restart             rolling restart that keeps all locks; rebuilds if needed
+  status              show the status of every node
+  logs [N]            show recent log lines of node N, or of all nodes
+  wipe                stop all nodes and delete their data
+
+Nodes:
+  start N             start node N; waits only a few seconds for quorum
+  stop N              stop node N gracefully, transferring leadership first
+  kill N              kill node N with SIGKILL
+
+Membership:
+  add N               start a new node N (1 to 9) and wait until it is a voter
+  remove N            remove node N, running or not, and delete its data
+  replace N           readmit node N after it has lost its data directory
+
+Backups:
+  backup FILE         save a backup to a new file while the nodes keep running
+  restore FILE [3|5]  bootstrap a new cluster from a backup (wipe first)
+
+Environment:
+  HOLDFAST_HTTP_BASE  node N serves clients on this port + N (default: 7100)
+  HOLDFAST_PEER_BASE  node N serves peers on this port + N (default: 7200)
+  HOLDFAST_FOLDER     data directory (default: .holdfast next to this script)
+
+Other variables are passed on to the nodes; see `holdfast serve --help`.
 TEXT
 }
 
@@ -50,7 +65,7 @@ size=0 http_base=${HOLDFAST_HTTP_BASE:-7100} peer_base=${HOLDFAST_PEER_BASE:-720
 if [[ -f $dir/cluster ]]; then
   read -r size http_base peer_base <"$dir/cluster"
   [[ ${HOLDFAST_HTTP_BASE:-$http_base} == "$http_base" && ${HOLDFAST_PEER_BASE:-$peer_base} == "$peer_base" ]] ||
-    fail "the cluster in $dir has the base ports $http_base and $peer_base"
+    fail "the cluster in $dir uses base ports $http_base and $peer_base. Unset HOLDFAST_HTTP_BASE and HOLDFAST_PEER_BASE"
 fi
 
 # Reads the node numbers. After a membership change, they come from the file `members`.
@@ -203,11 +218,11 @@ wait_healthy() {
   local n=$1 pid=$2 deadline=$((SECONDS + 60))
   until [[ $(http_status "$((http_base + n))" /healthz) == 200 ]]; do
     if ! kill -0 "$pid" 2>/dev/null; then
-      say "n$n ended while starting; the last lines of $dir/n$n.log:" >&2
+      say "n$n exited during startup. Last lines of $dir/n$n.log:" >&2
       tail -n 5 "$dir/n$n.log" >&2
       exit 1
     fi
-    ((SECONDS < deadline)) || fail "n$n does not answer after 60 s; see ./cluster.sh logs $n"
+    ((SECONDS < deadline)) || fail "n$n did not respond within 60 s; see ./cluster.sh logs $n"
     sleep 0.1
   done
 }
@@ -222,7 +237,7 @@ signal_node() {
   kill "-$signal" "$pid" 2>/dev/null || true
   while is_running "$n"; do
     if ((SECONDS >= deadline)); then
-      say "n$n did not stop in 10 s: killing it"
+      say "n$n did not stop within 10 s; killing it"
       kill -KILL "$pid" 2>/dev/null || true
       deadline=$((SECONDS + 10))
     fi
@@ -256,18 +271,18 @@ any_running() {
 # Never builds while nodes run, so that they keep the build they were started with.
 build() {
   [[ -f $main ]] && any_running && return
-  command -v node >/dev/null || fail 'Node.js 20.20 or later is needed'
+  command -v node >/dev/null || fail 'Node.js 20.20 or later is required'
   node -e 'const [major, minor] = process.versions.node.split("."); process.exit(major * 100 + +minor < 2020 ? 1 : 0)' ||
-    fail "Node.js 20.20 or later is needed, this is $(node --version)"
+    fail "Node.js 20.20 or later is required, but found $(node --version)"
   node "$root/scripts/setup.mjs"
 }
 
 up() {
   local wanted=${1:-$((size > 0 ? size : 3))} n
-  [[ $wanted == [135] || ($wanted == "$size" && $size != 0) ]] || fail 'a local cluster begins with 1, 3 or 5 nodes'
-  ((size == 0 || size == wanted)) || fail "there is a cluster of $size nodes in $dir; ./cluster.sh wipe deletes it"
+  [[ $wanted == [135] || ($wanted == "$size" && $size != 0) ]] || fail 'a new local cluster must have 1, 3 or 5 nodes'
+  ((size == 0 || size == wanted)) || fail "a cluster of $size nodes already exists in $dir. Run ./cluster.sh wipe to delete it"
   [[ -z $wants_secure || $size == 0 || $scheme == https ]] ||
-    fail "the cluster in $dir has no TLS and no keys; ./cluster.sh wipe deletes it"
+    fail "the cluster in $dir was created without --secure. Run ./cluster.sh wipe to delete it"
   build
   mkdir -p "$dir"
   dir=$(canonical_path "$dir")
@@ -277,27 +292,34 @@ up() {
   say "$size $http_base $peer_base" >"$dir/cluster"
   for_all start_node
   for n in $nodes; do wait_ready "$n"; done
-  local serve="$size nodes serve; any of them takes any call"
-  ((size > 1)) || serve='1 node serves'
-  say "$serve (API: $(url "${nodes:0:1}")/docs):"
+  local serve="$size nodes are ready; any node accepts any request"
+  ((size > 1)) || serve='1 node is ready'
+  say "$serve (API docs: $(url "${nodes:0:1}")/docs):"
   for n in $nodes; do say "  n$n  $(url "$n")"; done
-  say "In a browser, who holds what: $(url "${nodes:0:1}")/"
+  say "Web console: $(url "${nodes:0:1}")/"
   if [[ $scheme == https ]]; then
-    say "In $dir, demo.key may hold demo/, admin.key may do everything, and audit.log says who did what. Take a lock:"
-    say "  source $(printf %q "$dir/env") && npx holdfast run demo/hello -- echo hello"
+    say "Files in $dir: demo.key (access to locks under demo/), admin.key (full access), audit.log"
+    say 'Acquire a lock:'
+    suggest_cli "source $(printf %q "$dir/env") && holdfast run demo/hello -- echo hello"
     return
   fi
-  say 'Take a lock:'
+  say 'Acquire a lock:'
   say "  curl -H 'content-type: application/json' -d '{\"ttlMs\": 30000}' $(url "${nodes:0:1}")/v1/locks/hello/acquire"
   # With other ports than the usual ones, the command line must be told where the cluster is.
-  ((http_base == 7100)) || say "  HOLDFAST_ENDPOINTS=$(url "${nodes:0:1}") npx holdfast run hello -- echo hello"
+  ((http_base == 7100)) || suggest_cli "HOLDFAST_ENDPOINTS=$(url "${nodes:0:1}") holdfast run hello -- echo hello"
+}
+
+# Prints a command line that uses the CLI, and how to install the CLI if it is not on the PATH.
+suggest_cli() {
+  say "  $1"
+  type -P holdfast >/dev/null || say "To install the holdfast command, run npm link in $root"
 }
 
 # Waits up to $2 seconds until node N is ready. If the node exits, prints the end of its log and fails immediately.
 becomes_ready() {
   local n=$1 deadline=$((SECONDS + $2))
   until [[ $(http_status "$((http_base + n))" /readyz) == 200 ]]; do
-    is_running "$n" || { tail -n 5 "$dir/n$n.log" >&2; fail "n$n ended"; }
+    is_running "$n" || { tail -n 5 "$dir/n$n.log" >&2; fail "n$n exited"; }
     ((SECONDS < deadline)) || return 1
     sleep 0.1
   done
@@ -316,20 +338,20 @@ restart() {
   local n leader old=()
   any_running || { up; return; }
   # Rebuilding is safe here: running nodes have already loaded their code.
-  node "$root/scripts/setup.mjs" || fail 'the program could not be built, so no node was restarted'
+  node "$root/scripts/setup.mjs" || fail 'the build failed, so no node was restarted'
   leader=$(leader_number)
   for n in $nodes; do
     if is_running "$n"; then
       [[ $n == "$leader" ]] || old+=("$n")
     else
-      say "n$n was down: starting it first"
-      (with_node "$n" start_node) || say "n$n does not start"
+      say "n$n was down; starting it first"
+      (with_node "$n" start_node) || say "n$n failed to start"
     fi
   done
   for n in "${old[@]}" $leader; do
     wait_for_others "$n"
     (with_node "$n" stop_node) >/dev/null
-    (with_node "$n" start_node) || fail "n$n did not come back, so no other node was restarted; see ./cluster.sh logs $n"
+    (with_node "$n" start_node) || fail "n$n failed to restart, so no other node was restarted; see ./cluster.sh logs $n"
     wait_ready "$n"
     say "n$n is ready again"
   done
@@ -348,7 +370,7 @@ wait_for_others() {
     ((ready * 2 <= size)) || return 0
     ((running * 2 > size && SECONDS < deadline)) ||
       fail "n$1 was not restarted: without it only $ready of $size nodes are ready, so locks would be lost.
-See ./cluster.sh status. If that does not matter: ./cluster.sh down, then ./cluster.sh up"
+See ./cluster.sh status. To restart anyway, run ./cluster.sh down, then ./cluster.sh up"
     sleep 0.1
   done
 }
@@ -362,7 +384,7 @@ leader_number() {
 exclusively() {
   command -v flock >/dev/null || { "$@"; return; }
   (
-    flock -n 9 || fail 'another restart is under way, or a change of members'
+    flock -n 9 || fail 'another restart or membership change is in progress'
     read_nodes
     "$@"
   ) 9>"$dir/restart.lock"
@@ -370,7 +392,7 @@ exclusively() {
 
 # Prints the status table, and succeeds even if the cluster has no quorum.
 status() {
-  if ((size > 0)); then holdfast status || true; else say "no cluster in $dir; ./cluster.sh up starts one"; fi
+  if ((size > 0)); then holdfast status || true; else say "no cluster in $dir. Run ./cluster.sh up to start one"; fi
 }
 
 # Formats log lines for a terminal. Piped output is left unchanged.
@@ -396,13 +418,13 @@ wipe() {
   local n
   for_all stop_node
   for n in $nodes; do
-    [[ -z $(http_status "$((http_base + n))" /healthz) ]] || fail "something still answers at $(url "$n"), so nothing was deleted"
+    [[ -z $(http_status "$((http_base + n))" /healthz) ]] || fail "a process is still listening on $(url "$n"), so nothing was deleted"
   done
   for n in $nodes; do rm -rf "$dir/n$n" "$dir/n$n".{log,pid,lock}; done
   rm -f "$dir/cluster" "$dir/members" "$dir/restart.lock"
   [[ $scheme == http ]] || rm -rf "$dir"/{env,tls,access.json,admin.key,demo.key,audit.log}
   rmdir "$dir" 2>/dev/null || true
-  say "no cluster in $dir any more"
+  say "deleted all cluster data in $dir"
 }
 
 # Whether the cluster lists node N as a member. Assumes that it does if no node responds.
@@ -415,8 +437,8 @@ is_listed() {
 add() {
   local n=$1 status=0 before=
   if is_member "$n"; then
-    is_listed "$n" || fail "n$n was removed from the cluster. ./cluster.sh remove $n deletes its data; then it can be added"
-    say "n$n is a member already"
+    is_listed "$n" || fail "n$n was removed from the cluster. Run ./cluster.sh remove $n to delete its data, then add it again"
+    say "n$n is already a member"
     return
   fi
   holdfast members ls >/dev/null
@@ -432,7 +454,7 @@ add() {
   fi
   members_changed
   wait_ready "$n"
-  say "n$n answers at $(url "$n")"
+  say "n$n is listening on $(url "$n")"
 }
 
 remove() {
@@ -442,7 +464,7 @@ remove() {
   grep -vx "$n" <<<"$nodes" >"$dir/members"
   members_changed
   discard "$n"
-  say "the data of n$n is deleted"
+  say "deleted the data of n$n"
 }
 
 members_changed() {
@@ -461,31 +483,31 @@ replace() {
   local n=$1 line deadline=$((SECONDS + 60))
   (with_node "$n" start_node) >/dev/null 2>&1 || true
   while is_running "$n"; do
-    [[ $(http_status "$((http_base + n))" /readyz) != 200 ]] || { say "n$n is a member and serves; there is nothing to replace"; return; }
+    [[ $(http_status "$((http_base + n))" /readyz) != 200 ]] || { say "n$n is a healthy member; there is nothing to replace"; return; }
     # A node started with --join waits instead of being rejected, so remove it and add it again.
     if [[ -f $dir/members && ! -f $dir/n$n/founding ]]; then
       remove "$n"
       add "$n"
       return
     fi
-    ((SECONDS < deadline)) || fail "n$n is neither refused nor ready; see ./cluster.sh logs $n"
+    ((SECONDS < deadline)) || fail "n$n was neither rejected nor ready within 60 s; see ./cluster.sh logs $n"
     sleep 0.1
   done
   line=$(tail -n 1 "$dir/n$n.log" 2>/dev/null || true)
   [[ $line =~ ^holdfast:\ stranger:.*\"incarnation\":\"([0-9a-f]{32})\" ]] || {
     say "$line" >&2
-    fail "n$n was refused for another reason than an empty folder, so it cannot be replaced"
+    fail "n$n exited for a reason other than an empty data directory, so its disk was not replaced"
   }
-  holdfast replace "n$n" "${BASH_REMATCH[1]}" >/dev/null || fail "the disk of n$n was not replaced; it is safe to retry"
+  holdfast replace-disk "n$n" "${BASH_REMATCH[1]}" >/dev/null || fail "the disk of n$n was not replaced; it is safe to retry"
   with_node "$n" start_node
   wait_ready "$n"
-  say "n$n answers at $(url "$n")"
+  say "n$n is listening on $(url "$n")"
 }
 
 backup() {
   local file=${1:-}
-  [[ -n $file ]] || fail 'into which file? ./cluster.sh backup FILE'
-  [[ ! -e $file ]] || fail "$file exists"
+  [[ -n $file ]] || fail 'missing file name. Usage: ./cluster.sh backup FILE'
+  [[ ! -e $file ]] || fail "$file already exists"
   need_cluster
   holdfast backup -- "$file" || exit 1
 }
@@ -493,21 +515,22 @@ backup() {
 # Starts a new cluster from a backup. Requires empty data directories, or the nodes would reject or ignore the backup.
 restore() {
   local file=${1:-} n
-  [[ -f $file ]] || fail "which file? There is no file ${file:-without a name}"
+  [[ -n $file ]] || fail 'missing file name. Usage: ./cluster.sh restore FILE [3|5]'
+  [[ -f $file ]] || fail "backup file $file does not exist"
   for n in {1..9}; do
-    [[ -z $(ls -A "$dir/n$n" 2>/dev/null) ]] || fail "there is data in $dir/n$n; ./cluster.sh wipe deletes it"
+    [[ -z $(ls -A "$dir/n$n" 2>/dev/null) ]] || fail "$dir/n$n already contains data. Run ./cluster.sh wipe to delete it"
   done
   HOLDFAST_RESTORE=$(canonical_path "$file")
   export HOLDFAST_RESTORE
   up "${2:-}"
 }
 
-need_cluster() { ((size > 0)) || fail "no cluster in $dir; ./cluster.sh up starts one"; }
+need_cluster() { ((size > 0)) || fail "no cluster in $dir. Run ./cluster.sh up to start one"; }
 
 # Prints the number of an existing node.
 node_number() {
   need_cluster
-  [[ ${1:-} =~ ^n?([1-9])$ ]] && is_member "${BASH_REMATCH[1]}" || fail "which node? One of ${nodes//$'\n'/, }"
+  [[ ${1:-} =~ ^n?([1-9])$ ]] && is_member "${BASH_REMATCH[1]}" || fail "specify a node number: ${nodes//$'\n'/, }"
   say "${BASH_REMATCH[1]}"
 }
 
@@ -517,7 +540,7 @@ for word; do
   if [[ $word == --secure ]]; then wants_secure=yes; else set -- "$@" "$word"; fi
 done
 verb=${1:-}
-[[ -z $wants_secure || $verb == up || $verb == restore ]] || fail '--secure is for a new cluster: up, or restore'
+[[ -z $wants_secure || $verb == up || $verb == restore ]] || fail '--secure can be used only with up or restore'
 case $verb in
   up) up "${2:-}" ;;
   down) down ;;
@@ -527,8 +550,8 @@ case $verb in
     build
     with_node "$n" start_node
     # A healthy node may still exit if its peers reject it or its disk is damaged, so also wait for readiness.
-    becomes_ready "$n" 3 || say "n$n is not ready yet: it may lack a majority, or still be catching up"
-    say "n$n answers at $(url "$n")"
+    becomes_ready "$n" 3 || say "n$n is not ready yet: the cluster may have no quorum, or the node may be catching up"
+    say "n$n is listening on $(url "$n")"
     ;;
   stop | kill)
     n=$(node_number "${2:-}")
@@ -545,7 +568,7 @@ case $verb in
     ;;
   add | remove)
     need_cluster
-    [[ ${2:-} =~ ^n?([1-9])$ ]] || fail 'which node? 1 to 9'
+    [[ ${2:-} =~ ^n?([1-9])$ ]] || fail 'specify a node number from 1 to 9'
     exclusively "$verb" "${BASH_REMATCH[1]}"
     ;;
   logs) logs "${2:+$(node_number "$2")}" ;;
@@ -554,7 +577,7 @@ case $verb in
   restore) restore "${2:-}" "${3:-}" ;;
   help | --help | -h) usage ;;
   *)
-    [[ -z $verb ]] || say "cluster.sh: no verb $verb" >&2
+    [[ -z $verb ]] || say "cluster.sh: unknown command $verb" >&2
     usage >&2
     exit 2
     ;;

@@ -41,7 +41,7 @@ async function acquireSetupLock() {
     } catch (error) {
       if (error.code !== 'EEXIST') throw error
     }
-    if (attempt === 20) process.stderr.write('waiting for another set-up of this clone\n')
+    if (attempt === 20) process.stderr.write('waiting for another build in this directory to finish\n')
     // An empty lock file is still being written; one whose process has ended is stale.
     if (attempt > 5 && !isAlive(readLock(lock))) rmSync(lock, { force: true })
     await new Promise((resolve) => setTimeout(resolve, 100))

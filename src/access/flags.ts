@@ -12,20 +12,22 @@ export const accessOptions = [
   {
     flag: 'access-file',
     variable: 'HOLDFAST_ACCESS_FILE',
-    meaning:
-      'file with identities, their hashed keys and their rights, as `holdfast key` writes it; read again when it changes',
-    byDefault: 'none: everybody may do everything',
+    value: 'file',
+    meaning: 'identities, key hashes and permissions, as written by `holdfast key`; reloaded when it changes',
+    byDefault: 'none; all requests are allowed',
   },
   {
     flag: 'access',
     variable: 'HOLDFAST_ACCESS',
-    meaning: '`require`, or `report`, which serves everybody and records who would be refused',
-    byDefault: 'require, if there is an access file',
+    value: 'mode',
+    meaning: 'access control mode: `require`, or `report` to allow all requests and log those that would be denied',
+    byDefault: 'require, if an access file is set',
   },
   {
     flag: 'audit-file',
     variable: 'HOLDFAST_AUDIT_FILE',
-    meaning: 'file to which the record of acts is appended',
+    value: 'file',
+    meaning: 'file to append the audit log to',
     byDefault: 'stdout, as lines with `"log":"audit"`',
   },
 ] as const
@@ -43,13 +45,13 @@ export function readAccessFlags(
   if (mode !== 'report' && mode !== 'require')
     throw usageError(`--access: ${JSON.stringify(mode)} is not report or require`)
   if (file === null) {
-    if (flagValue('access') !== null) throw usageError('--access-file is missing: --access needs it')
+    if (flagValue('access') !== null) throw usageError('--access-file is missing; it is required with --access')
     return null
   }
   if (mode === 'require' && !arePeersProven) {
     throw usageError(
-      '--access: rights can be required only once members require TLS of each other (--peer-cert, and no `--peer-tls accept`), ' +
-        'because whoever passes for a member can do anything. Until then give `--access report`',
+      '--access: enforcing permissions requires peer TLS (--peer-cert, without `--peer-tls accept`), because a process ' +
+        'that impersonates a member bypasses access control. Until then, use `--access report`',
     )
   }
   return { file, mode }

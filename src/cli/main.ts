@@ -55,13 +55,15 @@ function usageFailure({ exitCode, message }: CommanderError): Failure {
     .replaceAll(/[^/\s'",]*@/g, '...@')
   return new Failure(
     'usage',
-    `${printable(`${redacted}. ${suggestion}`).trimEnd()} Nothing was done. \`holdfast help\` lists the commands, --help after a command its flags`,
+    `${printable(`${redacted}. ${suggestion}`).trimEnd()} Nothing was done. Run \`holdfast --help\` or \`holdfast COMMAND --help\` for usage`,
   )
 }
 
 /** Reports an unexpected error with its stack trace, and exits. */
 function exitAsBug(error: unknown): never {
   const text = error instanceof Error ? (error.stack ?? error.message) : String(error)
-  writeErr(`${text}\nholdfast: this is a bug in holdfast: please report it with the lines above\n`)
+  writeErr(
+    `${text}\nholdfast: internal error. This is a bug in Holdfast; please report it with the stack trace above\n`,
+  )
   process.exit(exitCodes.bug.code)
 }

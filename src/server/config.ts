@@ -9,7 +9,7 @@ import { asNodeId } from '../base/ids.ts'
 import type { NodeId } from '../base/ids.ts'
 import { readPortTls } from '../tls/flags.ts'
 import type { PortTls } from '../tls/flags.ts'
-import { logFormats, logLevels, options } from './flags.ts'
+import { hiddenOptions, logFormats, logLevels, options } from './flags.ts'
 import type { LogFormat, LogLevel } from './flags.ts'
 
 export interface Config {
@@ -61,6 +61,7 @@ export interface CompactionSizes {
   readonly heldBytesMax: number
 }
 
+const knownOptions = [...options, ...hiddenOptions]
 const nodeIdPattern = /^[A-Za-z0-9._-]{1,32}$/
 
 /** A flag or environment variable is missing or invalid. */
@@ -76,7 +77,7 @@ export function readConfig(args: readonly string[], environment: Readonly<Record
   // carriage return that env files from Windows leave.
   const variable = (name: string): string | undefined => environment[name]?.trim() || undefined
   const text = (flag: string, defaultValue?: string): string => {
-    const option = options.find((known) => known.flag === flag)
+    const option = knownOptions.find((known) => known.flag === flag)
     const value = flags[flag] ?? variable(option?.variable ?? '') ?? defaultValue
     if (value === undefined || value === '') throw new ConfigError(`--${flag} (or ${option?.variable}) is missing`)
     return value
@@ -84,7 +85,7 @@ export function readConfig(args: readonly string[], environment: Readonly<Record
   const count = (flag: string, defaultValue: number): number =>
     parseCount(flag, text(flag, String(defaultValue)), 1, 1024 ** 5)
   const given = (flag: string): string | null =>
-    flags[flag] ?? variable(options.find((known) => known.flag === flag)?.variable ?? '') ?? null
+    flags[flag] ?? variable(knownOptions.find((known) => known.flag === flag)?.variable ?? '') ?? null
   const { id, own, members, join } = readMembers(text, given)
   const http = parseAddress('http', text('http', '127.0.0.1:7100'))
   const electionTimeoutMinMs = parseCount('election-timeout-min-ms', text('election-timeout-min-ms', '500'), 50, 60_000)
@@ -96,6 +97,7 @@ export function readConfig(args: readonly string[], environment: Readonly<Record
   const peerTls = readPortTls('peer', given, configError)
   const peerListen = parseAddress('peer-listen', text('peer-listen', formatAddress(own)))
   const isAlone = members.size === 1 && join.length === 0 && isLoopback(peerListen)
+  const bootstrapFlag = nameInUse(['no-bootstrap', 'never-found'], flags, given)
   const scheme = httpTls?.isRequired === true ? 'https' : 'http'
   return {
     id,
@@ -135,10 +137,19 @@ export function readConfig(args: readonly string[], environment: Readonly<Record
       tailBytes: count('log-tail-bytes', 4 * 1024 ** 2),
       heldBytesMax: count('log-held-bytes', 1024 ** 3),
     },
-    noBootstrap: parseSwitch('never-found', text('never-found', 'false')),
+    noBootstrap: parseSwitch(bootstrapFlag, text(bootstrapFlag, 'false')),
     logLevel: parseEnum('log-level', text('log-level', 'info'), logLevels),
     logFormat: parseEnum('log-format', text('log-format', 'json'), logFormats),
   }
+}
+
+/** Selects which name of a renamed flag to read. Flags win over variables, and then the new name over the old one. */
+function nameInUse(
+  names: readonly [current: string, former: string],
+  flags: Readonly<Record<string, string | undefined>>,
+  given: (flag: string) => string | null,
+): string {
+  return names.find((name) => flags[name] !== undefined) ?? names.find((name) => given(name) !== null) ?? names[0]
 }
 
 /** Reads this node's id and the peer addresses. `text` reads a required flag, and `given` an optional one. */
@@ -153,11 +164,13 @@ function readMembers(
   if (!nodeIdPattern.test(id))
     throw new ConfigError(`--id: ${quoted(id)} is not 1 to 32 letters, digits, ".", "_" or "-"`)
   if (join.length > 0 && given('restore') !== null)
-    throw new ConfigError('--restore founds a new cluster and --join enters a running one: give only one of them')
+    throw new ConfigError('--restore bootstraps a new cluster and --join joins an existing one. Use only one of them')
   const listed = given('peer-address') === null ? members.get(id) : undefined
   const own = listed ?? parseAddress('peer-address', text('peer-address'))
   if (listed === undefined && isWildcard(own))
-    throw new ConfigError(`--peer-address: nobody reaches this node at ${own.host}. Give that to --peer-listen`)
+    throw new ConfigError(
+      `--peer-address: other members cannot connect to the wildcard address ${own.host}. Use it with --peer-listen instead`,
+    )
   return { id, own, members: members.set(id, own), join }
 }
 
@@ -165,15 +178,15 @@ function readMembers(
 function parseJoinAddress(part: string): Address {
   if (/^\s*https?:\/\//.test(part))
     throw new ConfigError(
-      `--join: ${quoted(part)} is an address for clients. \`holdfast members\` shows those for peers`,
+      `--join: ${quoted(part)} is a client URL, not a peer address. Run \`holdfast members\` to see the peer addresses`,
     )
   return parseAddress('join', part.trim().replace(/^([^=]+=|tcp:\/\/)/, ''))
 }
 
 function parseFlags(args: readonly string[]): Readonly<Record<string, string | undefined>> {
   try {
-    const known = Object.fromEntries(options.map(({ flag }) => [flag, { type: 'string' as const }]))
-    const switches = options.filter(({ isSwitch }) => isSwitch).map(({ flag }) => `--${flag}`)
+    const known = Object.fromEntries(knownOptions.map(({ flag }) => [flag, { type: 'string' as const }]))
+    const switches = knownOptions.filter(({ value }) => value === null).map(({ flag }) => `--${flag}`)
     const isAlone = (arg: string, position: number): boolean =>
       switches.includes(arg) && (args[position + 1] ?? '-').startsWith('-')
     const valued = args.map((arg, position) => (isAlone(arg, position) ? `${arg}=true` : arg))
@@ -189,7 +202,7 @@ function parseMembers(text: string): ReadonlyMap<NodeId, Address> {
     const [id = '', address = '', ...rest] = part.split('=')
     if (!nodeIdPattern.test(id) || address === '' || rest.length > 0)
       throw new ConfigError(`--members: ${quoted(part)} is not id=host:port`)
-    if (members.has(asNodeId(id))) throw new ConfigError(`--members names ${id} twice`)
+    if (members.has(asNodeId(id))) throw new ConfigError(`--members: ${id} is listed twice`)
     members.set(asNodeId(id), parseAddress('members', address))
   }
   if (members.size > 9) throw new ConfigError('--members: a cluster can have at most 9 members')
@@ -213,7 +226,7 @@ function parseAddress(flag: string, text: string): Address {
 function parseCount(flag: string, text: string, min: number, max: number): number {
   const value = Number(text)
   if (!/^\d+$/.test(text) || value < min || value > max) {
-    throw new ConfigError(`--${flag}: ${quoted(text)} is not a whole number from ${min} to ${max}`)
+    throw new ConfigError(`--${flag}: ${quoted(text)} is not an integer from ${min} to ${max}`)
   }
   return value
 }
@@ -253,19 +266,19 @@ export function exposureWarning({ id, http, peerListen, httpTls, peerTls, access
   const open: (readonly [what: string, remedy: string])[] = []
   if (!isLoopback(peerListen) && peerTls?.isRequired !== true) {
     const make = `\`holdfast tls ca\`, \`holdfast tls cert ${id}\`, then --peer-cert, --peer-key and --peer-ca`
-    open.push(['pass for a member', peerTls === null ? make : '--peer-tls require'])
+    open.push(['impersonate a member', peerTls === null ? make : '--peer-tls require'])
   }
   if (!isLoopback(http) && httpTls?.isRequired !== true) {
     const make = `\`holdfast tls cert ${id} --host HOST\`, then --http-cert and --http-key`
-    open.push(['read and change what clients send', httpTls === null ? make : '--http-tls require'])
+    open.push(['read and modify client traffic', httpTls === null ? make : '--http-tls require'])
   }
   if (!isLoopback(http) && access?.mode !== 'require') {
     open.push([
-      'release every lock',
+      'release any lock',
       access === null ? '`holdfast key add NAME`, then --access-file' : '--access require',
     ])
   }
   if (open.length === 0) return null
-  const each = open.map(([what, remedy]) => `${what} (against that: ${remedy})`)
-  return `this node listens beyond loopback, and anybody on the network can ${each.join('; ')}. See docs/operations/security.md`
+  const each = open.map(([what, remedy]) => `${what} (fix: ${remedy})`)
+  return `this node listens on a non-loopback address, and any host on the network can ${each.join('; ')}. See docs/operations/security.md`
 }

@@ -15,25 +15,28 @@ export type ExitReason =
   | 'stop_cut_short'
 
 export const exitCodes: Readonly<Record<ExitReason, { readonly code: number; readonly meaning: string }>> = {
-  bug: { code: 1, meaning: 'a bug in this program: please report it' },
-  config: { code: 2, meaning: 'a flag or variable is missing or invalid' },
-  locked: { code: 3, meaning: 'another process uses the data folder' },
-  address_in_use: { code: 4, meaning: 'another process listens at an address of this node' },
+  bug: { code: 1, meaning: 'internal error (a bug in Holdfast); please report it' },
+  config: { code: 2, meaning: 'a flag or environment variable is missing or invalid' },
+  locked: { code: 3, meaning: 'another process is using the data directory' },
+  address_in_use: { code: 4, meaning: 'a listen address is already in use' },
   cannot_start: {
     code: 5,
-    meaning: 'the system refused something at the start, such as a file, disk space or an address',
+    meaning: 'startup failed with a system error, such as an inaccessible file, a full disk or an unusable address',
   },
-  newer_format: { code: 6, meaning: 'the data was written by a later version' },
+  newer_format: { code: 6, meaning: 'the data was written by a newer release' },
   older_format: {
     code: 7,
-    meaning: 'the data was written by an earlier version, in a format that this one cannot read',
+    meaning: 'the data was written by an older release, in a format that this release cannot read',
   },
   backup_damaged: { code: 8, meaning: 'the backup given with --restore cannot be restored' },
-  damaged: { code: 10, meaning: 'the data is damaged or incomplete: the node must not take part with it' },
-  stranger: { code: 11, meaning: 'the cluster knows this node with another disk' },
-  old_run: { code: 12, meaning: 'another process uses a copy of this data, or the data is an old copy' },
-  diverged: { code: 15, meaning: 'the state of this node differs from that of the others' },
+  damaged: { code: 10, meaning: 'the data is corrupt or incomplete; the node must not rejoin the cluster with it' },
+  stranger: { code: 11, meaning: 'the cluster has a different disk registered for this member' },
+  old_run: {
+    code: 12,
+    meaning: 'another process is running with a copy of this data, or the data is an outdated copy',
+  },
+  diverged: { code: 15, meaning: 'the state of this node has diverged from that of the other members' },
   removed: { code: 20, meaning: 'this node was removed from its cluster' },
   write_failed: { code: 13, meaning: 'a write to the disk failed' },
-  stop_cut_short: { code: 14, meaning: 'an orderly stop took too long, or was cut short by a second signal' },
+  stop_cut_short: { code: 14, meaning: 'graceful shutdown timed out, or was interrupted by a second signal' },
 }

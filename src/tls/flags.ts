@@ -17,31 +17,58 @@ export interface PortTls {
 
 export type TlsPortName = 'http' | 'peer'
 
-const modes = '`require`, or `accept`, which also serves those who come without TLS'
+const modes = '`require`, or `accept` to also allow plaintext connections'
 
 export const tlsOptions = [
   {
     flag: 'http-cert',
     variable: 'HOLDFAST_HTTP_CERT',
-    meaning: 'file with the certificate that clients see; read again when it changes, like all files for TLS',
-    byDefault: 'none: clients come without TLS',
+    value: 'file',
+    meaning: 'PEM certificate for the client port; all TLS files are reloaded when they change',
+    byDefault: 'none; clients connect without TLS',
   },
-  { flag: 'http-key', variable: 'HOLDFAST_HTTP_KEY', meaning: 'file with its private key', byDefault: 'none' },
-  { flag: 'http-tls', variable: 'HOLDFAST_HTTP_TLS', meaning: modes, byDefault: 'require, if there is a certificate' },
+  {
+    flag: 'http-key',
+    variable: 'HOLDFAST_HTTP_KEY',
+    value: 'file',
+    meaning: 'PEM private key for `--http-cert`',
+    byDefault: 'none',
+  },
+  {
+    flag: 'http-tls',
+    variable: 'HOLDFAST_HTTP_TLS',
+    value: 'mode',
+    meaning: `TLS mode of the client port: ${modes}`,
+    byDefault: 'require, if a certificate is set',
+  },
   {
     flag: 'peer-cert',
     variable: 'HOLDFAST_PEER_CERT',
-    meaning: 'file with the certificate that the other members see; it names the id of this node',
-    byDefault: 'none: members talk without TLS',
+    value: 'file',
+    meaning: 'PEM certificate for peer connections; it must name the member ID of this node',
+    byDefault: 'none; members connect without TLS',
   },
-  { flag: 'peer-key', variable: 'HOLDFAST_PEER_KEY', meaning: 'file with its private key', byDefault: 'none' },
+  {
+    flag: 'peer-key',
+    variable: 'HOLDFAST_PEER_KEY',
+    value: 'file',
+    meaning: 'PEM private key for `--peer-cert`',
+    byDefault: 'none',
+  },
   {
     flag: 'peer-ca',
     variable: 'HOLDFAST_PEER_CA',
-    meaning: 'file with the authorities whose certificates members may have',
+    value: 'file',
+    meaning: 'PEM bundle of the certificate authorities (CAs) trusted for peer certificates',
     byDefault: 'none',
   },
-  { flag: 'peer-tls', variable: 'HOLDFAST_PEER_TLS', meaning: modes, byDefault: 'require, if there is a certificate' },
+  {
+    flag: 'peer-tls',
+    variable: 'HOLDFAST_PEER_TLS',
+    value: 'mode',
+    meaning: `TLS mode of the peer port: ${modes}`,
+    byDefault: 'require, if a certificate is set',
+  },
 ] as const
 
 export type TlsFlag = (typeof tlsOptions)[number]['flag']
@@ -60,7 +87,7 @@ export function readPortTls(
     throw usageError(`--${port}-tls: ${JSON.stringify(mode)} is not accept or require`)
   if ([certificate, key, authorities, mode].every((value) => value === null)) return null
   const need = (flag: string, value: string | null): string => {
-    if (value === null) throw usageError(`--${flag} is missing: TLS needs it`)
+    if (value === null) throw usageError(`--${flag} is missing; it is required for TLS`)
     return value
   }
   return {

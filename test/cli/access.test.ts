@@ -22,7 +22,7 @@ t.test(
     t.notMatch(written + first.err + revoked.out, first.out.slice(16, 40))
     t.equal(statSync(file).mode & 0o777, 0o640)
     t.match((await key('ls')).out, /\nann +\w{12} \(revoked\) .* 7 +hold a\/ b\nann +\w{12} +\d{4}-/)
-    t.match(await key('add anne'), { code: 112, err: /does not have this identity yet/ })
+    t.match(await key('add anne'), { code: 112, err: /this identity is not in .* yet/ })
     t.match(await key('add ann --hold c/*'), { code: 112, out: /^$/, err: /is no pattern/ })
     writeFileSync(`${file}.new`, '')
     t.match(await key('remove ann'), { code: 112, err: /another command is changing it/ })
@@ -55,6 +55,6 @@ t.test('status names the nodes whose access files differ', async (t) => {
   t.same(accessRemarks([node('n1', 'aa'), node('n2', 'aa')]), [])
   t.same(accessRemarks([node('n1', 'aa'), node('n2', null, 'open'), node('n3', 'aa')]), [
     'the access files differ (n1, n3: aa; n2: none)',
-    'the nodes differ in --access (n1, n3: require; n2: open)',
+    'the --access modes differ (n1, n3: require; n2: open)',
   ])
 })

@@ -95,7 +95,7 @@ t.test('ls, show and sessions print locks, holders, waiters and sessions', async
     .trimEnd()
     .split('\n')
     .map((line) => line.split(/ {2,}/))
-  t.same(header, ['LOCK', 'HOLDER', 'TOKEN', 'HELD', 'EXPIRES', 'IN LINE'])
+  t.same(header, ['LOCK', 'HOLDER', 'TOKEN', 'HELD', 'EXPIRES', 'WAITERS'])
   t.match(rows, [
     ['list/a', 'o\\x1b[1m'],
     ['list/b', 'worker 7', String(token)],
@@ -103,16 +103,16 @@ t.test('ls, show and sessions print locks, holders, waiters and sessions', async
   t.equal(rows[1]?.at(-1), '1')
   const cut = await holdfast(t, ['ls', 'list/', '--limit', '1', '--json'], here)
   t.match(JSON.parse(cut.out), { locks: [{ lock: 'list/a' }], isCut: true })
-  t.match(cut.err, /raise --limit/)
+  t.match(cut.err, /increase --limit/)
 
   const { out: shown } = await holdfast(t, ['show', 'list/b'], here)
-  t.match(shown, /list\/b {2}worker 7[^]*"job":"nightly"[^]*PLACE {2}WAITER[^]*1 {6}second/)
+  t.match(shown, /list\/b {2}worker 7[^]*"job":"nightly"[^]*POSITION {2}WAITER[^]*1 {9}second/)
   t.match(await holdfast(t, ['show', 'list/none'], here), { code: 0, out: /free/ })
   t.match(await holdfast(t, ['show', '--json', 'list/none'], here), { out: /^\{"lock":"list\/none","holders":\[\]/ })
 
   t.match(await holdfast(t, ['sessions'], here), { code: 0, out: new RegExp(`SESSION[^]*${String(session)} +batch`) })
   const { out: one } = await holdfast(t, ['sessions', String(session)], here)
-  t.match(one, /HOLDS {3}TOKEN\nlist\/b[^]*AWAITS {2}PLACE/)
+  t.match(one, /HOLDS {3}TOKEN\nlist\/b[^]*WAITS FOR {2}POSITION/)
   t.match(await holdfast(t, ['sessions', 's-none'], here), { code: 117, err: /holdfast sessions/ })
   waiting.abort()
   await call(`${url}/v1/sessions/${String(session)}`, { method: 'DELETE' })
@@ -145,7 +145,7 @@ t.test('piped output is complete and has untruncated names', async (t) => {
 })
 
 t.test('watch prints every change of the holder until it is interrupted', async (t) => {
-  const watch = start(t, ['watch', 'watched', '--every', '100ms'], here)
+  const watch = start(t, ['watch', 'watched', '--interval', '100ms'], here)
   await watch.waitForOutput(/Z {2}free\n/)
   const token = tokenIn(await call(lockUrl(url, 'watched', 'acquire'), { body: { owner: 'me', ttlMs: 60_000 } }))
   await watch.waitForOutput(`held by me  token ${token}\n`)
@@ -195,7 +195,7 @@ t.test('a command keeps running under its lock when the stderr of holdfast is cl
 
 t.test('top prints held locks and queues, frame after frame', async (t) => {
   const token = tokenIn(await call(lockUrl(url, 'on-top', 'acquire'), { body: { owner: 'climber', ttlMs: 60_000 } }))
-  const { code, out } = await holdfast(t, ['top', '--frames', '2', '--every', '100ms'], here)
+  const { code, out } = await holdfast(t, ['top', '--frames', '2', '--interval', '100ms'], here)
   t.equal(code, 0)
   t.equal(out.match(/^holdfast \d\d:\d\d:\d\d {3}leader n[123], term \d+ {3}3 of 3 nodes/gm)?.length, 2)
   t.match(out, new RegExp(`on-top +climber +${token}`))
@@ -254,7 +254,7 @@ t.test('status shows all members, including those that are down or not among the
     t.match(out, new RegExp(`^${id} +${id === follower?.id ? 'down' : '(leader|follower)'}`, 'm'))
   t.match(JSON.parse((await holdfast(t, ['status', '--json'], here)).out), { leader: /^n[123]$/, nodes: [{}, {}, {}] })
   await Promise.all(cluster.nodes.map((node) => node.kill()))
-  t.match(await holdfast(t, ['status'], here), { code: 115, err: /no node answers/, out: /down/ })
+  t.match(await holdfast(t, ['status'], here), { code: 115, err: /no node responded/, out: /down/ })
   t.match(await holdfast(t, ['ls', '--timeout', '500ms'], here), { code: 115, out: '' })
-  t.match(await holdfast(t, ['top', '--once'], here), { code: 0, out: /no leader[^]*does not answer/ })
+  t.match(await holdfast(t, ['top', '--once'], here), { code: 0, out: /no leader[^]*the cluster is unavailable/ })
 })

@@ -14,7 +14,7 @@ t.test('dev runs one node and prints a command that takes the first lock', async
   const node = start(t, ['dev', '--port', String(port), '--data', temporaryDirectory(t)])
   await node.waitForOutput('Control-C')
   const [, command = ''] = /^ +(HOLDFAST_ENDPOINTS=.*)$/m.exec(node.out) ?? []
-  const line = command.replace('npx holdfast', `"${process.execPath}" "${program}"`)
+  const line = command.replace(' holdfast', ` "${process.execPath}" "${program}"`)
   t.equal(execFileSync('sh', ['-c', line], { encoding: 'utf8' }), 'the lock is mine\n')
   t.match(
     await holdfast(t, ['dev', '--port', String(port)]),

@@ -35,9 +35,9 @@ t.test(
   async (t) => {
     const failing = once('exit 7', '--max-attempts', '1', '--min-hold', '1ms', 'report')
     t.match(await holdfast(t, failing, here), { code: 7 })
-    t.match(await holdfast(t, failing, here), { code: 117, err: /given up after attempt 1.*holdfast forget/ })
+    t.match(await holdfast(t, failing, here), { code: 117, err: /given up after attempt 1.*holdfast forget-run/ })
     t.match(await holdfast(t, ['forget', 'report'], here), { code: 112 })
-    t.match(await holdfast(t, ['forget', 'report', 'a day'], here), { code: 0 })
+    t.match(await holdfast(t, ['forget-run', 'report', 'a day'], here), { code: 0 })
     const { out: token } = await holdfast(t, ['acquire', '--once', 'a day', 'report'], here)
     await holdfast(t, ['release', '--failed', 'report', token.trim()], here)
     t.match((await holdfast(t, ['runs', 'report'], here)).out, /^a day +failed +1 of 3 /m)

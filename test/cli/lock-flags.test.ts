@@ -17,7 +17,7 @@ t.test('run --also waits for all its locks, and its command is terminated when o
     here,
   )
   await until('it waits', async () => (await call(`${url}/v1/locks/a`, { method: 'GET' })).body['severalCount'] === 1)
-  t.match((await holdfast(t, ['show', 'b'], here)).out, /script .* alive, renewed [^]*- +both +with others .* b\n/)
+  t.match((await holdfast(t, ['show', 'b'], here)).out, /script .* alive, renewed [^]*- +both +multi-lock .* b\n/)
   t.match(await holdfast(t, ['release', 'b', b, 'c'], here), { code: 112, err: /c must be followed by its token/ })
   t.match(await holdfast(t, ['release', 'b', b, 'c', c], here), { code: 0 })
   await run.waitForOutput(`got ${Number(c) + 1} ${Number(c) + 2}`)
@@ -30,13 +30,13 @@ t.test('run --also waits for all its locks, and its command is terminated when o
 t.test('a command is killed at its maximum hold time, and the lock enters cooldown for its lock delay', async (t) => {
   const flags = ['--max-hold', '3s', '--lock-delay', '10m']
   const ended = await holdfast(t, ['run', 'slow', ...flags, '--', 'sh', '-c', 'trap "" TERM; sleep 600'], here)
-  t.match(ended, { code: 114, err: 'slow was lost (--max-hold is over)' })
-  await until('it rests', async () => (await holdfast(t, ['show', 'slow'], here)).out.includes('rests for'))
+  t.match(ended, { code: 114, err: 'slow was lost (--max-hold was reached)' })
+  await until('it rests', async () => (await holdfast(t, ['show', 'slow'], here)).out.includes('in cooldown for'))
 })
 
 t.test('a lock enters cooldown for its lock delay when an operator closes the session of its holder', async (t) => {
   const { session } = (await call(`${url}/v1/sessions`, { body: { ttlMs: 600_000 } })).body
   await call(`${url}/v1/locks/printer/acquire`, { body: { session, lockDelayMs: 600_000 } })
   t.match(await holdfast(t, ['close-sessions', String(session)], here), { code: 0 })
-  t.match((await holdfast(t, ['show', 'printer'], here)).out, 'rests for')
+  t.match((await holdfast(t, ['show', 'printer'], here)).out, 'in cooldown for')
 })

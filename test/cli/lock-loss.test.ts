@@ -114,7 +114,7 @@ t.test(
     await wire.close()
     const [{ code, err }, grant] = await Promise.all([run.ended, next])
     t.equal(code, 114, err)
-    t.match(err, /^holdfast: cut-off was lost, and nothing runs under it any more\. .*$/m)
+    t.match(err, /^holdfast: cut-off was lost, and the command is no longer running\. .*$/m)
     t.same(grant.living, [])
     t.same(pids.filter(isAlive), [])
     t.equal(readFileSync(join(folder, 'terminated'), 'utf8'), 'terminated\n', 'one SIGTERM')
@@ -179,7 +179,7 @@ t.test('elect ends its command when leadership is lost, and campaigns again', wa
   t.notOk(isAlive(Number(pid)))
   t.match(
     elect.err,
-    /elected leader of office[^]*no longer leader of office: the command was ended; waiting to be elected again\n[^]*elected leader of office/,
+    /elected leader of office[^]*lost leadership of office; terminated the command and campaigning again\n[^]*elected leader of office/,
   )
   const [, again = ''] = /in office [^]*in office \d+ (\d+)/.exec(elect.out) ?? []
   process.kill(Number(again), 'SIGKILL')

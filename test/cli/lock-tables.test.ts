@@ -17,7 +17,7 @@ t.test(
   async (t) => {
     t.equal(holderState({ ...holder, alive: true, silentMs: 2_000 }), 'alive, renewed 2.0s ago')
     t.equal(holderState({ ...holder, alive: true, silentMs: 2_000, endsInMs: 40_000 }), 'alive, ends within 40s')
-    t.equal(holderState({ ...holder, alive: false, silentMs: 20_000 }), 'silent for 20s, expires in 10s')
+    t.equal(holderState({ ...holder, alive: false, silentMs: 20_000 }), 'not renewed for 20s, expires in 10s')
     t.equal(holderState(holder), null)
   },
 )
@@ -29,9 +29,9 @@ t.test('show prints what each waiter waits for, and for how long', async (t) => 
   t.same(
     lockLines({ lock: 'x', holders: [holder], queueLength: 3, queue, severalCount: 1, waitingForSeveral }).slice(3),
     [
-      'PLACE  WAITER  MODE         SEQUENCE  WAITED  GIVES UP                WAITS FOR',
-      '1      deploy  exclusive    8         12s     in 48s (not connected)  the holder',
-      '-      deploy  with others  8         12s     in 48s                  x, z',
+      'POSITION  WAITER  MODE        SEQUENCE  WAITED  TIMES OUT               BLOCKED BY',
+      '1         deploy  exclusive   8         12s     in 48s (not connected)  holder',
+      '-         deploy  multi-lock  8         12s     in 48s                  x, z',
       'and 2 more',
     ],
   )

@@ -18,9 +18,9 @@ async function open(name: string, lock?: string): Promise<string> {
   return String(session)
 }
 
-t.test('transfer makes the named member the leader, and rejects a non-member', async (t) => {
+t.test('transfer-leader makes the named member the leader, and rejects a non-member', async (t) => {
   const [{ id } = { id: '' }] = await cluster.followers()
-  t.match(await holdfast(t, ['transfer', id], here), { code: 0, out: `${id} leads\n` })
+  t.match(await holdfast(t, ['transfer-leader', id], here), { code: 0, out: `${id} is the leader\n` })
   t.match(await holdfast(t, ['transfer', 'n9'], here), { code: 112, err: /n9 is not a member/ })
 })
 
@@ -48,7 +48,10 @@ t.test('backup saves a file that verify-backup accepts, until a bit of it change
   )
   t.match(await holdfast(t, ['verify-backup', file]), { code: 118, err: /checksum is wrong/ })
   t.match(await holdfast(t, ['backup', join(file, 'below')], here), { code: 118, err: /not a directory/ })
-  t.match(await holdfast(t, ['backup', '/nowhere/today'], here), { code: 118, err: /there is no folder \/nowhere\n/ })
+  t.match(await holdfast(t, ['backup', '/nowhere/today'], here), {
+    code: 118,
+    err: /directory \/nowhere does not exist\n/,
+  })
 })
 
 t.test('a backup that stalls or is interrupted keeps the previous backup and leaves no temporary file', async (t) => {
@@ -62,7 +65,7 @@ t.test('a backup that stalls or is interrupted keeps the previous backup and lea
   const file = join(folder, 'backup')
   writeFileSync(file, 'the one before')
   const ended = await holdfast(t, ['backup', file, '--timeout', '3s', '--endpoints', `http://127.0.0.1:${port}`])
-  t.match(ended, { code: 115, err: /broke off after 100 B/ })
+  t.match(ended, { code: 115, err: /interrupted after 100 B/ })
   const running = start(t, ['backup', file, '--endpoints', `http://127.0.0.1:${port}`])
   await once(stalling, 'request')
   running.signal('SIGINT')
@@ -105,7 +108,7 @@ t.test('status and top find the quorum through a follower if the advertised URLs
 })
 
 t.test('members reports an unknown subcommand by name', async (t) => {
-  t.match(await holdfast(t, ['members', 'remvoe', 'n2'], here), { code: 112, err: /no verb "remvoe"/ })
+  t.match(await holdfast(t, ['members', 'remvoe', 'n2'], here), { code: 112, err: /unknown members command "remvoe"/ })
 })
 
 t.test(
@@ -113,7 +116,10 @@ t.test(
   async (t) => {
     await cluster.node('n3').stop()
     await cluster.leader()
-    t.match(await holdfast(t, ['transfer', 'n3'], here), { code: 117, err: /n3 is no voter that n[12] reaches/ })
+    t.match(await holdfast(t, ['transfer', 'n3'], here), {
+      code: 117,
+      err: /n3 is not a voter, or is not reachable from n[12]/,
+    })
     const { out } = await holdfast(t, ['status'], {
       HOLDFAST_ENDPOINTS: here.HOLDFAST_ENDPOINTS.replaceAll('127.0.0.1', 'localhost'),
     })
@@ -130,16 +136,16 @@ t.test(
     const node = cluster.node('n3')
     await node.stop()
     rmSync(node.directory, { recursive: true })
-    node.start({ 'never-found': 'true' })
+    node.start({ 'no-bootstrap': 'true' })
     await node.exited()
-    const args = /holdfast (replace n3 \w+)/.exec(node.log)?.[1]?.split(' ') ?? []
+    const args = /holdfast (replace(?:-disk)? n3 \w+)/.exec(node.log)?.[1]?.split(' ') ?? []
     t.match(await holdfast(t, args, here), { code: 0, out: /start it again/ })
     node.start({ 'never-found': 'true', 'disk-low-bytes': String(1024 ** 5), 'memory-bytes': String(8 * 2 ** 20) })
     for (const each of cluster.nodes)
       await until('its limit is known', async () =>
         JSON.stringify(await each.view()).includes(`"limitBytes":${8 * 2 ** 20}`),
       )
-    t.match(await holdfast(t, ['status'], here), { code: 0, out: /KiB of 8.0 MiB/, err: /n3 is short of disk/ })
+    t.match(await holdfast(t, ['status'], here), { code: 0, out: /KiB of 8.0 MiB/, err: /n3 is low on disk/ })
     t.match((await holdfast(t, ['members'], here)).out, /^n3 .* 8.0 MiB$/m)
   },
 )
@@ -149,7 +155,7 @@ t.test('a removal that would lose quorum explains the consequences, whether it i
   await cluster.leader()
   const remove = (...flags: string[]) => holdfast(t, ['members', 'remove', 'n2', ...flags], here)
   t.match(await remove(), { code: 117, err: /no lock would be granted or renewed/ })
-  t.match(await remove('--force'), { code: 116, err: /nothing is granted or renewed until enough of them are back/ })
+  t.match(await remove('--force'), { code: 116, err: /no lock is granted or renewed until quorum returns/ })
 })
 
 t.test('without a quorum, commands report that and say that nothing was done', async (t) => {
@@ -163,10 +169,13 @@ t.test('without a quorum, commands report that and say that nothing was done', a
     run('backup', temporaryDirectory(t)),
     run('members', 'remove', 'n2'),
     run('members', 'remove', 'n2', '--force'),
-    run('replace', 'n2', 'a'.repeat(32)),
+    run('replace-disk', 'n2', 'a'.repeat(32)),
   ])
-  t.match(status, { code: 115, err: /^holdfast: no leader has a majority. Start the nodes that are down\n$/ })
+  t.match(status, {
+    code: 115,
+    err: /^holdfast: the cluster has no leader with a quorum. Start the nodes that are down\n$/,
+  })
   t.match(backup, { code: 115, err: /--stale/ })
   for (const change of changes)
-    t.match(change, { code: 115, err: /no leader has a majority. Nothing was done.*backup/ })
+    t.match(change, { code: 115, err: /the cluster has no leader with a quorum. Nothing was done.*backup/ })
 })

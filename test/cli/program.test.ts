@@ -11,7 +11,9 @@ import { freePort, until } from '../support/processes/process-cluster.ts'
 import { holdfast, start, temporaryDirectory } from './command-line.ts'
 
 const verbs = createProgram().commands.map((command) => command.name())
-const toCluster = verbs.filter((verb) => !['serve', 'dev', 'key', 'tls', 'verify-backup', 'completion'].includes(verb))
+const toCluster = verbs.filter(
+  (verb) => !['serve', 'dev', 'key', 'tls', 'verify-backup', 'completion', 'version'].includes(verb),
+)
 
 t.test('--help lists every command', async (t) => {
   const { code, out } = await holdfast(t, ['--help'])
@@ -34,9 +36,28 @@ t.test('--help lists every command', async (t) => {
   for (const verb of [...promised, 'completion']) t.match(out, new RegExp(`^ {2}${verb} `, 'm'))
 })
 
+t.test('--help groups the commands, with one line for each', async (t) => {
+  const help = createProgram().helpInformation()
+  t.match(help, /^Locks:\n {2}run [^]*^Cluster:\n {2}serve [^]*^Other:\n( {2}.*\n)* {2}help /m)
+  t.notMatch(help, /^Commands:|^ {3}/m)
+})
+
+t.test('the former names of commands and flags still work, but are hidden from help', async (t) => {
+  const program = createProgram()
+  const ran: unknown[] = []
+  for (const command of program.commands)
+    command.action(() => void ran.push(command.opts()['interval'] ?? command.name()))
+  for (const line of ['transfer', 'replace n1 disk', 'forget job', 'top --every 2s', 'watch x --every=3s'])
+    await program.parseAsync(line.split(' '), { from: 'user' })
+  t.same(ran, ['transfer-leader', 'replace-disk', 'forget-run', 2000, 3000])
+  for (const command of [program, ...program.commands])
+    t.notMatch(command.helpInformation(), /\|(transfer|replace|forget)|--every/, command.name())
+})
+
 t.test('--version prints the version of the package', async (t) => {
   const { version } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
   t.match(await holdfast(t, ['--version']), { code: 0, out: `${version}\n` })
+  t.match(await holdfast(t, ['version']), { code: 0, out: `${version}\n` })
   t.match(await holdfast(t, ['serve', '--version']), { code: 0, out: `${version}\n` })
   const node = spawnSync(process.execPath, [compiled('src/main.js'), '--version'], { encoding: 'utf8' })
   t.match(node, { status: 0, stdout: `${version}\n` }, 'the program of a node')
@@ -51,13 +72,17 @@ t.test('the help of every command starts with an example', async (t) => {
   for (const verb of verbs) {
     const { code, out } = await holdfast(t, [verb, '--help'])
     t.equal(code, 0, verb)
-    t.match(out.split('\n')[0], new RegExp(`holdfast ${verb}\\b`), verb)
+    t.match(out, new RegExp(`^Examples:\n.*holdfast ${verb}\\b[^]*\n\nUsage: holdfast ${verb} `), verb)
   }
-  t.match(
-    await holdfast(t, ['serve', '-h']),
-    { code: 0, out: /^ *holdfast serve/ },
-    'although a node parses its own flags',
-  )
+  for (const args of [
+    ['serve', '-h'],
+    ['help', 'serve'],
+  ])
+    t.match(
+      await holdfast(t, args),
+      { code: 0, out: /^Examples:\n {2}holdfast serve[^]*--no-bootstrap/ },
+      args.join(' '),
+    )
 })
 
 t.test('every command that talks to the cluster has --endpoints, --timeout and --json', async (t) => {
@@ -157,7 +182,7 @@ t.test('bash completes commands and flags, and nothing after a flag that needs a
     t.equal(stderr, '')
     return stdout.split('\n').filter((word) => word !== '')
   }
-  t.same(complete('re'), ['renew', 'release', 'revoke', 'replace'])
+  t.same(complete('re'), ['renew', 'release', 'revoke', 'replace-disk'])
   t.same(complete('run', '--tt'), ['--ttl'])
   t.same(complete('run', '--ttl', ''), [])
   t.ok(complete('ls', '--').includes('--json'))

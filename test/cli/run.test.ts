@@ -84,7 +84,7 @@ t.test('run names the missing interpreter of a script, as with Windows line endi
   chmodSync(script, 0o755)
   t.match(await holdfast(t, ['run', 'crlf', '--', script], here), {
     code: 127,
-    err: /names the program \/bin\/sh\\x0d, which does not exist \(the file has Windows line ends\)\. The lock was not taken/,
+    err: /interpreter \/bin\/sh\\x0d of .* does not exist \(the file has Windows line endings\)\. The lock was not acquired/,
   })
 })
 

@@ -66,18 +66,18 @@ t.test('top shows the cluster, the locks that are held longest, and the longest 
     text(now, snapshot({})),
     `holdfast 03:04:05   leader n1, term 4   2 of 3 nodes   200 entries/s
 
-NODE  ROLE      TERM  LEADER  COMMIT  APPLIED  LOG      ADDRESS    PROGRAM
+NODE  ROLE      TERM  LEADER  COMMIT  APPLIED  LOG      ADDRESS    VERSION
 n1    leader    4     n1      500     500      3.0 MiB  http://n1  2.0.0
 n2    follower  4     n1      100     100      3.0 MiB  http://n2  2.0.0
 n3    down      -     -       -       -        -        http://n3  -
 
 HELD 2, longest first
-LOCK   HOLDER  TOKEN  HELD   EXPIRES  IN LINE
+LOCK   HOLDER  TOKEN  HELD   EXPIRES  WAITERS
 old    worker  5      1h01m  in 9.0s  0
 young  worker  5      2.0s   in 9.0s  3
 
-QUEUES 2, 4 in line, longest first
-LOCK    IN LINE  HOLDER  TOKEN  HELD  STATE
+QUEUES 2, 4 waiting, longest first
+LOCK    WAITERS  HOLDER  TOKEN  HELD  STATE
 young   3        worker  5      2.0s  -
 orphan  1        -       -      -     -`,
   )
@@ -95,7 +95,7 @@ t.test('a leader without a quorum is not shown as leader', async (t) => {
     },
     { kind: 'silent', url: 'http://n2', why: 'no answer' },
   ]
-  t.match(text(snapshot({ nodes: alone, locks: null })), /no leader {3}1 of 3 nodes[^]*The cluster does not answer/)
+  t.match(text(snapshot({ nodes: alone, locks: null })), /no leader {3}1 of 3 nodes[^]*the cluster is unavailable/)
 })
 
 t.test('the output fits a screen of any size', async (t) => {

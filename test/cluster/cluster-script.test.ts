@@ -72,19 +72,19 @@ t.test('up starts three nodes, and prints how to take a lock', async (t) => {
   const { code, out, err } = await run('up')
   t.equal(code, 0, err)
   for (const n of [1, 2, 3]) t.ok(out.includes(`n${n}  ${url(n)}`))
-  t.match(out, new RegExp(`browser.* ${url(1)}/$`, 'm'))
+  t.match(out, new RegExp(`Web console: ${url(1)}/$`, 'm'))
   t.match(
     out,
     new RegExp(`curl -H 'content-type: application/json' -d '\\{"ttlMs": 30000\\}' ${url(1)}/v1/locks/hello/acquire`),
   )
-  t.ok(out.includes(`HOLDFAST_ENDPOINTS=${url(1)} npx holdfast run`), 'needed, because these are not the default ports')
+  t.ok(out.includes(`HOLDFAST_ENDPOINTS=${url(1)} holdfast run`), 'needed, because these are not the default ports')
   const token = tokenIn(await call(lockUrl(url(1), 'hello', 'acquire'), { body: {} }))
   t.equal((await call(lockUrl(url(2), 'hello', 'release'), { body: { token } })).status, 200)
   // A second `up` changes nothing.
   t.equal((await run('up')).code, 0)
   const five = await run('up', '5')
   t.equal(five.code, 1)
-  t.match(five.err, /wipe deletes it/)
+  t.match(five.err, /wipe to delete it/)
 })
 
 t.test('status shows every node, also those that are down; kill, stop and start are idempotent', async (t) => {
@@ -145,7 +145,7 @@ t.test('restart restarts every node, and no lock is lost meanwhile', async (t) =
   isOver = true
   await Promise.all(load)
   t.equal(code, 0, err)
-  t.match(out, /^n2 was down: starting it first\n(n[13] is ready again\n){2}$/)
+  t.match(out, /^n2 was down; starting it first\n(n[13] is ready again\n){2}$/)
   for (const [index, pid] of pids().entries()) t.not(pid, before[index])
   // This rejects if the lock was lost.
   for (const lock of locks) await lock.release()
@@ -159,7 +159,7 @@ t.test('restart does not stop a node that is needed for quorum', async (t) => {
   const { code, out, err } = await run('restart')
   await new Promise((resolve) => occupant.close(resolve))
   t.equal(code, 1)
-  t.match(out, /n3 does not start/)
+  t.match(out, /n3 failed to start/)
   t.match(err, /n[12] was not restarted: without it only 1 of 3 nodes are ready/)
   t.same(pids().slice(0, 2), before.slice(0, 2))
   t.equal((await run('start', '3')).code, 0)
@@ -177,24 +177,24 @@ t.test('start reports that peers reject a node whose data directory is gone, and
 })
 
 t.test('remove and add change the membership, and both are idempotent', async (t) => {
-  t.match(await run('remove', '1'), { code: 0, out: 'n1 is removed' })
+  t.match(await run('remove', '1'), { code: 0, out: 'removed n1' })
   t.match(await run('remove', '1'), { code: 0, out: 'n1 is not a member' })
   t.same([...(await status()).keys()], ['n2', 'n3'])
-  t.match(await run('add', '1'), { code: 0, out: 'n1 votes. Voters: n1, n2, n3' })
-  t.match(await run('add', '1'), { code: 0, out: 'n1 is a member already' })
+  t.match(await run('add', '1'), { code: 0, out: 'n1 is now a voter. Voters: n1, n2, n3' })
+  t.match(await run('add', '1'), { code: 0, out: 'n1 is already a member' })
 })
 
 t.test('add does not report a node as a member if it was removed by other means', async (t) => {
   t.equal((await holdfast(t, ['members', 'remove', 'n3', '--endpoints', url(2)])).code, 0)
   t.match(await run('add', '3'), { code: 1, err: /n3 was removed from the cluster.*cluster\.sh remove 3/ })
-  t.match(await run('remove', '3'), { code: 0, out: 'the data of n3 is deleted' })
+  t.match(await run('remove', '3'), { code: 0, out: 'deleted the data of n3' })
 })
 
 t.test('add records its node before waiting for it, so an interruption leaves no untracked member', async (t) => {
   const adding = new RunningProcess(spawnForTest('bash', [script, 'add', '3'], { cwd: elsewhere, env: environment }))
   await until('n3 is a learner', async () => adding.err.includes('is a learner'))
   t.equal(readFileSync(join(folder, 'members'), 'utf8'), '1\n2\n3\n')
-  t.match(await adding.ended, { code: 0, out: 'n3 votes' })
+  t.match(await adding.ended, { code: 0, out: 'n3 is now a voter' })
 })
 
 t.test('backup does not overwrite a file, and restore needs a file and does not overwrite data', async (t) => {
@@ -203,18 +203,18 @@ t.test('backup does not overwrite a file, and restore needs a file and does not 
   t.equal(statSync(file).mode & 0o777, 0o600, 'only its owner can read it')
   t.equal(readFileSync(file).subarray(0, 16).toString(), 'Holdfast backup\n')
   t.match(await run('backup', file), { code: 1, err: /exists/ })
-  t.match(await run('backup'), { code: 1, err: /into which file/ })
-  t.match(await run('restore', file), { code: 1, err: /there is data in/ })
-  t.match(await run('restore', `${file}.none`), { code: 1, err: /which file/ })
+  t.match(await run('backup'), { code: 1, err: /missing file name/ })
+  t.match(await run('restore', file), { code: 1, err: /already contains data/ })
+  t.match(await run('restore', `${file}.none`), { code: 1, err: /backup file .* does not exist/ })
 })
 
 t.test('unknown commands and nodes are rejected', async (t) => {
-  t.match(await run('frobnicate'), { code: 2, err: /no verb frobnicate/ })
+  t.match(await run('frobnicate'), { code: 2, err: /unknown command frobnicate/ })
   t.equal((await run()).code, 2)
   t.equal((await run('start', '4')).code, 1)
   t.equal((await run('kill')).code, 1)
   t.equal((await run('up', '4')).code, 1)
-  t.match((await run('help')).out, /usage/)
+  t.match((await run('help')).out, /^Usage: /)
 })
 
 t.test('down stops all nodes, wipe deletes their data, and both are idempotent', async (t) => {

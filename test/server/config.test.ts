@@ -138,11 +138,16 @@ t.test('an empty variable counts as unset, and whitespace around a value is igno
 t.test('the usage text explains every option, with its flag and variable', (t) => {
   const text = usage()
   for (const { flag, variable, meaning } of options) {
-    t.ok(text.includes(`--${flag}  (${variable})`), flag)
+    t.match(text, new RegExp(`^  --${flag} ((?!\\n  -).)*env:\\s+${variable}\\)`, 'ms'), flag)
     t.ok(meaning.length > 0)
     t.equal(variable, `HOLDFAST_${flag.replaceAll('-', '_').toUpperCase()}`)
   }
   for (const level of logLevels) t.ok(text.includes(level))
+  t.notMatch(text, /never.found|default: required/i)
+  t.same(
+    text.split('\n').filter((line) => line.length > 80),
+    [],
+  )
   t.end()
 })
 
@@ -165,26 +170,30 @@ t.test('a certificate turns on TLS for a port, and TLS is required unless config
   const accepting = readConfig([...least, ...web, '--http-tls', 'accept'], {})
   t.match(accepting, { httpTls: { isRequired: false }, httpUrl: 'http://127.0.0.1:7100' })
   const wrong: [string[], string][] = [
-    [['--http-cert', 'web.pem'], '--http-key is missing: TLS needs it'],
-    [['--peer-cert', 'a', '--peer-key', 'b'], '--peer-ca is missing: TLS needs it'],
-    [['--http-tls', 'accept'], '--http-cert is missing: TLS needs it'],
+    [['--http-cert', 'web.pem'], '--http-key is missing; it is required for TLS'],
+    [['--peer-cert', 'a', '--peer-key', 'b'], '--peer-ca is missing; it is required for TLS'],
+    [['--http-tls', 'accept'], '--http-cert is missing; it is required for TLS'],
     [[...web, '--http-tls', 'yes'], '--http-tls: "yes" is not accept or require'],
   ]
   for (const [flags, message] of wrong) t.throws(() => readConfig([...least, ...flags], {}), new ConfigError(message))
 })
 
-t.test('--never-found works alone, with a value and as a variable, and a typo does not turn it off', async (t) => {
-  const one = ['--id', 'n1', '--members', 'n1=a:1']
-  for (const args of [
-    ['--never-found', ...one],
-    [...one, '--never-found'],
-    [...one, '--never-found', 'true'],
-  ])
-    t.equal(readConfig(args, {}).noBootstrap, true)
-  t.equal(readConfig(one, { HOLDFAST_NEVER_FOUND: 'True' }).noBootstrap, true)
-  t.equal(readConfig([...one, '--never-found=false'], { HOLDFAST_NEVER_FOUND: '1' }).noBootstrap, false)
-  t.throws(() => readConfig(one, { HOLDFAST_NEVER_FOUND: 'ture' }), /--never-found: "ture" is not one of true/)
-})
+for (const [flag, variable] of [
+  ['--no-bootstrap', 'HOLDFAST_NO_BOOTSTRAP'],
+  ['--never-found', 'HOLDFAST_NEVER_FOUND'],
+] as const)
+  t.test(`${flag} works alone, with a value and as a variable, and a typo does not turn it off`, async (t) => {
+    for (const args of [
+      [flag, ...least],
+      [...least, flag],
+      [...least, flag, 'true'],
+    ])
+      t.equal(readConfig(args, {}).noBootstrap, true)
+    t.equal(readConfig(least, { [variable]: 'True' }).noBootstrap, true)
+    for (const overridden of ['HOLDFAST_NO_BOOTSTRAP', 'HOLDFAST_NEVER_FOUND'])
+      t.equal(readConfig([...least, `${flag}=false`], { [overridden]: '1' }).noBootstrap, false)
+    t.throws(() => readConfig(least, { [variable]: 'ture' }), new RegExp(`${flag}: "ture" is not one of true`))
+  })
 
 t.test('a joining node needs its own address, and accepts member addresses in several formats', async (t) => {
   const read = (...args: string[]) => readConfig(['--id', 'n4', ...args], {})
@@ -192,8 +201,8 @@ t.test('a joining node needs its own address, and accepts member addresses in se
   t.same([...join, peerListen].map(formatAddress), ['a:1', 'b:2', '[::1]:3', 'd:4'])
   t.throws(() => read('--join', 'a:1'), /--peer-address .* is missing/)
   t.throws(() => read('--join', 'a'), /--join: "a" is not host:port/)
-  t.throws(() => read('--join', 'http://a:7100'), /is an address for clients/)
-  t.throws(() => read('--join', 'a:1', '--peer-address', '0.0.0.0:4'), /Give that to --peer-listen/)
+  t.throws(() => read('--join', 'http://a:7100'), /is a client URL, not a peer address/)
+  t.throws(() => read('--join', 'a:1', '--peer-address', '0.0.0.0:4'), /Use it with --peer-listen/)
   t.throws(() => read('--join', 'a:1', '--restore', 'file'), /only one of them/)
   t.throws(() => read('--join', 'a:1', '--id', 'n 4'), /--id: "n 4" is not/)
 })

@@ -24,14 +24,14 @@ export function addBackup(program: Command): void {
   const command = withExamples(
     program.command('backup'),
     'holdfast backup today.backup',
-    'holdfast backup /var/backups  # a new file in that folder',
+    'holdfast backup /var/backups  # create a timestamped file in this directory',
   )
-    .summary('saves everything that is committed to a file')
+    .summary('save a backup of the cluster to a file')
     .description(
-      'Saves a backup, from which a new cluster can be founded. The nodes go on serving. --timeout is how long the node may send nothing.',
+      'Save all committed state to a file, from which `holdfast serve --restore` can bootstrap a new cluster. The nodes keep serving. The backup fails if no data arrives for --timeout.',
     )
-    .argument('<file>', 'where to save it, or a folder')
-    .option('--stale', 'what the node has that answers, when there is no majority any more', false)
+    .argument('<file>', 'destination file or directory')
+    .option('--stale', 'back up one node without requiring quorum; recent changes may be missing', false)
   withConnection(command).action(async (target: string, flags: BackupFlags) => {
     const saved = await save(target, flags).catch(rethrowAsFileFailure)
     new Output(flags).result(saved, () => [`${printable(saved.file)}: ${bytesText(saved.bytes)}`])
@@ -40,10 +40,10 @@ export function addBackup(program: Command): void {
 
 export function addVerifyBackup(program: Command): void {
   withExamples(program.command('verify-backup'), 'holdfast verify-backup today.backup')
-    .summary('checks that a backup can be restored')
-    .description('Reads a backup as a restore would, and changes nothing. It needs no cluster.')
-    .argument('<file>', 'the backup')
-    .option('--json', 'prints results and errors as JSON', false)
+    .summary('check that a backup can be restored')
+    .description('Read a backup as a restore would, without changing anything. No cluster is needed.')
+    .argument('<file>', 'backup file')
+    .option('--json', 'print results and errors as JSON', false)
     .action((file: string, flags: { readonly json: boolean }) =>
       verify(file, new Output(flags)).catch(rethrowAsFileFailure),
     )
@@ -62,7 +62,10 @@ async function save(target: string, flags: BackupFlags): Promise<{ file: string;
     const bytes = await copy(stream, handle, flags.timeout)
     const sha256 = await verifiedChecksum(handle)
     if (sha256 === null)
-      throw new Failure('unreachable', `the backup broke off after ${bytesText(bytes)}. Nothing was saved: try again`)
+      throw new Failure(
+        'unreachable',
+        `the backup was interrupted after ${bytesText(bytes)}. Nothing was saved; retry the command`,
+      )
     await handle.sync()
     await rename(unfinished, file)
     return { file, bytes, sha256 }
@@ -74,7 +77,9 @@ async function save(target: string, flags: BackupFlags): Promise<{ file: string;
 function suggestStaleFlag(cause: unknown): never {
   if (!isHoldfastError(cause) || cause.code !== 'no_leader') throw cause
   const { ending, message } = failureOf(cause)
-  throw new Failure(ending, `${message}. Without a majority, --stale saves what one node has`, { cause })
+  throw new Failure(ending, `${message}. If the cluster has lost quorum, use --stale to back up a single node`, {
+    cause,
+  })
 }
 
 function removeOnSignal(file: string): void {
@@ -92,9 +97,9 @@ async function fileFor(target: string): Promise<string> {
     return join(target, `holdfast-${new Date().toISOString().replaceAll(/[-:]|\.\d+/g, '')}.backup`)
   // Reject devices and pipes: the final rename would replace them with a regular file.
   if (target === '' || target === '-' || found?.isFile() === false)
-    throw new Failure('usage', `"${printable(target)}" is no file or folder, and a backup is only saved to one`)
+    throw new Failure('usage', `cannot save a backup to "${printable(target)}". Specify a regular file or a directory`)
   if ((await stat(dirname(target)).catch(codeOf)) === 'ENOENT')
-    throw new Failure('bad_file', `there is no folder ${printable(dirname(target))}`)
+    throw new Failure('bad_file', `directory ${printable(dirname(target))} does not exist`)
   return target
 }
 
@@ -125,9 +130,9 @@ async function verify(file: string, output: Output): Promise<void> {
 async function verifyChecksum(file: string, output: Output): Promise<void> {
   await using handle = await open(file)
   const sha256 = await verifiedChecksum(handle)
-  if (sha256 === null) throw new Failure('bad_file', `${printable(file)} is no backup, or was cut off or changed`)
+  if (sha256 === null) throw new Failure('bad_file', `${printable(file)} is not a backup, or is truncated or corrupt`)
   output.result({ file, sha256 }, () => [`${printable(file)} is complete and unchanged`])
-  output.remark('only its checksum was verified. To read what is in it, install the package holdfast')
+  output.remark('only the checksum was verified. To verify the contents, install the full holdfast package')
 }
 
 function rethrowAsFileFailure(error: unknown): never {

@@ -31,42 +31,45 @@ const concurrencyMax = 64
 export function addCloseSessions(program: Command): void {
   const command = withExamples(
     program.command('close-sessions'),
-    'holdfast close-sessions --prefix worker-7: --dry-run  # which it would close',
+    'holdfast close-sessions --prefix worker-7: --dry-run  # list the matching sessions',
     'holdfast close-sessions --revoke --owner billing',
     'holdfast close-sessions s-42 s-43',
   )
-    .summary('closes sessions, and releases their locks')
+    .summary('close sessions and release their locks')
     .description(
-      'Closes the sessions that meet all given conditions. Use --revoke unless you know that their programs have stopped. Without it, their locks pass on at once or after their lock delay, while a program may still be working under them, so the resource must check fencing tokens. Locks without a session stay until their TTL is over, or until `holdfast revoke`.',
+      'Close the sessions that match all given filters. Use --revoke unless you know that their clients have stopped. Without it, the locks go to the next waiters immediately (or after their lock delay) while a client may still be working, so the protected resource must check fencing tokens. Locks without a session are not affected; use `holdfast revoke` or wait for their TTL.',
     )
-    .argument('[sessions...]', 'ids of sessions')
+    .argument('[sessions...]', 'session IDs')
     .option(
       '--revoke',
-      'refuses their renewals instead: each lock passes on when it is released, or at its deadline',
+      'reject renewals instead of closing; each lock stays held until it is released or expires',
       false,
     )
-    .option('--owner <name>', 'those with this name, or of this identity', notEmpty)
-    .option('--prefix <text>', 'those whose names begin with it', notEmpty)
-    .option('--holding <prefix>', 'those that hold or wait for a lock whose name begins with it', notEmpty)
-    .option('--reason <text>', 'for the audit log and, with --revoke, for the holders')
-    .option('--dry-run', 'only lists them', false)
+    .option('--owner <name>', 'select sessions with this name or identity', notEmpty)
+    .option('--prefix <text>', 'select sessions whose names start with this text', notEmpty)
+    .option('--holding <prefix>', 'select sessions that hold or wait for a lock with this prefix', notEmpty)
+    .option('--reason <text>', 'reason to record in the audit log and, with --revoke, to send to the holders')
+    .option('--dry-run', 'list the matching sessions without closing them', false)
   withConnection(command).action(closeSessions)
 }
 
 /** Rejects an empty filter, so that an unset shell variable does not select every session. */
 function notEmpty(text: string): string {
-  if (text === '') throw new InvalidArgumentError('It must not be empty')
+  if (text === '') throw new InvalidArgumentError('The value must not be empty')
   return text
 }
 
 async function closeSessions(ids: readonly string[], flags: CloseFlags): Promise<void> {
   if (ids.length === 0 && (flags.owner ?? flags.prefix ?? flags.holding) === undefined)
-    throw new Failure('usage', 'say which sessions: by their ids, --owner, --prefix or --holding. Nothing was done')
+    throw new Failure(
+      'usage',
+      'no sessions selected. Specify session IDs, --owner, --prefix or --holding. Nothing was done',
+    )
   const wrong = ids.find((id) => !/^s-\d+$/.test(id))
   if (wrong !== undefined)
     throw new Failure(
       'usage',
-      `${JSON.stringify(wrong)} is not the id of a session: for a name use --owner. Nothing was done`,
+      `${JSON.stringify(wrong)} is not a session ID. To select sessions by name, use --owner. Nothing was done`,
     )
   await requireOneCluster(flags)
   await using store = openConnection(flags)
@@ -85,7 +88,7 @@ async function closeSessions(ids: readonly string[], flags: CloseFlags): Promise
     count++
   }).catch((cause: unknown) => {
     const { ending, message } = failureOf(cause)
-    throw new Failure(ending, `${done} ${count} of ${sessions.length} sessions, then: ${message}`, { cause })
+    throw new Failure(ending, `${done} ${count} of ${sessions.length} sessions before an error: ${message}`, { cause })
   })
   output.result({ closed: 0, [done]: count, sessions }, () => [
     `${done} ${count} ${count === 1 ? 'session' : 'sessions'}`,

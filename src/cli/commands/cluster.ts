@@ -1,5 +1,5 @@
-// Cluster administration: `transfer` moves leadership, `replace` gives a member a new disk, and `finalize-upgrade`
-// upgrades the cluster version without waiting for the ten-minute rollback window.
+// Cluster administration: `transfer-leader` moves leadership, `replace-disk` gives a member a new disk, and
+// `finalize-upgrade` upgrades the cluster version without waiting for the ten-minute rollback window.
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Command } from 'commander'
 import { isHoldfastError, isRecord, processEnvironment } from '../../client/internal.ts'
@@ -13,37 +13,44 @@ import { printable } from '../output/table.ts'
 
 const pollMs = 200
 
-export function addTransfer(program: Command): void {
+export function addTransferLeader(program: Command): void {
   const command = withExamples(
-    program.command('transfer'),
-    'holdfast transfer n2',
-    'holdfast transfer     # to any other',
+    program.command('transfer-leader').alias('transfer'),
+    'holdfast transfer-leader n2',
+    'holdfast transfer-leader     # to any other voter',
   )
-    .summary('lets another member lead')
-    .description('Hands leadership over to another member. No lock is lost, and calls wait for some milliseconds.')
-    .argument('[id]', 'the new leader')
+    .summary('transfer cluster leadership to another member')
+    .description(
+      'Transfer Raft leadership to another member. No lock is lost, and requests pause for a few milliseconds.',
+    )
+    .argument('[id]', 'member ID of the new leader')
   withConnection(command).action(async (to: string | undefined, flags: ConnectionFlags) => {
     await requireOneCluster(flags)
     await requireSuccessor(to, flags)
     const response = await sendAdminRequest(flags, '/v1/cluster/transfer', { to })
-    new Output(flags).result(response, () => [`${printable(String(response['leader']))} leads`])
+    new Output(flags).result(response, () => [`${printable(String(response['leader']))} is the leader`])
   })
 }
 
-export function addReplace(program: Command): void {
-  const command = withExamples(program.command('replace'), 'holdfast replace n2 019b52c1f3a07d4e8c2b6f10a9e35d77')
-    .summary('lets a member take part with a new disk')
+export function addReplaceDisk(program: Command): void {
+  const command = withExamples(
+    program.command('replace-disk').alias('replace'),
+    'holdfast replace-disk n2 019b52c1f3a07d4e8c2b6f10a9e35d77',
+  )
+    .summary('readmit a member that has lost its data')
     .description(
-      'Tells the cluster that the disk of a member is lost for good. Start the node with an empty folder first: its log has this command.',
+      'Tell the cluster that a member has permanently lost its disk, and register the new one. First start the node with an empty data directory; it logs this command with the new disk ID.',
     )
-    .argument('<id>', 'the member')
-    .argument('<incarnation>', 'id of its new disk, from that line')
+    .argument('<id>', 'member ID')
+    .argument('<disk-id>', 'ID (incarnation) of the new disk, from the node log')
   withConnection(command).action(async (id: string, incarnation: string, flags: ConnectionFlags) => {
     await requireOneCluster(flags)
     const response = await sendAdminRequest(flags, `/v1/cluster/members/${encodeURIComponent(id)}/replace`, {
       incarnation,
     })
-    new Output(flags).result(response, () => [`${id} is a member with its new disk: if it has ended, start it again`])
+    new Output(flags).result(response, () => [
+      `registered the new disk of ${id}. If the node has exited, start it again`,
+    ])
   })
 }
 
@@ -56,8 +63,8 @@ async function requireSuccessor(to: string | undefined, flags: ConnectionFlags):
   const wanted = members.filter(({ id }) => (to === undefined ? id !== leader : id === to))
   const isNonMember = to !== undefined && wanted.length === 0
   if (isNonMember || wanted.some(({ reachable, learner }) => reachable && learner !== true)) return
-  const who = to === undefined ? 'there is no other voter' : `${to} is no voter`
-  throw new Failure('refused', `${who} that ${printable(self)} reaches. Nothing was done`)
+  const why = to === undefined ? 'no other voter is' : `${to} is not a voter, or is not`
+  throw new Failure('refused', `cannot transfer leadership: ${why} reachable from ${printable(self)}. Nothing was done`)
 }
 
 /** Sends an administrative request, and replaces the default error advice, which is about locks. */
@@ -72,10 +79,10 @@ export async function sendAdminRequest(
     if (!isHoldfastError(cause) || (cause.code !== 'not_found' && cause.code !== 'outcome_unknown')) throw cause
     const detail = printable(cause.message.replaceAll(`${cause.code}: `, ''))
     const ending = cause.code === 'not_found' ? 'refused' : cause.code
-    throw new Failure(ending, `${detail}. \`holdfast members\` shows who the members are`, { cause })
+    throw new Failure(ending, `${detail}. Run \`holdfast members\` to see the current membership`, { cause })
   })
   if (isRecord(response)) return response
-  throw new Failure('outcome_unknown', 'the answer was not that of Holdfast. Check --endpoints')
+  throw new Failure('outcome_unknown', 'the response did not come from a Holdfast node. Check --endpoints')
 }
 
 /**
@@ -93,7 +100,7 @@ async function requireLeader({ endpoints, timeout }: ConnectionFlags): Promise<v
   }
   throw new Failure(
     'unreachable',
-    'no leader has a majority. Nothing was done. Start the voters that are down; if half of them are gone for good, only a backup helps',
+    'the cluster has no leader with a quorum. Nothing was done. Start the voters that are down; if half or more are permanently lost, restore from a backup',
   )
 }
 
@@ -105,20 +112,20 @@ export function addFinalizeUpgrade(program: Command): void {
   const command = withExamples(
     program.command('finalize-upgrade'),
     'holdfast finalize-upgrade               # after the last node was upgraded',
-    'holdfast finalize-upgrade --without n3  # n3 is gone for good',
+    'holdfast finalize-upgrade --without n3  # n3 is permanently lost',
   )
-    .summary('ends an upgrade: from then on no node can go back')
+    .summary('finalize a rolling upgrade; prevents rollback')
     .description(
-      'Lets the cluster use what its newest programs bring. It does so by itself ten minutes after the last node was upgraded. Until then every node can go back to the version before.',
+      'Upgrade the cluster version, which enables the features of the new release. By default this happens automatically ten minutes after the last node is upgraded. Until then, any node can be rolled back to the previous release.',
     )
-    .option('--without <id...>', 'members that are gone for good, and cannot be upgraded')
+    .option('--without <id...>', 'members to ignore because they are permanently lost')
   withConnection(command).action(async (flags: FinalizeFlags) => {
     await requireOneCluster(flags)
     await using store = openConnection(flags)
     const body = flags.without === undefined ? {} : { without: flags.without }
     const response = await store.operations.post('/v1/cluster/finalize-upgrade', body).catch((error: unknown) => {
       if (!isHoldfastError(error) || error.code !== 'not_found') throw error
-      throw new Failure('refused', 'the node that answered runs Holdfast 0.1.0: upgrade every node first', {
+      throw new Failure('refused', 'the node that responded still runs Holdfast 0.1.0. Upgrade every node first', {
         cause: error,
       })
     })

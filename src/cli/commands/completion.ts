@@ -13,9 +13,9 @@ export function addCompletion(program: Command): void {
     'eval "$(holdfast completion bash)"                        # in ~/.bashrc',
     'holdfast completion zsh > "${fpath[1]}/_holdfast"         # once',
   )
-    .summary('prints a completion script for a shell')
-    .description('Prints a script that makes the shell complete the commands and flags of holdfast.')
-    .addArgument(new Argument('<shell>', 'the shell to complete in').choices(shells))
+    .summary('print a shell completion script')
+    .description('Print a script that completes holdfast commands and flags in bash or zsh.')
+    .addArgument(new Argument('<shell>', 'target shell').choices(shells))
     .action((shell: (typeof shells)[number]) => {
       writeOut(shell === 'bash' ? bashScript(program) : zshScript(program))
     })
@@ -63,11 +63,11 @@ export function bashScript(program: Command): string {
   const cases = verbs.map(
     ({ name, flags, choices }) => `    ${name}) words='${words([...flags.map(longOf), ...choices])}' ;;`,
   )
-  return `# bash completion of holdfast
+  return `# bash completion for holdfast
 _holdfast() {
   local word=\${COMP_WORDS[COMP_CWORD]} before=\${COMP_WORDS[COMP_CWORD-1]} verb=\${COMP_WORDS[1]} words i
   COMPREPLY=()
-  # Behind -- stands a command of its own.
+  # The words after -- are a separate command.
   for ((i = 2; i < COMP_CWORD; i++)); do
     if [[ \${COMP_WORDS[i]} == -- ]]; then
       if declare -F _command_offset >/dev/null; then _command_offset $((i + 1))
@@ -98,7 +98,7 @@ export function zshScript(program: Command): string {
   // `-S` makes zsh stop completing our flags after `--`.
   const cases = verbs.map((verb) => `      ${verb.name}) _arguments -s -S ${zshArguments(verb).join(' ')} ;;`)
   return `#compdef holdfast
-# zsh completion of holdfast
+# zsh completion for holdfast
 _holdfast() {
   local context state state_descr line
   typeset -A opt_args

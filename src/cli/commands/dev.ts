@@ -27,21 +27,20 @@ const pollMs = 250
 
 export function addDev(program: Command): void {
   withExamples(program.command('dev'), 'holdfast dev', 'holdfast dev --port 7111 --data /tmp/holdfast')
-    .summary('runs a single node for development')
+    .summary('run a single-node cluster for development')
     .description(about)
     .addOption(
       new Option('--port <port>', `port on ${host} to listen on`)
         .default(defaultPort)
         .argParser(count({ min: 1, max: 65_535 })),
     )
-    .option('--data <folder>', 'where the node keeps its data', defaultDataDirectory)
+    .option('--data <dir>', 'data directory', defaultDataDirectory)
     .action(dev)
 }
 
-const about = `
-Runs a cluster of one node in this process and says how to take a lock. There is
-no replication: when this process ends, no locks can be taken or renewed until
-it runs again. It ends with the program that started it.`
+const about =
+  'Run a single-node cluster in the foreground. There is no replication, so locks cannot be acquired or renewed ' +
+  'while it is down. The node exits when its parent process exits.'
 
 async function dev({ port, data }: DevFlags): Promise<never> {
   exitWithParent()
@@ -49,7 +48,7 @@ async function dev({ port, data }: DevFlags): Promise<never> {
   if ((await portIfFree(port)) === null)
     throw new Failure(
       'usage',
-      `port ${port} is in use, perhaps by a cluster that you can use. For another one give this node --port and --data`,
+      `port ${port} is in use, possibly by a running cluster. To start a separate node, use --port and --data`,
     )
   // A single node has no peers, so any free port will do as its peer port.
   const peers = `${host}:${await portIfFree(0)}`
@@ -65,18 +64,18 @@ async function dev({ port, data }: DevFlags): Promise<never> {
 
 function welcome(url: string, data: string): string {
   const endpoints = url.endsWith(`:${defaultPort}`) ? '' : `HOLDFAST_ENDPOINTS=${url} `
-  return `A node for development serves at ${url}, with its data in ${printable(data)}. Take a first lock:
+  return `Development node listening on ${url} (data directory: ${printable(data)}). Acquire a lock:
 
-  ${endpoints}npx holdfast run hello -- echo "the lock is mine"
+  ${endpoints}holdfast run hello -- echo "the lock is mine"
 
-or in a program:
+Or from Node.js:
 
   import { LockClient } from 'holdfast'
   const client = new LockClient({ endpoints: ['${url}'] })
   await client.withLock('hello', async () => console.log('the lock is mine'))
   await client.close()
 
-Control-C stops the node.
+Press Control-C to stop the node.
 `
 }
 

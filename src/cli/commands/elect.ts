@@ -33,24 +33,24 @@ interface ElectFlags extends ConnectionFlags {
   readonly grace?: number
   readonly owner?: string
   readonly value?: string
-  readonly every: number
+  readonly interval: number
 }
 
 export function addElect(program: Command): void {
   const command = withExamples(
     program.command('elect'),
     'holdfast elect scheduler --value "$(hostname):8080" -- ./scheduler',
-    'holdfast elect scheduler                # only watches: a line for every new leader',
+    'holdfast elect scheduler                # only watch, and print each new leader',
   )
-    .summary('runs a command while elected leader, or shows who leads')
+    .summary('run a command as the elected leader, or watch an election')
     .description(about)
-    .usage('[options] <name> [-- <command> [arguments..]]')
-    .argument('<name>', 'name of the election')
-    .argument('[command...]', 'after --: the command and its arguments')
+    .usage('[options] <name> [-- <command> [args...]]')
+    .argument('<name>', 'election name')
+    .argument('[command...]', 'command to run and its arguments, after --')
     .addOption(ttlOption())
     .addOption(graceOption())
     .addOption(ownerOption())
-    .addOption(new Option('--value <text>', 'what others see of the leader, such as its address').argParser(plainText))
+    .addOption(new Option('--value <text>', 'value to publish while leader, such as an address').argParser(plainText))
     .addOption(pollOption())
   withConnection(command)
     .addHelpText('after', details)
@@ -63,14 +63,13 @@ export function addElect(program: Command): void {
 }
 
 const about =
-  'Waits to be elected for as long as it takes, then runs the command while it is leader. Without a command it prints who ' +
-  'leads, and a line for every change.'
+  'Campaign in a leader election, and run the command while this process is the leader. Without a command, print ' +
+  'the current leader and every change of leader.'
 
 const details = `
-The command runs as under \`holdfast run\`, whose help describes signals, --grace,
-the environment and exit codes. If leadership is lost, the command is ended and
-this process waits to be elected again. If the command ends by itself, this
-process releases the leadership and ends with the same exit code.`
+See \`holdfast run --help\` for signals, --grace, environment variables and exit
+codes. If this process loses leadership, it terminates the command and campaigns
+again. If the command exits, this process resigns and exits with the same code.`
 
 async function elect(name: string, command: readonly string[], flags: ElectFlags): Promise<number> {
   const output = new Output(flags)
@@ -83,7 +82,7 @@ async function elect(name: string, command: readonly string[], flags: ElectFlags
       output.remark(`elected leader of ${name}, token ${lock.token}`)
       const end = await runUnderLock({ lock, callerReleases: false, prepared, signals, output })
       if (end.kind === 'ended') return end.code
-      output.remark(`no longer leader of ${name}: the command was ended; waiting to be elected again`)
+      output.remark(`lost leadership of ${name}; terminated the command and campaigning again`)
     }
   } catch (error) {
     if (signals.code !== null) return signals.code
@@ -132,7 +131,7 @@ async function campaign({ client, name, flags, signals, output }: CampaignOption
       if (!isHoldfastError(error) || !transientErrors.has(error.code)) throw error
       if (error.code === 'wait_timeout') continue
       // Report an error only when its code differs from that of the previous attempt.
-      if (error.code !== lastCode) output.remark(`${failureOf(error).message} (still waiting to be elected)`)
+      if (error.code !== lastCode) output.remark(`${failureOf(error).message} (still campaigning)`)
       lastCode = error.code
       await sleep(retryDelayMs * (0.5 + Math.random()), undefined, { signal: signals.ended })
     }
@@ -148,11 +147,11 @@ export function addProclaim(program: Command): void {
     program.command('proclaim'),
     'holdfast proclaim scheduler "$HOLDFAST_TOKEN" "$(hostname):$port"',
   )
-    .summary('changes the value that others see of a leader')
-    .description('Replaces the metadata of the holder with this token by a new value. Whoever watches sees it at once.')
-    .argument('<name>', 'name of the election or lock')
-    .argument('<token>', 'the token of its holder', count({ min: 1 }))
-    .argument('<value>', 'such as an address', plainText)
+    .summary('update the value published by an elected leader')
+    .description('Replace the metadata of the holder with a new value. Watchers are notified immediately.')
+    .argument('<name>', 'election or lock name')
+    .argument('<token>', 'fencing token of the holder', count({ min: 1 }))
+    .argument('<value>', 'new value, such as an address', plainText)
   withConnection(command).action(async (lock: string, token: number, value: string, flags: ConnectionFlags) => {
     await using store = openConnection(flags)
     await new Proclaimer(store.operations.proclaiming, (proclamation) =>

@@ -13,9 +13,9 @@ interface ListFlags extends ConnectionFlags {
 
 export function addLs(program: Command): void {
   const command = withExamples(program.command('ls'), 'holdfast ls', 'holdfast ls jobs/ --json')
-    .summary('lists the locks that are held or waited for')
-    .description('Lists the locks that are held or waited for, ordered by name.')
-    .argument('[prefix]', 'only locks whose names begin with it', '')
+    .summary('list locks that have holders or waiters')
+    .description('List the locks that have holders or waiters, sorted by name.')
+    .argument('[prefix]', 'list only locks with this prefix', '')
     .addOption(limitOption())
   withConnection(command).action(async (prefix: string, flags: ListFlags) => {
     process.exitCode = await ls(prefix, flags)
@@ -24,11 +24,11 @@ export function addLs(program: Command): void {
 
 export function addShow(program: Command): void {
   const command = withExamples(program.command('show'), 'holdfast show nightly-report')
-    .summary('shows who holds a lock and who waits for it')
+    .summary('show the holders and waiters of a lock')
     .description(
-      'Shows who holds the lock and whether they are alive, who waits for it (the first hundred), and for what. A lock that nobody holds is free.',
+      'Show the holders of a lock and when they last renewed it, and the first 100 waiters and what blocks them. A lock without holders is shown as free.',
     )
-    .argument('<name>', 'name of the lock')
+    .argument('<name>', 'lock name')
   withConnection(command).action(async (name: string, flags: ConnectionFlags) => {
     await using store = openConnection(flags)
     const lock = await store.operations.lock(name)
@@ -38,9 +38,9 @@ export function addShow(program: Command): void {
 
 export function addSessions(program: Command): void {
   const command = withExamples(program.command('sessions'), 'holdfast sessions', 'holdfast sessions s-42')
-    .summary('lists the sessions, or shows one')
-    .description('Lists the sessions, or shows which locks one of them holds and waits for.')
-    .argument('[session]', 'id of a session')
+    .summary('list sessions, or show one session')
+    .description('List the open sessions, or show the locks that one session holds and waits for.')
+    .argument('[session]', 'session ID')
     .addOption(limitOption())
   withConnection(command).action(async (id: string | undefined, flags: ListFlags) => {
     process.exitCode = id === undefined ? await sessions(flags) : await session(id, flags)
@@ -55,7 +55,7 @@ async function ls(prefix: string, flags: ListFlags): Promise<number> {
   })
   const output = new Output(flags)
   output.result({ locks: items, isCut }, () => tableLines(lockHeader, items.map(lockRow), { cellMax }))
-  if (isCut) output.remark(`only the first ${flags.limit} are shown: raise --limit to see more`)
+  if (isCut) output.remark(`showing only the first ${flags.limit}; increase --limit to see more`)
   for (const names of lookalikes(items.map(({ lock }) => lock)))
     output.remark(`these names look alike, but are different locks: ${names.map(escapeName).join(', ')}`)
   return 0
@@ -88,7 +88,7 @@ async function sessions(flags: ListFlags): Promise<number> {
   })
   const output = new Output(flags)
   output.result({ sessions: items, isCut }, () => tableLines(sessionHeader, items.map(sessionRow), { cellMax }))
-  if (isCut) output.remark(`only the first ${flags.limit} are shown: raise --limit to see more`)
+  if (isCut) output.remark(`showing only the first ${flags.limit}; increase --limit to see more`)
   return 0
 }
 

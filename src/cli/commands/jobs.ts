@@ -1,9 +1,9 @@
-// `jobs`, `runs` and `forget`: inspect and reset run-once jobs, which are locks acquired with `--once`.
+// `jobs`, `runs` and `forget-run`: inspect and reset run-once jobs, which are locks acquired with `--once`.
 import type { Command } from 'commander'
 import type { RunInfo } from '../../client/internal.ts'
 import { openConnection, readPages } from '../common/connection.ts'
 import { durationText } from '../output/durations.ts'
-import { Failure } from '../common/failures.ts'
+import { Failure, withLockName } from '../common/failures.ts'
 import { limitOption, withConnection, withExamples } from '../common/flags.ts'
 import type { ConnectionFlags } from '../common/flags.ts'
 import { Output } from '../output/output.ts'
@@ -12,9 +12,9 @@ import type { Cell } from '../output/table.ts'
 
 export function addJobs(program: Command): void {
   const command = withExamples(program.command('jobs'), 'holdfast jobs', 'holdfast jobs billing/ --json')
-    .summary('lists the jobs with their last runs')
-    .description('Lists the jobs, which are the locks taken with --once, ordered by name and each with its last run.')
-    .argument('[prefix]', 'only jobs whose names begin with it', '')
+    .summary('list jobs and their latest runs')
+    .description('List the jobs (locks acquired with --once) and the latest run of each, sorted by name.')
+    .argument('[prefix]', 'list only jobs with this prefix', '')
     .addOption(limitOption())
   withConnection(command).action(async (prefix: string, flags: ConnectionFlags & { readonly limit: number }) => {
     await using store = openConnection(flags)
@@ -24,16 +24,16 @@ export function addJobs(program: Command): void {
     })
     const rows = items.map(({ job, last, waiting }) => [job, ...runRow(last), waiting])
     const output = new Output(flags)
-    output.result({ jobs: items, isCut }, () => tableLines(['JOB', ...runHeader, 'IN LINE'], rows, { cellMax }))
-    if (isCut) output.remark(`only the first ${flags.limit} are shown: raise --limit to see more`)
+    output.result({ jobs: items, isCut }, () => tableLines(['JOB', ...runHeader, 'WAITERS'], rows, { cellMax }))
+    if (isCut) output.remark(`showing only the first ${flags.limit}; increase --limit to see more`)
   })
 }
 
 export function addRuns(program: Command): void {
   const command = withExamples(program.command('runs'), 'holdfast runs backup')
-    .summary('lists the last runs of a job')
-    .description('Lists the last hundred runs of the job, the newest first, each with its last attempt.')
-    .argument('<name>', 'name of the lock')
+    .summary('list the recent runs of a job')
+    .description('List the last 100 runs of a job, newest first, with the latest attempt of each.')
+    .argument('<name>', 'job (lock) name')
   withConnection(command).action(async (name: string, flags: ConnectionFlags) => {
     await using store = openConnection(flags)
     const job = await store.operations.job(name)
@@ -41,31 +41,37 @@ export function addRuns(program: Command): void {
   })
 }
 
-export function addForget(program: Command): void {
+export function addForgetRun(program: Command): void {
   const command = withExamples(
-    program.command('forget'),
-    'holdfast forget backup 2026-12-24',
-    'holdfast forget --all backup',
+    program.command('forget-run').alias('forget'),
+    'holdfast forget-run backup 2026-12-24',
+    'holdfast forget-run --all backup',
   )
-    .summary('forgets a run of a job, so that it can run again')
-    .description('Forgets a run that was done or given up, so that it can run again. An attempt under way goes on.')
-    .argument('<name>', 'name of the lock')
-    .argument('[run]', 'name of the run')
-    .option('--all', 'forgets all runs, and with them the job', false)
+    .summary('delete the record of a job run so that it can run again')
+    .description(
+      'Delete the record of a run that has completed or exhausted its attempts, so that it can run again. An attempt in progress is not affected.',
+    )
+    .argument('<name>', 'job (lock) name')
+    .argument('[run]', 'run name')
+    .option('--all', 'delete the records of all runs, which removes the job', false)
   withConnection(command).action(forget)
 }
 
 async function forget(job: string, run: string | undefined, flags: ConnectionFlags & { all: boolean }): Promise<void> {
   // Require an explicit `--all`, so that an unset shell variable does not forget every run.
-  if (flags.all === (run !== undefined)) throw new Failure('usage', 'name one run, or give --all. Nothing was sent')
+  if (flags.all === (run !== undefined))
+    throw new Failure('usage', 'specify either a run name or --all. Nothing was sent')
   await using store = openConnection(flags)
   const forgotten = await store.operations.forgetRuns({ job, run })
   if (forgotten === 0)
-    throw new Failure('refused', `${printable(job)} has no such run that has ended. \`holdfast runs NAME\` lists them`)
+    throw new Failure(
+      'refused',
+      `job ${printable(job)} has no matching finished run. ${withLockName('Run `holdfast runs NAME` to list its runs', job)}`,
+    )
   new Output(flags).result({ job, forgotten }, () => [])
 }
 
-const runHeader = ['RUN', 'STATE', 'ATTEMPT', 'BY', 'STARTED', 'TOOK']
+const runHeader = ['RUN', 'STATE', 'ATTEMPT', 'OWNER', 'STARTED', 'DURATION']
 
 function runRow(run: RunInfo | null): readonly Cell[] {
   if (run === null) return runHeader.map(() => null)

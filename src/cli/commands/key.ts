@@ -26,51 +26,53 @@ export function addKey(program: Command): void {
     program.command('key'),
     'holdfast key add billing --hold billing/ > billing.key',
     'holdfast key revoke 3f9c1a7be042',
-  ).summary('makes, lists and revokes access keys, in the access file')
+  ).summary('create, list and revoke access keys in the access file')
   const subcommand = (usage: string, about: string, ...examples: string[]): Command =>
     withExamples(key.command(usage), ...examples.map((example) => `holdfast key ${example}`))
       .description(about)
       .addOption(
-        new Option('--file <path>', 'the access file').default(
+        new Option('--file <path>', 'path of the access file').default(
           process.env['HOLDFAST_ACCESS_FILE']?.trim() || 'access.json',
           'HOLDFAST_ACCESS_FILE, or access.json',
         ),
       )
-      .option('--json', 'prints results and errors as JSON', false)
+      .option('--json', 'print results and errors as JSON', false)
   const appendScope = (scope: string, before: readonly string[] = []): readonly string[] => [...before, scope]
   subcommand(
     'add <identity>',
-    'prints a new key, once; rights are added to those that the identity has',
+    'create a key and print it once; permissions are added to those that the identity already has',
     "add billing --hold billing/ --read '*' > billing.key",
     'add admin --administer > admin.key',
   )
     .option(
       '--read <scope>',
-      "may see these locks: one name, a prefix that ends in /, or '*'; can be repeated",
+      "allow reading these locks: a name, a prefix ending in /, or '*'; repeatable",
       appendScope,
     )
-    .option('--hold <scope>', 'may also take them', appendScope)
-    .option('--operate <scope>', 'may also end what others hold', appendScope)
-    .option('--administer', 'may do everything, also with the cluster')
+    .option('--hold <scope>', 'allow reading and acquiring these locks; repeatable', appendScope)
+    .option(
+      '--operate <scope>',
+      'like --hold, and allow revoking and breaking locks held by others; repeatable',
+      appendScope,
+    )
+    .option('--administer', 'allow everything, including cluster administration')
     .option(
       '--limit <count>',
-      `sessions, locks and waiting requests that it may have (default: ${defaultQuota})`,
+      `quota of sessions, locks and waiting requests for the identity (default: ${defaultQuota})`,
       count({ min: 0 }),
     )
     .action(add)
-  subcommand('ls', 'lists the identities with their keys and rights', 'ls').action(list)
+  subcommand('ls', 'list identities with their keys and permissions', 'ls').action(list)
   subcommand(
     'revoke <key-id|identity>',
-    'the key, or all of the identity, can only release from now on',
+    'revoke a key, or all keys of an identity; a revoked key can only release locks',
     'revoke billing',
   ).action((which: string, flags: FileFlags) =>
     changeKeys(which, flags, 'revoked', (entry) => [{ ...entry, revoked: true }]),
   )
-  subcommand(
-    'remove <key-id|identity>',
-    'the key, or all of the identity, can do nothing from now on',
-    'remove 3f9c1a7be042',
-  ).action((which: string, flags: FileFlags) => changeKeys(which, flags, 'removed', () => []))
+  subcommand('remove <key-id|identity>', 'delete a key, or all keys of an identity', 'remove 3f9c1a7be042').action(
+    (which: string, flags: FileFlags) => changeKeys(which, flags, 'removed', () => []),
+  )
 }
 
 function add(name: string, { file, json, ...given }: AddFlags): void {
@@ -79,7 +81,7 @@ function add(name: string, { file, json, ...given }: AddFlags): void {
     if (!identities.has(name) && permissionsText(given) === '')
       throw new Failure(
         'usage',
-        `${file} does not have this identity yet: give it --read, --hold, --operate or --administer`,
+        `this identity is not in ${file} yet and needs a permission. Add --read, --hold, --operate or --administer`,
       )
     const { keys = [], ...before } = identities.get(name) ?? {}
     const entry = { ...before, ...given, keys: [...keys, { id, sha256, created: new Date().toISOString() }] }
@@ -89,7 +91,9 @@ function add(name: string, { file, json, ...given }: AddFlags): void {
   })
   const output = new Output({ json })
   output.result({ identity: name, id, key }, () => [key])
-  output.remark(`the key ${id} of ${name} is not shown again. Its hash is in ${file}: bring that to every node`)
+  output.remark(
+    `created key ${id} for ${name}; it will not be shown again. Copy ${file}, which has its hash, to every node`,
+  )
 }
 
 function changeKeys(
@@ -111,13 +115,13 @@ function changeKeys(
       if (keys !== undefined) identities.set(identity, { ...entry, keys })
     }
     if (changed.length === 0)
-      throw new Failure('usage', `${flags.file} has no such key. \`holdfast key ls\` lists them`)
+      throw new Failure('usage', `${flags.file} has no matching key. Run \`holdfast key ls\` to list the keys`)
   })
   const output = new Output(flags)
   output.result({ [pastTense]: changed }, () =>
-    changed.map(({ identity, id }) => `${pastTense} the key ${id} of ${identity}`),
+    changed.map(({ identity, id }) => `${pastTense} key ${id} of ${identity}`),
   )
-  output.remark(`bring ${flags.file} to every node`)
+  output.remark(`copy ${flags.file} to every node to apply the change`)
 }
 
 function list(flags: FileFlags): void {
@@ -133,7 +137,7 @@ function list(flags: FileFlags): void {
     const credentials = keys.length + subjects.length > 0 ? [...keys, ...subjects] : [[null, null]]
     return credentials.map((proof) => [name, ...proof, entry.limit ?? defaultQuota, permissionsText(entry)])
   })
-  new Output(flags).result(file, () => tableLines(['IDENTITY', 'KEY', 'CREATED', 'LIMIT', 'RIGHTS'], rows))
+  new Output(flags).result(file, () => tableLines(['IDENTITY', 'KEY', 'CREATED', 'LIMIT', 'PERMISSIONS'], rows))
 }
 
 function permissionsText(entry: IdentityEntry): string {
@@ -159,8 +163,8 @@ function change(file: string, how: { readonly mayBeNew: boolean }, edit: (identi
 function read(file: string, { mayBeNew }: { readonly mayBeNew: boolean }): AccessFile {
   const text = readText(file)
   if (mayBeNew && (text ?? '').trim() === '') return { identities: {} }
-  if (text === null) throw new Failure('usage', `there is no file ${file}. Name the access file with --file`)
-  return validate(`the access file ${file} cannot be used`, () => parseAccessFile(text))
+  if (text === null) throw new Failure('usage', `access file ${file} does not exist. Specify its path with --file`)
+  return validate(`invalid access file ${file}`, () => parseAccessFile(text))
 }
 
 function validate(messagePrefix: string, make: () => AccessFile): AccessFile {

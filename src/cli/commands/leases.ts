@@ -49,11 +49,11 @@ export function addAcquire(program: Command): void {
     'token=$(holdfast acquire --ttl 1m --wait 10s backup) || exit',
     './backup.sh "$token"; holdfast release backup "$token"',
   )
-    .summary('takes a lock and prints its token; for scripts')
+    .summary('acquire a lock and print its fencing token')
     .description(
-      'Takes the lock and prints its fencing token; with --also, a line for each lock. The lock expires after --ttl unless `holdfast renew` renews it in time; `holdfast run` does that for you.',
+      'Acquire a lock and print its fencing token (with --also, one line per lock). The lock expires after --ttl unless you renew it with `holdfast renew`. For automatic renewal, use `holdfast run`.',
     )
-    .argument('<name>', 'name of the lock')
+    .argument('<name>', 'lock name')
     .addOption(ttlOption())
     .addOption(
       new Option('--wait <duration>', 'how long to wait for the lock, up to 4m; 0 tries once')
@@ -70,15 +70,11 @@ export function addAcquire(program: Command): void {
 
 export function addRenew(program: Command): void {
   const command = withExamples(program.command('renew'), 'holdfast renew backup "$token" || exit')
-    .summary('renews a lock by its token; for scripts')
-    .description('Renews the lock for a full TTL from now on, and prints for how long it is surely held.')
-    .argument('<name>', 'name of the lock')
-    .argument('<token>', 'the token that `holdfast acquire` printed', count({ min: 1 }))
-    .addOption(
-      new Option('--ttl <duration>', 'the new TTL, from now on (default: unchanged)').argParser(
-        duration({ minMs: 1000 }),
-      ),
-    )
+    .summary('renew a lock by its fencing token')
+    .description('Renew a lock for a full TTL, and print how long it is guaranteed to remain held.')
+    .argument('<name>', 'lock name')
+    .argument('<token>', 'fencing token printed by `holdfast acquire`', count({ min: 1 }))
+    .addOption(new Option('--ttl <duration>', 'new TTL (default: unchanged)').argParser(duration({ minMs: 1000 })))
   withConnection(command).action(async (name: string, token: number, flags: RenewFlags) => {
     process.exitCode = await renew(name, token, flags)
   })
@@ -86,14 +82,18 @@ export function addRenew(program: Command): void {
 
 export function addRelease(program: Command): void {
   const command = withExamples(program.command('release'), 'holdfast release backup "$token"')
-    .summary('releases a lock by its token; for scripts')
+    .summary('release a lock by its fencing token')
     .description(
-      'Releases the lock. Repeating it is harmless. To take a lock away from a holder that hangs, use `holdfast revoke`.',
+      'Release a lock. This command is idempotent. To take a lock from a stuck holder, use `holdfast revoke`.',
     )
-    .argument('<name>', 'name of the lock')
-    .argument('<token>', 'the token that `holdfast acquire` printed', count({ min: 1 }))
-    .argument('[more...]', 'further names, each with its token: all are released in one step')
-    .option('--failed', 'of a lock taken with --once: the run is not done, and the next in line tries it', false)
+    .argument('<name>', 'lock name')
+    .argument('<token>', 'fencing token printed by `holdfast acquire`', count({ min: 1 }))
+    .argument('[more...]', 'more pairs of name and token, to release in the same request')
+    .option(
+      '--failed',
+      'for a lock acquired with --once: mark the attempt as failed, so that the next waiter retries the run',
+      false,
+    )
   withConnection(command).action(async (name: string, token: number, more: readonly string[], flags: ReleaseFlags) => {
     const others = parseGrants(more)
     process.exitCode = await (others.length === 0
@@ -152,7 +152,7 @@ async function release(lock: string, token: number, flags: ReleaseFlags): Promis
 
 /** Releases multiple locks in one request. Fails if a token is stale, but still releases the other locks. */
 async function releaseAll(locks: readonly NamedGrant[], flags: ReleaseFlags): Promise<number> {
-  if (flags.failed) throw new Failure('usage', '--failed is only for a single lock. Nothing was sent')
+  if (flags.failed) throw new Failure('usage', '--failed cannot be used with multiple locks. Nothing was sent')
   await using store = openConnection(flags)
   const confirm = await store.operations.releaseAll({ locks })
   for (const grant of locks) confirm(grant)

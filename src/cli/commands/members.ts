@@ -26,44 +26,48 @@ export function addMembers(program: Command): void {
     'holdfast members add n4 10.0.0.4:7200   # after n4 was started with --join',
     'holdfast members remove n2',
   )
-    .summary('shows the members, and adds, removes or moves one')
+    .summary('list, add, remove or move cluster members')
     .description(
-      'Members change one at a time while the cluster works. To replace one that is gone, remove it first, then add the new one.',
+      'Manage cluster membership. Change one member at a time; the cluster keeps serving. To replace a lost member, remove it first, then add the new one.',
     )
   const subcommand = (usage: string, example: string): Command =>
     withConnection(withExamples(members.command(usage, { isDefault: usage === 'ls' }), `holdfast members ${example}`))
   subcommand('ls', 'ls --json')
-    .description('shows the members as the leader sees them')
+    .description('list the members, as reported by the leader')
     .allowExcessArguments()
     .action(list)
   subcommand('add <id> <address>', 'add n4 10.0.0.4:7200')
-    .description('adds a node that was started with --join, at its peer address, and waits until it votes')
-    .option('--force', 'although a member does not answer', false)
-    .option('--wait <duration>', 'how long to wait for it to catch up (default: 10m)', durationOrForever)
+    .description('add a node that was started with --join, by its peer address, and wait until it is a voter')
+    .option('--force', 'add the node even if a member is unreachable', false)
+    .option('--wait <duration>', 'how long to wait for the node to catch up (default: 10m)', durationOrForever)
     .action(add)
   subcommand('remove <id>', 'remove n2')
-    .description('removes a member, whether it runs or not')
-    .option('--force', 'although the rest is no majority now: nothing is granted until it is', false)
+    .description('remove a member, whether or not it is running')
+    .option(
+      '--force',
+      'remove the member even if the cluster loses quorum; no lock is granted until quorum returns',
+      false,
+    )
     .action(remove)
   subcommand('move <id> <address>', 'move n3 10.0.1.3:7200')
-    .description('tells the others the peer address at which a member was started with its data')
-    .option('--force', 'although it does not answer there yet', false)
+    .description('change the peer address of a member that was restarted elsewhere with its data')
+    .option('--force', 'change the address even if the member is not reachable there yet', false)
     .action(async (id: string, address: string, flags: ChangeFlags) => {
       const { response, unreachable } = await change(flags, `/${encodeURIComponent(id)}/move`, {
         address: withoutScheme(address),
       })
       // Without `--force`, the move succeeds only if the member responded at its new address, so it is reachable.
       const still = flags.force ? unreachable : unreachable.filter((other) => other !== id)
-      report(flags, { response, unreachable: still }, `${id} is at ${withoutScheme(address)}`)
+      report(flags, { response, unreachable: still }, `moved ${id} to ${withoutScheme(address)}`)
     })
 }
 
 /** Lists the members. As the default subcommand it also receives unknown subcommands, and rejects them. */
 async function list(flags: ConnectionFlags, { args: [verb] }: Command): Promise<void> {
   if (verb !== undefined)
-    throw new Failure('usage', `members has no verb ${JSON.stringify(verb)}, only ls, add, remove and move`)
+    throw new Failure('usage', `unknown members command ${JSON.stringify(verb)}. Use ls, add, remove or move`)
   const view = await bestView(flags)
-  if (view === null) throw new Failure('unreachable', 'no member answers. Check --endpoints (or HOLDFAST_ENDPOINTS)')
+  if (view === null) throw new Failure('unreachable', 'no member responded. Check --endpoints (or HOLDFAST_ENDPOINTS)')
   const { clusterId, leader, members, commitIndex, self } = view
   const rows = members.map(({ id, learner, reachable, matchIndex, peerUrl, httpUrl, program, memoryBytes = null }) => [
     id,
@@ -76,49 +80,53 @@ async function list(flags: ConnectionFlags, { args: [verb] }: Command): Promise<
     memoryBytes === null ? null : bytesText(memoryBytes),
   ])
   const output = new Output(flags)
-  const header = ['MEMBER', 'ROLE', 'REACHED', 'BEHIND', 'PEER ADDRESS', 'CLIENT ADDRESS', 'PROGRAM', 'MEMORY']
+  const header = ['MEMBER', 'ROLE', 'REACHABLE', 'LAG', 'PEER ADDRESS', 'CLIENT ADDRESS', 'VERSION', 'MEMORY']
   output.result({ clusterId, leader, members }, () => tableLines(header, rows))
-  if (self !== leader) output.remark(`no leader answers: this is what ${self} knows`)
+  if (self !== leader) output.remark(`no leader responded; showing the view of ${self}, which may be stale`)
 }
 
 async function add(id: string, address: string, flags: ChangeFlags & { readonly wait?: number }): Promise<void> {
   const { wait = 600_000 } = flags
   const changed = await change(flags, '', { id, address: withoutScheme(address) })
   const { response } = changed
-  if (response.voters.includes(id)) return report(flags, changed, `${id} is a member already`)
-  if (wait === 0) return report(flags, changed, `${id} is a learner, and will vote as soon as it keeps up`)
-  new Output(flags).remark(`${id} is a learner: waiting until it keeps up`)
+  if (response.voters.includes(id)) return report(flags, changed, `${id} is already a member`)
+  if (wait === 0) return report(flags, changed, `${id} is a learner, and becomes a voter when it has caught up`)
+  new Output(flags).remark(`${id} is a learner; waiting for it to catch up`)
   for (const until = performance.now() + wait; performance.now() < until; await pause(pollMs)) {
     const view = await bestView(flags)
     if (view === null) continue
     const voters = view.members.filter(({ learner }) => learner !== true).map((member) => member.id)
     if (voters.includes(id)) {
       remarkIfSmallest(id, view, flags)
-      return report(flags, { response: { ...response, voters }, unreachable: unreachableIn(view) }, `${id} votes`)
+      return report(
+        flags,
+        { response: { ...response, voters }, unreachable: unreachableIn(view) },
+        `${id} is now a voter`,
+      )
     }
     if (view.self === view.leader && !view.members.some((member) => member.id === id))
-      throw new Failure('refused', `${id} was removed again meanwhile`)
+      throw new Failure('refused', `${id} was removed from the cluster before it became a voter`)
   }
   throw new Failure(
     'outcome_unknown',
-    `${id} is still a learner, and will vote as soon as it keeps up. \`holdfast members\` shows how far it is`,
+    `${id} is still a learner, and becomes a voter when it has caught up. Run \`holdfast members\` to see its lag`,
   )
 }
 
 async function remove(id: string, flags: ChangeFlags): Promise<void> {
   const changed = await change(flags, `/${encodeURIComponent(id)}/remove`, {}).catch((cause: unknown) => {
     if (!flags.force || !(cause instanceof Failure) || cause.ending !== 'outcome_unknown') throw cause
-    const consequence = 'If the rest is no majority, nothing is granted or renewed until enough of them are back'
+    const consequence = 'If the remaining voters have no quorum, no lock is granted or renewed until quorum returns'
     throw new Failure(cause.ending, `${cause.message}. ${consequence}`, { cause: cause.cause })
   })
-  report(flags, changed, `${id} is removed`)
+  report(flags, changed, `removed ${id}`)
 }
 
 function remarkIfSmallest(id: string, { members }: ClusterStatus, flags: ConnectionFlags): void {
   const bytes = members.find((member) => member.id === id)?.memoryBytes ?? Infinity
   if (members.every((other) => other.id === id || (other.memoryBytes ?? Infinity) > bytes))
     new Output(flags).remark(
-      `${id} has only ${bytesText(bytes)} for locks and sessions: that is the limit of the cluster`,
+      `${id} has only ${bytesText(bytes)} for locks and sessions, which is now the memory limit of the cluster`,
     )
 }
 
@@ -133,7 +141,7 @@ async function change(flags: ChangeFlags, path: string, body: object): Promise<M
   const view = await bestView(flags)
   const response = await sendAdminRequest(flags, `/v1/cluster/members${path}`, { force: flags.force, ...body })
   if (hasVoters(response)) return { response, unreachable: unreachableIn(view) }
-  throw new Failure('outcome_unknown', 'the answer was not that of Holdfast. Check --endpoints')
+  throw new Failure('outcome_unknown', 'the response did not come from a Holdfast node. Check --endpoints')
 }
 
 function hasVoters(response: unknown): response is MemberChange['response'] {
@@ -156,9 +164,10 @@ function report(flags: ConnectionFlags, { response, unreachable }: MemberChange,
 
 function faultToleranceText(voters: number, down: readonly string[]): string {
   const spare = Math.floor((voters - 1) / 2) - down.length
-  if (down.length === 0) return `${spare === 0 ? 'none' : spare} of them may fail`
-  const rest = spare < 0 ? 'the rest is no majority' : `${spare === 0 ? 'no other' : `${spare} more`} may fail`
-  return `${down.join(', ')} ${down.length === 1 ? 'does' : 'do'} not answer, and ${rest}`
+  const failures = `${spare === 0 ? 'no' : spare}${down.length > 0 ? ' more' : ''} ${spare === 1 ? 'failure' : 'failures'}`
+  const tolerance = spare < 0 ? 'the cluster has no quorum' : `the cluster tolerates ${failures}`
+  if (down.length === 0) return tolerance
+  return `${down.join(', ')} ${down.length === 1 ? 'is' : 'are'} unreachable, and ${tolerance}`
 }
 
 /**
@@ -175,8 +184,8 @@ async function bestView({ endpoints, timeout }: ConnectionFlags): Promise<Cluste
   if (views.length === 0 && obstacle !== undefined) throw new Failure('refused', printable(obstacle))
   const nonMember = nodes.find((node) => node.kind === 'answered')
   if (views.length === 0 && nonMember !== undefined) {
-    const why = `${printable(nonMember.view.self)} is in no cluster yet, and no member answers`
-    throw new Failure('unreachable', `${why}. Name a member in --endpoints (or HOLDFAST_ENDPOINTS)`)
+    const why = `${printable(nonMember.view.self)} has not joined a cluster yet, and no member responded`
+    throw new Failure('unreachable', `${why}. Add a member to --endpoints (or HOLDFAST_ENDPOINTS)`)
   }
   checkOneCluster(nodes)
   views.sort((a, b) => b.term - a.term || b.commitIndex - a.commitIndex)

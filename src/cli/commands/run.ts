@@ -1,7 +1,7 @@
 // `holdfast run NAME -- command`: acquires the lock, runs the command, releases the lock, and exits with the command's
 // exit code. The code in supervise/ ensures that the command is dead before another client can hold the lock.
 import { isatty } from 'node:tty'
-import { Option } from 'commander'
+import { Help, Option } from 'commander'
 import type { Command } from 'commander'
 import { howEnded, isHoldfastError, ttlMaxMs } from '../../client/internal.ts'
 import type { LockClient, LockGroup, RunOptions } from '../../client/internal.ts'
@@ -57,21 +57,21 @@ export function addRun(program: Command): void {
     program.command('run'),
     'holdfast run nightly-report -- ./report.sh',
     'holdfast run --ttl 10s --wait 5m deploy -- make deploy',
-    'holdfast run --limit 3 --wait 1h encode -- ./encode.sh   # at most three at a time, on all machines together',
-    'holdfast run --once "$(date -u +%F)" backup -- ./backup.sh   # once a day, on whichever machine',
+    'holdfast run --limit 3 --wait 1h encode -- ./encode.sh   # semaphore: three at a time across all hosts',
+    'holdfast run --once "$(date -u +%F)" backup -- ./backup.sh   # once a day, on any one host',
   )
-    .summary('runs a command while holding a lock')
+    .summary('run a command while holding a lock')
     .description(about)
-    .usage('[options] <name> -- <command> [arguments..]')
-    .argument('<name>', 'name of the lock')
-    .argument('<command...>', 'after --: the command and its arguments')
+    .usage('[options] <name> -- <command> [args...]')
+    .argument('<name>', 'lock name')
+    .argument('<command...>', 'command to run and its arguments, after --')
     .addOption(ttlOption())
     .addOption(waitOption('10s'))
     .addOption(minHoldOption())
     .addOption(graceOption())
     .addOption(ownerOption())
     .addOption(
-      new Option('--conflict-code <code>', 'exit code when somebody else holds the lock')
+      new Option('--conflict-code <code>', 'exit code when another client holds the lock')
         .default(exitCodes.not_acquired.code)
         .argParser(count({ min: 0, max: 255 })),
     )
@@ -90,53 +90,62 @@ export function addRun(program: Command): void {
 }
 
 export function waitOption(byDefault: string): Option {
-  return new Option('--wait <duration>', 'how long to wait for the lock; 0 tries once, `forever` never gives up')
+  return new Option('--wait <duration>', 'how long to wait for the lock; 0 tries once, `forever` waits indefinitely')
     .default(durationOrForever(byDefault), byDefault)
     .argParser(durationOrForever)
 }
 
 function minHoldOption(): Option {
-  return new Option('--min-hold <duration>', 'keeps the lock for at least this long, even if the command ends earlier')
+  return new Option(
+    '--min-hold <duration>',
+    'minimum hold time; the lock stays unavailable this long even if the command exits earlier',
+  )
     .default(0, '0')
     .argParser(duration({ maxMs: ttlMaxMs }))
 }
 
 const about =
-  'Takes the lock, runs the command, releases the lock, and ends with the exit code of the command ' +
-  '(128 + n when a signal ended it).'
+  'Acquire a lock, run the command, release the lock, and exit with the exit code of the command ' +
+  '(128 + n if signal n terminated it).'
 
 /** Commander does not wrap this help text, so its lines must fit an 80-column terminal. */
 const details = `
-Signals are passed on to the command. If the lock cannot be kept, the command
-gets SIGTERM when only --grace is left until the deadline. At the deadline, by
-the local clock, the command and everything that it started get SIGKILL. If this
-process is killed, a watchdog process sends SIGKILL at once; if it is stopped,
-the watchdog sends it at the deadline. When the command ends, processes that it
-left behind get SIGTERM, and SIGKILL after --grace; then the lock is released.
-If the lock is revoked, the command gets SIGTERM at once and SIGKILL after
---grace, and the lock is released as soon as the command has ended.
+Signals:
+  Signals are forwarded to the command. If the lock cannot be renewed, the
+  command gets SIGTERM --grace before the lease deadline. At the deadline, by
+  the local clock, the command and all its descendants get SIGKILL. If holdfast
+  is killed, a watchdog process sends SIGKILL immediately; if holdfast is
+  suspended, the watchdog sends it at the deadline.
 
-With --once, the run is done when the command exits with 0 on one machine. The
-others wait for that (--wait is 24h then), start nothing, and exit with 0. If the
-command fails or its machine is lost, the next in line makes another attempt.
-After --max-attempts the others exit with ${exitCodes.refused.code}. In a crontab, write % as \\%.
+  When the command exits, its remaining descendants get SIGTERM, then SIGKILL
+  after --grace, and the lock is released. If the lock is revoked, the command
+  gets SIGTERM immediately and SIGKILL after --grace, and the lock is released
+  as soon as the command has exited.
 
-The command runs in a session of its own: it may read from the terminal but is
-not stopped by it, and it has no /dev/tty. Its environment contains
-  HOLDFAST_LOCK         the name of the lock
-  HOLDFAST_TOKEN        the fencing token, to send with every write
-  HOLDFAST_TOKENS       with --also: the tokens of all locks, in their order
+  The command runs in its own process session. It can read from the terminal,
+  but is not subject to job control and has no /dev/tty.
+
+Run-once jobs:
+  With --once, the run is complete when the command exits with 0 on one host.
+  The other hosts wait (--wait defaults to 24h), then exit with 0 without
+  running the command. If the command or its host fails, the next waiter
+  retries. After --max-attempts, the waiters exit with ${exitCodes.refused.code}. In a crontab,
+  write % as \\%.
+
+Environment of the command:
+  HOLDFAST_LOCK         lock name
+  HOLDFAST_TOKEN        fencing token; send it with every write
+  HOLDFAST_TOKENS       with --also: the tokens of all locks, in order
   HOLDFAST_READING_TOKEN
-                        with --shared: the token to send with every read, in
-                        place of HOLDFAST_TOKEN, which shuts out other readers
-  HOLDFAST_ONCE         with --once: the name of the run
-  HOLDFAST_ATTEMPT      with --once: which attempt at it this is, from 1
-  HOLDFAST_DEADLINE_MS  when the lock expires if it is not renewed after the
-                        start of the command, in milliseconds since boot (as
-                        /proc/uptime counts them; on systems without it, on the
-                        monotonic clock)
+                        with --shared: token to send with every read, instead
+                        of HOLDFAST_TOKEN, which would fence off other readers
+  HOLDFAST_ONCE         with --once: run name
+  HOLDFAST_ATTEMPT      with --once: attempt number, starting at 1
+  HOLDFAST_DEADLINE_MS  lease deadline when the command started, in
+                        milliseconds since boot (as in /proc/uptime; on systems
+                        without it, on the monotonic clock)
 
-Exit codes, unless the command ran and ended by itself:
+Exit codes, other than those of the command:
 ${(
   [
     'usage',
@@ -149,14 +158,17 @@ ${(
     'no_such_command',
   ] as const
 )
-  .map((ending) => `  ${exitCodes[ending].code}  ${exitCodes[ending].meaning}`)
+  .map(
+    (ending) =>
+      `  ${exitCodes[ending].code}  ${new Help().boxWrap(exitCodes[ending].meaning, 73).replaceAll('\n', '\n       ')}`,
+  )
   .join('\n')}`
 
 export async function run(name: string, command: readonly string[], flags: RunFlags): Promise<number> {
   const output = new Output(flags)
   using signals = new SignalHandler()
   const { maxHold = Infinity, grace = 0 } = flags
-  if (grace > maxHold / 2) throw new Failure('usage', '--grace may be at most half of --max-hold. Nothing was started')
+  if (grace > maxHold / 2) throw new Failure('usage', '--grace must be at most half of --max-hold. Nothing was started')
   const prepared = await prepare({ command, ttlMs: Math.min(flags.ttl, maxHold), graceMs: flags.grace })
   const client = openClient(flags, { ttlMs: flags.ttl, owner: flags.owner })
   try {
@@ -164,7 +176,7 @@ export async function run(name: string, command: readonly string[], flags: RunFl
     if (end.kind === 'ended') return end.code
     throw new Failure(
       'lost',
-      `${printable(end.lock ?? name)} was lost${end.why === undefined ? '' : ` (${printable(end.why)})`}, and nothing runs under it any more. Run the command again if its work is not done`,
+      `${printable(end.lock ?? name)} was lost${end.why === undefined ? '' : ` (${printable(end.why)})`}, and the command is no longer running. Run it again if its work is incomplete`,
     )
   } catch (error) {
     if (signals.code !== null) return signals.code
@@ -177,7 +189,7 @@ export async function run(name: string, command: readonly string[], flags: RunFl
       // With `--conflict-code 0` a conflict is not an error. Print nothing unless on a terminal, so that cron sends no
       // mail.
       if (flags.conflictCode !== 0 || isatty(2))
-        output.remark(`${printable(name)} was not free within ${durationText(flags.wait)}; nothing was started`)
+        output.remark(`${printable(name)} was not acquired within ${durationText(flags.wait)}; nothing was started`)
       return flags.conflictCode
     }
     throw error
@@ -238,7 +250,7 @@ async function runLocked({ client, name, flags, prepared, signals, output }: Run
 function lossOf(reason: unknown, isOverdue: boolean): RunResult {
   const details = isHoldfastError(reason) && reason.code === 'lock_lost' ? reason.details : {}
   const { lock, endedBy = isOverdue ? 'max_hold' : null } = details
-  const why = endedBy === 'max_hold' ? '--max-hold is over' : howEnded(details, '').why
+  const why = endedBy === 'max_hold' ? '--max-hold was reached' : howEnded(details, '').why
   return { kind: 'lost', lock, why: why === '' ? undefined : why }
 }
 
@@ -290,8 +302,8 @@ async function waitReason(client: LockClient, name: string, signal: AbortSignal)
     if (holder === undefined) return null
     if (isEnclosingRun(name, holder.token)) return `${printable(name)}: ${waitsForItself}`
     const state = holderState(holder)
-    if (holder.mode === 'resting') return `waiting: ${printable(name)} ${state}`
-    return `waiting: ${printable(name)} is held by ${printable(holder.owner ?? 'somebody')} (token ${holder.token})${state === null ? '' : `: ${state}`}`
+    if (holder.mode === 'resting') return `waiting: ${printable(name)} is ${state}`
+    return `waiting: ${printable(name)} is held by ${printable(holder.owner ?? 'an unnamed client')} (token ${holder.token})${state === null ? '' : `: ${state}`}`
   } catch (error) {
     if (!isHoldfastError(error)) throw error
     return `still trying: ${failureOf(error).message}`

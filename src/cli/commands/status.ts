@@ -18,9 +18,9 @@ const responseMaxMs = 2000
 
 export function addStatus(program: Command): void {
   const command = withExamples(program.command('status'), 'holdfast status', 'holdfast status --json')
-    .summary('shows every node, and which one leads')
+    .summary('show the status of every node and the current leader')
     .description(
-      'Shows the cluster as every node sees it. The exit code is 0 when all belong to one cluster, whose leader has a majority.',
+      'Show the status that each node reports. Exits with 0 if all nodes belong to one cluster and its leader has a quorum.',
     )
   withConnection(command).action(async (flags: ConnectionFlags) => {
     const environment = processEnvironment(flags)
@@ -46,12 +46,12 @@ export function addStatus(program: Command): void {
 function whyNoLeader(nodes: readonly NodeStatus[]): string {
   const answered = nodes.filter((node) => node.kind === 'answered')
   if (answered.length === 0)
-    return 'no node answers. Check --endpoints (or HOLDFAST_ENDPOINTS); `./cluster.sh up` starts a local cluster'
+    return 'no node responded. Check --endpoints (or HOLDFAST_ENDPOINTS), or start a local node with `holdfast dev`'
   const respondingIds = answered.map(({ view }) => view.self)
   const areAllUp =
     answered.length === nodes.length &&
     answered.every(({ view }) => view.members.every(({ id }) => respondingIds.includes(id)))
-  return `no leader has a majority. ${areAllUp ? 'All nodes run: their logs say more' : 'Start the nodes that are down'}`
+  return `the cluster has no leader with a quorum. ${areAllUp ? 'All nodes are running; check their logs' : 'Start the nodes that are down'}`
 }
 
 /** Asks a node that has not joined a cluster for the reason, which it reports at /readyz. */
@@ -80,8 +80,8 @@ function shortageRemarks(node: NodeStatus): readonly string[] {
   const { self, leader, members } = node.view
   const shortOf = members.find(({ id }) => id === self)?.shortOf ?? null
   if (shortOf === null) return []
-  const where = self === leader ? 'at all nodes' : 'there'
-  return [printable(`${self} is short of ${shortOf}: acquires and new sessions are refused ${where}`)]
+  const where = self === leader ? 'by all nodes' : 'by this node'
+  return [printable(`${self} is low on ${shortOf}: acquires and new sessions are rejected ${where}`)]
 }
 
 /**
@@ -97,9 +97,9 @@ function upgradeRemark(nodes: readonly NodeStatus[]): string | null {
   const [newest] = upgrades.sort((a, b) => b.to - a.to)
   if (newest === undefined) return null
   const { to, waitingFor, finalizedInMs } = newest
-  if (waitingFor !== null) return `an upgrade to version ${to} is not complete: ${waitingFor}`
+  if (waitingFor !== null) return `the upgrade to cluster version ${to} is incomplete: ${waitingFor}`
   const left = finalizedInMs === null ? 'soon' : `in ${durationText(finalizedInMs)}`
-  return `every node runs a program for version ${to}. The upgrade becomes final ${left}; until then nodes can go back`
+  return `all nodes support cluster version ${to}. The upgrade will be finalized ${left}; until then, nodes can be rolled back`
 }
 
 /** The first cluster version in which locks and sessions have owners. */
@@ -118,8 +118,12 @@ export function accessRemarks(nodes: readonly NodeStatus[]): readonly string[] {
   return [
     ...denials,
     ...(files.length > 1 ? [`the access files differ (${files.join('; ')})`] : []),
-    ...(modes.length > 1 ? [`the nodes differ in --access (${modes.join('; ')})`] : []),
-    ...(lacksOwners ? ['until the upgrade is final, locks have no owners, and anybody can release them'] : []),
+    ...(modes.length > 1 ? [`the --access modes differ (${modes.join('; ')})`] : []),
+    ...(lacksOwners
+      ? [
+          'lock ownership is not enforced until the upgrade is finalized, so one identity can release the locks of another',
+        ]
+      : []),
   ].map(printable)
 }
 

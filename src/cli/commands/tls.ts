@@ -24,26 +24,22 @@ interface TlsFlags {
 export function addTls(program: Command): void {
   const examples = ['holdfast tls ca', 'holdfast tls cert n1 --host locks1.example --host 10.0.0.1'] as const
   const tls = withExamples(program.command('tls'), ...examples).summary(
-    'makes an authority, and certificates for nodes',
+    'create a certificate authority (CA) and node certificates',
   )
   const subcommand = (name: string, example: string, days: number): Command =>
     withExamples(tls.command(name), example)
-      .option('--dir <folder>', 'where the files are', 'tls')
-      .option('--days <count>', 'how long it is valid', count({ min: 1, max: 36_500 }), days)
-      .option('--json', 'prints results and errors as JSON', false)
+      .option('--dir <dir>', 'directory for certificates and private keys', 'tls')
+      .option('--days <count>', 'validity period in days', count({ min: 1, max: 36_500 }), days)
+      .option('--json', 'print results and errors as JSON', false)
   subcommand('ca', examples[0], 3650)
-    .description('writes ca.pem, which members and clients trust, and ca.key, which no node needs')
+    .description('create a CA: ca.pem, for nodes and clients to trust, and ca.key, which nodes do not need')
     .action(createCa)
   subcommand('cert', examples[1], 365)
-    .description('writes ID.pem and ID.key, or renews them')
-    .argument(
-      '<id...>',
-      'the id of the member; several get one certificate together, in the files of the first',
-      appendId,
-    )
+    .description('create or renew a node certificate: ID.pem and ID.key')
+    .argument('<id...>', 'member ID; multiple IDs share one certificate, named after the first', appendId)
     .option(
       '--host <name>',
-      'a name or address under which clients reach it; can be repeated (default: those that it has, or loopback)',
+      'host name or IP address that clients connect to; repeatable (default: those of the existing certificate, or loopback)',
       appendHosts,
     )
     .action(issueCertificate)
@@ -51,7 +47,7 @@ export function addTls(program: Command): void {
 
 async function createCa(flags: TlsFlags): Promise<void> {
   if (Object.values(filesOf(flags, 'ca')).some((file) => existsSync(file)))
-    throw new Failure('usage', `there is an authority in ${flags.dir} already. For a new one, name another --dir`)
+    throw new Failure('usage', `a CA already exists in ${flags.dir}. To create another, use a different --dir`)
   const { createAuthority } = await loadIssuer()
   // The name includes the time, because the old and the new CA are both trusted during a rotation and must differ in
   // name.
@@ -67,7 +63,7 @@ async function issueCertificate(
   const hosts = flags.host ?? namesIn(filesOf(flags, ids[0]).certificate) ?? ['localhost', '127.0.0.1', '::1']
   const wanted = { names: [...new Set([...ids, ...hosts])], uses: ['server', 'client'], ...validity(flags) } as const
   const issued = await createCertificate(authority, wanted).catch((error: Error) => {
-    throw new Failure('usage', `no certificate was made: ${error.message}`, { cause: error })
+    throw new Failure('usage', `cannot create the certificate: ${error.message}`, { cause: error })
   })
   write(flags, ids[0], issued)
 }
@@ -78,7 +74,7 @@ function readCa(flags: TlsFlags): issue.CertificateWithKey {
   if (certificate === null || key === null)
     throw new Failure(
       'usage',
-      `there is no ${certificate === null ? files.certificate : files.key}. \`holdfast tls ca\` makes an authority`,
+      `${certificate === null ? files.certificate : files.key} does not exist. Run \`holdfast tls ca\` to create a CA`,
     )
   // During a CA rotation the file holds two certificates. Use the one that matches the private key.
   const own = certificate
@@ -86,9 +82,12 @@ function readCa(flags: TlsFlags): issue.CertificateWithKey {
     .map(parseCertificate)
     .find((each) => each?.ca === true && isKeyOf(each, key))
   if (!own)
-    throw new Failure('usage', `${files.key} is not the unencrypted key of an authority in ${files.certificate}`)
+    throw new Failure('usage', `${files.key} is not the unencrypted private key of a CA in ${files.certificate}`)
   if (Date.parse(own.validTo) < Date.now())
-    throw new Failure('usage', `the authority in ${files.certificate} has expired`)
+    throw new Failure(
+      'usage',
+      `the CA certificate in ${files.certificate} has expired. Create a new CA with \`holdfast tls ca\``,
+    )
   return { certificate: own.toString(), key }
 }
 
@@ -102,10 +101,10 @@ function write(flags: TlsFlags, name: string, { certificate, key }: issue.Certif
   const files = filesOf(flags, name)
   replaceFile(files.key, 0o600, () => key)
   replaceFile(files.certificate, 0o644, () => certificate)
-  const { validTo, subjectAltName = 'an authority' } = new X509Certificate(certificate)
+  const { validTo, subjectAltName = 'certificate authority' } = new X509Certificate(certificate)
   const expires = new Date(validTo).toISOString()
   new Output(flags).result({ ...files, expires }, () => [
-    `${files.certificate} and ${files.key}, until ${expires.slice(0, 10)}: ${subjectAltName}`,
+    `wrote ${files.certificate} and ${files.key}, valid until ${expires.slice(0, 10)}: ${subjectAltName}`,
   ])
 }
 
@@ -135,14 +134,14 @@ function isKeyOf(certificate: X509Certificate, key: string): boolean {
 
 function appendId(id: string, before: readonly string[] = []): readonly string[] {
   if (!/^[\w.-]{1,32}$/.test(id) || id.toLowerCase() === 'ca')
-    throw new InvalidArgumentError('An id has 1 to 32 of A-Z a-z 0-9 . _ - and is not "ca".')
+    throw new InvalidArgumentError('Expected 1 to 32 letters, digits, ".", "_" or "-". The ID "ca" is reserved.')
   return [...before, id]
 }
 
 function appendHosts(text: string, before: readonly string[] = []): readonly string[] {
   const hosts = text.split(',').map((host) => host.trim().replace(/^\[(.*)\]$/, '$1'))
   if (hosts.some((host) => isIP(host) === 0 && !/^(\*\.)?[\w-]+(\.[\w-]+)*$/.test(host)))
-    throw new InvalidArgumentError('A host name in ASCII or an address, without https:// and without a port.')
+    throw new InvalidArgumentError('Expected an ASCII host name or an IP address, without a scheme or port.')
   return [...before, ...hosts]
 }
 
@@ -150,6 +149,6 @@ function appendHosts(text: string, before: readonly string[] = []): readonly str
 function loadIssuer(): Promise<typeof issue> {
   return import('../../tls/generate-certificates.ts').catch((error: NodeJS.ErrnoException) => {
     if (error.code !== 'ERR_MODULE_NOT_FOUND') throw error
-    throw new Failure('usage', 'only the client is installed here. To make certificates, install the package holdfast')
+    throw new Failure('usage', 'only the client is installed. To create certificates, install the package holdfast')
   })
 }

@@ -1,4 +1,4 @@
-// `holdfast top`: shows a live view of the cluster, refreshed every second, until q, Control-C or the last of
+// `holdfast top`: shows a live view of the cluster, refreshed every `--interval`, until q, Control-C or the last of
 // `--frames`. On a terminal it uses the alternate screen and restores the normal one on any exit. Otherwise it prints
 // the frames one after another.
 import { setTimeout } from 'node:timers/promises'
@@ -8,7 +8,7 @@ import type { Command } from 'commander'
 import { isHoldfastError, processEnvironment } from '../../client/internal.ts'
 import { openConnection, readPages } from '../common/connection.ts'
 import type { Connection } from '../common/connection.ts'
-import { count, everyOption, withConnection, withExamples } from '../common/flags.ts'
+import { count, intervalOption, withConnection, withExamples } from '../common/flags.ts'
 import type { ConnectionFlags } from '../common/flags.ts'
 import { queryNodes } from '../common/nodes.ts'
 import { Output } from '../output/output.ts'
@@ -17,7 +17,7 @@ import { screenOf } from '../output/top-screen.ts'
 import type { Line, Size, Snapshot } from '../output/top-screen.ts'
 
 interface TopFlags extends ConnectionFlags {
-  readonly every: number
+  readonly interval: number
   readonly frames: number
   readonly once: boolean
 }
@@ -31,17 +31,17 @@ const withoutTerminal: Size = { columns: Infinity, rows: 40 }
 
 export function addTop(program: Command): void {
   const command = withExamples(program.command('top'), 'holdfast top', 'holdfast top --once')
-    .summary('shows nodes, held locks and the longest queues, live')
+    .summary('show a live view of nodes, held locks and queues')
     .description(
-      `Shows the cluster, the locks held for longest and the longest queues; q ends it. It reads the first ${locksMax} locks.`,
+      `Show a live view of the nodes, the longest-held locks and the longest queues. Only the first ${locksMax} locks by name are read. Press q to quit.`,
     )
-    .addOption(everyOption())
+    .addOption(intervalOption('refresh interval'))
     .addOption(
-      new Option('--frames <count>', 'ends after this many frames')
-        .default(Infinity, 'no end')
+      new Option('--frames <count>', 'exit after this many frames')
+        .default(Infinity, 'unlimited')
         .argParser(count({ min: 1 })),
     )
-    .option('--once', 'prints one frame as text and ends', false)
+    .option('--once', 'print one frame as plain text and exit', false)
   withConnection(command).action(async (flags: TopFlags) => {
     process.exitCode = await top(flags)
   })
@@ -55,7 +55,7 @@ async function top(flags: TopFlags): Promise<number> {
   using screen = isatty(1) && !flags.once && !output.isJson ? new Screen(signals) : null
   let before: Snapshot | null = null
   for (let frame = 0; frame < framesMax && !signals.ended.aborted; frame++) {
-    if (frame > 0) await sleep(flags.every, signals.ended)
+    if (frame > 0) await sleep(flags.interval, signals.ended)
     if (signals.ended.aborted) break
     const now = await takeSnapshot(store, flags, signals.ended)
     // Discard an interrupted snapshot, which would look like an unresponsive cluster.

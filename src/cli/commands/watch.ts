@@ -12,7 +12,7 @@ import { SignalHandler } from '../supervise/signals.ts'
 import { printable } from '../output/table.ts'
 
 interface WatchFlags extends ConnectionFlags {
-  readonly every: number
+  readonly interval: number
   readonly events?: true
   readonly prefix?: true
   readonly state?: boolean
@@ -24,12 +24,12 @@ export function addWatch(program: Command): void {
     'holdfast watch nightly-report',
     'holdfast watch --prefix billing/ --no-state --json',
   )
-    .summary('prints a line whenever a lock changes hands')
-    .description('Prints who holds the lock, and a line for every change, until it is interrupted.')
-    .argument('<name>', 'name of the lock')
-    .option('--events', 'print every event: also who waits, and how a grant ended')
-    .option('--prefix', 'print the events of all locks whose names begin with <name>')
-    .option('--no-state', 'print the events without the present state before them')
+    .summary('print changes to a lock as they happen')
+    .description('Print the current holder of a lock, then one line for each change, until interrupted.')
+    .argument('<name>', 'lock name')
+    .option('--events', 'print all events, including waiters and why each grant ended')
+    .option('--prefix', 'print the events of all locks whose names start with <name>')
+    .option('--no-state', 'print only new events, without the initial state')
     .addOption(pollOption())
   withConnection(command).action(async (name: string, flags: WatchFlags) => {
     if (flags.prefix === true) process.exitCode = await watchEvents({ prefix: name }, flags)
@@ -74,7 +74,14 @@ async function subscribe(
   await using store = openConnection(flags)
   const onOutage = (error: unknown): void => output.remark(`${failureOf(error).message} (still watching)`)
   const onKeyRejected = (error: unknown): void => (error === null ? undefined : onOutage(error))
-  const options = { watched, state: flags.state, pollMs: flags.every, signal: signals.ended, onOutage, onKeyRejected }
+  const options = {
+    watched,
+    state: flags.state,
+    pollMs: flags.interval,
+    signal: signals.ended,
+    onOutage,
+    onKeyRejected,
+  }
   await print(new Subscription(store, options), output)
   return signals.code ?? 0
 }

@@ -25,25 +25,27 @@ const isCallerView = acceptingApiType<Static<typeof CallerView>>()(
 
 export function addWhoami(program: Command): void {
   const command = withExamples(program.command('whoami'), 'holdfast whoami')
-    .summary('shows whose the key is, and what it may do')
+    .summary('show the current identity and its permissions')
     .description(
-      'Shows the identity that the key in HOLDFAST_KEY or HOLDFAST_KEY_FILE proves, its rights and its limit.',
+      'Show the identity of the access key in HOLDFAST_KEY or HOLDFAST_KEY_FILE, with its permissions and quota.',
     )
   withConnection(command).action(async (flags: ConnectionFlags) => {
     await using store = openConnection(flags)
     const caller = await store.operations.get('/v1/access')
-    if (!isCallerView(caller)) throw new Failure('unreachable', 'the answer did not come from Holdfast')
+    if (!isCallerView(caller))
+      throw new Failure('unreachable', 'the response did not come from a Holdfast node. Check --endpoints')
     new Output(flags).result(caller, () => linesOf(caller).map(printable))
   })
 }
 
 function linesOf({ mode, identity, rights, limit, used }: Checked<typeof isCallerView>): readonly string[] {
-  if (mode === 'open') return ['anybody: the node has no access file, and everybody may do everything']
+  if (mode === 'open') return ['anonymous: access control is disabled on this node, so all requests are allowed']
   const who =
     identity === null
-      ? 'nobody: no key was given'
-      : `${identity}, with ${used} of at most ${limit} sessions, locks and waiting requests`
-  if (mode === 'report') return [who, 'may do everything: the node only reports who would be refused']
+      ? 'anonymous: no access key was provided'
+      : `${identity}, using ${used} of ${limit} sessions, locks and waiting requests`
+  if (mode === 'report')
+    return [who, 'all requests are allowed: the node runs with --access report and only logs denials']
   return [
     who,
     ...permissionNames

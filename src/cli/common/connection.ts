@@ -23,7 +23,7 @@ const closeMaxMs = 3000
 export async function closeClient(client: LockClient, output: Output): Promise<void> {
   const { unconfirmed } = await client.close({ timeoutMs: closeMaxMs })
   for (const { what, name } of unconfirmed)
-    output.remark(`the cluster did not confirm the release of the ${what} ${printable(name)}: it expires after its TTL`)
+    output.remark(`the cluster did not confirm the release of ${what} ${printable(name)}; it expires after its TTL`)
 }
 
 export interface Connection extends AsyncDisposable {

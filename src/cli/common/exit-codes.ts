@@ -16,20 +16,20 @@ export type ExitReason =
 
 export const exitCodes: Readonly<Record<ExitReason, { readonly code: number; readonly meaning: string }>> = {
   usage: { code: 112, meaning: 'an argument is missing or invalid; nothing was done' },
-  not_acquired: { code: 113, meaning: 'somebody else held the lock until --wait was over; no command was started' },
-  lost: { code: 114, meaning: 'the lock was lost or is not held; a command that ran under it was ended' },
-  unreachable: { code: 115, meaning: 'no node answered, or the cluster cannot serve now; nothing was done' },
+  not_acquired: { code: 113, meaning: 'the lock was not acquired within --wait; no command was started' },
+  lost: { code: 114, meaning: 'the lock was lost or is not held; any command under it was terminated' },
+  unreachable: { code: 115, meaning: 'no node responded, or the cluster is unavailable; nothing was done' },
   outcome_unknown: {
     code: 116,
-    meaning: 'it is unknown whether it was done; repeating it is safe',
+    meaning: 'the outcome of the request is unknown; it is safe to retry',
   },
   refused: {
     code: 117,
     meaning:
-      'the cluster refused: a key or right is missing, a limit is reached, a run was given up, or what was named does not exist',
+      'the cluster rejected the request: access denied, limit reached, job attempts exhausted, or object not found',
   },
-  bad_file: { code: 118, meaning: 'a backup cannot be written or read, or is damaged' },
-  bug: { code: 119, meaning: 'a bug in this program: please report it' },
+  bad_file: { code: 118, meaning: 'a backup file cannot be written or read, or is corrupt' },
+  bug: { code: 119, meaning: 'internal error (a bug in Holdfast); please report it' },
   cannot_run: { code: 126, meaning: 'the command cannot be executed; the lock is not held' },
   no_such_command: { code: 127, meaning: 'the command was not found; the lock is not held' },
 }

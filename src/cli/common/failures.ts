@@ -23,81 +23,84 @@ interface ErrorHandling {
 }
 
 const stopWork = 'Stop the work that the lock protected'
-const tryAgain = 'Try again'
-const lookAtNodes = '`holdfast status` shows which nodes answer'
+const tryAgain = 'Retry the command'
+const lookAtNodes = 'Run `holdfast status` to see which nodes respond'
 const checkEndpoints = 'Check --endpoints (or HOLDFAST_ENDPOINTS)'
-const checkVersions = 'Nothing was done. Check that the nodes run the same version as this program'
-const reportBug = 'This is a bug in holdfast: please report it'
+const checkVersions = 'Nothing was done. Check that the nodes and the CLI run the same release'
+const reportBug = 'This is a bug in Holdfast; please report it'
 
 const handlingByCode: Readonly<Record<ErrorCode, ErrorHandling>> = {
   lock_held: {
     ending: 'not_acquired',
-    advice: 'Wait for it with --wait; `holdfast show NAME` shows who holds it and who waits',
+    advice: 'Use --wait to wait for it, or run `holdfast show NAME` to see its holders and waiters',
   },
   wait_timeout: {
     ending: 'not_acquired',
-    advice: 'Wait longer with --wait; `holdfast show NAME` shows who holds it and who waits',
+    advice: 'Increase --wait, or run `holdfast show NAME` to see its holders and waiters',
   },
   lock_lost: { ending: 'lost', advice: stopWork },
-  token_stale: { ending: 'lost', advice: `${stopWork}; \`holdfast show NAME\` shows who holds it now` },
+  token_stale: { ending: 'lost', advice: `${stopWork}. Run \`holdfast show NAME\` to see the current holder` },
   already_released: { ending: 'lost', advice: stopWork },
   already_done: { ending: 'not_acquired', advice: 'There is nothing to do' },
-  attempts_exhausted: { ending: 'refused', advice: '`holdfast forget NAME RUN` lets it run again' },
+  attempts_exhausted: { ending: 'refused', advice: 'To allow new attempts, run `holdfast forget-run NAME RUN`' },
   request_cancelled: { ending: 'lost', advice: tryAgain },
-  session_ended: { ending: 'lost', advice: 'All locks that it held are released' },
-  session_unknown: { ending: 'refused', advice: '`holdfast sessions` lists the open ones' },
+  session_ended: { ending: 'lost', advice: 'All of its locks were released' },
+  session_unknown: { ending: 'refused', advice: 'Run `holdfast sessions` to list the open sessions' },
   held_by_session: {
     ending: 'refused',
-    advice: 'Nothing was done. The program that opened the session keeps it alive',
+    advice: 'Nothing was done. The client that opened the session renews this lock',
   },
   limit_mismatch: {
     ending: 'refused',
-    advice: 'Nothing was done. Give the same --limit as the others; `holdfast show NAME` shows theirs',
+    advice: 'Nothing was done. Use the same --limit as the other clients; run `holdfast show NAME` to see it',
   },
-  revision_stale: { ending: 'refused', advice: 'Somebody else proclaims with this token, too. Try again' },
+  revision_stale: {
+    ending: 'refused',
+    advice: 'Another client changed the value with the same token. Retry the command',
+  },
   not_exclusive: { ending: 'refused', advice: 'Nothing was done' },
   member_change_refused: { ending: 'refused', advice: 'Nothing was done' },
-  majority_at_risk: { ending: 'refused', advice: 'Nothing was done; --force does it all the same' },
-  upgrade_incomplete: { ending: 'refused', advice: '`holdfast status` shows what each node runs' },
-  unreachable: { ending: 'unreachable', advice: `${checkEndpoints}; ${lookAtNodes}` },
+  majority_at_risk: { ending: 'refused', advice: 'Nothing was done. Use --force to override this check' },
+  upgrade_incomplete: { ending: 'refused', advice: 'Run `holdfast status` to see the version of each node' },
+  unreachable: { ending: 'unreachable', advice: `${checkEndpoints}. ${lookAtNodes}` },
   bad_answer: { ending: 'unreachable', advice: checkEndpoints },
   no_leader: { ending: 'unreachable', advice: lookAtNodes },
   overloaded: { ending: 'unreachable', advice: tryAgain },
   disk_low: { ending: 'unreachable', advice: 'Free disk space on the nodes' },
   outcome_unknown: {
     ending: 'outcome_unknown',
-    advice: 'Try again; a lock that this attempt took expires after its TTL',
+    advice: 'Retry the command. If this attempt acquired a lock, the lock expires after its TTL',
   },
   aborted: { ending: 'unreachable', advice: tryAgain },
   invalid_option: { ending: 'usage', advice: 'Nothing was sent' },
   invalid_request: { ending: 'usage', advice: 'Nothing was done' },
   request_mismatch: { ending: 'bug', advice: reportBug },
   closed: { ending: 'bug', advice: reportBug },
-  internal: { ending: 'refused', advice: 'It may or may not have been done. The log of the node has the details' },
-  unauthenticated: { ending: 'refused', advice: 'The key is taken from HOLDFAST_KEY or HOLDFAST_KEY_FILE' },
-  forbidden: { ending: 'refused', advice: '`holdfast whoami` shows what this key may do' },
-  not_owner: { ending: 'refused', advice: '`holdfast show NAME` shows whose a lock is' },
-  foreign_origin: { ending: 'refused', advice: 'A proxy adds the header `Origin` to calls: take it out there' },
+  internal: { ending: 'refused', advice: 'The request may have taken effect. See the node log for details' },
+  unauthenticated: { ending: 'refused', advice: 'Set HOLDFAST_KEY or HOLDFAST_KEY_FILE to a valid access key' },
+  forbidden: { ending: 'refused', advice: 'Run `holdfast whoami` to see your permissions' },
+  not_owner: { ending: 'refused', advice: 'Run `holdfast show NAME` to see which identity holds the lock' },
+  foreign_origin: { ending: 'refused', advice: 'Configure your proxy not to add an `Origin` header' },
   not_found: {
     ending: 'refused',
     advice:
-      'Nothing was done. If the name has a slash, a proxy on the way may have decoded it (docs/operations/proxies.md; with nginx, remove the slash at the end of `proxy_pass`); otherwise check that the nodes run the same version as this program',
+      'Nothing was done. If the name contains a slash, a proxy may have decoded it (with nginx, remove the trailing slash from `proxy_pass`; see docs/operations/proxies.md). Otherwise, check that the nodes and the CLI run the same release',
   },
   method_not_allowed: { ending: 'refused', advice: checkVersions },
   unsupported_media_type: { ending: 'refused', advice: checkVersions },
-  protocol_not_switched: { ending: 'refused', advice: 'That path is for connections that carry many calls' },
+  protocol_not_switched: { ending: 'refused', advice: 'That path accepts only multiplexed connections' },
   too_large: { ending: 'refused', advice: 'Nothing was done' },
   quota_exceeded: { ending: 'refused', advice: 'Nothing was done' },
   replacement_under_way: { ending: 'refused', advice: tryAgain },
 }
 
 export const waitsForItself =
-  'This very command runs under that lock, and would wait for itself: take the lock only once'
+  'This command already runs under that lock and would wait for itself. Locks are not reentrant; acquire the lock only once'
 
 /** Used for error codes added by a later server version. Such a code always means that the request was rejected. */
 const unknownCode: ErrorHandling = {
   ending: 'refused',
-  advice: 'Nothing was done. The cluster runs a later version than this program: upgrade it to learn more',
+  advice: 'Nothing was done. The cluster runs a newer release than this CLI; upgrade the CLI for details',
 }
 
 function handlingOf(code: ErrorCode): ErrorHandling {
@@ -110,7 +113,14 @@ export function failureOf(error: unknown): Failure {
   if (!isHoldfastError(error)) throw error
   const { ending, advice } = handlingOf(error.code)
   const what = printable(describeError(error))
-  return new Failure(ending, `${what}. ${isHeldByEnclosingRun(error) ? waitsForItself : advice}`, { cause: error })
+  const lock = 'lock' in error.details ? error.details.lock : undefined
+  const next = isHeldByEnclosingRun(error) ? waitsForItself : withLockName(advice, lock)
+  return new Failure(ending, `${what}. ${next}`, { cause: error })
+}
+
+/** Replaces the placeholder NAME in a suggested command, if the lock's name is safe to paste into a shell. */
+export function withLockName(advice: string, lock: unknown): string {
+  return typeof lock === 'string' && /^\w[\w./:@-]*$/.test(lock) ? advice.replace(/\bNAME\b/, lock) : advice
 }
 
 /** Returns the failure in the form that `--json` prints. */
@@ -137,7 +147,7 @@ function describeError(error: HoldfastError): string {
   const { lock, holders = [], queueLength = 0 } = error.details
   const [holder] = holders
   if (holder === undefined) return detail
-  const owner = holder.owner ?? holder.session ?? 'somebody'
-  const waiting = queueLength === 0 ? '' : `, ${queueLength} in line`
+  const owner = holder.owner ?? holder.session ?? 'an unnamed client'
+  const waiting = queueLength === 0 ? '' : `, ${queueLength} waiting`
   return `${lock ?? 'the lock'} is held by ${owner} (token ${holder.token}, for ${durationText(holder.heldMs)}${waiting})`
 }

@@ -9,7 +9,7 @@ export function readText(file: string): string | null {
     return fs.readFileSync(file, 'utf8')
   } catch (error) {
     if (codeOf(error) === 'ENOENT') return null
-    throw new Failure('usage', `${file} cannot be read (${codeOf(error)})`, { cause: error })
+    throw new Failure('usage', `cannot read ${file} (${codeOf(error)})`, { cause: error })
   }
 }
 
@@ -26,7 +26,7 @@ export function replaceFile(path: string, mode: number, make: () => string): voi
     if (error instanceof Failure) throw error
     const why =
       codeOf(error) === 'EEXIST' ? `another command is changing it; if not, delete ${path}.new` : codeOf(error)
-    throw new Failure('usage', `${path} cannot be written (${why})`, { cause: error })
+    throw new Failure('usage', `cannot write ${path} (${why})`, { cause: error })
   }
 }
 

@@ -16,25 +16,29 @@ export interface ConnectionFlags {
 
 /** Adds `--endpoints`, `--timeout` and `--json`, which every command that contacts the cluster has. */
 export function withConnection(command: Command): Command {
-  const endpoints = new Option(
-    '--endpoints <list>',
-    'addresses of the nodes, separated by commas; with all of them, any one may be down',
-  )
+  const endpoints = new Option('--endpoints <list>', 'comma-separated node URLs; list every node to allow failover')
   // Treat an empty variable as unset, because docker compose passes unset variables as empty strings.
   if (process.env['HOLDFAST_ENDPOINTS']?.trim() !== '') endpoints.env('HOLDFAST_ENDPOINTS')
   return command
     .addOption(endpoints.default(parseEndpoints(localEndpoints), localEndpoints).argParser(parseEndpoints))
     .addOption(
-      new Option('--timeout <duration>', 'how long a call may take, including retries, on top of --wait')
+      new Option(
+        '--timeout <duration>',
+        'time limit for a request, including retries but not time spent waiting for a lock',
+      )
         .default(10_000, '10s')
         .argParser(duration({ minMs: 1 })),
     )
-    .option('--json', 'prints results and errors as JSON', false)
+    .option('--json', 'print results and errors as JSON', false)
 }
 
 /** Prints examples at the top of the command's help, because most readers look for them first. */
 export function withExamples(command: Command, ...examples: readonly string[]): Command {
-  return command.addHelpText('before', `${examples.map((example) => `  ${example}`).join('\n')}\n`)
+  return command.addHelpText('before', examplesText(examples))
+}
+
+export function examplesText(examples: readonly string[]): string {
+  return `Examples:\n${examples.map((example) => `  ${example}\n`).join('')}`
 }
 
 export function ttlOption(): Option {
@@ -46,18 +50,21 @@ export function ttlOption(): Option {
 export function ownerOption(): Option {
   return new Option(
     '--owner <text>',
-    'name of the holder that others see (default: host name and process id)',
+    'holder name shown to other clients (default: host name and process ID)',
   ).argParser(plainText)
 }
 
 /** Parses a text value. Rejects `--`, which `--owner $NAME -- ls` would pass as the value if NAME is unset. */
 export function plainText(text: string): string {
-  if (text === '--') throw new InvalidArgumentError('Its value is missing.')
+  if (text === '--') throw new InvalidArgumentError('The value is missing.')
   return text
 }
 
-export function everyOption(description = 'how often to ask the cluster'): Option {
-  return new Option('--every <duration>', description).default(1000, '1s').argParser(duration({ minMs: 100 }))
+export function intervalOption(description: string): Option {
+  const option = new Option('--every, --interval <duration>', description)
+  // `--every` is the released name. Help and errors print `flags`, so it stays hidden.
+  option.flags = '--interval <duration>'
+  return option.default(1000, '1s').argParser(duration({ minMs: 100 }))
 }
 
 /** Returns a flag parser that converts a duration within the range to milliseconds. */
@@ -65,9 +72,9 @@ export function duration(range: { readonly minMs?: number; readonly maxMs?: numb
   const { minMs = 0, maxMs = Number.MAX_SAFE_INTEGER } = range
   return (text) => {
     const ms = parseDuration(text)
-    if (ms === null) throw new InvalidArgumentError('Durations look like 500ms, 3s, 2m or 1h.')
-    if (ms < minMs) throw new InvalidArgumentError(`At least ${minMs}ms.`)
-    if (ms > maxMs) throw new InvalidArgumentError(`At most ${Math.floor(maxMs / 1000)}s.`)
+    if (ms === null) throw new InvalidArgumentError('Expected a duration such as 500ms, 3s, 2m or 1h.')
+    if (ms < minMs) throw new InvalidArgumentError(`The minimum is ${minMs}ms.`)
+    if (ms > maxMs) throw new InvalidArgumentError(`The maximum is ${Math.floor(maxMs / 1000)}s.`)
     return ms
   }
 }
@@ -82,7 +89,7 @@ export function count(range: { readonly min: number; readonly max?: number }): (
     const value = Number(text)
     if (!/^\d+$/.test(text) || value < range.min || value > (range.max ?? Number.MAX_SAFE_INTEGER))
       throw new InvalidArgumentError(
-        `A whole number from ${range.min}${range.max === undefined ? '' : ` to ${range.max}`}.`,
+        `Expected an integer ${range.max === undefined ? `of at least ${range.min}` : `from ${range.min} to ${range.max}`}.`,
       )
     return value
   }
@@ -98,16 +105,16 @@ function parseEndpoints(text: string): readonly string[] {
 }
 
 export function limitOption(): Option {
-  return new Option('--limit <count>', 'how many to list at most').default(1000).argParser(count({ min: 1 }))
+  return new Option('--limit <count>', 'maximum number of results').default(1000).argParser(count({ min: 1 }))
 }
 
 export function graceOption(): Option {
   return new Option(
     '--grace <duration>',
-    'time from SIGTERM to SIGKILL when the lock cannot be kept (default: 5s, or a third of --ttl if that is less)',
+    'time between SIGTERM and SIGKILL when the lock is being lost (default: 5s, or a third of --ttl if that is less)',
   ).argParser(duration({ minMs: 0 }))
 }
 
 export function pollOption(): Option {
-  return everyOption('how often to ask nodes of 0.1.0, which send no events')
+  return intervalOption('polling interval for older nodes that do not stream events')
 }

@@ -23,12 +23,13 @@ export interface ModeFlags {
 
 export function holdLimitOptions(): readonly Option[] {
   return [
-    new Option('--max-hold <duration>', 'loses the lock after this long, however often it is renewed').argParser(
+    new Option('--max-hold <duration>', 'maximum hold time; the lock expires after it even if renewed').argParser(
       duration({ minMs: ttlMinMs, maxMs: ttlMaxMs }),
     ),
-    new Option('--lock-delay <duration>', 'if the lock ends without a release, nobody gets it for this long').argParser(
-      duration({ maxMs: lockDelayMaxMs }),
-    ),
+    new Option(
+      '--lock-delay <duration>',
+      'keep the lock unavailable for this long if it ends without a release',
+    ).argParser(duration({ maxMs: lockDelayMaxMs })),
   ]
 }
 
@@ -37,19 +38,19 @@ export function holdLimitsOf({ maxHold, lockDelay }: HoldLimitFlags): HoldingOpt
 }
 
 export function alsoOption(): Option {
-  return new Option('--also <name>', 'another lock to take in the same step, all or none; may be repeated')
+  return new Option('--also <name>', 'another lock to acquire atomically with the first (multi-lock); repeatable')
     .conflicts(['shared', 'limit', 'permits', 'once'])
     .argParser((name: string, before: readonly string[] | undefined) => [...(before ?? []), plainText(name)])
 }
 
 export function modeOptions(): readonly Option[] {
   return [
-    new Option('--shared', 'holds the lock beside others who use --shared, as readers do').conflicts('limit'),
+    new Option('--shared', 'acquire in shared (read) mode, as in a read-write lock').conflicts('limit'),
     new Option(
       '--limit <count>',
-      'holds the lock beside others, up to so many; all must use the same number',
+      'use the lock as a semaphore with this many permits; all clients must use the same limit',
     ).argParser(count({ min: 1, max: permitsMax })),
-    new Option('--permits <count>', 'counts as so many of --limit (default: 1)').argParser(
+    new Option('--permits <count>', 'with --limit: number of permits to acquire (default: 1)').argParser(
       count({ min: 1, max: permitsMax }),
     ),
   ]
@@ -61,10 +62,13 @@ export function modeOf({ shared, limit, permits }: ModeFlags): ShareOptions {
 
 export function onceOptions(): readonly Option[] {
   return [
-    new Option('--once <run>', 'name of a run, such as a date: of all who give it, only one has to succeed')
+    new Option(
+      '--once <run>',
+      'name of a job run, such as a date; once one client completes the run, the others skip it',
+    )
       .conflicts(['shared', 'limit'])
       .argParser(plainText),
-    new Option('--max-attempts <count>', 'with --once: gives the run up after so many attempts (default: 3)').argParser(
+    new Option('--max-attempts <count>', 'with --once: maximum number of attempts for the run (default: 3)').argParser(
       count({ min: 1, max: runAttemptsMax }),
     ),
   ]
@@ -72,6 +76,6 @@ export function onceOptions(): readonly Option[] {
 
 export function runOf({ once, maxAttempts }: RunOptions): RunOptions {
   if (once === undefined && maxAttempts !== undefined)
-    throw new Failure('usage', '--max-attempts makes sense only with --once. Nothing was sent')
+    throw new Failure('usage', '--max-attempts requires --once. Nothing was sent')
   return { once, maxAttempts }
 }

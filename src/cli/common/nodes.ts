@@ -53,7 +53,7 @@ function asUnreachable(node: NodeStatus, views: readonly ClusterStatus[]): NodeS
     const member = members.find(({ httpUrl, reachable }) => httpUrl === url && reachable)
     const leadsElsewhere = node.kind === 'answered' ? (node.view.clusterId ?? clusterId) !== clusterId : isDown(node)
     if (member === undefined || clusterId === null || !leadsElsewhere) continue
-    const detail = `${member.id} is connected to ${self}, but cannot be reached at this URL. Add another one to --endpoints`
+    const detail = `${member.id} is connected to ${self}, but cannot be reached at this URL. Add a reachable URL for it to --endpoints`
     return { kind: 'silent', url, why: 'unreachable', detail }
   }
   return null
@@ -94,7 +94,10 @@ export function checkAdmitted(nodes: readonly NodeStatus[]): void {
   const silent = nodes.filter((node) => node.kind === 'silent')
   if (silent.length < nodes.length) return
   if (silent.some(({ why }) => why === 'refused'))
-    throw new Failure('refused', 'the nodes want a key that may read, in HOLDFAST_KEY or HOLDFAST_KEY_FILE')
+    throw new Failure(
+      'refused',
+      'the nodes require an access key with read permission. Set HOLDFAST_KEY or HOLDFAST_KEY_FILE',
+    )
   const full = silent.find(({ why }) => why === 'overloaded')
   if (full !== undefined) throw new Failure('unreachable', printable(`${full.url}: ${full.detail ?? full.why}`))
 }
@@ -105,11 +108,11 @@ export function checkOneCluster(nodes: readonly NodeStatus[]): void {
   const clusters = [...new Set(views.map(({ clusterId }) => clusterId))]
   if (clusters.length > 1) {
     const parts = clusters.map(
-      (id) => `${views.flatMap(({ clusterId, self }) => (clusterId === id ? [self] : [])).join(', ')} to ${id}`,
+      (id) => `${views.flatMap(({ clusterId, self }) => (clusterId === id ? [self] : [])).join(', ')} in ${id}`,
     )
     throw new Failure(
       'refused',
-      `these nodes belong to ${clusters.length} clusters, each of which grants every lock: ${parts.join('; ')}. Keep the one that grants the higher tokens, and add the other nodes to it with empty data folders and --join`,
+      `these nodes belong to ${clusters.length} clusters, which grant the same locks independently: ${parts.join('; ')}. Keep the cluster with the higher fencing tokens, and add the other nodes to it with empty data directories and --join`,
     )
   }
 }

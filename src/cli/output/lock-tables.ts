@@ -17,10 +17,10 @@ export type LockSummary = LockPage['locks'][number]
 export type SessionSummary = SessionPage['sessions'][number]
 
 const waitReasons = new Map([
-  ['holder', 'the holder'],
-  ['permits', 'free permits'],
-  ['rest', 'the end of the rest'],
-  ['queue', 'those ahead'],
+  ['holder', 'holder'],
+  ['permits', 'too few permits'],
+  ['rest', 'cooldown'],
+  ['queue', 'earlier waiters'],
 ])
 
 /** Counts a lock's waiters: those in its queue plus the multi-lock waiters, which are not queued. */
@@ -29,9 +29,9 @@ export function waiterCount({ queueLength, severalCount = 0 }: LockSummary): num
 }
 
 export function holderState({ mode, alive, silentMs = 0, expiresInMs, endsInMs, revoked }: Holder): string | null {
-  if (mode === 'resting') return `rests for ${durationText(expiresInMs)} more`
+  if (mode === 'resting') return `in cooldown for another ${durationText(expiresInMs)}`
   if (revoked === true) return `revoked, ends within ${durationText(expiresInMs)}`
-  if (alive === false) return `silent for ${durationText(silentMs)}, expires in ${durationText(expiresInMs)}`
+  if (alive === false) return `not renewed for ${durationText(silentMs)}, expires in ${durationText(expiresInMs)}`
   const end = endsInMs === undefined ? null : `ends within ${durationText(endsInMs)}`
   if (alive === undefined) return end
   return `alive, ${end ?? `renewed ${durationText(silentMs)} ago`}`
@@ -43,7 +43,7 @@ function waitsForText(waiter: Waiter | MultiLockWaiter): string | null {
   return waitsFor === undefined ? null : (waitReasons.get(waitsFor) ?? waitsFor)
 }
 
-function givesUpText({ waitEndsInMs, attended }: Waiter): string | null {
+function timeoutText({ waitEndsInMs, attended }: Waiter): string | null {
   if (waitEndsInMs === undefined) return null
   return `in ${durationText(waitEndsInMs)}${attended === false ? ' (not connected)' : ''}`
 }
@@ -51,7 +51,7 @@ function givesUpText({ waitEndsInMs, attended }: Waiter): string | null {
 /** Names a holder or waiter. The authenticated identity comes first, because a client can choose any owner name. */
 function ownerText({ owner, session, identity }: Pick<Holder, 'owner' | 'session' | 'identity'>): string {
   const name = owner ?? session
-  if (identity === undefined) return name ?? 'somebody'
+  if (identity === undefined) return name ?? 'unnamed'
   return name === null ? identity : `${identity} (${name})`
 }
 
@@ -73,7 +73,7 @@ function modeText({ mode = 'exclusive', permits = 0, limit = 0 }: Mode): string 
   return permits === 1 ? `1 permit of ${limit}` : `${permits} permits of ${limit}`
 }
 
-export const lockHeader = ['LOCK', 'HOLDER', 'TOKEN', 'HELD', 'EXPIRES', 'IN LINE']
+export const lockHeader = ['LOCK', 'HOLDER', 'TOKEN', 'HELD', 'EXPIRES', 'WAITERS']
 
 export function lockRow(summary: LockSummary): readonly Cell[] {
   const {
@@ -119,13 +119,13 @@ function waiterLines(now: LockStatus): readonly string[] {
   const rows = waiters.map((waiter) => [
     'locks' in waiter ? null : waiter.position,
     ownerText(waiter),
-    'locks' in waiter ? 'with others' : modeText(waiter),
+    'locks' in waiter ? 'multi-lock' : modeText(waiter),
     waiter.sequence,
     durationText(waiter.waitedMs),
-    givesUpText(waiter),
+    timeoutText(waiter),
     waitsForText(waiter),
   ])
-  const header = ['PLACE', 'WAITER', 'MODE', 'SEQUENCE', 'WAITED', 'GIVES UP', 'WAITS FOR']
+  const header = ['POSITION', 'WAITER', 'MODE', 'SEQUENCE', 'WAITED', 'TIMES OUT', 'BLOCKED BY']
   const more = waiterCount(now) - waiters.length
   return ['', ...tableLines(header, rows, { cellMax }), ...(more > 0 ? [`and ${more} more`] : [])]
 }
@@ -157,6 +157,6 @@ export function sessionLines({ holds, waits, ...facts }: SessionStatus): readonl
   const held = holds.map(({ lock, token }) => [lock, token])
   if (held.length > 0) lines.push('', ...tableLines(['HOLDS', 'TOKEN'], held, { cellMax }))
   const awaited = waits.map(({ lock, position, sequence }) => [lock, position, sequence])
-  if (awaited.length > 0) lines.push('', ...tableLines(['AWAITS', 'PLACE', 'SEQUENCE'], awaited, { cellMax }))
+  if (awaited.length > 0) lines.push('', ...tableLines(['WAITS FOR', 'POSITION', 'SEQUENCE'], awaited, { cellMax }))
   return lines
 }

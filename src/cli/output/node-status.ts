@@ -32,7 +32,7 @@ export function leaderOf(nodes: readonly NodeStatus[]): string | null {
   return null
 }
 
-export const nodeHeader = ['NODE', 'ROLE', 'TERM', 'LEADER', 'COMMIT', 'APPLIED', 'LOG', 'ADDRESS', 'PROGRAM']
+export const nodeHeader = ['NODE', 'ROLE', 'TERM', 'LEADER', 'COMMIT', 'APPLIED', 'LOG', 'ADDRESS', 'VERSION']
 
 /**
  * Returns one table row per node. An unresponsive node is labeled with the member id that other nodes report for it.
@@ -49,7 +49,7 @@ export function nodeRows(nodes: readonly NodeStatus[]): readonly (readonly Cell[
 function viewRow({ url, view }: Extract<NodeStatus, { kind: 'answered' }>): readonly Cell[] {
   const { self, members, term, leader, commitIndex, appliedIndex, log, clusterId } = view
   const own = members.find(({ id }) => id === self)
-  const role = clusterId === null ? 'founding' : own?.learner === true ? 'learner' : (own?.role ?? 'unknown')
+  const role = clusterId === null ? 'no cluster' : own?.learner === true ? 'learner' : (own?.role ?? 'unknown')
   const program = own?.program
   return [self, role, term, leader, commitIndex, appliedIndex, bytesText(log.bytes), url, program ?? null]
 }

@@ -38,7 +38,7 @@ export function screenOf(now: Snapshot, before: Snapshot | null, size: Size): re
   const nodes = tableLines(nodeHeader, nodeRows(now.nodes), { cellMax })
   const lines: Line[] = [title(headline(now, before)), plain(''), ...titled(nodes)]
   if (now.locks === null) {
-    lines.push(plain(''), plain('The cluster does not answer, so locks and queues cannot be shown.'))
+    lines.push(plain(''), plain('Cannot list locks and queues: the cluster is unavailable.'))
     return fit(lines, size)
   }
   // The lock and queue tables each get half of the remaining rows, plus any rows that the other table does not need.
@@ -50,7 +50,7 @@ export function screenOf(now: Snapshot, before: Snapshot | null, size: Size): re
   const read = now.isCut ? ` of the first ${now.locks.length} by name` : ''
   lines.push(plain(''), title(`HELD ${held.length}${read}, longest first`))
   lines.push(...titled(tableLines(heldHeader, held.slice(0, heldRows).map(heldCells), { cellMax })))
-  lines.push(plain(''), title(`QUEUES ${queues.length}${read}, ${waiting(queues)} in line, longest first`))
+  lines.push(plain(''), title(`QUEUES ${queues.length}${read}, ${waiting(queues)} waiting, longest first`))
   lines.push(...titled(tableLines(queueHeader, queues.slice(0, queueRows).map(queueCells), { cellMax })))
   return fit(lines, size)
 }
@@ -82,8 +82,8 @@ function commitIndex({ nodes }: Snapshot): number | null {
   return indexes.length === 0 ? null : Math.max(...indexes)
 }
 
-const heldHeader = ['LOCK', 'HOLDER', 'TOKEN', 'HELD', 'EXPIRES', 'IN LINE']
-const queueHeader = ['LOCK', 'IN LINE', 'HOLDER', 'TOKEN', 'HELD', 'STATE']
+const heldHeader = ['LOCK', 'HOLDER', 'TOKEN', 'HELD', 'EXPIRES', 'WAITERS']
+const queueHeader = ['LOCK', 'WAITERS', 'HOLDER', 'TOKEN', 'HELD', 'STATE']
 
 function heldCells(summary: LockSummary): readonly Cell[] {
   const [lock, queueLength] = [summary.lock, waiterCount(summary)]
@@ -96,7 +96,7 @@ function heldCells(summary: LockSummary): readonly Cell[] {
 function queueCells(summary: LockSummary): readonly Cell[] {
   const [lock, queueLength] = [summary.lock, waiterCount(summary)]
   const [holder] = summary.holders
-  const free = summary.severalCount === undefined ? null : 'free, wanted with other locks'
+  const free = summary.severalCount === undefined ? null : 'free, requested by a multi-lock'
   if (holder === undefined) return [lock, queueLength, null, null, null, free]
   return [lock, queueLength, holderText(summary), holder.token, durationText(holder.heldMs), holderState(holder)]
 }

@@ -32,7 +32,7 @@ export function warnOfZombies(warn: (message: string) => void): Disposable {
     if (!isOrphan) return
     process.off('SIGCHLD', scan)
     warn(
-      'orphans of the command stay zombies, because holdfast is PID 1 and cannot reap them. ' +
+      'orphaned child processes remain as zombies, because holdfast is PID 1 and cannot reap them. ' +
         'Start the container with an init process, such as `docker run --init` or tini',
     )
   }

@@ -63,7 +63,7 @@ export class ProcessTree {
 
   /** `mark` is the 32 hex digits that all of the command's processes inherit in `markVariable`. */
   constructor(mark: string, processes: ProcFs | null = ProcFs.ofThisSystem()) {
-    if (!isMark(mark)) throw new Error(`"${mark}" marks nothing`)
+    if (!isMark(mark)) throw new Error(`invalid process mark "${mark}"`)
     this.#mark = mark
     this.#processes = processes
   }

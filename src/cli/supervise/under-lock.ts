@@ -46,10 +46,12 @@ export function commandAfterDashes(
 ): readonly string[] {
   const dashes = line.indexOf('--')
   if (dashes !== -1 && line.length - dashes - 1 === words.length && words.length > 0) return words
+  const isYarn1 = process.env['npm_config_user_agent']?.startsWith('yarn/1.') === true
+  const yarnHint = isYarn1 ? '. Yarn 1 removes the --, so run node_modules/.bin/holdfast directly' : ''
   const why =
     dashes === -1
-      ? 'the command must follow --, like this: holdfast run NAME -- ls -l. Yarn 1 removes the --: call node_modules/.bin/holdfast there'
-      : `${dashes === line.length - 1 ? 'the command after --' : 'the name before --'} is missing; perhaps a variable is not set`
+      ? `the command must follow --, as in: holdfast run NAME -- ls -l${yarnHint}`
+      : `${dashes === line.length - 1 ? 'the command after --' : 'the name before --'} is missing; check for an unset shell variable`
   throw new Failure('usage', `${why}. Nothing was started`)
 }
 
@@ -62,14 +64,14 @@ export async function prepare(options: {
   if (graceMs > graceMaxMs(ttlMs))
     throw new Failure(
       'usage',
-      `--grace may be at most half of --ttl, here ${durationText(graceMaxMs(ttlMs))}. Nothing was started`,
+      `--grace must be at most half of --ttl (${durationText(graceMaxMs(ttlMs))}). Nothing was started`,
     )
   requireExecutable(command[0] ?? '')
   const mark = randomBytes(16).toString('hex')
   try {
     return { command, graceMs, mark, watchdog: await WatchdogLink.start(mark) }
   } catch (error) {
-    throw new Failure('cannot_run', `cannot start the watchdog process: ${String(error)}. The lock was not taken`)
+    throw new Failure('cannot_run', `cannot start the watchdog process: ${String(error)}. The lock was not acquired`)
   }
 }
 
@@ -79,15 +81,15 @@ export async function prepare(options: {
 function requireExecutable(name: string): void {
   const found = findCommand(name)
   if (found.kind === 'no_such_command')
-    throw new Failure(found.kind, `command not found: ${printable(name)}. The lock was not taken`)
+    throw new Failure(found.kind, `command not found: ${printable(name)}. The lock was not acquired`)
   if (found.kind === 'cannot_run')
-    throw new Failure(found.kind, `${printable(name)} cannot be executed. The lock was not taken`)
+    throw new Failure(found.kind, `${printable(name)} cannot be executed. The lock was not acquired`)
   const interpreter = interpreterOf(found.path)
   if (interpreter === null || existsSync(interpreter)) return
-  const hint = interpreter.endsWith('\r') ? ' (the file has Windows line ends)' : ''
+  const hint = interpreter.endsWith('\r') ? ' (the file has Windows line endings)' : ''
   throw new Failure(
     'no_such_command',
-    `the first line of ${printable(name)} names the program ${printable(interpreter)}, which does not exist${hint}. The lock was not taken`,
+    `interpreter ${printable(interpreter)} of ${printable(name)} does not exist${hint}. The lock was not acquired`,
   )
 }
 
@@ -152,7 +154,9 @@ async function releaseAsDone(lock: HeldLock, output: Output): Promise<void> {
   try {
     await lock.release({ outcome: 'done' })
   } catch (error) {
-    output.remark(`the command succeeded, but may be run again: ${failureOf(error).message}`)
+    output.remark(
+      `the command succeeded, but its completion was not confirmed, so it may run again: ${failureOf(error).message}`,
+    )
   }
 }
 

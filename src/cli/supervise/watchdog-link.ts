@@ -31,7 +31,7 @@ export class WatchdogLink {
     const started = link.#process
     await new Promise<void>((resolve, reject) => {
       started.once('error', reject)
-      started.once('exit', (code) => reject(new Error(`the watchdog ended with ${code} before it was ready`)))
+      started.once('exit', (code) => reject(new Error(`the watchdog exited with code ${code} before it was ready`)))
       started.stdout?.once('data', () => resolve())
     })
     return link
