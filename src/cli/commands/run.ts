@@ -112,10 +112,10 @@ const about =
 const details = `
 Signals:
   Signals are forwarded to the command. If the lock cannot be renewed, the
-  command gets SIGTERM --grace before the lease deadline. At the deadline, by
-  the local clock, the command and all its descendants get SIGKILL. If holdfast
-  is killed, a watchdog process sends SIGKILL immediately; if holdfast is
-  suspended, the watchdog sends it at the deadline.
+  command gets SIGTERM when only --grace is left until the lease deadline. At
+  the deadline, by the local clock, the command and all its descendants get
+  SIGKILL. If holdfast is killed, a watchdog process sends SIGKILL immediately;
+  if holdfast is suspended, the watchdog sends it at the deadline.
 
   When the command exits, its remaining descendants get SIGTERM, then SIGKILL
   after --grace, and the lock is released. If the lock is revoked, the command
