@@ -90,8 +90,8 @@ const configOf = (flags: string) =>
 const peerTls = '--peer-cert c --peer-key k --peer-ca a'
 
 t.test('access control can be enforced only if peers require TLS', async (t) => {
-  t.throws(() => configOf('--access-file f'), /only once members require TLS/)
-  t.throws(() => configOf(`--access-file f ${peerTls} --peer-tls accept`), /only once members require TLS/)
+  t.throws(() => configOf('--access-file f'), /enforcing permissions requires peer TLS/)
+  t.throws(() => configOf(`--access-file f ${peerTls} --peer-tls accept`), /enforcing permissions requires peer TLS/)
   t.throws(() => configOf('--access require'), /--access-file is missing/)
   t.equal(configOf('--access-file f --access report').access?.mode, 'report')
   t.equal(configOf(`--access-file f ${peerTls}`).access?.mode, 'require')
@@ -104,7 +104,7 @@ t.test('a node that listens beyond loopback warns in one line about each exposur
   const secured = `${beyond} ${peerTls} --http-cert c --http-key k --access-file f`
   t.match(
     exposureWarning(configOf(`${secured} --access report`)),
-    /can release every lock \(against that: --access require\)/,
+    /can release any lock \(fix: --access require\)/,
   )
   t.equal(exposureWarning(configOf(secured)), null)
 })

@@ -26,7 +26,7 @@ t.test('status does not mistake a node that waits to be added for one that is be
 })
 
 t.test('a node that waits to be added says so when it is asked for the members', async (t) => {
-  t.match(await members('--endpoints', n3.url), { code: 115, err: /n3 is in no cluster yet/ })
+  t.match(await members('--endpoints', n3.url), { code: 115, err: /n3 has not joined a cluster yet/ })
 })
 
 t.test('B90 status fails for nodes of two clusters, though each has a leader', async (t) => {
@@ -57,7 +57,7 @@ t.test('B90 nodes that were bootstrapped as two clusters are detected, and not m
     add('n2', addressOf(n2)),
     add('n3', addressOf(n3)),
   ])
-  t.match(listed.err, /belong to 2 clusters, each of which grants every lock: n1 to \w+; n2 to \w+/)
+  t.match(listed.err, /belong to 2 clusters, which grant the same locks independently: n1 in \w+; n2 in \w+/)
   t.match(initialMember, { status: 409, body: { detail: /belongs to another cluster.*cannot be merged/ } })
   t.match(joiner, { status: 409, body: { detail: /is waiting to join another cluster/ } })
   await Promise.all([n2.kill(), n3.kill()])
@@ -83,8 +83,8 @@ t.test('one member becomes three; a wrong --join has left no trace', async (t) =
   n3.start({ ...joining(n3, n1), 'memory-bytes': String(64 * 2 ** 20) })
   await Promise.all([n2, n3].map((node) => until(`${node.id} runs`, () => node.view())))
   t.match(await Promise.all([n2, n3].map((node) => members('add', node.id, addressOf(node)))), [
-    { code: 0, out: /^n2 votes/ },
-    { code: 0, out: /^n3 votes/, err: /n3 has only 64.0 MiB for locks and sessions: that is the limit of the cluster/ },
+    { code: 0, out: /^n2 is now a voter/ },
+    { code: 0, out: /^n3 is now a voter/, err: /n3 has only 64.0 MiB for locks and sessions, which is now the memory limit of the cluster/ },
   ])
   t.same((await add('n3', addressOf(n3))).body, { member: 'n3', changed: false, voters: ['n1', 'n2', 'n3'] })
   t.match(n1.log, /start it with --join/)
@@ -95,18 +95,18 @@ t.test('a member moves with its data', async (t) => {
   await n3.stop()
   await until('the leader misses n3', async () => {
     const { out, err } = await members()
-    return /^n3 +voter +no /m.test(out) && !err.includes('no leader answers')
+    return /^n3 +voter +no /m.test(out) && !err.includes('no leader responded')
   })
-  t.match((await members('add', 'n2', addressOf(n2))).out, /n1, n2, n3; n3 does not answer, and no other may fail/)
+  t.match((await members('add', 'n2', addressOf(n2))).out, /n1, n2, n3; n3 is unreachable, and the cluster tolerates no more failures/)
   n3.start({ ...joining(n3, n1), 'peer-address': address })
   await until('n3 runs', () => n3.view())
-  t.match(await members('move', 'n3', address), { code: 0, out: '; 1 of them may fail' })
+  t.match(await members('move', 'n3', address), { code: 0, out: '; the cluster tolerates 1 failure' })
   await n3.ready()
   t.match((await members()).out, new RegExp(`^n3 +(voter|leader) +yes +\\d+ +${address} `, 'm'))
 })
 
 t.test('a removed initial member exits, also after a restart, and the lock that it granted stays held', async (t) => {
-  t.match(await members('remove', 'n1'), { code: 0, out: 'n1 is removed. Voters: n2, n3; none of them may fail' })
+  t.match(await members('remove', 'n1'), { code: 0, out: 'removed n1. Voters: n2, n3; the cluster tolerates no failures' })
   t.equal(await n1.exited(), exitCodes.removed.code)
   n1.start(alone(n1))
   t.equal(await n1.exited(), exitCodes.removed.code)

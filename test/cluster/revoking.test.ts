@@ -54,10 +54,10 @@ t.test('`holdfast run` gives a revoked command its grace period, and then releas
   await run.waitForOutput('started')
   t.match(await holdfast(t, ['revoke', 'deploy', '--reason', 'it hangs'], here), {
     code: 0,
-    out: /^revoked deploy from build-7 \(token \d+, .*\nthe lock passes on when it is released, or in .* at the latest\n$/,
+    out: /^revoked deploy from build-7 \(token \d+, .*\nthe lock becomes available when it is released, or in .* at the latest\n$/,
   })
   t.match(await run.ended, { code: 114, out: 'cleaned up', err: 'deploy was lost (it was revoked: "it hangs")' })
-  t.match(await holdfast(t, ['revoke', 'deploy'], here), { code: 0, out: 'nobody held deploy\n' })
+  t.match(await holdfast(t, ['revoke', 'deploy'], here), { code: 0, out: 'deploy was not held\n' })
 })
 
 t.test('`holdfast elect` kills a revoked command after its grace period, and campaigns again', async (t) => {

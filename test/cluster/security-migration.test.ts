@@ -86,7 +86,7 @@ t.test(
     t.match(out, 'HOLDFAST_LOCK=jobs/env')
     t.match(await holdfast(t, ['members', 'ls'], { ...environment, HOLDFAST_KEY: '' }), {
       code: 117,
-      err: /want a key/,
+      err: /require an access key/,
     })
     const refused = t.rejects((await keyed.session()).acquire('jobs/new', { waitMs: 200_000 }), /was revoked/)
     await holdfast(t, ['key', 'revoke', 'jobs', '--file', accessFile])

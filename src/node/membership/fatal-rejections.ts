@@ -58,7 +58,7 @@ function adviceToReplace(self: NodeId, diskId: DiskId, httpUrl: string | null): 
   const body = `-H 'content-type: application/json' -d '{"incarnation":"${diskId}"}'`
   return (
     'If that disk still exists, start the node with its data directory. If it is permanently lost, replace the ' +
-    `member and then start this node again: holdfast replace ${self} ${diskId} (or: ${call} ${body}; for a node of ` +
+    `member and then start this node again: holdfast replace-disk ${self} ${diskId} (or: ${call} ${body}; for a node of ` +
     `cluster.sh: ./cluster.sh replace ${self.replace(/^n/, '')})`
   )
 }

@@ -100,7 +100,7 @@ export class Joining {
     this.#report(
       'warn',
       `${self} is already a member with a different disk; this node has disk ${diskId}. If the old disk is ` +
-        `permanently lost, run: holdfast replace ${self} ${diskId}`,
+        `permanently lost, run: holdfast replace-disk ${self} ${diskId}`,
     )
   }
 

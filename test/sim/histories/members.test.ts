@@ -326,7 +326,7 @@ t.test(
     t.match(cluster.ask(adding(c)), { kind: 'alreadyMember' })
     cluster.script.advance(500)
     t.equal(
-      countLogLines(cluster.script, /is already a member with a different disk.*holdfast replace n3 [0-9a-f]{32}/),
+      countLogLines(cluster.script, /is already a member with a different disk.*holdfast replace-disk n3 [0-9a-f]{32}/),
       1,
     )
     acceptDisk(cluster.script, c, a)
