@@ -74,7 +74,7 @@ export const rejectReasons = [
 export type RejectReason = (typeof rejectReasons)[number]
 
 export interface BootstrapUpdate {
-  readonly kind: 'foundingUpdate'
+  readonly kind: 'bootstrapUpdate'
   readonly clusterId: ClusterId | null
   readonly bootstrapped: boolean
 }
@@ -170,7 +170,7 @@ const layout = layoutOfKinds<LinkFrame>('frame', {
   hello: [1, { to: node, from: handshake }],
   welcome: [2, { from: handshake }],
   rejected: [3, { reason: enumAsText(rejectReasons), detail: text(1000), absentAt: addedLater(orNull(index), null) }],
-  foundingUpdate: [4, { clusterId: orNull(clusterId), bootstrapped: flag }],
+  bootstrapUpdate: [4, { clusterId: orNull(clusterId), bootstrapped: flag }],
   raft: [5, { voter: voterProof, message }],
   forward: [6, { batch: count, commands: { take: (reader) => reader.bytesList(listMax) } }],
   forwardRefused: [

@@ -130,7 +130,7 @@ export const frames: Variants<LinkFrame> = {
       ...(['stranger', 'old_run', 'replaced', 'lost_data'] as const),
     ] as const
   ).map((reason) => ({ reason, detail: '', absentAt: null })),
-  foundingUpdate: [{ clusterId, bootstrapped: true }],
+  bootstrapUpdate: [{ clusterId, bootstrapped: true }],
   raft: Object.entries(messages).flatMap(([kind, list]) =>
     list.map((fields) => ({ voter: null, message: { kind, ...fields } as Message })),
   ),

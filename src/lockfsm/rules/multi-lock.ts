@@ -20,9 +20,9 @@ import { storedOptions } from '../state/lock-options.ts'
 export const multiLockLimits = {
   locksPerRequestMax: 64,
   /** Multi-lock waiters per lock. All of them are updated whenever the lock becomes free or busy. */
-  severalPerLockMax: 1_000,
+  perLockMax: 1_000,
   /** The total number of (waiting request, lock) pairs. */
-  severalAwaitedMax: 50_000,
+  awaitedMax: 50_000,
 } as const
 
 const partMark = '+'

@@ -96,14 +96,14 @@ export class Authorizer {
 /** An authorized call. It determines the actor of the command, what the response may show, and the audit events. */
 export class AuthContext {
   /** The result of authentication at the start of the call. */
-  readonly standing: AuthnResult
+  readonly authentication: AuthnResult
   readonly #authorizer: Authorizer
   readonly #caller: Caller
   readonly #operation: Protected
   readonly #input: Input
 
   constructor(authorizer: Authorizer, caller: Caller, operation: Protected, input: Input) {
-    this.standing = authorizer.authenticate(caller)
+    this.authentication = authorizer.authenticate(caller)
     this.#authorizer = authorizer
     this.#caller = caller
     this.#operation = operation
@@ -111,19 +111,19 @@ export class AuthContext {
   }
 
   get identity(): string | null {
-    return this.standing.identity?.name ?? null
+    return this.authentication.identity?.name ?? null
   }
 
   /** A caller has all permissions unless the node enforces them. */
-  get rights(): Permissions {
-    return this.#authorizer.isEnforced ? (this.standing.identity?.permissions ?? Permissions.none) : Permissions.all
+  get permissions(): Permissions {
+    return this.#authorizer.isEnforced ? (this.authentication.identity?.permissions ?? Permissions.none) : Permissions.all
   }
 
   /** Null if the call is allowed. */
-  denial(standing = this.standing): ProblemDetails | null {
+  denial(authentication = this.authentication): ProblemDetails | null {
     const { requires } = this.#operation
     if (this.#authorizer.access === null || requires === null) return null
-    return denialFor(standing, requires, this.#input, this.#authorizer.hasOwnerless)
+    return denialFor(authentication, requires, this.#input, this.#authorizer.hasOwnerless)
   }
 
   /** Checks the caller's key or token again, because it may have expired or been revoked. */
@@ -141,7 +141,7 @@ export class AuthContext {
   attachActor(command: UnstampedCommand): UnstampedCommand {
     const authorizer = this.#authorizer
     if (authorizer.access === null || !authorizer.hasOwners()) return command
-    const actors = actorsOf(this.standing.identity)
+    const actors = actorsOf(this.authentication.identity)
     // The command is changed in place, because a copy would cost more than the rest of authorization.
     const mutable: { kind: string; by?: Actor } = command
     mutable.by = !authorizer.isEnforced ? actors.unbound : this.#mayOperate(command) ? actors.operator : actors.holder
@@ -175,7 +175,7 @@ export class AuthContext {
     if (by !== undefined && owners.length > 0 && !this.#mayOperate(command))
       this.recordDenial({ code: 'not_owner', detail: `it belongs to ${owners.join(', ')}` })
     else if (result.kind === 'outcome' && this.#isOverLimit(result.result))
-      this.recordDenial({ code: 'quota_exceeded', detail: `its limit is ${this.standing.identity?.limit}` })
+      this.recordDenial({ code: 'quota_exceeded', detail: `its limit is ${this.authentication.identity?.limit}` })
     if (this.isAudited || (owners.length > 0 && by?.mayOperate === true)) this.recordAction(outcomeOf(result), owners)
   }
 
@@ -184,7 +184,7 @@ export class AuthContext {
     if (requires === null) return false
     // A lock in a session counts toward the quota of the session's owner, who may be outside the caller's scope.
     const isInSession = command.kind === 'acquire' && command.session !== null
-    return mayOperate(this.standing, isInSession ? onSessions : requires, this.#input)
+    return mayOperate(this.authentication, isInSession ? onSessions : requires, this.#input)
   }
 
   /** The owners according to the local lock table, for a command whose outcome is unknown. */
@@ -199,7 +199,7 @@ export class AuthContext {
   #isOverLimit(result: FinalResult): boolean {
     if (result.kind === 'refused') return result.code === 'quota_exceeded' && result.identity !== undefined
     if (this.#authorizer.isEnforced || (result.kind !== 'granted' && result.kind !== 'sessionOpened')) return false
-    const [{ identity }, { replica }] = [this.standing, this.#authorizer.node]
+    const [{ identity }, { replica }] = [this.authentication, this.#authorizer.node]
     return identity !== undefined && replica !== null && usedBy(replica.lock, identity.name) > identity.limit
   }
 

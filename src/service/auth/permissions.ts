@@ -37,18 +37,18 @@ const scopesNamedMax = 5
 
 /** Null if the call is allowed. `hasOwnerless` says whether any session or request without an identity exists. */
 export function denialFor(
-  standing: AuthnResult,
+  authentication: AuthnResult,
   requires: Requirement,
   input: Input,
   hasOwnerless: () => boolean,
 ): ProblemDetails | null {
-  if (standing.kind === 'proven' || (standing.kind === 'revoked' && requires.only === 'ends')) {
-    const missing = missingScope(standing.identity.permissions, requires, input)
-    return missing === null ? null : forbidden(standing.identity, requires.permission, missing)
+  if (authentication.kind === 'proven' || (authentication.kind === 'revoked' && requires.only === 'ends')) {
+    const missing = missingScope(authentication.identity.permissions, requires, input)
+    return missing === null ? null : forbidden(authentication.identity, requires.permission, missing)
   }
   // The lock table restricts an anonymous command to grants that have no owner.
-  if (standing.kind === 'none' && requires.only !== undefined && hasOwnerless()) return null
-  return unauthenticated(standing)
+  if (authentication.kind === 'none' && requires.only !== undefined && hasOwnerless()) return null
+  return unauthenticated(authentication)
 }
 
 export function unauthenticated({ kind, why }: Exclude<AuthnResult, { kind: 'proven' }>): ProblemDetails {
@@ -56,11 +56,11 @@ export function unauthenticated({ kind, why }: Exclude<AuthnResult, { kind: 'pro
 }
 
 /** Whether the call may act on another identity's grants. A session can hold any lock, so it needs all locks. */
-export function mayOperate(standing: AuthnResult, { on }: Requirement, input: Input): boolean {
-  if (standing.kind !== 'proven' || !standing.identity.permissions.onSome('operate')) return false
+export function mayOperate(authentication: AuthnResult, { on }: Requirement, input: Input): boolean {
+  if (authentication.kind !== 'proven' || !authentication.identity.permissions.onSome('operate')) return false
   return (
     missingScope(
-      standing.identity.permissions,
+      authentication.identity.permissions,
       { permission: 'operate', on: on === 'someLock' ? 'allLocks' : on },
       input,
     ) === null

@@ -67,7 +67,7 @@ export class Reauthorizer {
   #checkStreams(): void {
     for (const [auth, end] of this.#streams) {
       const now = auth.reauthenticate()
-      const isSame = now.identity?.permissions.isSameAs(auth.rights, 'read') === true
+      const isSame = now.identity?.permissions.isSameAs(auth.permissions, 'read') === true
       this.#endIf(auth.denial(now) ?? (isSame ? null : permissionsChanged), auth, end)
     }
   }

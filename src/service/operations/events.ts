@@ -99,8 +99,8 @@ function listenAuthorized(
   outlet: EventSink,
 ): () => void {
   if (reauthorizer === null) return feed.listen(interest, outlet)
-  const { rights } = auth
-  const exact = exactlyReadable(rights, interest.selection)
+  const { permissions } = auth
+  const exact = exactlyReadable(permissions, interest.selection)
   let cursor = interest.after
   reauthorizer.watchStream(auth, ({ code }) => {
     leave()
@@ -115,7 +115,7 @@ function listenAuthorized(
     whenDrained: (drained) => outlet.whenDrained(drained),
     send: (page) => {
       cursor = page.at(-1)?.cursor ?? null
-      const shown = exact === null ? readablePart(rights, page) : page
+      const shown = exact === null ? readablePart(permissions, page) : page
       outlet.send(shown.length > 0 ? shown : [{ cursor, event: { type: 'progress' } }])
     },
     end: () => {
@@ -131,13 +131,13 @@ function listenAuthorized(
 }
 
 /** The readable part of a selection, if that is a single selection. Listeners can then share its unfiltered pages. */
-function exactlyReadable(rights: Permissions, selection: Selection): Selection | null {
+function exactlyReadable(permissions: Permissions, selection: Selection): Selection | null {
   if ('lock' in selection) return selection
-  const [range, another] = rights.within('read', selection.prefix)
+  const [range, another] = permissions.within('read', selection.prefix)
   if (range === undefined || another !== undefined) return null
   return 'lock' in range ? { lock: asLockName(range.lock) } : range
 }
 
-function readablePart(rights: Permissions, page: Page): Page {
-  return page.filter(({ event }) => !('lock' in event) || rights.on('read', event.lock))
+function readablePart(permissions: Permissions, page: Page): Page {
+  return page.filter(({ event }) => !('lock' in event) || permissions.on('read', event.lock))
 }

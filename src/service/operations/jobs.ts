@@ -20,7 +20,7 @@ export const listJobs = operation({
   view: (call) => {
     const page = pageOf(call.query)
     return (state) => {
-      const { rows, next } = readablePage(call.auth.rights, page, {
+      const { rows, next } = readablePage(call.auth.permissions, page, {
         rows: (part) => views.listJobs(state, part).jobs,
         nameOf: ({ job }) => job,
       })

@@ -55,7 +55,7 @@ export const listLocks = operation({
     const page = { ...pageOf(call.query), only: call.query.only }
     return (state) => {
       const rangeOf = (searched: PageRequest) =>
-        readablePage(call.auth.rights, searched, {
+        readablePage(call.auth.permissions, searched, {
           rows: (part) => search.lockRange(state, part).rows,
           nameOf: ({ name }) => name,
         })

@@ -197,7 +197,7 @@ export const revokeLock = operation({
     lock: asLockName(params.lock),
     token: token === undefined ? null : asToken(token),
     reason: reason ?? null,
-    mayRevokeAnySession: auth.rights.onAll('operate'),
+    mayRevokeAnySession: auth.permissions.onAll('operate'),
   }),
 })
 

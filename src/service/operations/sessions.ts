@@ -114,9 +114,9 @@ export const listSessions = operation({
   query: api.SessionsQuery,
   responses: { ok: api.SessionsView },
   isLong: true,
-  view: ({ query, auth: { rights, identity } }) => {
+  view: ({ query, auth: { permissions, identity } }) => {
     const page = {
-      ownedBy: rights.onAll('read') ? null : identity,
+      ownedBy: permissions.onAll('read') ? null : identity,
       after: sessionAfter(query.cursor),
       limit: pageLimit(query.limit),
     }
@@ -159,11 +159,11 @@ const unreadableSession: ProblemDetails = {
 
 /** The owner sees the whole session. Other callers see only the locks that they may read, or null if there are none. */
 function readablePart(session: views.SessionView, auth: AuthContext): views.SessionView | null {
-  const { rights, identity } = auth
+  const { permissions, identity } = auth
   if (session.identity === identity) return session
-  const holds = session.holds.filter(({ lock }) => rights.on('read', lock))
+  const holds = session.holds.filter(({ lock }) => permissions.on('read', lock))
   const waits = session.waits
-    .filter(({ lock }) => rights.on('read', lock))
+    .filter(({ lock }) => permissions.on('read', lock))
     .map((wait) => ({ ...wait, requestId: auth.redactRequestId(wait.requestId, session.identity) }))
-  return rights.onAll('read') || holds.length + waits.length > 0 ? { ...session, holds, waits } : null
+  return permissions.onAll('read') || holds.length + waits.length > 0 ? { ...session, holds, waits } : null
 }

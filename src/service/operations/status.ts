@@ -34,18 +34,18 @@ export const readAccess = operation({
   responses: { ok: api.CallerView },
   errors: ['unauthenticated', 'overloaded'],
   run: ({ auth, backend }, done) => {
-    const { standing, identity, rights } = auth
-    if (standing.kind !== 'proven' && standing.kind !== 'none') {
-      auth.recordDenial(unauthenticated(standing))
-      return done({ problem: unauthenticated(standing) })
+    const { authentication, identity, permissions } = auth
+    if (authentication.kind !== 'proven' && authentication.kind !== 'none') {
+      auth.recordDenial(unauthenticated(authentication))
+      return done({ problem: unauthenticated(authentication) })
     }
     const { replica } = backend.node
     done(
       ok({
         mode: backend.authorizer.access?.mode ?? 'open',
         identity,
-        rights: Object.fromEntries(permissionNames.map((right) => [right, rights.scopes(right)])),
-        limit: standing.identity?.limit ?? null,
+        rights: Object.fromEntries(permissionNames.map((permission) => [permission, permissions.scopes(permission)])),
+        limit: authentication.identity?.limit ?? null,
         used: identity === null || replica === null ? 0 : usedBy(replica.lock, identity),
       }),
     )

@@ -66,13 +66,13 @@ export function showWaiter(wait: WaiterView, call: Call): object {
 
 /** A multi-lock request also names other locks than the one that was read. Unreadable ones are omitted. */
 export function showMultiLockWaiter(wait: MultiLockWaiterView, call: Call): object {
-  const isReadable = (lock: string): boolean => call.auth.rights.on('read', lock)
+  const isReadable = (lock: string): boolean => call.auth.permissions.on('read', lock)
   return { ...showWaiter(wait, call), locks: wait.locks.filter(isReadable), busy: wait.busy.filter(isReadable) }
 }
 
 export function showBlockers(blockers: readonly BlockingLock[], call: Call): object[] {
   return blockers
-    .filter(({ lock }) => call.auth.rights.on('read', lock))
+    .filter(({ lock }) => call.auth.permissions.on('read', lock))
     .map((blocker) => ({
       ...blocker,
       holders: showHolders(blocker.holders, call),
@@ -111,12 +111,12 @@ interface Listing<Row> {
  * next page, null on the last.
  */
 export function readablePage<Row>(
-  rights: Permissions,
+  permissions: Permissions,
   { prefix, after, limit }: PageRequest,
   listing: Listing<Row>,
 ): { rows: readonly Row[]; next: LockName | null } {
   const rows: Row[] = []
-  for (const range of rights.within('read', prefix)) {
+  for (const range of permissions.within('read', prefix)) {
     // One extra row shows whether there is a next page.
     if ('prefix' in range) rows.push(...listing.rows({ prefix: range.prefix, after, limit: limit + 1 - rows.length }))
     else

@@ -5,7 +5,7 @@ import type { FakeLink } from '../../support/node/fake-wire.ts'
 import { handshakeFrom } from '../membership/handshakes.ts'
 import { PeersHarness, n2, n3, self } from './peers-harness.ts'
 
-const update: Frame = { kind: 'foundingUpdate', clusterId: null, bootstrapped: false }
+const update: Frame = { kind: 'bootstrapUpdate', clusterId: null, bootstrapped: false }
 
 t.test('every other member is dialed, and gets a hello when the link opens', async (t) => {
   const harness = new PeersHarness()
@@ -28,7 +28,7 @@ t.test('nothing is sent before the handshake is done', async (t) => {
   t.same(harness.takeEvents(), ['met n2 epoch 1', 'connected n2'])
   harness.peers.send(n2, update)
   harness.peers.broadcast(update)
-  t.same(link.kinds, ['hello', 'foundingUpdate', 'foundingUpdate'])
+  t.same(link.kinds, ['hello', 'bootstrapUpdate', 'bootstrapUpdate'])
   t.equal(harness.peers.httpUrlOf(n2), 'http://n2')
 })
 
@@ -81,7 +81,7 @@ t.test('a frame is accepted only on the link that the peer dialed, and only afte
   const link = harness.acceptInbound()
   t.same(link.kinds, ['welcome'])
   link.frame(update)
-  t.same(harness.takeEvents(), ['met n2 epoch 1', 'foundingUpdate from n2'])
+  t.same(harness.takeEvents(), ['met n2 epoch 1', 'bootstrapUpdate from n2'])
   const dialled = harness.connect()
   harness.takeEvents()
   dialled.frame(update)
@@ -111,7 +111,7 @@ t.test('a newer link replaces the older one, whose remaining frames are dropped'
   older.frame(update)
   t.same(harness.takeEvents(), [])
   newer.frame(update)
-  t.same(harness.takeEvents(), ['foundingUpdate from n2'])
+  t.same(harness.takeEvents(), ['bootstrapUpdate from n2'])
 })
 
 t.test('a link that closes after more than half a second is redialed at once', async (t) => {

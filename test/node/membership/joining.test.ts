@@ -73,7 +73,7 @@ class Harness {
         resetState: () => {
           throw new Error('the state must not be reset')
         },
-        foundingStore: disk.openBootstrap(),
+        bootstrapStore: disk.openBootstrap(),
         volume: { freeBytes: () => {} },
       },
     )

@@ -186,7 +186,7 @@ export class Machine {
           state = this.disk.openState()
           done(null, opened())
         },
-        foundingStore: this.disk.openBootstrap(),
+        bootstrapStore: this.disk.openBootstrap(),
         memory: {
           tableBytes: () => this.memory.tableBytes,
           freeBytes: (done) => timeline.after(0.1, () => process.arrive(() => done(null, this.memory.freeBytes))),

@@ -17,7 +17,7 @@ import type { LogImage, PrefixNames } from './log-image.ts'
 
 export interface History {
   readonly names: PrefixNames
-  readonly founders: Configuration
+  readonly initialMembers: Configuration
   /** The leader of each term. */
   readonly leaderOf: Map<Term, NodeId>
   /** The vote that each disk of a member *sent* in each term. */
@@ -56,11 +56,11 @@ interface TimeBound {
   committed: number | null
 }
 
-export function createHistory(names: PrefixNames, startTime: ClusterTime | 0, founders: Configuration): History {
+export function createHistory(names: PrefixNames, startTime: ClusterTime | 0, initialMembers: Configuration): History {
   const committed: number[] = []
   return {
     names,
-    founders,
+    initialMembers,
     leaderOf: new Map(),
     votes: new Map(),
     prefixOf: new Map(),
@@ -179,7 +179,7 @@ function checkCommit(history: History, member: ObservedMember, all: readonly Obs
   assert(state.role.kind === 'leader', `${member.id} commits ${state.commitIndex} before any leader does`)
   const prefix = prefixAt(log, state.commitIndex)
   // H28: count only current disks that are confirmed voters. One of them may have been lost since it acknowledged.
-  const voters = votersAfter(log.entries, history.founders)
+  const voters = votersAfter(log.entries, history.initialMembers)
   const durableOn = all.filter(({ id, disk }) => {
     const voterSince = voters.find((voter) => voter.id === id)?.diskId
     const naming = namingIn(log, id)
@@ -227,7 +227,7 @@ export function checkMatch(leader: ObservedMember, peer: NodeId, disk: Disk): vo
 export function checkStillDurable(history: History, members: readonly Pick<ObservedMember, 'id' | 'disk'>[]): void {
   const committed = asIndex(history.committed.length)
   const prefix = history.committed.at(-1) ?? emptyPrefix
-  const voters = votersAfter(history.committedLog.entries, history.founders)
+  const voters = votersAfter(history.committedLog.entries, history.initialMembers)
   // Count a wiped disk too: it may have had the entry, and must get it again before it is a voter.
   const durableOn = members.filter(({ id, disk }) => {
     const named = voters.find((voter) => voter.id === id)?.diskId

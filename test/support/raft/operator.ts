@@ -14,7 +14,7 @@ import type { Member, World } from './world.ts'
 export function mayLose(world: World, member: Member): boolean {
   return world.members.every(({ state, log }) =>
     [state.commitIndex, state.log.lastIndex].every((end) => {
-      const voters = votersAfter(log.entries.slice(0, end), world.history.founders).map(({ id }) => id)
+      const voters = votersAfter(log.entries.slice(0, end), world.history.initialMembers).map(({ id }) => id)
       return keepsQuorum(world, voters, member)
     }),
   )

@@ -30,7 +30,7 @@ import type { Member, World, WorldEvent } from './world.ts'
 export interface Schedule {
   readonly memberCount: number
   /** The number of initial members in a schedule with membership changes; undefined if all are. */
-  readonly founders?: number | undefined
+  readonly initialMembers?: number | undefined
   readonly seed: number
   readonly diskMs: number
   readonly actions: readonly Action[]
@@ -91,7 +91,7 @@ const action: fc.Arbitrary<Action> = fc.record({
 
 export const schedules: fc.Arbitrary<Schedule> = fc.record({
   memberCount: fc.constantFrom(3, 5),
-  founders: fc.constantFrom(undefined, undefined, undefined, 1, 3, 4),
+  initialMembers: fc.constantFrom(undefined, undefined, undefined, 1, 3, 4),
   seed: fc.nat(),
   diskMs: fc.constantFrom(1, 1, 7, 60),
   actions: fc.array(action, { minLength: 30, maxLength: 300, size: 'max' }),
@@ -118,13 +118,13 @@ export function playSchedule(schedule: Schedule, watch: (event: WorldEvent) => v
       return { id: asNodeId(`n${position + 1}`), random, stored: { term: asTerm(0), votedFor: null, entries: [] } }
     }),
     options,
-    founders: schedule.founders,
+    initialMembers: schedule.initialMembers,
     networkMs: 1,
     diskMs: schedule.diskMs,
     watch,
   })
   for (const [position, each] of schedule.actions.entries())
-    if (each.kind !== 'change' || schedule.founders !== undefined) play(world, each, position)
+    if (each.kind !== 'change' || schedule.initialMembers !== undefined) play(world, each, position)
   heal(world)
   return world
 }

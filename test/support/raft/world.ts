@@ -93,7 +93,7 @@ export interface WorldOptions {
   readonly members: readonly { readonly id: NodeId; readonly random: () => number; readonly stored: InitialContents }[]
   readonly options?: Partial<RaftOptions>
   /** The number of initial members; by default all. The others have empty disks and can be added. */
-  readonly founders?: number | undefined
+  readonly initialMembers?: number | undefined
   readonly networkMs: number
   readonly diskMs: number | null
   readonly watch?: (event: WorldEvent) => void
@@ -102,11 +102,11 @@ export interface WorldOptions {
 export function createWorld(setup: WorldOptions): World {
   const names: PrefixNames = new Map()
   const options: RaftOptions = { ...defaultRaftOptions, notifyCommit: 'always', ...setup.options }
-  const founders = bootstrappedWith(setup.members.slice(0, setup.founders).map(({ id }) => id))
+  const initialMembers = bootstrappedWith(setup.members.slice(0, setup.initialMembers).map(({ id }) => id))
   const members = setup.members.map(({ id, random, stored }): Member => {
     const disk = createDisk(names, firstDiskOf(id), stored, setup.diskMs)
-    if (!founders.some((founder) => founder.id === id)) disk.voterSince = null
-    const state = loadCore({ id, random, disk }, { founders, options, now: 0 })
+    if (!initialMembers.some((initialMember) => initialMember.id === id)) disk.voterSince = null
+    const state = loadCore({ id, random, disk }, { initialMembers, options, now: 0 })
     const queues = { outbox: [], loads: [], inbox: [], transfers: [], received: new Map() }
     const clock = { isStalled: false, clockAhead: 0, lastTickAt: 0, timeBound: null }
     return {
@@ -123,7 +123,7 @@ export function createWorld(setup: WorldOptions): World {
     }
   })
   const startTime = Math.max(0, ...members.map(({ state }) => state.log.lastTime))
-  const history = createHistory(names, asClusterTime(startTime), founders)
+  const history = createHistory(names, asClusterTime(startTime), initialMembers)
   for (const { log } of members) for (const entry of log.entries) checkLogMatching(history, log, entry)
   const network = createNetwork(setup.networkMs)
   return {
@@ -365,7 +365,7 @@ export function restart(world: World, member: Member, options: { dropOldFrames: 
   const { id } = member
   if (options.dropOldFrames) loseAll(world.network, ({ from, to }) => from === id || to === id)
   const now = world.now + member.clockAhead
-  member.state = loadCore(member, { founders: world.history.founders, options: world.options, now })
+  member.state = loadCore(member, { initialMembers: world.history.initialMembers, options: world.options, now })
   member.log = copyImage(member.disk.log)
   member.appliedIndex = member.state.appliedIndex
   member.lastTickAt = now
@@ -418,5 +418,5 @@ export function dropTransfers(member: Member, isForgotten: (transfer: SnapshotTr
 /** The description of a checkpoint of committed entries. */
 export function snapshotOf({ history }: World, index: Index): SnapshotMeta {
   assert(index > 0 && index <= history.committed.length, `a snapshot of ${index}, which is not committed`)
-  return snapshotAt(history.committedLog, index, history.founders)
+  return snapshotAt(history.committedLog, index, history.initialMembers)
 }
