@@ -3,7 +3,7 @@
 import type { BenchCluster } from './cluster.ts'
 import { Connection } from './connection.ts'
 import { PacedLoad } from './paced-load.ts'
-import { seconds } from './pairs.ts'
+import { seconds } from './acquire-release.ts'
 import type { Collector } from './report.ts'
 
 const pairsPerSecond = 1000

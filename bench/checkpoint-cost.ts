@@ -1,6 +1,6 @@
 // Measures checkpoint overhead by running the same load on a default cluster and on one with checkpoints disabled.
 import { BenchCluster } from './cluster.ts'
-import { measurePairs } from './pairs.ts'
+import { measurePairs } from './acquire-release.ts'
 import { addPauses, resetPauses } from './node-stats.ts'
 import type { Collector } from './report.ts'
 

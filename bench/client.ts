@@ -7,7 +7,7 @@ import { randomUUID } from 'node:crypto'
 import { LockClient } from '../src/client/index.ts'
 import { BenchCluster, cpuSecondsOf } from './cluster.ts'
 import type { Node } from './cluster.ts'
-import { seconds } from './pairs.ts'
+import { seconds } from './acquire-release.ts'
 import type { Collector } from './report.ts'
 
 export interface ClientLoad {

@@ -2,7 +2,7 @@
 // runs from sending a release until the next holder receives its grant.
 import type { Node } from './cluster.ts'
 import { Connection } from './connection.ts'
-import { seconds } from './pairs.ts'
+import { seconds } from './acquire-release.ts'
 import { percentile } from './statistics.ts'
 
 export interface ContendedResult {

@@ -3,7 +3,7 @@
 import { BenchCluster } from './cluster.ts'
 import type { Node } from './cluster.ts'
 import { Connection } from './connection.ts'
-import { seconds } from './pairs.ts'
+import { seconds } from './acquire-release.ts'
 
 export interface FailoverResult {
   readonly signal: 'SIGKILL' | 'SIGSTOP'

@@ -2,7 +2,7 @@
 import { Transports } from '../src/client/calls/transport.ts'
 import { Connection } from './connection.ts'
 import type { Node } from './cluster.ts'
-import { seconds } from './pairs.ts'
+import { seconds } from './acquire-release.ts'
 
 const clients = 192
 const day = 86_400_000

@@ -8,7 +8,7 @@ import { NamespacedNetwork } from '../test/chaos/namespaced-network.ts'
 import { exitWithParent } from '../test/chaos/sandbox.ts'
 import { call, lockUrl, tokenIn } from '../test/support/processes/http-client.ts'
 import { until } from '../test/support/processes/process-cluster.ts'
-import { seconds } from './pairs.ts'
+import { seconds } from './acquire-release.ts'
 
 /** Acquires a lock and resolves to a function that releases it. */
 type Take = (lock: string) => Promise<() => Promise<unknown>>

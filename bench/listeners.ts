@@ -5,7 +5,7 @@ import { once } from 'node:events'
 import { Worker } from 'node:worker_threads'
 import { BenchCluster } from './cluster.ts'
 import type { ListenerOptions, ListenerStats } from './listening-thread.ts'
-import { measurePairs, seconds } from './pairs.ts'
+import { measurePairs, seconds } from './acquire-release.ts'
 import type { Collector } from './report.ts'
 
 const listeners = 1000

@@ -14,7 +14,7 @@
 // `npm run bench -- peers`: a comparison with etcd, ZooKeeper and Redis; --only 'C = 64', 'one lock' or a system's
 // name.
 import { measureAccess } from './access.ts'
-import { measureBare } from './bare.ts'
+import { measureBare } from './http-baseline.ts'
 import { measureBounds } from './bounds.ts'
 import { measureClient } from './client.ts'
 import { BenchCluster } from './cluster.ts'
@@ -23,7 +23,7 @@ import { measureFailover } from './failover.ts'
 import { measureHostLoss } from './host-loss.ts'
 import { measureListeners } from './listeners.ts'
 import { measureMillion } from './million.ts'
-import { measurePairs } from './pairs.ts'
+import { measurePairs } from './acquire-release.ts'
 import { measurePeers } from './peers/peers.ts'
 import { tableOf } from './peers/table.ts'
 import { Collector, print, readReport, writeReport } from './report.ts'

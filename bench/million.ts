@@ -8,7 +8,7 @@ import { measureCheckpointCost } from './checkpoint-cost.ts'
 import { measureSoak } from './soak.ts'
 import { holdLocks, holdLocksQuickly, openSessions } from './fill-table.ts'
 import { addPauses, diskMiB, metric, probe, resetPauses, residentMemory } from './node-stats.ts'
-import { measurePairs, seconds } from './pairs.ts'
+import { measurePairs, seconds } from './acquire-release.ts'
 import { measureReplacedDisk } from './replaced-disk.ts'
 import type { Collector } from './report.ts'
 

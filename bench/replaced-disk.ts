@@ -3,7 +3,7 @@
 import type { BenchCluster } from './cluster.ts'
 import { metric, probe } from './node-stats.ts'
 import { PacedLoad } from './paced-load.ts'
-import { seconds } from './pairs.ts'
+import { seconds } from './acquire-release.ts'
 import type { Collector } from './report.ts'
 
 const pairsPerSecond = 2000

@@ -5,7 +5,7 @@ import { connect } from 'node:net'
 import type { Socket } from 'node:net'
 import { BenchCluster, cpuSecondsOf } from './cluster.ts'
 import type { Node } from './cluster.ts'
-import { seconds } from './pairs.ts'
+import { seconds } from './acquire-release.ts'
 import type { Collector } from './report.ts'
 
 const ttlMs = 10_000

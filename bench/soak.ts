@@ -1,7 +1,7 @@
 // A soak test: runs full load for minutes to check that a node's memory and disk usage stay constant.
 import { BenchCluster } from './cluster.ts'
 import { diskMiB, residentMemory } from './node-stats.ts'
-import { measurePairs } from './pairs.ts'
+import { measurePairs } from './acquire-release.ts'
 import type { Collector } from './report.ts'
 
 const sampleSeconds = 30

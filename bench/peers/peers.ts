@@ -2,7 +2,7 @@
 // under the same closed-loop clients. Measurements are interleaved, so that machine noise affects all systems equally.
 // bench/README.md explains how the comparison is kept fair.
 import { cpuSecondsOf } from '../cluster.ts'
-import { seconds } from '../pairs.ts'
+import { seconds } from '../acquire-release.ts'
 import type { Collector } from '../report.ts'
 import { percentile } from '../statistics.ts'
 import { etcd } from './etcd.ts'

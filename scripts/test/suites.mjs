@@ -33,13 +33,7 @@ export const suites = [
     name: 'unit',
     tier: 'quick',
     about: 'every test file that no other suite claims',
-    paths: [
-      '',
-      'http/routes/locks',
-      'http/routes/sessions',
-      'http/access/every-route',
-      'http/bad-input',
-    ],
+    paths: ['', 'http/routes/locks', 'http/routes/sessions', 'http/access/every-route', 'http/bad-input'],
   },
   {
     name: 'system',

@@ -4,7 +4,7 @@
 import { Readable } from 'node:stream'
 import type { Access } from '../access/access.ts'
 import type { ProblemDetails } from '../api/problem.ts'
-import type { ServedNode } from '../node/served-node.ts'
+import type { ServedNode } from '../node/node-interface.ts'
 import type { Log } from '../telemetry/log.ts'
 import type { Meter } from '../telemetry/metrics.ts'
 import { Metrics } from '../telemetry/metrics.ts'

@@ -4,7 +4,7 @@ import { collectDefaultMetrics, Counter, Gauge, Histogram, Registry } from 'prom
 import type { ErrorCode } from '../api/errors.ts'
 import type { NodeId } from '../base/ids.ts'
 import { LatencyBuckets, latencyBounds } from '../node/host/latency.ts'
-import type { ServedNode, ServedReplica } from '../node/served-node.ts'
+import type { ServedNode, ServedReplica } from '../node/node-interface.ts'
 import type { TlsPort } from '../tls/tls-port.ts'
 import { replicaMetrics } from './replica-metrics.ts'
 

@@ -1,7 +1,7 @@
 // The metrics that are a single number in the state of the replica.
 import { countOwnerless } from '../lockfsm/state/usage.ts'
 import { counts } from '../lockfsm/views/queries.ts'
-import type { ServedReplica } from '../node/served-node.ts'
+import type { ServedReplica } from '../node/node-interface.ts'
 
 export interface ReplicaMetric {
   readonly name: string

@@ -102,9 +102,6 @@ t.test('a node that listens beyond loopback warns in one line about each exposur
   t.equal(exposureWarning(configOf('')), null)
   t.match(exposureWarning(configOf(beyond)), /^.*holdfast tls ca.*--http-cert.*holdfast key add.*$/)
   const secured = `${beyond} ${peerTls} --http-cert c --http-key k --access-file f`
-  t.match(
-    exposureWarning(configOf(`${secured} --access report`)),
-    /can release any lock \(fix: --access require\)/,
-  )
+  t.match(exposureWarning(configOf(`${secured} --access report`)), /can release any lock \(fix: --access require\)/)
   t.equal(exposureWarning(configOf(secured)), null)
 })

@@ -23,7 +23,10 @@ t.test(
   'a node warns if its host name resolves to loopback, but not if it was configured to listen there',
   async (t) => {
     const advice = `add --peer-listen 0.0.0.0:${n1.place.peerPort}`
-    t.match(n1.log, new RegExp(`"level":40.*127.1 resolves to 127.0.0.1 here, so only this machine can reach.*${advice}`))
+    t.match(
+      n1.log,
+      new RegExp(`"level":40.*127.1 resolves to 127.0.0.1 here, so only this machine can reach.*${advice}`),
+    )
     n3.start({ members })
     await Promise.all(cluster.nodes.map((node) => node.ready()))
     t.notMatch(n2.log, /resolves to/)

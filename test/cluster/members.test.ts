@@ -84,7 +84,11 @@ t.test('one member becomes three; a wrong --join has left no trace', async (t) =
   await Promise.all([n2, n3].map((node) => until(`${node.id} runs`, () => node.view())))
   t.match(await Promise.all([n2, n3].map((node) => members('add', node.id, addressOf(node)))), [
     { code: 0, out: /^n2 is now a voter/ },
-    { code: 0, out: /^n3 is now a voter/, err: /n3 has only 64.0 MiB for locks and sessions, which is now the memory limit of the cluster/ },
+    {
+      code: 0,
+      out: /^n3 is now a voter/,
+      err: /n3 has only 64.0 MiB for locks and sessions, which is now the memory limit of the cluster/,
+    },
   ])
   t.same((await add('n3', addressOf(n3))).body, { member: 'n3', changed: false, voters: ['n1', 'n2', 'n3'] })
   t.match(n1.log, /start it with --join/)
@@ -97,7 +101,10 @@ t.test('a member moves with its data', async (t) => {
     const { out, err } = await members()
     return /^n3 +voter +no /m.test(out) && !err.includes('no leader responded')
   })
-  t.match((await members('add', 'n2', addressOf(n2))).out, /n1, n2, n3; n3 is unreachable, and the cluster tolerates no more failures/)
+  t.match(
+    (await members('add', 'n2', addressOf(n2))).out,
+    /n1, n2, n3; n3 is unreachable, and the cluster tolerates no more failures/,
+  )
   n3.start({ ...joining(n3, n1), 'peer-address': address })
   await until('n3 runs', () => n3.view())
   t.match(await members('move', 'n3', address), { code: 0, out: '; the cluster tolerates 1 failure' })
@@ -106,7 +113,10 @@ t.test('a member moves with its data', async (t) => {
 })
 
 t.test('a removed initial member exits, also after a restart, and the lock that it granted stays held', async (t) => {
-  t.match(await members('remove', 'n1'), { code: 0, out: 'removed n1. Voters: n2, n3; the cluster tolerates no failures' })
+  t.match(await members('remove', 'n1'), {
+    code: 0,
+    out: 'removed n1. Voters: n2, n3; the cluster tolerates no failures',
+  })
   t.equal(await n1.exited(), exitCodes.removed.code)
   n1.start(alone(n1))
   t.equal(await n1.exited(), exitCodes.removed.code)

@@ -3,7 +3,7 @@
 import { assert } from '../../src/base/assert.ts'
 import { tokenOf } from '../../src/lockfsm/rules/results.ts'
 import { holdersIn, isCooldown } from '../../src/lockfsm/rules/holders.ts'
-import { hasBacklog } from '../../src/lockfsm/rules/budget.ts'
+import { hasBacklog } from '../../src/lockfsm/rules/work-budget.ts'
 import { hasRequestEnded } from '../../src/lockfsm/state/deadlines.ts'
 import type { LockState, Request } from '../../src/lockfsm/state/state.ts'
 

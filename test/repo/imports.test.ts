@@ -37,7 +37,7 @@ const modules: Record<string, { values?: string[]; types?: string[] }> = {
   // A transport reaches the node only through the service.
   http: {
     values: ['service', 'api', 'lockfsm/state/version.ts', 'node/events/memoize.ts'],
-    types: ['node/served-node.ts', 'node/events', 'telemetry', 'tls'],
+    types: ['node/node-interface.ts', 'node/events', 'telemetry', 'tls'],
   },
   server: { values: ['tls/flags.ts', 'access/flags.ts', 'storage', 'lockfsm', 'node'] },
   'main.ts': {

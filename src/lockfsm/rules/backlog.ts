@@ -9,7 +9,7 @@ import { rejected } from './results.ts'
 import { waitsForSettledRuns } from './runs.ts'
 import { recountBusyLocks } from './multi-lock.ts'
 import { isCompatible, holdersIn } from './holders.ts'
-import { hasBacklog, isBounded } from './budget.ts'
+import { hasBacklog, isBounded } from './work-budget.ts'
 
 /** The result of a command that exceeded the entry's work budget. It had no effect, and the node resubmits it. */
 export const deferred: Rejection = rejected({ code: 'deferred' })

@@ -11,12 +11,12 @@ import type { Result } from '../state/outcome.ts'
 import type { Break } from '../state/record-types.ts'
 import type { LockState, Request } from '../state/state.ts'
 import { holdersReportedMax, holderView, tokenOf } from './results.ts'
-import type { ApplyContext } from './budget.ts'
+import type { ApplyContext } from './work-budget.ts'
 import { endGrant } from './end-request.ts'
 import { findLiveGrant, staleTokenRejection } from './grants.ts'
 import { serve, refreshLock } from './queue.ts'
 import { firstHolders, holderFrom } from './holders.ts'
-import { spend } from './budget.ts'
+import { spend } from './work-budget.ts'
 
 /** The most grants that one command ends. */
 const brokenMax = 10_000

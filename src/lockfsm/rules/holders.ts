@@ -13,8 +13,8 @@ import { hasRequestEnded } from '../state/deadlines.ts'
 import type { Lock, LockState, Request } from '../state/state.ts'
 import { takeToken } from '../state/state.ts'
 import type { LockOptions } from '../state/lock-options.ts'
-import type { ApplyContext } from './budget.ts'
-import { scanCost, spend } from './budget.ts'
+import type { ApplyContext } from './work-budget.ts'
+import { scanCost, spend } from './work-budget.ts'
 
 /** Whether a request with these options is compatible with the lock's current holders. */
 export function isCompatible({ holder, group }: Lock, { mode, permits, limit }: LockOptions): boolean {

@@ -10,7 +10,7 @@ import { usedBytes } from '../state/usage.ts'
 import type { Rejection } from '../state/outcome.ts'
 import type { LockState } from '../state/state.ts'
 import { quotaExceeded } from './results.ts'
-import { isBounded } from './budget.ts'
+import { isBounded } from './work-budget.ts'
 
 /**
  * The free memory that any new record requires, whatever its size, so that small requests cannot starve large ones. It

@@ -10,11 +10,11 @@ import type { Rejection } from '../state/outcome.ts'
 import { requestsOf } from '../state/state.ts'
 import type { LockState, Request, Session } from '../state/state.ts'
 import { rejected } from './results.ts'
-import type { ApplyContext } from './budget.ts'
+import type { ApplyContext } from './work-budget.ts'
 import { refreshLock } from './queue.ts'
 import { grantOf } from './holders.ts'
 import { ownerOfAttempt } from './runs.ts'
-import { scanCost, spend } from './budget.ts'
+import { scanCost, spend } from './work-budget.ts'
 
 /** Returns the identity that owns the command's target if it is not the actor, and null otherwise. */
 export function otherOwner(state: LockState, command: Command, { identity }: Actor): string | null {

@@ -26,7 +26,7 @@ import type { ClusterTime, RequestId, Token } from '../../base/ids.ts'
 import type { StoredOptions, Revocation } from '../state/lock-options.ts'
 import { since } from '../state/version.ts'
 import { isCooldown, visitHolders } from './holders.ts'
-import type { ApplyContext } from './budget.ts'
+import type { ApplyContext } from './work-budget.ts'
 
 /** A request, or an event about one. */
 interface HasOptions {

@@ -12,14 +12,14 @@ import type { LockRevoked, Result } from '../state/outcome.ts'
 import type { Lock, LockState, Request, Session } from '../state/state.ts'
 import type { Revocation } from '../state/lock-options.ts'
 import { done, holdersReportedMax, holderView, expiryOf, rejected, tokenOf } from './results.ts'
-import type { ApplyContext } from './budget.ts'
+import type { ApplyContext } from './work-budget.ts'
 import { emitRevokedEvent } from './events.ts'
 import { findLiveGrant, staleTokenRejection } from './grants.ts'
 import { serveAll, refreshLock } from './queue.ts'
 import { cleanUpSession, liveSession } from './sessions.ts'
 import { eachHolder, firstHolders, isCooldown } from './holders.ts'
 import { hasRoomForRevoked, notifySession } from './taken-grants.ts'
-import { scanCost, spend } from './budget.ts'
+import { scanCost, spend } from './work-budget.ts'
 
 /** The most grants that one command revokes. A later command continues with the others. */
 const revokedMax = 2_000

@@ -7,12 +7,12 @@ import type { CommandId, EndWaits } from '../state/command.ts'
 import type { Lock, Request } from '../state/state.ts'
 import type { Sweep } from '../state/record-types.ts'
 import { positionOf, waitsAfter } from '../state/waiter-index.ts'
-import type { ApplyContext } from './budget.ts'
+import type { ApplyContext } from './work-budget.ts'
 import { isLost, removeLostAttempts } from './attempts.ts'
 import { endWait } from './end-request.ts'
 import { serveAll } from './queue.ts'
 import { awaitedLocks } from './multi-lock.ts'
-import { scanCost, spend } from './budget.ts'
+import { scanCost, spend } from './work-budget.ts'
 
 const newSweep: Sweep = { session: 0, sequence: 0, lostNodes: [], identities: [] }
 

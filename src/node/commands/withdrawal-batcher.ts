@@ -4,7 +4,7 @@
 import type { WithdrawnAttempt } from '../../lockfsm/state/command.ts'
 import type { Submitter } from './submission.ts'
 
-/** The most attempts per command, which keeps it within the cost limit of an entry (lockfsm/rules/budget.ts). */
+/** The most attempts per command, which keeps it within the cost limit of an entry (lockfsm/rules/work-budget.ts). */
 const attemptsMax = 250
 
 export class WithdrawalBatcher {

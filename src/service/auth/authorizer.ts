@@ -12,7 +12,7 @@ import { countOwnerless, usedBy } from '../../lockfsm/state/usage.ts'
 import type { Actor } from '../../lockfsm/state/command.ts'
 import { since } from '../../lockfsm/state/version.ts'
 import type { CommandResult, FinalResult, UnstampedCommand } from '../../node/commands/submission.ts'
-import type { ServedNode } from '../../node/served-node.ts'
+import type { ServedNode } from '../../node/node-interface.ts'
 import { clusterVersion, justBootstrapped } from '../core/node-status.ts'
 import type { Reads } from '../core/reads.ts'
 import { NotReady, Rejection } from '../core/rejections.ts'
@@ -116,7 +116,9 @@ export class AuthContext {
 
   /** A caller has all permissions unless the node enforces them. */
   get permissions(): Permissions {
-    return this.#authorizer.isEnforced ? (this.authentication.identity?.permissions ?? Permissions.none) : Permissions.all
+    return this.#authorizer.isEnforced
+      ? (this.authentication.identity?.permissions ?? Permissions.none)
+      : Permissions.all
   }
 
   /** Null if the call is allowed. */

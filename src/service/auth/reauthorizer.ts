@@ -4,7 +4,7 @@ import type { Access } from '../../access/access.ts'
 import type { ProblemDetails } from '../../api/problem.ts'
 import { TransientMap } from '../../base/transient.ts'
 import { since } from '../../lockfsm/state/version.ts'
-import type { ServedNode } from '../../node/served-node.ts'
+import type { ServedNode } from '../../node/node-interface.ts'
 import type { AuthContext } from './authorizer.ts'
 
 /** A client with another key for its identity retries within this time, and keeps its queue position. */

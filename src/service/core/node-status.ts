@@ -5,7 +5,7 @@ import { firstClusterVersion } from '../../base/ids.ts'
 import type { ClusterVersion, NodeId } from '../../base/ids.ts'
 import { shortageCodes } from '../../node/calls/calls.ts'
 import type { UpgradeBlocker } from '../../node/membership/peer-versions.ts'
-import type { ServedNode } from '../../node/served-node.ts'
+import type { ServedNode } from '../../node/node-interface.ts'
 
 /** The last entry that this node's lock table has applied. A read reflects exactly the entries up to it. */
 export function appliedIndex(node: ServedNode): number {

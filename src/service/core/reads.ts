@@ -8,7 +8,7 @@
 import type { ClusterVersion } from '../../base/ids.ts'
 import type { LockState } from '../../lockfsm/state/state.ts'
 import type { Pacer } from '../../node/host/pacer.ts'
-import type { ServedNode, ServedReplica } from '../../node/served-node.ts'
+import type { ServedNode, ServedReplica } from '../../node/node-interface.ts'
 import type { Meter } from '../../telemetry/metrics.ts'
 import type { ResultCode } from '../../telemetry/metrics.ts'
 import { clusterVersion, noLeader, whyNotReady } from './node-status.ts'

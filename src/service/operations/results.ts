@@ -12,7 +12,7 @@ import type {
   SessionsRenewed,
 } from '../../lockfsm/state/outcome.ts'
 import type { FinalResult } from '../../node/commands/submission.ts'
-import type { ServedNode } from '../../node/served-node.ts'
+import type { ServedNode } from '../../node/node-interface.ts'
 import { whyNotReady, whyRejected } from '../core/node-status.ts'
 import { ok } from '../core/responder.ts'
 import type { Result } from '../core/responder.ts'

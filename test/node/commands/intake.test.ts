@@ -6,7 +6,7 @@ import { asClusterTime, asLockName, asNodeId, asRequestId, asProcessEpoch, asTok
 import type { NodeId } from '../../../src/base/ids.ts'
 import type { Command } from '../../../src/lockfsm/state/command.ts'
 import { entryBytesMax, Intake } from '../../../src/node/commands/intake.ts'
-import { entryCostMax } from '../../../src/lockfsm/rules/budget.ts'
+import { entryCostMax } from '../../../src/lockfsm/rules/work-budget.ts'
 import { defaultLockOptions } from '../../../src/lockfsm/state/lock-options.ts'
 
 const [a, b] = [asNodeId('a'), asNodeId('b')]

@@ -9,7 +9,7 @@ import { viewLock } from '../../../src/lockfsm/views/queries.ts'
 import type { Replica } from '../../../src/node/replica.ts'
 import type { Member } from '../../../src/testing/member.ts'
 import type { Cluster } from './cluster.ts'
-import type { VirtualProcess } from './process.ts'
+import type { VirtualProcess } from './simulated-process.ts'
 
 interface Belief {
   readonly lock: Pick<Lock, 'name' | 'token' | 'signal' | 'remainingMs'>

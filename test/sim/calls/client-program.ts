@@ -10,7 +10,7 @@ import { createSeededRandom } from '../../../src/testing/random.ts'
 import type { Random } from '../engine/random.ts'
 import type { Trace } from '../engine/trace.ts'
 import { findMismatch } from './checks.ts'
-import type { VirtualProcess } from './process.ts'
+import type { VirtualProcess } from './simulated-process.ts'
 import type { ProxyBehavior } from './connection.ts'
 import type { ClientNetwork } from './network.ts'
 

@@ -8,7 +8,7 @@ import { Member } from '../../../src/testing/member.ts'
 import type { HttpServers } from '../../../src/testing/member.ts'
 import { MemoryNetwork, Partitions } from '../../../src/testing/memory-network.ts'
 import type { Time } from '../../../src/testing/time.ts'
-import { VirtualProcess } from './process.ts'
+import { VirtualProcess } from './simulated-process.ts'
 import type { Host } from './network.ts'
 
 const raft = { ...defaultRaftOptions, heartbeatMs: 150, electionTimeoutMinMs: 1000, electionTimeoutMaxMs: 2000 }

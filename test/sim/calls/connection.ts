@@ -2,7 +2,7 @@
 // Node.js's HTTP client and server use like real ones, and one byte stream for each direction.
 import type { CallsEvents } from './rare-events.ts'
 import type { Random } from '../engine/random.ts'
-import type { VirtualProcess } from './process.ts'
+import type { VirtualProcess } from './simulated-process.ts'
 import { Duplex } from 'node:stream'
 
 export class SimSocket extends Duplex {

@@ -4,7 +4,7 @@ import type { Random } from '../engine/random.ts'
 import type { Trace } from '../engine/trace.ts'
 import type { CallsEvents } from './rare-events.ts'
 import type { Cluster } from './cluster.ts'
-import type { VirtualProcess } from './process.ts'
+import type { VirtualProcess } from './simulated-process.ts'
 import type { Host, ClientNetwork } from './network.ts'
 
 export const callsFaultKinds = [

@@ -2,7 +2,7 @@
 // simulation. Each server is reused for one node after another; the rest of its configuration is the same for all.
 import type { App } from '../../../src/http/server.ts'
 import type { HoldfastNode } from '../../../src/node/node.ts'
-import type { ServedNode } from '../../../src/node/served-node.ts'
+import type { ServedNode } from '../../../src/node/node-interface.ts'
 import type { HttpServers } from '../../../src/testing/member.ts'
 
 class NodeSlot implements ServedNode {

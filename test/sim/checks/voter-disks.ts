@@ -72,7 +72,11 @@ function isChange({ note }: Entry): boolean {
 }
 
 function initialMembersAt({ node }: Machine): Configuration {
-  return (node?.bootstrapRecord?.members ?? []).map((initialMember) => ({ address: null, isLearner: false, ...initialMember }))
+  return (node?.bootstrapRecord?.members ?? []).map((initialMember) => ({
+    address: null,
+    isLearner: false,
+    ...initialMember,
+  }))
 }
 
 /** An entry of a member's log, from memory or disk; null if the log no longer has it. */

@@ -29,7 +29,10 @@ t.test('an initial member without --members warns about the members whose addres
   startJoining(c, [a])
   script.advance(5000)
   const others = [a.id, b.id].sort().join(', ')
-  t.equal(countLogLines(script, new RegExp(`${c.id} .*can find ${others} only while a member listed in --join responds`)), 1)
+  t.equal(
+    countLogLines(script, new RegExp(`${c.id} .*can find ${others} only while a member listed in --join responds`)),
+    1,
+  )
   t.equal(countLogLines(script, /Set --members as well/), 1)
 })
 
@@ -41,7 +44,10 @@ t.test('a node at an address that the others do not know logs the command that u
   c.start()
   script.advance(10_000)
   t.equal(
-    countLogLines(script, new RegExp(`${c.id} .* cannot connect to this node.*holdfast members move ${c.id} ${address}`)),
+    countLogLines(
+      script,
+      new RegExp(`${c.id} .* cannot connect to this node.*holdfast members move ${c.id} ${address}`),
+    ),
     1,
   )
   t.equal(countLogLines(script, /majority|quorum/), 0)

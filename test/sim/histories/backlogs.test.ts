@@ -1,7 +1,7 @@
 // Tests lock table backlogs on full nodes: each entry removes only one record, and members fail meanwhile.
 import t from 'tap'
 import { asLockName } from '../../../src/base/ids.ts'
-import { hasBacklog } from '../../../src/lockfsm/rules/budget.ts'
+import { hasBacklog } from '../../../src/lockfsm/rules/work-budget.ts'
 import { outcomeOf, grantOf, someLock } from '../world/script.ts'
 import { eagerCompaction, fixture } from './fixture.ts'
 

@@ -11,7 +11,7 @@ export interface Scene {
   setup: { id: NodeId; patience: number; term: number; votedFor: NodeId | null; entries: Entry[] }[]
   options: Partial<Record<Exclude<keyof RaftOptions, 'notifyCommit'>, number>>
   /** The number of initial members; by default all. */
-  founders?: number
+  initialMembers?: number
   world: World | null
   readonly traces: Set<string>
   /** Messages sent since the last `count` command, by kind. */
@@ -30,7 +30,7 @@ export function worldOf(scene: Scene): World {
       return { id, random: () => patience, stored: { term: asTerm(term), votedFor, entries } }
     }),
     options: scene.options as Partial<RaftOptions>,
-    founders: scene.founders,
+    initialMembers: scene.initialMembers,
     networkMs: 1,
     diskMs: 1,
     watch: scene.watch,

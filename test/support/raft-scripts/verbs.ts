@@ -45,8 +45,8 @@ export const verbs: Readonly<Record<string, Verb>> = {
       return { ...stored, id: asNodeId(`n${position + 1}`), patience: position / Number(count) }
     })
   },
-  founders(scene, [count]) {
-    scene.founders = Number(count)
+  initialMembers(scene, [count]) {
+    scene.initialMembers = Number(count)
   },
   patience(scene, [name, value]) {
     setupOf(scene, name).patience = Number(value)

@@ -14,7 +14,7 @@ import {
 } from '../../../src/lockfsm/views/queries.ts'
 import { nextDeadline } from '../../../src/lockfsm/rules/expiry.ts'
 import { outcomeAfterSnapshot } from '../../../src/lockfsm/rules/results.ts'
-import { hasBacklog } from '../../../src/lockfsm/rules/budget.ts'
+import { hasBacklog } from '../../../src/lockfsm/rules/work-budget.ts'
 import type { Command } from '../../../src/lockfsm/state/command.ts'
 import { newestClusterVersion } from '../../../src/lockfsm/state/version.ts'
 import { lockNamed, sessionNamed, Table } from '../table.ts'

@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
 import { cpuSecondsOf } from './cluster.ts'
 import { Connection } from './connection.ts'
-import { seconds } from './pairs.ts'
+import { seconds } from './acquire-release.ts'
 
 export interface BareResult {
   readonly requestsPerSecond: number
