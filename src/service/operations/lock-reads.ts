@@ -7,7 +7,7 @@ import { addressedLock, queriedPrefix } from '../auth/permissions.ts'
 import { ok } from '../core/responder.ts'
 import { cursorOf, pageOf, requestAddress } from './inputs.ts'
 import type { PageRequest } from './inputs.ts'
-import { listFolders } from './lock-folders.ts'
+import { listFolders } from '../../lockfsm/views/folders.ts'
 import { operation } from './operation.ts'
 import { endedByFields, readablePage, showBlockers, showHolders, showMultiLockWaiter, showWaiter } from './views.ts'
 

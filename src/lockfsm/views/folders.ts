@@ -3,11 +3,10 @@
 // page does not depend on their size.
 import { asLockName } from '../../base/ids.ts'
 import type { LockName } from '../../base/ids.ts'
-import { isNameBefore, orderedName } from '../../lockfsm/collections/byte-order.ts'
-import type { Lock, LockState } from '../../lockfsm/state/state.ts'
-import { listLocks } from '../../lockfsm/views/queries.ts'
-import type { LockRange, LockSummary } from '../../lockfsm/views/queries.ts'
-import type { PageRequest } from './inputs.ts'
+import { isNameBefore, orderedName } from '../collections/byte-order.ts'
+import type { Lock, LockState } from '../state/state.ts'
+import { listLocks } from './queries.ts'
+import type { LockRange, LockSummary } from './queries.ts'
 
 /** Together, these two limits bound a page to 20,000 visited locks. */
 const entriesMax = 100
@@ -15,6 +14,12 @@ const countedMax = 200
 
 /** Appended to a folder, this sorts after every name in it, because a name has at most 512 bytes. */
 const endOfFolder = '\u{10ffff}'.repeat(128)
+
+interface PageRequest {
+  readonly prefix: string
+  readonly after: LockName | null
+  readonly limit: number
+}
 
 interface Folder {
   readonly prefix: string
