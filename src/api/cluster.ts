@@ -67,7 +67,7 @@ export const ClusterView = Type.Object({
           Type.Boolean({
             description:
               'whether the member is a learner, which is catching up and does not vote; absent in responses from ' +
-              'release 0.1.0',
+              'the oldest nodes',
           }),
         ),
         role: oneOf(['leader', 'follower', 'candidate', 'unknown'], {

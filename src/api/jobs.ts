@@ -10,7 +10,7 @@ export const onceFields = {
     formatted('run-name', {
       description:
         'the name of a run of the job that this lock represents, such as a date; the lock is granted for the run ' +
-        'until one holder completes it. Requires cluster version 4',
+        'until one holder completes it',
     }),
   ),
   maxAttempts: Type.Optional(

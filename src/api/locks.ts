@@ -85,7 +85,7 @@ export const AcquireBody = Type.Object(
       oneOf(modes, {
         description:
           '`exclusive`: one holder; `shared`: any number of shared holders (a read lock); `permits`: a semaphore ' +
-          'with `limit` permits. `shared` and `permits` require cluster version 3. The default is `permits` if ' +
+          'with `limit` permits. The default is `permits` if ' +
           '`limit` is given, otherwise `exclusive`',
       }),
     ),
@@ -112,8 +112,7 @@ export const AcquireBody = Type.Object(
         maximum: limits.callMaxMs,
         description:
           'how long this HTTP call may wait (long polling); the request then stays queued. The default is ' +
-          `${limits.pollDefaultMs} with \`session\`, otherwise \`waitMs\`. Without \`session\` it requires ` +
-          'cluster version 2',
+          `${limits.pollDefaultMs} with \`session\`, otherwise \`waitMs\``,
       }),
     ),
     minHoldMs: Type.Optional(
@@ -123,7 +122,7 @@ export const AcquireBody = Type.Object(
         default: 0,
         description:
           'minimum hold time: the lock stays unavailable to others for this long after the grant, even if it is ' +
-          'released earlier. Requires cluster version 2',
+          'released earlier',
       }),
     ),
     maxHoldMs: Type.Optional(
@@ -132,8 +131,7 @@ export const AcquireBody = Type.Object(
         maximum: limits.ttlMaxMs,
         default: 0,
         description:
-          'maximum hold time: the grant ends this long after it was made, regardless of renewals; 0 means no limit. ' +
-          'Requires cluster version 4',
+          'maximum hold time: the grant ends this long after it was made, regardless of renewals; 0 means no limit',
       }),
     ),
     lockDelayMs: Type.Optional(
@@ -142,8 +140,7 @@ export const AcquireBody = Type.Object(
         maximum: limits.lockDelayMaxMs,
         default: 0,
         description:
-          'lock delay: how long the lock stays unavailable after a holder loses it without releasing it. Requires ' +
-          'cluster version 4',
+          'lock delay: how long the lock stays unavailable after a holder loses it without releasing it',
       }),
     ),
     ...onceFields,

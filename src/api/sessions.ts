@@ -30,7 +30,7 @@ export const CloseSessionQuery = Type.Object(
       oneOf(['true', 'false'], {
         description:
           "the safe way to close another client's session: it can no longer be renewed, and keeps each lock until " +
-          "the client releases it or the session's deadline passes. Requires cluster version 5",
+          "the client releases it or the session's deadline passes",
       }),
     ),
     force: Type.Optional(
@@ -59,8 +59,7 @@ export const OpenSessionBody = Type.Object(
       Type.Boolean({
         description:
           'declares that the client does not apply a renewal to locks that the response lists in `taken`, or to a ' +
-          'lock whose deadline has already passed. Without this, revoking one lock revokes the whole session. No ' +
-          'effect before cluster version 5',
+          'lock whose deadline has already passed. Without this, revoking one lock revokes the whole session',
       }),
     ),
   },

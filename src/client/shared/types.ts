@@ -37,7 +37,8 @@ export interface ClientOptions extends HoldingOptions {
    */
   readonly keyFile?: string | undefined
   /**
-   * A PEM file with the only CA certificates to trust for `https://`. Default: HOLDFAST_CA_FILE, or else Node's CAs.
+   * A PEM file with the only CA certificates to trust for `https://`. It is reloaded when it changes. Default:
+   * HOLDFAST_CA_FILE, or else Node's CAs.
    */
   readonly caFile?: string | undefined
   /** A label that other clients see as the `owner` of this client's locks. Default: the host name and process ID. */
@@ -83,7 +84,7 @@ export interface CallOptions {
   readonly timeoutMs?: number | undefined
 }
 
-/** Limits on how a lock is held and handed over. They require cluster version 4. */
+/** Limits on how a lock is held and handed over. */
 export interface HoldingOptions {
   /**
    * The maximum hold time, as a guard against work that hangs. The lock is lost this long after the grant even if it is
@@ -99,7 +100,7 @@ export interface HoldingOptions {
   readonly lockDelayMs?: number | undefined
 }
 
-/** Options for read-write locks and semaphores. By default a lock is exclusive. They require cluster version 3. */
+/** Options for read-write locks and semaphores. By default a lock is exclusive. */
 export interface ShareOptions {
   /**
    * `exclusive` (the default) allows one holder. `shared` allows any number of shared holders, like the read side of a
@@ -114,7 +115,7 @@ export interface ShareOptions {
   readonly permits?: number | undefined
 }
 
-/** Options for acquiring a lock for one run of a job. They require cluster version 4. */
+/** Options for acquiring a lock for one run of a job. */
 export interface RunOptions {
   /**
    * The name of a run of the job that this lock represents, such as a date: 1 to 128 bytes. The lock is granted for
@@ -227,7 +228,7 @@ export interface Lock extends AsyncDisposable {
 }
 
 /**
- * The lock that `LockClient` returns. `Lock` keeps only the members of release 0.1.0, because programs also implement
+ * The lock that `LockClient` returns. `Lock` never gains members, because programs also implement
  * it.
  */
 export interface ClientLock extends Lock {
@@ -258,7 +259,7 @@ export interface ClientLock extends Lock {
   release(options?: ReleaseOptions): Promise<void>
   /**
    * Replaces the metadata that other clients see (at most 4 KiB as JSON). In an election, its `value` field is the
-   * leader's value. Updates take effect in call order. Requires cluster version 4.
+   * leader's value. Updates take effect in call order.
    */
   proclaim(metadata: Readonly<Record<string, unknown>>, options?: CallOptions): Promise<void>
 }
@@ -419,7 +420,7 @@ export interface Waiter {
   readonly waitEndsInMs?: number | undefined
   /** Whether a call is currently waiting for the response to this request. */
   readonly attended?: boolean | undefined
-  /** The requested mode. Nodes of release 0.1.0 omit it. */
+  /** The requested mode. The oldest nodes omit it. */
   readonly mode?: Mode | undefined
   /** For a semaphore: the number of permits requested. */
   readonly permits?: number | undefined
@@ -519,7 +520,7 @@ export interface Election extends AsyncDisposable {
   resign(options?: CallOptions): Promise<void>
 }
 
-/** The candidate that `LockClient.elect` returns. `Election` keeps only the members of release 0.1.0. */
+/** The candidate that `LockClient.elect` returns. `Election` never gains members. */
 export interface ClientElection<Value = unknown> extends Election {
   /**
    * Changes the leader's `value`, also for later terms. Rejects with `lock_lost` if this candidate is not the leader.
