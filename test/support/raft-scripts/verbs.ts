@@ -1,7 +1,7 @@
 // The verbs of golden scripts. `cluster`, `stored` and `options` set up the world, before the first verb that needs it.
 //
 //   cluster 3                     members n1 n2 n3; with increasing election timeouts (500, 667, 833 ms)
-//   founders 2                    only n1 and n2 are initial members
+//   initial 2                     only n1 and n2 are initial members
 //   patience n2 0.1               its election timeouts: 0 is the shortest, 1 the longest
 //   stored n1 term 6 log 1x3 4    the contents of its disk; `2..8/2x10`: ten entries each of terms 2, 4, 6, 8
 //   options windowBytesMax 500
@@ -45,7 +45,7 @@ export const verbs: Readonly<Record<string, Verb>> = {
       return { ...stored, id: asNodeId(`n${position + 1}`), patience: position / Number(count) }
     })
   },
-  initialMembers(scene, [count]) {
+  initial(scene, [count]) {
     scene.initialMembers = Number(count)
   },
   patience(scene, [name, value]) {
