@@ -57,7 +57,7 @@ t.test('31 a call that never gets a response is detected', async (t) => {
 
 t.test('32 commands that are kept forever are detected', async (t) => {
   const { script, b } = fixture()
-  Object.defineProperty(script.replicaOf(b), 'unanswered', { value: 1 })
+  Object.defineProperty(script.replicaOf(b), 'pendingCommands', { value: 1 })
   t.throws(
     () => checkRecovery(script.world, script.world.machines),
     /^32: a member keeps commands whose fate is unknown/,
