@@ -1,4 +1,4 @@
-// Bundles the code, dependencies and types of `holdfast-client`. Names are preserved and lines kept short for readable
+// Bundles the code, dependencies and types of `holdfast-client`. Identifiers are not minified, and lines kept short for readable
 // stack traces.
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
@@ -15,7 +15,6 @@ const bundling = {
   target: 'node20',
   minifyWhitespace: true,
   minifySyntax: true,
-  keepNames: true,
   lineLimit: 120,
   logLevel: 'warning',
 }

@@ -139,8 +139,7 @@ export const AcquireBody = Type.Object(
         minimum: 0,
         maximum: limits.lockDelayMaxMs,
         default: 0,
-        description:
-          'lock delay: how long the lock stays unavailable after a holder loses it without releasing it',
+        description: 'lock delay: how long the lock stays unavailable after a holder loses it without releasing it',
       }),
     ),
     ...onceFields,

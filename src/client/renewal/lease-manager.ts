@@ -3,15 +3,12 @@
 // before it declares a loss, because after a blocked event loop there may be renewals that it has not seen yet.
 import { TransientMap } from '../../base/transient.ts'
 import type { RenewalHint } from '../calls/mux-connection.ts'
-import { laterOf, leftMs, suspensionCheckMs, marginMs, wasSuspended } from '../shared/clock.ts'
+import { laterOf, leftMs, marginMs, suspensionCheckMs, wasSuspended } from '../shared/clock.ts'
 import type { Clock, Instant, Period } from '../shared/clock.ts'
-import { howEnded, lockLost } from '../shared/errors.ts'
+import { howEnded, lockLost, lostExitCode } from '../shared/errors.ts'
 import type { HoldfastError } from '../shared/errors.ts'
-import type { FromRenewer, LeaseName, LeaseToRenew, LeaseRenewal, ToRenewer, LossReason } from './messages.ts'
 import type { OnLost, Trouble } from '../shared/types.ts'
-
-/** The exit code of a process that lost a lock acquired with `onLost: 'exit'`. */
-export const lostExitCode = 75
+import type { FromRenewer, LeaseName, LeaseRenewal, LeaseToRenew, LossReason, ToRenewer } from './messages.ts'
 
 export interface RenewalOptions {
   /** The endpoints to renew at. This property is read when the first lease is held. */

@@ -1,10 +1,10 @@
 // Tests the lease manager on the user's thread: its deadlines, its callbacks and its messages to the renewer.
 import t from 'tap'
-import type { Instant } from '../../../src/client/shared/clock.ts'
-import { HoldfastError } from '../../../src/client/shared/errors.ts'
+import { RenewingLeaseManager } from '../../../src/client/renewal/lease-manager.ts'
+import type { Lease, LeaseHandle, LinkEvents } from '../../../src/client/renewal/lease-manager.ts'
 import type { FromRenewer, ToRenewer } from '../../../src/client/renewal/messages.ts'
-import { RenewingLeaseManager, lostExitCode } from '../../../src/client/renewal/lease-manager.ts'
-import type { LeaseHandle, Lease, LinkEvents } from '../../../src/client/renewal/lease-manager.ts'
+import type { Instant } from '../../../src/client/shared/clock.ts'
+import { HoldfastError, lostExitCode } from '../../../src/client/shared/errors.ts'
 
 /** A lease manager in virtual time. The test plays the renewer at the other end of its link. */
 class Harness {
