@@ -30,8 +30,8 @@ function scene(t: Test, { hasNamespaces }: { readonly hasNamespaces: boolean }):
   return {
     program: (what) => [
       ...['--input-type=module', '-e'],
-      `import { spawn } from 'node:child_process'; import { endWithStarter } from '${sandbox}';
-       endWithStarter(); ${child}; ${what}`,
+      `import { spawn } from 'node:child_process'; import { exitWithParent } from '${sandbox}';
+       exitWithParent(); ${child}; ${what}`,
     ],
     isThere: new Promise((resolve) => reader.once('data', resolve)),
     isGone: new Promise<void>((resolve) => reader.once('end', () => resolve())),
