@@ -29,8 +29,8 @@ export async function bundleClient(directory) {
 
 /**
  * Bundles the ES modules and returns their input files. The code locates the watchdog, the renewal worker and
- * package.json relative to its own file, so all chunks go directly into `outdir` and the entry points only re-export
- * them.
+ * package.json relative to its own file, so all chunks go into one directory at the depth of the compiled modules,
+ * and the entry points only re-export them.
  */
 async function bundleModules(outdir) {
   const entries = {
@@ -42,14 +42,14 @@ async function bundleModules(outdir) {
   const { metafile } = await build({
     ...bundling,
     entryPoints: Object.entries(entries).map(([out, file]) => ({ in: join(source, file), out })),
-    outdir,
+    outdir: join(outdir, 'chunks'),
     format: 'esm',
     splitting: true,
     metafile: true,
     plugins: [leaveOutServer, importBuiltins].map((setup) => ({ name: setup.name, setup })),
   })
-  for (const name of libraries) write(join(outdir, entries[name]), `export * from '../${name}.js'\n`)
-  write(join(outdir, entries.cli), `#!/usr/bin/env node\nimport '../cli.js'\n`)
+  for (const name of libraries) write(join(outdir, entries[name]), `export * from '../chunks/${name}.js'\n`)
+  write(join(outdir, entries.cli), `#!/usr/bin/env node\nimport '../chunks/cli.js'\n`)
   return Object.keys(metafile.inputs)
 }
 

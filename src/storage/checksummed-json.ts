@@ -12,7 +12,7 @@ export function formatChecksummed(record: object): string {
   return `${line}\ncrc32 ${checksum(line)}\n`
 }
 
-/** Null unless `text` is exactly what formatChecked returns. */
+/** Null unless `text` is exactly what formatChecksummed returns. */
 export function parseChecksummed(text: string): JsonObject | null {
   const [line, sum, end, ...more] = text.split('\n')
   if (line === undefined || sum !== `crc32 ${checksum(line)}` || end !== '' || more.length > 0) return null
