@@ -2,6 +2,8 @@
 // signal had definitely not fired. It does not call the library while holding a lock, because any call checks the clock
 // and could fire the signal itself.
 import { setTimeout as pause } from 'node:timers/promises'
+import type { ExchangeRequest } from '../../../src/client/calls/exchange.ts'
+import { processEnvironment } from '../../../src/client/environment.ts'
 import { isHoldfastError, LockClient } from '../../../src/client/index.ts'
 import type { Lock, Session } from '../../../src/client/index.ts'
 import type { ChaosClientOptions } from './records.ts'
@@ -19,11 +21,32 @@ const expectedErrors = new Set([
 export class LibraryClient implements AsyncDisposable {
   readonly #setup: ChaosClientOptions
   readonly #client: LockClient
-  #requests = 0
+  /** The id of the latest acquire request. An instance runs one acquire at a time. */
+  #requestId = ''
 
   constructor(setup: ChaosClientOptions) {
     this.#setup = setup
-    this.#client = new LockClient({ endpoints: setup.endpoints, owner: setup.name, ttlMs })
+    const options = { endpoints: setup.endpoints, owner: setup.name, ttlMs }
+    const environment = processEnvironment(options)
+    this.#client = new LockClient(options, {
+      ...environment,
+      exchange: (request) => {
+        this.#recordRequest(request)
+        return environment.exchange(request)
+      },
+    })
+  }
+
+  /**
+   * The history needs requests, not calls of `acquire`. If a grant's response is lost and the grant ends, the library
+   * sends a new request, so that one call holds the lock twice.
+   */
+  #recordRequest({ path, body }: ExchangeRequest): void {
+    const [, lock] = /^\/v1\/locks\/([^/]+)\/acquire$/.exec(path) ?? []
+    const { requestId } = Object(body)
+    if (lock === undefined || requestId === this.#requestId) return
+    this.#requestId = requestId
+    this.#setup.tell({ kind: 'asks', call: requestId, lock: decodeURIComponent(lock) })
   }
 
   /** Repeatedly acquires locks without a session. */
@@ -46,13 +69,11 @@ export class LibraryClient implements AsyncDisposable {
   }
 
   async #use(from: LockClient | Session, isOver: () => boolean): Promise<void> {
-    const { random, locks, tell, name } = this.#setup
+    const { random, locks, tell } = this.#setup
     const lock = random.pick(locks)
-    const call = `${name}-${process.pid}-${++this.#requests}`
-    tell({ kind: 'asks', call, lock })
     const held = await this.#try(() => from.acquire(lock, { waitMs: 3000 }))
     if (held === null) return
-    tell({ kind: 'granted', call, token: held.token, until: instant() + held.remainingMs() })
+    tell({ kind: 'granted', call: this.#requestId, token: held.token, until: instant() + held.remainingMs() })
     if (await this.#hold(held, isOver)) await this.#release(held)
     await pause(random.exponential(200))
   }

@@ -50,8 +50,9 @@ export class Load {
   async #contend(): Promise<void> {
     const isOver = (): boolean => this.#isOver
     await using library = new LibraryClient(this.#setupOf('library'))
+    await using withSessions = new LibraryClient(this.#setupOf('library-sessions'))
     const bare = [1, 2, 3].map((number) => new BareClient(this.#setupOf(`bare-${number}`)).work(isOver))
-    await Promise.all([...bare, library.work(isOver), library.workInSessions(isOver)])
+    await Promise.all([...bare, library.work(isOver), withSessions.workInSessions(isOver)])
   }
 
   /** Runs the paced callers. Any failed call is a violation, and so is losing the lock that is held throughout. */
