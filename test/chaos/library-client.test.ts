@@ -1,5 +1,6 @@
 import { once } from 'node:events'
 import { createServer } from 'node:http'
+import type { IncomingMessage, ServerResponse } from 'node:http'
 import { json } from 'node:stream/consumers'
 import t from 'tap'
 import { createRandom } from '../sim/engine/random.ts'
@@ -7,14 +8,15 @@ import { LibraryClient } from './clients/library-client.ts'
 
 t.test('an acquire that starts over after a lost grant is recorded as two requests', async (t) => {
   const requestIds: string[] = []
-  const server = createServer(async (request, response) => {
+  const respond = async (request: IncomingMessage, response: ServerResponse) => {
     if (!request.url?.endsWith('/acquire')) return void response.writeHead(404).end()
     const { requestId } = Object(await json(request))
     const isFirst = requestIds.push(requestId) === 1
     const problem = isFirst ? { code: 'already_released', token: 58, endedBy: 'expired' } : { code: 'lock_held' }
     response.writeHead(isFirst ? 409 : 423, { 'content-type': 'application/problem+json' })
     response.end(JSON.stringify({ ...problem, detail: 'scripted', requestId }))
-  })
+  }
+  const server = createServer((request, response) => void respond(request, response))
   await once(server.listen(0, '127.0.0.1'), 'listening')
   t.teardown(() => server.close())
   const records: object[] = []
