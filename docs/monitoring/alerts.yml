@@ -92,6 +92,13 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: '{{ $labels.instance }} has {{ $value }} client connections and is near its maximum: raise its open file limit'
+      # A certificate and its key are replaced one after the other, and may not match for a moment.
+      - alert: HoldfastConfigNotInForce
+        expr: holdfast_config_in_force == 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} cannot use its current {{ $labels.source }}: changes have no effect, and a restart may fail'
       - alert: HoldfastStatesDiffer
         expr: increase(holdfast_digest_differences_total[1h]) > 0
         labels: { severity: critical }

@@ -7,6 +7,7 @@ import { readFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import type * as Jose from 'jose'
 import type { JSONWebKeySet, JWK, JWTVerifyGetKey } from 'jose'
+import { ConfigSource } from '../base/config-source.ts'
 import { isSafeUrl } from './access-file.ts'
 import type { IssuerEntry } from './access-file.ts'
 
@@ -33,19 +34,20 @@ interface KeySet {
 export class IssuerKeys {
   readonly name: string
   readonly entry: IssuerEntry
+  readonly source: ConfigSource
   readonly #deps: AccessDeps
   /** Path of the JWKS file; null if the keys are downloaded. */
   readonly #file: string | null
   #set: KeySet | null
   #refreshedAt = -Infinity
   #refreshing: Promise<void> | null = null
-  #lastWarning = ''
 
   /** `former` is this issuer before its entry changed. Its keys stay in use until the new ones are loaded. */
   constructor(name: string, entry: IssuerEntry, deps: AccessDeps, former?: IssuerKeys) {
     this.#set = former === undefined ? null : former.#set
     this.name = name
     this.entry = entry
+    this.source = new ConfigSource(`issuer_keys:${name}`, (message) => deps.report('warn', message))
     this.#deps = deps
     this.#file = entry.keys === undefined || entry.keys.includes('://') ? null : resolve(deps.directory, entry.keys)
   }
@@ -70,7 +72,8 @@ export class IssuerKeys {
     const { maxAgeMs, cooldownMs } = this.#file === null ? urlRefreshTimes : fileRefreshTimes
     const nowMs = this.#deps.now()
     // The clock may have been set back.
-    const isDue = Math.abs(nowMs - this.#refreshedAt) >= (isUrgent || this.#lastWarning !== '' ? cooldownMs : maxAgeMs)
+    const isDue =
+      Math.abs(nowMs - this.#refreshedAt) >= (isUrgent || this.source.error !== null ? cooldownMs : maxAgeMs)
     if (isDue && this.#refreshing === null) {
       this.#refreshedAt = nowMs
       this.#refreshing = this.#load().finally(() => (this.#refreshing = null))
@@ -91,12 +94,10 @@ export class IssuerKeys {
           fingerprints: new Set(set.keys.flatMap(fingerprintsIn)),
         }
       }
-      this.#lastWarning = ''
+      this.source.accept()
     } catch (error) {
       const then = this.#set === null ? 'its tokens cannot be checked' : 'the old ones stay in use'
-      const warning = `the keys of the issuer ${this.name} cannot be read, and ${then}: ${describeError(error)}`
-      if (warning !== this.#lastWarning) this.#deps.report('warn', warning)
-      this.#lastWarning = warning
+      this.source.reject(`the keys of the issuer ${this.name} cannot be read, and ${then}: ${describeError(error)}`)
     }
   }
 

@@ -3,6 +3,7 @@
 // forged JWTs must not delay.
 import { hash, KeyObject } from 'node:crypto'
 import type * as Jose from 'jose'
+import type { ConfigSource } from '../base/config-source.ts'
 import type { IssuerEntry } from './access-file.ts'
 import { fingerprintOf, IssuerKeys, loadJose } from './issuer-keys.ts'
 import type { AccessDeps } from './issuer-keys.ts'
@@ -59,6 +60,10 @@ export class JwtVerifier {
       return [entry.issuer, isSame ? known : new IssuerKeys(name, entry, this.#deps, known)] as const
     })
     this.#issuers = new Map(next)
+  }
+
+  get sources(): readonly ConfigSource[] {
+    return [...this.#issuers.values()].map(({ source }) => source)
   }
 
   /** Reloads the keys of every issuer whose refresh is due. Never rejects. */

@@ -2,6 +2,7 @@
 // mtime or inode. If the file is unreadable or invalid, the previous policy stays in force.
 import { readFile } from 'node:fs/promises'
 import { dirname } from 'node:path'
+import { ConfigSource } from '../base/config-source.ts'
 import { AccessFileError, parseAccessFile } from './access-file.ts'
 import { Access } from './access.ts'
 import type { AccessFlags } from './flags.ts'
@@ -17,12 +18,18 @@ export class ReloadingAccess {
   readonly #options: ReloadingAccessOptions
   /** The text that was last read, even if it was invalid. */
   #text: string | null
-  #lastWarning = ''
+  readonly #source: ConfigSource
 
   private constructor(options: ReloadingAccessOptions, text: string) {
     this.access = new Access(options.mode, parseAccessFile(text), { directory: dirname(options.file), ...options })
     this.#options = options
     this.#text = text
+    this.#source = new ConfigSource('access_file', (message) => options.report('warn', message))
+  }
+
+  /** The access file, and the keys of its issuers. */
+  get sources(): readonly ConfigSource[] {
+    return [this.#source, ...this.access.jwts.sources]
   }
 
   /** Rejects with AccessFileError. */
@@ -51,16 +58,13 @@ export class ReloadingAccess {
       this.#text = await read(file)
       if (this.#text === before) return
       this.access.update(parseAccessFile(this.#text))
-      this.#lastWarning = ''
+      this.#source.accept()
       report('info', `the access file ${file} was read again and is in use; its digest is ${this.access.digest}`)
     } catch (error) {
       if (!(error instanceof AccessFileError)) throw error
-      if (error.message !== this.#lastWarning)
-        report(
-          'warn',
-          `the access file ${file} cannot be used, so its previous content stays in effect: ${error.message}`,
-        )
-      this.#lastWarning = error.message
+      this.#source.reject(
+        `the access file ${file} cannot be used, so its previous content stays in effect: ${error.message}`,
+      )
     }
   }
 }

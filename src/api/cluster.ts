@@ -39,12 +39,19 @@ const Certificate = Type.Object({
   expiresAt: Type.String({ description: 'When the first certificate of the chain expires, in UTC (RFC 3339).' }),
   expiresInMs: Type.Integer({ description: "The time until then by this node's clock; negative once expired." }),
 })
+const ConfigError = Type.Object(
+  {
+    source: Type.String({ description: '`access_file`, `issuer_keys:ALIAS`, `http_tls` or `peer_tls`' }),
+    detail: Type.String({ description: 'why it cannot be used; the cause is shown only with `administer`' }),
+  },
+  { title: 'ConfigError' },
+)
 export const ClusterQuery = Type.Object(
   {
     details: Type.Optional(
       oneOf(['true', 'false'], {
         description:
-          'Also ask the other members, to add `lagEntries` and `certificates`. An unresponsive member delays the response by up to a second.',
+          'Also ask the other members, to add `lagEntries`, `certificates` and `configErrors`. An unresponsive member delays the response by up to a second.',
       }),
     ),
   },
@@ -108,6 +115,9 @@ export const ClusterView = Type.Object({
             description: "With `details`: the member's TLS certificates. Absent if the member did not report them.",
           }),
         ),
+        configErrors: Type.Optional(
+          Type.Array(ConfigError, { description: "With `details`: the member's configuration that is not in force." }),
+        ),
       },
       { title: 'Member' },
     ),
@@ -137,6 +147,9 @@ export const ClusterView = Type.Object({
     ),
   ),
   access: NodeAccess,
+  configErrors: Type.Array(ConfigError, {
+    description: 'configuration that this node could not reload, so that the previous content is still in force',
+  }),
   totals: Type.Object(
     {
       sessions: count('open sessions'),

@@ -1,5 +1,7 @@
 // Frames with which a node asks a peer for its status on behalf of an operator. They are sent only to members that
 // support cluster version 5, and have no effect on consensus.
+import { configErrorLimits } from '../base/config-source.ts'
+import type { ConfigSourceError } from '../base/config-source.ts'
 import type { NodeId } from '../base/ids.ts'
 import { count, node, text } from './fields.ts'
 import { layoutOf, rowsOf } from './layout.ts'
@@ -21,6 +23,7 @@ export interface StatusReport extends MemberStatus {
 export interface MemberStatus {
   /** One entry for each port that uses TLS. */
   readonly certificates: readonly CertificateExpiry[]
+  readonly configErrors: readonly ConfigSourceError[]
   /** Empty unless the sender is the leader. */
   readonly lags: readonly ReplicationLag[]
 }
@@ -47,6 +50,10 @@ export const statusFrames: Kinds<StatusFrame> = {
     {
       id: count,
       certificates: rowsOf(layoutOf<CertificateExpiry>({ port: text(32), expiresAt: date }), 8),
+      configErrors: rowsOf(
+        layoutOf<ConfigSourceError>({ source: text(100), detail: text(configErrorLimits.detailLength) }),
+        configErrorLimits.count,
+      ),
       lags: rowsOf(layoutOf<ReplicationLag>({ member: node, entries: count }), 100),
     },
   ],

@@ -114,12 +114,13 @@ function footnote(count, partial) {
   return cut || partial ? html`<p class="more">${[cut, partial].filter(Boolean).join(' ')}</p>` : null
 }
 
-/** Returns warnings about lag, resource pressure, state divergence and pending upgrades. @param {Cluster} cluster */
+/** Returns warnings about configuration, lag, resources, divergence and pending upgrades. @param {Cluster} cluster */
 function warnings(cluster) {
   const { members, memory, upgrade, digest } = cluster
   const all = []
   for (const member of members) {
-    const { id, shortOf, reachable } = member
+    const { id, shortOf, reachable, configErrors = [] } = member
+    for (const { source, detail } of configErrors) all.push(`On ${id}, ${source} is not in force: ${detail}.`)
     const lag = lagOf(member, cluster) ?? 0
     if (shortOf)
       all.push(`${id} is low on ${shortOf === 'disk' ? 'disk space' : shortOf} and rejects new locks and sessions.`)

@@ -30,7 +30,7 @@ export type ServedReplica = Pick<
 
 export interface ServedNode extends Pick<
   HoldfastNode,
-  'setup' | 'bootstrapRecord' | 'space' | 'peerVersions' | 'members'
+  'setup' | 'bootstrapRecord' | 'space' | 'peerVersions' | 'members' | 'configSources'
 > {
   /** Null until the cluster is bootstrapped. */
   readonly replica: ServedReplica | null

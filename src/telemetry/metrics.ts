@@ -161,6 +161,13 @@ export class Metrics {
       () => Number(space.memory?.isLow === true),
     )
     this.gauge(
+      'config_in_force',
+      '1 if the current content of the access file, the keys of an issuer or the TLS files of a port is in force; 0 ' +
+        'if the node cannot use it and keeps the previous content.',
+      () => node.configSources().map(({ name, error }) => [{ source: name }, Number(error === null)]),
+      ['source'],
+    )
+    this.gauge(
       'build_info',
       'Always 1; the label is the Holdfast release that this node runs.',
       () => [[{ version: node.setup.releaseInfo.release }, 1]],

@@ -3,6 +3,7 @@
 // ones are unaffected. Certificate and key are separate files and may briefly mismatch, in which case the old pair
 // stays in use.
 import { readFile } from 'node:fs/promises'
+import { ConfigSource } from '../base/config-source.ts'
 import { CredentialsError, readCredentials } from './certificates.ts'
 import type { Credentials, CredentialTexts } from './certificates.ts'
 import type { CredentialFiles } from './flags.ts'
@@ -22,17 +23,20 @@ export interface ReloadingCredentialsOptions {
 }
 
 export class ReloadingCredentials {
+  readonly source: ConfigSource
   readonly #options: ReloadingCredentialsOptions
   readonly #subscribers: ((credentials: Credentials) => void)[] = []
   /** The file contents currently in use. */
   #texts: CredentialTexts
   #credentials: Credentials
-  #lastWarning = ''
   #expiryWarnedAt = -Infinity
   #timer: NodeJS.Timeout | null = null
 
   private constructor(options: ReloadingCredentialsOptions, texts: CredentialTexts) {
     this.#options = options
+    this.source = new ConfigSource(options.member === null ? 'http_tls' : 'peer_tls', (message) =>
+      options.report('warn', message),
+    )
     this.#texts = texts
     this.#credentials = this.#read(texts)
     const { validityError } = this.#credentials
@@ -69,21 +73,21 @@ export class ReloadingCredentials {
   async reload(): Promise<void> {
     try {
       const texts = await readAll(this.#options.files)
-      if (isSame(texts, this.#texts)) this.#lastWarning = ''
+      if (isSame(texts, this.#texts)) this.source.accept()
       else this.#apply(texts)
     } catch (error) {
       if (!(error instanceof CredentialsError)) throw error
-      this.#warnOnce(error.message)
+      this.#reject(error.message)
     }
     this.#warnOfExpiry()
   }
 
   #apply(texts: CredentialTexts): void {
     const credentials = this.#read(texts)
-    if (credentials.validityError !== null) return this.#warnOnce(credentials.validityError)
+    if (credentials.validityError !== null) return this.#reject(credentials.validityError)
     this.#texts = texts
     this.#credentials = credentials
-    this.#lastWarning = ''
+    this.source.accept()
     this.#expiryWarnedAt = -Infinity
     const until = new Date(credentials.expiresAt).toISOString()
     this.#options.report(
@@ -98,13 +102,8 @@ export class ReloadingCredentials {
     return readCredentials(files, texts, { member, nowMs: now() })
   }
 
-  #warnOnce(why: string): void {
-    if (why === this.#lastWarning) return
-    this.#lastWarning = why
-    this.#options.report(
-      'warn',
-      `the TLS files have changed but cannot be used, so the old certificate stays in use: ${why}`,
-    )
+  #reject(why: string): void {
+    this.source.reject(`the TLS files have changed but cannot be used, so the old certificate stays in use: ${why}`)
   }
 
   #warnOfExpiry(): void {

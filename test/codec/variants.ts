@@ -183,8 +183,13 @@ export const frames: Variants<LinkFrame> = {
   raiseRequest: [{ version: asClusterVersion(2), without: [member] }],
   statusRequest: [{ id: 1 }],
   statusReport: [
-    { id: 1, certificates: [], lags: [] },
-    { id: 1, certificates: [{ port: 'peer', expiresAt: 2 ** 40 }], lags: [{ member, entries: 300 }] },
+    { id: 1, certificates: [], configErrors: [], lags: [] },
+    {
+      id: 1,
+      certificates: [{ port: 'peer', expiresAt: 2 ** 40 }],
+      configErrors: [{ source: 'access_file', detail: 'it is empty' }],
+      lags: [{ member, entries: 300 }],
+    },
   ],
 }
 

@@ -57,6 +57,19 @@ tests:
         exp_alerts:
           - exp_labels: { severity: critical, instance: n1 }
             exp_annotations: { summary: 'n1 has no leader and cannot grant locks' }
+  - name: an invalid access file stays on disk; a certificate that briefly mismatches its key fires no alert
+    interval: 15s
+    input_series:
+      - { series: 'holdfast_config_in_force{instance="n1", source="access_file"}', values: '1x3 0x20' }
+      - { series: 'holdfast_config_in_force{instance="n1", source="peer_tls"}', values: '1x11 0x1 1x10' }
+    alert_rule_test:
+      - { eval_time: 2m, alertname: HoldfastConfigNotInForce, exp_alerts: [] }
+      - eval_time: 195s
+        alertname: HoldfastConfigNotInForce
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: n1, source: access_file }
+            exp_annotations:
+              summary: 'n1 cannot use its current access_file: changes have no effect, and a restart may fail'
   - name: every write takes half a second
     interval: 15s
     input_series:

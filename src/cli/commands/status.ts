@@ -1,5 +1,5 @@
 // `holdfast status`: prints a table of all nodes, warns about shortages, pending upgrades and access control problems,
-// and reports in its exit code whether the cluster has a quorum.
+// and reports in its exit code whether the cluster has a quorum and its configuration is in force.
 import { bytesText, printable, tableLines } from '../output/table.ts'
 import type { Command } from 'commander'
 import { isRecord, isString, processEnvironment } from '../../client/internal.ts'
@@ -16,11 +16,14 @@ import { Output } from '../output/output.ts'
 /** The timeout for querying a node. It is short because a healthy node responds immediately. */
 const responseMaxMs = 2000
 
+const notInForce =
+  'some configuration is not in force. Correct it before you restart a node, which may not start with it'
+
 export function addStatus(program: Command): void {
   const command = withExamples(program.command('status'), 'holdfast status', 'holdfast status --json')
     .summary('show the status of every node and the current leader')
     .description(
-      'Show the status that each node reports. Exits with 0 if all nodes belong to one cluster and its leader has a quorum.',
+      'Show the status that each node reports. Exits with 0 if all nodes belong to one cluster, its leader has a quorum, and the access file and certificates on disk are in force.',
     )
   withConnection(command).action(async (flags: ConnectionFlags) => {
     const environment = processEnvironment(flags)
@@ -35,7 +38,10 @@ export function addStatus(program: Command): void {
     const upgrade = upgradeRemark(nodes)
     if (upgrade !== null) output.remark(upgrade)
     for (const remark of accessRemarks(nodes)) output.remark(remark)
+    const configErrors = nodes.flatMap(configRemarks)
+    for (const remark of configErrors) output.remark(remark)
     checkOneCluster(nodes)
+    if (leader !== null && configErrors.length > 0) throw new Failure('misconfigured', notInForce)
     if (leader !== null) return
     checkAdmitted(nodes)
     for (const remark of notJoinedReasons.flat()) output.remark(remark)
@@ -73,6 +79,12 @@ function memoryText(node: NodeStatus | undefined): string | null {
   if (node?.kind !== 'answered' || node.view.memory === undefined) return null
   const { usedBytes, limitBytes } = node.view.memory
   return limitBytes === null ? bytesText(usedBytes) : `${bytesText(usedBytes)} of ${bytesText(limitBytes)}`
+}
+
+function configRemarks(node: NodeStatus): readonly string[] {
+  if (node.kind === 'silent') return []
+  const { self, configErrors = [] } = node.view
+  return configErrors.map(({ source, detail }) => printable(`${self}: ${source} is not in force: ${detail}`))
 }
 
 function shortageRemarks(node: NodeStatus): readonly string[] {

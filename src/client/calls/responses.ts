@@ -234,6 +234,7 @@ export const isClusterView = acceptingApiType<Static<typeof api.ClusterView>>()(
     memory: orAbsent(shapeOf({ usedBytes: isCount, limitBytes: orNull(isCount) })),
     version: orAbsent(isCount),
     access: orAbsent(shapeOf({ mode: isString, digest: orNull(isString) })),
+    configErrors: orAbsent(listOf(shapeOf({ source: isString, detail: isString }))),
     upgrade: orAbsent(orNull(shapeOf({ to: isCount, finalizedInMs: orNull(isCount), waitingFor: orNull(isString) }))),
   }),
 )

@@ -1,6 +1,8 @@
-// Collects facts that only other members know: when their certificates expire and, from the leader, how far each member
-// lags. Peers are asked only on demand, so an unobserved cluster sends no extra frames. Concurrent callers share one
-// round of requests.
+// Collects facts that only other members know: when their certificates expire, which configuration they could not apply
+// and, from the leader, how far each member lags. Peers are asked only on demand, so an unobserved cluster sends no
+// extra frames. Concurrent callers share one round of requests.
+import { configErrorsOf } from '../../base/config-source.ts'
+import type { ConfigSource } from '../../base/config-source.ts'
 import type { NodeId } from '../../base/ids.ts'
 import type { CertificateExpiry, MemberStatus, ReplicationLag, StatusFrame } from '../../codec/status-frame.ts'
 import { since } from '../../lockfsm/state/version.ts'
@@ -19,6 +21,7 @@ export interface MemberStatusesDeps {
   readonly core: { readonly raft: RaftState }
   readonly peerVersions: Pick<PeerVersions, 'releaseOf'>
   certificates(): readonly CertificateExpiry[]
+  configSources(): readonly ConfigSource[]
   isConnected(member: NodeId): boolean
   send(to: NodeId, frame: StatusFrame): void
 }
@@ -77,7 +80,11 @@ export class MemberStatuses {
   }
 
   #ownStatus(): MemberStatus {
-    return { certificates: this.#deps.certificates(), lags: lagsOf(this.#deps.core.raft) }
+    return {
+      certificates: this.#deps.certificates(),
+      configErrors: configErrorsOf(this.#deps.configSources()),
+      lags: lagsOf(this.#deps.core.raft),
+    }
   }
 
   #finish(): void {

@@ -1,6 +1,8 @@
 // The operations that inspect a node: its view of the cluster, the identity of the caller, health checks and metrics.
 import { permissionNames } from '../../access/permissions.ts'
 import * as api from '../../api/index.ts'
+import { configErrorsOf } from '../../base/config-source.ts'
+import type { ConfigSourceError } from '../../base/config-source.ts'
 import { firstClusterVersion } from '../../base/ids.ts'
 import type { ClusterVersion, NodeId } from '../../base/ids.ts'
 import { usedBy } from '../../lockfsm/state/usage.ts'
@@ -8,6 +10,7 @@ import { counts } from '../../lockfsm/views/queries.ts'
 import type { ListedMember } from '../../node/membership/roster.ts'
 import type { Statuses } from '../../node/operators/member-statuses.ts'
 import type { ServedReplica } from '../../node/node-interface.ts'
+import type { AuthContext } from '../auth/authorizer.ts'
 import { unauthenticated } from '../auth/permissions.ts'
 import { appliedIndex, clusterVersion, noLeader, shortageOf, shortageProblem, whyMissing } from '../core/node-status.ts'
 import { ok, RawBody } from '../core/responder.ts'
@@ -20,10 +23,10 @@ export const readCluster = operation({
   summary: 'Show the cluster as this node sees it',
   responses: { ok: api.ClusterView },
   query: api.ClusterQuery,
-  run: ({ backend, query }, done) => {
+  run: ({ auth, backend, query }, done) => {
     const { replica } = backend.node
-    if (query.details !== 'true' || replica === null) done(ok(clusterView(backend)))
-    else replica.statuses.collect((statuses) => done(ok(detailedClusterView(backend, statuses))))
+    if (query.details !== 'true' || replica === null) done(ok(clusterView(backend, auth)))
+    else replica.statuses.collect((statuses) => done(ok(detailedClusterView(backend, auth, statuses))))
   },
 })
 
@@ -89,7 +92,7 @@ export const metrics = operation({
   run: async ({ backend: { metrics } }, done) => done(ok(new RawBody(metrics.contentType, await metrics.text()))),
 })
 
-function clusterView(backend: Backend) {
+function clusterView(backend: Backend, auth: AuthContext) {
   const { node } = backend
   const { replica, setup } = node
   const leader = replica?.leader ?? null
@@ -107,6 +110,7 @@ function clusterView(backend: Backend) {
     version,
     upgrade: upgradeView(backend, version),
     access: { mode: backend.authorizer.access?.mode ?? 'open', digest: backend.authorizer.access?.digest ?? null },
+    configErrors: configErrorsOf(node.configSources()).map((error) => configErrorView(error, auth)),
     totals: totalsView(replica),
     memory: memoryView(replica),
     log: logView(replica),
@@ -114,9 +118,9 @@ function clusterView(backend: Backend) {
   }
 }
 
-/** Adds what the members have reported: their certificates and, from the leader, their replication lag. */
-function detailedClusterView(backend: Backend, statuses: Statuses) {
-  const view = clusterView(backend)
+/** Adds what the members have reported: their certificates and configuration errors and, from the leader, their replication lag. */
+function detailedClusterView(backend: Backend, auth: AuthContext, statuses: Statuses) {
+  const view = clusterView(backend, auth)
   const lags = view.leader === null ? undefined : statuses.get(view.leader)?.lags
   const members = view.members.map((member) => ({
     ...member,
@@ -126,8 +130,15 @@ function detailedClusterView(backend: Backend, statuses: Statuses) {
       expiresAt: new Date(expiresAt).toISOString(),
       expiresInMs: Math.floor(expiresAt - backend.wallClock()),
     })),
+    configErrors: statuses.get(member.id)?.configErrors.map((error) => configErrorView(error, auth)),
   }))
   return { ...view, members }
+}
+
+/** The cause can name paths and other identities, so only administrators see it. */
+function configErrorView(error: ConfigSourceError, auth: AuthContext): ConfigSourceError {
+  if (auth.permissions.onAll('administer')) return error
+  return { source: error.source, detail: "it cannot be used. The node's log has the cause" }
 }
 
 function memberView({ node }: Backend, { id, diskId, address, isLearner }: ListedMember, leader: NodeId | null) {

@@ -104,6 +104,7 @@ t.test(
       setup,
       bootstrapRecord,
       space,
+      configSources: node.configSources,
       peers,
       peerVersions,
       members: node.members,

@@ -46,6 +46,8 @@ class NodeSlot implements ServedNode {
     return this.#node.peers
   }
 
+  configSources: ServedNode['configSources'] = () => this.#node.configSources()
+
   get members(): ServedNode['members'] {
     return this.#node.members
   }
