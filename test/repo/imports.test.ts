@@ -61,7 +61,7 @@ const layers: Record<string, string[]> = {
   'src/lockfsm': ['collections', 'dedup', 'state', 'rules', 'checkpoint', 'views'],
   'src/node': ['host', 'links', 'core', 'membership', 'checkpoints', 'commands', 'calls', 'events', 'operators'],
   'src/service': ['core', 'auth', 'operations'],
-  'src/client': ['shared', 'calls', 'renewal', 'locks', 'jobs', 'watching'],
+  'src/client': ['shared', 'calls', 'renewal', 'locks', 'jobs', 'watching', 'partitions'],
   'src/cli': ['output', 'common', 'supervise', 'commands'],
   'test/sim': [
     ...['engine', 'machines', 'scenario', 'coverage', 'checks', 'clients', 'world', 'faults', 'renewal', 'runner'],

@@ -37,6 +37,7 @@ import type {
   TryAcquireOptions,
 } from './types.ts'
 import type { OnceOptions, ScheduleOptions } from './job-types.ts'
+import type { PartitionOptions } from './partition-types.ts'
 
 /** Validates one option and throws `invalid_option`. It is not called for undefined values. */
 type Check = (value: unknown, given: { readonly name: string; readonly options: TryAcquireOptions }) => void
@@ -72,6 +73,7 @@ const minHoldMs = rule(
 )
 /** Any wait is allowed, because a long one gets a dedicated session. */
 const waitMs: Check = (value) => checkWait(value, { hasSession: true })
+const retryMs = rule('a number of milliseconds above 0', (ms) => typeof ms === 'number' && ms > 0)
 const value: Check = (given) => checkMetadata({ value: given })
 
 const oneLock = {
@@ -132,9 +134,18 @@ const checkedCalls = {
   schedule: {
     ...run,
     catchUpMs: rule('a number of milliseconds, 0 or more', (ms) => typeof ms === 'number' && ms >= 0),
-    retryMs: rule('a number of milliseconds above 0', (ms) => typeof ms === 'number' && ms > 0),
+    retryMs,
     onError: callback,
   } satisfies Checks<ScheduleOptions>,
+  partitions: {
+    ...lease,
+    ...holding,
+    owner,
+    signal,
+    maxPartitions: rule('a whole number, 1 or more', (max) => Number.isSafeInteger(max) && Number(max) >= 1),
+    retryMs,
+    onError: callback,
+  } satisfies Checks<PartitionOptions>,
   elect: { ...grant, ttlMs: checkTtl, value, onElected: callback, onLost: callback } satisfies Checks<ElectOptions>,
   lead: { ...withoutTimeout, ...lease, value, onError: callback } satisfies Checks<LeadOptions>,
   session: { ...grant, ...lease, name: (text) => checkLabel('name', text) } satisfies Checks<SessionOptions>,

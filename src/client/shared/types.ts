@@ -64,8 +64,9 @@ export interface Trouble {
    * - `recovered`: the cluster is responding again.
    * - `waits_for_itself`: a call has waited almost a minute for a lock that this client holds. Locks are not reentrant,
    *   so work must not acquire the lock under which it runs.
+   * - `partitions_differ`: another worker of a partition group has a different list, as during a deployment.
    */
-  readonly kind: 'unreachable' | 'renewal_late' | 'recovered' | 'waits_for_itself'
+  readonly kind: 'unreachable' | 'renewal_late' | 'recovered' | 'waits_for_itself' | 'partitions_differ'
   /** A one-sentence description, suitable for a log. */
   readonly message: string
   /** The name of the lock that is being renewed late or waited for. */

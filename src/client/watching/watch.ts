@@ -44,7 +44,8 @@ export function observe(
   })
 }
 
-function subscribe(context: ClientContext, options: SubscriptionOptions): Subscription {
+/** Subscribes to events, and reports a rejected key to `onTrouble`. */
+export function subscribe(context: ClientContext, options: SubscriptionOptions): Subscription {
   return new Subscription(context, {
     ...options,
     onKeyRejected: (error) =>

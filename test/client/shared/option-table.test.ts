@@ -1,7 +1,9 @@
 // Every option is passed to every call. The test does not read the table: it compares what the client does with and
 // without the option, against scripted responses on virtual time.
 import t from 'tap'
+import { ByteStream } from '../../../src/client/calls/exchange.ts'
 import { LockClient } from '../../../src/client/lock-client.ts'
+import { groupOf } from '../../../src/client/partitions/group.ts'
 import type { RenewalOptions } from '../../../src/client/renewal/lease-manager.ts'
 import type { CallName, OptionName } from '../../../src/client/shared/option-table.ts'
 import { ManualLeaseManager } from '../../support/client/client-world.ts'
@@ -44,6 +46,7 @@ const samples: Record<OptionName, unknown> = {
   retry: { attempts: 2 },
   catchUpMs: 60_000,
   retryMs: 500,
+  maxPartitions: 1,
   value: 'a value',
   onElected: note('onElected'),
   onError: note('onError'),
@@ -82,6 +85,7 @@ const calls: Record<CallName, (client: LockClient, options: {}) => unknown> = {
   withLocks: (client, options) => client.withLocks(['x', 'y'], work, options),
   once: (client, options) => client.once('x', 'a run', work, options),
   schedule: (client, options) => client.schedule('x', when, failing, options),
+  partitions: (client, options) => client.partitions('x', 2, () => trace.push('work') && failing(), options),
   elect: (client, options) => client.elect('x', options),
   lead: (client, options) => {
     let terms = 0
@@ -111,6 +115,16 @@ const calls: Record<CallName, (client: LockClient, options: {}) => unknown> = {
   'election.resign': async (client, options) => (await elected(client)).resign(options),
 }
 
+const holder = { token: 1, session: null, owner: null, mode: 'exclusive', sequence: 1, heldMs: 0, expiresInMs: 1 }
+
+/** The event stream of a partition group whose only member is the client. */
+function groupOfOneWorker(): ByteStream {
+  const member = { ...holder, session: 's', metadata: { digest: groupOf('x', 2).digest } }
+  const events = [{ type: 'held', lock: 'x/workers/s', queueLength: 0, holder: member }, { type: 'synced' }]
+  const chunks = events.map((event) => Buffer.from(`data: ${JSON.stringify(event)}\n\n`))
+  return new ByteStream({ read: async () => chunks.shift() ?? new Promise(() => {}), close: () => {} })
+}
+
 /** Scripts the node. Requests whose result does not matter to the test get a final error. */
 function respond(request: SentRequest, isBusy: boolean): ScriptedResult {
   const { path, method, fields } = request
@@ -125,8 +139,8 @@ function respond(request: SentRequest, isBusy: boolean): ScriptedResult {
   if (method === 'DELETE') return { status: 204 }
   if (path.endsWith('/renew')) return { status: 200, body: grant }
   if (path.endsWith('/x/release')) return { status: 200, body: { ...grant, released: true } }
+  if (path.includes('prefix=x%2F')) return { status: 200, body: groupOfOneWorker() }
   if (!path.endsWith('/check')) return problem(403, 'forbidden')
-  const holder = { token: 1, session: null, owner: null, mode: 'exclusive', sequence: 1, heldMs: 0, expiresInMs: 1 }
   return { status: 200, body: { ...grant, valid: true, holders: [{ ...holder, metadata: null }] } }
 }
 

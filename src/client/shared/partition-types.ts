@@ -1,0 +1,50 @@
+// The public types of `partitions`. The conventions in types.ts apply here too.
+import type { ClientLock, SessionOptions } from './types.ts'
+
+/** The partitions of a group: a count, which stands for the numbers from 0 to count - 1, or a list of names. */
+export type PartitionList = number | readonly string[]
+
+/** One partition of a list: a number if the list is a count, and otherwise one of its names. */
+export type PartitionOf<List extends PartitionList> = List extends readonly (infer Name)[] ? Name : number
+
+/**
+ * The work on one partition, which should run until `signal` aborts. The partition is handed over only after the work
+ * has returned. Work that returns or throws earlier is restarted after a delay, and its `signal` aborts.
+ */
+export type PartitionWork<Partition = number | string> = (held: {
+  readonly partition: Partition
+  readonly lock: ClientLock
+  readonly token: number
+  readonly signal: AbortSignal
+}) => unknown
+
+/** The options of `partitions`. `maxHoldMs` and `lockDelayMs` apply to the lock of each partition. */
+export interface PartitionOptions<Partition = number | string> extends Omit<
+  SessionOptions,
+  'name' | 'metadata' | 'timeoutMs'
+> {
+  /** The most partitions that this worker takes. Workers may have different maximums. Default: no limit. */
+  readonly maxPartitions?: number | undefined
+  /** The delay before work is restarted. It doubles with each consecutive failure, up to 32 times. Default: 1000. */
+  readonly retryMs?: number | undefined
+  /** Stops the worker when it aborts, like `stop`. */
+  readonly signal?: AbortSignal | undefined
+  /**
+   * Called when the work throws or a lock is lost. `partition` is null if the error concerns the whole worker, such as
+   * a lost session or a missing permission. The worker continues in every case. Default: a process warning.
+   */
+  readonly onError?: ((error: unknown, partition: Partition | null) => void) | undefined
+}
+
+/** A worker in a partition group. It keeps the process alive until it is stopped or its client is closed. */
+export interface PartitionWorker<Partition = number | string> extends AsyncDisposable {
+  /** The name of the group. */
+  readonly name: string
+  /** The partitions whose locks this worker holds now, in the order of its list. */
+  readonly partitions: readonly Partition[]
+  /**
+   * Leaves the group, and hands over each partition as soon as its work has returned. Resolves when all work has
+   * returned, so the work itself must not await it. It never rejects: a lock that cannot be released expires.
+   */
+  stop(): Promise<void>
+}
