@@ -10,13 +10,16 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: '{{ $labels.instance }} is down: one more failure may cause quorum loss'
+      # With service discovery, as in Kubernetes, a node that is gone is not a target and has no `up` series. So the size
+      # of the cluster comes from the nodes or, if none reports it, from the most targets in the last hour.
       - alert: HoldfastMajorityDown
-        expr: sum(up{job="holdfast"}) <= count(up{job="holdfast"}) / 2
+        expr: >-
+          sum(up{job="holdfast"})
+          <= (max(holdfast_voters{job="holdfast"} > 0) or max_over_time(count(up{job="holdfast"})[1h:15s])) / 2
         for: 15s
         labels: { severity: critical }
         annotations:
           summary: 'only {{ $value }} of the nodes are up, which is not a quorum: no lock can be granted or renewed'
-      # With service discovery, as in Kubernetes, a node that is gone is not a target and has no `up` series.
       - alert: HoldfastNoNodes
         expr: absent(up{job="holdfast"})
         for: 1m
@@ -47,8 +50,11 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: '{{ $labels.peer }} is {{ $value }} log entries behind the leader: check its disk and network'
+      # A rolling update can change the leader once per voter. `increase` extrapolates, and would report more than that.
       - alert: HoldfastLeaderChanges
-        expr: max(increase(holdfast_leader_changes_total[15m])) > 3
+        expr: >-
+          max(changes(holdfast_leader_changes_total[15m]) - resets(holdfast_leader_changes_total[15m]))
+          > (max(holdfast_voters{job="holdfast"} > 3) or vector(3))
         labels: { severity: warning }
         annotations:
           summary: 'the leader changes frequently: check the disks and the network of the nodes'

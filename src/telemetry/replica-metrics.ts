@@ -19,6 +19,11 @@ export const replicaMetrics: readonly ReplicaMetric[] = [
     read: ({ leaderChanges }) => leaderChanges,
     isCounter: true,
   },
+  {
+    name: 'voters',
+    help: 'Voting members of the cluster, running or not.',
+    read: ({ core }) => core.raft.voters.length,
+  },
   { name: 'ready', help: '1 when the node is ready.', read: (replica) => (replica.readiness().ready ? 1 : 0) },
   {
     name: 'cluster_version',

@@ -46,6 +46,40 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, instance: n2, peer: n1 }
             exp_annotations: { summary: 'n2 cannot reach n1' }
+  - name: two of three discovered targets disappear, and stay away for hours
+    interval: 1m
+    input_series:
+      - { series: 'up{job="holdfast", instance="n1"}', values: '1x130' }
+      - { series: 'up{job="holdfast", instance="n2"}', values: '1x2 stale' }
+      - { series: 'up{job="holdfast", instance="n3"}', values: '1x5 stale' }
+      - { series: 'holdfast_voters{job="holdfast", instance="n1"}', values: '3x130' }
+    alert_rule_test:
+      - { eval_time: 5m, alertname: HoldfastMajorityDown, exp_alerts: [] }
+      - eval_time: 7m
+        alertname: HoldfastMajorityDown
+        exp_alerts: &one-node-up
+          - exp_labels: { severity: critical }
+            exp_annotations:
+              summary: 'only 1 of the nodes are up, which is not a quorum: no lock can be granted or renewed'
+      - { eval_time: 2h, alertname: HoldfastMajorityDown, exp_alerts: *one-node-up }
+  - name: two of three discovered targets disappear, and the third does not know the voters
+    interval: 15s
+    input_series:
+      - { series: 'up{job="holdfast", instance="n1"}', values: '1x20' }
+      - { series: 'up{job="holdfast", instance="n2"}', values: '1x8 stale' }
+      - { series: 'up{job="holdfast", instance="n3"}', values: '1x8 stale' }
+      - { series: 'holdfast_voters{job="holdfast", instance="n1"}', values: '0x20' }
+    alert_rule_test:
+      - { eval_time: 5m, alertname: HoldfastMajorityDown, exp_alerts: *one-node-up }
+  - name: a cluster shrinks from three members to one, which is not a quorum loss
+    interval: 15s
+    input_series:
+      - { series: 'up{job="holdfast", instance="n1"}', values: '1x20' }
+      - { series: 'up{job="holdfast", instance="n2"}', values: '1x8 stale' }
+      - { series: 'up{job="holdfast", instance="n3"}', values: '1x4 stale' }
+      - { series: 'holdfast_voters{job="holdfast", instance="n1"}', values: '3x3 2x3 1x12' }
+    alert_rule_test:
+      - { eval_time: 5m, alertname: HoldfastMajorityDown, exp_alerts: [] }
   - name: a partitioned node is up but has no leader; an ordinary election fires no alert
     interval: 5s
     input_series:
@@ -159,6 +193,26 @@ tests:
     alert_rule_test:
       - { eval_time: 5m, alertname: HoldfastLeaderChanges, exp_alerts: [] }
       - eval_time: 14m
+        alertname: HoldfastLeaderChanges
+        exp_alerts:
+          - exp_labels: { severity: warning }
+            exp_annotations:
+              summary: 'the leader changes frequently: check the disks and the network of the nodes'
+  - name: a rolling update of three nodes changes the leader three times, and resets the counters
+    interval: 30s
+    input_series:
+      - { series: 'holdfast_leader_changes_total{instance="n1"}', values: '0x40 1 1 2 2 3x20' }
+      - { series: 'holdfast_leader_changes_total{instance="n2"}', values: '7x40 8 0 1 1 2x20' }
+    alert_rule_test:
+      - { eval_time: 25m15s, alertname: HoldfastLeaderChanges, exp_alerts: [] }
+  - name: a rolling update of five nodes changes the leader five times; a sixth change is too many
+    interval: 30s
+    input_series:
+      - { series: 'holdfast_leader_changes_total{instance="n1"}', values: '0x40 1 2 3 4 5x10 6x10' }
+      - { series: 'holdfast_voters{job="holdfast", instance="n1"}', values: '5x70' }
+    alert_rule_test:
+      - { eval_time: 25m15s, alertname: HoldfastLeaderChanges, exp_alerts: [] }
+      - eval_time: 30m
         alertname: HoldfastLeaderChanges
         exp_alerts:
           - exp_labels: { severity: warning }
