@@ -84,6 +84,13 @@ const rows = {
     title: 'Not exclusive',
     meaning: 'only an exclusive holder can downgrade a lock to shared mode',
   },
+  redis_key: {
+    status: 409,
+    title: 'Not possible for a Redis key',
+    meaning:
+      'nothing was done: the lock is held as a Redis key. Only a Redis client can renew or change it, and a key ' +
+      'without a TTL can be broken but not revoked',
+  },
   revision_stale: {
     status: 409,
     title: 'Stale revision',

@@ -48,7 +48,13 @@ export const Holder = Type.Object(
     token: Token,
     sequence: Sequence,
     heldMs: count('time since the grant'),
-    expiresInMs: count('time until the lease expires; informational, and up to one second too high'),
+    expiresInMs: count(
+      'time until the lease expires; informational, and up to one second too high. 100 years with `neverExpires`',
+    ),
+    redisKey: Type.Optional(
+      Type.Boolean({ description: 'true if a Redis client holds the lock as a key; otherwise absent' }),
+    ),
+    neverExpires: Type.Optional(Type.Boolean({ description: 'true for a Redis key without a TTL; otherwise absent' })),
     silentMs: Type.Optional(
       count(
         'time since the last renewal; present in reads of locks, tokens and requests, unless the grant ends ' +

@@ -72,6 +72,15 @@ export const label = text(512)
 export const identity = text(idMax)
 /** JSON text. */
 export const metadata = text(4096)
+/** The value of a Redis key: bytes on disk, and one character per byte in memory. */
+export const keyValue: Field<string> = {
+  put: (value, row) => void row.push(Buffer.from(value, 'latin1')),
+  take: (reader) => {
+    const bytes = reader.bytes()
+    if (bytes.length > 4096) throw new FormatError('a value that is too long')
+    return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('latin1')
+  },
+}
 
 export const commandId = layoutOf<CommandId>({ node, epoch, number: count })
 export const actor = layoutOf<Actor>({ identity: orNull(identity), mayOperate: flag, limit: orNull(count) })

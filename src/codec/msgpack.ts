@@ -118,7 +118,7 @@ export class Reader {
   }
 
   /** Consumes the next field if it equals `mark`, and returns whether it did. */
-  skipIf(mark: number): boolean {
+  skipIf(mark: number | boolean): boolean {
     if (this.#fields[this.#next] !== mark) return false
     this.#next++
     return true

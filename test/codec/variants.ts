@@ -94,6 +94,20 @@ export const commands: Variants<Command> = {
   renewGrant: [{ lock, token, ttlMs: 5000 }],
   cancelRequest: [{ lock, session: null, requestId }],
   withdraw: [{ attempts: [] }],
+  changeLocks: [
+    { keys: [], owner: null, submittedAt: time },
+    {
+      keys: [
+        { lock, expected: 'native', change: null },
+        { lock, expected: 'free', change: { kind: 'create', value: '\x00\xff', ttlMs: null } },
+        { lock, expected: { token, revision: 0 }, change: { kind: 'update', value: null, ttlMs: 2 ** 40 } },
+        { lock, expected: { token, revision: 1 }, change: { kind: 'update', value: '', ttlMs: 'keep' } },
+        { lock, expected: { token, revision: 2 }, change: { kind: 'delete' } },
+      ],
+      owner: 'worker',
+      submittedAt: time,
+    },
+  ],
 }
 
 export const messages: Variants<Message> = {
@@ -299,6 +313,11 @@ export const records: Readonly<Record<string, StateRecord>> = {
       ...defaultStoredOptions,
       revocation: { reason: 'stuck' },
     },
+  },
+  key: {
+    ...{ kind: 'request', ...living, lock, session: null, owner: null, askedTtlMs: null, ttlMs: null, attempts: [] },
+    ...{ grantedAttempts: [], token, since: time, deadline: null, claimed: true, ...defaultStoredOptions },
+    key: { value: '\x00\xff', isOverwritten: true },
   },
   revoked: { kind: 'rememberedRequest', bucket: 1, session: null, requestId, how: 'revoked', token },
   'token revoked': { kind: 'endedToken', token, lock, endedBy: 'revoked', reason: 'stuck', endedAt: time, ordinal: 1 },

@@ -18,6 +18,7 @@ t.test('the error codes and their statuses stay the same, because programs rely 
     not_exclusive: 409,
     already_done: 409,
     attempts_exhausted: 409,
+    redis_key: 409,
     revision_stale: 409,
     session_ended: 410,
     token_stale: 412,

@@ -54,6 +54,7 @@ const handlingByCode: Readonly<Record<ErrorCode, ErrorHandling>> = {
     ending: 'refused',
     advice: 'Nothing was done. Use the same --limit as the other clients; run `holdfast show NAME` to see it',
   },
+  redis_key: { ending: 'refused', advice: '`holdfast break` ends a Redis key immediately' },
   revision_stale: {
     ending: 'refused',
     advice: 'Another client changed the value with the same token. Retry the command',

@@ -274,6 +274,7 @@ const retryClasses: Readonly<Record<ApiErrorCode, RetryClass>> = {
   held_by_session: 'final',
   limit_mismatch: 'final',
   not_exclusive: 'final',
+  redis_key: 'final',
   revision_stale: 'final',
   session_ended: 'final',
   token_stale: 'final',

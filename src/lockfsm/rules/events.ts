@@ -6,7 +6,15 @@ import type { RawEvent, LockEvent } from '../state/event.ts'
 import type { HolderView } from '../state/outcome.ts'
 import type { LockState, Request } from '../state/state.ts'
 import type { Revocation } from '../state/lock-options.ts'
-import { expiryOf, identityField, revocationFields, runFieldsOf, modeFieldsOf, tokenOf } from './results.ts'
+import {
+  expiryOf,
+  identityField,
+  keyFieldsOf,
+  revocationFields,
+  runFieldsOf,
+  modeFieldsOf,
+  tokenOf,
+} from './results.ts'
 import { isCooldown } from './holders.ts'
 
 const eventTypeByEndReason: Readonly<Record<GrantEndReason, HolderEventType>> = {
@@ -90,6 +98,7 @@ export function eventOf(facts: Readonly<RawEvent>): LockEvent {
     metadata,
     ...modeFieldsOf(facts),
     ...runFieldsOf(facts),
+    ...keyFieldsOf(facts, expiresInMs),
     ...identityField(options.identity),
     ...revocationFields(options.revocation),
   }

@@ -4,7 +4,7 @@
 import { unreachable } from '../../base/assert.ts'
 import type { LockName, RequestId, SessionId, Token } from '../../base/ids.ts'
 import { usedBy } from '../state/usage.ts'
-import type { Actor, Command } from '../state/command.ts'
+import type { Actor, ChangeLocks, Command } from '../state/command.ts'
 import { hasRequestEnded, hasSessionEnded } from '../state/deadlines.ts'
 import type { Rejection } from '../state/outcome.ts'
 import { requestsOf } from '../state/state.ts'
@@ -13,6 +13,7 @@ import { rejected } from './results.ts'
 import type { ApplyContext } from './work-budget.ts'
 import { refreshLock } from './queue.ts'
 import { grantOf } from './holders.ts'
+import { isConditionMet, liveKey } from './key-conditions.ts'
 import { ownerOfAttempt } from './runs.ts'
 import { scanCost, spend } from './work-budget.ts'
 
@@ -63,6 +64,8 @@ function ownerOfTarget(state: LockState, command: Command, actor: string | null)
         command.grants.map((grant) => ownerOfGrant(state, grant)).find((owner) => owner !== null && owner !== actor) ??
         null
       )
+    case 'changeLocks':
+      return ownerOfChangedKeys(state, command, actor)
     // Ownership is checked separately for each renewed session (sessions.ts).
     case 'renewSessions':
     // Only operators and the nodes themselves send these commands.
@@ -105,6 +108,15 @@ function ownerOfRequest({ time }: LockState, request: Request | null): string | 
 function ownerOfGrant(state: LockState, named: { lock: LockName; token: Token }): string | null {
   const lock = state.locks.get(named.lock)
   return lock === undefined ? null : ownerOfRequest(state, grantOf(lock, named.token))
+}
+
+/** A command whose conditions fail changes no key, so it must get `conflict` and not a final rejection. */
+function ownerOfChangedKeys(state: LockState, { keys }: ChangeLocks, actor: string | null): string | null {
+  for (const { lock, change } of keys) {
+    const owner = change === null ? null : ownerOfRequest(state, liveKey(state, lock))
+    if (owner !== null && owner !== actor) return keys.every((key) => isConditionMet(state, key)) ? owner : null
+  }
+  return null
 }
 
 function ownerOfNamedRequest(

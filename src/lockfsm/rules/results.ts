@@ -6,6 +6,7 @@ import type {
   GrantResult,
   HolderView,
   IdentityField,
+  KeyFields,
   ModeFields,
   QueuedResult,
   Rejection,
@@ -54,6 +55,11 @@ export function quotaExceeded(limit: string, max: number): Rejection {
  */
 export function validForMs({ deadline, carriedAt }: { deadline: ClusterTime; carriedAt: ClusterTime }): number {
   return Math.max(0, Math.floor(((deadline - carriedAt) * 399) / 400) - 1)
+}
+
+/** The inverse of `validForMs`: the shortest lease that is guaranteed to last for `validMs`. */
+export function leaseForMs(validMs: number): number {
+  return Math.ceil(((validMs + 1) * 400) / 399)
 }
 
 /**
@@ -156,6 +162,7 @@ function holdersOf(state: LockState, lock: Lock): readonly HolderView[] {
 }
 
 export function holderView(state: LockState, holder: Request): HolderView {
+  const expiresInMs = expiryOf(holder) - state.time
   return {
     session: holder.session?.id ?? null,
     owner: holder.owner,
@@ -163,13 +170,23 @@ export function holderView(state: LockState, holder: Request): HolderView {
     token: tokenOf(holder),
     sequence: holder.sequence,
     heldMs: state.time - holder.since,
-    expiresInMs: expiryOf(holder) - state.time,
+    expiresInMs,
     metadata: holder.metadata,
     ...modeFieldsOf(holder),
     ...runFieldsOf(holder),
+    ...keyFieldsOf(holder, expiresInMs),
     ...identityField(holder.options.identity),
     ...revocationFields(revocationOf(holder)),
   }
+}
+
+/** Released clients require a whole number in `expiresInMs`, so a key without a TTL reports 100 years. */
+const withoutTtl = { redisKey: true, neverExpires: true, expiresInMs: 3_155_760_000_000 } as const
+
+/** Returns the view fields of a Redis key. They replace an infinite `expiresInMs`. */
+export function keyFieldsOf({ options }: HasOptions, expiresInMs: number): KeyFields | null {
+  if (options.key === undefined) return null
+  return expiresInMs === Infinity ? withoutTtl : { redisKey: true }
 }
 
 export function revocationFields(revocation: Revocation | null): RevocationFields {
@@ -209,11 +226,14 @@ export function tokenOf(request: Pick<Request, 'token'>): Token {
   return request.token
 }
 
-/** Returns when the grant expires unless it is renewed: by its session, its own TTL or its maximum hold time. */
+/**
+ * Returns when the grant expires unless it is renewed: by its session, its own TTL or its maximum hold time. Infinity
+ * for a key without a TTL.
+ */
 export function expiryOf(request: Request): ClusterTime {
   const deadline = earlier(request.session?.deadline ?? null, request.deadline)
-  assert(deadline !== null, 'a grant has a session or a deadline of its own')
-  return deadline
+  assert(deadline !== null || request.options.key !== undefined, 'only a key has neither a session nor a deadline')
+  return deadline ?? asClusterTime(Infinity)
 }
 
 function ownTtlOf(request: Request): number {

@@ -30,6 +30,9 @@ export function revokeLock(step: ApplyContext, command: RevokeLock & WithActor):
   const { lock, token, reason, mayRevokeAnySession, by } = command
   const grants = namedGrants(step, command)
   if (token !== null && grants.length === 0) return staleTokenRejection(state, lock, token)
+  // A revocation waits for the deadline, so it would never end a key without one.
+  const endless = grants.find((grant) => expiryOf(grant) === Infinity)
+  if (endless !== undefined) return rejected({ code: 'redis_key', token: tokenOf(endless), neverExpires: true })
   const fresh = grants.filter((grant) => revocationOf(grant) === null)
   const sessions = sessionsToRevoke(fresh)
   for (const [session, count] of sessions) {

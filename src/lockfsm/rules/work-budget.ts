@@ -65,6 +65,8 @@ export function costOf(command: Unstamped<Command>): number {
       return 1 + (command.others?.length ?? 0)
     case 'releaseAll':
       return 1 + command.grants.length
+    case 'changeLocks':
+      return Math.max(1, command.keys.length)
     case 'renewSessions':
       return command.renewals.length
     case 'withdraw':

@@ -51,6 +51,7 @@ export interface RawEvent {
   ageMs: number
   /** Null for a waiter, in which case the fields below are unused. */
   token: Token | null
+  /** Infinity for a key that never expires. */
   expiresInMs: number
   metadata: string | null
   endedBy: GrantEndReason | null

@@ -38,12 +38,21 @@ export interface RunOptions {
 export interface StoredOptions extends LockOptions {
   /** The fencing value that concurrent shared holders have in common; null unless held in mode `shared`. */
   readonly fence: Token | null
-  /** The revision of the grant's metadata; 0 until the holder first proclaims (grants.ts). */
+  /** The revision of the grant's metadata; 0 until the holder first proclaims (grants.ts), or updates its key. */
   readonly revision: number
   /** The request's owner; null if it was made without an identity. */
   readonly identity: string | null
   /** Set if this grant itself was revoked (revoke.ts). */
   readonly revocation: Revocation | null
+  /** Present only if the grant is a Redis key (keys.ts), so that other grants spend no memory on the field. */
+  readonly key?: KeyValue | undefined
+}
+
+export interface KeyValue {
+  /** One character per byte. It is the holder's secret, so no view or event contains it. */
+  readonly value: string
+  /** The key has had another value, so its token may have been given to another client. */
+  readonly isOverwritten: boolean
 }
 
 export interface Revocation {
@@ -75,6 +84,7 @@ export const defaultStoredOptions: StoredOptions = Object.freeze({
 /** Whether the options equal the defaults, ignoring the identity. */
 export function isDefault(options: Omit<StoredOptions, 'identity'>): boolean {
   const { mode, minHoldMs, maxHoldMs, lockDelayMs, once, others, fence, revision, revocation } = options
+  if (options.key !== undefined) return false
   const isTimed = minHoldMs > 0 || maxHoldMs > 0 || lockDelayMs > 0 || revocation !== null
   return mode === 'exclusive' && !isTimed && once === null && others === null && fence === null && revision === 0
 }
@@ -83,7 +93,7 @@ export function isDefault(options: Omit<StoredOptions, 'identity'>): boolean {
 export function storedOptions(options: Omit<StoredOptions, 'identity'>, identity: string | null = null): StoredOptions {
   if (identity === null && isDefault(options)) return defaultStoredOptions
   const { mode, permits, limit, minHoldMs, maxHoldMs, lockDelayMs, once, others, fence, revision, revocation } = options
-  return {
+  const stored = {
     mode,
     permits,
     limit,
@@ -97,4 +107,5 @@ export function storedOptions(options: Omit<StoredOptions, 'identity'>, identity
     identity,
     revocation,
   }
+  return options.key === undefined ? stored : { key: options.key, ...stored }
 }

@@ -92,6 +92,7 @@ export function runBytes({ lock, name, requestId, owner, identity }: RunRecord):
 /** Default options cost nothing, because requests share one object for them, with or without an identity. */
 function optionsBytes(options: StoredOptions): number {
   if (options === defaultStoredOptions || isDefault(options)) return 0
-  const { identity, once, revocation } = options
-  return costs.options + textBytes(identity) + textBytes(once?.run ?? null) + textBytes(revocation?.reason ?? null)
+  const { identity, once, revocation, key } = options
+  const texts = textBytes(identity) + textBytes(once?.run ?? null) + textBytes(revocation?.reason ?? null)
+  return costs.options + texts + textBytes(key?.value ?? null)
 }

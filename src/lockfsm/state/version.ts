@@ -10,7 +10,7 @@
 //   4        0.2.0    multi-locks, jobs, maximum hold time, lock delay, proclaim, owners, the memory limit and membership
 //                     changes; a rejected acquire no longer claims its session
 //   5        0.3.0    revocation; a session renewal lists the grants that were taken from the session; bounded
-//                     work per entry
+//                     work per entry; Redis keys
 import { asClusterVersion } from '../../base/ids.ts'
 
 /** The newest cluster version that this release supports. */
@@ -30,6 +30,7 @@ export const since = {
   once: asClusterVersion(4),
   multiLock: asClusterVersion(4),
   rejectionsChangeNothing: asClusterVersion(4),
+  keys: asClusterVersion(5),
   revoke: asClusterVersion(5),
   boundedWork: asClusterVersion(5),
   statusFrames: asClusterVersion(5),

@@ -84,7 +84,8 @@ function livenessOf({ time }: LockState, grant: Request): HolderLiveness {
   if (revocationOf(grant) !== null) return { endsInMs: expiryOf(grant) - time }
   const { since, session, options } = grant
   const { ttlMs, deadline } = session ?? grant
-  if (ttlMs === null || deadline === null) return {}
+  // Many Redis clients never renew, so silence says nothing about the holder of a key.
+  if (ttlMs === null || deadline === null || options.key !== undefined) return {}
   const lastAt = options.maxHoldMs === 0 ? null : since + options.maxHoldMs
   if (isCooldown(grant) || (session === null && deadline === lastAt)) return { endsInMs: deadline - time }
   // Clamp at 0, because a renewal with a shorter TTL leaves the deadline unchanged.

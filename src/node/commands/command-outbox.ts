@@ -283,9 +283,7 @@ export class CommandOutbox implements Submitter {
 
 /** Adds `submittedAt` in place, because copying an acquire command takes longer than encoding it. */
 function stamped(command: UnstampedCommand, submittedAt: ClusterTime): Command {
-  return command.kind === 'acquire' || command.kind === 'openSession'
-    ? Object.assign(command, { submittedAt })
-    : command
+  return createsRequest(command) ? Object.assign(command, { submittedAt }) : command
 }
 
 const noBytes = new Uint8Array(0)

@@ -158,18 +158,13 @@ function problemOf(refusal: Rejection, call: Call): ProblemDetails {
         max,
       }
     }
-    case 'not_exclusive': {
-      const { code, token } = refusal
-      return { code, detail: `token ${token} holds semaphore permits, not an exclusive lock`, token }
-    }
+    case 'not_exclusive':
     case 'revision_stale':
-      return { code: refusal.code, detail: `the metadata has revision ${refusal.revision}`, revision: refusal.revision }
     case 'held_by_session':
-      return {
-        code: refusal.code,
-        detail: `the lock is held by session ${refusal.session}: renew the session instead`,
-        session: refusal.session,
-      }
+    case 'redis_key':
+      return unsuitableGrant(refusal)
+    case 'conflict':
+      return { code: 'overloaded', detail: 'nothing was done: other clients kept changing these keys' }
     case 'token_stale':
       return staleToken(refusal, call)
     case 'quota_exceeded':
@@ -185,6 +180,34 @@ function problemOf(refusal: Rejection, call: Call): ProblemDetails {
       return { code: 'no_leader', detail: 'nothing was done: the request took too long to reach the log' }
     default:
       return unreachable(refusal)
+  }
+}
+
+/** The token holds the lock, but the command does not apply to its grant. */
+function unsuitableGrant(
+  refusal: Extract<Rejection, { readonly code: 'not_exclusive' | 'revision_stale' | 'held_by_session' | 'redis_key' }>,
+): ProblemDetails {
+  switch (refusal.code) {
+    case 'not_exclusive': {
+      const { code, token } = refusal
+      return { code, detail: `token ${token} holds semaphore permits, not an exclusive lock`, token }
+    }
+    case 'revision_stale':
+      return { code: refusal.code, detail: `the metadata has revision ${refusal.revision}`, revision: refusal.revision }
+    case 'held_by_session':
+      return {
+        code: refusal.code,
+        detail: `the lock is held by session ${refusal.session}: renew the session instead`,
+        session: refusal.session,
+      }
+    case 'redis_key': {
+      const { code, token, neverExpires } = refusal
+      const why =
+        neverExpires === true
+          ? 'without a TTL, so a revocation would never end it. Use `break` once its holder has stopped'
+          : 'that only a Redis client can renew or change'
+      return { code, detail: `nothing was done: token ${token} belongs to a Redis key ${why}`, token }
+    }
   }
 }
 

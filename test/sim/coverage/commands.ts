@@ -25,6 +25,7 @@ export const whyNotSimulated: Readonly<Record<Command['kind'], string | null>> =
   breakLock: null,
   releaseFailed: null,
   forgetRuns: null,
+  changeLocks: 'no simulated client uses keys',
 }
 
 /** The commands that should be in `applied` and are not. */
