@@ -22,3 +22,8 @@ export function formatAddress({ host, port }: Address): string {
 export function isWildcard({ host }: Address): boolean {
   return host === '0.0.0.0' || host === '::'
 }
+
+/** Whether the host is a name that needs a DNS lookup, and not an IP address. */
+export function hasHostName({ host }: Address): boolean {
+  return !host.includes(':') && !/^[\d.]+$/.test(host)
+}

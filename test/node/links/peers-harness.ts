@@ -17,9 +17,10 @@ export class PeersHarness {
   readonly wire = new FakeWire()
   readonly events: string[] = []
   rejectReason: RejectReason | null = null
+  readonly addresses = new Map(addressesOf([self, n2, n3]))
   readonly peers = new Peers({
     self,
-    roster: new Roster({ self, members: [self, n2, n3], addresses: addressesOf([self, n2, n3]) }, () => null),
+    roster: new Roster({ self, members: [self, n2, n3], addresses: this.addresses }, () => null),
     describe: () => {
       throw new Error('nobody inquires')
     },

@@ -371,3 +371,43 @@ t.test('a stop closes all links and ends redialing', async (t) => {
   harness.host.pass(10_000)
   t.equal(harness.wire.dialed.get(n2)?.length, 1)
 })
+
+/** Lets n2 connect from `sourceIp`, and returns the addresses at which it is dialed while no dial succeeds. */
+function dialsAfterInbound({ configured, sourceIp }: { configured: string; sourceIp: string }) {
+  const harness = new PeersHarness()
+  harness.addresses.set(n2, configured)
+  const inbound = harness.wire.connectInbound()
+  inbound.sourceIp = sourceIp
+  inbound.frame({ kind: 'hello', to: self, from: handshakeFrom(n2) })
+  const failDials = () => {
+    const before = harness.wire.addresses.length
+    for (let n = 0; n < 2; n++) {
+      harness.wire.newest(n2).closed('unreachable')
+      harness.host.pass(1000)
+    }
+    return [...new Set(harness.wire.addresses.slice(before))].sort()
+  }
+  return { harness, inbound, failDials, dialed: failDials() }
+}
+
+t.test('a peer whose name resolves to an old IP address is dialed at the one from which it is connected', async (t) => {
+  const { inbound, failDials, dialed } = dialsAfterInbound({ configured: 'n2.test:7202', sourceIp: '192.0.2.9' })
+  t.same(dialed, ['192.0.2.9:7202', 'n2.test:7202'])
+  inbound.closed('closed')
+  t.same(failDials(), ['n2.test:7202'], 'only while it is connected')
+  const withName = (sourceIp: string) => dialsAfterInbound({ configured: 'n2.test:7202', sourceIp }).dialed
+  t.same(withName('2001:db8::9'), ['[2001:db8::9]:7202', 'n2.test:7202'])
+  t.same(withName('fe80::9%eth0'), ['n2.test:7202'])
+  for (const configured of ['192.0.2.2:7202', '[2001:db8::2]:7202'])
+    t.same(dialsAfterInbound({ configured, sourceIp: '192.0.2.9' }).dialed, [configured], 'an IP address is not stale')
+})
+
+t.test('a connection that a NAT gateway refuses does not prove that the peer behind it is dead', async (t) => {
+  const { harness } = dialsAfterInbound({ configured: 'n2.test:7202', sourceIp: '192.0.2.9' })
+  harness.takeEvents()
+  for (let n = 0; n < 2; n++) {
+    harness.wire.newest(n2).closed(harness.wire.addresses.at(-1) === '192.0.2.9:7202' ? 'refused' : 'unreachable')
+    harness.host.pass(1000)
+  }
+  t.same(harness.takeEvents(), [])
+})

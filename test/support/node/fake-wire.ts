@@ -10,6 +10,7 @@ export class FakeLink implements Link {
   readonly remote = 'somewhere'
   readonly queuedBytes = 0
   receivedBytes = 0
+  sourceIp?: string
   readonly sent: LinkFrame[] = []
   isClosed = false
   aborted: LinkClosed['why'] | null = null
