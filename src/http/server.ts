@@ -24,8 +24,6 @@ import { serialize } from './serializers.ts'
 export interface ServerOptions {
   /** Origins besides the node's own addresses whose web pages may send requests that change something. */
   readonly allowedOrigins: readonly string[]
-  /** The maximum number of connections. Default: no limit. */
-  readonly clientsMax?: number | null
   /** Default: clients connect without TLS. */
   readonly tls?: TlsPort | undefined
 }
@@ -34,10 +32,10 @@ export type App = FastifyInstance
 
 /** Closing the server also closes the service. */
 export async function buildServer(service: Service, options: ServerOptions): Promise<App> {
-  const { allowedOrigins, clientsMax = null, tls } = options
+  const { allowedOrigins, tls } = options
   const { node, log } = service
   const server = new HttpServer()
-  const connections = new ConnectionLimit(clientsMax, service)
+  const connections = new ConnectionLimit(service)
   const origins = new Origins([node.setup.httpUrl, ...allowedOrigins])
   const app = createApp(service, server)
   app.addSchema(Problem)
@@ -56,7 +54,7 @@ export async function buildServer(service: Service, options: ServerOptions): Pro
   const openApiRoute = await addOpenApi(app)
   const registered: { url: string; method: string | string[] }[] = []
   app.addHook('onRoute', ({ url, method }) => void registered.push({ url, method }))
-  for (const route of [openApiRoute, ...routes]) addRoute(app, service, route)
+  for (const route of [openApiRoute, ...routes]) addRoute(app, service, connections, route)
   rejectOtherMethods(app, [...registered])
   // Added afterwards, so that programs get 404 instead of 405 for other methods on these paths.
   addConsoleRoutes(app)
@@ -72,9 +70,11 @@ export async function buildServer(service: Service, options: ServerOptions): Pro
   return app
 }
 
-function addRoute(app: App, service: Service, route: Route): void {
+function addRoute(app: App, service: Service, connections: ConnectionLimit, route: Route): void {
   const { method, path, operation, tag, bodyBytesMax = limits.bodyBytesMax, noHead = false } = route
   const isLong = 'isLong' in operation
+  // A connection beyond its identity's quota still serves one renewal, release or public operation.
+  const isAlwaysServed = operation.requires === null || operation.requires.only !== undefined
   app.route({
     method,
     url: path,
@@ -92,7 +92,12 @@ function addRoute(app: App, service: Service, route: Route): void {
     handler: (request, reply) => {
       const input = inputOf(request, request.url, request.headers)
       const responder = new HttpResponder(service.node, reply, isLong)
-      identify(service, request.raw, (caller) => service.run(operation, caller, input, responder))
+      identify(service, request.raw, (caller) => {
+        const overQuota = connections.assign(request.raw.socket, caller)
+        if (overQuota !== null) reply.header('connection', 'close')
+        if (overQuota === null || isAlwaysServed) service.run(operation, caller, input, responder)
+        else service.reject(responder, overQuota)
+      })
     },
   })
 }

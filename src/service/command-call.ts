@@ -1,8 +1,11 @@
 // One command of a client, from its submission to its single response.
+import type { ProblemDetails } from '../api/problem.ts'
 import type { CallRequest } from '../node/calls/calls.ts'
+import { consumesSpace, createsRequest } from '../node/commands/submission.ts'
 import type { CommandResult, UnstampedCommand } from '../node/commands/submission.ts'
 import type { Meter } from '../telemetry/metrics.ts'
 import type { ResultCode } from '../telemetry/metrics.ts'
+import type { Pool } from './core/pool.ts'
 import type { Responder, Result } from './core/responder.ts'
 import type { Call, CommandOperation } from './operations/operation.ts'
 import { nothingDone, resultOf, unknownOutcome } from './operations/results.ts'
@@ -17,6 +20,8 @@ export class CommandCall implements CallRequest {
   readonly #since = performance.now()
   #queuedAt: number | null = null
   #isAnswered = false
+  /** The pool that this call counts toward while it is in progress. */
+  #pool: Pool | null = null
 
   constructor(operation: CommandOperation, call: Call, command: UnstampedCommand, responder: Responder) {
     this.command = command
@@ -27,16 +32,26 @@ export class CommandCall implements CallRequest {
   }
 
   begin(): void {
-    const { replica } = this.#call.backend.node
+    const { node, quotas } = this.#call.backend
+    const { replica } = node
     if (replica === null) return void this.respond({ kind: 'notDone', code: 'no_leader' })
     if (!this.#responder.isOpen) return
-    const abandon = replica.call(this)
+    const overQuota = this.#checkQuotas()
+    if (overQuota !== null) return this.#reject(overQuota)
+    this.#moveTo(quotas.pools.calls)
+    const cancel = replica.call(this)
+    const abandon = (): void => {
+      // The node gives an abandoned acquire or session opening no result. Other commands continue.
+      if (createsRequest(this.command)) this.#moveTo(null)
+      cancel()
+    }
     // An overloaded node responds before `call` returns.
     if (!this.#isAnswered) this.#responder.whenGone(this.waitMs > 0 ? this.#watchPermission(abandon) : abandon)
   }
 
   queued(): void {
     this.#queuedAt = performance.now()
+    this.#moveTo(this.#call.backend.quotas.pools.waiting_calls)
     this.#responder.queued()
   }
 
@@ -44,6 +59,7 @@ export class CommandCall implements CallRequest {
   respond(result: CommandResult): boolean {
     const { auth, backend } = this.#call
     this.#isAnswered = true
+    this.#moveTo(null)
     if (this.waitMs > 0) backend.reauthorizer?.forget(auth)
     auth.recordResult(this.command, result)
     if (!this.#responder.isOpen) return false
@@ -58,6 +74,27 @@ export class CommandCall implements CallRequest {
     return this.#call.backend.metrics.meter(this.#operation.metric)
   }
 
+  #checkQuotas(): ProblemDetails | null {
+    const { command } = this
+    const { auth, backend } = this.#call
+    if (auth.isOperatorAction && auth.hasAuditQuota) return backend.quotas.check(auth, 'audit_lines')
+    if (!consumesSpace(command)) return null
+    const mayWait = command.kind === 'acquire' && command.waitMs > 0 && command.pollMs > 0
+    return backend.quotas.check(auth, 'calls') ?? (mayWait ? backend.quotas.check(auth, 'waiting_calls') : null)
+  }
+
+  #moveTo(pool: Pool | null): void {
+    const { identity } = this.#call.auth
+    this.#pool?.add(identity, -1)
+    pool?.add(identity, 1)
+    this.#pool = pool
+  }
+
+  #reject(problem: ProblemDetails): void {
+    this.#meter.count(problem.code)
+    if (this.#responder.isOpen) this.#responder.respond({ problem }, null)
+  }
+
   /** Ends the wait if its caller loses the permission for it. Returns the handler for a disconnect. */
   #watchPermission(abandon: () => void): () => void {
     const { auth, backend } = this.#call
@@ -65,8 +102,7 @@ export class CommandCall implements CallRequest {
     if (reauthorizer === null) return abandon
     reauthorizer.watchWait(auth, (problem) => {
       abandon()
-      this.#meter.count(problem.code)
-      if (this.#responder.isOpen) this.#responder.respond({ problem }, null)
+      this.#reject(problem)
     })
     return () => {
       reauthorizer.forget(auth)

@@ -11,6 +11,8 @@ import { Metrics } from '../telemetry/metrics.ts'
 import type { AuditSink } from './auth/audit.ts'
 import { Authorizer } from './auth/authorizer.ts'
 import type { Caller } from './auth/authorizer.ts'
+import { Connections } from './auth/connections.ts'
+import { Quotas } from './auth/quotas.ts'
 import { Reauthorizer } from './auth/reauthorizer.ts'
 import type { After } from './auth/reauthorizer.ts'
 import { CommandCall } from './command-call.ts'
@@ -38,6 +40,8 @@ export interface ServiceOptions {
   readonly access?: Access | undefined
   /** Default: no audit log is written. */
   readonly audit?: AuditSink
+  /** The maximum number of client connections of all transports. Default: no limit. */
+  readonly clientsMax?: number | null
   /** Default: the timers of the process. */
   readonly after?: After
   /** Default: the clock of the machine. */
@@ -50,16 +54,21 @@ export class Service implements Backend {
   readonly metrics: Metrics
   readonly authorizer: Authorizer
   readonly reauthorizer: Reauthorizer | null
+  readonly quotas: Quotas
+  readonly connections: Connections
   readonly reads: Reads
   readonly wallClock: () => number
 
-  constructor(node: ServedNode, { log, access, audit = () => {}, after, wallClock = Date.now }: ServiceOptions) {
+  constructor(node: ServedNode, options: ServiceOptions) {
+    const { log, access, audit = () => {}, clientsMax, after, wallClock = Date.now } = options
     this.node = node
     this.log = log
     this.wallClock = wallClock
     this.reads = new Reads(node)
     this.authorizer = new Authorizer(node, this.reads, access ?? null, audit)
     this.reauthorizer = access?.mode === 'require' ? new Reauthorizer(node, access, after) : null
+    this.quotas = new Quotas(this.authorizer, log, clientsMax ?? Infinity)
+    this.connections = new Connections(this.authorizer, this.quotas)
     this.metrics = new Metrics(node)
     this.metrics.gauge('reads_open', 'Linearizable reads in progress.', () => this.reads.open)
     this.metrics.counter(

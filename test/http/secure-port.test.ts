@@ -14,9 +14,9 @@ import t, { type Test } from 'tap'
 async function listen(t: Test, own: CertificateWithKey, isRequired: boolean, clientsMax: number | null = null) {
   const files = writeCredentials(t, 'web', own)
   const tls = await tlsPort(files, null, isRequired)
-  const service = new Service(createNode(), { log: createLog('n1', 'silent') })
+  const service = new Service(createNode(), { log: createLog('n1', 'silent'), clientsMax })
   service.metrics.addTlsPorts([tls])
-  const app = await buildServer(service, { allowedOrigins: [], clientsMax, tls })
+  const app = await buildServer(service, { allowedOrigins: [], tls })
   await app.listen({ host: '127.0.0.1', port: 0 })
   t.teardown(() => app.close())
   const { port } = Object(app.server.address())

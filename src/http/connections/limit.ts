@@ -3,6 +3,9 @@
 // other clients are told to use another node.
 import type { Duplex } from 'node:stream'
 import type { FastifyInstance } from 'fastify'
+import type { ProblemDetails } from '../../api/problem.ts'
+import type { Caller } from '../../service/auth/authorizer.ts'
+import type { Connections } from '../../service/auth/connections.ts'
 import type { Service } from '../../service/service.ts'
 import type { Log } from '../../telemetry/log.ts'
 import { sendProblem } from '../response.ts'
@@ -17,24 +20,22 @@ const rearmFraction = 0.9
 const served = /^\/(?:healthz|readyz|metrics)(?:\?|$)/
 
 export class ConnectionLimit {
-  /** Null if there is no limit. */
-  readonly max: number | null
   #rejected = 0
   readonly #log: Log
-  readonly #ordinary = new Set<Duplex>()
+  readonly #ordinary: Connections
   readonly #spare = new Set<Duplex>()
   /** Maps each TLS socket to the TCP socket that was counted. */
   readonly #encrypted = new WeakMap<Duplex, Duplex>()
   #isFull = false
 
-  constructor(max: number | null, { log, metrics }: Service) {
-    this.max = max
+  constructor({ log, metrics, connections }: Service) {
+    this.#ordinary = connections
     this.#log = log
-    metrics.gauge('connections', 'Open client connections.', () => this.#ordinary.size)
+    metrics.gauge('connections', 'Open client connections.', () => connections.count)
     metrics.gauge(
       'connections_max',
       'Maximum number of client connections, derived from the open file limit.',
-      () => max ?? Infinity,
+      () => connections.max,
     )
     metrics.counter(
       'connections_refused_total',
@@ -50,7 +51,7 @@ export class ConnectionLimit {
       reply.header('connection', 'close')
       if (served.test(request.url)) return done()
       this.#rejected++
-      const detail = `nothing was done: this node has reached the ${this.max} client connections that its open file limit allows`
+      const detail = `nothing was done: this node has reached the ${this.#ordinary.max} client connections that its open file limit allows`
       sendProblem(reply, { code: 'overloaded', detail })
     })
   }
@@ -60,6 +61,11 @@ export class ConnectionLimit {
     return this.#spare.has(this.#encrypted.get(socket) ?? socket)
   }
 
+  /** Counts the connection toward the caller's quota. Returns a rejection if that is used up. */
+  assign(socket: Duplex, caller: Caller): ProblemDetails | null {
+    return this.#ordinary.assign(this.#encrypted.get(socket) ?? socket, caller)
+  }
+
   /** Registers the TLS socket that wraps a counted connection. */
   encrypted(socket: Duplex, raw: Duplex): void {
     this.#encrypted.set(socket, raw)
@@ -67,17 +73,13 @@ export class ConnectionLimit {
 
   /** Counts a new connection until it closes. */
   add(socket: Duplex): void {
-    if (this.max !== null && this.#ordinary.size >= this.max) return this.#addSpare(socket)
-    this.#ordinary.add(socket)
-    socket.once('close', () => {
-      this.#ordinary.delete(socket)
-      if (this.max !== null && this.#ordinary.size < this.max * rearmFraction) this.#isFull = false
-    })
+    if (this.#ordinary.count < this.#ordinary.max * rearmFraction) this.#isFull = false
+    if (!this.#ordinary.add(socket)) this.#addSpare(socket)
   }
 
   #addSpare(socket: Duplex): void {
     if (!this.#isFull) {
-      const clientsMax = this.max
+      const clientsMax = this.#ordinary.max
       this.#log.warn({ clientsMax }, 'too many clients for the open file limit: new connections are rejected')
     }
     this.#isFull = true

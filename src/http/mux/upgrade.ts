@@ -48,6 +48,8 @@ export function acceptUpgrades(
       if (isClosing || !socket.readable) socket.destroy()
       // A token is verified only once per connection, and one that is rejected now might be accepted in a moment.
       else if (['wrong', 'unchecked'].includes(caller.credential.kind)) decline()
+      // The client falls back to plain HTTP, where its renewals are served.
+      else if (connections.assign(socket, caller) !== null) decline()
       else open(request, socket, { first, caller })
     })
   })

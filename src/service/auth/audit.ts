@@ -1,12 +1,15 @@
 // The audit log, one line of JSON per event. It records operator actions, actions on another identity's locks, and
-// denials. Actions are always written. Any caller can cause denials at any rate, so identical ones are rate-limited.
+// denials. Actions are always written. Any caller can cause the other events at any rate, so those are throttled. Lines
+// count toward their identity's quota, so that one identity can neither fill the disk nor crowd out the lines of others.
 import { appendFileSync } from 'node:fs'
+import { isAtQuota } from '../../base/quota.ts'
+import { Pool } from '../core/pool.ts'
 import type { Input } from '../core/responder.ts'
 
 const windowMs = 10_000
-/** Limits per window: lines with the same caller, operation and outcome, and the number of such combinations. */
+/** Limits per window: throttled lines with the same caller, operation and outcome, and all lines that are counted. */
 const sameMax = 5
-const kindsMax = 200
+const linesMax = 1000
 
 export interface AuditEvent {
   /** Null if the caller is not authenticated. */
@@ -31,10 +34,13 @@ export type AuditSink = (line: string) => void
 export class AuditLog {
   /** The number of denials since the process started. */
   denials = 0
+  /** The lines of the current window. */
+  readonly pool = new Pool(linesMax)
   readonly #node: string
   readonly #write: AuditSink
   readonly #kinds = new Map<string, { last: AuditEvent; count: number }>()
-  #others = 0
+  /** For each identity, the events of this window that were beyond its quota. */
+  readonly #overQuota = new Map<string | null, number>()
   #window: NodeJS.Timeout | null = null
 
   constructor(node: string, write: AuditSink) {
@@ -46,29 +52,49 @@ export class AuditLog {
     this.#line(event)
   }
 
+  /** Like `action`, for an identity whose next actions are rejected once it has reached its quota. */
+  countedAction(event: AuditEvent): void {
+    this.#count(event.identity)
+    this.#line(event)
+  }
+
   denial(event: AuditEvent): void {
     this.denials++
-    this.#window ??= setTimeout(() => this.flush(), windowMs).unref()
-    const name = `${event.identity} ${event.address} ${event.act} ${event.outcome}`
+    this.throttled(event)
+  }
+
+  /** Writes the event, unless it is repeated too often or its identity has reached its quota. */
+  throttled(event: AuditEvent): void {
+    const { identity, address, act, outcome } = event
+    const name = `${identity} ${address} ${act} ${outcome}`
     const count = (this.#kinds.get(name)?.count ?? 0) + 1
-    // Authenticated callers get a higher limit, so that anonymous ones cannot crowd them out.
-    if (count === 1 && this.#kinds.size >= (event.identity === null ? kindsMax : 2 * kindsMax)) {
-      this.#others++
+    if (count <= sameMax && !this.#count(identity)) {
+      this.#overQuota.set(identity, (this.#overQuota.get(identity) ?? 0) + 1)
       return
     }
     this.#kinds.set(name, { last: event, count })
     if (count <= sameMax) this.#line(event)
   }
 
-  /** Writes the last suppressed denial of each kind, together with the number suppressed. */
+  /** Ends the window. Writes the last suppressed event of each kind, together with the number suppressed. */
   flush(): void {
     if (this.#window !== null) clearTimeout(this.#window)
     this.#window = null
     for (const { last, count } of this.#kinds.values())
       if (count > sameMax) this.#line({ ...last, count: count - sameMax })
-    if (this.#others > 0) this.#line({ detail: 'denials of other callers', count: this.#others })
+    for (const [identity, count] of this.#overQuota)
+      this.#line({ identity, detail: 'events beyond the quota of audit lines', count })
     this.#kinds.clear()
-    this.#others = 0
+    this.#overQuota.clear()
+    this.pool.clear()
+  }
+
+  /** Counts a line toward the identity's quota. Returns false if that is used up. */
+  #count(identity: string | null): boolean {
+    this.#window ??= setTimeout(() => this.flush(), windowMs).unref()
+    if (isAtQuota(this.pool.usageOf(identity))) return false
+    this.pool.add(identity, 1)
+    return true
   }
 
   #line(fields: object): void {

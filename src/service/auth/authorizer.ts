@@ -150,16 +150,32 @@ export class AuthContext {
     return command
   }
 
+  get isOperatorAction(): boolean {
+    const permission = this.#operation.requires?.permission
+    return permission === 'operate' || permission === 'administer'
+  }
+
   /** Operator actions, and calls that give a reason, are audited regardless of their outcome. */
   get isAudited(): boolean {
-    const { requires } = this.#operation
     const { query } = this.#input
-    if (typeof query === 'object' && query !== null && 'reason' in query) return true
-    return requires !== null && (requires.permission === 'operate' || requires.permission === 'administer')
+    return this.isOperatorAction || (typeof query === 'object' && query !== null && 'reason' in query)
+  }
+
+  /** An operator of all locks is no tenant, and must be able to clean up after one at full speed. */
+  get hasAuditQuota(): boolean {
+    return this.authentication.kind === 'proven'
+      ? !this.authentication.identity.permissions.onAll('operate')
+      : this.#authorizer.isEnforced
   }
 
   recordAction(outcome: string, owners: readonly string[] = []): void {
-    this.#authorizer.audit.action(this.auditEvent({ outcome, ...(owners.length > 0 && { owners }) }))
+    const { audit, isEnforced } = this.#authorizer
+    const event = this.auditEvent({ outcome, ...(owners.length > 0 && { owners }) })
+    // No quota may reject a release or a renewal. Their lines are throttled, unless another identity loses a lock.
+    const isRepeatable = !this.isOperatorAction && (owners.length === 0 || this.#operation.requires?.only === 'keeps')
+    if (!this.hasAuditQuota) audit.action(event)
+    else if (isRepeatable && isEnforced) audit.throttled(event)
+    else audit.countedAction(event)
   }
 
   recordDenial({ code, detail }: ProblemDetails): void {

@@ -48,8 +48,10 @@ export const listen = operation({
             detail: `this node has reached its limit of ${listenersMax} listeners: use another node`,
           },
         }
+      const overQuota = call.backend.quotas.check(call.auth, 'listeners')
+      if (overQuota !== null) return { problem: overQuota }
       const interest = { selection, withState: query.state !== 'false', after }
-      responder.whenGone(listenAuthorized(call, feed, interest, responder.openStream(cluster)))
+      responder.whenGone(listenCounted(call, feed, interest, responder.openStream(cluster)))
       return 'streaming'
     }
   },
@@ -89,6 +91,33 @@ function parseEventId(id: string, { cluster, field }: { cluster: string; field: 
   if (named !== cluster)
     throw new InvalidRequest(field, 'is from another cluster, or from before a restore: reconnect without it')
   return { index: Number(index), number: Number(number) }
+}
+
+/** Counts the listener toward its identity's quota until either side ends the stream. */
+function listenCounted(call: Call, feed: EventFeed, interest: Subscription, outlet: EventSink): () => void {
+  const { identity } = call.auth
+  const { listeners } = call.backend.quotas.pools
+  let isCounted = true
+  const uncount = (): void => {
+    if (isCounted) listeners.add(identity, -1)
+    isCounted = false
+  }
+  listeners.add(identity, 1)
+  const leave = listenAuthorized(call, feed, interest, {
+    get isFull() {
+      return outlet.isFull
+    },
+    whenDrained: (drained) => outlet.whenDrained(drained),
+    send: (page) => outlet.send(page),
+    end: () => {
+      uncount()
+      outlet.end()
+    },
+  })
+  return () => {
+    uncount()
+    leave()
+  }
 }
 
 /** Sends only events of locks that the caller may read, for as long as it may. Returns a function that unsubscribes. */

@@ -9,6 +9,7 @@ import type { Log } from '../../telemetry/log.ts'
 import type { Metrics } from '../../telemetry/metrics.ts'
 import type { AuthContext, Authorizer } from '../auth/authorizer.ts'
 import type { Requirement } from '../auth/permissions.ts'
+import type { Quotas } from '../auth/quotas.ts'
 import type { Reauthorizer } from '../auth/reauthorizer.ts'
 import type { Reads } from '../core/reads.ts'
 import type { Read, View } from '../core/reads.ts'
@@ -23,6 +24,7 @@ export interface Backend {
   readonly authorizer: Authorizer
   /** Null unless permissions are enforced. */
   readonly reauthorizer: Reauthorizer | null
+  readonly quotas: Quotas
   readonly reads: Reads
   /** Milliseconds since 1970. It dates the runs of jobs for display, and decides nothing. */
   readonly wallClock: () => number

@@ -1,0 +1,69 @@
+// Divides the pools of this node among the identities, by the rule of base/quota.ts. The lock table does the same for
+// replicated state (lockfsm/rules/quotas.ts). A quota rejects only new work, never a renewal or a release.
+//
+// Quotas are enforced where permissions are, once the cluster version has them. Until then the node only warns, so that
+// an operator can react before an upgrade is finalized or `--access require` is set.
+import type { ProblemDetails } from '../../api/problem.ts'
+import { isAtQuota, quotaOf } from '../../base/quota.ts'
+import { since } from '../../lockfsm/state/version.ts'
+import { callsOpenMax, callsQueuedMax } from '../../node/calls/calls.ts'
+import { listenersMax } from '../../node/events/feed.ts'
+import type { Log } from '../../telemetry/log.ts'
+import { clusterVersion } from '../core/node-status.ts'
+import { Pool } from '../core/pool.ts'
+import type { AuthContext, Authorizer } from './authorizer.ts'
+
+export type NodeResource = 'connections' | 'listeners' | 'calls' | 'waiting_calls' | 'audit_lines'
+
+export class Quotas {
+  readonly pools: Readonly<Record<NodeResource, Pool>>
+  readonly #authorizer: Authorizer
+  readonly #log: Log
+  /** The pairs of identity and resource that have been logged. */
+  readonly #warned = new Set<string>()
+
+  constructor(authorizer: Authorizer, log: Log, connectionsMax: number) {
+    this.#authorizer = authorizer
+    this.#log = log
+    this.pools = {
+      connections: new Pool(connectionsMax),
+      listeners: new Pool(listenersMax),
+      calls: new Pool(callsOpenMax),
+      waiting_calls: new Pool(callsQueuedMax),
+      audit_lines: authorizer.audit.pool,
+    }
+  }
+
+  get isEnforced(): boolean {
+    return this.#authorizer.isEnforced && clusterVersion(this.#authorizer.node) >= since.boundedWork
+  }
+
+  /** Returns the rejection if the identity may take no more of the resource. Another node may have room for it. */
+  rejectionFor(identity: string | null, resource: NodeResource): ProblemDetails | null {
+    if (identity === null) return null
+    const usage = this.pools[resource].usageOf(identity)
+    if (!isAtQuota(usage)) return null
+    if (!this.isEnforced) return this.#warn(identity, resource)
+    const quota = `its quota of ${quotaOf(usage)} ${resource.replace('_', ' ')} on this node`
+    return { code: 'overloaded', detail: `nothing was done: ${identity} has reached ${quota}` }
+  }
+
+  /** Like `rejectionFor`, for the caller of a call. A rejection is recorded in the audit log. */
+  check(auth: AuthContext, resource: NodeResource): ProblemDetails | null {
+    const problem = this.rejectionFor(auth.identity, resource)
+    if (problem !== null) auth.recordDenial(problem)
+    return problem
+  }
+
+  #warn(identity: string, resource: string): null {
+    const key = `${identity} ${resource}`
+    if (this.#warned.has(key)) return null
+    this.#warned.add(key)
+    this.#log.warn(
+      { identity, resource },
+      'an identity exceeds its quota: its new requests will be rejected once the cluster upgrade is finalized and ' +
+        'the node runs with --access require',
+    )
+    return null
+  }
+}
