@@ -1,10 +1,12 @@
-// Validates a certificate, its key and the CA bundle: whether they match, their allowed uses, and their validity
-// period. Mistakes are reported on loading, with the file name, rather than as failed connections.
+// Turns a certificate, its key and a CA bundle into options for `node:tls`. OpenSSL decides whether they work, in a
+// trial handshake. This file only prepares its input and explains its verdict, with the name of the file at fault.
 import { createPrivateKey, X509Certificate } from 'node:crypto'
 import type { KeyObject } from 'node:crypto'
 import { createSecureContext } from 'node:tls'
 import type { SecureContextOptions } from 'node:tls'
 import type { CredentialFiles } from './flags.ts'
+import { trialHandshake } from './trial-handshake.ts'
+import type { HandshakeFailure } from './trial-handshake.ts'
 
 /** The PEM content of the certificate, key and CA files. */
 export interface CredentialTexts {
@@ -16,10 +18,15 @@ export interface CredentialTexts {
 export interface Credentials {
   /** For `node:tls`. */
   readonly options: SecureContextOptions
-  /** The earliest expiry in the certificate chain, in milliseconds since 1970. */
+  readonly certificate: X509Certificate
+  /** The fingerprints of the trusted CAs. */
+  readonly authorities: readonly string[]
+  /** The certificate that expires first on the path to a trusted CA, described for messages. */
+  readonly firstToExpire: string
+  /** When that certificate expires, in milliseconds since 1970. */
   readonly expiresAt: number
-  /** Why the chain is expired or not valid yet; null if it is currently valid. */
-  readonly validityError: string | null
+  /** Why the trial handshake failed; null if it succeeded. `isAboutDates` means that the verdict depends on the clock. */
+  readonly rejection: { readonly message: string; readonly isAboutDates: boolean } | null
 }
 
 /** A TLS file cannot be used. The message names the file. */
@@ -27,34 +34,34 @@ export class CredentialsError extends Error {
   override readonly name = 'CredentialsError'
 }
 
-const serverUse = '1.3.6.1.5.5.7.3.1'
-const clientUse = '1.3.6.1.5.5.7.3.2'
+interface PemCertificate {
+  readonly x509: X509Certificate
+  readonly pem: string
+  readonly file: string
+}
 
-/** Throws CredentialsError. `member` is the node ID that a peer certificate must name; null for the HTTP port. */
-export function readCredentials(
+/**
+ * `member` is the node ID that a peer certificate must name; null for the HTTP port. Rejects with a CredentialsError if
+ * the files cannot even be loaded.
+ */
+export async function readCredentials(
   files: CredentialFiles,
   texts: CredentialTexts,
-  { member, nowMs }: { readonly member: string | null; readonly nowMs: number },
-): Credentials {
-  const [own, ...intermediates] = certificatesIn(texts.certificate, files.certificate)
-  const authorities = texts.authorities === null ? [] : certificatesIn(texts.authorities, files.authorities ?? '')
-  if (own === undefined) throw new CredentialsError(`there is no certificate in ${files.certificate}`)
-  if (!own.checkPrivateKey(keyIn(texts.key, files.key)))
+  member: string | null,
+): Promise<Credentials> {
+  const key = keyIn(texts.key, files.key)
+  const certificates = certificatesIn(texts.certificate, files.certificate)
+  const authorities = texts.authorities === null ? null : certificatesIn(texts.authorities, files.authorities ?? '')
+  const own = certificates.find(({ x509 }) => x509.checkPrivateKey(key))
+  if (own === undefined)
     throw new CredentialsError(`the key in ${files.key} does not belong to the certificate in ${files.certificate}`)
-  checkUse(own, files.certificate, { isMember: member !== null })
-  const chain = [own, ...issuersOf(own, [...intermediates, ...authorities])]
-  if (member !== null) {
-    const mismatch = checkMemberName(own, member)
-    if (mismatch !== null) throw new CredentialsError(`${files.certificate}: ${mismatch}`)
-    if (!authorities.some(({ fingerprint256 }) => chain.some((one) => one.fingerprint256 === fingerprint256)))
-      throw new CredentialsError(
-        `the certificate in ${files.certificate} was not issued by a CA in ${files.authorities}`,
-      )
-  }
+  const mismatch = member === null ? null : checkMemberName(own.x509, member)
+  if (mismatch !== null) throw new CredentialsError(`${files.certificate}: ${mismatch}`)
+  const chain = [own, ...certificates.filter((other) => other !== own)]
   const options = {
-    cert: texts.certificate,
-    key: texts.key,
-    ...(texts.authorities !== null && { ca: texts.authorities }),
+    cert: textOf(chain),
+    key: key.export({ type: 'pkcs8', format: 'pem' }),
+    ...(authorities !== null && { ca: authorities.map(asTrustAnchor) }),
   }
   try {
     createSecureContext(options)
@@ -62,69 +69,144 @@ export function readCredentials(
     const why = error instanceof Error ? error.message : String(error)
     throw new CredentialsError(`the certificate in ${files.certificate} cannot be used: ${why}`)
   }
-  const begins = Math.max(...chain.map(({ validFrom }) => Date.parse(validFrom)))
-  const expiresAt = Math.min(...chain.map(({ validTo }) => Date.parse(validTo)))
-  return { options, expiresAt, validityError: checkValidityPeriod(files.certificate, { begins, expiresAt, nowMs }) }
+  // Clients bring their own roots, which the node does not know. The trial therefore trusts the chain as it is.
+  const anchors = authorities ?? chain.filter((each) => each === own || !isRoot(each))
+  const failure = await (authorities === null
+    ? trialHandshake({ ...options, cert: textOf(anchors) }, { ca: textOf(anchors), allowPartialTrustChain: true })
+    : trialHandshake({ requestCert: true, ...options }, options))
+  const path = pathOf(own, { chain, anchors })
+  const first = path.reduce((a, b) => (expiryOf(b) < expiryOf(a) ? b : a))
+  return {
+    options,
+    certificate: own.x509,
+    authorities: authorities?.map(({ x509 }) => x509.fingerprint256) ?? [],
+    firstToExpire: describe(first),
+    expiresAt: expiryOf(first),
+    rejection: failure && explain(failure, { files, path, first }),
+  }
 }
 
 /** Returns the reason why the certificate does not identify `member`; null if it does. */
 export function checkMemberName(certificate: X509Certificate, member: string): string | null {
   // Accept only exact subject alternative names: a wildcard would match every member.
-  const isNamed = certificate.checkHost(member, { subject: 'never', wildcards: false }) === member
-  if (isNamed) return null
-  return `the certificate does not name ${member}, but ${certificate.subjectAltName ?? 'no host'}`
+  const match = certificate.checkHost(member, { subject: 'never', wildcards: false })
+  if (match === member) return null
+  if (match !== undefined) return `the certificate names ${match} instead of ${member}; member IDs are case-sensitive`
+  if (certificate.subjectAltName === undefined)
+    return `the certificate needs the subject alternative name DNS:${member}; its common name (CN) does not count`
+  return `the certificate does not name ${member}, but ${certificate.subjectAltName}`
 }
 
-/** Parses the certificates in a PEM text. Throws CredentialsError if there is none, or if one is malformed. */
-export function certificatesIn(text: string, file: string): X509Certificate[] {
-  const parts = text.match(/-----BEGIN (?:TRUSTED )?CERTIFICATE-----[^-]*-----END (?:TRUSTED )?CERTIFICATE-----/g) ?? []
-  if (parts.length === 0) throw new CredentialsError(`there is no certificate in ${file}`)
+// ---- parsing
+
+/**
+ * OpenSSL gets these blocks instead of the file, because it silently skips or stops at a block that does not start on a
+ * line of its own, as after `cat` of a file without a final newline.
+ */
+function certificatesIn(text: string, file: string): PemCertificate[] {
+  const blocks = text.match(/-----BEGIN (?:TRUSTED )?CERTIFICATE-----[^-]*(?:-----END [A-Z ]+-----)?/g) ?? []
+  if (blocks.length === 0) throw new CredentialsError(`there is no certificate in ${file}${binaryHint(text)}`)
   try {
-    return parts.map((part) => new X509Certificate(part))
+    return blocks.map((block) => ({ x509: new X509Certificate(block), pem: `${block}\n`, file }))
   } catch {
     throw new CredentialsError(`there is a damaged certificate in ${file}`)
   }
 }
 
 function keyIn(text: string, file: string): KeyObject {
+  if (/BEGIN ENCRYPTED|Proc-Type: 4,ENCRYPTED/.test(text))
+    throw new CredentialsError(`the key in ${file} has a passphrase; remove it with \`openssl pkey\``)
   try {
-    return createPrivateKey(text)
-  } catch (error) {
-    const isLocked = error instanceof Error && 'code' in error && error.code === 'ERR_MISSING_PASSPHRASE'
-    throw new CredentialsError(isLocked ? `the key in ${file} has a passphrase` : `there is no private key in ${file}`)
+    return createPrivateKey(text.replaceAll('-----BEGIN', '\n-----BEGIN'))
+  } catch {
+    throw new CredentialsError(`there is no private key in ${file}${binaryHint(text)}`)
   }
 }
 
-/** Checks the extended key usage. Members dial each other and need clientAuth, which external CAs often omit. */
-function checkUse(certificate: X509Certificate, file: string, { isMember }: { isMember: boolean }): void {
-  // Without the extension any use is allowed.
-  const uses: readonly string[] | undefined = certificate.keyUsage
-  if (uses === undefined || uses.length === 0) return
-  if (!uses.includes(serverUse))
-    throw new CredentialsError(
-      `the certificate in ${file} is not for servers (its extended key usage lacks serverAuth)`,
-    )
-  if (isMember && !uses.includes(clientUse))
-    throw new CredentialsError(
-      `the certificate in ${file} is for servers only, but members also connect to each other as clients (its ` +
-        'extended key usage lacks clientAuth)',
-    )
+/** Bytes that are not valid UTF-8 were decoded as the replacement character. */
+function binaryHint(text: string): string {
+  return text.includes('\uFFFD') ? ': the file is DER, PKCS #12 or UTF-16, and must be converted to PEM' : ''
 }
 
-/** Builds the certificate's issuer chain from `others`, nearest issuer first, as far as possible. */
-function issuersOf(own: X509Certificate, others: readonly X509Certificate[]): X509Certificate[] {
-  const found: X509Certificate[] = []
-  for (let last = own; ;) {
-    const issuer = others.find((one) => !found.includes(one) && last.checkIssued(one) && last.verify(one.publicKey))
-    if (issuer === undefined) return found
-    found.push(issuer)
-    last = issuer
+/** What `openssl x509 -addtrust serverAuth -addtrust clientAuth` appends to a certificate. */
+const trustSettings = Buffer.from('3016301406082b0601050507030106082b06010505070302', 'hex')
+
+/**
+ * OpenSSL trusts an intermediate CA without its root only if it carries trust settings. `allowPartialTrustChain` would
+ * do the same, but a Node.js TLS server ignores that option.
+ */
+function asTrustAnchor(authority: PemCertificate): string {
+  const { x509, pem } = authority
+  if (!x509.ca || isRoot(authority) || pem.startsWith('-----BEGIN TRUSTED')) return pem
+  const lines = Buffer.concat([x509.raw, trustSettings])
+    .toString('base64')
+    .replace(/.{1,64}/g, '$&\n')
+  return `-----BEGIN TRUSTED CERTIFICATE-----\n${lines}-----END TRUSTED CERTIFICATE-----\n`
+}
+
+function textOf(certificates: readonly PemCertificate[]): string {
+  return certificates.map(({ pem }) => pem).join('')
+}
+
+function isRoot({ x509 }: PemCertificate): boolean {
+  return x509.checkIssued(x509)
+}
+
+// ---- explaining the verdict
+
+/**
+ * The path from `own` to a trust anchor, for the expiry date and for messages. Node.js does not expose the path that
+ * OpenSSL verified. Of several issuers, such as a root and its renewal, the one that expires last counts.
+ */
+function pathOf(
+  own: PemCertificate,
+  { chain, anchors }: Readonly<Record<'chain' | 'anchors', readonly PemCertificate[]>>,
+): PemCertificate[] {
+  const path = [own]
+  for (let last = own; ; path.push(last)) {
+    const { x509 } = last
+    const issuerIn = (candidates: readonly PemCertificate[]): PemCertificate | undefined =>
+      candidates
+        .filter((each) => !path.includes(each) && x509.checkIssued(each.x509) && x509.verify(each.x509.publicKey))
+        .sort((a, b) => expiryOf(b) - expiryOf(a))[0]
+    const anchor = issuerIn(anchors)
+    if (anchor !== undefined) return [...path, anchor]
+    const intermediate = issuerIn(chain.filter((each) => !isRoot(each)))
+    if (intermediate === undefined) return path
+    last = intermediate
   }
 }
 
-function checkValidityPeriod(file: string, times: { begins: number; expiresAt: number; nowMs: number }): string | null {
-  const { begins, expiresAt, nowMs } = times
-  if (nowMs < begins) return `the certificate in ${file} is not valid before ${new Date(begins).toISOString()}`
-  if (nowMs >= expiresAt) return `the certificate in ${file} expired at ${new Date(expiresAt).toISOString()}`
-  return null
+function expiryOf({ x509 }: PemCertificate): number {
+  return Date.parse(x509.validTo)
+}
+
+function describe({ x509, file }: PemCertificate): string {
+  return x509.ca ? `the CA certificate ${oneLine(x509.subject)} in ${file}` : `the certificate in ${file}`
+}
+
+function oneLine(name: string | undefined): string {
+  return JSON.stringify(name?.replaceAll('\n', ', ') ?? '')
+}
+
+function explain(
+  { of, code }: HandshakeFailure,
+  { files, path, first }: { files: CredentialFiles; path: readonly PemCertificate[]; first: PemCertificate },
+): Credentials['rejection'] {
+  const date = (text: string): string => new Date(text).toISOString()
+  if (code === 'CERT_HAS_EXPIRED')
+    return { message: `${describe(first)} expired at ${date(first.x509.validTo)}`, isAboutDates: true }
+  if (code === 'CERT_NOT_YET_VALID') {
+    const last = path.reduce((a, b) => (Date.parse(b.x509.validFrom) > Date.parse(a.x509.validFrom) ? b : a))
+    return { message: `${describe(last)} is not valid before ${date(last.x509.validFrom)}`, isAboutDates: true }
+  }
+  let why = 'is rejected by OpenSSL'
+  if (code === 'INVALID_PURPOSE')
+    why =
+      of === 'server'
+        ? 'is not for servers: it lacks serverAuth, or its key usage or its CA forbids that use'
+        : 'is for servers only, but members also connect to each other as clients: it or its CA lacks clientAuth'
+  else if (/ISSUER|LEAF_SIGNATURE|SELF_SIGNED|SIGNATURE_FAILURE/.test(code) && files.authorities !== null)
+    why = `was not issued by a CA in ${files.authorities}: its chain needs ${oneLine(path.at(-1)?.x509.issuer)}`
+  return { message: `the certificate in ${files.certificate} ${why} (${code})`, isAboutDates: false }
 }

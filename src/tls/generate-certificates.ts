@@ -15,6 +15,8 @@ import {
   X509Certificate,
   X509CertificateGenerator,
 } from '@peculiar/x509'
+import { readCredentials } from './certificates.ts'
+import type { CredentialFiles } from './flags.ts'
 
 /** Certificate and private key in PEM. */
 export interface CertificateWithKey {
@@ -30,6 +32,8 @@ export interface Validity {
 export interface CertificateRequest extends Validity {
   /** Host names, IP addresses or a member ID. The first is also the subject. */
   readonly names: readonly string[]
+  /** The member IDs among `names`. They become DNS names even if they look like IP addresses. */
+  readonly members?: readonly string[]
   /** Peer certificates need both uses. */
   readonly uses: readonly ('server' | 'client')[]
 }
@@ -59,8 +63,10 @@ export async function createCertificate(
   authority: CertificateWithKey,
   request: CertificateRequest,
 ): Promise<CertificateWithKey> {
-  const { names, uses, from, until } = request
+  const { names, members = [], uses, from, until } = request
   const issuer = new X509Certificate(authority.certificate)
+  // The key identifier must be copied, because tools compute it in different ways.
+  const issuerKeyId = issuer.getExtension(SubjectKeyIdentifierExtension)?.keyId
   const signing = signingAlgorithm(createPrivateKey(authority.key))
   const keys = await webcrypto.subtle.generateKey(algorithm, true, ['sign', 'verify'])
   const certificate = await X509CertificateGenerator.create({
@@ -77,14 +83,31 @@ export async function createCertificate(
       new ExtendedKeyUsageExtension(
         uses.map((use) => (use === 'server' ? ExtendedKeyUsage.serverAuth : ExtendedKeyUsage.clientAuth)),
       ),
-      new SubjectAlternativeNameExtension(
-        names.map((value) => ({ type: isIP(value) === 0 ? ('dns' as const) : ('ip' as const), value })),
-      ),
+      new SubjectAlternativeNameExtension([
+        ...names
+          .filter((name) => isIP(name) === 0 || members.includes(name))
+          .map((value) => ({ type: 'dns' as const, value })),
+        ...names.filter((name) => isIP(name) !== 0).map((name) => ({ type: 'ip' as const, value: canonicalIp(name) })),
+      ]),
       await SubjectKeyIdentifierExtension.create(keys.publicKey),
-      await AuthorityKeyIdentifierExtension.create(issuer, false),
+      ...(issuerKeyId === undefined ? [] : [new AuthorityKeyIdentifierExtension(issuerKeyId)]),
     ],
   })
   return issued(certificate, keys.privateKey)
+}
+
+/** The X.509 library misreads an IPv6 address that ends in IPv4 notation. */
+function canonicalIp(address: string): string {
+  return isIP(address) === 4 ? address : new URL(`http://[${address}]`).hostname.slice(1, -1)
+}
+
+/** Rejects if a node would not accept a new peer certificate, for example because of a constraint of its CA. */
+export async function verifyCertificate(
+  own: CertificateWithKey,
+  { files, authorities, member }: { files: CredentialFiles; authorities: string; member: string },
+): Promise<void> {
+  const { rejection } = await readCredentials(files, { ...own, authorities }, member)
+  if (rejection !== null) throw new Error(rejection.message)
 }
 
 function issued(certificate: X509Certificate, key: webcrypto.CryptoKey): CertificateWithKey {

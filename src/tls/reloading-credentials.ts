@@ -3,6 +3,7 @@
 // ones are unaffected. Certificate and key are separate files and may briefly mismatch, in which case the old pair
 // stays in use.
 import { readFile } from 'node:fs/promises'
+import { checkServerIdentity } from 'node:tls'
 import { ConfigSource } from '../base/config-source.ts'
 import { CredentialsError, readCredentials } from './certificates.ts'
 import type { Credentials, CredentialTexts } from './certificates.ts'
@@ -17,6 +18,10 @@ export interface ReloadingCredentialsOptions {
   readonly files: CredentialFiles
   /** The node ID that a peer certificate must name; null for the HTTP port. */
   readonly member: string | null
+  /** If false, the port also works without TLS, so the node starts even if the trial handshake fails. */
+  readonly isRequired: boolean
+  /** The URL that the node advertises for this port. The certificate should name its host. */
+  readonly url?: string | undefined
   /** Milliseconds since 1970. */
   readonly now: () => number
   readonly report: (level: 'info' | 'warn' | 'error', message: string) => void
@@ -32,22 +37,26 @@ export class ReloadingCredentials {
   #expiryWarnedAt = -Infinity
   #timer: NodeJS.Timeout | null = null
 
-  private constructor(options: ReloadingCredentialsOptions, texts: CredentialTexts) {
+  private constructor(options: ReloadingCredentialsOptions, texts: CredentialTexts, credentials: Credentials) {
     this.#options = options
     this.source = new ConfigSource(options.member === null ? 'http_tls' : 'peer_tls', (message) =>
       options.report('warn', message),
     )
     this.#texts = texts
-    this.#credentials = this.#read(texts)
-    const { validityError } = this.#credentials
-    // Log an invalid validity period but start anyway, because the remote side checks it against its own clock.
-    if (validityError !== null) options.report('error', `${validityError}: clients and peers will reject it`)
+    this.#credentials = credentials
     this.#warnOfExpiry()
+    this.#warnOfOtherHost()
   }
 
   /** Reads the files. Rejects with a CredentialsError if they cannot be used. */
   static async open(options: ReloadingCredentialsOptions): Promise<ReloadingCredentials> {
-    return new ReloadingCredentials(options, await readAll(options.files))
+    const texts = await readAll(options.files)
+    const credentials = await readCredentials(options.files, texts, options.member)
+    const { rejection } = credentials
+    // Dates do not prevent the start, because the remote side checks them against its own clock.
+    if (rejection?.isAboutDates === false && options.isRequired) throw new CredentialsError(rejection.message)
+    if (rejection !== null) options.report('error', `${rejection.message}: clients and peers will reject it`)
+    return new ReloadingCredentials(options, texts, credentials)
   }
 
   get current(): Credentials {
@@ -74,7 +83,7 @@ export class ReloadingCredentials {
     try {
       const texts = await readAll(this.#options.files)
       if (isSame(texts, this.#texts)) this.source.accept()
-      else this.#apply(texts)
+      else await this.#apply(texts)
     } catch (error) {
       if (!(error instanceof CredentialsError)) throw error
       this.#reject(error.message)
@@ -82,9 +91,9 @@ export class ReloadingCredentials {
     this.#warnOfExpiry()
   }
 
-  #apply(texts: CredentialTexts): void {
-    const credentials = this.#read(texts)
-    if (credentials.validityError !== null) return this.#reject(credentials.validityError)
+  async #apply(texts: CredentialTexts): Promise<void> {
+    const credentials = await readCredentials(this.#options.files, texts, this.#options.member)
+    if (credentials.rejection !== null) return this.#reject(credentials.rejection.message)
     this.#texts = texts
     this.#credentials = credentials
     this.source.accept()
@@ -94,12 +103,22 @@ export class ReloadingCredentials {
       'info',
       `the new certificate in ${this.#options.files.certificate} is in use; it expires at ${until}`,
     )
+    this.#warnOfOtherHost()
     for (const use of this.#subscribers) use(credentials)
   }
 
-  #read(texts: CredentialTexts): Credentials {
-    const { files, member, now } = this.#options
-    return readCredentials(files, texts, { member, nowMs: now() })
+  /** This is only a warning, because the URL may lead to a proxy with a certificate of its own. */
+  #warnOfOtherHost(): void {
+    const { url, files, report } = this.#options
+    if (url?.startsWith('https:') !== true) return
+    const host = new URL(url).hostname.replace(/^\[|\]$/g, '')
+    const { certificate } = this.#credentials
+    if (checkServerIdentity(host, certificate.toLegacyObject()) === undefined) return
+    report(
+      'warn',
+      `this node advertises ${url}, but the certificate in ${files.certificate} does not name ${host}, so clients ` +
+        `cannot connect there. Set --http-url to one of its names: ${certificate.subjectAltName ?? certificate.subject}`,
+    )
   }
 
   #reject(why: string): void {
@@ -107,14 +126,15 @@ export class ReloadingCredentials {
   }
 
   #warnOfExpiry(): void {
-    const { files, now, report } = this.#options
+    const { now, report } = this.#options
+    const { expiresAt, firstToExpire } = this.#credentials
     const nowMs = now()
-    const leftMs = this.#credentials.expiresAt - nowMs
+    const leftMs = expiresAt - nowMs
     if (leftMs > expiryWarningMs || nowMs - this.#expiryWarnedAt < dayMs) return
     this.#expiryWarnedAt = nowMs
     const days = Math.floor(leftMs / dayMs)
-    if (leftMs > 0) report('warn', `the certificate in ${files.certificate} expires in ${days} days: replace the file`)
-    else report('error', `the certificate in ${files.certificate} has expired: replace the file`)
+    if (leftMs > 0) report('warn', `${firstToExpire} expires in ${days} days: replace the file`)
+    else report('error', `${firstToExpire} has expired: replace the file`)
   }
 }
 

@@ -27,7 +27,8 @@ export interface TlsPortEvents {
   secure(socket: TLSSocket, raw: Socket): void
   /** A plaintext connection arrived. None of its data has been consumed. */
   plain(socket: Socket): void
-  failed(remote: string, error: Error): void
+  /** The TLS handshake failed. `remote` is null if the connection is already closed. */
+  failed(remote: string | null, error: Error): void
 }
 
 export class TlsPort {
@@ -91,7 +92,8 @@ export class TlsPort {
       events.secure(socket, raw)
     })
     server.on('tlsClientError', (error, socket) => {
-      events.failed(remoteOf(socket), error)
+      // A socket that the other end has closed no longer knows its address.
+      events.failed(socket.remoteAddress === undefined ? null : remoteOf(socket), error)
       socket.destroy()
     })
     return server

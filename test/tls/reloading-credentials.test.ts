@@ -41,15 +41,50 @@ t.test('a certificate that is not valid yet is used as soon as it becomes valid'
   t.testdir()
   const ours = await authority()
   const files = writeCredentials(t, 'n1', await certificate(ours, ['n1']), ours.certificate)
-  let nowMs = Date.now()
-  const kept = await openCredentials(files, 'n1', { now: () => nowMs })
-  const next = await certificate(ours, ['n1'], days(1, 300))
+  const kept = await openCredentials(files, 'n1')
+  writeCredentials(t, 'n1', await certificate(ours, ['n1'], days(1, 300)), ours.certificate)
+  await kept.reload()
+  t.match(kept.source.error, /n1\.pem is not valid before 20/)
+  // OpenSSL reads the system clock, so this takes real time.
+  const next = await certificate(ours, ['n1'], { from: new Date(Date.now() + 1500) })
   writeCredentials(t, 'n1', next, ours.certificate)
-  await kept.reload()
-  t.not(kept.current.options.cert, next.certificate)
-  nowMs += 2 * dayMs
-  await kept.reload()
-  t.equal(kept.current.options.cert, next.certificate)
+  const used = new Promise((resolve) =>
+    kept.subscribe(({ options }) => options.cert === next.certificate && resolve(null)),
+  )
+  const polling = setInterval(() => void kept.reload(), 200)
+  await used
+  clearInterval(polling)
+  t.equal(kept.source.error, null)
+})
+
+t.test(
+  'files that fail the trial handshake stop the start, unless TLS is optional, and are never reloaded',
+  async (t) => {
+    t.testdir()
+    const [ours, other] = [await authority(), await authority('other')]
+    const own = await certificate(ours, ['n1'])
+    const kept = await openCredentials(writeCredentials(t, 'n1', own, ours.certificate), 'n1')
+    const before = kept.current
+    const files = writeCredentials(t, 'n1', own, other.certificate)
+    const message = /n1\.pem was not issued by a CA in .*n1\.ca/
+    await kept.reload()
+    t.equal(kept.current, before)
+    t.match(kept.source, { name: 'peer_tls', error: message })
+    await t.rejects(openCredentials(files, 'n1'), { name: 'CredentialsError', message })
+    const reports: Report[] = []
+    await openCredentials(files, 'n1', { reports, isRequired: false })
+    t.match(reports, [{ level: 'error', message }])
+  },
+)
+
+t.test('a warning is logged if the certificate does not name the host that the node advertises', async (t) => {
+  t.testdir()
+  const files = writeCredentials(t, 'web', await certificate(await authority(), ['*.locks.example', '10.0.0.1']))
+  const reports: Report[] = []
+  for (const url of ['https://a.locks.example', 'https://10.0.0.1:7100', 'http://other:7100', 'https://10.0.0.2:7100'])
+    await openCredentials(files, null, { reports, url })
+  t.match(reports, [{ level: 'warn', message: /does not name 10\.0\.0\.2.*--http-url .*DNS:\*\.locks\.example/ }])
+  t.equal(reports.length, 1)
 })
 
 t.test('a warning is logged daily from a month before a certificate expires', async (t) => {

@@ -58,13 +58,17 @@ async function issueCertificate(
   ids: readonly [string, ...string[]],
   flags: TlsFlags & { readonly host?: readonly string[] },
 ): Promise<void> {
-  const { createCertificate } = await loadIssuer()
+  const { createCertificate, verifyCertificate } = await loadIssuer()
   const authority = readCa(flags)
   const hosts = flags.host ?? namesIn(filesOf(flags, ids[0]).certificate) ?? ['localhost', '127.0.0.1', '::1']
-  const wanted = { names: [...new Set([...ids, ...hosts])], uses: ['server', 'client'], ...validity(flags) } as const
-  const issued = await createCertificate(authority, wanted).catch((error: Error) => {
+  const names = [...new Set([...ids, ...hosts])]
+  const files = { ...filesOf(flags, ids[0]), authorities: filesOf(flags, 'ca').certificate }
+  const fail = (error: Error): never => {
     throw new Failure('usage', `cannot create the certificate: ${error.message}`, { cause: error })
-  })
+  }
+  const wanted = { names, members: ids, uses: ['server', 'client'], ...validity(flags) } as const
+  const issued = await createCertificate(authority, wanted).catch(fail)
+  await verifyCertificate(issued, { files, authorities: authority.certificate, member: ids[0] }).catch(fail)
   write(flags, ids[0], issued)
 }
 
@@ -76,11 +80,12 @@ function readCa(flags: TlsFlags): issue.CertificateWithKey {
       'usage',
       `${certificate === null ? files.certificate : files.key} does not exist. Run \`holdfast tls ca\` to create a CA`,
     )
-  // During a CA rotation the file holds two certificates. Use the one that matches the private key.
-  const own = certificate
+  // During a CA rotation the file holds two certificates. Use the newest one that matches the private key.
+  const [own] = certificate
     .split(/(?=-----BEGIN)/)
-    .map(parseCertificate)
-    .find((each) => each?.ca === true && isKeyOf(each, key))
+    .flatMap((block) => parseCertificate(block) ?? [])
+    .filter((each) => each.ca && isKeyOf(each, key))
+    .sort((a, b) => Date.parse(b.validTo) - Date.parse(a.validTo))
   if (!own)
     throw new Failure('usage', `${files.key} is not the unencrypted private key of a CA in ${files.certificate}`)
   if (Date.parse(own.validTo) < Date.now())

@@ -7,7 +7,6 @@ import { X509Certificate } from 'node:crypto'
 import { connect } from 'node:net'
 import type { Socket, TcpNetConnectOpts } from 'node:net'
 import { connect as connectTls } from 'node:tls'
-import type { TLSSocket } from 'node:tls'
 import { checkMemberName } from '../../tls/certificates.ts'
 import { remoteOf } from '../../tls/tls-port.ts'
 import type { TlsPort } from '../../tls/tls-port.ts'
@@ -29,9 +28,32 @@ export class PeerTls {
   readonly #plainNext = new Set<string>()
   /** The last warning logged for each member or remote host. */
   readonly #reported = new Map<string, string>()
+  /** The TLS sockets of all links, inbound and outbound. */
+  readonly #sockets = new Set<Socket>()
+  /** The fingerprints of the CAs in force. */
+  #authorities: readonly string[] = []
 
-  constructor(setup: PeerTlsOptions) {
-    this.#options = setup
+  constructor(options: PeerTlsOptions) {
+    this.#options = options
+    options.port.setup.credentials.subscribe(({ authorities }) => this.#trust(authorities))
+  }
+
+  /**
+   * Closes all TLS links if a CA was removed. OpenSSL verifies a certificate only in a handshake, so only new handshakes
+   * can tell which peers are still trusted. Those peers reconnect at once.
+   */
+  #trust(authorities: readonly string[]): void {
+    const isReduced = this.#authorities.some((authority) => !authorities.includes(authority))
+    this.#authorities = authorities
+    if (!isReduced) return
+    this.#options.report({ level: 'info', message: 'a CA was removed from --peer-ca, so all peer links are reopened' })
+    this.#options.port.close()
+    for (const socket of this.#sockets) socket.destroy()
+  }
+
+  #track(socket: Socket): Socket {
+    this.#sockets.add(socket)
+    return socket.once('close', () => this.#sockets.delete(socket))
   }
 
   dial(
@@ -46,7 +68,7 @@ export class PeerTls {
     }
     // Set `rejectUnauthorized` explicitly, so that NODE_TLS_REJECT_UNAUTHORIZED cannot turn verification off.
     const socket = connectTls({ ...options, ca, cert, key, checkServerIdentity, rejectUnauthorized: true })
-    return { socket, isSecure: true }
+    return { socket: this.#track(socket), isSecure: true }
   }
 
   /** Call when an outbound TLS link closes before receiving any data. Falls back to plaintext if that is allowed. */
@@ -63,9 +85,15 @@ export class PeerTls {
       this.#report(remote.replace(/:\d+$/, ''), 'rejected a peer connection', `${remote}: ${why}`)
     return this.#options.port.connectionHandler({
       secure: (socket) => {
-        const why = certificateError(socket)
-        if (why === null) return accept(socket, (member) => checkMemberName(certificateOf(socket), member))
-        reject(remoteOf(socket), why)
+        // `authorized` alone is not enough: Node.js also sets it for a resumed session that never had a certificate.
+        const certificate = socket.getPeerX509Certificate()
+        if (certificate !== undefined && socket.authorized)
+          return accept(this.#track(socket), (member) => checkMemberName(certificate, member))
+        const code = String(socket.authorizationError)
+        reject(
+          remoteOf(socket),
+          certificate === undefined ? 'it has no certificate' : (describeCertificateError(code) ?? code),
+        )
         socket.destroy()
       },
       plain: (socket) => {
@@ -73,7 +101,14 @@ export class PeerTls {
         reject(remoteOf(socket), 'the peer connected without TLS, which --peer-tls requires')
         socket.destroy()
       },
-      failed: (remote, error) => reject(remote, `the TLS handshake failed: ${error.message}`),
+      failed: (remote, error) =>
+        remote === null
+          ? this.#report(
+              '',
+              'a peer closed its connection during the TLS handshake',
+              'it may not trust the certificate of this node; see its log',
+            )
+          : reject(remote, `the TLS handshake failed: ${error.message}`),
     })
   }
 
@@ -86,18 +121,4 @@ export class PeerTls {
     this.#reported.set(source, text)
     this.#options.report({ level: 'warn', message, details: { detail } })
   }
-}
-
-function certificateError(socket: TLSSocket): string | null {
-  if (socket.authorized) return null
-  const code = String(socket.authorizationError)
-  return socket.getPeerX509Certificate() === undefined
-    ? 'it has no certificate'
-    : (describeCertificateError(code) ?? code)
-}
-
-function certificateOf(socket: TLSSocket): X509Certificate {
-  const certificate = socket.getPeerX509Certificate()
-  if (certificate === undefined) throw new Error('a trusted link has a certificate')
-  return certificate
 }

@@ -1,11 +1,15 @@
-import { once } from 'node:events'
-import { connect } from 'node:net'
+import { EventEmitter, once } from 'node:events'
+import { connect, createServer } from 'node:net'
+import type { AddressInfo } from 'node:net'
+import { connect as connectTls } from 'node:tls'
 import t, { type Test } from 'tap'
 import { asNodeId } from '../../../src/base/ids.ts'
 import type { Report } from '../../../src/node/host/host.ts'
+import { PeerTls } from '../../../src/node/links/peer-tls.ts'
 import { createTcpWire, type TcpWire } from '../../../src/node/links/tcp.ts'
 import type { Link, LinkClosed } from '../../../src/node/links/wire.ts'
 import type { CertificateWithKey } from '../../../src/tls/generate-certificates.ts'
+import type { TlsPort } from '../../../src/tls/tls-port.ts'
 import { authority, certificate, days, tlsPort, writeCredentials } from '../../support/tls/test-certificates.ts'
 
 const n2 = asNodeId('n2')
@@ -20,6 +24,7 @@ interface OpenWire {
   readonly n2Port: number
   readonly wire: TcpWire
   readonly reports: Report[]
+  readonly port: TlsPort | null
 }
 
 /** A wire that echoes every frame, and dials n2 at `n2Port`. */
@@ -37,7 +42,7 @@ async function open(t: Test, id: string, tls: Member | null, n2Port = 1): Promis
     return { onOpen: () => {}, onFrame: (frame) => link.send(frame), onClose: () => {} }
   })
   t.teardown(() => wire.close())
-  return { wire, n2Port, reports, accepted }
+  return { wire, n2Port, reports, accepted, port }
 }
 
 /** Dials n2 and sends a frame. Resolves with the response, or with the reason why the link closed. */
@@ -147,4 +152,64 @@ t.test('certificates of members are checked even if the environment turns that o
   const untrusted = await open(t, 'n2', { own: await certificate(other, ['n2']), ca: ca + other.certificate })
   const first = await open(t, 'n1', { own: await certificate(ours, ['n1']), ca }, untrusted.wire.port)
   t.match(await greet(first), { why: 'unreachable', detail: /untrusted CA/ })
+})
+
+t.test('links stay open when a CA is added, and must pass a new handshake when one is removed', async (t) => {
+  t.testdir()
+  const [old, next] = [await authority('old'), await authority('new')]
+  const both = old.certificate + next.certificate
+  const stolen = { own: await certificate(old, ['n1']), ca: both }
+  const renewed = await certificate(next, ['n2'])
+  const second = await open(t, 'n2', { own: await certificate(old, ['n2']), ca: old.certificate })
+  const first = await open(t, 'n1', stolen, second.wire.port)
+  const install = (ca: string) => {
+    writeCredentials(t, 'n2', renewed, ca)
+    return second.port?.setup.credentials.reload()
+  }
+  const keepOpen = (from: OpenWire, node: string, to: OpenWire) => {
+    const events = new EventEmitter()
+    const link = from.wire.dial(
+      { node: asNodeId(node), address: `127.0.0.1:${to.wire.port}` },
+      { onOpen: () => {}, onFrame: () => events.emit('frame'), onClose: () => events.emit('close') },
+    )
+    const closed = once(events, 'close').then(() => 'closed')
+    return () => {
+      link.send(Buffer.from('hello'))
+      return Promise.race([closed, once(events, 'frame').then(() => 'open')])
+    }
+  }
+  const links = [keepOpen(first, 'n2', second), keepOpen(second, 'n1', first)]
+  const states = () => Promise.all(links.map((probe) => probe()))
+  t.same(await states(), ['open', 'open'])
+  await install(both)
+  t.same(await states(), ['open', 'open'])
+  await install(next.certificate)
+  t.same(await states(), ['closed', 'closed'])
+  t.match(await greet(first), { why: 'closed' })
+  t.equal(
+    await greet(await open(t, 'n3', { own: await certificate(next, ['n3']), ca: both }, second.wire.port)),
+    'hello',
+  )
+})
+
+t.test('a client without a certificate is rejected even if it resumes a TLS session', async (t) => {
+  t.testdir()
+  const ours = await authority()
+  const port = await tlsPort(writeCredentials(t, 'n2', await certificate(ours, ['n2']), ours.certificate), 'n2')
+  // A rejected socket is normally closed before its session ticket is sent. Leave the first one open instead.
+  const createHandler = port.connectionHandler.bind(port)
+  port.connectionHandler = (events) =>
+    createHandler({ ...events, secure: (socket, raw) => socket.isSessionReused() && events.secure(socket, raw) })
+  const verdict = new Promise((resolve) => {
+    const listener = new PeerTls({ port, report: resolve }).createListener(() => resolve('accepted'))
+    const server = createServer(listener).listen(0, '127.0.0.1', () => {
+      const options = { host: '127.0.0.1', port: (server.address() as AddressInfo).port, rejectUnauthorized: false }
+      const first = connectTls(options).once('session', (session) => {
+        first.end()
+        const second = connectTls({ ...options, session }).on('error', () => {})
+        t.teardown(() => void [first.destroy(), second.destroy(), server.close()])
+      })
+    })
+  })
+  t.match(await verdict, { details: { detail: /it has no certificate/ } })
 })

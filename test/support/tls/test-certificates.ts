@@ -6,6 +6,7 @@ import type { CredentialFiles } from '../../../src/tls/flags.ts'
 import { createAuthority, createCertificate } from '../../../src/tls/generate-certificates.ts'
 import type { CertificateWithKey, CertificateRequest } from '../../../src/tls/generate-certificates.ts'
 import { ReloadingCredentials } from '../../../src/tls/reloading-credentials.ts'
+import type { ReloadingCredentialsOptions } from '../../../src/tls/reloading-credentials.ts'
 import { TlsPort } from '../../../src/tls/tls-port.ts'
 
 export const dayMs = 86_400_000
@@ -49,10 +50,10 @@ export interface Report {
 export async function openCredentials(
   files: CredentialFiles,
   member: string | null,
-  { now = Date.now, reports = [] }: { now?: () => number; reports?: Report[] } = {},
+  { reports = [], ...other }: Partial<ReloadingCredentialsOptions> & { reports?: Report[] } = {},
 ): Promise<ReloadingCredentials> {
   const report = (level: string, message: string): void => void reports.push({ level, message })
-  return ReloadingCredentials.open({ files, member, now, report })
+  return ReloadingCredentials.open({ files, member, now: Date.now, isRequired: true, report, ...other })
 }
 
 export async function tlsPort(files: CredentialFiles, member: string | null, isRequired = true): Promise<TlsPort> {
