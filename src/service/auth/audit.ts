@@ -1,7 +1,7 @@
 // The audit log, one line of JSON per event. It records operator actions, actions on another identity's locks, and
 // denials. Actions are always written. Any caller can cause the other events at any rate, so those are throttled. Lines
 // count toward their identity's quota, so that one identity can neither fill the disk nor crowd out the lines of others.
-import { appendFileSync } from 'node:fs'
+import { appendFileSync, chmodSync, existsSync } from 'node:fs'
 import { isAtQuota } from '../../base/quota.ts'
 import { Pool } from '../core/pool.ts'
 import type { Input } from '../core/responder.ts'
@@ -109,7 +109,12 @@ export class AuditLog {
 export function auditSink(file: string | null, warn: (message: string) => void): AuditSink {
   const toStdout: AuditSink = (line) => void process.stdout.write(line)
   if (file === null) return toStdout
-  const append: AuditSink = (line) => appendFileSync(file, line, { mode: 0o640 })
+  const append: AuditSink = (line) => {
+    const isNew = !existsSync(file)
+    appendFileSync(file, line, { mode: 0o600 })
+    // The node's umask excludes its group, through which a log shipper reads this file.
+    if (isNew) chmodSync(file, 0o640)
+  }
   append('')
   let isFailing = false
   return (line) => {
