@@ -234,6 +234,11 @@ export const MembershipChange = Type.Object(
   },
   { title: 'MembershipChange' },
 )
+export const CanStopResponse = Type.Object({
+  member: MemberId,
+  voters: count('number of voters in the cluster'),
+  remaining: count('other voters that are ready and connected to one another; a majority of `voters`'),
+})
 export const Readiness = Type.Object({
   ready: Type.Unsafe<true>({ type: 'boolean', enum: [true] }),
   refusing: Type.Optional(

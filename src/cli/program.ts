@@ -5,6 +5,7 @@ import { addTls } from './commands/tls.ts'
 import { addWhoami } from './commands/whoami.ts'
 import { addFinalizeUpgrade, addReplaceDisk, addTransferLeader } from './commands/cluster.ts'
 import { addBackup, addVerifyBackup } from './commands/backup.ts'
+import { addCanStop } from './commands/can-stop.ts'
 import { addCloseSessions } from './commands/close-sessions.ts'
 import { addCompletion } from './commands/completion.ts'
 import { addDev } from './commands/dev.ts'
@@ -31,7 +32,7 @@ const commandGroups = {
   Jobs: [addJobs, addRuns, addForgetRun],
   Inspection: [addLs, addShow, addSessions, addWatch, addTop],
   'Stuck locks': [addRevoke, addBreak, addCloseSessions],
-  Cluster: [addServe, addDev, addStatus, addMembers, addTransferLeader, addReplaceDisk, addFinalizeUpgrade],
+  Cluster: [addServe, addDev, addStatus, addCanStop, addMembers, addTransferLeader, addReplaceDisk, addFinalizeUpgrade],
   Backups: [addBackup, addVerifyBackup],
   Security: [addWhoami, addKey, addTls],
   Other: [addCompletion, addVersion],

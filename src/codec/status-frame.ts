@@ -3,7 +3,7 @@
 import { configErrorLimits } from '../base/config-source.ts'
 import type { ConfigSourceError } from '../base/config-source.ts'
 import type { NodeId } from '../base/ids.ts'
-import { count, node, text } from './fields.ts'
+import { count, flag, node, nodes, text } from './fields.ts'
 import { layoutOf, rowsOf } from './layout.ts'
 import type { Field, Kinds } from './layout.ts'
 
@@ -26,6 +26,10 @@ export interface MemberStatus {
   readonly configErrors: readonly ConfigSourceError[]
   /** Empty unless the sender is the leader. */
   readonly lags: readonly ReplicationLag[]
+  /** Whether the sender is ready and its disk is not stalled, so that it can help to commit entries. */
+  readonly isReady: boolean
+  /** The members to which the sender's outbound link is established. */
+  readonly linked: readonly NodeId[]
 }
 
 export interface CertificateExpiry {
@@ -55,6 +59,8 @@ export const statusFrames: Kinds<StatusFrame> = {
         configErrorLimits.count,
       ),
       lags: rowsOf(layoutOf<ReplicationLag>({ member: node, entries: count }), 100),
+      isReady: flag,
+      linked: nodes,
     },
   ],
 }

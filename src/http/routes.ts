@@ -81,6 +81,7 @@ export const routes: readonly Route[] = [
   ]),
   ...tagged('cluster', [
     ['GET /v1/cluster', operations.readCluster],
+    ['GET /v1/cluster/members/:id/can-stop', operations.canStopMember],
     ['POST /v1/cluster/transfer', operations.transferLeadership],
     ['POST /v1/cluster/members/:id/replace', operations.replaceMember],
     ['POST /v1/cluster/finalize-upgrade', operations.finalizeUpgrade],

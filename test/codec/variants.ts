@@ -197,12 +197,14 @@ export const frames: Variants<LinkFrame> = {
   raiseRequest: [{ version: asClusterVersion(2), without: [member] }],
   statusRequest: [{ id: 1 }],
   statusReport: [
-    { id: 1, certificates: [], configErrors: [], lags: [] },
+    { id: 1, certificates: [], configErrors: [], lags: [], isReady: false, linked: [] },
     {
       id: 1,
       certificates: [{ port: 'peer', expiresAt: 2 ** 40 }],
       configErrors: [{ source: 'access_file', detail: 'it is empty' }],
       lags: [{ member, entries: 300 }],
+      isReady: true,
+      linked: [member],
     },
   ],
 }

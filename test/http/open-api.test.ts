@@ -47,6 +47,7 @@ t.test('the OpenAPI document has exactly the routes of the API', (t) => {
     'GET /v1/backup',
     'GET /v1/calls',
     'GET /v1/cluster',
+    'GET /v1/cluster/members/{id}/can-stop',
     'GET /v1/events',
     'GET /v1/jobs',
     'GET /v1/jobs/{lock}',

@@ -1,6 +1,6 @@
-// Collects facts that only other members know: when their certificates expire, which configuration they could not apply
-// and, from the leader, how far each member lags. Peers are asked only on demand, so an unobserved cluster sends no
-// extra frames. Concurrent callers share one round of requests.
+// Collects facts that only other members know: whether they are ready, which peers they reach, when their certificates
+// expire, which configuration they could not apply and, from the leader, how far each member lags. Peers are asked only
+// on demand, so an unobserved cluster sends no extra frames. Concurrent callers share one round of requests.
 import { configErrorsOf } from '../../base/config-source.ts'
 import type { ConfigSource } from '../../base/config-source.ts'
 import type { NodeId } from '../../base/ids.ts'
@@ -12,16 +12,19 @@ import type { PeerVersions } from '../membership/peer-versions.ts'
 
 /** A member that has not responded after this long is left out. */
 const timeoutMs = 500
+/** A member whose log write has taken this long does not count as ready. */
+const stalledWriteMs = 1000
 
 export type Statuses = ReadonlyMap<NodeId, MemberStatus>
 
 export interface MemberStatusesDeps {
   readonly self: NodeId
   readonly host: Pick<Host, 'now'>
-  readonly core: { readonly raft: RaftState }
+  readonly core: { readonly raft: RaftState; readonly disk: { readonly underWayMs: number } }
   readonly peerVersions: Pick<PeerVersions, 'releaseOf'>
   certificates(): readonly CertificateExpiry[]
   configSources(): readonly ConfigSource[]
+  isReady(): boolean
   isConnected(member: NodeId): boolean
   send(to: NodeId, frame: StatusFrame): void
 }
@@ -80,10 +83,13 @@ export class MemberStatuses {
   }
 
   #ownStatus(): MemberStatus {
+    const { raft, disk } = this.#deps.core
     return {
       certificates: this.#deps.certificates(),
       configErrors: configErrorsOf(this.#deps.configSources()),
-      lags: lagsOf(this.#deps.core.raft),
+      lags: lagsOf(raft),
+      isReady: this.#deps.isReady() && disk.underWayMs < stalledWriteMs,
+      linked: raft.members.filter((member) => this.#deps.isConnected(member)),
     }
   }
 

@@ -1,5 +1,6 @@
 // The table of operations. Each one declares its input schemas, its permission, the cluster version that it needs, and the
 // command or view that it produces (operation.ts).
+export * from './can-stop.ts'
 export * from './cluster.ts'
 export * from './events.ts'
 export * from './jobs.ts'

@@ -59,7 +59,7 @@ const routes = Object.entries(paths).flatMap(([template, methods]) =>
 
 t.test('only these routes need no permission', async (t) => {
   const open = routes.filter(({ right }) => right === undefined).map(({ path }) => path)
-  t.same(open.sort(), ['/healthz', '/readyz', '/v1/access', '/v1/calls'])
+  t.same(open.sort(), ['/healthz', '/readyz', '/v1/access', '/v1/calls', '/v1/cluster/members/x/can-stop'])
 })
 
 t.test(

@@ -11,13 +11,29 @@ function setUp({ versionOfN3 = 5 } = {}) {
   const sent: string[] = []
   const results: string[] = []
   const statuses = new MemberStatuses({
-    ...{ self, host, core, certificates: () => [], configSources: () => [], isConnected: () => true },
+    ...{
+      self,
+      host,
+      core,
+      certificates: () => [],
+      configSources: () => [],
+      isReady: () => true,
+      isConnected: () => true,
+    },
     peerVersions: { releaseOf: (id) => ({ release: '', maxVersion: asClusterVersion(id === n3 ? versionOfN3 : 5) }) },
     send: (to, { kind, id }) => void sent.push(`${to} ${kind} ${id}`),
   })
   const collect = () => statuses.collect((all) => results.push([...all.keys()].join()))
   const report = (from: NodeId, id: number) =>
-    statuses.receive(from, { kind: 'statusReport', id, certificates: [], configErrors: [], lags: [] })
+    statuses.receive(from, {
+      kind: 'statusReport',
+      id,
+      certificates: [],
+      configErrors: [],
+      lags: [],
+      isReady: true,
+      linked: [],
+    })
   return { host, statuses, sent, results, collect, report }
 }
 

@@ -1,0 +1,93 @@
+// `holdfast can-stop`: reports in its exit code whether a member can be stopped without losing quorum, and can wait
+// until it can. Rolling restarts call it before each node.
+import { setTimeout as pause } from 'node:timers/promises'
+import { Option } from 'commander'
+import type { Command } from 'commander'
+import { isCount, isHoldfastError, isString, shapeOf } from '../../client/internal.ts'
+import type { Checked, Operations } from '../../client/internal.ts'
+import { openConnection } from '../common/connection.ts'
+import { Failure, failureOf } from '../common/failures.ts'
+import { durationOrForever, withConnection, withExamples } from '../common/flags.ts'
+import type { ConnectionFlags } from '../common/flags.ts'
+import { requireOneCluster } from '../common/nodes.ts'
+import { Output } from '../output/output.ts'
+import { printable } from '../output/table.ts'
+
+const pollMs = 250
+
+const isSafeStop = shapeOf({ member: isString, voters: isCount, remaining: isCount })
+type SafeStop = Checked<typeof isSafeStop>
+
+interface CanStopFlags extends ConnectionFlags {
+  /** In milliseconds. */
+  readonly wait: number
+}
+
+export function addCanStop(program: Command): void {
+  const command = withExamples(
+    program.command('can-stop'),
+    'holdfast can-stop n2',
+    'holdfast can-stop n2 --wait 5m && systemctl restart holdfast',
+  )
+    .summary('check that a node can be stopped without losing quorum')
+    .description(
+      'Exit with 0 if a quorum of the other voters is ready and connected to one another. The check reserves nothing, so stop one node at a time, and check again before the next.',
+    )
+    .argument('<id>', 'member ID')
+    .addOption(
+      new Option('--wait <duration>', 'how long to wait until the node can be stopped, or "forever"')
+        .default(0, '0s')
+        .argParser(durationOrForever),
+    )
+  withConnection(command).action(async (id: string, flags: CanStopFlags) => {
+    await requireOneCluster(flags)
+    await using store = openConnection(flags)
+    const output = new Output(flags)
+    const until = performance.now() + flags.wait
+    let result = await check(store.operations, id)
+    if (result instanceof Failure && flags.wait > 0) output.remark(`waiting: ${result.message}`)
+    while (result instanceof Failure && performance.now() < until) {
+      await pause(pollMs)
+      result = await check(store.operations, id)
+    }
+    if (result instanceof Failure) throw result
+    const { remaining, voters } = result
+    output.result(result, () => [`${printable(id)} can be stopped: ${remaining} of ${voters} voters remain available`])
+  })
+}
+
+/** Returns a `Failure` if waiting may help, and throws one otherwise. */
+async function check(operations: Operations, id: string): Promise<SafeStop | Failure> {
+  try {
+    const response = await operations
+      .get(`/v1/cluster/members/${encodeURIComponent(id)}/can-stop`)
+      .catch((error: unknown) => {
+        if (isHoldfastError(error) && error.code === 'not_found') return checkConnections(operations, id)
+        throw error
+      })
+    if (response instanceof Failure || isSafeStop(response)) return response
+    throw new Failure('refused', 'the response did not come from a Holdfast node. Check --endpoints')
+  } catch (error) {
+    if (isHoldfastError(error) && error.code === 'majority_at_risk')
+      return unsafe(error.message.replace(`${error.code}: `, ''), error)
+    const failure = failureOf(error)
+    if (failure.ending === 'unreachable') return failure
+    throw failure
+  }
+}
+
+/** The first upgrade from an older release needs a check too. Such a node only reports which members it reaches. */
+async function checkConnections(operations: Operations, id: string): Promise<SafeStop | Failure> {
+  const { self, leader, members } = await operations.cluster()
+  const ids = members.map((member) => member.id)
+  if (!ids.includes(id)) throw new Failure('refused', printable(`${id} is not one of the members: ${ids.join(', ')}`))
+  if (leader === null) return unsafe(`${self} knows no leader`)
+  const voters = members.filter(({ learner }) => learner !== true)
+  const remaining = voters.filter((voter) => voter.id !== id && voter.reachable).length
+  if (2 * remaining > voters.length) return { member: id, voters: voters.length, remaining }
+  return unsafe(`without ${id}, only ${remaining} of ${voters.length} voters would be available, which is not a quorum`)
+}
+
+function unsafe(why: string, cause?: unknown): Failure {
+  return new Failure('refused', `${printable(why)}. Keep the node running, and see \`holdfast status\``, { cause })
+}
