@@ -1,5 +1,5 @@
 // Caches the public keys (JWKS) of one JWT issuer, read from a file or a URL. The keys are refreshed periodically, and
-// when a JWT names an unknown key. A failed refresh keeps the old keys, so an issuer outage makes no client lose its
+// when no known key verifies a JWT. A failed refresh keeps the old keys, so an issuer outage makes no client lose its
 // locks. (jose's remote key set would reject every JWT in that case.)
 import { createPublicKey, hash } from 'node:crypto'
 import type { KeyObject } from 'node:crypto'
@@ -27,7 +27,6 @@ export interface AccessDeps {
 interface KeySet {
   readonly find: JWTVerifyGetKey
   readonly text: string
-  readonly ids: ReadonlySet<unknown>
   readonly fingerprints: ReadonlySet<string>
 }
 
@@ -57,18 +56,16 @@ export class IssuerKeys {
     return this.#set?.find ?? null
   }
 
-  /** Whether the key set has this key ID. A JWT without a key ID matches any loaded set. */
-  has(keyId: string | undefined): boolean {
-    return this.#set !== null && (keyId === undefined || this.#set.ids.has(keyId))
-  }
-
   /** Whether the key set still contains this key. Compares fingerprints, because a new key may reuse a key ID. */
   trusts(fingerprint: string): boolean {
     return this.#set?.fingerprints.has(fingerprint) === true
   }
 
-  /** Reloads the keys if a refresh is due. Never rejects. */
-  async refresh({ isUrgent }: { readonly isUrgent: boolean }): Promise<void> {
+  /**
+   * Reloads the keys if a refresh is due. Resolves to false if the issuer may have newer keys, because the download was
+   * not due or failed. Never rejects.
+   */
+  async refresh({ isUrgent }: { readonly isUrgent: boolean }): Promise<boolean> {
     const { maxAgeMs, cooldownMs } = this.#file === null ? urlRefreshTimes : fileRefreshTimes
     const nowMs = this.#deps.now()
     // The clock may have been set back.
@@ -78,7 +75,9 @@ export class IssuerKeys {
       this.#refreshedAt = nowMs
       this.#refreshing = this.#load().finally(() => (this.#refreshing = null))
     }
+    const isLoading = this.#refreshing !== null
     await this.#refreshing
+    return this.#file !== null || (isLoading && this.source.error === null)
   }
 
   async #load(): Promise<void> {
@@ -90,7 +89,6 @@ export class IssuerKeys {
         this.#set = {
           find: createLocalJWKSet(set),
           text,
-          ids: new Set(set.keys.map(({ kid }) => kid)),
           fingerprints: new Set(set.keys.flatMap(fingerprintsIn)),
         }
       }

@@ -14,6 +14,10 @@ const algorithms = ['RS256', 'RS384', 'RS512', 'PS256', 'PS384', 'PS512', 'ES256
 const clockSkewS = 30
 const cachedMax = 20_000
 const waitingMax = 1000
+/** An `exp` above this, in the year 5138, was given in milliseconds by mistake. */
+const plausibleExpiryMaxMs = 1e14
+/** Issuers sign these types for the same audience and subject, but they report an event and authenticate no caller. */
+const eventTypes = /^(?:application\/)?(?:logout|secevent)\+jwt$/i
 
 /** The claims of a verified JWT. Holds nothing from the access file, which may change while a connection is open. */
 export interface VerifiedJwt {
@@ -47,6 +51,8 @@ export class JwtVerifier {
   readonly #cache = new Map<string, VerifiedJwt>()
   #lastCheck: Promise<unknown> = Promise.resolve()
   #waiting = 0
+  /** The issuers whose tokens were reported as never expiring. */
+  readonly #warnedIssuers = new WeakSet<IssuerKeys>()
 
   constructor(deps: AccessDeps) {
     this.#deps = deps
@@ -85,79 +91,128 @@ export class JwtVerifier {
     const digest = hash('sha256', token)
     const known = this.#cache.get(digest)
     if (known !== undefined && this.issuerOf(known) instanceof IssuerKeys) return known
-    const claimed = peekSigner(token)
+    const claimed = peekIssuer(token)
     if (claimed === null)
       return { kind: 'wrong', why: 'the credential is neither an access key (hf_..) nor a signed token' }
-    const issuer = this.#issuers.get(claimed.issuer)
+    const issuer = this.#issuers.get(claimed)
     if (issuer === undefined) return { kind: 'wrong', why: 'the issuer of the token is not in the access file' }
     if (this.#waiting >= waitingMax) return { kind: 'unchecked', why: 'too many tokens are waiting to be checked' }
-    return this.#verifySerially(token, { digest, issuer, keyId: claimed.keyId })
+    return this.#verifyAndCache(token, digest, issuer)
   }
 
-  async #verifySerially(token: string, { digest, issuer, keyId }: Signer & { digest: string }): Promise<JwtResult> {
+  async #verifyAndCache(token: string, digest: string, issuer: IssuerKeys): Promise<JwtResult> {
     this.#waiting++
-    if (!issuer.has(keyId)) await issuer.refresh({ isUrgent: true })
-    const check = this.#lastCheck.then(() => verify(token, issuer, this.#deps.now()))
-    this.#lastCheck = check
-    const result = await check
+    const result = await this.#verifyWithCurrentKeys(token, issuer)
     this.#waiting--
-    if (result.kind === 'token') this.#cache.set(digest, result)
+    if (result.kind !== 'token') return result
+    if (result.expiresAt > plausibleExpiryMaxMs) this.#warnOfExpiry(issuer)
+    this.#cache.set(digest, result)
     const [oldest] = this.#cache.keys()
     if (oldest !== undefined && this.#cache.size > cachedMax) this.#cache.delete(oldest)
     return result
   }
+
+  /** A JWT that no known key verifies is rejected for good only if the issuer's keys are known to be current. */
+  async #verifyWithCurrentKeys(token: string, issuer: IssuerKeys): Promise<JwtResult> {
+    const { name, find: before } = issuer
+    const known = await this.#verifySerially(token, issuer)
+    if (known !== null) return known
+    const isCurrent = await issuer.refresh({ isUrgent: true })
+    if (issuer.find === null)
+      return { kind: 'unchecked', why: `this node could not read the keys of the issuer ${name}` }
+    const result = issuer.find === before ? null : await this.#verifySerially(token, issuer)
+    if (result !== null) return result
+    if (isCurrent) return notSignedBy(issuer)
+    return {
+      kind: 'unchecked',
+      why: `the token is not signed by a known key of the issuer ${name}, which may have newer keys`,
+    }
+  }
+
+  #verifySerially(token: string, issuer: IssuerKeys): Promise<JwtResult | null> {
+    const check = this.#lastCheck.then(() => verify(token, issuer, this.#deps.now()))
+    this.#lastCheck = check
+    return check
+  }
+
+  #warnOfExpiry(issuer: IssuerKeys): void {
+    if (this.#warnedIssuers.has(issuer)) return
+    this.#warnedIssuers.add(issuer)
+    this.#deps.report(
+      'warn',
+      `a token of the issuer ${issuer.name} never expires: its claim "exp" must be in seconds, not milliseconds`,
+    )
+  }
 }
 
-interface Signer {
-  readonly issuer: IssuerKeys
-  readonly keyId: string | undefined
-}
-
-/** Reads the issuer and key ID without verifying the signature. Returns null if the text is not a JWT. */
-function peekSigner(token: string): { issuer: string; keyId: string | undefined } | null {
-  const parts = token.split('.')
-  if (parts.length !== 3) return null
+/** Reads the `iss` claim without verifying the signature. Returns null if the text is not a JWT. */
+function peekIssuer(token: string): string | null {
+  const [, claims, signature, ...more] = token.split('.')
+  if (claims === undefined || signature === undefined || more.length > 0) return null
   try {
-    const [{ kid }, { iss }] = parts.slice(0, 2).map((part) => JSON.parse(Buffer.from(part, 'base64url').toString()))
-    return { issuer: typeof iss === 'string' ? iss : '', keyId: typeof kid === 'string' ? kid : undefined }
+    const { iss } = JSON.parse(Buffer.from(claims, 'base64url').toString())
+    return typeof iss === 'string' ? iss : ''
   } catch {
     return null
   }
 }
 
-async function verify(token: string, issuer: IssuerKeys, nowMs: number): Promise<JwtResult> {
-  const { find, entry, name } = issuer
-  if (find === null) return { kind: 'unchecked', why: `this node could not read the keys of the issuer ${name}` }
+/** Resolves to null if none of the known keys made the signature. */
+async function verify(token: string, issuer: IssuerKeys, nowMs: number): Promise<JwtResult | null> {
+  const { find, entry } = issuer
+  if (find === null) return null
   const { jwtVerify, errors } = await loadJose()
-  try {
-    const { payload, key } = await jwtVerify(token, find, {
-      algorithms,
-      issuer: entry.issuer,
-      audience: entry.audience,
-      requiredClaims: ['exp', 'sub'],
-      clockTolerance: clockSkewS,
-      currentDate: new Date(nowMs),
-    })
-    const { sub: subject, aud = [], exp = 0 } = payload
-    if (typeof subject !== 'string') return { kind: 'wrong', why: 'the token has no valid claim "sub"' }
-    if (key instanceof Uint8Array) return { kind: 'wrong', why: 'the token is signed with a shared secret' }
-    return {
-      kind: 'token',
-      issuer: entry.issuer,
-      audiences: [aud].flat(),
-      fingerprint: fingerprintOf(KeyObject.from(key)),
-      subject,
-      expiresAt: (exp + clockSkewS) * 1000,
+  const verifyWith = async (getKey: Jose.JWTVerifyGetKey): Promise<JwtResult | null> => {
+    try {
+      const verified = await jwtVerify(token, getKey, {
+        algorithms,
+        issuer: entry.issuer,
+        audience: entry.audience,
+        requiredClaims: ['exp', 'sub'],
+        clockTolerance: clockSkewS,
+        currentDate: new Date(nowMs),
+      })
+      return credentialOf(verified, entry)
+    } catch (error) {
+      if (!(error instanceof errors.JWKSMultipleMatchingKeys)) return describeFailure(error, issuer, errors)
+      // A JWT without a key ID matches every key of its type, and an issuer has two during a rotation.
+      for await (const key of error) {
+        const result = await verifyWith(() => key)
+        if (result !== null) return result
+      }
+      return null
     }
-  } catch (error) {
-    return { kind: 'wrong', why: describeFailure(error, issuer, errors) }
+  }
+  return verifyWith(find)
+}
+
+function credentialOf(
+  { payload, protectedHeader: { typ }, key }: Jose.JWTVerifyResult & Jose.ResolvedKey,
+  { issuer }: IssuerEntry,
+): JwtResult {
+  const { sub: subject, aud = [], exp = 0 } = payload
+  if (typeof subject !== 'string') return { kind: 'wrong', why: 'the token has no valid claim "sub"' }
+  if (key instanceof Uint8Array) return { kind: 'wrong', why: 'the token is signed with a shared secret' }
+  if (eventTypes.test(typ ?? '')) return { kind: 'wrong', why: `a token of the type ${typ} is not a credential` }
+  return {
+    kind: 'token',
+    issuer,
+    audiences: [aud].flat(),
+    fingerprint: fingerprintOf(KeyObject.from(key)),
+    subject,
+    expiresAt: (exp + clockSkewS) * 1000,
   }
 }
 
-function describeFailure(error: unknown, { name, entry }: IssuerKeys, errors: typeof Jose.errors): string {
-  if (error instanceof errors.JWTExpired) return expired
-  if (!(error instanceof errors.JWTClaimValidationFailed))
-    return `the token is not signed by a key of the issuer ${name}`
-  if (error.claim === 'aud') return notMeantFor(entry)
-  return error.claim === 'nbf' ? 'the token is not valid yet' : `the token has no valid claim "${error.claim}"`
+function describeFailure(error: unknown, issuer: IssuerKeys, errors: typeof Jose.errors): CredentialFailure | null {
+  if (error instanceof errors.JWKSNoMatchingKey || error instanceof errors.JWSSignatureVerificationFailed) return null
+  if (error instanceof errors.JWTExpired) return { kind: 'wrong', why: expired }
+  if (!(error instanceof errors.JWTClaimValidationFailed)) return notSignedBy(issuer)
+  if (error.claim === 'aud') return { kind: 'wrong', why: notMeantFor(issuer.entry) }
+  const why = error.claim === 'nbf' ? 'the token is not valid yet' : `the token has no valid claim "${error.claim}"`
+  return { kind: 'wrong', why }
+}
+
+function notSignedBy({ name }: IssuerKeys): CredentialFailure {
+  return { kind: 'wrong', why: `the token is not signed by a key of the issuer ${name}` }
 }

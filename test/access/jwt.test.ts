@@ -6,6 +6,7 @@ import { createServer } from 'node:http'
 import { join } from 'node:path'
 import { exportJWK, generateKeyPair, SignJWT, UnsecuredJWT } from 'jose'
 import type { JWTPayload } from 'jose'
+import { JwtVerifier } from '../../src/access/jwt.ts'
 import { startGuarded } from '../http/access/guarded.ts'
 import { isProblem } from '../http/calling.ts'
 import { acquire, LineClient } from '../http/mux/line-client.ts'
@@ -23,9 +24,9 @@ async function signer(kid: string | undefined, alg = 'ES256') {
   const { publicKey, privateKey } = await generateKeyPair(alg)
   return {
     keySet: JSON.stringify({ keys: [{ kid, alg, ...(await exportJWK(publicKey)) }] }),
-    sign: (other: object = {}) =>
+    sign: (other: object = {}, header: object = {}) =>
       new SignJWT({ ...claims, ...other } as JWTPayload)
-        .setProtectedHeader({ alg, ...(kid && { kid }) })
+        .setProtectedHeader({ alg, ...(kid && { kid }), ...header })
         .sign(privateKey),
   }
 }
@@ -53,6 +54,7 @@ t.test(
       [await sign({ iss: 'https://other.example' }), /issuer of the token is not in the access file/],
       [await sign({ sub: 'billing' }), /no identity has the subject "billing"/],
       [await (await signer('one')).sign(), /not signed by a key of the issuer k8s/],
+      [await sign({}, { typ: 'logout+jwt' }), /type logout\+jwt is not a credential/],
       [new UnsecuredJWT(claims).encode(), /not signed/],
       [await withPublicKeyAsSecret, /not signed/],
     ]
@@ -99,14 +101,21 @@ t.test(
     t.equal(await statusWith(one), 503, 'another node may know the keys')
     keySet = one.keySet
     clock.s += 10
-    t.same([await statusWith(one), await statusWith(two), await statusWith(two), asked], [200, 401, 401, 3])
+    t.same(
+      [await statusWith(one), await statusWith(two), await statusWith(two), asked],
+      [200, 503, 503, 3],
+      'the key may be newer than the last download',
+    )
     keySet = two.keySet
     clock.s += 10
-    t.same([await statusWith(two), await statusWith(one)], [200, 401])
+    t.equal(await statusWith(two), 200)
+    clock.s += 10
+    t.equal(await statusWith(one), 401, 'a download has just shown that the key is gone')
     keySet = null
     clock.s += 1000
     await access.jwts.refreshKeys()
     t.equal(await statusWith(two), 200)
+    t.match(access.jwts.sources, [{ name: 'issuer_keys:k8s', error: /status 500/ }])
   },
 )
 
@@ -142,4 +151,30 @@ t.test('on an open connection a JWT survives any change of its issuer entry that
     statuses.push((await lines.answer(id)).status)
   }
   t.same(statuses, [200, 200, 401])
+})
+
+t.test('during a key rotation, a JWT without a key ID is checked against every key', async (t) => {
+  const [old, next, foreign] = [await signer(undefined), await signer(undefined), await signer(undefined)]
+  const both = JSON.stringify({ keys: [old, next].flatMap(({ keySet }) => JSON.parse(keySet).keys) })
+  const { using } = await trusting(t, { issuer: claims.iss, keys: join(t.testdir({ both }), 'both') })
+  const read = async (token: Promise<string>) => using(await token).get('/v1/locks/x')
+  t.match([await read(old.sign()), await read(next.sign())], [{ status: 200 }, { status: 200 }])
+  isProblem(t, await read(foreign.sign()), 'unauthenticated', { detail: /not signed/ })
+  isProblem(t, await read(next.sign({ aud: 'vault' })), 'unauthenticated', { detail: /not meant for/ })
+})
+
+t.test('a JWT whose expiry is in milliseconds is accepted with one warning', async (t) => {
+  const { keySet, sign } = await signer('one')
+  const warnings: string[] = []
+  const jwts = new JwtVerifier({
+    directory: t.testdir({ keySet }),
+    now: () => startS * 1000,
+    report: (_, text) => warnings.push(text),
+  })
+  jwts.trust({ k8s: { issuer: claims.iss, audience: 'holdfast', keys: 'keySet' } })
+  await jwts.verifyCached(await sign())
+  t.same(warnings, [])
+  for (const exp of [startS * 1000, startS * 1000 + 1])
+    t.has(await jwts.verifyCached(await sign({ exp })), { kind: 'token' })
+  t.match(warnings.join('\n'), /^a token of the issuer k8s never expires.*$/)
 })
